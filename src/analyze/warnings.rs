@@ -1,4 +1,4 @@
-//! Remarks on the quality of a run's measurements that do not change its verdict.
+//! Warnings about measurement quality that do not change the verdict.
 
 use super::layers::words::span;
 use super::load::GroupLoad;
@@ -63,7 +63,7 @@ pub(super) fn of_clocks(workers: &[Worker]) -> Option<String> {
     ))
 }
 
-/// The default outage threshold follows the baseline, so a missing or slow one changes what counts as an outage.
+/// The default outage threshold is derived from the baseline, so a missing or slow baseline changes what counts as an outage.
 fn baseline(analysis: &Analysis, name: &str, load: &GroupLoad) -> Option<String> {
     if analysis.settings.outage_threshold_us().is_some() || load.due_until_us <= 0 {
         return None;

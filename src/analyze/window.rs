@@ -1,4 +1,4 @@
-//! Windows of a run: which seconds are warm-up, baseline and after, and which stretch of time belongs to a step.
+//! Time windows of a run: warm-up, baseline, the time after it, and the interval attributed to each step.
 
 use std::collections::BTreeSet;
 
@@ -6,14 +6,13 @@ use crate::ids::StepNumber;
 use crate::record::course::Effect;
 use crate::record::step::{DeclaredStep, StepLedger};
 
-/// Microseconds in a second.
 pub(crate) const SECOND_US: i64 = 1_000_000;
 
-/// Every group has reported a second by the time that this many later ones are known. Folds may then forget its details, which keeps
-/// their memory independent of a run's length.
+/// Every group has reported a second once this many later seconds have been seen. Its details can then be discarded, which keeps memory
+/// independent of the run's length.
 pub(crate) const OPEN_SECONDS: usize = 600;
 
-/// Part of the load that has latency figures of its own.
+/// A period of the load with separate latency metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Window {
     Warmup,
@@ -22,8 +21,7 @@ pub(crate) enum Window {
 }
 
 impl Window {
-    /// The window of a second. No step can fire before the planned end of `steady`, so the plan's length decides, whatever the order of
-    /// facts.
+    /// The window of a second. No step fires before the planned end of `steady`, so the planned length decides, regardless of event order.
     pub(crate) fn of(second: i64, steady_us: i64) -> Self {
         if second < 0 {
             Self::Warmup
@@ -35,8 +33,7 @@ impl Window {
     }
 }
 
-/// The time that a step without parts answers for: from its request to the request of the next step that disturbs, at its own level or
-/// above.
+/// The interval attributed to a leaf step: from its request until the next disruptive step at the same or a higher level is requested.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct StepWindow {
     pub(crate) step: StepNumber,
@@ -53,7 +50,7 @@ impl StepWindow {
     }
 }
 
-/// Windows of all steps that can disturb by themselves, in the order of firing.
+/// Windows of all disruptive leaf steps, in firing order.
 pub(crate) fn step_windows(steps: &StepLedger) -> Vec<StepWindow> {
     let parents: BTreeSet<StepNumber> = steps.declared().filter_map(|step| step.parent).collect();
     steps
@@ -69,7 +66,6 @@ pub(crate) fn step_windows(steps: &StepLedger) -> Vec<StepWindow> {
         .collect()
 }
 
-/// Waiting changes nothing.
 fn disturbs(step: &DeclaredStep) -> bool {
     step.effect != Effect::Wait
 }

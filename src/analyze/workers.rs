@@ -1,4 +1,4 @@
-//! The health of each worker, and what the loss of one means for the run.
+//! The health of each worker, and the effect of a lost worker on the run.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ pub(crate) struct Worker {
     pub(crate) producers: u32,
     pub(crate) requesters: u32,
     pub(crate) members: u32,
-    /// As far as it has reported them.
+    /// The totals reported so far.
     pub(crate) totals: Totals,
     pub(crate) clock_error_us: u64,
     pub(crate) system_clock_offset_us: i64,
@@ -38,7 +38,7 @@ pub(crate) enum State {
     Lost,
 }
 
-/// What one process has used, and how late it sent. `None`: it has not reported that.
+/// Resource usage and send lateness of one process. `None` if not reported.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
 pub(crate) struct Usage {
     pub(crate) baseline_cpu_percent: Option<f64>,
@@ -78,7 +78,7 @@ impl Workers {
         }
     }
 
-    /// The first worker whose results are incomplete. No figure over all clients is known then.
+    /// The first worker with incomplete results. If there is one, metrics across all clients are unknown.
     pub(super) fn incomplete(&self) -> Option<&Worker> {
         self.0.values().find(|worker| worker.state != State::Finished)
     }
@@ -96,7 +96,7 @@ mod tests {
     use crate::record::sample::Sample;
     use crate::record::workers::WorkerFact;
 
-    /// A quiet run whose only worker ends like this.
+    /// Analyzes a run without faults whose only worker ends with `end`.
     fn analysed(end: WorkerEvent, clock_error_us: u64) -> Analysis {
         let started = WorkerEvent::Started { name: "pod w".to_owned(), producers: 2, requesters: 0, members: 0, system_clock_offset_us: 0 };
         let of_worker =

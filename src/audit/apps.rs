@@ -1,7 +1,7 @@
-//! Audits applications. Pure.
+//! Audits applications. No I/O.
 //!
-//! From the wire, each acknowledged batch must be in the log at its offset. If the application prints verifiable-client lines, each reported
-//! value must be there exactly once, and a consumer must have reported every offset between its first and its last.
+//! Each batch acknowledged on the wire must be in the log at its offset. If the application prints verifiable-client lines, each reported
+//! value must be in the log exactly once, and a consumer must have reported every offset between its first and its last.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::BuildHasher;
@@ -17,17 +17,17 @@ use crate::kafka::wire::log::LogBatch;
 use crate::record::apps::{AppAudit, AppEvent};
 use crate::record::fact::Fact;
 
-/// Batches and reported values that are kept for one application: about 250 MB.
+/// Maximum batches and reported values stored per application: about 250 MB.
 const KEPT_MAX: usize = 5_000_000;
 
-/// Records of one application that are compared with each other: 400 MB.
+/// Maximum records per application that are checked for duplicates: 400 MB.
 const RECORDS_MAX: u64 = 50_000_000;
 
 fn is_commit_marker(batch: &LogBatch) -> bool {
     batch.records().flatten().next().is_some_and(|marker| marker.commits() == Some(true))
 }
 
-/// The records that have the key and value of another one in their topic.
+/// Counts records with the same key and value as another record in their topic.
 fn identical(seen: &[(&TopicName, &Seen)]) -> u64 {
     let of_topic = |logs: &[(&TopicName, &Seen)]| {
         let mut hashes: Vec<u64> = logs.iter().flat_map(|(_, seen)| &seen.records.sent).copied().collect();
@@ -47,23 +47,23 @@ pub(crate) struct AppClaims {
     partitions: BTreeMap<TopicPartition, PartitionClaims>,
     /// By topic, then by the hash of the value.
     reported: BTreeMap<TopicName, FxHashMap<u64, Report>>,
-    /// Whether it reported one value twice, so that copies of it prove nothing.
+    /// Whether a value was reported twice, in which case copies in the log prove nothing.
     has_repeats: bool,
     reprocessed: Option<u64>,
     kept: usize,
-    /// Acknowledged.
+    /// Number of acknowledged records.
     records: u64,
 }
 
 #[derive(Debug, Default)]
 struct PartitionClaims {
-    /// By base offset and fingerprint, which a truncated log can reuse: the number of records, and the checksum of their contents.
+    /// Record count and content checksum, keyed by base offset and fingerprint, because offsets are reused after a truncation.
     acknowledged: FxHashMap<(i64, u64), (u32, u32)>,
     /// Records of batches that repeated the sequence numbers of another. The broker acknowledges those as retries, and stores nothing.
     displaced: u64,
     /// Fingerprints of batches that were rejected or got no response.
     doubtful: FxHashSet<u64>,
-    /// The same with their contents, if they are idempotent.
+    /// Fingerprint and content checksum of the idempotent batches in `doubtful`.
     doubtful_contents: FxHashSet<(u64, u32)>,
     consumed: RoaringTreemap,
 }
@@ -84,7 +84,7 @@ impl PartitionClaims {
 struct Report {
     /// How often the value was reported as acknowledged. A restarted process can use its values again.
     acknowledged: u32,
-    /// The process, and the value if it counts up as those of Kafka's verifiable producer do.
+    /// The process and the numeric value, if values count up as in Kafka's verifiable producer.
     sequence: Option<(u32, u64)>,
 }
 
@@ -127,7 +127,7 @@ impl AppClaims {
     }
 }
 
-/// The claims of all applications, and what the logs showed.
+/// The claims of all applications, and the results of reading the logs.
 #[derive(Debug, Default)]
 pub(crate) struct Apps {
     pub(crate) claims: BTreeMap<String, AppClaims>,
@@ -135,14 +135,14 @@ pub(crate) struct Apps {
     seen: Mutex<BTreeMap<TopicPartition, Vec<Seen>>>,
 }
 
-/// What one log holds of one application.
+/// One application's records in one log.
 #[derive(Debug, Default)]
 struct Seen {
     found: u64,
     written_without_ack: u64,
-    /// Of its records outside transactions and in committed ones.
+    /// Records outside transactions or in committed ones.
     records: Hashes,
-    /// By producer ID: of its records in a transaction whose marker is still to come.
+    /// Records in a transaction whose marker has not been read yet, by producer ID.
     pending: FxHashMap<i64, Hashes>,
     /// The highest number of each process so far.
     highest: FxHashMap<u32, u64>,
@@ -155,9 +155,9 @@ struct Seen {
 
 #[derive(Debug, Default)]
 struct Hashes {
-    /// Of the key and value of each record that it has sent.
+    /// Hash of the key and value of each record that the application sent.
     sent: Vec<u64>,
-    /// Of each value that it has reported.
+    /// Hash of each value that the application reported.
     values: Vec<u64>,
 }
 
@@ -232,8 +232,8 @@ impl Apps {
         LogCheck { apps: self, partition, start, seen: self.claims.values().map(|_| Seen::default()).collect() }
     }
 
-    /// Whether an application wrote a batch, which can hold records that it has read from the plan's producers. The batches of one that
-    /// does not wait for acknowledgements are unknown, so on a partition that no producer uses, every batch counts.
+    /// Whether an application wrote this batch, which may contain records forwarded from the plan's producers. Batches sent with acks=0 are
+    /// not tracked, so on a partition that no producer uses, every batch counts.
     pub(super) fn has_written(&self, partition: &TopicPartition, batch: &LogBatch, has_producers: bool) -> bool {
         let has_sent = |claims: &AppClaims| claims.partitions.get(partition).is_some_and(|claims| claims.has_sent(batch));
         self.claims.values().any(|claims| !has_producers || has_sent(claims))
@@ -243,7 +243,8 @@ impl Apps {
         self.claims.values().flat_map(|claims| claims.partitions.keys()).map(|partition| partition.topic.clone()).collect()
     }
 
-    /// `unread` says why a partition could not be read. A partition that is neither read nor unread no longer exists.
+    /// `unread` has the reason for each partition that could not be read. A partition that is neither read nor in `unread` no longer
+    /// exists.
     pub(super) fn facts(&self, unread: &BTreeMap<TopicPartition, String>) -> Vec<Fact> {
         let logs = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         let audit = |(at, (name, claims)): (usize, (&String, &AppClaims))| {
@@ -270,11 +271,11 @@ impl Apps {
             found: Some(found),
             lost: Some(acknowledged.saturating_sub(found)),
             written_without_ack: Some(written_without_ack),
-            // An application can also send a record again itself, as after a restart. Only if all differ is there no copy.
+            // An application may resend a record on purpose, as after a restart. So the count is known only if all records differ.
             duplicated: identical.filter(|identical| *identical == 0),
             identical,
             reprocessed: claims.reprocessed,
-            // A consumer rightly passes over aborted records.
+            // A consumer is right to skip aborted records.
             skipped: claims.reprocessed.filter(|_| !seen.iter().any(|(_, seen)| seen.has_transactions)).map(|_| sum(|seen| seen.skipped)),
             ..AppAudit::default()
         };

@@ -1,7 +1,7 @@
-//! One partition's log against the ledger: batches in, findings out. Pure.
+//! Compares one partition's log with the ledger. No I/O: `reader` supplies the batches.
 //!
-//! A record belongs to whom it says it does (`load::payload`). One with a broken checksum belongs to nobody, so the record that it was counts as
-//! not there. Not here: where batches come from (`reader`).
+//! A record's payload identifies its producer (`load::payload`). A record with a bad checksum cannot be attributed, so the original counts
+//! as missing.
 
 use rustc_hash::FxHashMap;
 
@@ -14,17 +14,17 @@ use crate::kafka::wire::log::{Entry, LogBatch};
 use crate::load::payload;
 use crate::record::audit::{AuditCounts, AuditPair, AuditPartition, EpochStart, LostPlace, LostRecords};
 
-/// Epochs of one log that are kept; later ones count as the last of these. A log that changes hands more often is no test of it.
+/// Maximum leader epochs stored per log. Later epochs count as the last stored one.
 pub(super) const EPOCHS_MAX: usize = 1_000;
 
-/// What a partition's log holds, as far as it was read.
+/// The incremental audit of one partition's log.
 #[derive(Debug)]
 pub struct PartitionCheck {
     partition: TopicPartition,
     topic_id: Option<TopicId>,
     next_offset: i64,
     summary: AuditPartition,
-    /// By the producer's place in the index.
+    /// Keyed by the producer's position in the index.
     found: FxHashMap<usize, Found>,
     /// Only if the run has consumer groups or transactions.
     shape: Option<LogShape>,
@@ -32,7 +32,7 @@ pub struct PartitionCheck {
     has_producers: Option<bool>,
 }
 
-/// What there is of one producer.
+/// One producer's records in the log.
 #[derive(Debug, Default)]
 struct Found {
     numbers: Sequences,
@@ -42,21 +42,21 @@ struct Found {
     segments: Segments,
 }
 
-/// What came of a partition.
+/// The audit result of a partition.
 #[derive(Debug)]
 pub struct PartitionFindings {
-    /// The log.
+    /// Summary of the log.
     pub partition: AuditPartition,
-    /// Producers that wrote to it, or said that they did.
+    /// Producers that wrote to the partition or reported outcomes for it.
     pub pairs: Vec<AuditPair>,
-    /// Stretches of lost records, as many as were asked for.
+    /// Ranges of lost records, up to the requested limit.
     pub lost: Vec<LostRecords>,
-    /// Lost records beyond those stretches.
+    /// Number of lost records outside those ranges.
     pub lost_untold: u64,
 }
 
 impl PartitionCheck {
-    /// A log that begins at this offset.
+    /// Starts the audit of a log that begins at `log_start_offset`.
     #[must_use]
     pub fn new(partition: TopicPartition, log_start_offset: i64) -> Self {
         let summary = AuditPartition::empty(partition.clone(), log_start_offset);
@@ -81,13 +81,13 @@ impl PartitionCheck {
         Self { shape: index.claims.probes(&self.partition).map(LogShape::new), ..self }
     }
 
-    /// First offset that has not been seen: what comes before it is passed over.
+    /// The first offset not yet seen. Earlier records are ignored.
     #[must_use]
     pub fn next_offset(&self) -> i64 {
         self.next_offset
     }
 
-    /// Takes the log's next batch.
+    /// Processes the log's next batch.
     pub fn batch(&mut self, batch: &LogBatch, index: &Index) {
         if batch.next_offset <= self.next_offset {
             return;
@@ -99,7 +99,7 @@ impl PartitionCheck {
         let is_forwarded = index.claims.apps.has_written(&self.partition, batch, has_producers);
         for entry in batch.entries() {
             match entry {
-                // The first batch of an answer, and of a log whose beginning was deleted, may begin earlier than was asked for.
+                // The first batch of a response, or of a log whose start was deleted, may begin before the requested offset.
                 Ok(Entry { record, .. }) if record.offset < self.next_offset => {}
                 Ok(entry @ Entry { record, .. }) => {
                     self.missing(record.offset);
@@ -116,7 +116,7 @@ impl PartitionCheck {
                         self.record(payload::identity(&entry), record.offset, epoch, index);
                     }
                 }
-                // The batch's checksum fits, so a client wrote it like this: whatever is behind cannot be told apart.
+                // The batch checksum is valid, so a client wrote it malformed. The remaining records cannot be parsed.
                 Err(_) => {
                     let rest = batch.next_offset - self.next_offset;
                     self.summary.corrupt += rest.unsigned_abs();
@@ -130,7 +130,7 @@ impl PartitionCheck {
         self.next_offset = batch.next_offset;
     }
 
-    /// Offsets up to this one hold nothing.
+    /// Counts the offsets up to `offset` as gaps.
     fn missing(&mut self, offset: i64) {
         self.summary.missing_offsets += u64::try_from(offset - self.next_offset).unwrap_or(0);
         self.next_offset = self.next_offset.max(offset);
@@ -166,7 +166,7 @@ impl PartitionCheck {
         self.found.entry(place).or_default().enter(number, epoch, Edge { number, offset, due_us: identity.due_us });
     }
 
-    /// The log ends at this offset: sets what is there against what was said. At most `lost_max` stretches of lost records are told.
+    /// Ends the log at `end_offset` and compares it with the reported outcomes. Returns at most `lost_max` ranges of lost records.
     #[must_use]
     pub fn finish(mut self, end_offset: i64, index: &Index, lost_max: usize) -> PartitionFindings {
         self.missing(end_offset);
@@ -177,7 +177,7 @@ impl PartitionCheck {
             index.shapes().insert(self.partition.clone(), shape.finish(offsets, epochs));
         }
         let (mut pairs, mut lost, mut lost_untold) = (Vec::new(), Vec::new(), 0);
-        // Each offset that the plan deleted accounts for at most one record, from before its producer's first remaining one.
+        // Each offset that the plan deleted accounts for at most one record that precedes its producer's first remaining record.
         let deleted_before = self.topic_id.and_then(|id| index.deleted.get(&(id, self.partition.partition)));
         let mut deletable = deleted_before.map_or(0, |before| self.summary.log_start_offset.min(*before) as usize);
         for (place, said) in index.on(&self.partition) {
@@ -194,7 +194,7 @@ impl PartitionCheck {
             lost.extend(told);
             pairs.push(self.pair(place, said, &found, missing.len(), index));
         }
-        // Producers that are here and never said so.
+        // Producers that have records here but reported no outcomes.
         for (place, found) in std::mem::take(&mut self.found) {
             pairs.push(self.pair(place, &Outcomes::default(), &found, 0, index));
         }
@@ -202,7 +202,7 @@ impl PartitionCheck {
         PartitionFindings { partition: self.summary, pairs, lost, lost_untold }
     }
 
-    /// There is no such partition any more.
+    /// Finishes the audit of a partition that no longer exists.
     #[must_use]
     pub(super) fn gone(self, index: &Index, lost_max: usize) -> PartitionFindings {
         let mut findings = self.finish(0, index, lost_max);
@@ -212,7 +212,7 @@ impl PartitionCheck {
 
     fn pair(&self, place: usize, said: &Outcomes, found: &Found, lost: u64, index: &Index) -> AuditPair {
         let producer = index.producer(place);
-        // Records that failed before they had a partition may be on any.
+        // Records that failed before a partition was assigned may be on any partition.
         let nowhere = index.without_partition(place, &self.partition.topic);
         let failed_found = found.numbers.count_in(said.failed()) + nowhere.map_or(0, |failed| found.numbers.count_in(failed.failed()));
         let indeterminate_found = found.numbers.count_in(said.indeterminate());

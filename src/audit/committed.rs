@@ -18,7 +18,7 @@ const BOUNDS: FetchBounds = FetchBounds { partition_bytes: 4 << 20, bytes: 4 << 
 const RESPONSE_WITHIN: Duration = Duration::from_secs(10);
 const RETRY_AFTER: Duration = Duration::from_millis(250);
 
-/// Takes each committed record, and may end the read.
+/// Receives each committed record, and may end the read.
 pub(crate) type Visit<'a> = dyn FnMut(&TopicPartition, &Entry<'_>) -> ControlFlow<()> + Send + 'a;
 
 #[derive(Clone, Debug)]
@@ -26,11 +26,11 @@ pub(crate) struct CommittedReader {
     pub(crate) clock: Clock,
     pub(crate) security: Security,
     pub(crate) brokers: BTreeMap<BrokerId, HostPort>,
-    /// How long a read may go without advancing.
+    /// How long a read may go without progress.
     pub(crate) patience: Duration,
 }
 
-/// How much of a topic's history was there to read.
+/// How much of a topic's history was available.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Extent {
     Whole,
@@ -49,7 +49,7 @@ struct Cursor {
 }
 
 impl CommittedReader {
-    /// The error says why the topic could not be read to its end.
+    /// Returns the reason as an error if the topic cannot be read to its end.
     pub(crate) async fn read(&self, topic: &TopicName, visit: &mut Visit<'_>) -> Result<Extent, String> {
         let admin = Admin::new(self.brokers.values().cloned().collect(), self.security.named(CLIENT_ID), self.clock.clone());
         let admin = admin.with_patience(self.patience);
@@ -89,7 +89,8 @@ impl CommittedReader {
         let start = caller.end_of(End::Start, &cursor.partition).await.map_err(|error| error.to_string())?;
         cursor.is_trimmed |= start > cursor.next_offset.unwrap_or(0);
         let mut offset = start.max(cursor.next_offset.unwrap_or(0));
-        // Another writer must not keep the read from ending. A new leader rejects this request until its high watermark is current.
+        // Fix the end offset now, so that another writer cannot prolong the read. A new leader rejects this request until its high
+        // watermark is current.
         let end = caller.end_of(End::HighWatermark, &cursor.partition).await.map_err(|error| error.to_string())?;
         while offset < end && !cursor.is_cancelled {
             let from = FetchFrom { topic: view.id.unwrap_or(NO_TOPIC_ID), partition, leader_epoch, offset };

@@ -1,4 +1,4 @@
-//! What an audit has to tell, as facts. Pure.
+//! Converts audit results to events. No I/O.
 
 use std::time::Duration;
 
@@ -8,18 +8,18 @@ use super::reader::Reading;
 use crate::record::audit::{AuditCounts, AuditEnded, AuditPair, AuditPartition};
 use crate::record::fact::Fact;
 
-/// What an audit knows besides what it read.
+/// Audit inputs other than the logs.
 #[derive(Clone, Debug, Default)]
 pub struct Circumstances {
     /// How long reading took.
     pub took: Duration,
-    /// Records whose outcomes the ledger refused.
+    /// Number of records whose outcomes did not fit in the ledger.
     pub refused: u64,
-    /// Groups whose records are too short to say whose they are.
+    /// Groups whose records are too short to identify their producer.
     pub unidentified: Vec<String>,
 }
 
-/// All of it: partitions with their producers and lost records, then what belongs to none, then the sums.
+/// Returns the events of an audit: each partition with its producers and lost records, then records without a partition, then the totals.
 pub fn of(reading: Reading, index: &Index, circumstances: Circumstances) -> Vec<Fact> {
     let mut facts = index.claims.facts(&Logs { shapes: &index.shapes(), unread: &reading.unread });
     facts.extend(index.claims.apps.facts(&reading.unread));

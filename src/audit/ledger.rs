@@ -1,8 +1,8 @@
-//! What clients said of their records, by number, until the audit asks.
+//! Stores the outcome that clients reported for each record, by sequence number, until the audit.
 //!
-//! While a group runs, each producer's [`Outcomes`] lie with its recorder, per partition; when it has ended they come here. All that is ever
-//! kept goes through [`Ledger::admit`], which bounds the whole: beyond it records are counted, and the audit says that it does not know of
-//! them. Not here: counts and latencies (`engine::recorder`).
+//! While a group runs, its recorder holds each producer's [`Outcomes`] per partition, and they move here when it ends. [`Ledger::admit`]
+//! bounds the total: records beyond the limit are only counted, and the audit reports them as unknown. Counts and latencies are in
+//! `engine::recorder`.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,18 +15,18 @@ use super::service::Service;
 use crate::ids::{PartitionIndex, ProducerIndex, TopicId, TopicName, TopicPartition};
 use crate::load::seed::group_hash;
 
-/// Records of which outcomes are kept, unless told otherwise: up to 16 bits each, some 400 MB if all are spread as badly as can be.
+/// Default limit on records whose outcomes are stored. Each takes up to 16 bits, about 400 MB in the worst case.
 pub const RECORDS_MAX: u64 = 200_000_000;
 
-/// Stands for "no partition": records that failed or wait before one was chosen.
+/// Placeholder for records that failed or are waiting before a partition was assigned.
 pub const NO_PARTITION: PartitionIndex = PartitionIndex(-1);
 
-/// What a client said of one producer's records on one partition.
+/// The outcomes that a client reported for one producer's records on one partition.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Outcomes {
-    /// Acknowledged.
+    /// Sequence numbers of acknowledged records.
     pub acknowledged: Sequences,
-    /// The others, of which most partitions have none.
+    /// Failed and indeterminate records. Boxed because most partitions have none.
     bad: Option<Box<Bad>>,
 }
 
@@ -39,66 +39,66 @@ struct Bad {
 static NONE: std::sync::LazyLock<Bad> = std::sync::LazyLock::new(Bad::default);
 
 impl Outcomes {
-    /// Certainly not in the log, by the client's word.
+    /// Records that are definitely not in the log, according to the client.
     #[must_use]
     pub fn failed(&self) -> &Sequences {
         &self.bad.as_deref().unwrap_or(&NONE).failed
     }
 
-    /// May be in the log.
+    /// Records that may be in the log.
     #[must_use]
     pub fn indeterminate(&self) -> &Sequences {
         &self.bad.as_deref().unwrap_or(&NONE).indeterminate
     }
 
-    /// To enter failed ones.
+    /// The set to which failed records are added.
     pub fn failed_mut(&mut self) -> &mut Sequences {
         &mut self.bad.get_or_insert_default().failed
     }
 
-    /// To enter indeterminate ones.
+    /// The set to which indeterminate records are added.
     pub fn indeterminate_mut(&mut self) -> &mut Sequences {
         &mut self.bad.get_or_insert_default().indeterminate
     }
 
-    /// Outcomes in all.
+    /// Total number of outcomes.
     #[must_use]
     pub fn len(&self) -> u64 {
         self.acknowledged.len() + self.failed().len() + self.indeterminate().len()
     }
 
-    /// Whether nothing was said.
+    /// Whether no outcome was reported.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 }
 
-/// What was said of a producer's records on one partition.
+/// A producer's outcomes with the partition that they belong to.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PairOutcomes {
-    /// The topic.
+    /// Topic name.
     pub topic: TopicName,
-    /// The partition; -1: the records had got none yet.
+    /// Partition index, or -1 if none had been assigned.
     pub partition: PartitionIndex,
-    /// What was said.
+    /// The reported outcomes.
     pub outcomes: Outcomes,
 }
 
-/// A producer that has ended.
+/// The outcomes of a producer that has stopped.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProducerEntry {
-    /// Its group.
+    /// Group name.
     pub group: String,
-    /// Which of the group's producers.
+    /// Index within the group.
     pub producer: ProducerIndex,
-    /// Records that it handed to its client: numbers 0 up to this.
+    /// Number of records passed to the client. Their sequence numbers start at 0.
     pub sent: u64,
-    /// What was said of them.
+    /// Outcomes by partition.
     pub pairs: Vec<PairOutcomes>,
 }
 
-/// Where outcomes are kept. Shared by all groups of a run.
+/// The store of outcomes, shared by all groups of a run.
 #[derive(Debug)]
 pub struct Ledger {
     records_max: u64,
@@ -112,20 +112,20 @@ pub struct Ledger {
 }
 
 impl Ledger {
-    /// An empty one that keeps so many records' outcomes at most; 0: it keeps none, and refuses none, for nobody will ask.
+    /// Creates a ledger for at most `records_max` outcomes. 0 disables it: nothing is stored or counted as rejected.
     #[must_use]
     pub fn new(records_max: u64) -> Self {
         let (admitted, refused, producers, deleted, service, claims) = Default::default();
         Self { records_max, admitted, refused, producers, deleted, service, claims }
     }
 
-    /// Whether anybody will ask.
+    /// Whether outcomes are stored for an audit.
     #[must_use]
     pub fn is_kept(&self) -> bool {
         self.records_max > 0
     }
 
-    /// Asks for room for a batch's outcomes. `false`: they are not to be kept.
+    /// Reserves capacity for a batch's outcomes. Returns `false` if they must not be stored.
     pub fn admit(&self, records: u64) -> bool {
         if !self.is_kept() {
             return false;
@@ -137,18 +137,18 @@ impl Ledger {
         fits
     }
 
-    /// Counts records whose outcomes are not kept.
+    /// Counts records whose outcomes are not stored.
     pub fn refuse(&self, records: u64) {
         self.refused.fetch_add(records, Ordering::Relaxed);
     }
 
-    /// Records whose outcomes did not fit.
+    /// Number of records whose outcomes did not fit.
     #[must_use]
     pub fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
     }
 
-    /// Takes what was said of a producer that has ended.
+    /// Stores the outcomes of a producer that has stopped.
     pub fn enter(&self, entry: ProducerEntry) {
         if self.is_kept() {
             let key = (entry.group.clone(), entry.producer);
@@ -166,14 +166,14 @@ impl Ledger {
         std::mem::take(&mut *self.producers.lock().unwrap_or_else(PoisonError::into_inner)).into_values()
     }
 
-    /// All that was entered, ready to be asked; the ledger is empty afterwards.
+    /// Moves all entries into a queryable index and leaves the ledger empty.
     #[must_use]
     pub fn take(&self) -> Index {
         let deleted = self.deleted.lock().unwrap_or_else(PoisonError::into_inner).clone();
         Index { deleted, claims: std::mem::take(&mut self.claims()), ..Index::new(self.take_producers()) }
     }
 
-    /// What consumer groups and transactional producers have entered.
+    /// The audit inputs from consumer groups and transactional producers.
     pub(crate) fn claims(&self) -> MutexGuard<'_, Claims> {
         self.claims.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -184,20 +184,20 @@ impl Ledger {
     }
 }
 
-/// Who a record says that it is from: hash of the group's name, producer.
+/// The producer that a record's payload names: hash of the group name, and producer index.
 pub type Author = (u32, ProducerIndex);
 
-/// All producers' outcomes, by partition and by author.
+/// All producers' outcomes, indexed by partition and by author.
 #[derive(Debug, Default)]
 pub struct Index {
     producers: Vec<ProducerEntry>,
     by_author: HashMap<Author, usize>,
-    /// For each partition: producer (its place) and pair (its place among the producer's).
+    /// For each partition: positions in `producers` and in that producer's `pairs`.
     by_partition: BTreeMap<TopicPartition, Vec<(usize, usize)>>,
     /// The offset before which the plan deleted each partition's records. By topic id, because a recreated topic reuses offsets.
     pub(super) deleted: BTreeMap<(TopicId, PartitionIndex), i64>,
     pub(super) claims: Claims,
-    /// Of the partitions read so far. They are collected here because the public `PartitionFindings` cannot gain fields.
+    /// Shapes of the partitions read so far. They are collected here because the public `PartitionFindings` cannot gain fields.
     shapes: Mutex<BTreeMap<TopicPartition, LogShape>>,
 }
 
@@ -220,7 +220,7 @@ impl Index {
         index
     }
 
-    /// The place of the producer that a record says it is from, for [`Index::producer`].
+    /// The position of the producer that a record names, for [`Index::producer`].
     #[must_use]
     pub fn place_of(&self, author: Author) -> Option<usize> {
         self.by_author.get(&author).copied()
@@ -231,26 +231,26 @@ impl Index {
         self.producers.iter()
     }
 
-    /// The producer at this place.
+    /// The producer at this position.
     #[must_use]
     pub fn producer(&self, place: usize) -> &ProducerEntry {
         &self.producers[place]
     }
 
-    /// Whoever said something of records on this partition: the producer's place, and what.
+    /// The position and outcomes of each producer that reported records on this partition.
     pub fn on(&self, partition: &TopicPartition) -> impl Iterator<Item = (usize, &Outcomes)> {
         let pairs = self.by_partition.get(partition).map_or(&[][..], Vec::as_slice);
         pairs.iter().map(|(place, pair)| (*place, &self.producers[*place].pairs[*pair].outcomes))
     }
 
-    /// What was said of a producer's records that had got no partition of the topic.
+    /// The outcomes of a producer's records for `topic` that were never assigned a partition.
     #[must_use]
     pub fn without_partition(&self, place: usize, topic: &TopicName) -> Option<&Outcomes> {
         let pair = self.producers[place].pairs.iter().find(|pair| pair.partition == NO_PARTITION && pair.topic == *topic)?;
         Some(&pair.outcomes)
     }
 
-    /// Partitions with outcomes; those of records that had got none are left out.
+    /// Partitions with outcomes, excluding the placeholder for unassigned records.
     pub fn partitions(&self) -> impl Iterator<Item = &TopicPartition> {
         self.by_partition.keys().filter(|partition| partition.partition != NO_PARTITION)
     }

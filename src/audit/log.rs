@@ -1,6 +1,4 @@
-//! One leader's logs, read from their beginnings to their ends.
-//!
-//! Not here: which logs, and what to do about one that cannot be read (`reader`).
+//! Reads the logs of one leader from start to end. `reader` selects the logs and handles retries.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -15,38 +13,37 @@ use crate::ids::{HostPort, LeaderEpoch, TopicId, TopicPartition};
 use crate::kafka::admin::{AdminError, Caller, End, ErrorCode, FetchBounds, FetchFrom, FetchPosition, Fetched, Identity, Traffic};
 use crate::kafka::wire::log::{LogError, next_unpacked};
 
-/// Longest wait for an answer.
 const WITHIN: Duration = Duration::from_secs(10);
-/// How much is asked for at a time, and how long a leader may wait until there is something.
+/// Fetch size, and how long the leader may wait for data.
 const BOUNDS: FetchBounds = FetchBounds { partition_bytes: 4 << 20, bytes: 4 << 20, wait: Duration::from_millis(100) };
-/// Pause before a leader is asked again whether all that it has is committed.
+/// Delay before checking again whether the leader's whole log is committed.
 const COMMIT_PAUSE: Duration = Duration::from_millis(50);
 
 /// Why a log could not be read to its end.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ReadError {
-    /// No answer.
+    /// The request failed.
     #[error(transparent)]
     Asking(#[from] AdminError),
-    /// The leader refuses.
+    /// The leader returned an error code.
     #[error("the leader rejected the fetch: {0}")]
     Refused(ErrorCode),
-    /// What it gave cannot be read.
+    /// The returned records cannot be decoded.
     #[error("{0}")]
     Damaged(#[from] LogError),
-    /// A batch that is too large, or none at all where there must be one.
+    /// A batch is too large, or the leader returned none although the log continues.
     #[error("the leader returned no records at offset {offset}, below the end offset {end}")]
     Nothing { offset: i64, end: i64 },
-    /// Not all of it is committed.
+    /// The end of the log is not committed.
     #[error("offsets {from} to {to} are not committed: an in-sync replica is not fetching them")]
     Uncommitted { from: i64, to: i64 },
-    /// There was no time left.
+    /// The audit's deadline passed.
     #[error("the audit timed out at offset {offset}")]
     Late { offset: i64 },
 }
 
 impl ReadError {
-    /// Whether another try may help.
+    /// Whether a retry may succeed.
     pub(super) fn is_passing(&self) -> bool {
         match self {
             Self::Refused(code) => !matches!(*code, ErrorCode::TOPIC_AUTHORIZATION_FAILED | ErrorCode::CLUSTER_AUTHORIZATION_FAILED),
@@ -56,7 +53,7 @@ impl ReadError {
     }
 }
 
-/// Where a partition is read.
+/// A partition to read, with the identifiers that a fetch needs.
 #[derive(Clone, Debug)]
 pub(super) struct Place {
     pub(super) partition: TopicPartition,
@@ -72,7 +69,7 @@ pub(super) struct LogReader {
     deadline: Moment,
 }
 
-/// What logs are set against, and who is told how far reading is.
+/// The ledger index that logs are compared with, and the shared progress counters.
 #[derive(Clone, Debug)]
 pub(super) struct Against {
     pub(super) index: Arc<Index>,
@@ -85,7 +82,7 @@ impl LogReader {
         Self { caller: Caller::new(listener, client, WITHIN, clock.clone(), traffic), clock, deadline }
     }
 
-    /// Reads a log from its beginning; `None`: it ends where it is known to end.
+    /// Reads a log from its start. Returns `None` if it still ends at `known_end`.
     pub(super) async fn read(
         &mut self,
         place: &Place,
@@ -124,7 +121,7 @@ impl LogReader {
         }
     }
 
-    /// Whether the log ends here. If more is there that is not committed, waits a moment.
+    /// Whether the log ends at `read_to`. If uncommitted records follow, waits briefly before returning.
     async fn is_whole(&mut self, place: &Place, read_to: i64) -> Result<bool, ReadError> {
         let end = self.end(End::LogEnd, place).await?;
         if end <= read_to {

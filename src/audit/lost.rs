@@ -1,7 +1,7 @@
-//! Where in a log records should have been that are not there. Pure.
+//! Locates where in a log the missing records should have been. No I/O.
 //!
-//! Every batch says in which leader's epoch it was written. A record that was acknowledged and then cut off, because a new leader did not have it,
-//! leaves a seam: before it the producer's records are of one epoch, behind it of a later one.
+//! Every batch carries its leader epoch. If an acknowledged record was truncated because the new leader did not have it, the producer's
+//! records before the gap are from one epoch and those after it from a later one.
 
 use crate::ids::{LeaderEpoch, TopicPartition};
 use crate::record::audit::{AuditPartition, LostPlace, LostRecords};
@@ -10,7 +10,7 @@ use super::check::EPOCHS_MAX;
 use super::ledger::{Outcomes, ProducerEntry};
 use super::sequences::Sequences;
 
-/// A record that is there.
+/// A record that is in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Edge {
     pub(super) number: u32,
@@ -18,13 +18,13 @@ pub(super) struct Edge {
     pub(super) due_us: Option<i64>,
 }
 
-/// A producer's records of one epoch: the first and the last by number.
+/// A producer's first and last record in one epoch, by sequence number.
 #[derive(Clone, Copy, Debug)]
 struct Segment {
     epoch: LeaderEpoch,
     first: Edge,
     last: Edge,
-    /// Whether records of later epochs are among them: there was no room for these.
+    /// Whether it also covers later epochs, because the epoch limit was reached.
     holds_later: bool,
 }
 
@@ -33,7 +33,7 @@ struct Segment {
 pub(super) struct Segments(Vec<Segment>);
 
 impl Segments {
-    /// The next record of the log.
+    /// Adds the next record of the log.
     pub(super) fn enter(&mut self, epoch: LeaderEpoch, edge: Edge) {
         let is_full = self.0.len() >= EPOCHS_MAX;
         match self.0.last_mut().filter(|last| last.epoch == epoch || is_full) {
@@ -59,7 +59,7 @@ impl Segments {
     }
 }
 
-/// Lost records between two that are not.
+/// A range of lost records between two surviving ones.
 #[derive(Debug)]
 pub(super) struct Stretch {
     first: u32,
@@ -71,7 +71,7 @@ pub(super) struct Stretch {
 }
 
 impl Stretch {
-    /// As it is told.
+    /// Converts the range to the payload of an event.
     pub(super) fn of(self, producer: &ProducerEntry, partition: &TopicPartition) -> LostRecords {
         LostRecords {
             group: producer.group.clone(),
@@ -88,7 +88,7 @@ impl Stretch {
     }
 }
 
-/// Lost records of a producer in stretches: between two of one stretch, none that was acknowledged on the partition is there.
+/// Groups a producer's lost records into ranges that contain no surviving acknowledged record of this partition.
 pub(super) fn stretches<'a>(
     missing: &'a Sequences,
     said: &'a Outcomes,
@@ -99,7 +99,7 @@ pub(super) fn stretches<'a>(
     std::iter::from_fn(move || {
         let (first, mut last) = ranges.next()?.into_inner();
         let mut records = u64::from(last - first) + 1;
-        // A producer's numbers on one partition have gaps of their own.
+        // Sequence numbers on one partition have gaps where records went to other partitions.
         while let Some(next) = ranges.next_if(|next| said.acknowledged.count_between(last, *next.start()) == 0) {
             records += u64::from(next.end() - next.start()) + 1;
             last = *next.end();
@@ -116,7 +116,7 @@ fn stretch(first: u32, last: u32, records: u64, found: &Segments, log: &AuditPar
         epoch: at.epoch,
         start_offset: at.start_offset,
     };
-    // Of a log with more epochs than there is room for, nobody knows where later ones begin.
+    // The start offsets of epochs beyond the limit are unknown.
     let last_kept = log.epochs.last().map(|start| start.epoch).filter(|_| log.epochs.len() >= EPOCHS_MAX);
     let place = match (before, behind) {
         (Some(before), Some(behind)) if before.epoch >= behind.epoch && !before.holds_later => {
@@ -148,7 +148,7 @@ fn stretch(first: u32, last: u32, records: u64, found: &Segments, log: &AuditPar
 }
 
 impl Segment {
-    /// Due time of its last record if that is before this number; else of its first, which is the nearest that is known.
+    /// Due time of the last record if it precedes `number`, otherwise of the first, which is the nearest one known.
     fn last_below(&self, number: u32) -> Option<i64> {
         if self.last.number < number { self.last.due_us } else { self.first.due_us }
     }

@@ -1,4 +1,4 @@
-//! Whether the topics hold what the clients were told: every record by its identity, after the run.
+//! Verifies after the run that the topics hold the records that were acknowledged to clients, record by record.
 //!
 //! ```text
 //! engine: outcomes --> ledger --+
@@ -6,12 +6,11 @@
 //! kafka::fetch: batches --------+
 //! ```
 //!
-//! A client's last word on a record goes to the [`Ledger`]: acknowledged, failed or indeterminate, by producer, partition and number. Once the
-//! load is over, [`reader`] reads every partition to its end, and [`check`] sets what is there against the ledger. Sets of numbers are kept as
-//! [`Sequences`], of which 10^8 fit into memory.
+//! A client's final outcome for each record (acknowledged, failed or indeterminate) goes to the [`Ledger`], by producer, partition and
+//! sequence number. After the load, [`reader`] reads every partition to its end, and [`check`] compares it with the ledger. Sequence
+//! numbers are stored as [`Sequences`], so that 10^8 records fit in memory.
 //!
-//! Not here: what records hold (`load::payload`), what lost records mean and where they went (`analyze`). Called by `engine`, which fills
-//! the ledger, and by `run`.
+//! `engine` fills the ledger and `run` starts the audit. `load::payload` defines the record format, and `analyze` explains lost records.
 
 pub(crate) mod apps;
 pub mod check;

@@ -1,8 +1,9 @@
-//! Reads every partition to its end, from its leader, and has each checked against the ledger.
+//! Reads every partition from its leader and checks it against the ledger. `run` calls it after the load has ended and all faults are
+//! undone.
 //!
-//! One task per leader, one partition at a time: what a partition holds is in memory only while it is read. The end of a log is where its high
-//! watermark and its last offset are one, and stay so until all others have been read, too. What cannot be read within the bound is told as
-//! unread, with the reason. Not here: what is checked (`check`). Called by `run`, once the load is over and all faults are healed.
+//! There is one task per leader, reading one partition at a time, so a partition's contents are in memory only during its read. A log is
+//! complete when its high watermark equals its log end offset and it does not grow while the others are read. A partition that cannot be
+//! read in time is reported as unread, with the reason.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,51 +19,51 @@ use crate::clock::{Clock, Moment};
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, ErrorCode, NO_TOPIC_ID, Security, Traffic};
 
-/// Name of the reader in brokers' logs.
+/// The reader's `client.id`, as shown in broker logs.
 pub const CLIENT_ID: &str = "chaos-audit";
-/// Pause between two rounds over partitions that could not be read yet.
+/// Delay between passes over the partitions that could not be read yet.
 const ROUND: Duration = Duration::from_millis(250);
-/// Stretches of lost records that are told of each partition; all are counted.
+/// Maximum ranges of lost records reported per partition. All lost records are counted.
 const LOST_MAX: usize = 1_000;
 
-/// What is read, and by when.
+/// The scope and time limit of an audit.
 #[derive(Clone, Debug)]
 pub struct Job {
-    /// The clock.
+    /// The run's clock.
     pub clock: Clock,
-    /// How brokers' listeners are secured.
+    /// Security settings of the brokers' listeners.
     pub security: Security,
-    /// Where each broker is reached.
+    /// The address of each broker.
     pub brokers: BTreeMap<BrokerId, HostPort>,
-    /// Topics that are read; those of the ledger are read, too.
+    /// Topics to read, in addition to those in the ledger.
     pub topics: BTreeSet<TopicName>,
-    /// Longest that reading may take.
+    /// Time limit for the whole read.
     pub within: Duration,
 }
 
-/// How far reading is.
+/// Progress counters of an audit.
 #[derive(Debug, Default)]
 pub struct Progress {
-    /// Records that were read.
+    /// Records read so far.
     pub records: AtomicU64,
-    /// Partitions that were read to their end.
+    /// Partitions read to their end.
     pub partitions_read: AtomicU64,
-    /// All of them, as far as they are known.
+    /// Total number of known partitions.
     pub partitions: AtomicU64,
 }
 
-/// What was read.
+/// The result of reading all partitions.
 #[derive(Debug, Default)]
 pub struct Reading {
-    /// Partitions that were read to their end, or are gone.
+    /// Partitions that were read to their end or no longer exist.
     pub read: BTreeMap<TopicPartition, PartitionFindings>,
-    /// Those that could not be read, and why.
+    /// Partitions that could not be read, with the reason.
     pub unread: BTreeMap<TopicPartition, String>,
-    /// Bytes that came.
+    /// Response bytes received.
     pub bytes: u64,
 }
 
-/// What a view says of the partitions that are to be read.
+/// The partitions to read, classified by a Metadata response.
 #[derive(Debug, Default)]
 struct Sorted {
     by_leader: BTreeMap<BrokerId, Vec<Place>>,
@@ -70,7 +71,7 @@ struct Sorted {
     waiting: BTreeMap<TopicPartition, String>,
 }
 
-/// Reads everything.
+/// Reads and checks all partitions of the job.
 pub async fn read(job: &Job, index: &Arc<Index>, progress: &Arc<Progress>) -> Reading {
     let traffic = Traffic::default();
     let bootstrap = job.brokers.values().cloned().collect();
@@ -110,7 +111,7 @@ impl Round<'_> {
         }
     }
 
-    /// Reads what is not read yet, and what has grown since; whether something is left.
+    /// Reads the partitions that are unread or have grown. Returns whether another pass is needed.
     async fn pass(&mut self, sorted: &Sorted) -> bool {
         let partitions = sorted.by_leader.values().map(Vec::len).sum::<usize>() + sorted.gone.len() + sorted.waiting.len();
         self.progress.partitions.store(partitions as u64, Ordering::Relaxed);
@@ -144,7 +145,7 @@ impl Round<'_> {
         }
         let mut left = !sorted.waiting.is_empty();
         while let Some(read) = leaders.join_next().await {
-            // A task that panicked has been told of by the panic hook.
+            // The panic hook has already reported a task that panicked.
             for (partition, outcome) in read.unwrap_or_default() {
                 left |= self.enter(partition, outcome);
             }
@@ -152,10 +153,10 @@ impl Round<'_> {
         left
     }
 
-    /// Whether it has to be read again.
+    /// Stores a partition's result. Returns whether another pass is needed.
     fn enter(&mut self, partition: TopicPartition, outcome: Result<Option<PartitionFindings>, ReadError>) -> bool {
         match outcome {
-            // It ends where it ended before.
+            // The log has not grown.
             Ok(None) => false,
             Ok(Some(findings)) => {
                 self.reading.unread.remove(&partition);
@@ -180,7 +181,7 @@ impl Round<'_> {
     }
 }
 
-/// Sorts all partitions of these topics, and those of the ledger, by who leads them.
+/// Groups the partitions of `topics` and of the ledger by leader.
 fn sorted(view: &ClusterView, topics: &[TopicName], index: &Index) -> Sorted {
     let mut sorted = Sorted::default();
     for name in topics {
@@ -217,7 +218,7 @@ fn sorted(view: &ClusterView, topics: &[TopicName], index: &Index) -> Sorted {
 
 type OfLeader = Vec<(TopicPartition, Result<Option<PartitionFindings>, ReadError>)>;
 
-/// Reads partitions of one leader; those that end where they were found to end are left.
+/// Reads one leader's partitions, skipping those that have not grown since the last pass.
 async fn read_leader(mut reader: LogReader, places: Vec<(Place, Option<i64>)>, against: Against) -> OfLeader {
     let mut outcomes = Vec::new();
     for (place, known_end) in places {

@@ -1,6 +1,6 @@
-//! Sets of record numbers: as bitmaps where they are dense, as short lists where they are sparse, as ranges where they are whole.
+//! Compressed sets of record sequence numbers (Roaring bitmaps).
 //!
-//! At most 16 bits a number, however a producer's records are spread over partitions, and next to nothing where they are not. Pure.
+//! A number takes at most 16 bits, however a producer's records are spread over partitions, and consecutive numbers take almost nothing.
 
 use std::io;
 use std::ops::{Bound, RangeInclusive};
@@ -8,20 +8,20 @@ use std::ops::{Bound, RangeInclusive};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use roaring::RoaringBitmap;
 
-/// Consecutive numbers from so many on are entered as one range: below it, one by one is quicker.
+/// Longer runs of consecutive numbers are inserted as a range. Shorter ones are faster one by one.
 const RUN_MIN: u32 = 8;
 
-/// A set of record numbers up to 2^32 - 1.
+/// A set of sequence numbers up to 2^32 - 1.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Sequences(RoaringBitmap);
 
 impl Sequences {
-    /// Enters a number; `false`: it was there.
+    /// Inserts a number. Returns `false` if it was already present.
     pub fn insert(&mut self, number: u32) -> bool {
         self.0.insert(number)
     }
 
-    /// Enters numbers, quickest where they are consecutive.
+    /// Inserts numbers. Fastest if they are consecutive.
     pub fn extend(&mut self, numbers: impl IntoIterator<Item = u32>) {
         let mut numbers = numbers.into_iter();
         let Some(first) = numbers.next() else { return };
@@ -47,43 +47,43 @@ impl Sequences {
         }
     }
 
-    /// How many there are.
+    /// The size of the set.
     #[must_use]
     pub fn len(&self) -> u64 {
         self.0.len()
     }
 
-    /// Whether there are none.
+    /// Whether the set is empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Whether the number is there.
+    /// Whether the set contains `number`.
     #[must_use]
     pub fn contains(&self, number: u32) -> bool {
         self.0.contains(number)
     }
 
-    /// How many are in both.
+    /// The size of the intersection with `other`.
     #[must_use]
     pub fn count_in(&self, other: &Self) -> u64 {
         self.0.intersection_len(&other.0)
     }
 
-    /// Those that are not in the other.
+    /// The numbers that are not in `other`.
     #[must_use]
     pub fn without(&self, other: &Self) -> Self {
         Self(&self.0 - &other.0)
     }
 
-    /// How many lie between both.
+    /// Counts the numbers strictly between `after` and `before`.
     #[must_use]
     pub fn count_between(&self, after: u32, before: u32) -> u64 {
         self.0.range_cardinality((Bound::Excluded(after), Bound::Excluded(before)))
     }
 
-    /// Roaring's portable format in Base64. An empty set is an empty text.
+    /// Roaring's portable format in Base64. An empty set is an empty string.
     pub(crate) fn encode(&self) -> String {
         let mut bytes = Vec::new();
         // Writing to memory cannot fail.
@@ -96,7 +96,7 @@ impl Sequences {
         if bytes.is_empty() { Ok(Self::default()) } else { RoaringBitmap::deserialize_from(&bytes[..]).map(Self) }
     }
 
-    /// Its numbers as ranges, in order.
+    /// The numbers as ascending ranges.
     pub fn ranges(&self) -> impl Iterator<Item = RangeInclusive<u32>> {
         let mut numbers = self.0.iter();
         std::iter::from_fn(move || numbers.next_range())

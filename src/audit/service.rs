@@ -1,11 +1,12 @@
-//! Whether the producers are being served right now. Each group reports once a second; `wait` for `clients-recovered` reads the reports.
+//! Tracks whether producers are currently being served. Each group reports once a second, and `wait` for `clients-recovered` reads the
+//! reports.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use crate::clock::Moment;
 
-/// The latest report of every producer group, by its name and the process that runs it.
+/// The latest report of every producer group, by group name and worker.
 #[derive(Debug, Default)]
 pub(crate) struct Service(Mutex<Reports>);
 
@@ -42,7 +43,7 @@ impl Service {
         self.reports().get(&(group.to_owned(), 0)).copied().unwrap_or_default()
     }
 
-    /// A lost worker must not keep a wait from ending.
+    /// Drops a lost worker's reports, so that they do not block a wait.
     pub(crate) fn forget(&self, worker: u32) {
         self.reports().retain(|(_, of), _| *of != worker);
     }
@@ -62,7 +63,8 @@ impl Service {
         if objections.is_empty() { Ok("no application is stalled".to_owned()) } else { Err(objections.join("; ")) }
     }
 
-    /// The groups that are served, if every active one is, judged by records sent after `since`. Otherwise which groups are not, and why.
+    /// `Ok` lists the served groups if every active group is served, judged by records sent after `since`. `Err` lists the others with
+    /// reasons.
     pub(crate) fn served_since(&self, since: Moment) -> Result<String, String> {
         let (mut served, mut unserved) = (Vec::new(), Vec::new());
         for ((name, worker), group) in self.reports().iter() {

@@ -1,4 +1,4 @@
-//! Hand-made histories: a log as brokers keep it, a ledger as clients fill it, and in each something planted that must be found, and nothing else.
+//! Each test builds a log and a ledger with one planted anomaly, and checks that exactly that anomaly is found.
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::records::{Compression, Record, RecordBatchEncoder, RecordEncodeOptions, TimestampType};
@@ -24,12 +24,12 @@ fn partition() -> TopicPartition {
     TopicPartition { topic: "orders".into(), partition: PartitionIndex(0) }
 }
 
-/// The value of a producer's record; due 1 ms after the one before.
+/// The value of a producer's record. Records are due 1 ms apart.
 fn value(producer: u32, number: u32) -> Vec<u8> {
     Payload::new(100, GROUP, ProducerIndex(producer), 7).write(u64::from(number), i64::from(number) * 1_000).to_vec()
 }
 
-/// A log that is being made.
+/// A log builder.
 struct Log {
     bytes: BytesMut,
     next: i64,
@@ -75,13 +75,13 @@ impl Log {
         self
     }
 
-    /// Offsets at which there is nothing.
+    /// Skips offsets.
     fn gap(mut self, offsets: i64) -> Self {
         self.next += offsets;
         self
     }
 
-    /// Read from this offset on, against what clients said.
+    /// Audits the log from `start` against the reported outcomes.
     fn check_from(self, start: i64, said: &[(u32, i32, Outcomes)]) -> PartitionFindings {
         self.check_against(start, &index(said))
     }
@@ -277,12 +277,12 @@ fn beyond_so_many_epochs_a_partition_is_still_counted_in_full() {
     let findings = log.check(&[(0, 0, acknowledged(0..1_500))]);
     assert_eq!(counts(&findings, 0), AuditCounts { acknowledged: 1_500, found: 1_499, lost: 1, ..AuditCounts::default() });
     assert_eq!(findings.partition.epochs.len(), EPOCHS_MAX);
-    // In which of the epochs that found no room it vanished, nobody kept.
+    // The epoch in which it was lost is beyond the limit, so it is unknown.
     let [lost] = &findings.lost[..] else { panic!("{:?}", findings.lost) };
     assert_eq!((lost.first_sequence, lost.place), (1_250, LostPlace::SinceEpoch { epoch: LeaderEpoch(999) }));
 }
 
-/// A second producer has written but in epochs whose beginnings nobody kept.
+/// The second producer wrote only in epochs beyond the limit, whose start offsets are not stored.
 #[test]
 fn beyond_so_many_epochs_nothing_is_said_of_where_they_begin() {
     let log = (0..1_200_u32).fold(Log::new(), |log, number| log.epoch(i32::try_from(number).unwrap()).batch(0, [number]));
@@ -362,7 +362,7 @@ fn an_applications_batches_must_be_where_they_were_acknowledged() {
                 .into_iter()
                 .for_each(|(offset, fingerprint)| claims.acknowledged(&partition(), offset, &header(fingerprint, 1)));
             claims.doubtful(&partition(), &header(log[1].1, 1));
-            // Overwritten by another batch, and beyond the end.
+            // One is overwritten by another batch, and one is beyond the end of the log.
             claims.acknowledged(&partition(), 3, &header(7, 1));
             claims.acknowledged(&partition(), 4, &header(8, 5));
         });

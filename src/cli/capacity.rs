@@ -108,7 +108,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     let outcome = runs.until_found(&mut search).await;
     screen.clear();
     if search.runs.is_empty() {
-        // Only empty directories can be removed like this.
+        // `remove_dir` removes only empty directories.
         let _ = [folder.join(RUNS), folder].map(std::fs::remove_dir);
     } else if arguments.json {
         write!(Output::stdout(), "{}", report::json(&search))?;

@@ -1,4 +1,4 @@
-//! `chaos clean`: removes the clusters of killed runs, or restores an existing one. It touches only what has our label or prefix.
+//! `chaos clean`: removes the clusters of killed runs, or restores an existing cluster. It touches only resources with our label or prefix.
 
 use std::io::Write;
 
@@ -35,16 +35,15 @@ pub(super) struct CleanArgs {
 /// Runs the command.
 ///
 /// # Errors
-/// [`crate::cluster::ClusterError`] if the engine does not answer or something cannot be removed; what `out` says if it cannot be
-/// written to.
+/// [`crate::cluster::ClusterError`] if the container engine does not respond or a removal fails; an I/O error if `out` cannot be written.
 pub(super) async fn run(args: &CleanArgs, out: &mut dyn Write) -> anyhow::Result<Exit> {
     if let Some(endpoint) = args.cluster.endpoint()? {
-        // The cluster must be restored even if nobody reads the output.
+        // Ignore write errors: the cluster must be restored even if the output is closed.
         let mut report = |line| _ = writeln!(out, "{line}");
         existing::clean(&endpoint, &existing::journal_directory()?, Scope { all: args.all, dry_run: args.dry_run }, &mut report).await?;
         return Ok(Exit::Success);
     }
-    // Without a home directory no run has written a journal.
+    // Without a home directory, no run can have written a journal.
     if let Ok(journals) = existing::journal_directory() {
         existing::unfinished(&journals, None)?.iter().try_for_each(|line| writeln!(out, "{line}"))?;
     }
@@ -72,6 +71,6 @@ pub(super) async fn run(args: &CleanArgs, out: &mut dyn Write) -> anyhow::Result
             }
         }
     }
-    // The others are tried all the same; the first error is the one to tell.
+    // All removals were attempted. Report the first error.
     failed.into_iter().next().map_or(Ok(Exit::Success), |error| Err(error.into()))
 }

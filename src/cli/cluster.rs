@@ -1,4 +1,4 @@
-//! `chaos cluster up|down|status`: clusters that outlive the command, for trying things by hand and for `chaos run --reuse`.
+//! `chaos cluster up|down|status`: clusters that outlive the command, for manual experiments and `chaos run --reuse`.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -21,12 +21,12 @@ use crate::plan::{self, PlanError};
 use crate::run::Permissions;
 use crate::ui::colour::{Painter, Tone};
 
-/// Kafka's version where nobody says.
+/// The default Kafka version.
 pub(super) const KAFKA_DEFAULT: &str = "4.3.0";
-/// What a node gets where no plan says: the plan language's own defaults.
+/// Node memory and heap without a plan. These match the plan defaults.
 const MEMORY_BYTES: u64 = 768 << 20;
 const HEAP_BYTES: u64 = 384 << 20;
-/// Lines of progress that wait to be shown.
+/// Capacity of the progress queue.
 const PROGRESS_MAX: usize = 256;
 
 /// Arguments of `chaos cluster`.
@@ -108,7 +108,7 @@ fn property(text: &str) -> Result<(String, String), String> {
 /// Runs the command.
 ///
 /// # Errors
-/// [`crate::cluster::ClusterError`] if the engine, the image or the cluster fails; what `out` says if it cannot be written to.
+/// [`crate::cluster::ClusterError`] if the container engine, the image or the cluster fails; an I/O error if `out` cannot be written.
 pub(super) async fn run(args: ClusterArgs, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
     let painter = Painter { enabled: colour };
     match args.command {
@@ -130,7 +130,7 @@ async fn up(args: &UpArgs, out: &mut dyn Write, painter: Painter) -> anyhow::Res
     let clock = Clock::real();
     let run = RunId::fresh(&clock);
     let (told, mut steps) = mpsc::channel(PROGRESS_MAX);
-    // A line that does not fit is not worth waiting for.
+    // Drop progress lines rather than block when the queue is full.
     let progress = Arc::new(move |step: Progress| drop(told.try_send(step)));
     let options = UpOptions { keep: true, ..UpOptions::new(clock, progress) };
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
@@ -174,7 +174,7 @@ fn show_started(cluster: &DockerCluster, out: &mut dyn Write) -> anyhow::Result<
 fn spec_of(args: &UpArgs) -> Result<ClusterConfig, PlanError> {
     if let Some(path) = &args.plan {
         let spec = plan::read_file(path)?.plan.cluster;
-        // There are no steps here that could add a broker.
+        // No steps run here, so no broker joins later.
         return Ok(ClusterConfig { kafka: args.kafka.clone().unwrap_or(spec.kafka), joining: 0, ..spec });
     }
     let layout = match (args.brokers, args.controllers) {
@@ -215,7 +215,7 @@ async fn down(run: Option<&str>, out: &mut dyn Write) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-/// Which cluster goes.
+/// The cluster that `down` removes.
 #[derive(Debug, PartialEq, Eq)]
 enum Choice {
     This(String),
@@ -223,7 +223,7 @@ enum Choice {
     Refused(String),
 }
 
-/// The one that is named, even if somebody works with it; without a name the only one that nobody works with.
+/// Selects the named cluster even if it is in use. Without a name, selects the only cluster that is not in use.
 fn choose(named: Option<&str>, runs: &BTreeMap<String, RunObjects>) -> Choice {
     if let Some(named) = named {
         return match runs.contains_key(named) {

@@ -12,7 +12,7 @@ use super::exit::UsageError;
 use crate::kafka::net::security::Security;
 use crate::kafka::properties;
 
-/// The limit for the properties file and for each store.
+/// The size limit for the properties file and for each key or trust store.
 const FILE_MIB_MAX: usize = 4;
 
 /// Reads the file and the stores that it names. As with Kafka's tools, their paths are relative to the working directory.

@@ -1,6 +1,6 @@
-//! Audits what consumer groups processed and what transactions wrote, against the logs as they are at the end. Pure.
+//! Audits the offsets that consumer groups processed and the records that transactions wrote against the final logs. No I/O.
 //!
-//! `shape` learns each log while the audit reads it, `offsets` compares a group's ranges with it, and `transactions` checks atomicity.
+//! `shape` summarizes each log while the audit reads it, `offsets` compares a group's ranges with it, and `transactions` checks atomicity.
 
 mod offsets;
 pub(super) mod shape;
@@ -21,12 +21,12 @@ use crate::record::groups::{GroupAudit, GroupEvent};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Segment {
     pub(crate) offsets: Range<u64>,
-    /// Of its first and last record.
+    /// Fingerprints of the first and last record.
     pub(crate) fingerprints: Option<[u32; 2]>,
     pub(crate) times_us: [i64; 2],
 }
 
-/// What a group did with one partition.
+/// A group's progress on one partition.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct History {
     /// In order of time.
@@ -50,7 +50,7 @@ pub(crate) struct GroupHistory {
     pub(crate) incomplete: Option<String>,
 }
 
-/// What applications, consumer groups and transactional producers leave for the audit.
+/// The audit inputs from applications, consumer groups and transactional producers.
 #[derive(Debug, Default)]
 pub(crate) struct Claims {
     pub(crate) apps: super::apps::Apps,
@@ -82,7 +82,7 @@ impl Claims {
 }
 
 impl GroupHistory {
-    /// Why the logs do not show what the group was owed.
+    /// The reason, if any, why the logs do not show which records the group should have received.
     fn obstacle(&self, logs: &Logs<'_>, deleted: &BTreeSet<TopicName>) -> Option<String> {
         let topics: BTreeSet<&TopicName> = self.partitions.keys().map(|partition| &partition.topic).chain(&self.output).collect();
         let unread = logs.unread.iter().find(|(partition, _)| topics.contains(&partition.topic));
@@ -116,7 +116,7 @@ impl GroupHistory {
                 lost += (owed - copies.committed - copies.open).len();
             }
         }
-        // Copies that were deleted from the output cannot be told from lost ones.
+        // Copies that were deleted from the output cannot be distinguished from lost ones.
         let is_whole = |topic: &TopicName| logs.shapes.iter().all(|(partition, log)| partition.topic != *topic || log.offsets.start == 0);
         let known = |count| self.output.as_ref().is_some_and(is_whole).then_some(count);
         events.push(GroupEvent::Audited(GroupAudit { incomplete, unread, output_duplicated: known(duplicated), output_lost: known(lost) }));

@@ -82,7 +82,7 @@ fn truncation(segment: &Segment, next: Option<&Segment>, log: &LogShape) -> u64 
         start
     } else if differs(end - 1, 1) {
         let within = |offset: &u64| (start.max(log.offsets.start) + 1..end).contains(offset);
-        // Of several epochs, the client that noticed the truncation shows which one it was.
+        // If several epochs qualify, the offset at which the client resumed identifies the right one.
         let resumed = next.map(|next| next.offsets.start).filter(|offset| within(offset) && log.epochs.contains(offset));
         resumed.or(log.epochs.iter().copied().rfind(within)).unwrap_or(log.offsets.end.min(end - 1))
     } else {

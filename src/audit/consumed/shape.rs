@@ -1,4 +1,4 @@
-//! What one partition's log holds, as sets of offsets: data, aborted and undecided records, and the contents of transactions.
+//! The contents of one partition's log as sets of offsets: data, aborted and undecided records, and the records of each transaction.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
@@ -15,7 +15,7 @@ pub(crate) struct LogShape {
     /// The first offset of each leader epoch.
     pub(super) epochs: Vec<u64>,
     pub(super) fingerprints: BTreeMap<u64, u32>,
-    /// Every record but the markers.
+    /// All records except transaction markers.
     pub(super) data: RoaringTreemap,
     pub(super) aborted: RoaringTreemap,
     /// By `GROUP/TOPIC/PARTITION` of the source.
@@ -36,7 +36,7 @@ pub(super) struct Copies {
     pub(super) open: RoaringTreemap,
 }
 
-/// The numbers of one producer's transactional records, by their marker.
+/// The sequence numbers of one producer's transactional records, by transaction outcome.
 #[derive(Debug, Default)]
 pub(super) struct Numbers {
     pub(super) committed: RoaringBitmap,
@@ -107,7 +107,7 @@ impl LogShape {
         Self { offsets, epochs, probes: BTreeSet::new(), ..self }
     }
 
-    /// The records that a consumer is owed. Offsets below the log's start are assumed to have been records.
+    /// The records that a consumer should receive. Offsets below the log start offset are assumed to have been records.
     pub(super) fn visible(&self, reads_committed: bool) -> RoaringTreemap {
         let mut visible = if reads_committed { &self.data - &self.aborted } else { self.data.clone() };
         visible.insert_range(..self.offsets.start);

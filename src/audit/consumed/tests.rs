@@ -1,4 +1,4 @@
-//! Each finding is planted in a small history and must be caught, and nothing else.
+//! Each test plants an anomaly in a small history and checks that exactly that anomaly is found.
 
 use proptest::prelude::*;
 

@@ -13,10 +13,10 @@ use crate::record::groups::{GroupEvent, TransactionCounts, TransactionOutcome};
 /// The Java driver sends the fields as an array, in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Transaction {
-    /// The numbers of its first and last record.
+    /// `first` and `last` are the sequence numbers of its first and last record.
     pub(crate) first: u32,
     pub(crate) last: u32,
-    /// How many of them the client accepted.
+    /// Number of records that the client accepted.
     pub(crate) records: u32,
     pub(crate) outcome: TransactionOutcome,
     pub(crate) duration_us: u64,
@@ -28,14 +28,14 @@ type Logs<'a> = (&'a BTreeMap<TopicPartition, LogShape>, bool);
 pub(crate) struct Transactions(BTreeMap<String, BTreeMap<ProducerIndex, Vec<Transaction>>>);
 
 impl Transactions {
-    /// A transaction is entered as indeterminate before it ends, and again with its outcome.
+    /// A transaction is recorded as indeterminate before it ends, and again with its outcome.
     pub(crate) fn enter(&mut self, group: &str, producer: ProducerIndex, transaction: Transaction) {
         let known = self.0.entry(group.to_owned()).or_default().entry(producer).or_default();
         known.pop_if(|last| last.first == transaction.first);
         known.push(transaction);
     }
 
-    /// Adds those of other producers.
+    /// Adds the transactions of other producers.
     pub(crate) fn merge(&mut self, more: Self) {
         more.0.into_iter().for_each(|(group, producers)| self.0.entry(group).or_default().extend(producers));
     }
@@ -44,7 +44,7 @@ impl Transactions {
         self.0.is_empty()
     }
 
-    /// `logs` come with whether no topic was deleted. Without them, atomicity is unknown.
+    /// The flag in `logs` is true if no topic was deleted. Without logs, atomicity is unknown.
     pub(crate) fn facts(&self, logs: Option<Logs<'_>>) -> Vec<Fact> {
         let of_group = |(group, producers): (&String, &BTreeMap<ProducerIndex, Vec<Transaction>>)| {
             let not_atomic = logs.and_then(|logs| producers.iter().map(|(producer, all)| not_atomic(group, *producer, all, logs)).sum());

@@ -1,6 +1,6 @@
-//! Groups the affected records of a flow by kind and time, with a few examples each. Pure.
+//! Groups the affected records of a flow by kind and time, with a few examples each. No I/O.
 //!
-//! The check keeps no text of IDs, so the examples get theirs from a second read of the input.
+//! The check does not store the text of IDs, so the examples get it from a second read of the input.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -14,11 +14,11 @@ use crate::record::effects::{Example, FindingKind, FlowFinding};
 
 const EXAMPLES_MAX: usize = 3;
 
-/// Of one kind. More are merged across wider gaps.
+/// Maximum findings per kind. If there are more, they are merged across wider gaps.
 const FINDINGS_MAX: usize = 20;
 const GAP_MS: i64 = 3_000;
 
-/// Replayed timestamps can be spread over weeks. Beyond this many, a record joins the nearest earlier second.
+/// Replayed timestamps can span weeks. Beyond this many distinct seconds, a record joins the nearest earlier second.
 const SECONDS_MAX: usize = 100_000;
 
 #[derive(Debug, Default)]
@@ -46,7 +46,7 @@ impl Span {
 #[derive(Debug, Default)]
 pub(super) struct Findings(BTreeMap<FindingKind, BTreeMap<i32, Span>>);
 
-/// The findings that want each input as an example, by its slot.
+/// For each input slot, the findings that use it as an example.
 pub(super) type Wanted = BTreeMap<u32, Vec<usize>>;
 
 impl Findings {
@@ -98,7 +98,7 @@ fn merged(spans: impl IntoIterator<Item = Span>, gap_ms: i64) -> Vec<Span> {
     merged
 }
 
-/// The examples that still lack their ID and place.
+/// The examples that still lack their ID and location.
 #[derive(Debug)]
 pub(crate) struct Unnamed {
     inputs: Inputs,
@@ -116,7 +116,7 @@ impl Unnamed {
         self.wanted.is_empty()
     }
 
-    /// Takes the inputs again. Ends the read when every example is complete.
+    /// Processes an input during the second read. Ends the read when every example is complete.
     pub(crate) fn input(&mut self, partition: &TopicPartition, entry: &Entry<'_>, findings: &mut [FlowFinding]) -> ControlFlow<()> {
         let slot = ids::of_input(&self.source, self.seed, partition, entry).and_then(|id| self.inputs.find(id));
         for finding in slot.and_then(|slot| self.wanted.remove(&slot)).unwrap_or_default() {

@@ -1,4 +1,4 @@
-//! Finds the IDs in records and in the lines of a command. Pure.
+//! Extracts IDs from records and from a command's output lines. No I/O.
 
 use std::borrow::Cow;
 use std::hash::{DefaultHasher, Hasher};
@@ -97,7 +97,7 @@ pub(super) fn of_line(source: &IdSource, line: &[u8], found: &mut dyn FnMut(Id))
     }
 }
 
-/// Takes a line that a command printed before the run. Returns whether it has an ID that this run can generate.
+/// Processes a line that a command printed before the run. Returns whether it has an ID that this run can generate.
 pub(crate) fn stale_ids(source: &IdSource, seed: u64, line: &[u8], named: &mut FxHashSet<u64>) -> bool {
     let mut is_stale = false;
     of_line(source, line, &mut |id| match id {

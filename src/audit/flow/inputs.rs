@@ -1,4 +1,4 @@
-//! The inputs of a flow in the order of their logs, and the way from an ID to its input. Pure.
+//! The inputs of a flow in log order, with an index from ID to input. No I/O.
 
 use std::ops::ControlFlow;
 
@@ -24,7 +24,7 @@ pub(super) enum State {
     Unread,
     /// An application that commits no offsets has received it.
     Fetched,
-    /// The wire has shown no reader of its partition.
+    /// No reader of its partition was seen on the wire.
     Unseen,
     DeadLettered,
 }
@@ -33,7 +33,7 @@ pub(super) enum State {
 pub(super) struct Input {
     pub(super) at_ms: i32,
     key: u16,
-    /// Any more are in [`Inputs::more_outputs`].
+    /// Saturates; the overflow is in [`Inputs::more_outputs`].
     outputs: u8,
     pub(super) state: State,
 }
@@ -45,7 +45,7 @@ impl Input {
     }
 }
 
-/// The records with one ID that each call for an output.
+/// The records that share an ID and each require an output.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Sends {
     pub(super) all: u64,
@@ -60,14 +60,14 @@ impl Sends {
 
 #[derive(Debug, Default)]
 pub(super) struct Inputs {
-    /// An input's place here is its slot.
+    /// An input's index here is its slot.
     list: Vec<Input>,
     generated: FxHashMap<(Author, u64), Box<[u32; PAGE as usize]>>,
     named: FxHashMap<u64, u32>,
-    /// Only of the IDs with more than one.
+    /// Only for IDs with more than one record.
     sends: FxHashMap<u32, Sends>,
     more_outputs: FxHashMap<u32, u64>,
-    /// The partition that is being read, and the first slot of each.
+    /// The partition being read, and the first slot of each partition.
     partition: Option<(TopicPartition, Option<Position>)>,
     partition_starts: Vec<usize>,
     /// The numbers of that partition's keys, by their hash.
@@ -90,7 +90,7 @@ impl Inputs {
         !self.has_untracked_keys
     }
 
-    /// Precedes [`Self::add`].
+    /// Call this before [`Self::add`].
     pub(super) fn state_at(&mut self, readers: &Readers, partition: &TopicPartition, offset: i64) -> State {
         if self.partition.as_ref().is_none_or(|(current, _)| current != partition) {
             self.partition = Some((partition.clone(), readers.positions.get(partition).copied()));
@@ -106,7 +106,7 @@ impl Inputs {
         }
     }
 
-    /// A copy calls for no output of its own.
+    /// A copy requires no output of its own.
     pub(super) fn add(&mut self, id: Id, at_ms: i32, key: Option<&[u8]>, state: State, is_copy: bool) -> ControlFlow<()> {
         let slot = match id {
             Id::Generated(RecordId { author, sequence }) => {
@@ -132,7 +132,7 @@ impl Inputs {
 
     fn key_number(&mut self, id: Id, key: &[u8]) -> u16 {
         let hash = ids::hash(key);
-        // A key that holds the ID belongs to one input, so it has no order.
+        // A key that contains the ID is unique to one input, so there is no order to check.
         if id == Id::Named(hash) || RecordId::all_in(key).any(|own| Id::Generated(own) == id) {
             return NO_KEY;
         }

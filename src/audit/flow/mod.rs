@@ -1,6 +1,6 @@
-//! Whether every input of a flow had its effect. Pure.
+//! Checks that every input of a flow had its effect. No I/O.
 //!
-//! All inputs come first, partition by partition, and then the outputs. An input takes 8 bytes, and its generated ID 4 more.
+//! All inputs are read first, partition by partition, and then the outputs. An input takes 8 bytes, and its generated ID 4 more.
 
 mod findings;
 mod ids;
@@ -27,7 +27,7 @@ use crate::model::{FlowSpec, IdSource};
 use crate::record::effects::{Example, FindingKind, FlowCounts, FlowLatency, FlowOutcome};
 use crate::record::histogram::LatencyHistogram;
 
-/// What a check needs beside the records.
+/// The inputs of a check other than the records.
 #[derive(Debug)]
 pub(crate) struct Setup {
     pub(crate) spec: FlowSpec,
@@ -81,7 +81,7 @@ impl FlowCheck {
         entry.record.timestamp_ms.saturating_sub(self.setup.origin_ms).clamp(i32::MIN.into(), i32::MAX.into()) as i32
     }
 
-    /// Ends the read at the limit of inputs.
+    /// Ends the read at the input limit.
     pub(crate) fn input(&mut self, partition: &TopicPartition, entry: &Entry<'_>) -> ControlFlow<()> {
         let mark = Mark::of(entry.headers);
         if mark == Some(Mark::Poison) {
@@ -94,7 +94,7 @@ impl FlowCheck {
         };
         self.tally.stale += u64::from(matches!(id, Id::Named(hash) if self.setup.stale.contains(&hash)));
         let state = self.inputs.state_at(&self.setup.readers, partition, entry.record.offset);
-        // Data can use one ID for several events, but a generated ID belongs to one record.
+        // User data can reuse an ID for several events, but a generated ID belongs to one record.
         let is_copy = mark.is_some() || matches!(id, Id::Generated(_));
         self.inputs.add(id, self.time_ms(entry), entry.record.key, state, is_copy)
     }
@@ -141,7 +141,7 @@ impl FlowCheck {
         }
     }
 
-    /// One line that a command has printed. Its text can be a payload, so it is never an example.
+    /// Processes one line of a command's output. It may contain a payload, so it is never quoted as an example.
     pub(crate) fn line(&mut self, source: &IdSource, number: u64, line: &[u8]) {
         if line.trim_ascii().is_empty() {
             return;
@@ -155,7 +155,7 @@ impl FlowCheck {
         self.named.iter().for_each(|slot| _ = self.inputs.count_output(*slot));
     }
 
-    /// A dead letter is usually the input itself, so it has its ID in the same place.
+    /// A dead letter is usually the input record itself, so its ID is in the same location.
     pub(crate) fn dead_letter(&mut self, source: &IdSource, partition: &TopicPartition, entry: &Entry<'_>) {
         self.look_up_record(source, partition, entry);
         self.named.iter().for_each(|slot| self.inputs.set_dead_lettered(*slot));

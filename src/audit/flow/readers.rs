@@ -1,4 +1,4 @@
-//! How far the applications had got through their input when they stopped. It separates lag from loss. Pure.
+//! The applications' positions in their input when they stopped, used to distinguish lag from loss. No I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,18 +6,18 @@ use crate::ids::{TopicName, TopicPartition};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Position {
-    /// The first offset that it owed.
+    /// The first offset that the application had to process.
     pub(crate) start: i64,
     /// `None` if it commits no offsets.
     pub(crate) committed: Option<i64>,
     pub(crate) fetched: i64,
 }
 
-/// One application.
+/// The progress of one application.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Reading {
     pub(crate) positions: BTreeMap<TopicPartition, Position>,
-    /// The topics in which old records still waited.
+    /// Topics that still had old unprocessed records.
     pub(crate) behind: BTreeSet<TopicName>,
 }
 
@@ -25,14 +25,14 @@ pub(crate) struct Reading {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Readers {
     pub(crate) apps: Vec<String>,
-    /// Those of the slowest.
+    /// The positions of the slowest reader.
     pub(crate) positions: BTreeMap<TopicPartition, Position>,
-    /// Topics that can hold an input on its way to the output, such as a repartition topic, and in which old records still waited.
+    /// Intermediate topics, such as repartition topics, that still had old unprocessed records.
     pub(crate) behind: BTreeSet<TopicName>,
 }
 
 impl Readers {
-    /// `only` is the application that the flow names. `is_end` tells the topics that cannot be on the way.
+    /// `only` is the application that the flow names. `is_end` identifies topics that cannot be intermediate.
     pub(crate) fn of(from: &TopicName, only: Option<&str>, all: &BTreeMap<String, Reading>, is_end: impl Fn(&TopicName) -> bool) -> Self {
         let behind = all.values().flat_map(|reading| &reading.behind).filter(|topic| *topic != from && !is_end(topic)).cloned().collect();
         let mut readers = Self { behind, ..Self::default() };

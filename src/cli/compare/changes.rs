@@ -1,4 +1,4 @@
-//! `--vary` and `--along` in the order of the command line, which clap keeps only by their places.
+//! Parses `--vary` and `--along` in command-line order, which clap exposes only through argument indices.
 
 use clap::error::Error;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
@@ -8,7 +8,7 @@ use crate::plan::vary::Change;
 const VARY: &str = "vary";
 const ALONG: &str = "along";
 
-/// All changes, as they were given.
+/// All changes in command-line order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Changes(pub(super) Vec<Change>);
 

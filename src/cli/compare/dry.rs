@@ -1,4 +1,4 @@
-//! What a comparison will do and for how long, before anything is started. Makes text, prints nothing.
+//! Formats the dry-run output of a comparison: its variants, run order and estimated duration.
 
 use std::time::Duration;
 
@@ -7,11 +7,11 @@ use crate::analyze::compare::{runs_min, runs_needed};
 use crate::plan::vary::Variant;
 use crate::run::compare::{Manifest, Pace, Role, RunEntry, State, time_words};
 
-/// Main figures that most plans have.
+/// The number of primary metrics in a typical plan.
 const MAIN_FIGURES: f64 = 15.0;
 
-/// The text, with a line end. `states` are those of the runs that are there, empty if it was not begun; `again`: those that cannot be used are
-/// made anew.
+/// Returns the text with a trailing newline. `states` describes the existing runs and is empty for a new comparison. With `again`, unusable
+/// runs are repeated.
 pub(super) fn text(manifest: &Manifest, cells: &[Variant], states: &[State], again: bool) -> String {
     let loads: Vec<Duration> = cells.iter().map(|cell| cell.checked.plan.timeline().end_at.expected).collect();
     let is_left = |run: &RunEntry| states.get(place(run)).is_none_or(|state| state.is_missing(again));
@@ -60,17 +60,17 @@ pub(super) fn text(manifest: &Manifest, cells: &[Variant], states: &[State], aga
     lines.join("\n") + "\n"
 }
 
-/// Flaws of the variants' plans that are worth fixing before the runs start.
+/// Problems in the variants' plans that should be fixed before the runs start.
 pub(super) fn warnings(cells: &[Variant]) -> Vec<String> {
     refresh::warnings(&cells.iter().map(|cell| Schedule::of(&cell.checked.plan)).collect::<Vec<_>>())
 }
 
-/// A run's place among all of them, from 0.
+/// The zero-based index of a run.
 fn place(run: &RunEntry) -> usize {
     usize::try_from(run.number).map_or(usize::MAX, |number| number.saturating_sub(1))
 }
 
-/// `; 4 finished, 2 remaining`: what was begun. Empty: nothing was.
+/// Progress such as `; 4 finished, 2 remaining`. Empty if no run has started.
 fn there(states: &[State], left: usize, again: bool) -> String {
     let count = |is_it: fn(&State) -> bool| states.iter().filter(|state| is_it(state)).count();
     if count(|state| *state == State::Missing) == states.len() {
@@ -88,7 +88,7 @@ fn there(states: &[State], left: usize, again: bool) -> String {
     text
 }
 
-/// What so few runs cannot show; `None`: they are enough, or nothing is held against anything.
+/// A note on statistical power. `None` if there are enough runs or only one variant.
 fn advice(repeats: u32, cells: usize) -> Option<String> {
     let pairs = cells.checked_sub(1).filter(|pairs| *pairs > 0)?;
     let questions = 2.0 * MAIN_FIGURES * f64::from(u32::try_from(pairs).unwrap_or(u32::MAX));
@@ -101,7 +101,7 @@ fn advice(repeats: u32, cells: usize) -> Option<String> {
     is_few.then_some(text)
 }
 
-/// A cell without a name is the plan itself.
+/// A variant without a name is the unmodified plan.
 fn name_of(name: &str) -> &str {
     if name.is_empty() { "the plan" } else { name }
 }

@@ -1,28 +1,24 @@
-//! Arguments of `chaos compare` that do not go together, where clap cannot tell.
+//! Argument conflicts of `chaos compare` that clap cannot detect.
 
-/// Why the arguments make no comparison.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(in crate::cli) enum ArgumentsError {
-    /// An option for runs that are to be made, with folders of runs that are there.
+    /// An option for new runs was given with directories of recorded runs.
     #[error("{option} requires a plan, but {folder} is a directory of recorded results; remove the option or pass a plan")]
     NeedsPlan {
-        /// The option.
         option: &'static str,
-        /// The first folder.
+        /// The first directory.
         folder: String,
     },
-    /// An option for a comparison that was begun, without one.
+    /// An option for resuming was given without `--resume`.
     #[error("{option} requires --resume DIR")]
     NeedsResume {
-        /// The option.
         option: &'static str,
     },
-    /// Both say which versions of Kafka there are.
+    /// Two options set the Kafka version.
     #[error("--kafka {version} and {other} both set the Kafka version; remove one of them")]
     TwoVersions {
-        /// That of `--kafka`.
+        /// The value of `--kafka`.
         version: String,
-        /// The other option.
         other: String,
     },
 }

@@ -1,5 +1,5 @@
-//! `--kafka`, and whether it was written there or comes from the environment: what stands on the command line must be heeded or refused, what
-//! is in the environment for all commands gives way.
+//! The `--kafka` option and its source. A value on the command line must be applied or rejected. A value from the environment applies to
+//! all commands, so it yields to other options.
 
 use clap::error::Error;
 use clap::parser::ValueSource;
@@ -9,27 +9,26 @@ use super::error::ArgumentsError;
 use crate::plan::vary::Change;
 
 const KAFKA: &str = "kafka";
-/// The key that it sets.
+/// The plan key that the option sets.
 const KEY: &str = "cluster.kafka";
 
-/// The version, if there is one.
+/// The requested Kafka version, if any.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Kafka {
     version: Option<String>,
-    /// Whether it stands on the command line.
+    /// Whether it was given on the command line.
     is_written: bool,
 }
 
 impl Kafka {
-    /// Whether it was asked for in so many words.
     pub(super) fn is_written(&self) -> bool {
         self.is_written
     }
 
-    /// The changes with the version as the first of them: it is a key like any other, in the texts that the runs keep, and in the manifest.
+    /// Prepends the version to `changes`, so that it is recorded like any other key in the stored plans and the manifest.
     ///
     /// # Errors
-    /// Two options say which version it is.
+    /// Two options set the version.
     pub(super) fn with(&self, changes: &[Change]) -> Result<Vec<Change>, ArgumentsError> {
         let varied = changes.iter().find(|change| is_of_kafka(change));
         let Some(version) = &self.version else { return Ok(changes.to_vec()) };
@@ -41,7 +40,7 @@ impl Kafka {
     }
 }
 
-/// Whether a change is of the version.
+/// Whether a change sets the Kafka version.
 fn is_of_kafka(change: &Change) -> bool {
     let (Change::Vary(text) | Change::Along(text)) = change;
     let parts = |path: &str| path.split('.').map(|part| part.trim().trim_matches(['"', '\'']).to_owned()).collect::<Vec<_>>();

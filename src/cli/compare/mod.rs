@@ -1,6 +1,6 @@
-//! `chaos compare`: one plan with other values, run by run; or runs that are there already.
+//! `chaos compare`: runs variants of a plan repeatedly, or compares recorded runs.
 //!
-//! Reads the arguments and shows what came of them. Not here: carrying out (`run::compare`), statistics (`analyze::compare`).
+//! This module handles arguments and output. `run::compare` executes the runs, and `analyze::compare` has the statistics.
 
 mod changes;
 mod dry;
@@ -103,15 +103,15 @@ impl Arguments {
     }
 }
 
-/// How often a cell is run if nobody says.
+/// Default runs per variant.
 const REPEATS: u32 = 6;
-/// How often a cell may be run.
+/// Maximum runs per variant.
 const REPEATS_MAX: i64 = 1_000;
 
-/// Does it.
+/// Runs the command.
 ///
 /// # Errors
-/// Wrong arguments, a bad plan, or an environment in which it cannot be carried out.
+/// Invalid arguments, an invalid plan, or an environment in which it cannot run.
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let of_cells_there = || arguments.cells.first().and_then(|cell| cell.folders.first());
     if arguments.kafka.is_written()
@@ -131,7 +131,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     }
     arguments.workers()?;
     if arguments.again && arguments.resume.is_none() {
-        // Not clap's `requires`: what conflicts with `--resume` would lift it.
+        // Clap's `requires` would be lifted by any argument that conflicts with `--resume`.
         return Err(ArgumentsError::NeedsResume { option: "--again" }.into());
     }
     let baseline = arguments.gate.read(stored_subjects)?;
@@ -159,7 +159,7 @@ fn stored_subjects(folder: &Path) -> anyhow::Result<Vec<Subject>> {
     Ok(compare::gate::subjects(folder, &manifest)?)
 }
 
-/// A plan with other values.
+/// Runs the variants of a plan.
 async fn of_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyhow::Result<Finished> {
     let existing = arguments.cluster.connect().await?;
     let text = arguments.apps.text(path, existing.as_ref().map(|existing| existing.survey.brokers.len()))?;
@@ -178,7 +178,7 @@ async fn of_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyhow
     if let Some(change) = arguments.changes.0.iter().find(is_of_cluster).filter(|_| existing.is_some()) {
         return Err(UsageError(format!("{change}: an existing cluster cannot be varied; omit --bootstrap, or use a `config` step")).into());
     }
-    // A variant may name another `config-file`. The stored plan must hold them all.
+    // A variant may name another `config-file`, and the stored plan must embed all of them.
     let text = config_files::embed_for(path, &source.text, &vary::texts(&source.text, &changes)).map_err(PlanError::from)?;
     let base = plan::read(&source.path, &text).map_err(PlanError::from)?.plan;
     let mut cells = vary::variants(&base.source.path, &base.source.text, &changes)?;
@@ -199,10 +199,10 @@ async fn of_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyhow
     carry_out(opened, &cells, existing, permissions, &clock, arguments, globals).await
 }
 
-/// A comparison that was begun.
+/// Resumes a started comparison.
 async fn resume(folder: &Path, arguments: &Arguments, globals: Globals) -> anyhow::Result<Finished> {
     if arguments.dry_run {
-        // Neither takes the folder nor makes anything in it: another process may be at work there.
+        // Do not lock or write to the directory: another process may be using it.
         let manifest = Manifest::read(folder)?.ok_or_else(|| CompareError::NoComparison { folder: folder.to_owned() })?;
         return dry_run(&manifest, &manifest.variants(folder)?, &compare::states(folder, &manifest)?, arguments.again);
     }
@@ -241,7 +241,7 @@ async fn carry_out(
     let site = Site { existing: existing.as_ref(), workers: workers.as_ref() };
     let runs = Runs { folder: path, manifest, cells, again: arguments.again, site, permissions, screen: &screen, clock, stop: &stop };
     if let Err(error) = runs.carry_out().await {
-        // Whether anything is left the error says.
+        // The error message says whether any results remain.
         let _ = opened.remove_if_empty();
         return Err(error.into());
     }
@@ -262,13 +262,13 @@ async fn carry_out(
     let (all, path) = (opened.manifest.runs.len(), opened.path.clone());
     let next = if opened.remove_if_empty() { String::new() } else { format!("; resume with: chaos compare --resume {}", path.display()) };
     let text = format!("stopped after {} of {all} runs{next}", loaded.finished);
-    // The exit code says it to those who do not read.
+    // Ignore write errors: the exit code also reports the stop.
     let _ = writeln!(std::io::stderr(), "{}", globals.painter_for(&stderr).paint(Tone::Warning, &text));
     // Without a signal, an `[[abort-if]]` has stopped it.
     Ok((if stop.cause().is_some_and(|cause| cause.signal().is_some()) { Exit::Interrupted } else { Exit::Failed }, None))
 }
 
-/// Says where the comparison is, and what of it is there.
+/// Prints the comparison's directory and, when resuming, its progress.
 fn begin(opened: &Opened, again: bool, screen: &Screen) -> anyhow::Result<()> {
     let Opened { path, manifest, is_resumed, .. } = opened;
     if !is_resumed {
@@ -303,7 +303,7 @@ fn begin(opened: &Opened, again: bool, screen: &Screen) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What to do about runs of a comparison that cannot be used; `None`: there are none.
+/// How to repeat unusable runs; `None` if there are none.
 fn advice(folder: &Path, manifest: &Manifest) -> Result<Option<String>, CompareError> {
     let unusable = compare::states(folder, manifest)?.into_iter().filter(|state| matches!(state, State::Unusable(_))).count();
     let text = format!(
@@ -314,7 +314,7 @@ fn advice(folder: &Path, manifest: &Manifest) -> Result<Option<String>, CompareE
     Ok((unusable > 0).then_some(text))
 }
 
-/// Runs that are there already; or a comparison that is.
+/// Reports on recorded runs or a recorded comparison.
 fn of_folders(folders: &[PathBuf], arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let options = [
         ("--vary", !arguments.changes.0.is_empty()),
@@ -348,12 +348,12 @@ fn of_folders(folders: &[PathBuf], arguments: &Arguments, globals: Globals) -> a
     tell_folders(&compare::of_folders(folders)?, arguments, globals, None, Files::None)
 }
 
-/// Runs that are there already, in cells as they are told.
+/// Reports on recorded runs, grouped into variants by `--cell`.
 fn of_cells(cells: &[CellOfFolders], arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     tell_folders(&compare::of_cells(cells)?, arguments, globals, None, Files::None)
 }
 
-/// Writes into `--out`; where none is given, as `files` says.
+/// Writes the report to `--out` if given, otherwise as `files` specifies.
 fn tell_folders(
     cells: &[CellRuns],
     arguments: &Arguments,
