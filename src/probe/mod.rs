@@ -1,6 +1,6 @@
 //! Polls the controller and each broker for its own view of the metadata during a run.
 //!
-//! [`Prober`] runs these tasks on one thread:
+//! `Prober` runs these tasks on one thread:
 //!
 //! - a tail of the KRaft metadata log (`kafka::raft`)
 //! - `quorum`, for how far each node has fetched that log
