@@ -1,7 +1,7 @@
-//! The only place that reads time.
+//! The only module that reads the time.
 //!
-//! Everything else takes a [`Moment`] (pure code) or a [`Clock`] (shells). Not a scheduler: sleeping is the caller's, through
-//! [`Clock::instant_of`]. The real clock reads tokio's, so that a test with tokio's paused time drives it too.
+//! Pure code takes a [`Moment`], and I/O code a [`Clock`]. Callers sleep through [`Clock::instant_of`]. The real clock reads tokio's, so
+//! that tokio's paused time drives it in tests.
 
 #[cfg(test)]
 pub(crate) mod loopback;
@@ -10,12 +10,12 @@ use std::ops::{Add, Sub};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// A point on the process's monotonic clock, in microseconds since the clock was made (plus a fixed start, so that subtracting a
-/// configured age never underflows).
+/// A point on the process's monotonic clock, in microseconds since the clock was created. It includes a fixed offset, so that subtracting a
+/// configured age never underflows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Moment(pub u64);
 
-/// What a real clock's first reading is: one day, so that `moment - 300 s` stays a valid moment.
+/// The first reading of a clock: one day, so that `moment - 300 s` is still a valid moment.
 const FIRST_READING_US: u64 = 86_400_000_000;
 
 impl Moment {
@@ -56,7 +56,7 @@ impl Sub<Duration> for Moment {
     }
 }
 
-/// Reads time. Cheap to clone; all clones share one origin.
+/// A time source. Cheap to clone; all clones share one origin.
 #[derive(Clone, Debug)]
 pub struct Clock(Source);
 
@@ -80,7 +80,7 @@ impl Clock {
         Self(Source::Manual(std::sync::Arc::new(AtomicU64::new(FIRST_READING_US))))
     }
 
-    /// The present moment.
+    /// The current moment.
     #[must_use]
     #[allow(clippy::disallowed_methods, reason = "this is the one place that reads time")]
     pub fn now(&self) -> Moment {
@@ -92,17 +92,17 @@ impl Clock {
         }
     }
 
-    /// Moves a manual clock forward; a real clock is left alone.
+    /// Advances a manual clock. Has no effect on a real clock.
     pub fn advance(&self, span: Duration) {
         if let Source::Manual(at) = &self.0 {
             at.fetch_add(micros(span), Ordering::Relaxed);
         }
     }
 
-    /// The tokio instant to sleep until, for a moment of this clock.
+    /// Converts a moment to a tokio instant, for sleeping.
     ///
     /// # Panics
-    /// On a manual clock, which nothing can sleep on.
+    /// On a manual clock, which does not support sleeping.
     #[must_use]
     pub fn instant_of(&self, moment: Moment) -> tokio::time::Instant {
         match &self.0 {
@@ -111,8 +111,8 @@ impl Clock {
         }
     }
 
-    /// Wall-clock time of a moment, for stamps that people read and for joining with brokers' logs. Follows the monotonic clock
-    /// from one reading at the start: a step of the system's clock during a run does not show.
+    /// Wall-clock time of a moment, for display and for correlation with broker logs. It is derived from one reading at the start, so later
+    /// steps of the system clock do not affect it.
     #[must_use]
     pub fn wall_time_of(&self, moment: Moment) -> SystemTime {
         match &self.0 {
@@ -121,8 +121,8 @@ impl Clock {
         }
     }
 
-    /// By how much the machine's wall clock is now ahead of [`Self::wall_time_of`], in microseconds: what somebody has set it by since this
-    /// clock was made, and what it has drifted.
+    /// How far the system clock is ahead of [`Self::wall_time_of`], in microseconds: the sum of its steps and drift since this clock was
+    /// created.
     #[must_use]
     #[allow(clippy::disallowed_methods, reason = "this is the one place that reads time")]
     pub fn wall_set_by_us(&self) -> i64 {
@@ -134,7 +134,7 @@ impl Clock {
         SystemTime::now().duration_since(expected).map_or_else(|behind| -micros(behind.duration()), micros)
     }
 
-    /// The same as time since 1970; zero on a machine whose clock stands before that.
+    /// Wall-clock time since the Unix epoch; zero if the system clock is set before that.
     #[must_use]
     pub fn unix_time_of(&self, moment: Moment) -> Duration {
         self.wall_time_of(moment).duration_since(UNIX_EPOCH).unwrap_or_default()

@@ -1,5 +1,4 @@
-//! `chaos completions`: the script with which a shell completes commands and options. Made from the same types as the arguments, so it
-//! knows them all.
+//! `chaos completions`: generates a shell completion script from the clap definitions.
 
 use std::io::Write;
 
@@ -29,7 +28,7 @@ pub(super) struct CompletionsArgs {
 /// # Errors
 /// If `out` cannot be written to.
 pub(super) fn run(args: &CompletionsArgs, mut program: Command, out: &mut dyn Write) -> anyhow::Result<Exit> {
-    // Through memory: the generator panics where it cannot write.
+    // Generate into memory, because the generator panics on a write error.
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut program, "chaos", &mut script);
     out.write_all(&script)?;

@@ -1,6 +1,6 @@
-//! `chaos doctor`: what this machine lacks for real brokers, and the command that mends it. Changes nothing.
+//! `chaos doctor`: checks the prerequisites for running brokers and suggests fixes. It changes nothing.
 //!
-//! Facts are gathered first; what to say of each is decided by pure functions below.
+//! `examine` gathers the data, and separate functions evaluate each check.
 
 use std::io::Write;
 use std::path::Path;
@@ -17,13 +17,13 @@ use crate::cluster::java_image::JavaImage;
 use crate::cluster::{ClusterError, image, inventory, janitor, ports};
 use crate::ui::colour::{Painter, Tone};
 
-/// The engine's API of Docker 20.10, the oldest that was tried.
+/// The API version of Docker 20.10, the oldest tested.
 const API_OLDEST: (u32, u32) = (1, 41);
-/// Ports that a large plan needs: seven nodes on the host's network.
+/// Ports that a large plan needs: seven nodes on the host network.
 const PORTS_WANTED: usize = 21;
 /// Open files that a hundred producers need, each with connections to several brokers.
 const OPEN_FILES_WANTED: u64 = 4096;
-/// Memory of the usual cluster (three nodes of 768 MiB) and of `chaos` itself.
+/// Memory for the default cluster (three nodes of 768 MiB) and `chaos` itself.
 const MEMORY_WANTED: u64 = 3 * (768 << 20) + (256 << 20);
 
 /// Arguments of `chaos doctor`.
@@ -44,16 +44,14 @@ pub(super) struct DoctorArgs {
     json: bool,
 }
 
-/// One thing that was looked at.
+/// The result of one check.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 struct Check {
-    /// What.
     name: &'static str,
-    /// Whether it is as it must be.
     ok: bool,
-    /// What was found.
+    /// The observed state.
     found: String,
-    /// The command that mends it, or brings what some plans need; `None` where nothing is to be mended.
+    /// The command that fixes the problem or installs an optional component, if any.
     mend: Option<String>,
 }
 
@@ -71,10 +69,10 @@ impl Check {
     }
 }
 
-/// Runs the command: a success if all is well, else the environment's fault.
+/// Runs the command. A failed check gives the exit code for an environment error.
 ///
 /// # Errors
-/// What `out` says if it cannot be written to.
+/// If `out` cannot be written.
 pub(super) async fn run(args: &DoctorArgs, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
     let checks = examine(&args.kafka).await;
     let all_well = checks.iter().all(|check| check.ok);
@@ -152,7 +150,7 @@ fn engine_missing(error: &ClusterError) -> Check {
     Check::bad("engine", first_line(error), mend)
 }
 
-/// What brings an engine: permission, a start, or an installation.
+/// Suggests how to get a container engine: grant permission, start it or install it.
 fn engine_mend(error: &str, is_installed: bool, is_debian: bool) -> &'static str {
     if error.to_lowercase().contains("permission denied") {
         "sudo usermod -aG docker $USER     (then log in again)"
@@ -182,7 +180,7 @@ fn image(kafka: &str, found: Result<Option<String>, ClusterError>) -> Check {
     }
 }
 
-/// The program of the java engine. Only plans that ask for it need it, so that without it nothing is missing.
+/// Checks the Java engine's image. It is optional, because only some plans need it.
 fn java(kafka: &str, found: Result<JavaImage, ClusterError>) -> Check {
     let mend = format!("{}     (only plans with engine = \"java\" need it)", JavaImage::mend(kafka));
     match found {
@@ -193,7 +191,7 @@ fn java(kafka: &str, found: Result<JavaImage, ClusterError>) -> Check {
     }
 }
 
-/// Free memory of this machine, if it is where the engine runs; `None`: it cannot be told.
+/// Available memory, if the container engine runs on this machine and it can be read.
 fn memory_available(daemon: &Daemon) -> Option<u64> {
     if !daemon.address().starts_with("unix://") {
         return None;

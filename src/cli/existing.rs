@@ -73,7 +73,7 @@ impl BootstrapArgs {
 }
 
 impl ObservedArgs {
-    /// Asks the cluster to describe itself.
+    /// Connects to the cluster and queries its topology. `None` without `--bootstrap`.
     pub(super) async fn connect(&self) -> anyhow::Result<Option<Existing>> {
         let Some(endpoint) = self.brokers.endpoint()? else { return Ok(None) };
         let endpoint = Endpoint { controllers: self.controller.clone(), ..endpoint };
@@ -107,7 +107,7 @@ impl ExistingArgs {
         Permissions { programs: allows_exec, node_commands: allows_exec, faults: self.allow_faults }
     }
 
-    /// Asks the cluster to describe itself.
+    /// Connects to the cluster and adds the node mapping options. `None` without `--bootstrap`.
     pub(super) async fn connect(&self) -> anyhow::Result<Option<Existing>> {
         let nodes = self.nodes.as_deref().map(read_nodes).transpose()?;
         let Some(mut existing) = self.observed.connect().await? else { return Ok(None) };

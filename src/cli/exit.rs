@@ -1,30 +1,28 @@
-//! What a command came to, as the process's exit code.
-//!
-//! The numbers are an interface: scripts read them.
+//! Process exit codes. They are a stable interface for scripts.
 
 use std::process::ExitCode;
 
 use crate::analyze::findings::Verdict;
 
-/// What a command came to.
+/// The outcome of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
-    /// Done; of a run: PASS.
+    /// The command succeeded. For a run, the verdict is PASS.
     Success,
-    /// The run's verdict is FAIL or HANG; a trace found something stuck.
+    /// The verdict is FAIL or HANG, or a trace found something stuck.
     Failed,
-    /// The plan or the arguments are wrong.
+    /// The plan or the arguments are invalid.
     Usage,
-    /// The environment does not allow it: no container engine, no image, no port, no broker that answers.
+    /// An environment problem, such as a missing container engine or image, no free port, or no responding broker.
     Environment,
-    /// The run's verdict is UNKNOWN: it could not be checked; to a trace too much is unknown.
+    /// The verdict is UNKNOWN, or a trace has too little information.
     Unknown,
     /// Stopped by a signal.
     Interrupted,
 }
 
 impl Exit {
-    /// The number.
+    /// The numeric exit code.
     #[must_use]
     pub fn code(self) -> u8 {
         match self {
@@ -38,7 +36,7 @@ impl Exit {
     }
 }
 
-/// What the arguments ask for cannot be done, in words: ends with [`Exit::Usage`].
+/// An invalid request on the command line. Results in [`Exit::Usage`].
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(super) struct UsageError(pub(super) String);

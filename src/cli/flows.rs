@@ -32,7 +32,7 @@ pub(super) struct FlowArgs {
     check: Vec<String>,
 }
 
-/// From, to and dead letters.
+/// The input, output and dead-letter topics.
 #[derive(Clone, Debug)]
 struct Topics(Vec<String>);
 

@@ -1,4 +1,4 @@
-//! `--junit FILE`: where the results of `chaos run` and `chaos report` go for programs that gather tests' results.
+//! `--junit FILE`: writes the results of `chaos run` and `chaos report` as JUnit XML.
 
 use std::fs;
 use std::path::Path;
@@ -7,7 +7,7 @@ use anyhow::Context;
 
 use crate::report::junit;
 
-/// Writes the document; the file is replaced.
+/// Writes the document, replacing the file.
 ///
 /// # Errors
 /// If it cannot be written.
@@ -16,7 +16,7 @@ pub(super) fn write(path: &Path, document: &str) -> anyhow::Result<()> {
         .with_context(|| format!("cannot write {}: --junit needs a file path in an existing directory", path.display()))
 }
 
-/// Writes that the run has not come to its end: true until the end replaces it, whatever happens to the process.
+/// Writes a placeholder that marks the run as unfinished. It remains if the process is killed.
 ///
 /// # Errors
 /// If it cannot be written.

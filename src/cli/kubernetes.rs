@@ -72,7 +72,7 @@ pub(super) struct WorkerArgs {
 }
 
 impl WorkerArgs {
-    /// `has_cluster`: pods can reach the brokers, or nothing is started.
+    /// `has_cluster` is true if pods can reach the brokers, or if nothing will be started.
     pub(super) fn workers(&self, target: Target, has_cluster: bool) -> Result<Option<Workers>, UsageError> {
         let usage = |text: &str| UsageError(text.to_owned());
         if self.on != Some(Place::Kubernetes) {
@@ -131,7 +131,7 @@ fn label(text: &str) -> Result<(String, String), &'static str> {
     Ok((key.trim().to_owned(), value.trim().to_owned()))
 }
 
-/// The form of `kubectl taint`.
+/// Parses the syntax of `kubectl taint`.
 fn toleration(text: &str) -> Result<Toleration, &'static str> {
     let (taint, effect) = text.trim().split_once(':').map_or((text.trim(), None), |(taint, effect)| (taint, Some(effect)));
     let (key, value) = taint.split_once('=').map_or((taint, None), |(key, value)| (key, Some(value)));

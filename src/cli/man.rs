@@ -1,4 +1,4 @@
-//! `chaos man`: manual pages, one for each command, made from the same types as the arguments.
+//! `chaos man`: generates a manual page for each command from the clap definitions.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -30,9 +30,9 @@ pub(super) struct ManArgs {
 /// # Errors
 /// If `out` or a file cannot be written to.
 pub(super) fn run(args: &ManArgs, program: Command, out: &mut dyn Write) -> anyhow::Result<Exit> {
-    // Its pages would only say that there is --help.
+    // Pages for the `help` subcommand would add nothing.
     let mut program = program.disable_help_subcommand(true);
-    // Gives every command its whole name, such as `chaos-plan-check`.
+    // Gives every command its full name, such as `chaos-plan-check`.
     program.build();
     if let Some(folder) = &args.out {
         std::fs::create_dir_all(folder).with_context(|| format!("cannot create directory {}", folder.display()))?;
@@ -53,12 +53,12 @@ pub(super) fn run(args: &ManArgs, program: Command, out: &mut dyn Write) -> anyh
     Ok(Exit::Success)
 }
 
-/// A command as it is typed.
+/// The command as the user types it.
 fn words(command: &Command) -> &str {
     command.get_bin_name().unwrap_or(command.get_name())
 }
 
-/// Writes the pages of a command and of all below it; how many.
+/// Writes the pages of a command and its subcommands. Returns their number.
 fn write_all(command: &Command, folder: &Path) -> anyhow::Result<usize> {
     let file = folder.join(Man::new(command.clone()).get_filename());
     std::fs::write(&file, page(command)?).with_context(|| format!("cannot write {}", file.display()))?;
@@ -67,7 +67,7 @@ fn write_all(command: &Command, folder: &Path) -> anyhow::Result<usize> {
 
 fn page(command: &Command) -> std::io::Result<Vec<u8>> {
     let mut page = Vec::new();
-    // Else the foot of a page would name the command alone.
+    // Without `source`, the footer would show only the command name.
     Man::new(command.clone()).source(concat!("chaos ", env!("CARGO_PKG_VERSION"))).manual("chaos").render(&mut page)?;
     Ok(page)
 }

@@ -1,7 +1,6 @@
-//! The command line: one file per command; the only place that knows clap and anyhow, and that prints.
+//! The command line, with one file per command. Only this module uses clap and anyhow, or prints.
 //!
-//! A command returns an [`Exit`], or an error that is printed here, once, with its causes. Not here: what a command does beyond reading
-//! its arguments and showing what came of them.
+//! Commands only parse arguments and present results. Each returns an [`Exit`], or an error that is printed here with its causes.
 
 mod apps;
 mod capacity;
@@ -68,7 +67,7 @@ pub fn main() -> ExitCode {
     {
         return worker(&place.to_string_lossy());
     }
-    // clap prints its own errors, with exit code 2, and help, with 0.
+    // clap prints its own errors (exit code 2) and help (exit code 0).
     let arguments = Arguments::parse();
     let globals = arguments.globals;
     globals.start_tracing();
@@ -77,7 +76,7 @@ pub fn main() -> ExitCode {
         Ok(exit) => exit,
         Err(error) => {
             let stderr = std::io::stderr();
-            // There is nobody left to tell that nobody reads what went wrong; the exit code says it.
+            // If standard error is closed, the exit code still reports the failure.
             let _ = write_error(&error, globals.painter_for(&stderr), &mut stderr.lock());
             exit_of(&error)
         }
@@ -176,7 +175,7 @@ impl Globals {
         choice.decide(std::env::var("NO_COLOR").ok().as_deref(), output.is_terminal())
     }
 
-    /// Paints for this output.
+    /// A painter with the colour setting for this output.
     #[must_use]
     pub fn painter_for(self, output: &impl IsTerminal) -> Painter {
         Painter { enabled: self.colours_on(output) }
@@ -188,7 +187,7 @@ impl Globals {
         Screen::new(Style::suiting(is_quiet, stderr.is_terminal() && !self.is_verbose()), self.colours_on(&stderr), clock.clone())
     }
 
-    /// Sends what the program and its libraries trace to standard error, as much as was asked for.
+    /// Logs to standard error at the requested verbosity.
     fn start_tracing(self) {
         let level = match self.verbose {
             0 => return,
@@ -197,18 +196,18 @@ impl Globals {
             _ => tracing::Level::TRACE,
         };
         let lines = tracing_subscriber::fmt().with_max_level(level).with_ansi(self.colours_on(&std::io::stderr()));
-        // What cannot be written cannot be complained of either.
+        // A failure to write a log line cannot be reported either.
         lines.with_writer(std::io::stderr).log_internal_errors(false).init();
     }
 
-    /// Whether anything is traced: progress is shown as lines then, since both would draw over each other.
+    /// Whether logging is on. Progress is then printed as plain lines, so that the two do not overwrite each other.
     #[must_use]
     pub fn is_verbose(self) -> bool {
         self.verbose > 0
     }
 }
 
-/// A thread per core and little else: the program must not take from what it measures. Name look-ups are the only blocking work.
+/// One thread per core and few others, so that the program does not disturb what it measures. DNS lookups are the only blocking work.
 fn runtime(blocking_threads: usize) -> std::io::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_multi_thread()
         .worker_threads(available_parallelism().map_or(1, usize::from))
@@ -218,7 +217,7 @@ fn runtime(blocking_threads: usize) -> std::io::Result<tokio::runtime::Runtime> 
         .build()
 }
 
-/// Internal, like `member`.
+/// Runs the internal `worker` command.
 fn worker(place: &str) -> ExitCode {
     open_files::raise();
     let outcome = runtime(2).and_then(|runtime| {
@@ -259,18 +258,18 @@ fn execute(command: Command, globals: Globals) -> anyhow::Result<Exit> {
         }
     });
     if is_trace {
-        // A look-up of a name that hangs cannot be cancelled, and must not hold the answer up.
+        // A hung DNS lookup cannot be cancelled, and must not delay the exit.
         runtime.shutdown_background();
     }
     exit
 }
 
-/// A listener's address on the command line.
+/// Parses a listener address.
 fn host_port(text: &str) -> Result<HostPort, String> {
     crate::plan::check_host_port(text)
 }
 
-/// A version of Kafka on the command line.
+/// Parses a Kafka version.
 fn kafka_version(text: &str) -> Result<String, String> {
     let version = crate::step::scene::release::release_of(text);
     crate::plan::check_kafka_version(&version).map(|()| version)
@@ -303,7 +302,7 @@ fn write_error(error: &anyhow::Error, painter: Painter, out: &mut impl Write) ->
     let mut told = error.to_string();
     for cause in error.chain().skip(1) {
         let cause = cause.to_string();
-        // Typed errors often say their source's words themselves.
+        // Typed errors often include their source's message already.
         if !told.contains(&cause) {
             writeln!(out, "  caused by: {cause}")?;
         }

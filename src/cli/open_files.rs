@@ -1,4 +1,4 @@
-//! The process's own limit of open files: raised as far as the system lets it be, for each client has connections to several brokers.
+//! Raises the process's open file limit as far as allowed, because each client has connections to several brokers.
 
 use rustix::io::fcntl_dupfd_cloexec;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -6,7 +6,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 /// A table of this many descriptors takes 512 KiB in the kernel.
 const TABLE_MAX: u64 = 65_536;
 
-/// Raises the soft limit to the hard one. Where the system refuses, the limit stays: `chaos doctor` shows it, and a run counts what it cost.
+/// Raises the soft limit to the hard limit. A failure is ignored: `chaos doctor` shows the limit, and a run counts the failed connections.
 pub(super) fn raise() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     if current != maximum {
@@ -16,7 +16,7 @@ pub(super) fn raise() {
 }
 
 /// Linux doubles the descriptor table on demand. Once a process has threads, each doubling blocks all new connections for about 10 ms,
-/// typically during a fault. Using a high descriptor before that grows the table for good. If that fails, it grows on demand.
+/// typically during a fault. Using a high descriptor beforehand grows the table permanently. If that fails, it grows on demand.
 fn grow_table() {
     let size = getrlimit(Resource::Nofile).current.map_or(TABLE_MAX, |limit| limit.min(TABLE_MAX));
     let _ = fcntl_dupfd_cloexec(std::io::stderr(), size.saturating_sub(1) as i32);

@@ -1,10 +1,8 @@
-//! Standard output for commands: a reader that has left, such as `head`, ends no command.
-//!
-//! What a command does and what it comes to are the same whether or not somebody reads on. Not here: colours, and what is printed.
+//! Standard output that tolerates a closed pipe, as with `head`, so that a command's effect and exit code do not depend on the reader.
 
 use std::io::{ErrorKind, Result, Stdout, Write};
 
-/// Writes until nobody reads any more; what comes after that is dropped.
+/// Discards all output after the pipe is closed.
 #[derive(Debug)]
 pub(super) struct Output<W> {
     inner: W,
@@ -12,7 +10,6 @@ pub(super) struct Output<W> {
 }
 
 impl Output<Stdout> {
-    /// The process's own standard output.
     pub(super) fn stdout() -> Self {
         Self::of(std::io::stdout())
     }
@@ -23,12 +20,12 @@ impl<W: Write> Output<W> {
         Self { inner, is_closed: false }
     }
 
-    /// Whether nobody reads any more, as far as the last write has shown.
+    /// Whether a write has found the pipe closed.
     pub(super) fn is_closed(&self) -> bool {
         self.is_closed
     }
 
-    /// Takes "nobody reads" for done.
+    /// Treats a broken pipe as success.
     fn done<T>(&mut self, outcome: Result<T>, all: T) -> Result<T> {
         match outcome {
             Err(error) if error.kind() == ErrorKind::BrokenPipe => {
@@ -62,7 +59,7 @@ impl<W: Write> Write for Output<W> {
 mod tests {
     use super::*;
 
-    /// Takes so many writes, then says `kind`.
+    /// Accepts `left` writes, then fails with `kind`.
     struct Pipe {
         left: usize,
         kind: ErrorKind,

@@ -1,4 +1,4 @@
-//! `chaos plan check|show|schema|reference|list|new`: what can be said of plans without running them, and a plan to start from.
+//! `chaos plan check|show|schema|reference|list|new`: inspects and creates plans without running them.
 
 mod list;
 mod new;
@@ -63,10 +63,10 @@ enum Command {
     New(new::NewArgs),
 }
 
-/// Runs the command; tells how it ended.
+/// Runs the command.
 ///
 /// # Errors
-/// If `out` cannot be written to, or a folder cannot be read.
+/// If `out` cannot be written or a directory cannot be read.
 pub fn run(args: PlanArgs, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
     match args.command {
         Command::Check { files } => check(&files, out, colour),
@@ -124,7 +124,7 @@ pub(super) fn print_notes(problems: &Problems) {
     }
 }
 
-/// `, 2 warnings`; nothing for none.
+/// For example `, 2 warnings`. Empty if `count` is 0.
 fn counted(before: &str, count: usize, noun: &str) -> String {
     match count {
         0 => String::new(),

@@ -1,4 +1,4 @@
-//! The options of `run` and `capacity` that name a plan, change it, and say where it runs.
+//! The options of `run` and `capacity` that select a plan, override its keys and choose where it runs.
 
 use std::path::PathBuf;
 
@@ -56,7 +56,7 @@ impl PlanArgs {
         self.workers.workers(self.cluster.kubernetes.target(), self.cluster.is_given() || is_dry)
     }
 
-    /// The plan with the command line's overrides, and `more` of them. `--set` wins over `--seed`, `--kafka` and `CHAOS_KAFKA`.
+    /// Loads the plan with the command line's overrides and those in `more`. `--set` wins over `--seed`, `--kafka` and `CHAOS_KAFKA`.
     pub(super) async fn load(&self, more: &[String]) -> anyhow::Result<Prepared> {
         let strict = Vec::from_iter(self.strict.then(|| "checks=strict".to_owned()));
         let (path, name) = (&self.plan, self.plan.display().to_string());
@@ -70,7 +70,7 @@ impl PlanArgs {
             if sets.is_empty() {
                 return Ok((text, Vec::new()));
             }
-            // A syntax error is best reported with its place.
+            // Report a syntax error with its location.
             if text.parse::<toml::Table>().is_err() {
                 plan::read(&name, &text).map_err(PlanError::from)?;
             }

@@ -1,4 +1,4 @@
-//! `chaos report DIR...`: a run's summary and page again, from its facts alone; also of a run that was interrupted or killed.
+//! `chaos report DIR...`: regenerates a run's summary and HTML report from its events. Also works for interrupted or killed runs.
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -34,11 +34,11 @@ pub(super) struct ReportArgs {
     view: ViewArgs,
 }
 
-/// Prints the summaries and writes the pages, run by run: no more than one is in memory, for a run of hours is large. Gives the exit code of
-/// the worst verdict: it says what the runs came to, so a page that cannot be written is only warned of.
+/// Prints the summaries and writes the HTML reports, holding only one run in memory because long runs are large. The exit code reflects the
+/// worst verdict, so a report that cannot be written is only a warning.
 ///
 /// # Errors
-/// If a folder holds no readable facts, or the output cannot be written.
+/// If a directory has no readable events, or the output cannot be written.
 pub(super) fn run(args: &ReportArgs, out: &mut dyn Write, warnings: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
     let (mut verdicts, mut suites, mut files) = (Vec::new(), Vec::new(), Vec::new());
     for (at, dir) in args.dirs.iter().enumerate() {
@@ -61,16 +61,16 @@ pub(super) fn run(args: &ReportArgs, out: &mut dyn Write, warnings: &mut dyn Wri
     Ok(worst(verdicts))
 }
 
-/// The exit code of the worst.
+/// The exit code of the worst verdict.
 fn worst(verdicts: Vec<Verdict>) -> Exit {
     verdicts.into_iter().map(Exit::from).max_by_key(|exit| exit.code()).unwrap_or(Exit::Success)
 }
 
-/// Whether the page could be written.
+/// Writes the HTML report. Returns whether that succeeded.
 fn has_page(run: &Replay, warnings: &mut dyn Write) -> bool {
     let written = run.write_page();
     if let Err(error) = &written {
-        // Nobody can be told that nobody can be told.
+        // A failure to write the warning cannot be reported.
         let _ = writeln!(warnings, "warning: cannot update {} in {}: {error}", REPORT, run.folder().display());
     }
     written.is_ok()
@@ -115,7 +115,7 @@ mod tests {
         assert!(text.contains("sample  PASS") && text.contains("sample  INTERRUPTED"), "{text}");
     }
 
-    /// Each run is told before the next one is read, so that one alone is in memory.
+    /// Each run is printed before the next one is read, so that only one is in memory.
     #[test]
     fn what_came_before_a_folder_that_is_no_runs_is_told() {
         let root = tempfile::tempdir().unwrap();
@@ -167,7 +167,7 @@ mod tests {
     fn a_page_that_cannot_be_written_is_warned_of_and_nothing_else() {
         let root = tempfile::tempdir().unwrap();
         sample_run(root.path(), true);
-        // A folder of that name is in the way, for whomever the tests run as.
+        // A directory with that name blocks the write, even for root.
         std::fs::remove_file(root.path().join(REPORT)).unwrap();
         std::fs::create_dir(root.path().join(REPORT)).unwrap();
         let args = args_for(vec![root.path().to_path_buf()]);

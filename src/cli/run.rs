@@ -1,4 +1,4 @@
-//! `chaos run`: a plan from start to end.
+//! `chaos run`: runs a plan and reports the result.
 
 mod dry_fleet;
 mod dry_run;
@@ -74,7 +74,7 @@ pub(super) struct OutputArgs {
     quiet: bool,
 }
 
-/// Does it.
+/// Runs the command.
 ///
 /// # Errors
 /// A bad plan, or an environment in which it cannot run.
@@ -116,9 +116,9 @@ pub(super) async fn carry_out(
 ) -> anyhow::Result<Exit> {
     let file = output.junit.as_deref();
     check_places(file, output.out.as_deref())?;
-    // Before anything can end the run: what an earlier one has left in the file must not stand for this one.
+    // Write this first, so that the result of an earlier run cannot be mistaken for this one's.
     file.map_or(Ok(()), |file| junit::begin(file, name))?;
-    // Should that fail too: the error itself says more.
+    // Ignore a failure to record the error: the original error is more useful.
     let record = |name: &str, error: String| _ = file.map(|file| junit::write(file, &unfinished(name, &error)));
     let prepared = prepare.await.inspect_err(|error| record(name, error.to_string()))?;
     if !output.quiet {
@@ -131,13 +131,13 @@ pub(super) async fn carry_out(
     adjust(&mut options);
     let ended = run_at(&options, &screen, &clock, &stop).await;
     let ended = ended.inspect_err(|error| record(&options.plan.name, error.to_string()))?;
-    // What came of the run is told in any case.
+    // Print the result even if the JUnit file cannot be written.
     let exit = show(&ended, output.json, output.view, globals)?;
     file.map_or(Ok(()), |file| junit::write(file, &document([ended.taken.suite().told()])))?;
     Ok(exit)
 }
 
-/// A run takes its folder only if it is empty, and the file is there from the start.
+/// The JUnit file is written first, so it cannot be inside the output directory, which must be empty.
 fn check_places(junit: Option<&Path>, out: Option<&Path>) -> anyhow::Result<()> {
     let (Some(junit), Some(out)) = (junit, out) else { return Ok(()) };
     if place(junit)?.starts_with(place(out)?) {
@@ -147,7 +147,7 @@ fn check_places(junit: Option<&Path>, out: Option<&Path>) -> anyhow::Result<()> 
     Ok(())
 }
 
-/// A path from the root, without `..`; of folders that are links, as it is written.
+/// Makes a path absolute and removes `..` without resolving symlinks.
 fn place(path: &Path) -> std::io::Result<PathBuf> {
     let mut place = PathBuf::new();
     for part in std::path::absolute(path)?.components() {
@@ -160,14 +160,14 @@ fn place(path: &Path) -> std::io::Result<PathBuf> {
     Ok(place)
 }
 
-/// An address to serve metrics at: a port of this machine's own, or an address with a port.
+/// Parses the metrics address: a port on localhost, or an IP address with a port.
 fn metrics_address(text: &str) -> Result<SocketAddr, String> {
     let port = text.parse().ok().map(|port: u16| SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), port));
     let hint = "write --metrics=PORT, or --metrics=IP:PORT such as 127.0.0.1:9464 or [::1]:9464";
     port.or_else(|| text.parse().ok()).ok_or_else(|| hint.to_owned())
 }
 
-/// Prints what came of it, and tells it as an exit code.
+/// Prints the result and returns its exit code.
 fn show(ended: &Ended, json: bool, view: ViewArgs, globals: Globals) -> anyhow::Result<Exit> {
     let mut out = Output::stdout();
     if json {
@@ -177,7 +177,7 @@ fn show(ended: &Ended, json: bool, view: ViewArgs, globals: Globals) -> anyhow::
     }
     if let Some(error) = &ended.left_behind {
         let mut stderr = std::io::stderr();
-        // The exit code says it to those who do not read.
+        // Ignore write errors: the exit code also reports the failure.
         let _ = writeln!(stderr, "{} {error}", globals.painter_for(&stderr).paint(Tone::Bad, "error:"));
         return Ok(Exit::Environment);
     }

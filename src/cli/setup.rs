@@ -35,7 +35,7 @@ pub(super) struct SetupArgs {
 /// Runs the command.
 ///
 /// # Errors
-/// If the engine does not respond or a build fails.
+/// If the container engine does not respond or a build fails.
 pub(super) async fn run(args: &SetupArgs, out: &mut dyn Write) -> anyhow::Result<Exit> {
     let stop = Stop::default();
     stop.listen_to_signals()?;

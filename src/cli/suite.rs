@@ -113,7 +113,7 @@ pub(super) struct AppArgs {
 }
 
 impl AppArgs {
-    /// The keys that they add to the command's `[[apps]]` table.
+    /// The keys that these options add to the command's `[[apps]]` table.
     pub(super) fn keys(&self) -> String {
         let keys = [(self.job, "kind = \"job\"\n"), (self.irregular, "writes = \"irregular\"\n")];
         let mut text: String = keys.into_iter().filter_map(|(is_set, key)| is_set.then_some(key)).collect();
@@ -207,7 +207,7 @@ async fn run_all(
 ) -> anyhow::Result<bool> {
     let stop = Stop::default();
     stop.listen_to_signals()?;
-    // The applications were typed, or `--apps` has required the permission.
+    // The command was typed by the user, or `--apps` has already required `--allow-exec`.
     let permissions = Permissions { programs: true, ..arguments.cluster.permissions(arguments.allow_exec) };
     for number in 1..=arguments.repeat {
         if stop.cause().is_some() {

@@ -1,4 +1,4 @@
-//! `chaos watch`: a canary load on an existing cluster while someone else maintains it.
+//! `chaos watch`: runs a canary load on an existing cluster during maintenance.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Where the container engine is, by the rules of the `docker` command, and whether clusters can run there. Used by `daemon`.
+//! Resolves the container engine's address as the `docker` command does, and checks that clusters can run there.
 
 use std::io::ErrorKind;
 use std::net::UdpSocket;
@@ -49,7 +49,7 @@ fn text_in(path: &Path, pointer: &str) -> Result<Option<String>, ClusterError> {
     Ok(json.pointer(pointer).and_then(Value::as_str).map(str::to_owned))
 }
 
-/// Rejects the transports that the client lacks, before it tries to connect.
+/// Rejects transports that the client does not support, before it tries to connect.
 pub(super) fn check_transport(address: &str, verifies_tls: bool) -> Result<(), ClusterError> {
     let reason = match address.split_once("://") {
         Some(("ssh", _)) => "SSH is not supported",

@@ -1,6 +1,4 @@
-//! The connection to the container engine: found, negotiated, bounded in time.
-//!
-//! Not here: what is asked of it (`docker`, `image`, `inventory`). `address` finds the engine.
+//! The connection to the container engine, with API version negotiation and timeouts. `address` locates the engine.
 
 use std::future::Future;
 use std::time::Duration;
@@ -11,12 +9,12 @@ use bollard::errors::Error;
 use super::error::root_of;
 use super::{ClusterError, address};
 
-/// Longest wait for the engine's first answer.
+/// Timeout for the engine's first response.
 const CONNECT_WITHIN: Duration = Duration::from_secs(10);
-/// Longest wait for an answer to any later request; streams and graceful stops have their own bounds.
+/// Timeout for later requests. Streams and graceful stops have their own.
 const REQUEST_WITHIN: Duration = Duration::from_secs(60);
 
-/// A container engine that has answered.
+/// A connected container engine.
 #[derive(Clone, Debug)]
 pub struct Daemon {
     docker: Docker,
@@ -29,21 +27,21 @@ impl Daemon {
     /// Connects to the engine that `DOCKER_HOST` or the current Docker context names.
     ///
     /// # Errors
-    /// [`ClusterError::EngineUnreachable`] if none answers.
+    /// [`ClusterError::EngineUnreachable`] if no engine responds.
     pub async fn connect() -> Result<Self, ClusterError> {
         let address = address::current(|name| std::env::var(name).ok())?;
         address::check_transport(&address, std::env::var("DOCKER_TLS_VERIFY").is_ok_and(|value| !value.is_empty()))?;
         Self::connect_to(&address).await
     }
 
-    /// Connects to the engine at an address in `DOCKER_HOST`'s form, and agrees on a version of its API.
+    /// Connects to the engine at an address in `DOCKER_HOST` format and negotiates the API version.
     ///
     /// # Errors
-    /// [`ClusterError::EngineUnreachable`] if none answers there.
+    /// [`ClusterError::EngineUnreachable`] if no engine responds there.
     pub async fn connect_to(address: &str) -> Result<Self, ClusterError> {
         let unreachable = |reason| ClusterError::EngineUnreachable { address: address.to_owned(), reason };
         let negotiate = async {
-            // Without negotiation an engine that is older than the client's own version refuses every request.
+            // Without negotiation, an engine older than the client rejects every request.
             let docker = Docker::connect_with_host(address)?.with_timeout(REQUEST_WITHIN).negotiate_version().await?;
             let answer = docker.version().await?;
             Ok::<_, Error>((docker, answer))
@@ -56,39 +54,38 @@ impl Daemon {
         Ok(Self { docker, address: address.to_owned(), version: answer.version.unwrap_or_default(), api_version })
     }
 
-    /// Its address, in `DOCKER_HOST`'s form.
+    /// The engine's address, in `DOCKER_HOST` format.
     #[must_use]
     pub fn address(&self) -> &str {
         &self.address
     }
 
-    /// The engine's own version.
+    /// The engine's release version.
     #[must_use]
     pub fn version(&self) -> &str {
         &self.version
     }
 
-    /// The version of its API that was agreed on.
+    /// The negotiated API version.
     #[must_use]
     pub fn api_version(&self) -> &str {
         &self.api_version
     }
 
-    /// Memory of the machine that the engine runs on; `None` if it does not say.
+    /// Total memory of the engine's host; `None` if not reported.
     ///
     /// # Errors
-    /// If the engine does not answer.
+    /// If the engine does not respond.
     pub async fn memory_bytes(&self) -> Result<Option<u64>, ClusterError> {
         let info = self.docker.info().await.map_err(could_not("report its total memory"))?;
         Ok(info.mem_total.and_then(|bytes| u64::try_from(bytes).ok()))
     }
 
-    /// Checks that the ports that it publishes are on this machine.
+    /// Checks that the engine publishes ports on this machine.
     pub(crate) async fn check_local(&self) -> Result<(), ClusterError> {
         address::check_local(&self.address).await
     }
 
-    /// The client, for one request.
     pub(crate) fn client(&self) -> &Docker {
         &self.docker
     }
@@ -99,7 +96,7 @@ impl Daemon {
     }
 }
 
-/// Bounds something that is asked of the engine in several requests or as a stream.
+/// Applies a timeout to an operation that consists of several requests or a stream.
 pub(crate) async fn bounded<T>(
     within: Duration,
     doing: &str,
@@ -111,13 +108,13 @@ pub(crate) async fn bounded<T>(
     }
 }
 
-/// Puts what was asked beside the engine's answer.
+/// Adds the attempted action to an engine error.
 pub(crate) fn could_not(doing: impl Into<String>) -> impl FnOnce(Error) -> ClusterError {
     let doing = doing.into();
     move |source| ClusterError::Engine { doing, source: Box::new(source) }
 }
 
-/// The HTTP status of an engine's refusal.
+/// The HTTP status of an error response.
 pub(crate) fn status_of(error: &Error) -> Option<u16> {
     match error {
         Error::DockerResponseServerError { status_code, .. } => Some(*status_code),

@@ -1,4 +1,4 @@
-//! A comparison's table, page and files.
+//! Prints a comparison and writes its report files.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -11,20 +11,18 @@ use crate::report::compare::html::{COMPARE, ComparedPlan, Content, page_with_ale
 use crate::report::compare::{csv, json, markdown, screen, text};
 use crate::run::compare::{Manifest, RUNS, schedules};
 
-/// How a comparison is shown.
+/// Output options of a comparison.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Shown<'a> {
     /// The format of standard output.
     pub(super) format: Format,
-    /// With the full tables.
+    /// Whether to print the full tables.
     pub(super) details: bool,
     /// The directories of the runs.
     pub(super) runs: &'a [PathBuf],
-    /// With colours.
     pub(super) colours: bool,
-    /// What was carried out; `None`: the runs were there already.
+    /// `None` when comparing run directories that have no manifest.
     pub(super) manifest: Option<&'a Manifest>,
-    /// Where its files go.
     pub(super) files: Files<'a>,
 }
 
@@ -35,23 +33,22 @@ pub(super) enum Format {
     Json,
 }
 
-/// Where the files of a comparison go.
+/// Where the report files are written.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Files<'a> {
-    /// Nowhere.
     None,
-    /// Into a folder of their own.
+    /// Into a separate directory.
     Apart(&'a Path),
-    /// Beside the runs, where a comparison has just been carried out.
+    /// Next to the runs of a comparison that has just finished.
     Beside(&'a Path),
-    /// The same, anew. If the folder cannot be written to, that is a warning: the table is what was asked for.
+    /// Next to the runs, replacing earlier files. A write failure is only a warning, because the user asked for the table.
     Again(&'a Path),
 }
 
-/// Compares, writes the files, prints the table, and warnings on standard error. UNKNOWN if no run can be used.
+/// Compares the variants, writes the files and prints the table. Returns `Exit::Unknown` if no run is usable.
 ///
 /// # Errors
-/// A file cannot be written, or `out` cannot.
+/// A file or `out` cannot be written.
 pub(super) fn tell(cells: &[CellRuns], shown: Shown<'_>, out: &mut dyn Write, warnings: &mut dyn Write) -> anyhow::Result<Exit> {
     let mut findings = compare(cells, Options::default());
     refresh::annotate(&mut findings, cells, &schedules(shown.runs));

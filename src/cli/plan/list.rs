@@ -1,4 +1,4 @@
-//! `chaos plan list`: the plans of a folder or the built-in ones, with the time that each takes and what it shows.
+//! `chaos plan list`: lists the built-in plans or those in a directory, with their durations and descriptions.
 
 use std::ffi::OsStr;
 use std::io::Write;
@@ -14,18 +14,18 @@ use crate::plan::{self, Parsed, built_in};
 use crate::report::text::format::wrapped;
 use crate::ui::colour::{Painter, Tone};
 
-/// Widest line, whatever the terminal's width; also where there is none.
+/// Maximum line width, and the default if there is no terminal.
 const WIDTH_MAX: usize = 140;
-/// What a plan shows gets at least so many columns; else it stands below the plan's name.
+/// Minimum width of the description column. With less space, the description goes below the name.
 const ABOUT_MIN: usize = 40;
-/// How far it is set in then.
+/// Indentation of a description below the name.
 const INDENT: usize = 4;
 
-/// A plan of the folder.
+/// One listed plan.
 #[derive(Debug)]
 struct Row {
     file: PathBuf,
-    /// `None`: it has problems.
+    /// `None` if the plan is invalid.
     sound: Option<Sound>,
 }
 
@@ -33,7 +33,7 @@ struct Row {
 struct Sound {
     name: String,
     about: String,
-    /// From the start of the load to its end, as far as can be known before.
+    /// Estimated duration of the load.
     length: Duration,
 }
 
@@ -47,7 +47,7 @@ impl Sound {
 /// Prints the plans in `dir`, or without it the built-in ones.
 ///
 /// # Errors
-/// The folder cannot be read, or `out` cannot be written to.
+/// The directory cannot be read, or `out` cannot be written.
 pub(super) fn run(dir: Option<&Path>, json: bool, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
     let rows = match dir {
         Some(dir) => rows(dir)?,
@@ -71,12 +71,12 @@ fn rows(dir: &Path) -> anyhow::Result<Vec<Row>> {
     Ok(files.into_iter().map(|file| Row { sound: plan::read_file(&file).ok().map(Sound::of), file }).collect())
 }
 
-/// Columns of the terminal, within reason.
+/// The terminal width, up to `WIDTH_MAX`.
 fn width() -> usize {
     console::Term::stdout().size_checked().map_or(WIDTH_MAX, |(_, columns)| usize::from(columns).min(WIDTH_MAX))
 }
 
-/// The list for people: file, time, and what the plan shows, wrapped to `width`.
+/// Formats file, duration and description, wrapped to `width`.
 fn text(rows: &[Row], width: usize, painter: Painter) -> String {
     let cells: Vec<[String; 3]> = rows.iter().map(Row::cells).collect();
     let widest = |column: usize| cells.iter().map(|row| row[column].chars().count()).max().unwrap_or_default();
@@ -115,7 +115,7 @@ impl Row {
     }
 }
 
-/// A plan for scripts; what a plan with problems would say is null.
+/// A row as JSON. The details of an invalid plan are null.
 fn value(row: &Row) -> Value {
     let sound = row.sound.as_ref();
     json!({

@@ -1,4 +1,4 @@
-//! `chaos plan new`: a plan to start from, built in or copied from another one, written under a new name.
+//! `chaos plan new`: creates a plan from a template or another plan.
 
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ use crate::cli::Exit;
 use crate::cli::exit::UsageError;
 use crate::plan::{self, built_in, template};
 
-/// Name of the schema's file, which editors look for beside a plan.
+/// The schema file that editors look for next to a plan.
 const SCHEMA_FILE: &str = "plan.schema.json";
 
 /// Arguments of `chaos plan new`.
@@ -39,10 +39,10 @@ pub(super) struct NewArgs {
     out: Option<PathBuf>,
 }
 
-/// Writes the plan, and says what to do with it.
+/// Writes the plan and prints the next steps.
 ///
 /// # Errors
-/// The name is odd, there is nothing to start from, or the file is there already or cannot be written.
+/// The name is invalid, the source does not exist, or the file already exists or cannot be written.
 pub(super) fn run(args: &NewArgs, out: &mut dyn Write) -> anyhow::Result<Exit> {
     let (old_name, text) = source(&args.from)?;
     let name = args.name.as_deref().unwrap_or(&old_name);
@@ -59,7 +59,7 @@ pub(super) fn run(args: &NewArgs, out: &mut dyn Write) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-/// Name and text of the plan to start from: a template's, or a file's, which must be sound.
+/// Name and text of the source: a template, a built-in plan or a valid plan file.
 fn source(from: &str) -> anyhow::Result<(String, String)> {
     if let Some(template) = template::find(from) {
         return Ok((template.name.to_owned(), template.text.to_owned()));
@@ -72,11 +72,11 @@ fn source(from: &str) -> anyhow::Result<(String, String)> {
         return Err(UsageError(format!("`{from}` is neither a template nor a file; {hint}")).into());
     }
     let plan = plan::read_file(Path::new(from))?.plan;
-    // The new plan names the same files, and must not hold a stale copy of them.
+    // The new plan refers to the same files, and must not embed a stale copy of them.
     Ok((plan.name, plan::own_text_of(Path::new(from))?))
 }
 
-/// Writes a file that is not there yet.
+/// Writes a file that must not exist yet.
 fn write_new(file: &Path, text: &str) -> anyhow::Result<()> {
     let made = std::fs::OpenOptions::new().write(true).create_new(true).open(file);
     let written = made.and_then(|mut file| file.write_all(text.as_bytes()));

@@ -1,6 +1,6 @@
-//! `chaos run --dry-run`: what a run would do and need, without starting or writing anything.
+//! `chaos run --dry-run`: shows what a run would do and need, without starting or writing anything.
 //!
-//! The time line and the figures are `plan`'s; here they become text and JSON.
+//! Formats the timeline and estimates from `plan` as text or JSON.
 
 use std::io::Write;
 use std::time::Duration;
@@ -21,11 +21,11 @@ use crate::report::text::style::Style;
 use crate::report::text::table::{Table, WIDTH};
 use crate::run::{Sample, Samples};
 
-/// What figures that come from the plan alone do not hold.
+/// A caveat for estimates that come from the plan alone.
 const IN_PEACE: &str = "Metadata requests are steady-state estimates: one per topic and client, plus periodic refreshes. Steps and \
      missing topics cause additional requests.";
 
-/// Prints it.
+/// Prints the dry run.
 ///
 /// # Errors
 /// If `out` cannot be written to.
@@ -100,7 +100,7 @@ fn text(plan: &Scenario, warnings: &[String], style: Style) -> String {
     lines.join("\n") + "\n"
 }
 
-/// A part of the page; nothing if it has no lines.
+/// Appends a section, unless `body` is empty.
 pub(super) fn part(lines: &mut Vec<String>, title: &str, body: Vec<String>, style: Style) {
     if !body.is_empty() {
         lines.extend([String::new(), style.heading(title)]);
@@ -157,12 +157,12 @@ fn rounds(table: &mut Table, step: &Timed, depth: usize) {
     }
 }
 
-/// The expected time, to the second where it is only expected.
+/// The expected time. An estimate is shown in whole seconds.
 fn about(at: Estimate) -> String {
     if at.least == at.most { units::show_duration(at.expected) } else { format!("~{}", whole(at.expected)) }
 }
 
-/// Between what it lies; empty for a time that is known.
+/// The range of an estimate; empty for an exact time.
 fn range(at: Estimate) -> String {
     if at.least == at.most { String::new() } else { format!("{} to {}", whole(at.least), whole(at.most)) }
 }
@@ -201,7 +201,7 @@ fn requesters(forecast: &Forecast) -> Table {
     table
 }
 
-/// What `chaos plan show --json` says, and beside it the figures.
+/// The output of `chaos plan show --json`, plus the estimates.
 fn value(plan: &Scenario, warnings: &[String]) -> Value {
     let forecast = Forecast::of_scenario(plan);
     let mut value = show::to_json(plan);

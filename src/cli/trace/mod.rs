@@ -1,6 +1,6 @@
-//! `chaos trace`: which layer of a live cluster is stuck, once or watched.
+//! `chaos trace`: finds which layer of a live cluster is stuck, once or continuously.
 //!
-//! Asks through `probe::trace` and prints: a page ([`page`]), JSON, or a line per change. Not here: what the answers mean.
+//! `probe::trace` queries and diagnoses the cluster. This module prints the result as text ([`page`]), as JSON, or as one line per change.
 
 mod page;
 
@@ -25,21 +25,21 @@ use crate::model::units;
 use crate::probe::trace::{Change, Diagnosis, Observation, Outcome, Report, Scope, Subject, Tracer};
 use crate::ui::colour::{Painter, Tone};
 
-/// Names that are looked up at the same time: each holds a thread, also while a name server is silent.
+/// Maximum concurrent DNS lookups. Each occupies a thread, even while the name server does not respond.
 pub(super) const LOOKUPS_MAX: usize = 32;
 
 /// Valid values of `--timeout`.
 const TIMEOUTS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(300);
 /// The share of `--timeout` for requests; the rest is for startup and printing.
 const QUERY_PERCENT: u32 = 88;
-/// A first look that took no longer leaves time for a second.
+/// A second poll is made only if the first took at most this long.
 const FIRST_LOOK_MAX: Duration = Duration::from_secs(1);
-/// When the second one begins, since the first began: by then a change that was just passing is over, and a node that was alive a moment ago
-/// has fetched again or has not for too long.
+/// Start of the second poll, relative to the first. By then a transient change is over, and a recently live node has either fetched again
+/// or is overdue.
 const SECOND_LOOK_AT: Duration = Duration::from_secs(2);
-/// Shortest time between two rounds of a watch.
+/// Minimum interval between polls of `--watch`.
 const WATCH_EVERY: Duration = Duration::from_millis(500);
-/// The share of `--timeout` for a round of `--watch`: smaller, so that an unresponsive node delays other changes less.
+/// The share of `--timeout` for a poll of `--watch`. It is smaller, so that an unresponsive node delays other changes less.
 const WATCH_PERCENT: u32 = 50;
 
 /// Arguments of `chaos trace`.
@@ -104,7 +104,7 @@ fn ensemble(text: &str) -> Result<Ensemble, String> {
 /// Runs the command.
 ///
 /// # Errors
-/// What `out` says if it cannot be written to.
+/// If `out` cannot be written.
 pub(super) async fn run(args: TraceArgs, out: &mut Output<Stdout>, colour: bool) -> anyhow::Result<Exit> {
     let clock = Clock::real();
     let scope = Scope { topic: args.topic.as_deref().map(TopicName::from), partition: args.partition.map(PartitionIndex) };
@@ -132,7 +132,7 @@ fn exit_of(outcome: Outcome) -> Exit {
     }
 }
 
-/// One look; a second one where the first saw what a passing change looks like, if there is time.
+/// Polls the cluster. Polls again if the problem may be transient and there is time.
 async fn look(tracer: &mut Tracer, clock: &Clock, within: Duration) -> (Observation, Diagnosis) {
     tracer.prefetch_token().await;
     let began = clock.now();
@@ -148,14 +148,14 @@ async fn look(tracer: &mut Tracer, clock: &Clock, within: Duration) -> (Observat
     (second, diagnosis)
 }
 
-/// How it is printed.
+/// Output options.
 #[derive(Clone, Copy, Debug)]
 struct Shown {
     as_json: bool,
     painter: Painter,
 }
 
-/// A line of a watch as JSON.
+/// One JSON line of `--watch`.
 #[derive(Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 enum Line<'a> {
@@ -167,7 +167,7 @@ enum Line<'a> {
     },
 }
 
-/// Looks until Ctrl-C, or until nobody reads any more.
+/// Polls until Ctrl-C, or until standard output is closed.
 async fn watch(tracer: &mut Tracer, clock: &Clock, within: Duration, shown: Shown) -> anyhow::Result<Exit> {
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let mut out = Output::stdout();
@@ -208,8 +208,8 @@ async fn watch(tracer: &mut Tracer, clock: &Clock, within: Duration, shown: Show
     }
 }
 
-/// Writes on a thread of its own, and gives the output back: a reader that stands still holds the write up, and must not hold up a signal. The
-/// program ends without waiting for that thread.
+/// Writes on a separate thread and returns the output, so that a stalled reader cannot delay signal handling. The program exits without
+/// joining that thread.
 async fn write(mut out: Output<Stdout>, text: Vec<u8>) -> anyhow::Result<Output<Stdout>> {
     if text.is_empty() {
         return Ok(out);
@@ -217,7 +217,7 @@ async fn write(mut out: Output<Stdout>, text: Vec<u8>) -> anyhow::Result<Output<
     let (tell, told) = oneshot::channel();
     let work = move || {
         let outcome = out.write_all(&text).and_then(|()| out.flush());
-        // Nobody waits for it any more: the watch has been ended.
+        // The receiver is gone if the watch has ended.
         let _ = tell.send(outcome.map(|()| out));
     };
     std::thread::Builder::new().name("chaos-print".to_owned()).spawn(work)?;
@@ -228,13 +228,13 @@ async fn pause(clock: &Clock, until: Moment) {
     tokio::time::sleep_until(clock.instant_of(until)).await;
 }
 
-/// Standard output as something that can be closed from the other end: a pipe or a socket, but no file. It is only waited for.
+/// Standard output as a handle for detecting closure, if it is a pipe or socket. It is never written to.
 fn reader() -> Option<pipe::Sender> {
     let stdout = std::io::stdout().as_fd().try_clone_to_owned().ok()?;
     pipe::Sender::from_owned_fd_unchecked(stdout).ok()
 }
 
-/// Waits until the other end is closed: where nothing changes nothing is written, so that no write would ever fail.
+/// Waits until the reader closes the pipe. Without changes nothing is written, so a write error would never reveal that.
 async fn nobody_reads(reader: Option<&pipe::Sender>) {
     match reader {
         Some(reader) if reader.ready(Interest::ERROR).await.is_ok_and(tokio::io::Ready::is_error) => {}
@@ -258,7 +258,7 @@ impl Shown {
         Ok(())
     }
 
-    /// A line per change; as JSON the whole picture again where it has another meaning now.
+    /// Prints one line per change. With JSON, also prints a full snapshot if the diagnosis changed.
     fn changed(self, changed: &[Change], observation: &Observation, diagnosis: &Diagnosis, out: &mut impl Write) -> anyhow::Result<()> {
         let sighting = &observation.sighting;
         let wall_time = jiff::Timestamp::try_from(std::time::UNIX_EPOCH + sighting.ended_at).unwrap_or_default();

@@ -1,6 +1,6 @@
-//! A picture of a cluster as a page: first what is stuck in a sentence, then who says what.
+//! Renders a cluster snapshot as text: the diagnosis first, then the state that each node reports.
 //!
-//! Plain text; lines that a finding is about are marked with `!`, and coloured where the caller allows it.
+//! Rows that a finding refers to are marked with `!`, and coloured if colours are enabled.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,10 +14,9 @@ use crate::report::text::style::Style;
 use crate::report::text::table::{Table, WIDTH};
 use crate::ui::colour::{Painter, Tone};
 
-/// Partitions on a page, where not one topic was asked for.
+/// Maximum partitions shown without `--topic`.
 const PARTITIONS_MAX: usize = 30;
 
-/// The page.
 pub(super) fn render(Report { picture, zookeeper }: &Report, colour: bool) -> String {
     let mut page = Page { style: Style { colour }, painter: Painter { enabled: colour }, lines: Vec::new() };
     page.head(picture);
@@ -207,7 +206,7 @@ impl Page {
         }
     }
 
-    /// Ids of the topic that was asked for, and who shows each. Of all topics only those that differ matter, and findings name them.
+    /// Lists the IDs of the selected topic and which nodes report each. Without `--topic`, only mismatches matter, and findings name those.
     fn topic_ids(&mut self, picture: &Picture) {
         let Some(topic) = &picture.topic else { return };
         let versions = picture.partitions.iter().flat_map(|partition| &partition.versions);
@@ -285,7 +284,7 @@ fn mark(is_marked: bool) -> String {
     if is_marked { "!".to_owned() } else { String::new() }
 }
 
-/// What does not apply to a node that is only a controller.
+/// Shows `-` for a controller-only node.
 fn of_broker(node: &NodeRow, cell: impl Fn(&NodeRow) -> String) -> String {
     if node.is_broker { cell(node) } else { "-".to_owned() }
 }
@@ -412,7 +411,7 @@ mod tests {
         assert!(text.contains("  orders: topic id 00000000-0000-0000-0000-000000000007, reported by 1,2,3\n"), "{text}");
     }
 
-    /// All names below an object or a list.
+    /// Collects all keys in a JSON value, recursively.
     fn keys(value: &serde_json::Value, into: &mut std::collections::BTreeSet<String>) {
         match value {
             serde_json::Value::Object(fields) => fields.iter().for_each(|(name, field)| {

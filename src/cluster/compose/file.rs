@@ -1,6 +1,6 @@
-//! Turns the user's Compose model into one that belongs to a run. Pure.
+//! Rewrites the user's Compose model into a private one for a run. No I/O.
 //!
-//! Nothing keeps a name by which it could be taken for one of the user's containers, networks or volumes.
+//! All names are replaced, so that nothing can be mistaken for one of the user's containers, networks or volumes.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use crate::model::ComposeService;
 
-/// They would name a container, restart it behind a step's back, or reach outside the project.
+/// Service keys that would name a container, restart it during a step, or refer to something outside the project.
 const DROPPED: [&str; 11] =
     ["container_name", "restart", "deploy", "scale", "build", "develop", "profiles", "links", "external_links", "volumes_from", "extends"];
 

@@ -27,13 +27,13 @@ use crate::model::{ComposeService, secret};
 const COMMAND_WITHIN: Duration = Duration::from_secs(300);
 const SERVICE_LABEL: &str = "com.docker.compose.service";
 
-/// Dropping it removes everything of the project.
+/// Removes all of the project's resources when dropped.
 #[derive(Debug)]
 struct Cleanup(LastResort);
 
 impl Drop for Cleanup {
     fn drop(&mut self) {
-        // The janitor removes what is left.
+        // The janitor removes anything that remains.
         let _ = self.0.fire();
     }
 }
@@ -81,7 +81,7 @@ impl Compose {
         let ran = async {
             let mut child = command.spawn()?;
             if let Some(mut stdin) = child.stdin.take() {
-                // If it has ended already, its own error says more.
+                // If Compose has already exited, its own error is more useful.
                 let _ = stdin.write_all(input.as_bytes()).await;
             }
             child.wait_with_output().await
@@ -104,7 +104,7 @@ impl Project {
         format!("chaos-{run}-app{index}")
     }
 
-    /// Starts the other services, and waits until they are healthy. With `listens`, the broker's host name leads to the proxy.
+    /// Starts the other services and waits until they are healthy. With `listens`, the broker's host name resolves to the proxy.
     pub(crate) async fn create(host: &GuestHost, name: &str, spec: &ComposeService, file: &Path, listens: bool) -> Result<Self, String> {
         let (daemon, file) = (host.daemon(), std::path::absolute(file).map_err(|error| error.to_string())?);
         let compose = Compose::find(daemon.address(), file.parent().unwrap_or(&file)).await?;

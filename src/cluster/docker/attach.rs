@@ -1,4 +1,4 @@
-//! Using a kept cluster again: found by the digest of what it was started from, mended, ready.
+//! Reuses a kept cluster: finds it by the digest of its configuration, undoes its faults and waits until it is ready.
 
 use std::net::Ipv4Addr;
 use std::str::FromStr;
@@ -14,7 +14,7 @@ use crate::ids::{BrokerId, HostPort};
 use crate::model::ClusterConfig;
 
 impl DockerCluster {
-    /// Attaches to the youngest kept cluster of an equal configuration that no other process uses, and undoes its faults.
+    /// Attaches to the newest unused kept cluster with the same configuration, and undoes its faults.
     pub(crate) async fn find_kept(spec: &ClusterConfig, options: &UpOptions) -> Result<Option<Self>, ClusterError> {
         let daemon = Daemon::connect().await?;
         let began = options.clock.now();
@@ -32,7 +32,7 @@ impl DockerCluster {
         Ok(Some(cluster))
     }
 
-    /// Undoes the faults of a run. Fails if the run can have added, upgraded or moved a broker.
+    /// Undoes the faults of a run. Fails if the run may have added, upgraded or moved a broker.
     pub(crate) async fn restore(&self, spec: &ClusterConfig, options: &UpOptions) -> Result<(), ClusterError> {
         if !spec.is_reusable() {
             return Err(ClusterError::NotAsStarted(self.run.to_string()));
@@ -59,7 +59,7 @@ impl DockerCluster {
     ) -> Result<Self, ClusterError> {
         let run = RunId::new(run)?;
         let leash = Leash(LastResort::armed(daemon.address(), &run));
-        // It was kept by whoever made it; this process has nothing to remove.
+        // The cluster was kept on purpose, so this process must not remove it.
         leash.0.disarm();
         let nodes = objects.nodes().map(|container| node_of(&run, container)).collect::<Result<Vec<_>, _>>()?;
         let relay = Relay::before(&nodes, &options.clock, options.seed).map_err(|source| ClusterError::Relay { source })?;
@@ -69,7 +69,7 @@ impl DockerCluster {
         Ok(Self { daemon, run, image, nodes, is_kept: true, is_reused: true, spec, network, recreated, relay, access, leash })
     }
 
-    /// Lets every node run, be reached and use what it used to; what holds its address first.
+    /// Starts the anchors, then reconnects every node, resets its limits and resumes it.
     async fn mend(&self, objects: &RunObjects, options: &UpOptions) -> Result<(), ClusterError> {
         for anchor in objects.anchors().filter(|anchor| anchor.state != "running") {
             self.start_container(&anchor.name).await?;
@@ -94,7 +94,7 @@ impl DockerCluster {
     }
 }
 
-/// Whether a run's objects are a whole kept cluster of this spec that is not in use and can be reset.
+/// Whether a run's objects are a complete, unused and resettable kept cluster with this configuration.
 fn fits(objects: &RunObjects, spec: &ClusterConfig, digest: &str) -> bool {
     let is_whole = objects.nodes().count() == spec.layout.nodes().len();
     is_whole && spec.is_reusable() && objects.label(labels::SPEC) == Some(digest) && janitor::fate_of(objects) == Fate::Kept
@@ -104,7 +104,7 @@ fn age_key(objects: &RunObjects) -> i64 {
     objects.containers.iter().map(|container| container.created_s).max().unwrap_or_default()
 }
 
-/// A node from its container's labels.
+/// Rebuilds a node from its container's labels.
 fn node_of(run: &RunId, container: &Container) -> Result<Node, ClusterError> {
     let bad = |label| ClusterError::BadLabels { run: run.to_string(), container: container.name.clone(), label };
     let id = number(container, labels::NODE).ok_or_else(|| bad(labels::NODE))?;

@@ -1,9 +1,9 @@
-//! What a node's containers are: image, environment, labels, limits, published ports. Pure.
+//! Builds the container definitions of a node: image, environment, labels, limits and published ports. No I/O.
 //!
-//! On a network of the run's own a node is two containers. The *anchor* does nothing but hold the node's address, name and published
-//! ports; Kafka runs in a second one inside the anchor's network. So a kill takes the process and leaves the machine: peers are refused at
-//! once instead of asking after an address that is gone, and the node comes back under the same address. Without it the engine deals
-//! addresses out anew: two nodes that were down at once come back with each other's, and peers that remember them talk to the wrong one.
+//! On a bridge network a node is two containers. The *anchor* only holds the node's address, name and published ports, and Kafka runs in a
+//! second container in the anchor's network namespace. A kill therefore ends the process but not the host: peers get an immediate
+//! connection refusal instead of a timeout, and the node returns with the same address. Without anchors the engine reassigns addresses, so
+//! two nodes that were down together could swap them, and peers with cached addresses would reach the wrong node.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -17,10 +17,10 @@ use crate::cluster::{RunId, labels};
 use crate::ids::BrokerId;
 use crate::model::{ClusterConfig, NetworkMode};
 
-/// What the engine keeps of a node's log: four files of so much.
+/// The engine keeps four log files of this size per node.
 const LOG_FILE_SIZE: &str = "64m";
 const LOG_FILES: &str = "4";
-/// Memory of an anchor: a shell that sleeps.
+/// Memory limit of an anchor, which runs only a sleeping shell.
 const ANCHOR_MEMORY_BYTES: i64 = 64 << 20;
 /// The default command of both Kafka images.
 const START_SCRIPT: &str = "/etc/kafka/docker/run";
@@ -29,16 +29,15 @@ const START_SCRIPT: &str = "/etc/kafka/docker/run";
 const FORMAT_EMPTY_DISK: &str =
     r#"if [ -f "$1/meta.properties" ]; then grep -v '^directory.id=' "$1/meta.properties" >"$2/meta.properties"; fi"#;
 
-/// What all containers of a run share.
+/// Settings shared by all containers of a run.
 pub(super) struct Common<'a> {
     pub(super) spec: &'a ClusterConfig,
     pub(super) run: &'a RunId,
     pub(super) image: &'a str,
-    /// Labels of the whole run.
     pub(super) labels: HashMap<String, String>,
 }
 
-/// The request that makes a node's anchor: any image with a shell does, and Kafka's is here already.
+/// The request that creates a node's anchor. Any image with a shell would do, and Kafka's is already present.
 pub(super) fn anchor(common: &Common<'_>, node: &Wiring, subnet: Subnet) -> ContainerCreateBody {
     let (run, name) = (common.run, common.run.container_name(node.id));
     let bindings = published(node);
@@ -52,7 +51,7 @@ pub(super) fn anchor(common: &Common<'_>, node: &Wiring, subnet: Subnet) -> Cont
         exposed_ports: Some(bindings.keys().cloned().collect()),
         host_config: Some(HostConfig {
             memory: Some(ANCHOR_MEMORY_BYTES),
-            // Routes are changed in here: Kafka's own container needs no such right.
+            // Routes are changed in the anchor, so the Kafka container does not need this capability.
             cap_add: common.spec.links.nodes.then(|| vec!["NET_ADMIN".to_owned()]),
             network_mode: Some(run.network_name()),
             port_bindings: Some(bindings),
@@ -65,13 +64,13 @@ pub(super) fn anchor(common: &Common<'_>, node: &Wiring, subnet: Subnet) -> Cont
     }
 }
 
-/// A node's place on the run's network. Its name belongs to the Kafka container, but peers must find the anchor under it.
+/// A node's endpoint on the run's network. Peers use the Kafka container's name, so the anchor gets it as an alias.
 pub(super) fn endpoint(run: &RunId, node: BrokerId, subnet: Subnet) -> EndpointSettings {
     let address = EndpointIpamConfig { ipv4_address: Some(subnet.address_of(node).to_string()), ..EndpointIpamConfig::default() };
     EndpointSettings { aliases: Some(vec![run.container_name(node)]), ipam_config: Some(address), ..EndpointSettings::default() }
 }
 
-/// The request that makes the container that a node's Kafka runs in.
+/// The request that creates a node's Kafka container.
 pub(super) fn node(common: &Common<'_>, node: &Wiring, environment: BTreeMap<String, String>) -> ContainerCreateBody {
     let memory = i64::try_from(common.spec.memory_bytes).unwrap_or(i64::MAX);
     let network = match common.spec.network {
@@ -89,11 +88,11 @@ pub(super) fn node(common: &Common<'_>, node: &Wiring, environment: BTreeMap<Str
         user: has_small_disk.then(|| "0".to_owned()),
         env: Some(environment.into_iter().map(|(name, value)| format!("{name}={value}")).collect()),
         labels: Some(with(common.labels.clone(), labels_of(node))),
-        // A replacement takes these over, also from an image that does not declare them.
+        // A replacement container inherits these volumes, even if the image does not declare them.
         volumes: Some(vec![properties::LOG_DIR.to_owned(), properties::CONFIG_DIR.to_owned()]),
         host_config: Some(HostConfig {
             memory: Some(memory),
-            // No swap: a node that swaps measures the disk.
+            // No swap: a swapping node would measure the disk.
             memory_swap: Some(memory),
             network_mode: Some(network),
             tmpfs: small_disk(common.spec, node),
@@ -104,7 +103,7 @@ pub(super) fn node(common: &Common<'_>, node: &Wiring, environment: BTreeMap<Str
     }
 }
 
-/// A disk in memory, which whoever runs Kafka in the image may write to.
+/// A tmpfs that any user in the image can write to.
 fn small_disk(spec: &ClusterConfig, node: &Wiring) -> Option<HashMap<String, String>> {
     let size_bytes = spec.disk.filter(|_| properties::has_small_disk(spec, node))?.size_bytes;
     Some(HashMap::from([(properties::SMALL_DISK.to_owned(), format!("size={size_bytes},mode=1777"))]))
@@ -127,7 +126,7 @@ fn labels_of(node: &Wiring) -> Vec<(&'static str, String)> {
     labels
 }
 
-/// The node's ports that 127.0.0.1 serves.
+/// The node's ports that are published on 127.0.0.1.
 fn published(node: &Wiring) -> HashMap<String, Option<Vec<PortBinding>>> {
     let ports = [(properties::CLIENT_PORT, node.client), (properties::CONTROLLER_PORT, node.controller)];
     let binding = |port: u16| PortBinding { host_ip: Some("127.0.0.1".to_owned()), host_port: Some(port.to_string()) };

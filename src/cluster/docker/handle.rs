@@ -1,4 +1,4 @@
-//! The process of one node's container, ours or the user's: its state, and the actions that steps apply to it.
+//! Queries and changes the state of one node's container, whether ours or the user's.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::cluster::daemon::{Daemon, could_not, status_of};
 use crate::cluster::{ClusterError, NodeState};
 use crate::ids::BrokerId;
 
-/// How often a pause is retried, and the delay before each attempt.
+/// Maximum retries of a pause, and the delay before each.
 const FREEZE_RETRIES_MAX: u32 = 10;
 const FREEZE_BACKOFF: Duration = Duration::from_millis(100);
 
@@ -29,7 +29,7 @@ impl Handle {
 
     pub(in crate::cluster) async fn stop(&self, grace: Duration) -> Result<(), ClusterError> {
         self.refuse_if("stopped", ended_already).await?;
-        // The engine counts in seconds; rounded up, so that a node has at least its grace.
+        // The engine takes whole seconds. Round up, so that a node gets at least its grace period.
         let seconds = i32::try_from(grace.as_millis().div_ceil(1000)).unwrap_or(i32::MAX);
         let options = StopContainerOptionsBuilder::new().t(seconds).build();
         acted(self.node, "stopped", self.daemon.patient_client(grace).stop_container(&self.container, Some(options)).await)
@@ -56,7 +56,7 @@ impl Handle {
         acted(self.node, "unpaused", self.daemon.client().unpause_container(&self.container).await)
     }
 
-    /// It does not look at networks, so it is never `Disconnected`.
+    /// Never returns `Disconnected`, because networks are not inspected.
     pub(in crate::cluster) async fn state(&self) -> Result<NodeState, ClusterError> {
         let state = match self.daemon.client().inspect_container(&self.container, None::<InspectContainerOptions>).await {
             Ok(response) => response.state.unwrap_or_default(),
@@ -71,7 +71,7 @@ impl Handle {
         })
     }
 
-    /// Refuses an action that would change nothing: the engine itself reports success for it.
+    /// Rejects an action that would change nothing, for which the engine would report success.
     async fn refuse_if(&self, action: &'static str, no_op: fn(NodeState) -> Option<&'static str>) -> Result<(), ClusterError> {
         match no_op(self.state().await?) {
             Some(because) => Err(ClusterError::Refused { node: self.node, action, because: because.to_owned() }),
@@ -80,12 +80,12 @@ impl Handle {
     }
 }
 
-/// On a busy machine the kernel does not always freeze a whole group of processes while the engine waits for it.
+/// On a busy machine, the kernel may not freeze all processes before the engine gives up.
 fn could_not_freeze(error: &Error) -> bool {
     matches!(error, Error::DockerResponseServerError { status_code: 500, message } if message.contains("unable to freeze"))
 }
 
-/// The engine's response to an action on a node; what the node's state does not allow is a refusal.
+/// Converts the engine's response to an action on a node. An action that the node's state does not allow is `ClusterError::Refused`.
 pub(super) fn acted(node: BrokerId, action: &'static str, outcome: Result<(), Error>) -> Result<(), ClusterError> {
     match outcome {
         Err(Error::DockerResponseServerError { status_code: 409, message }) => {

@@ -1,4 +1,4 @@
-//! What a node may use: read from its container, and changed while it runs.
+//! Reads and changes the CPU and memory limits of a running node.
 
 use bollard::models::{ContainerUpdateBody, HostConfig};
 use bollard::query_parameters::InspectContainerOptions;
@@ -8,13 +8,13 @@ use crate::cluster::daemon::could_not;
 use crate::cluster::{ClusterError, Limits};
 use crate::ids::BrokerId;
 
-/// Length of the kernel's accounts of CPU time: in each of them a container may use its share.
+/// The CFS period to which the CPU quota applies.
 const CPU_PERIOD_US: i64 = 100_000;
-/// No share at all, but everything.
+/// The quota that means no limit.
 const CPU_UNLIMITED: i64 = -1;
 
 impl DockerCluster {
-    /// What the engine lets a node use now.
+    /// The node's current limits.
     pub(super) async fn read_limits(&self, node: BrokerId) -> Result<Limits, ClusterError> {
         let container = self.container(node)?;
         let answer = self.daemon.client().inspect_container(&container, None::<InspectContainerOptions>).await;
@@ -22,7 +22,7 @@ impl DockerCluster {
         Ok(limits_of(&answer.host_config.unwrap_or_default()))
     }
 
-    /// Lets a node use so much from now on, also after it was started again.
+    /// Sets a node's limits. They persist across restarts.
     pub(super) async fn set_limits(&self, node: BrokerId, limits: Limits) -> Result<(), ClusterError> {
         acted(node, "limited", self.daemon.client().update_container(&self.container(node)?, update(limits)).await)
     }
@@ -38,7 +38,7 @@ fn limits_of(host: &HostConfig) -> Limits {
     }
 }
 
-/// By quota and not by the engine's own number of CPUs, which it takes no 0 for: such a limit could never be taken away.
+/// Uses a quota rather than `NanoCpus`, because the engine ignores an update of that to 0, so the limit could never be removed.
 fn update(limits: Limits) -> ContainerUpdateBody {
     let share = |thousandths: u64| i64::try_from(thousandths).unwrap_or(i64::MAX / CPU_PERIOD_US) * CPU_PERIOD_US / 1000;
     let memory = limits.memory_bytes.map(|bytes| i64::try_from(bytes).unwrap_or(i64::MAX));
@@ -46,7 +46,7 @@ fn update(limits: Limits) -> ContainerUpdateBody {
         cpu_period: Some(CPU_PERIOD_US),
         cpu_quota: Some(limits.cpu_thousandths.map_or(CPU_UNLIMITED, share)),
         memory,
-        // As at the start: no swap.
+        // No swap, as at startup.
         memory_swap: memory,
         ..ContainerUpdateBody::default()
     }

@@ -1,43 +1,44 @@
-//! Links between nodes: cut and mended by routes, inside the network of the container that holds a node's address.
+//! Cuts and restores links between nodes with blackhole routes in the anchor's network namespace. `fault` decides when.
 //!
-//! A black hole on the way to a peer drops what the node sends there, on open connections too: the kernel asks for the way of every packet.
-//! What the peer sends still arrives, but nothing of it is acknowledged, so each TCP connection between the two stands still after a window of
-//! data. Only where the cluster was started for it ([`LinkNeeds`](crate::model::LinkNeeds)). Not here: when that happens (`fault`).
+//! A blackhole route drops all packets to the peer, including those of open connections. The peer's packets still arrive but are not
+//! acknowledged, so each TCP connection between the two stalls after one window of data. The cluster must have been started with the
+//! matching [`LinkNeeds`](crate::model::LinkNeeds).
 
 use super::DockerCluster;
 use crate::cluster::ClusterError;
 use crate::ids::BrokerId;
 
-/// What a node's kernel answers when it is asked for a way that is a black hole.
+/// The error of `ip route get` for a blackhole route.
 const NO_WAY: &str = "Invalid argument";
 
 impl DockerCluster {
-    /// Makes a black hole of the way from a node to each of these.
+    /// Adds a blackhole route on `from` for each node in `to`.
     pub(super) async fn add_black_holes(&self, from: BrokerId, to: &[BrokerId]) -> Result<(), ClusterError> {
-        // One that is there already stays: this may be called again after an attempt that was cut off.
+        // `replace` is idempotent: this may be called again after an interrupted attempt.
         self.for_each_address(from, to, "ip route replace blackhole $peer || exit 1").await.map(|_| ())
     }
 
-    /// Takes the black holes on the way to these away, as far as there are any.
+    /// Removes any blackhole routes on `from` to these nodes.
     pub(super) async fn remove_black_holes(&self, from: BrokerId, to: &[BrokerId]) -> Result<(), ClusterError> {
         let there: Vec<BrokerId> = self.black_holes(from).await?.into_iter().filter(|node| to.contains(node)).collect();
         self.for_each_address(from, &there, "ip route del blackhole $peer || exit 1").await.map(|_| ())
     }
 
-    /// The nodes to which a node has no way, by its own kernel's word.
+    /// The nodes for which the kernel of `from` reports a blackhole route.
     pub(super) async fn black_holes(&self, from: BrokerId) -> Result<Vec<BrokerId>, ClusterError> {
         let others: Vec<BrokerId> = self.nodes.iter().map(|node| node.id).filter(|id| *id != from).collect();
         let said = self.for_each_address(from, &others, "echo $node $(ip route get $peer 2>&1)").await?;
         Ok(others.into_iter().filter(|node| said.lines().any(|line| is_black_hole(line, *node))).collect())
     }
 
-    /// Runs a command in the network of `from` for each of these nodes (`$node`) and its address there (`$peer`); what it printed.
+    /// Runs a command in the network of `from` for each node in `to`, with its ID in `$node` and its address in `$peer`. Returns the
+    /// output.
     async fn for_each_address(&self, from: BrokerId, to: &[BrokerId], command: &str) -> Result<String, ClusterError> {
         self.container(from)?;
         if to.is_empty() {
             return Ok(String::new());
         }
-        // On the host's network no node has an address of its own; no plan that cuts links there passes its check.
+        // On the host network, nodes have no addresses of their own. Plan validation rejects link faults there.
         let subnet = self.subnet().await?.ok_or(ClusterError::NoSuchNode(from))?;
         let pairs: Vec<String> = to.iter().map(|node| format!("{node}={}", subnet.address_of(*node))).collect();
         let script = format!("for pair in {}; do node=${{pair%=*}}; peer=${{pair#*=}}; {command}; done", pairs.join(" "));
@@ -48,7 +49,7 @@ impl DockerCluster {
     }
 }
 
-/// Whether a line, `NODE WHAT THE KERNEL SAID`, says that there is no way to this node.
+/// Whether a line of the form `NODE OUTPUT` reports a blackhole route to this node.
 fn is_black_hole(line: &str, node: BrokerId) -> bool {
     line.split_once(' ').is_some_and(|(id, said)| id == node.to_string() && said.contains(NO_WAY))
 }
@@ -64,7 +65,7 @@ mod tests {
             ("4 RTNETLINK answers: Invalid argument", 4, true),
             ("4 172.18.0.5 dev eth0  src 172.18.0.2", 4, false),
             ("14 ip: RTNETLINK answers: Invalid argument", 4, false),
-            // Its network is gone, which is another fault.
+            // The node is disconnected from the network, which is a different fault.
             ("4 ip: RTNETLINK answers: Network unreachable", 4, false),
             ("", 4, false),
         ];

@@ -1,4 +1,4 @@
-//! What nodes have printed: read from the engine, bounded, saved as files.
+//! Reads node logs from the container engine, with size limits, and saves them to files.
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
@@ -14,51 +14,49 @@ use crate::cluster::daemon::{bounded, could_not};
 use crate::cluster::{Cluster, ClusterError, Node};
 use crate::ids::BrokerId;
 
-/// Most that is read of one node's log at once: the engine keeps no more either (see `container`).
+/// Maximum bytes read of one node's log. The engine keeps no more than this (see `container`).
 pub(super) const LOG_BYTES_MAX: usize = 256 << 20;
-/// Most of a node's log that is saved: its end.
+/// Maximum bytes saved from the end of a node's log.
 const SAVED_BYTES_MAX: usize = 16 << 20;
-/// How far back an error looks for complaints, and how much of a log it shows.
+/// For error messages: how many lines are searched for errors, and how many error lines and final lines are shown.
 const LINES_SEARCHED: usize = 1000;
 const LINES_OF_COMPLAINT: usize = 12;
 const LINES_LAST: usize = 6;
-/// Bound on reading one log.
+/// Timeout for reading one log.
 const READ_WITHIN: Duration = Duration::from_secs(60);
 
-/// How much of a log.
+/// Which part of a log to read.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Part {
-    /// Its last bytes.
+    /// The last bytes.
     Last {
-        /// At most so many.
         bytes: usize,
     },
-    /// Its last lines.
+    /// The last lines.
     Lines(usize),
 }
 
-/// A log, or its end.
+/// A log or its tail.
 #[derive(Debug)]
 pub(super) struct Log {
-    /// What was read.
     pub(super) bytes: Vec<u8>,
-    /// How much before it was left out.
+    /// Number of bytes omitted at the start.
     pub(super) bytes_cut: u64,
-    /// Requests in the whole of it, what was left out included; `None` if its beginning is gone.
+    /// Request counts of the whole log, including the omitted part. `None` if the engine no longer has its start.
     pub(super) requests: Option<RequestCounts>,
 }
 
-/// A node's log in a file.
+/// A node's log, saved to a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SavedLog {
-    /// The node.
+    /// Node ID.
     pub node: BrokerId,
-    /// The file.
+    /// Path of the file.
     pub path: PathBuf,
-    /// Bytes at the log's beginning that were left out; the file's first line says so too.
+    /// Bytes omitted at the start of the log. The file's first line also states this.
     pub bytes_cut: u64,
-    /// Requests that the node has logged, of the whole log; none unless it was told to log them. `None`: the container engine no longer
-    /// has the log's beginning, so that nobody can count; or the node has served others before, whose requests are in it too.
+    /// Request counts of the whole log; empty unless request logging is enabled. `None` if the container engine no longer has the start of
+    /// the log, or if the log includes the requests of earlier runs.
     pub requests: Option<RequestCounts>,
 }
 
