@@ -1,4 +1,4 @@
-//! What can go wrong with a cluster, told so that a person knows what to do next.
+//! Cluster errors, with messages that say what to do next.
 
 use std::error::Error;
 use std::path::PathBuf;
@@ -6,30 +6,30 @@ use std::time::Duration;
 
 use crate::ids::BrokerId;
 
-/// What can go wrong with a cluster. All are the environment's fault (exit code 3) unless a variant says otherwise.
+/// A cluster error. It is an environment error (exit code 3) unless the variant says otherwise.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ClusterError {
     /// The cluster has no such node.
     #[error("the cluster has no node {0}")]
     NoSuchNode(BrokerId),
-    /// No container engine answers.
+    /// No container engine responds.
     #[error(
         "cannot reach a container engine at {address}: {reason}\n  start it (systemctl start docker) or set DOCKER_HOST; `chaos doctor` \
          checks the other prerequisites"
     )]
     EngineUnreachable {
-        /// Where it was looked for.
+        /// The address that was tried.
         address: String,
-        /// The root of what the attempt said.
+        /// The root cause of the failure.
         reason: String,
     },
-    /// Docker's configuration does not say where the current context's engine is.
+    /// The current Docker context cannot be resolved to an engine address.
     #[error("cannot read the Docker context in {}: {reason}\n  select one with `docker context use`, or set DOCKER_HOST", path.display())]
     Context {
-        /// The file that should say it.
+        /// The configuration file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The problem with the file.
         reason: String,
     },
     /// The engine is not on this machine.
@@ -37,56 +37,56 @@ pub enum ClusterError {
         "cannot use the container engine at {address}: {reason}\n  run chaos on the engine's machine, or set DOCKER_HOST to a local socket"
     )]
     RemoteEngine {
-        /// Its address.
+        /// The engine's address.
         address: String,
         /// Why it cannot be used.
         reason: &'static str,
     },
-    /// The engine answered a request with an error.
+    /// The engine returned an error.
     #[error("the container engine could not {doing}: {}", root_of(source.as_ref()))]
     Engine {
-        /// The request, as it reads after "could not".
+        /// The action, worded to follow "could not".
         doing: String,
-        /// The engine's answer.
+        /// The engine's error.
         source: Box<bollard::errors::Error>,
     },
-    /// The engine did not answer a request in time.
+    /// A request to the engine timed out.
     #[error("the container engine did not {doing} within {} s; check it with `chaos doctor`", within.as_secs())]
     EngineTooSlow {
-        /// The request, as it reads after "did not".
+        /// The action, worded to follow "did not".
         doing: String,
-        /// The bound that passed.
+        /// The timeout.
         within: Duration,
     },
-    /// An action on a node that its present state does not allow, or that would change nothing.
+    /// The node's current state does not allow the action, or the action would change nothing.
     #[error("node {node} cannot be {action}: {because}")]
     Refused {
-        /// Which node.
+        /// Node ID.
         node: BrokerId,
-        /// What was asked, as a participle ("killed").
+        /// The action as a past participle, such as "killed".
         action: &'static str,
-        /// The reason.
+        /// Why it was rejected.
         because: String,
     },
-    /// A command inside a node's network failed.
+    /// A command in a node's network namespace failed.
     #[error("`{command}` failed in the network namespace of node {node} with exit code {code}: {}", said.trim())]
     CommandFailed {
-        /// Beside which node.
+        /// Node ID.
         node: BrokerId,
-        /// The command.
+        /// The shell command.
         command: String,
         /// Its exit code.
         code: i64,
-        /// What it printed.
+        /// Its output.
         said: String,
     },
-    /// There is no image of this Kafka version and no way to get one.
+    /// No image of this Kafka version exists locally or can be pulled.
     #[error(
         "no image for Kafka {version}: neither apache/kafka:{version} nor chaos-kafka:{version} exists locally, and the pull failed \
          ({reason})\n  build one with: chaos setup --kafka {version}"
     )]
     ImageMissing {
-        /// Kafka's version.
+        /// The Kafka version.
         version: String,
         /// Why the pull failed.
         reason: String,
@@ -97,105 +97,105 @@ pub enum ClusterError {
          removes orphaned clusters; `chaos cluster status` lists running ones"
     )]
     NoFreePorts {
-        /// How many are needed.
+        /// Number of ports needed.
         wanted: usize,
-        /// How many were found.
+        /// Number of free ports found.
         found: usize,
         /// First port of the range.
         first: u16,
         /// Last port of the range.
         last: u16,
     },
-    /// The engine gave the run's network too few addresses.
+    /// The engine assigned too small a subnet to the run's network.
     #[error(
         "the container engine assigned {subnets} to the network {network}, but a cluster needs an IPv4 subnet of /24 or larger\n  set \
          `default-address-pools` in the container engine's configuration"
     )]
     TooFewAddresses {
-        /// The network.
+        /// Network name.
         network: String,
-        /// What it was given.
+        /// The assigned subnets.
         subnets: String,
     },
-    /// Other programs took the chosen ports each time before the engine could.
+    /// On every attempt, another program took a chosen port first.
     #[error("another program took the ports chosen for the cluster {attempts} times in a row; last error: {message}")]
     PortsTaken {
-        /// How often other ports were tried.
+        /// Number of attempts.
         attempts: u32,
-        /// What the engine or the node said.
+        /// The last error from the engine or the node.
         message: String,
     },
-    /// The relay between clients and brokers could not be started.
+    /// The proxy between clients and brokers could not be started.
     #[error("cannot start the proxy between clients and brokers: {source}")]
     Relay {
-        /// What the system said.
+        /// The I/O error.
         source: std::io::Error,
     },
-    /// A node ended while the cluster was starting.
+    /// A node exited while the cluster was starting.
     #[error("node {node} exited with code {code} while the cluster was starting; its log:\n{log}")]
     NodeEnded {
-        /// Which node.
+        /// Node ID.
         node: BrokerId,
-        /// Its exit code (137 without a SIGKILL of ours: the memory limit).
+        /// Its exit code. 137 means the memory limit, unless chaos sent the SIGKILL.
         code: i64,
-        /// What its log tells, indented.
+        /// An indented excerpt of its log.
         log: String,
     },
     /// The cluster did not become ready in time.
     #[error("the cluster was not ready within {} s: {missing}\nnode logs:\n{log}", within.as_secs())]
     NotReady {
-        /// The bound that passed.
+        /// The timeout.
         within: Duration,
-        /// What was still missing.
+        /// The readiness condition that was not met.
         missing: String,
-        /// What the nodes' logs tell, indented.
+        /// Indented excerpts of the nodes' logs.
         log: String,
     },
-    /// The plan sets a property that the cluster's own wiring depends on. The plan's fault: exit code 2.
+    /// The plan sets a property that chaos needs to connect the nodes. Exit code 2.
     #[error("the property `{name}` is reserved because chaos uses it to connect the nodes; remove it from [cluster] config")]
     ReservedProperty {
-        /// The property.
+        /// Property name.
         name: String,
     },
-    /// A cluster without brokers or controllers, or larger than the engine's names and ports allow. The plan's fault: exit code 2.
+    /// The cluster has no brokers, no controllers, or more nodes than names and ports allow. Exit code 2.
     #[error(
         "cannot start a cluster of {brokers} brokers and {controllers} controllers: use at least 1 of each and at most {max} nodes in \
          total"
     )]
     BadLayout {
-        /// Brokers asked for.
+        /// Requested number of brokers.
         brokers: usize,
-        /// Controllers asked for.
+        /// Requested number of controllers.
         controllers: usize,
-        /// The bound on all nodes.
+        /// Maximum total number of nodes.
         max: usize,
     },
-    /// Something already carries this run's id. The caller's fault: exit code 2.
+    /// Resources with this run ID already exist. Exit code 2.
     #[error("a cluster for run {0} already exists; remove it with: chaos cluster down {0}")]
     RunExists(String),
-    /// A run's id that cannot be part of host names. The caller's fault: exit code 2.
+    /// The run ID is not valid in a host name. Exit code 2.
     #[error("`{0}` is not a valid run id: use 1 to 40 characters from a-z, 0-9 and -, beginning and ending with a letter or digit")]
     BadRunId(String),
-    /// A cluster that brokers may have joined was to serve one more run. The caller's fault: exit code 2.
+    /// The cluster cannot be reused, because brokers may have been added, upgraded or moved. Exit code 2.
     #[error("cluster {0} cannot be reset because brokers may have been added, upgraded or moved; use a new cluster for each run")]
     NotAsStarted(String),
-    /// Certificates or a password that the cluster needs are not to be had.
+    /// A certificate or password that the cluster needs is unavailable.
     #[error("cannot set up the cluster's {what}: {reason}")]
     Secret {
-        /// Which.
+        /// The kind of secret.
         what: &'static str,
-        /// Why not.
+        /// Why it is unavailable.
         reason: String,
     },
-    /// A cluster was to be kept whose secrets go with this process. The caller's fault: exit code 2.
+    /// A secured cluster cannot be kept, because only this process has its secrets. Exit code 2.
     #[error("a cluster with [cluster.security] cannot be kept: only the process that starts it has its passwords and keys")]
     SecuredCannotStay,
-    /// A file of this machine that the cluster needs could not be read or written.
+    /// A local file could not be read or written.
     #[error("{}: {source}", path.display())]
     File {
-        /// Which file.
+        /// Path of the file.
         path: PathBuf,
-        /// What the system said.
+        /// The I/O error.
         source: std::io::Error,
     },
     /// Containers of a run lack labels that this version of chaos writes.
@@ -203,25 +203,25 @@ pub enum ClusterError {
         "container {container} carries the label of run {run}, but its label {label} is missing or unreadable; remove it with: chaos cluster down {run}"
     )]
     BadLabels {
-        /// The run.
+        /// Run ID.
         run: String,
-        /// Its container.
+        /// Container name.
         container: String,
         /// The label that cannot be read.
         label: &'static str,
     },
-    /// Something was still there after the last attempt to remove it.
+    /// Some resources remained after the last attempt to remove them.
     #[error("some resources of run {run} could not be removed within {} s: {left}\n  \
              try again with: chaos cluster down {run}", within.as_secs())]
     NotRemoved {
-        /// The run.
+        /// Run ID.
         run: String,
-        /// What is left.
+        /// The remaining resources.
         left: String,
-        /// The bound that passed.
+        /// The timeout.
         within: Duration,
     },
-    /// The plan needs something that its runtime or cluster cannot do. The plan's fault: exit code 2.
+    /// The plan needs a capability that its runtime or cluster lacks. Exit code 2.
     #[error("the plan needs to {0}, which this cluster does not support; change the plan or use another cluster")]
     Unsupported(String),
     /// A cluster that chaos did not start cannot be reached, used or restored.
@@ -233,31 +233,31 @@ pub enum ClusterError {
         /// Whether the plan or the command line must change (exit code 2).
         is_request_fault: bool,
     },
-    /// The plan names a Kafka image, and the user has not allowed that. The caller's fault: exit code 2.
+    /// The plan names a Kafka image, but `--allow-exec` was not given. Exit code 2.
     #[error("the plan runs the image {0} on this machine; review it with `chaos plan show`, then add --allow-exec")]
     ImageNotAllowed(String),
-    /// An image that the plan names is neither here nor available from its registry.
+    /// An image that the plan names neither exists locally nor can be pulled.
     #[error("the image {image} does not exist locally, and the pull failed ({reason})\n  check its name, or run: docker pull {image}")]
     OwnImageMissing {
-        /// Its name.
+        /// Image name.
         image: String,
         /// Why the pull failed.
         reason: String,
     },
-    /// An image holds another Kafka release than the plan says. The plan's fault: exit code 2.
+    /// The image contains a different Kafka release than the plan states. Exit code 2.
     #[error("the image {image} {reason}; set `kafka` to the image's version")]
     WrongRelease {
-        /// Its name.
+        /// Image name.
         image: String,
-        /// What its nodes report, as it reads after the name.
+        /// The mismatch, worded to follow the image name.
         reason: String,
     },
-    /// ZooKeeper mode was asked of a version without it, for example through `--kafka`. The caller's fault: exit code 2.
+    /// ZooKeeper mode was requested for a version without it, for example through `--kafka`. Exit code 2.
     #[error("Kafka {0} has no ZooKeeper mode; use Kafka 3.9, or remove `metadata` from [cluster]")]
     NoZooKeeperMode(String),
 }
 
-/// What is at the root of an error: HTTP clients say no more than "client error" at the top.
+/// The root cause of an error. The top-level message of an HTTP client is only "client error".
 pub(super) fn root_of(error: &(dyn Error + 'static)) -> String {
     let mut root = error;
     while let Some(source) = root.source() {
@@ -267,7 +267,7 @@ pub(super) fn root_of(error: &(dyn Error + 'static)) -> String {
 }
 
 impl ClusterError {
-    /// An existing cluster or its environment does not allow it.
+    /// An environment error on an existing cluster.
     pub(crate) fn unusable(reason: String) -> Self {
         Self::Existing { reason, is_request_fault: false }
     }
@@ -277,7 +277,7 @@ impl ClusterError {
         Self::Existing { reason, is_request_fault: true }
     }
 
-    /// Whether what was asked for can never work, as opposed to an environment that does not allow it now (exit codes 2 and 3).
+    /// Whether the request is invalid (exit code 2), as opposed to an environment error (exit code 3).
     #[must_use]
     pub fn is_request_fault(&self) -> bool {
         matches!(

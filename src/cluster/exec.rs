@@ -19,7 +19,7 @@ impl Daemon {
         Ok((code, output))
     }
 
-    /// The same without a time limit, for output that may be large.
+    /// Like `shell`, but streams the output and has no time limit.
     pub(super) async fn stream_shell(
         &self,
         container: &str,

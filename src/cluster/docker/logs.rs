@@ -60,12 +60,12 @@ pub struct SavedLog {
     pub requests: Option<RequestCounts>,
 }
 
-/// The logs of all nodes, as far as they could be had.
+/// The result of saving the logs of all nodes.
 #[derive(Debug, Default)]
 pub struct SavedLogs {
-    /// Those that are in files.
+    /// The logs that were saved.
     pub logs: Vec<SavedLog>,
-    /// Why others are not.
+    /// The errors of those that were not.
     pub failed: Vec<ClusterError>,
 }
 
@@ -75,11 +75,11 @@ fn not_written(path: &Path) -> impl FnOnce(std::io::Error) -> ClusterError + use
 }
 
 impl DockerCluster {
-    /// Saves each node's log into a folder, which is made if need be: `broker-1.log`, ..., `controller-4.log` for a dedicated
-    /// controller. Of a long log its end is kept. Where one cannot be had, for its container is gone, the others are saved all the same.
+    /// Saves each node's log to a directory, creating it if needed: `broker-1.log`, or `controller-4.log` for a dedicated controller. Only
+    /// the tail of a long log is saved. If one log is unavailable, for example because its container is gone, the others are still saved.
     ///
     /// # Errors
-    /// The folder cannot be made.
+    /// The directory cannot be created.
     pub async fn save_logs(&self, folder: &Path) -> Result<SavedLogs, ClusterError> {
         tokio::fs::create_dir_all(folder).await.map_err(not_written(folder))?;
         let mut saved = SavedLogs::default();
@@ -103,7 +103,7 @@ impl DockerCluster {
         Ok(SavedLog { node: node.id, path, bytes_cut: log.bytes_cut, requests: log.requests.filter(|_| !self.is_reused()) })
     }
 
-    /// The lines of a node's log that tell most, indented, for an error; what went wrong if they cannot be read.
+    /// An indented excerpt of a node's log for an error message, or the reason why it cannot be read.
     pub(crate) async fn telling_lines(&self, node: BrokerId) -> String {
         match self.read_log(node, Part::Lines(LINES_SEARCHED)).await {
             Ok(log) => telling(&String::from_utf8_lossy(&log.bytes)),
@@ -115,7 +115,7 @@ impl DockerCluster {
         Ok(self.read_end(node, part).await?.finish())
     }
 
-    /// The part of a node's log that outlives its container.
+    /// The tail of a node's log, to be kept when its container is replaced.
     pub(super) async fn log_to_keep(&self, node: BrokerId) -> Result<End, ClusterError> {
         self.read_end(node, Part::Last { bytes: SAVED_BYTES_MAX }).await
     }
@@ -146,7 +146,7 @@ fn file_name(node: &Node) -> String {
     format!("{}-{}.log", if node.is_broker { "broker" } else { "controller" }, node.id)
 }
 
-/// The last complaints, if there are any, then the last lines of all: a node that gives up says why first, and then shuts down at length.
+/// The last error lines, then the final lines. A failing node logs the cause first, followed by a long shutdown.
 fn telling(text: &str) -> String {
     let lines: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
     let (before, last) = lines.split_at(lines.len().saturating_sub(LINES_LAST));
@@ -160,7 +160,7 @@ fn is_complaint(line: &str) -> bool {
     has(&[" ERROR ", " FATAL ", "Exception", "Caused by:", "Error:"]) && !has(&[" INFO ", " DEBUG ", " TRACE "])
 }
 
-/// The end of a stream: the last pieces that fit, and a count over all of it.
+/// The tail of a log stream, with request counts of the whole stream.
 #[derive(Clone, Debug)]
 pub(super) struct End {
     pieces: VecDeque<Bytes>,
@@ -179,7 +179,7 @@ impl End {
         self.requests.push(&piece);
         self.bytes += piece.len();
         self.pieces.push_back(piece);
-        // Whole pieces only: they are lines, and half a line helps nobody.
+        // Each piece is a line, so drop only whole pieces.
         while self.bytes > self.bytes_max {
             let Some(first) = self.pieces.pop_front() else { break };
             self.bytes -= first.len();

@@ -1,8 +1,6 @@
-//! A cluster in containers of the local engine.
+//! A Kafka cluster in containers of the local engine. `run` owns it, and other modules use it as a [`Cluster`].
 //!
-//! `up` makes it, `attach` finds a kept one, `container` says what a node's container is, `logs` reads what nodes have printed, `requests` counts in it,
-//! `usage` what they use, `limit` lets them use less, `network` joins them, `links` cuts them off from each other; here is what can be done to a node, and the end. Owned
-//! by `run`; others see it as [`Cluster`].
+//! `up` creates a cluster and `attach` reuses a kept one. This file has the node operations and the teardown.
 //!
 //! ```text
 //! let cluster = DockerCluster::up(..).await?;      // cancelled or failed: leaves nothing
@@ -48,7 +46,7 @@ pub use requests::RequestCounts;
 pub(super) use runtime::DockerRuntime;
 pub use up::UpOptions;
 
-/// A cluster in containers. Removed when it is dropped, unless it is kept.
+/// A cluster in containers. It is removed when dropped, unless it is kept.
 #[derive(Debug)]
 pub struct DockerCluster {
     daemon: Daemon,
@@ -57,10 +55,10 @@ pub struct DockerCluster {
     nodes: Vec<Node>,
     is_kept: bool,
     is_reused: bool,
-    /// What it was started from.
+    /// The configuration that it was started with.
     spec: ClusterConfig,
     network: RunNetwork,
-    /// The logs of the containers that nodes had before. Write-locked while a container's name passes to its replacement.
+    /// The logs of nodes' replaced containers. Write-locked while a container's name passes to its replacement.
     recreated: RwLock<BTreeMap<BrokerId, logs::End>>,
     relay: Option<Relay>,
     access: Access,
@@ -68,64 +66,64 @@ pub struct DockerCluster {
 }
 
 impl DockerCluster {
-    /// The run's id, which names all that belongs to it.
+    /// The run ID, which is part of the name of every resource.
     #[must_use]
     pub fn run_id(&self) -> &RunId {
         &self.run
     }
 
-    /// The image that the nodes run from.
+    /// The image that the nodes run.
     #[must_use]
     pub fn image(&self) -> &str {
         &self.image
     }
 
-    /// The engine.
+    /// The container engine.
     #[must_use]
     pub fn daemon(&self) -> &Daemon {
         &self.daemon
     }
 
-    /// Where containers of clients can be made that belong to this run.
+    /// A host for creating client containers that belong to this run.
     #[must_use]
     pub fn guest_host(&self) -> GuestHost {
         GuestHost::new(self.daemon.clone(), self.run.clone())
     }
 
-    /// Whether [`Self::down`] leaves it.
+    /// Whether [`Self::down`] leaves the cluster running.
     #[must_use]
     pub fn is_kept(&self) -> bool {
         self.is_kept
     }
 
-    /// Whether it was there before, so that its nodes have served others too.
+    /// Whether the cluster was reused, so that its nodes have also served earlier runs.
     #[must_use]
     pub fn is_reused(&self) -> bool {
         self.is_reused
     }
 
-    /// Where the load's clients enter, by broker: the relay before it, if there is one, else the broker's own listener.
+    /// The address that load clients use for each broker: its proxy if there is one, otherwise its own listener.
     #[must_use]
     pub fn load_listeners(&self) -> Vec<(BrokerId, HostPort)> {
         super::load_listeners(&self.nodes)
     }
 
-    /// The same, as a bootstrap list.
+    /// The load clients' addresses as a bootstrap list.
     #[must_use]
     pub fn load_bootstrap(&self) -> Vec<HostPort> {
         super::load_bootstrap(&self.nodes)
     }
 
-    /// Client listeners of all brokers that it was started with, for probes and admin requests.
+    /// Client listeners of the initial brokers, for probes and admin requests.
     #[must_use]
     pub fn bootstrap(&self) -> Vec<HostPort> {
         super::bootstrap(&self.nodes)
     }
 
-    /// The orderly end: removes containers, their volumes and the network; leaves a kept cluster. Idempotent.
+    /// Removes the containers, their volumes and the network, unless the cluster is kept. Idempotent.
     ///
     /// # Errors
-    /// If the engine does not answer or something cannot be removed; the last resort then stays armed.
+    /// If the engine does not respond or a removal fails. The cleanup on drop then stays armed.
     pub async fn down(&self) -> Result<(), ClusterError> {
         if !self.is_kept {
             remove::run(&self.daemon, self.run.as_str()).await?;
@@ -134,7 +132,7 @@ impl DockerCluster {
         Ok(())
     }
 
-    /// The container of a node.
+    /// The name of a node's container.
     fn container(&self, node: BrokerId) -> Result<String, ClusterError> {
         if self.nodes.iter().any(|known| known.id == node) {
             Ok(self.run.container_name(node))

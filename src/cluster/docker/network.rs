@@ -1,7 +1,7 @@
-//! The run's network: made with addresses that are known, and a node's way off it and back.
+//! Creates the run's network with a known subnet, and disconnects and reconnects nodes.
 //!
-//! Off the network a node keeps its processes: its anchor loses address and published ports, and peers ask after an address that is gone.
-//! Clients on this machine come through the published port, so they are cut off at once and then refused; only peers see silence.
+//! A disconnected node keeps running, but its anchor loses its address and published ports. Clients on this machine use the published port,
+//! so their connections are closed and new ones refused. Only peers see timeouts.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Mutex, OnceLock, PoisonError};
@@ -15,21 +15,21 @@ use crate::cluster::daemon::{could_not, status_of};
 use crate::cluster::subnet::Subnet;
 use crate::ids::BrokerId;
 
-/// How often other addresses are tried. Each cluster that starts at the same time can take them first.
+/// Maximum subnets tried. Any cluster that starts at the same time can take one first.
 const SUBNET_ATTEMPTS: u32 = 32;
-/// What the engine says if somebody else took the addresses in the meantime.
+/// Part of the engine's error message if the subnet was taken in the meantime.
 const TAKEN: &str = "overlaps";
 
-/// What is known of a run's network; of the host's, nothing.
+/// Cached state of a run's network. Empty on the host network.
 #[derive(Debug, Default)]
 pub(super) struct RunNetwork {
     subnet: OnceLock<Subnet>,
-    /// Nodes that this process took off it, so that only those need be looked at.
+    /// Nodes that this process disconnected. Only these need to be inspected.
     left: Mutex<BTreeSet<BrokerId>>,
 }
 
 impl RunNetwork {
-    /// Whether a node may be off the network.
+    /// Whether a node may be disconnected.
     pub(super) fn may_lack(&self, node: BrokerId) -> bool {
         self.left.lock().unwrap_or_else(PoisonError::into_inner).contains(&node)
     }
@@ -45,8 +45,8 @@ impl RunNetwork {
 }
 
 impl DockerCluster {
-    /// Makes the run's network. The engine chooses the addresses, since it knows which are free; but only where they are given by name can
-    /// a container ask for one of them, so the network is made once to be asked and then again.
+    /// Creates the run's network. The engine knows which subnets are free, but containers can have static addresses only in an explicitly
+    /// configured one. So the network is created once to obtain a subnet, and then recreated with it.
     pub(super) async fn make_network(&self, labels: HashMap<String, String>) -> Result<Subnet, ClusterError> {
         let name = self.run.network_name();
         let mut attempt = 1;
@@ -86,7 +86,7 @@ impl DockerCluster {
         fitting.ok_or_else(|| ClusterError::TooFewAddresses { network, subnets: subnets.join(", ") })
     }
 
-    /// Where the run's network has its addresses; `None`: there is no such network, the nodes are on the host's.
+    /// The subnet of the run's network; `None` if the nodes use the host network.
     pub(super) async fn subnet(&self) -> Result<Option<Subnet>, ClusterError> {
         if let Some(subnet) = self.network.subnet.get() {
             return Ok(Some(*subnet));
@@ -98,7 +98,6 @@ impl DockerCluster {
         }
     }
 
-    /// Takes a node off the network.
     pub(super) async fn take_off(&self, node: BrokerId) -> Result<(), ClusterError> {
         let refused = |because: &str| ClusterError::Refused { node, action: "disconnected", because: because.to_owned() };
         if self.subnet().await?.is_none() {
@@ -108,12 +107,12 @@ impl DockerCluster {
             return Err(refused("it is already disconnected"));
         }
         let request = NetworkDisconnectRequest { container: self.run.anchor_name(node), force: None };
-        // Before the call: one that is cut off may have taken effect.
+        // Set before the call, because an interrupted call may have taken effect.
         self.network.set_left(node, true);
         acted(node, "disconnected", self.daemon.client().disconnect_network(&self.run.network_name(), request).await)
     }
 
-    /// Brings a node back onto the network, under its address and name and with its ports.
+    /// Reconnects a node with its original address, name and ports.
     pub(super) async fn bring_back(&self, node: BrokerId) -> Result<(), ClusterError> {
         let refused = |because: &str| ClusterError::Refused { node, action: "connected", because: because.to_owned() };
         let Some(subnet) = self.subnet().await? else { return Err(refused("it uses the host network")) };
@@ -127,7 +126,7 @@ impl DockerCluster {
         Ok(())
     }
 
-    /// Whether a node is on its network, by the engine's word. Without an anchor it is on the host's.
+    /// Whether the engine reports the node as connected. A node without an anchor is on the host network.
     pub(super) async fn is_on(&self, node: BrokerId) -> Result<bool, ClusterError> {
         self.container(node)?;
         let anchor = self.run.anchor_name(node);

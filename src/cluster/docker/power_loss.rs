@@ -1,4 +1,4 @@
-//! Cuts the logs of a node that is down, from a helper container that has its volume. `unflushed` decides where.
+//! Truncates the partition logs of a stopped node from a helper container that mounts its volume. `unflushed` decides where.
 
 use std::collections::BTreeSet;
 
@@ -40,7 +40,7 @@ impl DockerCluster {
         };
         let remove =
             async || remove::container(&self.daemon, &helper, true).await.map_err(could_not(format!("remove the container {helper}")));
-        // A kept cluster can have the helper of a step that was cancelled.
+        // A kept cluster may still have the helper of a cancelled step.
         remove().await?;
         self.make_container(&helper, request).await?;
         let cut = self.cut_from(&helper, node, flushed).await;

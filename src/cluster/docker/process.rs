@@ -1,5 +1,5 @@
-//! What a node's process uses, from this machine's `/proc`: cheaper than asking the engine, and there where the engine cannot read the
-//! kernel's control groups. Elsewhere (another machine's engine, one in a virtual machine) nothing is found.
+//! Reads a node's resource usage from the local `/proc`. This is cheaper than querying the engine, and works where the engine cannot read
+//! cgroups. It finds nothing if the engine is remote or in a virtual machine.
 
 use procfs_core::FromRead;
 use procfs_core::net::InterfaceDeviceStatus;
@@ -7,19 +7,19 @@ use procfs_core::net::InterfaceDeviceStatus;
 use crate::cluster::NodeUsage;
 use crate::cluster::process_usage::ProcessUsage;
 
-/// A container's first process, as the engine names it.
+/// A container's init process, as reported by the engine.
 #[derive(Debug)]
 pub(super) struct Process<'a> {
-    /// Its id on the engine's machine.
+    /// The PID on the engine's host.
     pub(super) pid: i64,
-    /// The container's id.
+    /// The container ID.
     pub(super) container: &'a str,
-    /// Whether its network is the container's own.
+    /// Whether the container has its own network namespace.
     pub(super) has_own_network: bool,
 }
 
 impl Process<'_> {
-    /// What it uses; `None` if it is no process of this machine, or not that container's.
+    /// `None` if the PID is not a local process of that container.
     pub(super) fn usage(&self) -> Option<NodeUsage> {
         let folder = format!("/proc/{}", self.pid);
         let read = |name: &str| std::fs::read_to_string(format!("{folder}/{name}")).ok();
@@ -31,7 +31,7 @@ impl Process<'_> {
         let usage = ProcessUsage::read(&folder)?;
         Some(NodeUsage {
             cpu_us_total: Some(usage.cpu_us),
-            // A process that is exiting has none.
+            // An exiting process reports 0.
             memory_bytes: Some(usage.rss_bytes).filter(|bytes| *bytes > 0),
             rx_bytes_total: traffic.map(|(rx, _)| rx),
             tx_bytes_total: traffic.map(|(_, tx)| tx),
@@ -39,7 +39,7 @@ impl Process<'_> {
     }
 }
 
-/// Bytes received and sent on all interfaces but the loopback, from `net/dev`. `None` without any: the node is off its network.
+/// Bytes received and sent on all non-loopback interfaces in `net/dev`. `None` if there are none, as on a disconnected node.
 fn traffic(table: &str) -> Option<(u64, u64)> {
     let interfaces = InterfaceDeviceStatus::from_read(table.as_bytes()).ok()?.0.into_values().filter(|interface| interface.name != "lo");
     interfaces.map(|interface| (interface.recv_bytes, interface.sent_bytes)).reduce(|sum, next| (sum.0 + next.0, sum.1 + next.1))
@@ -65,7 +65,7 @@ mod tests {
         assert_eq!(process.usage(), None);
         process.container = "";
         assert_eq!(process.usage(), None);
-        // Any process is in some group, whose path begins like this.
+        // Every process is in some cgroup, and each line of that file contains a colon.
         process.container = ":";
         let usage = process.usage().unwrap();
         assert!(usage.cpu_us_total.is_some() && usage.memory_bytes.is_some_and(|bytes| bytes > 100_000), "{usage:?}");

@@ -11,7 +11,7 @@ use crate::cluster::properties::{self, LOG_DIR};
 use crate::cluster::{Cluster, ClusterError, NodeState, Replacement, image, labels, remove};
 use crate::ids::{BrokerId, HostPort};
 
-/// By how much the port of the listener between brokers moves. It then clears the node's other ports.
+/// The increment of the inter-broker port on a move. It is large enough to avoid the node's other ports.
 const INTERNAL_PORT_STEP: u16 = 10;
 
 impl DockerCluster {

@@ -1,4 +1,4 @@
-//! The images of a cluster: obtained before it starts, and checked against the plan's version.
+//! Obtains a cluster's images before it starts, and checks them against the plan's Kafka version.
 
 use super::{DockerCluster, UpOptions};
 use crate::cluster::daemon::Daemon;
@@ -6,7 +6,7 @@ use crate::cluster::{ClusterError, image};
 use crate::kafka::admin::Admin;
 use crate::model::ClusterConfig;
 
-/// Returns the image that the nodes start from. Those of upgrades are pulled now too, so that no node is down during a pull.
+/// Returns the initial image. Upgrade images are pulled now too, so that no node is down during a pull.
 pub(super) async fn obtain_images(daemon: &Daemon, spec: &ClusterConfig, options: &UpOptions) -> Result<String, ClusterError> {
     for release in &spec.upgrades {
         image::obtain(daemon, release, options.pull_within, &*options.progress).await?;

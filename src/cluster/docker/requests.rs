@@ -1,20 +1,20 @@
-//! Requests by client, counted from what a broker itself has logged of them.
+//! Counts requests by client from one broker's request log. No I/O.
 //!
-//! A broker logs a request when it has answered it: what a kill cuts off in its hands is not counted. Pure. Fed by `logs`, one node at a time.
+//! A broker logs a request after it has responded, so requests in flight during a kill are not counted.
 
 use std::collections::BTreeMap;
 
-/// What Kafka prints first of all at each of its starts.
+/// The first message that Kafka logs at each start.
 const START: &[u8] = b"Registered signal handlers";
-/// Begins the record of a request.
+/// Marks a request log entry.
 const REQUEST: &[u8] = b"Completed request:";
-/// Longest beginning of a line that is looked at: the header comes first in the record, a fetch's partitions may make a line of megabytes.
+/// Maximum prefix of a line that is parsed. The request header comes first, and a Fetch entry can be megabytes long.
 const LINE_BYTES_MAX: usize = 4096;
 
-/// Answered requests by client id and kind, such as `METADATA`.
+/// Completed requests by client ID and API name, such as `METADATA`.
 pub type RequestCounts = BTreeMap<(String, String), u64>;
 
-/// Counts requests in a log that comes in pieces.
+/// Counts requests in a streamed log.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RequestCounter {
     counts: RequestCounts,
@@ -24,7 +24,7 @@ pub(super) struct RequestCounter {
 }
 
 impl RequestCounter {
-    /// Takes in a piece, which may end in the middle of a line.
+    /// Processes a chunk, which may end in the middle of a line.
     pub(super) fn push(&mut self, piece: &[u8]) {
         for part in piece.split_inclusive(|byte| *byte == b'\n') {
             let room = LINE_BYTES_MAX.saturating_sub(self.line.len());
@@ -35,7 +35,7 @@ impl RequestCounter {
         }
     }
 
-    /// The counts; `None` if the log's beginning is gone, so that they would be too low.
+    /// Returns the counts, or `None` if the start of the log is missing, which would make them too low.
     pub(super) fn finish(mut self) -> Option<RequestCounts> {
         self.end_line();
         (!self.lacks_beginning).then_some(self.counts)
@@ -43,7 +43,7 @@ impl RequestCounter {
 
     fn end_line(&mut self) {
         if find(&self.line, REQUEST).is_some() {
-            // Every log begins with the node's start; one that begins with requests was cut by the container engine.
+            // Every log begins with the startup message. Without it, the container engine has rotated the start away.
             self.lacks_beginning |= !self.has_start;
             if let (Some(client), Some(kind)) = (value_of(&self.line, "clientId"), value_of(&self.line, "requestApiKeyName")) {
                 *self.counts.entry((client, kind)).or_default() += 1;
@@ -55,7 +55,7 @@ impl RequestCounter {
     }
 }
 
-/// The first value of a key with text in a line of JSON. A client's id is plain text in our runs: nothing in it is escaped.
+/// The first string value of `key` in a JSON line. Our client IDs contain nothing that needs escaping.
 fn value_of(line: &[u8], key: &str) -> Option<String> {
     let head = format!("\"{key}\":\"");
     let rest = &line[find(line, head.as_bytes())? + head.len()..];

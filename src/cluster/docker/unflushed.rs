@@ -1,19 +1,19 @@
-//! Which bytes of a broker's partition logs a power loss can take. Pure.
+//! Computes which bytes of a broker's partition logs a power loss can destroy. No I/O.
 //!
-//! Kafka records in `recovery-point-offset-checkpoint` up to which offset each log is flushed. Everything from that offset on may exist only
-//! in the page cache. The metadata log is flushed on every append, and is left alone.
+//! Kafka records in `recovery-point-offset-checkpoint` up to which offset each log is flushed. Everything from that offset on may exist
+//! only in the page cache. The metadata log is flushed on every append, so it is left alone.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::ids::TopicName;
 
-/// Run in the log directory, it prints what [`tails`] reads.
+/// A script for the log directory that prints the input of [`tails`].
 pub(super) const LISTING: &str =
     "cat recovery-point-offset-checkpoint 2>/dev/null; echo; find . -name '*.log' -exec stat -c 'segment|%n|%s' {} +";
 
 const METADATA_LOG: &str = "__cluster_metadata";
 
-/// A batch begins with its base offset and the length of its rest.
+/// A batch begins with its base offset and the length of its remainder.
 const HEADER_BYTES: usize = 12;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,9 +28,9 @@ pub(super) struct Segment {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Tail {
     pub(super) recovery_point: i64,
-    /// The segment that has the recovery point. It is truncated.
+    /// The segment that contains the recovery point. It is truncated.
     pub(super) first: Segment,
-    /// They are removed.
+    /// The later segments, which are removed.
     pub(super) later: Vec<Segment>,
 }
 
@@ -69,11 +69,11 @@ pub(super) fn tails(listing: &str, flushed: &BTreeSet<TopicName>) -> Vec<Tail> {
     logs.into_iter().filter_map(tail).collect()
 }
 
-/// Reads a segment piece by piece, and finds the first batch that begins at the recovery point or after it.
+/// Scans a streamed segment for the first batch that begins at or after the recovery point.
 #[derive(Debug, Default)]
 pub(super) struct Boundary {
     recovery_point: i64,
-    /// Bytes so far.
+    /// Bytes read so far.
     read: u64,
     /// Where the next batch begins.
     next: u64,
@@ -103,7 +103,7 @@ impl Boundary {
         }
     }
 
-    /// The bytes to keep.
+    /// The number of bytes to keep.
     pub(super) fn position(&self) -> u64 {
         self.next.min(self.read)
     }

@@ -1,4 +1,4 @@
-//! Starting a cluster: image, network, ports, containers, ready. Whatever goes wrong on the way, nothing is left behind.
+//! Starts a cluster: obtains the image, creates the network and containers, and waits until it is ready. A failed start is cleaned up.
 
 use std::collections::{BTreeSet, HashMap};
 use std::io;
@@ -27,31 +27,31 @@ use crate::cluster::subnet::Subnet;
 use crate::cluster::{ClusterError, Progress, ProgressFn, Relay, RunId, image, inventory, janitor, labels, ports, ready, zookeeper};
 use crate::model::{ClusterConfig, NODES_MAX, NetworkMode, supports_zookeeper};
 
-/// How often other ports are tried.
+/// Maximum attempts with different ports.
 const PORT_ATTEMPTS: u32 = 5;
 
-/// How a cluster is started.
+/// Options for starting a cluster.
 pub struct UpOptions {
-    /// Measures how long it takes.
+    /// The clock for timeouts and durations.
     pub clock: Clock,
-    /// Told each step.
+    /// Called for each startup step.
     pub progress: Arc<ProgressFn>,
-    /// The cluster outlives this process.
+    /// Whether the cluster outlives this process.
     pub keep: bool,
-    /// Brokers log each request (client id, API) to their own log.
+    /// Whether brokers log each request, with client ID and API.
     pub request_log: bool,
-    /// Longest wait for the cluster to be ready.
+    /// Timeout for the cluster to become ready.
     pub ready_within: Duration,
-    /// Longest wait for the image.
+    /// Timeout for pulling an image.
     pub pull_within: Duration,
-    /// Seed of what is random in the relay, if there is one.
+    /// Random seed of the proxy, if there is one.
     pub seed: u64,
-    /// Where the nodes' logs are saved if the start fails; `None`: the error's last lines are all that stays.
+    /// Directory for the nodes' logs if the start fails. With `None`, only the excerpt in the error remains.
     pub logs_on_failure: Option<PathBuf>,
 }
 
 impl UpOptions {
-    /// The usual ones: not kept, 90 s to be ready, 5 minutes for the image.
+    /// The defaults: not kept, 90 s to become ready, 5 minutes to pull the image.
     #[must_use]
     pub fn new(clock: Clock, progress: Arc<ProgressFn>) -> Self {
         Self {
@@ -130,7 +130,7 @@ impl DockerCluster {
         Err(ClusterError::PortsTaken { attempts: PORT_ATTEMPTS, message: last })
     }
 
-    /// Makes network and containers, starts them and waits until they are ready.
+    /// Creates the network and containers, starts them and waits until they are ready.
     async fn make(
         &self,
         spec: &ClusterConfig,
@@ -180,7 +180,7 @@ impl DockerCluster {
         if options.keep { self.mark_as_kept(common.labels).await } else { Ok(()) }
     }
 
-    /// Lets the cluster outlive this process. Only now that it is ready: what a killed start leaves is a leftover, also with `--keep`.
+    /// Lets the cluster outlive this process. Called only once it is ready, so that a killed start is cleaned up even with `--keep`.
     async fn mark_as_kept(&self, mut labels: HashMap<String, String>) -> Result<(), ClusterError> {
         labels.insert(labels::KEEP.to_owned(), "true".to_owned());
         let request = VolumeCreateRequest { name: Some(self.run.keep_mark_name()), labels: Some(labels), ..VolumeCreateRequest::default() };
@@ -189,8 +189,8 @@ impl DockerCluster {
         Ok(())
     }
 
-    /// Makes and starts what holds the nodes' addresses. All are made before the first is started: another process that looks for free
-    /// ports then sees them all by their labels.
+    /// Creates and starts the anchors. All are created before any starts, so that another process that looks for free ports sees all of
+    /// them in the labels.
     async fn make_anchors(&self, common: &Common<'_>, wirings: &[Wiring], subnet: Subnet) -> Result<(), ClusterError> {
         let names: Vec<String> = wirings.iter().map(|node| self.run.anchor_name(node.id)).collect();
         for (node, name) in wirings.iter().zip(&names) {
@@ -211,7 +211,7 @@ impl DockerCluster {
         let into = UploadToContainerOptionsBuilder::new().path("/").build();
         let archive = tarball(&format!("{}/{file_name}", CONFIG_DIR.trim_start_matches('/')), content.as_bytes()).map_err(Into::into);
         let archive = archive.map_err(could_not(format!("pack files for the container {name}")))?;
-        // As a stream: the engine's client traces bodies that it has in whole, and this one nobody may see.
+        // Send it as a stream: bollard logs complete request bodies, and this one may contain secrets.
         let archive = body_stream(stream::iter([Bytes::from(archive)]));
         let uploaded = self.daemon.client().upload_to_container(name, Some(into), archive).await;
         uploaded.map_err(could_not(format!("copy files into the container {name}")))
@@ -222,23 +222,23 @@ impl DockerCluster {
         started.map_err(could_not(format!("start the container {name}")))
     }
 
-    /// Waits until the cluster is ready: every node has read the controller's log to its end, every broker lists all brokers, every
-    /// ISR is full.
+    /// Waits until the cluster is ready: every node has caught up with the metadata log, every broker lists all brokers, and every ISR is
+    /// full.
     ///
     /// # Errors
-    /// [`ClusterError::NodeEnded`] if a node is down, [`ClusterError::NotReady`] after the bound; both show the nodes' last lines.
+    /// [`ClusterError::NodeEnded`] if a node is down, [`ClusterError::NotReady`] on timeout. Both include log excerpts.
     pub async fn ready(&self, options: &UpOptions) -> Result<(), ClusterError> {
         ready::wait(self, &options.clock, options.ready_within, &*options.progress).await
     }
 
-    /// Takes down what a failed attempt has made. `Ok` with the reason if other ports may help, else the attempt's own error.
+    /// Removes the resources of a failed attempt. Returns `Ok` with the reason if other ports may help, otherwise the original error.
     async fn unmade(self, error: ClusterError, options: &UpOptions) -> Result<String, ClusterError> {
         let taken = port_taken(&error);
         if let (None, Some(folder)) = (&taken, &options.logs_on_failure) {
-            // The start's own error is the news; that its logs could not be saved either is not.
+            // Ignore a failure to save the logs: the startup error matters more.
             let _ = self.save_logs(folder).await;
         }
-        // If this fails too, the leash tries once more when it is dropped, and the janitor at the next start.
+        // If this fails, the drop guard retries, and so does the janitor at the next start.
         if remove::run(&self.daemon, self.run.as_str()).await.is_ok() {
             self.leash.0.disarm();
         }
@@ -266,7 +266,7 @@ fn node_container(
     Ok((request, launch.properties, launch.logging))
 }
 
-/// What can be known to be wrong before the engine is asked.
+/// Validates what can be checked without the container engine.
 fn check(spec: &ClusterConfig, run: &RunId) -> Result<(), ClusterError> {
     let (brokers, controllers) = (spec.layout.brokers().len(), spec.layout.controllers().len());
     if brokers == 0 || controllers == 0 || spec.layout.nodes().len() + usize::from(spec.joining) > NODES_MAX {
@@ -275,7 +275,7 @@ fn check(spec: &ClusterConfig, run: &RunId) -> Result<(), ClusterError> {
     if spec.uses_zookeeper && !supports_zookeeper(&spec.kafka) {
         return Err(ClusterError::NoZooKeeperMode(spec.kafka.clone()));
     }
-    // A plan's check ensures this, but `chaos cluster up --set` can also select the mode.
+    // Plan validation ensures this, but `chaos cluster up --set` can also select the mode.
     if spec.uses_zookeeper && spec.layout.brokers() == spec.layout.controllers() {
         return Err(ClusterError::Unsupported("run ZooKeeper on combined nodes".to_owned()));
     }
@@ -283,14 +283,14 @@ fn check(spec: &ClusterConfig, run: &RunId) -> Result<(), ClusterError> {
     properties::environment(spec, run, &wirings, &wirings[0], false).map(|_| ())
 }
 
-/// Nodes with ports that are free now and that no container of ours, running or not, counts on. Another `seed` finds other ones.
+/// Assigns ports that are free and not reserved by any of our containers, running or not. A different `seed` gives different ports.
 async fn wired(daemon: &Daemon, spec: &ClusterConfig, seed: &str) -> Result<Vec<Wiring>, ClusterError> {
     let taken = inventory::all(daemon).await?.values().flat_map(RunObjects::ports).collect();
     let chosen = ports::choose(properties::ports_wanted(spec), &ports::usable_range(), &taken, seed, ports::is_free)?;
     Ok(properties::wire(spec, &chosen))
 }
 
-/// Whether an attempt failed because a port was not free any more, and what said so: the engine, or on the host's network Kafka.
+/// The error line if an attempt failed because a port was taken. It comes from the engine, or from Kafka on the host network.
 fn port_taken(error: &ClusterError) -> Option<String> {
     let text = match error {
         ClusterError::Engine { source, .. } => source.to_string(),

@@ -1,7 +1,6 @@
-//! What a node uses: from this machine's kernel (`process`) if its process is found there, otherwise from the engine's own reading.
+//! Reads a node's resource usage from the local kernel (`process`), falling back to the engine's statistics.
 //!
-//! On the run's own network a node's traffic is its anchor's. On the host's network nobody can tell it from other programs', and it
-//! stays unknown.
+//! On a bridge network a node's traffic is its anchor's. On the host network it cannot be separated from other traffic, so it is unknown.
 
 use bollard::models::{ContainerCpuStats, ContainerMemoryStats, ContainerStatsResponse};
 use bollard::query_parameters::{InspectContainerOptions, StatsOptionsBuilder};
@@ -14,7 +13,6 @@ use crate::cluster::{ClusterError, NodeUsage};
 use crate::ids::BrokerId;
 
 impl DockerCluster {
-    /// One reading of a node.
     pub(super) async fn read_usage(&self, node: BrokerId) -> Result<NodeUsage, ClusterError> {
         let (container, anchor) = (self.container(node)?, self.run.anchor_name(node));
         if let Some(usage) = self.process_usage(&container).await? {
@@ -24,7 +22,7 @@ impl DockerCluster {
         Ok(usage_of(&own.unwrap_or_default(), &anchor.unwrap_or_default()))
     }
 
-    /// By this machine's kernel; `None` if the container's process is not found here.
+    /// Reads the usage from `/proc`; `None` if the container's process is not local.
     async fn process_usage(&self, container: &str) -> Result<Option<NodeUsage>, ClusterError> {
         let answer = self.daemon.client().inspect_container(container, None::<InspectContainerOptions>).await;
         let answer = answer.map_err(could_not(format!("inspect the container {container}")))?;
@@ -35,9 +33,9 @@ impl DockerCluster {
         Ok(pid.and_then(|pid| process(pid).usage()))
     }
 
-    /// The engine's reading of a container; `None` if there is no such container.
+    /// The engine's statistics of a container; `None` if it does not exist.
     async fn stats(&self, container: &str) -> Result<Option<ContainerStatsResponse>, ClusterError> {
-        // Without `one_shot` the engine would wait a second for another reading to compare with.
+        // Without `one_shot`, the engine would wait a second for a second sample.
         let options = StatsOptionsBuilder::new().stream(false).one_shot(true).build();
         let answer = self.daemon.client().stats(container, Some(options));
         match std::pin::pin!(answer).try_next().await {
@@ -57,14 +55,13 @@ fn usage_of(own: &ContainerStatsResponse, anchor: &ContainerStatsResponse) -> No
     }
 }
 
-/// The engine says zero of a container that has ended, and where it cannot read the kernel's control groups.
+/// The engine reports 0 for an exited container, and if it cannot read cgroups.
 fn cpu_us(stats: &ContainerCpuStats) -> Option<u64> {
     let nanoseconds = stats.cpu_usage.as_ref()?.total_usage?;
     (nanoseconds > 0).then_some(nanoseconds / 1_000)
 }
 
-/// As `docker stats` shows it: without file pages that the kernel would drop first. Control groups of version 1 and 2 name them
-/// differently.
+/// As in `docker stats`: excludes inactive file pages, which cgroup v1 and v2 name differently.
 fn memory_bytes(stats: &ContainerMemoryStats) -> Option<u64> {
     let pages = stats.stats.as_ref().and_then(|stats| stats.get("total_inactive_file").or_else(|| stats.get("inactive_file")));
     stats.usage.map(|usage| usage.saturating_sub(pages.copied().unwrap_or(0)))
@@ -91,7 +88,7 @@ mod tests {
         }
     }
 
-    /// As Docker 20.10 (API 1.41) answers.
+    /// A response of Docker 20.10 (API 1.41).
     #[test]
     fn an_ended_node_uses_nothing_that_could_be_told() {
         let ended = read(

@@ -15,13 +15,13 @@ use crate::kafka::admin::ClusterView;
 /// Which runs are cleaned, and how.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Scope {
-    /// Also the runs that may still be going on elsewhere, or whose topics are gone.
+    /// Also clean runs that may still be active elsewhere, or whose topics are gone.
     pub(crate) all: bool,
     pub(crate) dry_run: bool,
 }
 
 impl Scope {
-    /// Why a run is left alone, if it is.
+    /// The reason to skip a run, if any.
     fn skips(self, liveness: Liveness) -> Option<&'static str> {
         match liveness {
             Liveness::Alive => Some("its process is running; skipped"),

@@ -16,11 +16,11 @@ use crate::cluster::{ClusterError, NodeState};
 use crate::ids::BrokerId;
 use crate::model::{NodeAction, NodeControl, NodeMap};
 
-/// A command may take this long, on top of the grace period of a stop.
+/// Timeout of a command, in addition to the grace period of a stop.
 pub(super) const COMMAND_WITHIN: Duration = Duration::from_secs(60);
 const OUTPUT_BYTES_MAX: u64 = 1 << 20;
 const PROJECT_LABEL: &str = "com.docker.compose.project";
-/// Where the Apache, Confluent and Bitnami images take their node ID.
+/// The variables from which the Apache, Confluent and Bitnami images read their node ID.
 const ID_VARIABLES: [&str; 4] = ["KAFKA_NODE_ID", "KAFKA_CFG_NODE_ID", "KAFKA_BROKER_ID", "KAFKA_CFG_BROKER_ID"];
 
 /// Whether the map needs a container engine.
@@ -31,7 +31,7 @@ pub(super) fn has_containers(map: &NodeMap) -> bool {
 /// A node's container.
 #[derive(Debug)]
 pub(super) struct Container {
-    /// A journal has the ID, so that it never acts on a later container of the same name.
+    /// Journals store the ID, so that they never act on a later container of the same name.
     pub(super) id: String,
     pub(super) name: String,
     /// Its tmpfs mounts.
@@ -115,7 +115,7 @@ pub(super) struct Clients {
 }
 
 impl Clients {
-    /// Where they lead. It completes "in the".
+    /// Describes the engine or Kubernetes context, worded to follow "in the".
     pub(super) fn context(&self) -> Option<String> {
         let engine = || self.daemon.as_ref().map(|daemon| format!("container engine at {}", daemon.address()));
         self.pods.as_ref().map(BrokerPods::context).or_else(engine)
@@ -189,7 +189,7 @@ impl Controlled<'_> {
     }
 }
 
-/// Returns its output. The error completes "the command".
+/// Runs a command and returns its output. The error is worded to follow "the command".
 async fn run(words: &[String], input: &str, directory: &Path, within: Duration, secrets: &[String]) -> Result<String, String> {
     let (program, arguments) = words.split_first().ok_or("is missing")?;
     let not_started = |error| format!("cannot be started: {error}");

@@ -42,7 +42,7 @@ pub(super) struct ExistingCluster {
     shared: Arc<Shared>,
 }
 
-/// What an action needs after the step that requested it was cancelled.
+/// State that an action still needs after the step that requested it was cancelled.
 #[derive(Debug)]
 struct Shared {
     mapping: Mapping,
@@ -53,7 +53,7 @@ struct Shared {
 #[derive(Debug)]
 struct State {
     journal: Journal,
-    /// The nodes whose fault has passed the guard, and is not in the journal yet.
+    /// Nodes whose fault has passed the guard but is not in the journal yet.
     admitted: BTreeSet<BrokerId>,
     repaired_at: BTreeMap<BrokerId, Moment>,
 }
@@ -112,7 +112,7 @@ impl ExistingCluster {
         self.survey.brokers.iter().any(|broker| broker.id == node)
     }
 
-    /// The action runs to its end even if the caller is cancelled: a stop that outlived its repair would leave the node down.
+    /// The action completes even if the caller is cancelled: a stop that outlived its repair would leave the node down.
     fn act(&self, node: BrokerId, action: NodeAction, grace: Duration) -> Operation<'_, ()> {
         Box::pin(async move {
             let turn = Arc::clone(self.turns.get(&node).ok_or(ClusterError::NoSuchNode(node))?).lock_owned().await;

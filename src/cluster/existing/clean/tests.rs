@@ -1,4 +1,4 @@
-//! Journals of killed runs, against fake brokers that all have one cluster ID.
+//! Tests that clean the journals of killed runs, against fake brokers that share one cluster ID.
 
 use std::fs;
 use std::time::SystemTime;
@@ -31,7 +31,7 @@ impl Cluster {
         self.state.lock().unwrap().configs[&(BROKER.0, BROKER.1.to_owned())].is_empty()
     }
 
-    /// A journal as 0c850cb writes it, with these fields changed. Its owner is unknown.
+    /// Writes a format 1 journal with these fields changed. Its owner is unknown.
     fn journal(&self, changes: &Value) -> TempDir {
         let folder = tempfile::tempdir().unwrap();
         let mut journal = json!({
