@@ -1,17 +1,17 @@
-//! An engine for tests: a unix socket that answers requests by their path and remembers them.
+//! A fake container engine for tests: a Unix socket that responds by request path and records the requests.
 
 use std::sync::{Arc, Mutex};
 
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 
-/// What an engine of API 1.41 says of itself.
+/// The `/version` response of an engine with API 1.41.
 const VERSION: &str = r#"{"Version":"20.10.24","ApiVersion":"1.41","MinAPIVersion":"1.12"}"#;
 
-/// Status and body for a path without the version before it; `None` is status 404.
+/// Returns status and body for a path without its version prefix. `None` means 404.
 type Answer = dyn Fn(&str) -> Option<(&'static str, String)> + Send + Sync;
 
-/// The engine; gone when it is dropped.
+/// The socket is removed on drop.
 #[derive(Debug)]
 pub(super) struct FakeEngine {
     folder: tempfile::TempDir,
@@ -19,7 +19,7 @@ pub(super) struct FakeEngine {
 }
 
 impl FakeEngine {
-    /// Starts one of API 1.41.
+    /// Starts an engine with API 1.41.
     pub(super) fn start(answer: impl Fn(&str) -> Option<(&'static str, String)> + Send + Sync + 'static) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let listener = UnixListener::bind(folder.path().join("engine.sock")).unwrap();
@@ -34,12 +34,12 @@ impl FakeEngine {
         Self { folder, asked }
     }
 
-    /// Where it listens, in `DOCKER_HOST`'s form.
+    /// The address in `DOCKER_HOST` format.
     pub(super) fn address(&self) -> String {
         format!("unix://{}", self.folder.path().join("engine.sock").display())
     }
 
-    /// The paths that were asked for, in order.
+    /// The requested paths, in order.
     pub(super) fn asked(&self) -> Vec<String> {
         self.asked.lock().unwrap().clone()
     }
@@ -58,7 +58,7 @@ async fn serve(stream: UnixStream, answer: Arc<Answer>, asked: Arc<Mutex<Vec<Str
     let (status, body) = if plain == "/version" {
         ("200 OK", VERSION.to_owned())
     } else if plain.starts_with("/v1.") {
-        // What a real engine does with a client that is too new.
+        // A real engine responds like this to a client that is too new.
         ("400 Bad Request", r#"{"message":"client version is too new. Maximum supported API version is 1.41"}"#.to_owned())
     } else {
         answer(plain).unwrap_or(("404 Not Found", r#"{"message":"no such thing"}"#.to_owned()))
@@ -66,6 +66,6 @@ async fn serve(stream: UnixStream, answer: Arc<Answer>, asked: Arc<Mutex<Vec<Str
     asked.lock().unwrap().push(path);
     let length = body.len();
     let answer = format!("HTTP/1.1 {status}\r\nContent-Type: application/json\r\nContent-Length: {length}\r\n\r\n{body}");
-    // A client that has gone away is no failure of the engine's.
+    // The client may have disconnected.
     let _ = stream.get_mut().write_all(answer.as_bytes()).await;
 }

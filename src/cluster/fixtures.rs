@@ -1,4 +1,4 @@
-//! Values that tests of clusters start from.
+//! Fixtures for cluster tests.
 
 use super::Node;
 use crate::ids::{BrokerId, HostPort};
@@ -9,7 +9,7 @@ pub(super) fn spec(layout: Layout, network: NetworkMode) -> ClusterConfig {
     ClusterConfig { kafka: "4.3.0".into(), layout, memory_bytes: 768 << 20, heap_bytes: 384 << 20, network, ..ClusterConfig::default() }
 }
 
-/// A node that is broker and controller from the start.
+/// A combined broker and controller node that exists from the start.
 pub(crate) fn node(id: i32, client_listener: Option<HostPort>) -> Node {
     let id = BrokerId(id);
     Node { id, is_broker: true, is_controller: true, client_listener, relay_listener: None, controller_listener: None, joins_later: false }

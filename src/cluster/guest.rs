@@ -1,8 +1,8 @@
-//! A container of clients beside a cluster's nodes: no node, but of the same run, so that it goes with it.
+//! Client containers ("guests") that run next to a cluster's nodes. They carry the run's label, so they are removed with it.
 //!
-//! It is on the host's network, and so reaches the brokers where this process reaches them. It lives on what it reads: when its standard
-//! input ends, because the [`Guest`] was dropped or this process has died, its program is to end, and the engine then removes it, also if the
-//! cluster is kept. Not here: what is said to it (`engine::java`).
+//! A guest uses the host network, so it reaches the brokers at the same addresses as this process. Its program must exit when its standard
+//! input closes, which happens when the [`Guest`] is dropped or this process dies. The engine then removes it, even if the cluster is kept.
+//! `engine::java` has the protocol.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -26,43 +26,43 @@ use super::daemon::{Daemon, bounded, could_not, status_of};
 use super::owner::{Liveness, Owner};
 use super::{ClusterError, RunId, labels, remove};
 
-/// Bound on removing one.
+/// Timeout for removing a guest.
 const REMOVE_WITHIN: Duration = Duration::from_secs(10);
 
-/// Makes guests of one run.
+/// Creates the guests of one run.
 #[derive(Clone, Debug)]
 pub struct GuestHost {
     daemon: Daemon,
     run: RunId,
 }
 
-/// A guest to be made.
+/// The definition of a guest container.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GuestRequest {
-    /// The producer group that it is for.
+    /// The producer group that it runs.
     pub group: String,
-    /// The image, which must be here; its entry point is the program.
+    /// The image, which must exist locally. Its entry point is the program.
     pub image: String,
     /// Its environment, as `NAME=value`.
     pub environment: Vec<String>,
 }
 
-/// A guest that runs.
+/// A running guest.
 pub struct Guest {
     /// Its standard input.
     pub input: Pin<Box<dyn AsyncWrite + Send>>,
-    /// Its standard output and error, in pieces as they come; ends with it. Whoever does not read it makes the program wait.
+    /// Its standard output and error. The stream ends when the guest exits, and the program blocks if it is not read.
     pub output: BoxStream<'static, Result<GuestOutput, ClusterError>>,
-    /// Its end.
+    /// The handle for its exit and removal.
     pub end: GuestEnd,
 }
 
-/// A piece of what a guest prints.
+/// A chunk of a guest's output.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GuestOutput {
-    /// Of its standard output.
+    /// From standard output.
     Out(Bytes),
-    /// Of its standard error.
+    /// From standard error.
     Err(Bytes),
 }
 
@@ -77,23 +77,23 @@ impl GuestHost {
         Self { daemon, run }
     }
 
-    /// The engine.
+    /// The container engine.
     #[must_use]
     pub fn daemon(&self) -> &Daemon {
         &self.daemon
     }
 
-    /// Makes a guest and starts it. Failed, it leaves nothing; cancelled, at most a container that carries the run's label: it goes with the run,
-    /// and beside a kept cluster the next guest of that name takes its place.
+    /// Creates and starts a guest. A failure leaves nothing behind. A cancellation may leave a container with the run's label, which is
+    /// removed with the run or, on a kept cluster, replaced by the next guest of that name.
     ///
     /// # Errors
-    /// The engine's, also if a guest of that name runs for another process.
+    /// An engine error, for example if another process runs a guest with that name.
     pub async fn start(&self, request: &GuestRequest) -> Result<Guest, ClusterError> {
         self.create(request, self.body(request)).await
     }
 
-    /// The same for an application. `command` replaces the image's entry point and arguments, unless it is empty. An init process forwards
-    /// signals, which a program with PID 1 would otherwise ignore by default.
+    /// Starts an application as a guest. `command` replaces the image's entry point and arguments, unless it is empty. An init process
+    /// forwards signals, which a program with PID 1 would ignore by default.
     pub(crate) async fn start_application(&self, request: &GuestRequest, command: &[String]) -> Result<Guest, ClusterError> {
         let mut body = self.body(request);
         body.entrypoint = Some(command.to_vec()).filter(|command| !command.is_empty());
@@ -112,7 +112,7 @@ impl GuestHost {
         match self.start_made(&remover).await {
             Ok(guest) => Ok(guest),
             Err(error) => {
-                // The engine removes by itself only what has run. If this fails too, the first error is the news.
+                // Auto-removal applies only to containers that have run. If this fails too, the first error matters more.
                 let _ = remover.remove().await;
                 Err(error)
             }
@@ -133,8 +133,8 @@ impl GuestHost {
         Ok(Guest { input, output: output.boxed(), end: GuestEnd { remover: remover.clone(), exit } })
     }
 
-    /// Removes what an earlier run beside the same cluster has left under a name. A container of a living process stays, and is in the way: it
-    /// may be about to be started.
+    /// Removes a container of this name left by an earlier run on the same cluster. One owned by a live process may be about to start, so
+    /// it stays and causes a name conflict.
     async fn remove_left_over(&self, name: &str) -> Result<(), ClusterError> {
         let found = match self.daemon.client().inspect_container(name, None::<InspectContainerOptions>).await {
             Err(error) if status_of(&error) == Some(404) => return Ok(()),
@@ -144,7 +144,7 @@ impl GuestHost {
         match labels::owner_of(&labels).map(|owner| owner.liveness()) {
             Some(Liveness::Alive) => Ok(()),
             Some(Liveness::Dead) => self.remove(name, true).await,
-            // Without force, the engine refuses to remove one that runs.
+            // Without force, the engine does not remove a running container.
             _ => self.remove(name, false).await,
         }
     }
@@ -155,7 +155,7 @@ impl GuestHost {
         bounded(REMOVE_WITHIN, &doing, removed).await
     }
 
-    /// Waits for the end that is still to come: once a container has ended, it is soon gone and cannot be asked.
+    /// Starts waiting before the container runs, because it is removed soon after it exits and can then no longer be queried.
     fn exit_code(&self, name: &str) -> AbortOnDropHandle<Option<i64>> {
         let condition = WaitContainerOptionsBuilder::new().condition("next-exit").build();
         let mut waiting = self.daemon.client().wait_container(name, Some(condition)).boxed();
@@ -179,12 +179,12 @@ impl GuestHost {
             attach_stdout: Some(true),
             attach_stderr: Some(true),
             open_stdin: Some(true),
-            // The end of this connection is the end of its input.
+            // Closing this connection closes its standard input.
             stdin_once: Some(true),
             host_config: Some(HostConfig {
                 network_mode: Some("host".to_owned()),
                 auto_remove: Some(true),
-                // All that it prints is read here; the engine must not keep it as well.
+                // All output is read here, so the engine need not store it.
                 log_config: Some(HostConfigLogConfig { typ: Some("none".to_owned()), config: Some(HashMap::new()) }),
                 ..HostConfig::default()
             }),
@@ -201,14 +201,14 @@ fn piece_of(piece: LogOutput) -> Option<GuestOutput> {
     }
 }
 
-/// The end of a guest: waited for.
+/// Waits for a guest to exit.
 #[derive(Debug)]
 pub struct GuestEnd {
     remover: GuestRemover,
     exit: AbortOnDropHandle<Option<i64>>,
 }
 
-/// The end of a guest: brought about.
+/// Signals, pauses and removes a guest.
 #[derive(Clone, Debug)]
 pub struct GuestRemover {
     host: GuestHost,
@@ -216,12 +216,12 @@ pub struct GuestRemover {
 }
 
 impl GuestEnd {
-    /// Waits for its end; its exit code, if that became known.
+    /// Waits for the guest to exit. Returns its exit code, if known.
     pub async fn exit_code(&mut self) -> Option<i64> {
         (&mut self.exit).await.ok().flatten()
     }
 
-    /// What removes it.
+    /// A handle that can remove the guest.
     #[must_use]
     pub fn remover(&self) -> GuestRemover {
         self.remover.clone()
@@ -242,10 +242,10 @@ impl GuestRemover {
         changed.map_err(could_not(format!("pause or unpause {name}")))
     }
 
-    /// Removes it, in whatever state it is.
+    /// Removes the guest, whatever its state.
     ///
     /// # Errors
-    /// The engine's, also if it takes too long; one that is gone already is none.
+    /// An engine error or a timeout. A guest that is already gone is not an error.
     pub async fn remove(&self) -> Result<(), ClusterError> {
         self.host.remove(&self.name, true).await
     }
@@ -258,12 +258,12 @@ mod tests {
 
     const NAME: &str = "chaos-r1-clients-steady";
 
-    /// An engine that makes containers, and cannot attach to them.
+    /// An engine that creates containers but cannot attach to them.
     fn unattachable(path: &str) -> Option<(&'static str, String)> {
         path.starts_with("/containers/create").then(|| ("201 Created", r#"{"Id":"c1","Warnings":[]}"#.to_owned()))
     }
 
-    /// The same, with a container of that name whose owner is this process, or has been dead since the machine's start.
+    /// Like `unattachable`, with an existing container of that name that belongs to `owner`.
     fn with_a_container(path: &str, owner: &Owner) -> Option<(&'static str, String)> {
         let labels = serde_json::to_string(&labels::of_run(&RunId::new("r1").unwrap(), owner)).unwrap();
         match path.split('?').next()? {
@@ -273,7 +273,7 @@ mod tests {
         }
     }
 
-    /// Starts a guest, which fails, and gives what the engine was asked for, without the API's version and what is asked anyway.
+    /// Starts a guest, which fails, and returns the request paths that mention it, without their common prefix.
     async fn asked_by_start(engine: &FakeEngine) -> Vec<String> {
         let host = GuestHost::new(Daemon::connect_to(&engine.address()).await.unwrap(), RunId::new("r1").unwrap());
         let request = GuestRequest { group: "steady".to_owned(), image: "any".to_owned(), environment: Vec::new() };

@@ -1,4 +1,4 @@
-//! Which image a Kafka version runs from: the official one, the one that this repository builds, or the plan's own.
+//! Selects and pulls the image for a Kafka version: the official one, the one that this repository builds, or the plan's own.
 
 use std::time::Duration;
 
@@ -9,19 +9,19 @@ use super::daemon::{Daemon, could_not, status_of};
 use super::{ClusterError, Progress, ProgressFn};
 use crate::model::Release;
 
-/// Default limit for a pull.
+/// Default timeout for a pull.
 pub(crate) const PULL_WITHIN: Duration = Duration::from_secs(300);
 
-/// Images that can run a Kafka version, best first.
+/// Images that can run a Kafka version, in order of preference.
 #[must_use]
 pub fn candidates(version: &str) -> [String; 2] {
     [format!("apache/kafka:{version}"), format!("chaos-kafka:{version}")]
 }
 
-/// The image of a Kafka version that is here; `None` if there is none.
+/// The local image for a Kafka version, if any.
 ///
 /// # Errors
-/// If the engine does not answer.
+/// If the engine does not respond.
 pub async fn find(daemon: &Daemon, version: &str) -> Result<Option<String>, ClusterError> {
     for image in candidates(version) {
         if exists(daemon, &image).await? {
@@ -39,7 +39,7 @@ async fn exists(daemon: &Daemon, image: &str) -> Result<bool, ClusterError> {
     }
 }
 
-/// The image of a release, which is pulled if it is not here.
+/// Returns the image of a release, pulling it if necessary.
 pub(super) async fn obtain(daemon: &Daemon, release: &Release, within: Duration, progress: &ProgressFn) -> Result<String, ClusterError> {
     let Some(image) = release.image.clone() else {
         if let Some(image) = find(daemon, &release.kafka).await? {
@@ -74,7 +74,7 @@ async fn download(daemon: &Daemon, image: &str, within: Duration) -> Result<(), 
     let layers = client.create_image(Some(options), None, None).try_for_each(|_| std::future::ready(Ok(())));
     let pulled = tokio::time::timeout(within, layers).await.map_err(|_| format!("timed out after {} s", within.as_secs()))?;
     pulled.map_err(|error| error.to_string())?;
-    // The stream can end well although nothing came; only the image itself counts.
+    // The stream can end without an error even if nothing was pulled, so check that the image exists.
     let is_here = exists(daemon, image).await.map_err(|error| error.to_string())?;
     if is_here { Ok(()) } else { Err(format!("the container engine reported no error, but {image} is still missing")) }
 }
@@ -112,7 +112,7 @@ mod tests {
     async fn a_pull_that_fails_names_the_reason_and_the_command_that_builds() {
         let refuses =
             FakeEngine::start(|path| path.starts_with("/images/create").then(|| ("500 Error", r#"{"message":"no route"}"#.into())));
-        // As engines do when the network fails in the middle: success, and the error in the stream.
+        // After a network failure during a pull, engines return 200 with the error in the stream.
         let breaks_off = FakeEngine::start(|path| {
             path.starts_with("/images/create").then(|| ("200 OK", r#"{"errorDetail":{"message":"no route"},"error":"no route"}"#.into()))
         });

@@ -1,4 +1,4 @@
-//! What of ours the engine holds: containers, networks and volumes with our label, grouped by run. Only reads.
+//! Lists the containers, networks and volumes that have our label, grouped by run. Read-only.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -10,52 +10,52 @@ use super::daemon::{Daemon, could_not};
 use super::labels;
 use super::owner::Owner;
 
-/// A container of ours.
+/// A container with our label.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Container {
-    /// The engine's id.
+    /// Container ID.
     pub id: String,
-    /// Its name.
+    /// Name, without the leading slash.
     pub name: String,
-    /// Its state in the engine's word: `running`, `paused`, `exited`, ...
+    /// The engine's state string, such as `running`, `paused` or `exited`.
     pub state: String,
-    /// Its status in the engine's words: "Up 3 minutes".
+    /// The engine's status text, such as "Up 3 minutes".
     pub status: String,
-    /// When it was made, in seconds since 1970.
+    /// Creation time in seconds since the Unix epoch.
     pub created_s: i64,
-    /// Its labels.
+    /// All labels.
     pub labels: HashMap<String, String>,
 }
 
-/// A network or a volume of ours.
+/// A network or volume with our label.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Object {
-    /// The engine's id.
+    /// The network ID, or the volume name.
     pub id: String,
-    /// Its name.
+    /// The network or volume name.
     pub name: String,
-    /// Its labels.
+    /// All labels.
     pub labels: HashMap<String, String>,
 }
 
-/// All that carries one run's label.
+/// All resources with one run's label.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RunObjects {
-    /// All containers, those of nodes first and by id.
+    /// All containers. Nodes come first, sorted by ID.
     pub containers: Vec<Container>,
     /// Networks.
     pub networks: Vec<Object>,
-    /// Volumes: only the mark of a kept cluster, which holds nothing.
+    /// Volumes. The only one is the empty marker of a kept cluster.
     pub volumes: Vec<Object>,
 }
 
 impl RunObjects {
-    /// The containers that Kafka runs in, by node.
+    /// The Kafka containers, sorted by node ID.
     pub fn nodes(&self) -> impl Iterator<Item = &Container> {
         self.containers.iter().filter(|container| container.labels.contains_key(labels::NODE))
     }
 
-    /// The containers that hold the nodes' addresses; none on the host's network.
+    /// The containers that hold the nodes' addresses. There are none on the host network.
     pub fn anchors(&self) -> impl Iterator<Item = &Container> {
         self.containers.iter().filter(|container| container.labels.contains_key(labels::ANCHOR_OF))
     }
@@ -65,44 +65,44 @@ impl RunObjects {
         self.containers.iter().map(|container| &container.labels).chain(others)
     }
 
-    /// A label's value on whatever object has it.
+    /// The value of a label on any resource that has it.
     #[must_use]
     pub fn label(&self, name: &str) -> Option<&str> {
         self.label_maps().find_map(|labels| labels.get(name)).map(String::as_str)
     }
 
-    /// The process that made it; `None` if the labels do not tell.
+    /// The process that created the run; `None` if the labels do not identify it.
     #[must_use]
     pub fn owner(&self) -> Option<Owner> {
         self.label_maps().find_map(labels::owner_of)
     }
 
-    /// Ports of 127.0.0.1 that its containers use, or will use again when they are started.
+    /// The ports on 127.0.0.1 that its containers use, including stopped ones.
     #[must_use]
     pub fn ports(&self) -> Vec<u16> {
         let listed = self.containers.iter().filter_map(|container| container.labels.get(labels::PORTS));
         listed.flat_map(|ports| ports.split(',')).filter_map(|port| port.parse().ok()).collect()
     }
 
-    /// Whether it outlives its owner on purpose.
+    /// Whether the cluster is meant to outlive its owner.
     #[must_use]
     pub fn is_kept(&self) -> bool {
         self.label(labels::KEEP) == Some("true")
     }
 }
 
-/// Everything of ours, by run.
+/// All our resources, by run.
 ///
 /// # Errors
-/// If the engine does not answer.
+/// If the engine does not respond.
 pub async fn all(daemon: &Daemon) -> Result<BTreeMap<String, RunObjects>, ClusterError> {
     list(daemon, labels::RUN.to_owned()).await
 }
 
-/// Everything of one run.
+/// All resources of one run.
 ///
 /// # Errors
-/// If the engine does not answer.
+/// If the engine does not respond.
 pub async fn of_run(daemon: &Daemon, run: &str) -> Result<RunObjects, ClusterError> {
     let mut runs = list(daemon, format!("{}={run}", labels::RUN)).await?;
     Ok(runs.remove(run).unwrap_or_default())
@@ -118,7 +118,7 @@ async fn list(daemon: &Daemon, label: String) -> Result<BTreeMap<String, RunObje
     let volumes = daemon.client().list_volumes(Some(options)).await.map_err(could_not("list volumes"))?;
 
     let mut runs: BTreeMap<String, RunObjects> = BTreeMap::new();
-    // The engine has filtered already; what has no label of ours must not get here even if it did not.
+    // Check the label again, in case the engine ignored the filter.
     for container in containers.into_iter().filter_map(container_of) {
         if let Some(run) = container.labels.get(labels::RUN).cloned() {
             runs.entry(run).or_default().containers.push(container);
@@ -163,7 +163,7 @@ mod tests {
     use super::*;
     use crate::cluster::fake::FakeEngine;
 
-    /// An engine that ignores filters, as some stand-ins do.
+    /// An engine that ignores filters, as some Docker-compatible engines do.
     fn unfiltered(path: &str) -> Option<(&'static str, String)> {
         let body = match path.split('?').next()? {
             "/containers/json" => {

@@ -1,5 +1,5 @@
-//! Finds clusters that a killed `chaos` has left, and removes them. What a living process owns, what is kept on purpose, and whatever
-//! has no label of ours is left alone.
+//! Removes clusters orphaned by a killed `chaos`. It never touches resources that a live process owns, that are kept on purpose, or that
+//! lack our label.
 
 use std::time::Duration;
 
@@ -10,25 +10,25 @@ use super::inventory::{self, RunObjects};
 use super::owner::{Liveness, Owner};
 use super::{ClusterError, remove};
 
-/// Bound of removing one leftover: whoever starts a cluster waits for it, and what does not go within it will hardly go at all.
+/// Timeout for removing one orphan. It is short, because it delays a cluster start and longer waits rarely help.
 const SWEEP_WITHIN: Duration = Duration::from_secs(15);
 
-/// What is to become of a cluster.
+/// The janitor's classification of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fate {
-    /// Its owner is dead, and nobody asked for it to stay: it goes.
+    /// Its owner is dead and it is not kept, so it is removed.
     Leftover,
-    /// It outlives its owner on purpose.
+    /// It is meant to outlive its owner.
     Kept,
-    /// Its owner works with it.
+    /// Its owner is still running.
     InUse,
-    /// Its owner cannot be seen from here, or the labels do not name one: only a person can decide.
+    /// Its owner is not in the labels or cannot be checked from here, so the user must decide.
     Unknown,
 }
 
 impl Fate {
-    /// Whether a sweep takes it: the janitor's own takes leftovers only, `all` also what is kept and what nobody can tell about.
+    /// Whether a sweep removes it. A normal sweep removes only orphans; `all` adds kept clusters and those with an unknown owner.
     #[must_use]
     pub fn is_swept(self, all: bool) -> bool {
         match self {
@@ -38,7 +38,7 @@ impl Fate {
         }
     }
 
-    /// The fate in words, for a list.
+    /// A description for listings.
     #[must_use]
     pub fn words(self) -> &'static str {
         match self {
@@ -50,13 +50,13 @@ impl Fate {
     }
 }
 
-/// Decides about one run's objects.
+/// Classifies one run's resources.
 #[must_use]
 pub fn fate_of(objects: &RunObjects) -> Fate {
     decide(objects.is_kept(), objects.owner().as_ref().map(Owner::liveness))
 }
 
-/// A living owner comes first: also a kept cluster is in use until the run that made it is over.
+/// A live owner takes precedence: a kept cluster is in use until the run that created it ends.
 fn decide(is_kept: bool, owner: Option<Liveness>) -> Fate {
     match (is_kept, owner) {
         (_, Some(Liveness::Alive)) => Fate::InUse,
@@ -66,19 +66,19 @@ fn decide(is_kept: bool, owner: Option<Liveness>) -> Fate {
     }
 }
 
-/// What a sweep did.
+/// The result of a sweep.
 #[derive(Debug, Default)]
 pub struct Sweep {
     /// The runs that were removed.
     pub removed: Vec<String>,
-    /// Those of which something could not be, and why.
+    /// The runs that could not be removed completely, with the error.
     pub left: Vec<(String, ClusterError)>,
 }
 
-/// Removes leftovers. One that cannot be removed does not keep the others from going, and stays for the next sweep.
+/// Removes orphaned clusters. One that cannot be removed does not block the others, and stays for the next sweep.
 ///
 /// # Errors
-/// If the engine does not say what there is.
+/// If the engine cannot list the resources.
 pub async fn sweep(daemon: &Daemon) -> Result<Sweep, ClusterError> {
     let mut sweep = Sweep::default();
     for (run, objects) in inventory::all(daemon).await? {

@@ -1,5 +1,5 @@
-//! The image that the Java producer program runs from: Kafka's own with the program on top. `chaos setup` builds it with
-//! `clients/java/build`; this module finds it and checks that its sources are current.
+//! The image of the Java producer program: the Kafka image with the program added. `chaos setup` builds it with `clients/java/build`; this
+//! module finds it and checks that it is up to date.
 
 use sha2::{Digest, Sha256};
 
@@ -10,22 +10,22 @@ use crate::digits::hex;
 /// The label that holds the digest of the sources.
 const SOURCES_LABEL: &str = "io.kafka-chaos.java-client";
 
-/// What there is of the image.
+/// The state of the image, with its name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum JavaImage {
-    /// It is here, and from the sources that this program was built with.
+    /// It exists and was built from the sources embedded in this program.
     Ready(String),
-    /// It is here, but from other sources.
+    /// It exists but was built from other sources.
     Stale(String),
-    /// It is not here.
+    /// It does not exist locally.
     Missing(String),
 }
 
 impl JavaImage {
-    /// The image for a version of Kafka.
+    /// Looks up the image for a Kafka version.
     ///
     /// # Errors
-    /// If the engine does not answer.
+    /// If the engine does not respond.
     pub async fn find(daemon: &Daemon, kafka: &str) -> Result<Self, ClusterError> {
         let image = format!("chaos-java-client:{kafka}");
         match daemon.client().inspect_image(&image).await {
@@ -39,14 +39,14 @@ impl JavaImage {
         }
     }
 
-    /// The command that builds it.
+    /// The command that builds the image.
     #[must_use]
     pub fn mend(kafka: &str) -> String {
         format!("chaos setup --kafka {kafka}")
     }
 }
 
-/// The digest of everything that goes into the image, and of the values that it must generate as this program does.
+/// The digest of the image's sources, and of the golden values that both programs must generate.
 fn sources_digest() -> String {
     let is_source = |path: &str| path.starts_with("src/") || ["Dockerfile", "build", "run", "test/golden.txt"].contains(&path);
     let mut digest = Sha256::new();

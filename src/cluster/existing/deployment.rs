@@ -134,7 +134,7 @@ impl ExistingCluster {
         };
         let candidate = Candidate { node, loses_data: action != NodeAction::Pause && self.shared.mapping.volatile.contains(&node) };
         let guard = Guard { endpoint: &self.endpoint, survey: &self.survey, prefix: &prefix_of(self.run.as_str()) };
-        // A container is named by its ID. The name of a pod or a machine can come to mean another one.
+        // A container is identified by its ID, but the name of a pod or machine may now refer to another one.
         if !matches!(self.shared.mapping.controls.get(&node), Some(NodeControl::Container(_))) {
             self.shared.mapping.storage_of(node, None).await?;
         }
@@ -228,7 +228,7 @@ impl Cluster for ExistingCluster {
         Access::of(&self.endpoint.security)
     }
 
-    /// Unknown: the first process of a user's container may be a shell.
+    /// Always unknown, because the init process of a user's container may be a shell.
     fn usage(&self, _: BrokerId) -> Operation<'_, NodeUsage> {
         ready(Ok(NodeUsage::default())).boxed()
     }
@@ -292,7 +292,7 @@ impl Deployment for ExistingCluster {
     }
 
     fn identify_nodes(&self) -> Operation<'_, ()> {
-        // The run ID keeps it apart from the topics of the plan.
+        // The run ID keeps the name distinct from the plan's topics.
         let marker = format!("{}marker-{}", prefix_of(self.run.as_str()), self.run).as_str().into();
         Box::pin(async { self.shared.mapping.prove(&self.endpoint, &self.survey, marker, &self.needs.targets()).await })
     }
@@ -353,7 +353,7 @@ impl Deployment for ExistingCluster {
         ready(Err(ClusterError::Unsupported("reset the cluster".to_owned()))).boxed()
     }
 
-    /// The logs of an existing cluster are its owner's.
+    /// The logs of an existing cluster are not collected.
     fn collect_logs(&self, _: &Path) -> Operation<'_, SavedLogs> {
         ready(Ok(SavedLogs::default())).boxed()
     }

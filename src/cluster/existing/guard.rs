@@ -1,6 +1,7 @@
-//! The guard before node faults: it reads what `spare` needs from the cluster, and makes sure that it sees every partition. Read-only.
+//! The safety check before node faults. It reads the cluster state that `spare` needs, and verifies that every partition is visible.
+//! Read-only.
 //!
-//! Metadata omits the topics that the user may not describe. DescribeLogDirs lists all of them, so the two are compared.
+//! Metadata responses omit the topics that the user may not describe. DescribeLogDirs lists all of them, so the two are compared.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,12 +21,12 @@ const POLL_EVERY: Duration = Duration::from_secs(1);
 /// Time to try the other brokers after one that does not respond.
 const PATIENCE: Duration = Duration::from_secs(6);
 
-/// Brokers log each denial.
+/// Limits the topics per request, because brokers log each denial.
 const REQUESTED_BY_NAME_MAX: usize = 100;
 
 const RIGHTS: &str = "node faults need Describe on the cluster, and Describe and DescribeConfigs on all topics";
 
-/// Redpanda begins its cluster IDs with this.
+/// The prefix of Redpanda's cluster IDs.
 const REDPANDA: &str = "redpanda.";
 
 fn missing_right(what: &str) -> Obstacle {
@@ -44,7 +45,7 @@ fn failed(doing: &'static str) -> impl Fn(AdminError) -> Obstacle {
 pub(super) struct Guard<'a> {
     pub(super) endpoint: &'a Endpoint,
     pub(super) survey: &'a Survey,
-    /// Begins the names of the run's own topics, which the plan may take offline.
+    /// The prefix of the run's own topics, which the plan may take offline.
     pub(super) prefix: &'a str,
 }
 
@@ -52,7 +53,7 @@ pub(super) struct Guard<'a> {
 pub(super) type Faults = (BTreeSet<BrokerId>, bool);
 
 impl Guard<'_> {
-    /// Whether the cluster can spare each candidate on its own.
+    /// Checks that the cluster can tolerate a fault on each candidate, one at a time.
     pub(super) async fn check(self, candidates: &[Candidate], down: &BTreeSet<BrokerId>) -> Result<(), Obstacle> {
         let health = health(self, down).await.map_err(|obstacle| obstacle.after("node faults are refused"))?;
         let check =
@@ -60,7 +61,7 @@ impl Guard<'_> {
         candidates.iter().try_for_each(check)
     }
 
-    /// Waits for replicas that are catching up, and for repairs.
+    /// Waits until the check passes, giving replicas time to catch up and repairs time to finish.
     pub(super) async fn until_spared(
         self,
         candidates: &[Candidate],
@@ -87,7 +88,7 @@ impl Guard<'_> {
 
 async fn health(Guard { endpoint, survey, prefix }: Guard<'_>, down: &BTreeSet<BrokerId>) -> Result<Health, Obstacle> {
     let up = Vec::from_iter(survey.brokers.iter().filter(|broker| !down.contains(&broker.id)));
-    // The user who allows faults on the only broker accepts an outage. The last broker went down only if nothing needed it.
+    // Allowing faults on the only broker implies accepting an outage. If no broker is up, the last one passed this check earlier.
     if survey.brokers.len() == 1 || up.is_empty() {
         return Ok(Health::default());
     }
@@ -116,7 +117,7 @@ async fn health(Guard { endpoint, survey, prefix }: Guard<'_>, down: &BTreeSet<B
     Ok(Health { topics: view.topics, min_isr, brokers: survey.broker_ids().into_iter().collect(), quorum })
 }
 
-/// Every broker of the view must respond. That also finds one that has failed and is not fenced yet.
+/// Every broker in the view must respond, which also detects a failed broker that is not fenced yet.
 async fn check_visibility(admin: &Admin, view: &ClusterView, prefix: &str) -> Result<(), Obstacle> {
     let requests = view.brokers.iter().map(|broker| admin.log_dirs_of(&broker.listener, true));
     let directories = try_join_all(requests).await.map_err(failed("list the replicas of a broker"))?;
@@ -126,7 +127,7 @@ async fn check_visibility(admin: &Admin, view: &ClusterView, prefix: &str) -> Re
     for names in Vec::from_iter(omitted.iter().copied().cloned()).chunks(REQUESTED_BY_NAME_MAX) {
         for topic in admin.metadata(Some(names)).await.map_err(failed("list the topics"))?.topics {
             match topic.error {
-                // It was deleted, and its replicas remain for a moment.
+                // The topic was deleted, and its replicas remain briefly.
                 Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {}
                 Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => {
                     return Err(missing_right(&format!(

@@ -1,14 +1,14 @@
-//! Finds out which node a container, pod or machine runs, from Kafka's log directories there. Pure.
+//! Identifies the node in a container, pod or machine from its Kafka log directories. No I/O.
 //!
-//! Names and addresses repeat between clusters, and so do cluster IDs: images have a default one. The proof is therefore a marker topic that
-//! the run has just created through `--bootstrap`. It shows as a partition directory, or in the metadata log.
+//! Names and addresses repeat between clusters, and so do cluster IDs, because images have a default one. The proof is therefore a marker
+//! topic that the run has just created through `--bootstrap`. It appears as a partition directory or in the metadata log.
 
 use std::collections::BTreeSet;
 
 use crate::ids::BrokerId;
 
-/// Kafka holds a lock on each log directory. The arguments are the marker and, for a process that cannot be inspected, the directories
-/// that the brokers report.
+/// Finds the log directories by the locks that Kafka holds on them. The arguments are the marker and, as a fallback if the process cannot
+/// be inspected, the directories that the brokers report.
 const SCRIPT: &str = r#"marker=$1; shift
 locked=$(ls -l /proc/[0-9]*/fd 2>/dev/null | sed -n 's|.* -> \(/.*\)/\.lock$|\1|p')
 if [ -n "$locked" ]; then echo "$locked"; else printf '%s\n' "$@"; fi | while read -r dir; do
@@ -29,7 +29,7 @@ pub(super) fn script(marker: Option<&str>, directories: &BTreeSet<String>) -> St
     format!("set -- {}\n{SCRIPT}", quoted.join(" "))
 }
 
-/// What a node's log directories hold.
+/// The identity found in a node's log directories.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Storage {
     pub(super) directories: Vec<String>,
@@ -38,7 +38,7 @@ pub(super) struct Storage {
 }
 
 impl Storage {
-    /// The error completes a sentence about the container or pod.
+    /// The error is worded to follow the name of the container or pod.
     pub(super) fn read(output: &str, cluster_id: &str) -> Result<Self, String> {
         let values = |key: &'static str| output.lines().filter_map(move |line| line.trim_end().strip_prefix(key)?.strip_prefix('='));
         if values("complete").next().is_none() {
@@ -66,7 +66,7 @@ mod tests {
 
     use super::*;
 
-    /// Runs the script where it finds no lock, whatever else runs on this machine.
+    /// Runs the script with `/proc` hidden, so that other processes on this machine do not affect it.
     fn storage(files: &[(&str, &str)], cluster_id: &str) -> Result<(i32, bool), String> {
         let root = tempfile::Builder::new().prefix("it's a ").tempdir().unwrap();
         for (name, content) in files {

@@ -1,6 +1,6 @@
-//! The journal of a run on an existing cluster: what must be undone if the process is killed.
+//! The journal of a run on an existing cluster: the changes that must be undone if the process is killed.
 //!
-//! A fault is on disk before it is injected, and leaves the journal when its repair is confirmed. The file is removed when the cluster is
+//! A fault is written to disk before it is injected, and removed when its repair is confirmed. The file is deleted when the cluster is
 //! restored.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -37,9 +37,9 @@ pub(super) struct Journal {
     /// In the order of injection.
     pub(super) faults: Vec<NodeFault>,
     pub(super) configs: Vec<ConfigRestore>,
-    /// The brokers that have a fault. In a journal of 0c850cb, also those whose repair was not confirmed.
+    /// The brokers that have a fault. In older journals, also those whose repair was not confirmed.
     pub(super) disturbed: BTreeSet<BrokerId>,
-    /// How long ago its run last wrote it.
+    /// Time since the file was last written.
     #[serde(skip)]
     pub(super) age: Duration,
     #[serde(skip)]
@@ -63,7 +63,7 @@ pub(super) enum Stage {
     Done,
     /// The action reported an error, but may have had an effect.
     Failed,
-    /// Its repair was performed, and the node is not back yet.
+    /// The repair was performed, but the node is not back yet.
     Repairing,
 }
 
@@ -75,7 +75,7 @@ pub(super) struct ConfigRestore {
     pub(super) unset: BTreeSet<String>,
 }
 
-/// Where journals are kept.
+/// The directory of journals.
 pub(crate) fn directory() -> Result<PathBuf, ClusterError> {
     let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
     let state = variable("XDG_STATE_HOME").or_else(|| Some(variable("HOME")?.join(".local/state")));
@@ -125,7 +125,7 @@ impl Journal {
         paths.filter_map(|path| Self::read(&path).map_err(failed(&path)).transpose()).collect()
     }
 
-    /// `None` if its run has just ended.
+    /// `None` if the file is gone because its run has just ended.
     fn read(path: &Path) -> io::Result<Option<Self>> {
         let bytes = match fs::read(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -146,7 +146,7 @@ impl Journal {
         self.save()
     }
 
-    /// Drops these faults of a node.
+    /// Removes the node's faults that match `is_over`.
     pub(super) fn forget(&mut self, node: BrokerId, is_over: impl Fn(&NodeFault) -> bool) {
         self.faults.retain(|fault| fault.node != node || !is_over(fault));
         if self.faults.iter().all(|fault| fault.node != node) {
@@ -158,7 +158,7 @@ impl Journal {
         addresses.iter().any(|address| self.addresses.contains(&address.to_string()))
     }
 
-    /// The next version of the file. Its name is fixed, so that the one of a killed run is removed too.
+    /// The temporary file for atomic writes. Its name is fixed, so that one left by a killed run is removed too.
     fn draft(&self) -> PathBuf {
         self.path.with_extension("new")
     }

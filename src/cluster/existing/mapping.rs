@@ -1,4 +1,4 @@
-//! Ties each node that a plan may act on to its container, pod or commands, and checks that these are of the cluster at `--bootstrap`.
+//! Maps each node that a plan may act on to its container, pod or commands, and verifies that they belong to the cluster at `--bootstrap`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -16,13 +16,13 @@ use crate::kafka::admin::{NewTopic, Placement};
 use crate::model::describe::join;
 use crate::model::{NodeControl, NodeMap};
 
-/// Every node has a new topic on its disk within this time.
+/// The time within which a new topic must appear on every node's disk.
 const MARKED_WITHIN: Duration = Duration::from_secs(15);
 const POLL_EVERY: Duration = Duration::from_millis(250);
 
 const ADVICE: &str = "check --bootstrap against --compose, --nodes, or --context, --namespace and --broker-pods";
 
-/// Where a run acts, for the user to check.
+/// The cluster and nodes that a run acts on, shown for the user to verify.
 #[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct Topology {
     cluster_id: String,
@@ -75,7 +75,7 @@ impl Mapping {
     ) -> Result<Self, ClusterError> {
         let admin = endpoint.admin(Vec::new());
         let brokers = survey.brokers.iter().filter(|_| !targets.is_empty());
-        // They are needed only where the process cannot be inspected, and the guard names a missing right.
+        // Ignore errors: the directories are only a fallback, and the guard reports a missing ACL.
         let reported = join_all(brokers.map(|broker| admin.log_dirs_of(&broker.listener, false))).await.into_iter().flatten().flatten();
         let directories = reported.map(|directory| directory.path).collect();
         let mut this = Self { controls: map.nodes.clone(), clients, cluster_id: survey.cluster_id.clone(), directories, ..Self::default() };
@@ -95,7 +95,7 @@ impl Mapping {
         Ok(this)
     }
 
-    /// A pod runs the node whose ID is on its disk. The number in its name can be another node's.
+    /// A pod's node ID is read from its disk, because the ordinal in its name may differ.
     async fn map_pods(&mut self, survey: &Survey) -> Result<(), ClusterError> {
         let Some(pods) = &self.clients.pods else { return Ok(()) };
         let script = script(None, &self.directories);
@@ -154,7 +154,7 @@ impl Mapping {
             return Ok(());
         }
         let (admin, brokers) = (endpoint.admin(survey.listeners()).with_patience(MARKED_WITHIN), survey.broker_ids());
-        // Every broker gets a replica. Policies often require three.
+        // Every broker gets a replica. Topic policies often require a replication factor of three.
         let replicas = |first| brokers.iter().cycle().skip(first).take(brokers.len().min(3)).copied().collect();
         let placement = Placement::Assigned((0..brokers.len()).step_by(3).map(replicas).collect());
         let failed = |doing: &'static str| {

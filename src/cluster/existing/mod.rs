@@ -5,7 +5,7 @@
 //!                                                                                     after a kill: clean -> repair -> restore
 //! ```
 //!
-//! It changes only the topics and groups that have the run's prefix, and the nodes that the plan maps. It removes no container of a node.
+//! It changes only the topics and groups that have the run's prefix, and the nodes that the plan maps. It never removes a node's container.
 
 mod clean;
 mod control;
@@ -43,29 +43,29 @@ use crate::ids::{BrokerId, TopicName};
 use crate::model::describe::join;
 use crate::model::{ClusterConfig, NodeAction, NodeControl, NodeMap};
 
-/// Begins every run's prefix, so that one prefixed ACL covers all runs.
+/// The start of every run's prefix, so that one prefixed ACL covers all runs.
 const PREFIX_START: &str = "chaos-";
-/// The length of the IDs that [`RunId::fresh`] makes.
+/// The length of the IDs that [`RunId::fresh`] generates.
 const RUN_ID_LENGTH: usize = 8;
 
-/// Begins the names of a run's topics, groups and transactional IDs.
+/// The prefix of a run's topics, groups and transactional IDs.
 pub(crate) fn prefix_of(run: &str) -> String {
     format!("{PREFIX_START}{run}-")
 }
 
-/// The run whose prefix a name has.
+/// The run ID in a prefixed name.
 fn run_of(name: &str) -> Option<&str> {
     let (run, _) = name.strip_prefix(PREFIX_START)?.split_once('-')?;
     (run.len() == RUN_ID_LENGTH && run.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))).then_some(run)
 }
 
-/// What one plan needs of the cluster.
+/// A plan's requirements on the cluster.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Needs {
     /// The faults that its steps can inject.
     pub(crate) faults: BTreeSet<(BrokerId, NodeAction)>,
     pub(crate) topics: Vec<TopicName>,
-    /// It has a topic from its start to its end.
+    /// Whether one of its topics exists for the whole run.
     pub(crate) keeps_topics: bool,
     pub(crate) has_groups: bool,
     pub(crate) has_client_containers: bool,
@@ -83,7 +83,7 @@ impl Needs {
     }
 }
 
-/// What a dry run finds.
+/// The result of a dry run's checks.
 #[derive(Debug)]
 pub(crate) struct Preflight {
     pub(crate) topology: Topology,
@@ -118,12 +118,12 @@ impl Runtime for ExistingRuntime<'_> {
     }
 }
 
-/// Whether it can be done at all. Node faults also need a mapping for their nodes.
+/// Whether an existing cluster can have this capability. Node faults also need a mapping for their nodes.
 pub(crate) fn supports(capability: Capability) -> bool {
     matches!(capability, Capability::Restart | Capability::Pause | Capability::ClientLinks | Capability::ClientContainers)
 }
 
-/// Checks that every fault has a way to its node. Nodes that are not in `[[node]]` may be in the Compose project.
+/// Checks that every fault's node is mapped. Nodes that are not in `[[node]]` may be in the Compose project.
 pub(crate) fn check_mapping(faults: &BTreeSet<(BrokerId, NodeAction)>, map: &NodeMap, brokers: &[BrokerId]) -> Result<(), ClusterError> {
     for (node, action) in faults {
         let why = match map.nodes.get(node) {
@@ -142,7 +142,7 @@ pub(crate) fn check_mapping(faults: &BTreeSet<(BrokerId, NodeAction)>, map: &Nod
     Ok(())
 }
 
-/// What the checks before node faults cannot cover.
+/// Risks that the checks before node faults cannot rule out.
 fn warnings(mapping: &Mapping, survey: &Survey, needs: &Needs) -> Vec<String> {
     let mut warnings = Vec::from_iter(mapping.clients.pods.iter().filter_map(BrokerPods::warning));
     let unverified = mapping.unverified(&needs.targets());
@@ -185,7 +185,8 @@ impl ExistingRuntime<'_> {
         Ok(mapping)
     }
 
-    /// The checks at the start of a run, without waiting. It needs no access to containers or pods: it prints the Role for that.
+    /// Runs the startup checks without waiting. Missing access to containers or pods is only a warning, since a dry run prints the Role for
+    /// it.
     pub(crate) async fn preflight(&self, run: &RunId) -> Preflight {
         let (survey, mut mapping, mut warnings) = (self.expected, Mapping::default(), Vec::new());
         let checks = async {
@@ -209,7 +210,7 @@ impl ExistingRuntime<'_> {
         Preflight { topology: mapping.topology(self.endpoint, survey), warnings, refusal }
     }
 
-    /// Changes nothing in the cluster.
+    /// Checks the cluster and opens the journal. Changes nothing in the cluster.
     async fn connect(&self, spec: &ClusterConfig, run: &RunId, options: &UpOptions) -> Result<ExistingCluster, ClusterError> {
         let Self { endpoint, expected, needs, journals, .. } = self;
         let survey = endpoint.survey().await?;

@@ -1,7 +1,7 @@
-//! Repairs node faults. A fault leaves the journal only when its node is back, and the repair is repeated until then: in ZooKeeper mode, a
-//! broker exits during start-up while its previous session exists.
+//! Repairs node faults. A fault leaves the journal only when its node is back. The repair is repeated until then, because in ZooKeeper mode
+//! a broker exits during startup while its previous session exists.
 //!
-//! Nothing here takes a node down. A fault that was still in progress when its run was killed is waited for.
+//! This module never takes a node down. If a fault was still in progress when its run was killed, it waits for the fault to complete.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::cluster::ClusterError;
 use crate::ids::BrokerId;
 use crate::model::NodeControl;
 
-/// Brokers recover their logs, and killed group members leave, within this time.
+/// The time allowed for brokers to recover their logs and for killed group members to leave.
 pub(super) const RESTORED_WITHIN: Duration = Duration::from_secs(120);
 pub(super) const REPEAT_EVERY: Duration = Duration::from_secs(10);
 const POLL_EVERY: Duration = Duration::from_millis(250);
@@ -23,10 +23,10 @@ const POLL_EVERY: Duration = Duration::from_millis(250);
 /// The container engine and Kubernetes end a process within this time after its grace period.
 const ENDS_WITHIN: Duration = Duration::from_secs(5);
 
-/// A voter that runs fetches at least once in this time.
+/// A running voter fetches at least once in this interval.
 const FETCHES_WITHIN: Duration = Duration::from_secs(1);
 
-/// Whether a broker is listed and responds, or a dedicated controller fetches the metadata log. Otherwise why not.
+/// Checks that a broker is listed and responds, or that a dedicated controller fetches the metadata log.
 pub(super) async fn is_back(endpoint: &Endpoint, cluster_id: &str, node: BrokerId, is_broker: bool) -> Result<(), String> {
     let (server, view) = endpoint.first_response().await.map_err(|error| error.to_string())?;
     if view.cluster_id.as_deref() != Some(cluster_id) {
@@ -50,7 +50,7 @@ pub(super) async fn is_back(endpoint: &Endpoint, cluster_id: &str, node: BrokerI
 struct Repair {
     node: BrokerId,
     faults: Vec<NodeFault>,
-    /// Until then, a node that is up may still be about to go down.
+    /// Until this time, a node that is up may still be about to go down.
     settled_at: Moment,
     repeat_at: Moment,
 }
@@ -76,7 +76,7 @@ impl Repair {
         Ok(())
     }
 
-    /// Returns whether the node is back. A node that someone else has repaired is, even if the repair fails.
+    /// Returns whether the node is back. A node that was repaired externally counts, even if this repair fails.
     async fn advance(&mut self, endpoint: &Endpoint, journal: &Journal, give_up_at: Moment) -> Result<bool, ClusterError> {
         let (now, node) = (endpoint.clock.now(), self.node);
         let check = || is_back(endpoint, &journal.cluster_id, node, journal.disturbed.contains(&node));

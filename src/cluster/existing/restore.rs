@@ -13,7 +13,7 @@ use crate::kafka::admin::{Admin, AdminError, ClusterView, ConfigChange, RpcError
 
 const RETRY_EVERY: Duration = Duration::from_millis(500);
 
-/// The topics and groups of runs, by run ID.
+/// The topics and groups of one run.
 #[derive(Debug, Default)]
 pub(super) struct Leftovers {
     pub(super) topics: Vec<TopicName>,
@@ -21,7 +21,7 @@ pub(super) struct Leftovers {
     pub(super) groups: Vec<(String, HostPort)>,
 }
 
-/// Why an attempt failed, and whether another can succeed.
+/// Why an attempt failed, and whether it is retriable.
 struct Failure(String, bool);
 
 impl From<AdminError> for Failure {
@@ -93,7 +93,7 @@ impl<'a> Restorer<'a> {
         Ok(self.admin.restore_broker_configs(*broker, &found.listener, &change).await?)
     }
 
-    /// What has a run's prefix, by run ID.
+    /// All topics and groups that have a run's prefix, by run ID.
     pub(super) async fn leftovers(&self) -> Result<BTreeMap<String, Leftovers>, ClusterError> {
         self.retry("list the topics and groups", || self.list(true)).await
     }
@@ -105,7 +105,7 @@ impl<'a> Restorer<'a> {
         }
         for broker in view.brokers.iter().filter(|_| with_groups) {
             let groups = match self.admin.groups_of(&broker.listener).await {
-                // No run with groups starts on such a broker.
+                // A run with groups would not have started on such a broker.
                 Err(AdminError::Rpc(RpcError::Unsupported { .. })) => Vec::new(),
                 groups => groups?,
             };

@@ -1,4 +1,4 @@
-//! Decides whether the partitions that the run did not create can spare a node. Pure.
+//! Decides whether the partitions that the run did not create can tolerate the loss of a node. No I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,13 +6,13 @@ use crate::ids::{BrokerId, TopicName};
 use crate::kafka::admin::{PartitionView, QuorumView, TopicView};
 use crate::model::describe::join;
 
-/// A voter fetches twice a second.
+/// A voter that has not fetched for this long is lagging. Voters normally fetch twice a second.
 const FETCHES_WITHIN_MS: i64 = 5_000;
 
 /// Why a node fault cannot start.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Obstacle {
-    /// Waiting can help.
+    /// The problem may be transient.
     Passing(String),
     Final(String),
 }
@@ -40,7 +40,7 @@ pub(super) struct Health {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Candidate {
     pub(super) node: BrokerId,
-    /// Its log directory does not survive the fault.
+    /// Whether the fault destroys its log directory.
     pub(super) loses_data: bool,
 }
 

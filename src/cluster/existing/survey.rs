@@ -1,6 +1,6 @@
-//! Finds out what an existing cluster consists of, and whether this client can use it. Read-only.
+//! Discovers an existing cluster's nodes and settings, and checks that this client can use it. Read-only.
 //!
-//! Every check has a short timeout, so that a wrong address, credential or ACL is named within seconds.
+//! Every check has a short timeout, so that a wrong address, credential or ACL is reported within seconds.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -27,17 +27,17 @@ const BROKER_PROPERTIES: [&str; 6] = [
     "group.max.session.timeout.ms",
     "transaction.max.timeout.ms",
 ];
-/// Their values on a node that is only a broker say nothing about the controllers.
+/// Read only from a voter, because a broker-only node's values do not apply to the controllers.
 const CONTROLLER_PROPERTIES: [&str; 3] =
     ["broker.session.timeout.ms", "broker.heartbeat.interval.ms", "controller.quorum.fetch.timeout.ms"];
 
 /// The first is set only in ZooKeeper mode.
 const ZOOKEEPER_PROPERTIES: [&str; 2] = ["zookeeper.connect", "zookeeper.session.timeout.ms"];
 
-/// The operations that a run needs on its topics, with their bits. Create can also be granted on the cluster, so Kafka checks that one.
+/// The operations that a run needs on its topics, with their bits. Create is left to Kafka, because it can also be granted on the cluster.
 const OPERATIONS: [(&str, u8); 4] = [("Describe", 8), ("Write", 4), ("Read", 3), ("Delete", 6)];
 
-/// How an existing cluster is reached.
+/// Connection settings for an existing cluster.
 #[derive(Clone, Debug)]
 pub(crate) struct Endpoint {
     pub(crate) bootstrap: Vec<HostPort>,
@@ -46,7 +46,7 @@ pub(crate) struct Endpoint {
     pub(crate) clock: Clock,
 }
 
-/// The cluster as it describes itself.
+/// The nodes and settings that the cluster reports.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Survey {
     pub(crate) cluster_id: String,
@@ -67,7 +67,7 @@ impl Endpoint {
         admin.with_call_timeout(RESPONSE_WITHIN).with_patience(Duration::ZERO)
     }
 
-    /// With further bootstrap servers, in case the user's are down.
+    /// Adds bootstrap servers, in case the user's are down.
     pub(super) fn with_brokers(&self, brokers: &[HostPort]) -> Self {
         let others = brokers.iter().filter(|broker| !self.bootstrap.contains(broker));
         Self { bootstrap: self.bootstrap.iter().chain(others).cloned().collect(), ..self.clone() }
@@ -194,7 +194,7 @@ mod tests {
         assert_eq!(missing(0).unwrap(), "an ACL is missing: Describe, Write, Read, Delete on the topic t");
     }
 
-    /// In virtual time.
+    /// Runs in virtual time.
     #[tokio::test(start_paused = true)]
     async fn a_silent_bootstrap_server_is_named_within_ten_seconds_and_delays_no_other() {
         let state = shared(2);

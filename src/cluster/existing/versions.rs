@@ -1,6 +1,6 @@
-//! Compares the API versions of the brokers with what a plan needs. Pure.
+//! Compares the brokers' API versions with a plan's requirements. No I/O.
 //!
-//! Other services that speak Kafka's protocol lack some APIs, and have only old versions of others.
+//! Other implementations of the Kafka protocol lack some APIs, and have only old versions of others.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use kafka_protocol::messages::ApiKey;
 use crate::ids::BrokerId;
 use crate::kafka::wire::versions::BrokerVersions;
 
-/// Something that a plan uses. Its text completes "needed for".
+/// A feature that a plan uses. Its text is worded to follow "needed for".
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub(crate) enum Use {
     #[error("creating, auditing and deleting topics")]
@@ -38,7 +38,7 @@ pub(crate) enum Use {
     RecreateTopic,
 }
 
-/// Topic IDs came with this version of Metadata.
+/// The first Metadata version with topic IDs.
 const TOPIC_IDS: (ApiKey, i16) = (ApiKey::Metadata, 10);
 
 impl Use {
@@ -54,7 +54,7 @@ impl Use {
         })
     }
 
-    /// The APIs, each with the oldest version that serves.
+    /// The required APIs with their minimum versions.
     fn apis(self) -> &'static [(ApiKey, i16)] {
         use ApiKey::*;
         match self {

@@ -1,7 +1,7 @@
-//! Faults on brokers in pods. Kubernetes restarts a broker by itself, so a start only waits for that.
+//! Injects faults into brokers in pods. Kubernetes restarts a broker by itself, so a start only waits for that.
 //!
-//! Deleting a pod always sends SIGTERM first, even with a grace period of 0, and Kafka then hands over its partitions. A kill is therefore
-//! sent from inside the container. That is impossible if the JVM is the container's first process, which the kernel protects.
+//! Deleting a pod always sends SIGTERM first, even with a grace period of 0, which triggers a controlled shutdown. A kill is therefore sent
+//! from inside the container. That is impossible if the JVM is PID 1, which the kernel protects.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -26,7 +26,7 @@ const POLL_EVERY: Duration = Duration::from_millis(200);
 const FIND_JVM: &str = "for p in /proc/[0-9]*; do read -r name <$p/comm && [ \"$name\" = java ] && grep -q kafka.Kafka $p/cmdline && \
                         pid=${p#/proc/}; done";
 
-/// What faults on brokers need. A command in each pod identifies its node, and sends SIGKILL.
+/// The RBAC rules that broker faults need. `pods/exec` is used to identify each pod's node and to send SIGKILL.
 pub(crate) const RULES: [Rule; 2] = [("", "pods", &["delete", "get", "list"]), ("", "pods/exec", STREAM_VERBS)];
 
 #[derive(Debug)]
@@ -39,7 +39,7 @@ pub(crate) struct BrokerPods {
 }
 
 impl BrokerPods {
-    /// Changes nothing.
+    /// Finds and checks the pods, without changing anything.
     pub(crate) async fn find(target: &Target, pods: &PodSelector, kills: bool) -> Result<Self, ClusterError> {
         let target = Target { namespace: pods.namespace.clone().or_else(|| target.namespace.clone()), ..target.clone() };
         let kube = Kube::connect(&target, &RULES).await?;
@@ -79,7 +79,7 @@ impl BrokerPods {
         ))
     }
 
-    /// A fault returns when the container has ended, and a start when the next one runs.
+    /// A fault returns when the container has exited, and a start when its replacement is running.
     pub(crate) async fn perform(&self, name: &str, action: NodeAction, grace: Duration) -> Result<(), ClusterError> {
         if action == NodeAction::Start {
             return self.until(name, RESTART_WITHIN, "restarted", |pod| running(pod).is_some() && !is_deleted(pod)).await;
@@ -125,7 +125,7 @@ fn container_of(pod: &Value) -> &str {
     names.clone().find(|name| *name == "kafka").or(default).or(names.next()).unwrap_or_default()
 }
 
-/// The ID of that container, while it runs. Every restart has a new one.
+/// The ID of Kafka's container while it runs. It changes with every restart.
 fn running(pod: &Value) -> Option<&str> {
     let status = items(&pod["status"]["containerStatuses"]).iter().find(|status| status["name"] == container_of(pod))?;
     status["containerID"].as_str().filter(|_| status["state"]["running"].is_object())

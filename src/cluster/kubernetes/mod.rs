@@ -23,7 +23,7 @@ use super::ClusterError;
 const RESPONSE_WITHIN: Duration = Duration::from_secs(15);
 const CONNECT_WITHIN: Duration = Duration::from_secs(8);
 
-/// `--kubeconfig`, `--context` and `--namespace`. What is unset is found as `kubectl` finds it.
+/// `--kubeconfig`, `--context` and `--namespace`. Unset values are resolved as in `kubectl`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Target {
     pub(crate) kubeconfig: Option<PathBuf>,
@@ -47,12 +47,12 @@ pub(crate) fn metadata(name: &str, namespace: Option<&str>) -> Value {
     namespace.map_or_else(|| json!({ "name": name }), |namespace| json!({ "name": name, "namespace": namespace }))
 }
 
-/// A string of an object, or an empty one.
+/// The value as a string, or an empty string.
 pub(crate) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// The elements of a list, or none.
+/// The value as a list, or an empty list.
 pub(crate) fn items(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
@@ -68,7 +68,7 @@ pub(crate) fn is_deleted(pod: &Value) -> bool {
 #[derive(Clone)]
 pub(crate) struct Kube {
     client: Client,
-    /// With the proxy, if there is one.
+    /// The API server's URL for messages, including the proxy if there is one.
     server: String,
     /// `None`: the service account of a pod.
     context: Option<String>,
@@ -81,7 +81,7 @@ impl fmt::Debug for Kube {
     }
 }
 
-/// The parsers' own messages can quote a token or a key.
+/// Hides the parsers' messages, which can quote a token or a key.
 fn unusable_config(error: &KubeconfigError) -> ClusterError {
     let why = match error {
         KubeconfigError::Parse(_) | KubeconfigError::InvalidStructure(_) => "it is not a valid kubeconfig file".to_owned(),
@@ -100,7 +100,7 @@ fn describe(error: &kube_client::Error) -> String {
 }
 
 impl Kube {
-    /// Connects, and names every one of `rules` that the user lacks.
+    /// Connects and checks `rules`. The error lists every missing permission.
     pub(crate) async fn connect(target: &Target, rules: &[Rule]) -> Result<Self, ClusterError> {
         let (mut config, context) = Self::config(target).await.map_err(|error| unusable_config(&error))?;
         // A stream may be idle for longer than any request.
@@ -121,14 +121,14 @@ impl Kube {
         Err(ClusterError::unusable(format!("missing RBAC permissions in the namespace `{namespace}`: {missing}\n  {hint}")))
     }
 
-    /// It completes "in the".
+    /// Describes the namespace and cluster, worded to follow "in the".
     fn context(&self) -> String {
         let cluster =
             self.context.as_ref().map_or_else(|| "this pod's cluster".to_owned(), |name| format!("the Kubernetes context `{name}`"));
         format!("namespace `{}` of {cluster}, at {}", self.namespace, self.server)
     }
 
-    /// With the name of its context.
+    /// Loads the client configuration and the name of its context.
     async fn config(Target { kubeconfig, context, .. }: &Target) -> Result<(Config, Option<String>), KubeconfigError> {
         let read = kubeconfig.as_ref().map_or_else(Kubeconfig::read, Kubeconfig::read_from);
         let is_default = kubeconfig.is_none() && context.is_none() && std::env::var_os("KUBECONFIG").is_none_or(|paths| paths.is_empty());
@@ -166,7 +166,7 @@ impl Kube {
         Err(ClusterError::unusable(format!("cannot {doing} at the Kubernetes API server {}: {why}", self.server)))
     }
 
-    /// An object that does not exist is `null`, unless it is to be created.
+    /// Returns `null` for a 404, except for a POST.
     async fn send(&self, method: Method, path: String, body: Option<&Value>, doing: &str) -> Result<Value, ClusterError> {
         let call = async {
             let request = Request::builder().method(method.clone()).uri(path).header("content-type", "application/json");
@@ -215,7 +215,7 @@ impl Kube {
         forwarder.take_stream(port).ok_or_else(|| ClusterError::unusable(format!("the pod {pod} has no stream for port {port}")))
     }
 
-    /// The standard output of a shell script, as far as it came. It is empty if the container has no shell.
+    /// The standard output of a shell script, which may be incomplete. It is empty if the container has no shell.
     async fn shell(&self, pod: &str, container: &str, script: &str) -> Result<String, ClusterError> {
         let (pods, parameters) = (self.pods(), AttachParams::default().container(container).stderr(false));
         let mut process = self.within(format!("run a command in the pod {pod}"), pods.exec(pod, ["sh", "-c", script], &parameters)).await?;

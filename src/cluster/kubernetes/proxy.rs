@@ -10,7 +10,7 @@ pub(super) fn no_proxy() -> String {
     ["NO_PROXY", "no_proxy"].into_iter().filter_map(|name| std::env::var(name).ok()).find(|list| !list.is_empty()).unwrap_or_default()
 }
 
-/// Whether the context's cluster has a `proxy-url`, which applies whatever the environment says.
+/// Whether the context's cluster has a `proxy-url`, which overrides the environment.
 pub(super) fn is_configured(file: &Kubeconfig, context: Option<&str>) -> bool {
     let context = file.contexts.iter().find(|named| Some(named.name.as_str()) == context).and_then(|named| named.context.as_ref());
     let cluster = file.clusters.iter().find(|named| context.is_some_and(|context| context.cluster == named.name));
@@ -26,7 +26,7 @@ pub(super) fn is_exempt(server: &Uri, no_proxy: &str) -> bool {
     is_local || is_listed || Matcher::builder().all("http://proxy").no(no_proxy.replace("*.", ".")).build().intercept(server).is_none()
 }
 
-/// Without credentials.
+/// The proxy's host and port, without credentials.
 pub(super) fn shown(proxy: &Uri) -> String {
     let host = proxy.host().unwrap_or_default();
     proxy.port_u16().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"))
