@@ -11,9 +11,7 @@ pub(in crate::cli) enum ArgumentsError {
     },
     /// An option for resuming was given without `--resume`.
     #[error("{option} requires --resume DIR")]
-    NeedsResume {
-        option: &'static str,
-    },
+    NeedsResume { option: &'static str },
     /// Two options set the Kafka version.
     #[error("--kafka {version} and {other} both set the Kafka version; remove one of them")]
     TwoVersions {

@@ -29,9 +29,7 @@ const READ_WITHIN: Duration = Duration::from_secs(60);
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Part {
     /// The last bytes.
-    Last {
-        bytes: usize,
-    },
+    Last { bytes: usize },
     /// The last lines.
     Lines(usize),
 }
