@@ -1,7 +1,8 @@
 //! Projects the Metadata load of a larger fleet from runs at several client counts. Pure.
 //!
 //! Clients do not coordinate, so their requests add up. In steady state each one refreshes once per `metadata.max.age.ms`. A fault adds a
-//! burst that does not depend on that age. The estimate pools all runs, and its range is that of the single runs.
+//! burst that does not depend on that age. The estimate pools all runs, and its range is that of the single runs. A large fleet spreads
+//! its burst over more seconds than a small one, so the peak has only an upper bound.
 
 use std::collections::BTreeSet;
 
@@ -103,6 +104,8 @@ pub(crate) struct Projection {
     pub(crate) max_age_ms: i64,
     pub(crate) steady: Projected,
     pub(crate) peak: Projected,
+    /// The top of the range of `peak`.
+    pub(crate) peak_at_most: Option<Rates>,
     pub(crate) warnings: Vec<String>,
     /// By client count.
     pub(crate) runs: Vec<Measurement>,
@@ -133,12 +136,16 @@ impl Projection {
             requests_per_second: project(is_peak, |rates| Some(rates.requests_per_second)),
             response_bytes_per_second: project(is_peak, |rates| rates.response_bytes_per_second),
         });
+        let peak_at_most = peak.requests_per_second.map(|requests| Rates {
+            requests_per_second: requests.high,
+            response_bytes_per_second: peak.response_bytes_per_second.map(|bytes| bytes.high),
+        });
         let unexplained = runs.iter().filter(|run| !(1.0 / EXPLAINED_WITHIN..=EXPLAINED_WITHIN).contains(&run.refreshes()));
         let warning = |run: &Measurement| {
             let hint = "make its baseline a multiple of max.age, after a warm-up longer than the ramp";
             format!("in {}, each client sent {:.2} requests per max.age instead of about 1; {hint}", run.run, run.refreshes())
         };
-        Ok(Self { clients, max_age_ms, steady, peak, warnings: unexplained.map(warning).collect(), runs })
+        Ok(Self { clients, max_age_ms, steady, peak, peak_at_most, warnings: unexplained.map(warning).collect(), runs })
     }
 }
 
@@ -172,6 +179,7 @@ pub(crate) mod tests {
         let projection = Projection::of(runs, 10_000, Some(20_000)).unwrap();
         assert_eq!(projection.steady.requests_per_second, Some(Estimate { value: 487.5, low: 450.0, high: 500.0 }));
         assert_eq!(projection.peak.requests_per_second, Some(Estimate { value: 12_987.5, low: 10_500.0, high: 20_450.0 }));
+        assert_eq!(projection.peak_at_most, Some(Rates { requests_per_second: 20_450.0, response_bytes_per_second: Some(10_225_000.0) }));
         assert_eq!((projection.steady.response_bytes_per_second.unwrap().value, projection.warnings.len()), (243_750.0, 0));
     }
 
