@@ -1,6 +1,6 @@
-//! The cost of templates and of checking flows, through the `chaos` program on one real broker. `make bench-flows` runs it.
+//! Measures the cost of templates and of flow checks by running `chaos` on one real broker. Run it with `make bench-flows`.
 //!
-//! `CHAOS_BENCH_RECORDS` is the size of the larger flow (10 million), and `CHAOS_BENCH_ROUNDS` the number of rounds of each rate (5).
+//! `CHAOS_BENCH_RECORDS` sets the size of the larger flow (10 million), and `CHAOS_BENCH_ROUNDS` the number of rounds per rate (5).
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark prints its result, and may panic")]
 
@@ -16,7 +16,7 @@ cluster = { nodes = 1, memory = "2 GiB" }
 topic = [{ name = "orders", partitions = 6, replication = 1 }, { name = "copies", partitions = 6, replication = 1 }]
 "#;
 
-/// About 200 bytes.
+/// Renders to about 200 bytes.
 const TEMPLATE: &str = r#"{ template = '{"id":"{id}","customer":"customer-{int:1000..9999}","amount":{float:100.00..999.99},"tier":"{choice:gold|gray}","at":{timestamp},"note":"please leave the parcel at the back door, thanks"}' }"#;
 
 const RECORDS_PER_SECOND: u64 = 100_000;
@@ -30,7 +30,7 @@ fn resident_kb(process: u32) -> Option<u64> {
     status.lines().find_map(|line| line.strip_prefix("VmRSS:")?.trim().strip_suffix(" kB")?.parse().ok())
 }
 
-/// Returns `run.json`, and the most memory of the whole process in MB, from the start of the flow's check on.
+/// Returns `run.json` and the peak resident memory of the process in MB, sampled from the start of the flow check.
 fn run(plan: &str) -> (Value, u64) {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("plan.toml"), format!("{HEAD}{plan}")).unwrap();
@@ -48,7 +48,7 @@ fn run(plan: &str) -> (Value, u64) {
     (serde_json::from_slice(&std::fs::read(folder.path().join("out/run.json")).unwrap()).unwrap(), peak_kb * 1_024 / 1_000_000)
 }
 
-/// Records per second, and per CPU second of the generator.
+/// Returns records per second and records per CPU second of the generator.
 fn rate(record: &str) -> [f64; 2] {
     let (run, _) = run(&format!(
         "phases = {{ warmup = '4s', steady = '5s', recovery = '0s' }}\naudit = {{ read = 'none' }}\n\
@@ -58,7 +58,7 @@ fn rate(record: &str) -> [f64; 2] {
     [rate, rate / run["generator"]["baseline_cpu_percent"].as_f64().unwrap() * 100.0]
 }
 
-/// A consumer group copies the input. Returns the seconds and megabytes of the check.
+/// Runs a consumer group that copies the input. Returns the duration of the flow check in seconds and its peak memory in MB.
 fn flow(records: u64) -> (f64, u64) {
     let seconds = records.div_ceil(RECORDS_PER_SECOND);
     let (run, megabytes) = run(&format!(

@@ -1,4 +1,5 @@
-//! A group member's throughput against a bare librdkafka loop on the same backlog, and the memory of 50 members: `make bench-members`.
+//! Compares a group member's throughput with a bare librdkafka loop on the same backlog, and measures the memory of 50 members. Run it with
+//! `make bench-members`.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark may panic, and prints what it measured")]
 
@@ -19,7 +20,7 @@ use self::program::{chaos, text};
 const RECORDS: f64 = 4e6;
 const ROUNDS: u32 = 3;
 
-/// With its default of 1 s, both would mostly measure librdkafka's wait after a full queue.
+/// With the default of 1 s, both measurements would be dominated by librdkafka's backoff after a full queue.
 const BACKOFF: (&str, &str) = ("fetch.queue.backoff.ms", "10");
 
 const BACKLOG: &str = r#"
@@ -51,7 +52,7 @@ fn run(folder: &Path, plan: &str) -> Command {
     command
 }
 
-/// Records per second between 10 % and 90 % of the backlog, from pairs of seconds and records so far.
+/// Returns records per second between 10% and 90% of the backlog. `progress` holds pairs of elapsed seconds and cumulative records.
 fn rate(progress: &[(f64, f64)]) -> f64 {
     let within: Vec<_> = progress.iter().filter(|(_, records)| (0.1 * RECORDS..0.9 * RECORDS).contains(records)).collect();
     let (first, last) = (within[0], within[within.len() - 1]);
@@ -66,7 +67,7 @@ impl Drop for Kept {
     }
 }
 
-/// The members are measured within `chaos run`, so their rate includes the reading and recording of their reports.
+/// Members are measured inside `chaos run`, so their rate includes the cost of reading and recording their reports.
 fn throughput(folder: &Path) {
     let round = |round| {
         let group = format!("name = 'g{round}'\ncount = 0\ntopics = ['t']\nconfig = {{ '{}' = {} }}", BACKOFF.0, BACKOFF.1);

@@ -1,4 +1,5 @@
-//! Taking in a Metadata answer: a full one of all topics, and a partial one of one new topic beside them; snapshots of 10 to 100,000 partitions.
+//! Measures merging a Metadata response into snapshots of 10 to 100,000 partitions, as a full update and as a partial update that adds one
+//! topic.
 
 #![allow(missing_docs, clippy::unwrap_used, reason = "criterion's macros make public items; a benchmark may panic")]
 
@@ -40,7 +41,7 @@ fn answer(topics: impl Iterator<Item = (TopicName, i32)>) -> MetadataAnswer {
     MetadataAnswer { version: 12, brokers: nodes(), topics: topics.map(topic).collect(), ..MetadataAnswer::default() }
 }
 
-/// A client that knows so many partitions, its full request, and its random numbers.
+/// Returns a metadata state machine that knows `partitions` partitions, its full update request and its random number generator.
 fn client(partitions: i32) -> (MetadataMachine, UpdateRequest, ChaCha8Rng) {
     let mut machine = MetadataMachine::new(&ProducerConfig::default(), support::broker::bootstrap());
     let mut random = ChaCha8Rng::seed_from_u64(1);

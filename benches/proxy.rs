@@ -35,13 +35,13 @@ use self::fake_broker::{Call, Reply, listen_on_thread, messages};
 
 const TOPIC: &str = "bench-proxy";
 const VERSION: i16 = 9;
-/// Each writes to a partition of its own.
+/// Each producer writes to its own partition.
 const PRODUCERS: u16 = 4;
 const IN_FLIGHT: usize = 5;
 const BATCHES: [(&str, usize); 2] = [("16 KiB", 16 << 10), ("1 MB", 1_000_000)];
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Positions in the list of routes.
+/// Indexes into the list of routes.
 const DIRECT: usize = 0;
 const PROXY: usize = 1;
 const TOXIPROXY: usize = 2;
@@ -55,7 +55,7 @@ producers = [{ name = "p", topics = ["t"], rate = "1/s" }]
 
 #[derive(Clone, Copy)]
 struct Scale {
-    /// One more comes first, to warm up.
+    /// Excludes the initial warm-up round.
     rounds: usize,
     bytes_per_round: usize,
     round_trips_per_round: usize,
@@ -66,7 +66,7 @@ const FULL: Scale = Scale { rounds: 7, bytes_per_round: 64_000_000, round_trips_
 const SMOKE: Scale = Scale { rounds: 1, bytes_per_round: 200_000, round_trips_per_round: 10, connections: 20 };
 
 fn main() {
-    // `cargo test`, and `cargo bench -- --test`, want to know whether it runs at all.
+    // `cargo test` and `cargo bench -- --test` run only a smoke test.
     let has = |flag| env::args().any(|argument| argument == flag);
     if has("--bench") && !has("--test") {
         raise_open_file_limit();
@@ -77,7 +77,7 @@ fn main() {
     }
 }
 
-/// A proxied connection takes three descriptors in this process.
+/// Each proxied connection uses three file descriptors in this process.
 fn raise_open_file_limit() {
     let (limit, needed) = (getrlimit(Resource::Nofile), 4 * FULL.connections as u64);
     if limit.current.is_some_and(|current| current < needed) {
@@ -101,7 +101,7 @@ async fn on_real_broker() {
     let placement = Placement::Counted { partitions: PRODUCERS.into(), replication_factor: 1 };
     let config = [("retention.ms", "60000"), ("segment.bytes", "134217728")].map(|(name, value)| (name.to_owned(), value.to_owned()));
     admin.create_topics(&[NewTopic { name: TOPIC.into(), placement, config: config.into() }]).await.unwrap();
-    // The topic and the cluster are removed after a panic too.
+    // The comparison runs in a task so that the topic and the cluster are removed even if it panics.
     let compared = tokio::task::spawn_blocking(move || compare(&broker, FULL)).await;
     let deleted = admin.delete_topics(&[TOPIC.into()]).await;
     if let Some(cluster) = cluster {
@@ -120,7 +120,7 @@ fn compare(broker: &HostPort, scale: Scale) {
         let mut stream = routes[DIRECT].connect();
         until("the broker leads every partition", || stream.write_all(&request.frame).is_ok() && error_code(&mut stream) == 0);
     }
-    // A thread has its name only once it runs.
+    // A thread's name is set only after it starts running.
     round_trips_us(&routes[PROXY], 1);
     routes[PROXY].tasks = threads_named("chaos-proxy");
 
@@ -153,7 +153,7 @@ fn percentile(mut values: Vec<f64>, percent: usize) -> f64 {
     values[values.len() * percent / 100]
 }
 
-/// The results by route and round. Each round begins with another route, so that none always follows the same one.
+/// Returns the results by route and round. Each round starts with a different route, to reduce order effects.
 fn interleaved<T>(routes: &[Route], rounds: usize, measure: impl Fn(&Route) -> T) -> Vec<Vec<T>> {
     let mut results: Vec<Vec<T>> = routes.iter().map(|_| Vec::new()).collect();
     for route in (0..rounds).flat_map(|round| (0..routes.len()).map(move |turn| (round + turn) % routes.len())) {
@@ -168,7 +168,7 @@ fn throughput(routes: &[Route], name: &str, batch_bytes: usize, scale: Scale) {
     let mb = (count * requests.iter().map(|request| request.frame.len()).sum::<usize>()) as f64 / 1e6;
     let measure = |route: &Route| mb / stream_seconds(route, &requests, count);
     interleaved(routes, 1, measure);
-    // CPU time has a coarse resolution, so it is read once for all rounds. A proxy is idle during the turns of the other routes.
+    // CPU time has a coarse resolution, so it is read once for all rounds. A proxy is idle while the other routes are measured.
     let before: Vec<_> = routes.iter().map(Route::cpu_seconds).collect();
     let rates = interleaved(routes, scale.rounds, measure);
     let gb = mb * scale.rounds as f64 / 1e3;
@@ -183,7 +183,7 @@ fn throughput(routes: &[Route], name: &str, batch_bytes: usize, scale: Scale) {
     row("  CPU seconds per GB", &cpu, 2, Some(("at most Toxiproxy's", is_cheaper)));
 }
 
-/// How long it takes to have each request acknowledged `count` times, on a connection of its own.
+/// Returns the time to get each request acknowledged `count` times, using one connection per request.
 fn stream_seconds(route: &Route, requests: &[Produce], count: usize) -> f64 {
     let streams: Vec<_> = requests.iter().map(|_| route.connect_and_use()).collect();
     let (clock, start) = (Clock::real(), &Barrier::new(requests.len() + 1));
@@ -229,7 +229,7 @@ fn round_trips_us(route: &Route, count: usize) -> Vec<f64> {
     (0..count).map(round_trip).collect()
 }
 
-/// Opens all connections, then has a request in flight on each at once. Returns how many were acknowledged.
+/// Opens all connections, then sends one request on each concurrently. Returns the number of acknowledged requests.
 fn serve_at_once(route: &Route, connections: usize) -> usize {
     let (mut streams, request) = ((0..connections).map(|_| route.connect_and_use()).collect::<Vec<_>>(), Produce::new(0, 0));
     streams.iter_mut().for_each(|stream| stream.write_all(&request.frame).unwrap());
@@ -246,14 +246,14 @@ fn until(what: &str, mut is_true: impl FnMut() -> bool) {
     }
 }
 
-/// An encoded request. It is not idempotent, so it can be sent again and again.
+/// An encoded Produce request. It has no producer ID or sequence number, so it can be sent repeatedly.
 struct Produce {
     frame: Bytes,
     records: u64,
 }
 
 impl Produce {
-    /// One batch of at most `batch_bytes`, or one small record if that is 0.
+    /// Builds one batch of at most `batch_bytes`, or a single small record if `batch_bytes` is 0.
     fn new(partition: u16, batch_bytes: usize) -> Self {
         let clock = Clock::real();
         let timestamp_ms = i64::try_from(clock.unix_time_of(clock.now()).as_millis()).unwrap();
@@ -269,7 +269,7 @@ impl Produce {
     }
 }
 
-/// Without its length prefix.
+/// Returns the frame without its length prefix.
 fn read_frame(stream: &mut TcpStream) -> io::Result<Bytes> {
     let mut prefix = [0; 4];
     stream.read_exact(&mut prefix)?;
@@ -281,12 +281,12 @@ fn error_code(stream: &mut TcpStream) -> i16 {
     decode_response::<ProduceRequest>(read_frame(stream).unwrap(), VERSION).unwrap().responses[0].partition_responses[0].error_code
 }
 
-/// One way to the broker.
+/// A path to the broker, either direct or through a proxy.
 struct Route {
     address: HostPort,
     /// The directories in `/proc` of the process or threads that forward the traffic.
     tasks: Vec<PathBuf>,
-    /// Acknowledged so far.
+    /// The number of records acknowledged so far.
     records: AtomicU64,
 }
 
@@ -303,7 +303,7 @@ impl Route {
         stream
     }
 
-    /// After one round trip, a proxy has connected to the broker too.
+    /// Connects and completes one round trip, which ensures that a proxy has opened its connection to the broker.
     fn connect_and_use(&self) -> TcpStream {
         let (mut stream, request) = (self.connect(), Produce::new(0, 0));
         stream.write_all(&request.frame).unwrap();
@@ -316,7 +316,7 @@ impl Route {
         self.records.fetch_add(request.records, Ordering::Relaxed);
     }
 
-    /// User and system time. `None` for the direct route, and without `/proc`.
+    /// Returns user plus system time, or `None` for the direct route or if `/proc` is unavailable.
     fn cpu_seconds(&self) -> Option<f64> {
         let ticks = |task: &PathBuf| {
             let stat = fs::read_to_string(task.join("stat")).ok()?;
@@ -364,7 +364,7 @@ impl Drop for Toxiproxy {
 /// Acknowledges every Produce request, and supports nothing else.
 #[expect(clippy::needless_pass_by_value, reason = "the signature of a handler")]
 fn acknowledge(call: Call) -> Reply {
-    // The proxy counts a batch once per offset.
+    // The proxy deduplicates batches by offset, so each needs a new one.
     static NEXT_OFFSET: AtomicI64 = AtomicI64::new(0);
     let offset = NEXT_OFFSET.fetch_add(1 << 20, Ordering::Relaxed);
     call.produce(|request| messages::produced(request, |_, _, response| response.with_base_offset(offset)))

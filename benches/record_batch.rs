@@ -1,4 +1,4 @@
-//! Writing a record batch: records into the buffer, then header and CRC; and compressing it on the way.
+//! Measures building a record batch: appending records, writing the header and CRC, and compressing.
 
 #![allow(missing_docs, clippy::unwrap_used, reason = "criterion's macros make public items; a benchmark may panic")]
 
@@ -10,7 +10,7 @@ use kafka_chaos::kafka::wire::compression::Codec;
 
 const VALUE: [u8; 100] = [7; 100];
 
-/// Records that fill a batch of so many bytes.
+/// The case name, the batch size in bytes and the number of records that fill it.
 const SIZES: [(&str, usize, u64); 2] = [("16_KiB", 16_384, 145), ("1_MB", 1_000_000, 8_800)];
 
 fn filled(limit_bytes: usize, records: u64) -> BatchBuilder {
@@ -41,7 +41,7 @@ fn finish(criterion: &mut Criterion) {
     group.finish();
 }
 
-/// A full batch of 16 KiB of records that look like orders: they compress as such things do.
+/// Builds a 16 KiB batch of JSON orders, which have a realistic compression ratio.
 fn orders(codec: Codec) -> BatchBuilder {
     let mut batch = BatchBuilder::new(16_384, 16_384);
     batch.pack_with(Packing { codec, expected_ratio: 1.0 });

@@ -1,5 +1,5 @@
-//! What measuring costs: the engine's recorder as a client's observer, per batch and (with [`criterion`]'s throughput) per record; and taking
-//! out what it has gathered, once a second.
+//! Measures the overhead of the engine's recorder: observing deliveries, per batch and per record, and collecting the metrics once a
+//! second.
 
 #![allow(missing_docs, clippy::unwrap_used, reason = "criterion's macros make public items; a benchmark may panic")]
 
@@ -17,16 +17,16 @@ use kafka_chaos::kafka::event::{BatchDelivery, ClientObserver, Outcome, RecordTa
 use kafka_chaos::plan::model::ProducerGroup;
 use kafka_chaos::record::sink::{self, FactSource};
 
-/// Records of a large batch.
+/// The number of records in a large batch.
 const MOST_RECORDS: u64 = 9_000;
 
-/// Microseconds between two records: latencies spread over the histogram as they do in life.
+/// The interval between records, which spreads latencies over the histogram realistically.
 const SPACING_US: u64 = 3;
 
-/// From a batch's last record to its acknowledgement.
+/// The time from a batch's last record to its acknowledgement.
 const SERVICE_US: u64 = 2_500;
 
-/// Facts that may wait; nobody reads them here.
+/// The capacity of the event channel, which this benchmark never reads.
 const FACTS_MAX: usize = 1_024;
 
 fn group() -> ProducerGroup {
@@ -41,15 +41,14 @@ fn recorders() -> (Arc<GroupRecorder>, ClientRecorder, FactSource) {
     (group, client, source)
 }
 
-/// A producer that sends without a pause, and its batches as they are acknowledged: time goes on from one to the next, and no record is ever
-/// long on its way.
+/// Generates the acknowledged batches of a producer that sends continuously. Time advances with each batch, so latencies stay low.
 struct Batches {
     records: u64,
     first: u64,
     last_us: u64,
 }
 
-/// The records of a batch, and when it is acknowledged.
+/// A batch's records and the time of its acknowledgement.
 struct Acknowledged {
     tags: Vec<RecordTag>,
     at: Moment,
@@ -96,7 +95,7 @@ fn take_second(criterion: &mut Criterion) {
     let topic = support::broker::topic();
     let mut batches = Batches::of(MOST_RECORDS);
     criterion.bench_function("recorder/take_second", |bench| {
-        // One by one, for each takes out all that was told before.
+        // Each call drains everything recorded so far, so the setup must run before every iteration.
         bench.iter_batched(|| tell(&client, &topic, &batches.next()), |()| group.take_second(0), BatchSize::PerIteration);
     });
 }

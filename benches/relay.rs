@@ -1,5 +1,5 @@
-//! What the relay between clients and brokers costs while no fault is on: round trips of a small request, with and without it, one connection at a
-//! time and with as many idle ones beside it as a large plan has. Percentiles matter here, so this measures by itself.
+//! Measures the round-trip latency that the TCP proxy adds when no fault is active, on one connection, alone and beside as many idle
+//! connections as a large plan has. It does its own timing because it reports percentiles.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark may panic, and prints what it measured")]
 
@@ -12,13 +12,13 @@ use kafka_chaos::cluster::relay::{Leg, Relay};
 use kafka_chaos::ids::BrokerId;
 
 const BROKER: BrokerId = BrokerId(1);
-/// A request's header and a little more, as the relay must see one.
+/// Slightly more than a request header, which the proxy needs to see.
 const REQUEST_BYTES: usize = 100;
 const ROUNDS: usize = 20_000;
 const IDLE: [usize; 2] = [0, 300];
 
 fn main() {
-    // `cargo test`, and `cargo bench -- --test`, want to know whether it runs at all.
+    // `cargo test` and `cargo bench -- --test` run only a smoke test.
     let arguments: Vec<String> = std::env::args().collect();
     let is_bench = arguments.iter().any(|argument| argument == "--bench") && !arguments.iter().any(|argument| argument == "--test");
     let rounds = if is_bench { ROUNDS } else { 10 };
@@ -36,7 +36,6 @@ fn main() {
     }
 }
 
-/// Answers what it reads with the same bytes.
 fn echo_server() -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -55,7 +54,7 @@ fn echo(stream: &mut TcpStream) {
     while stream.read_exact(&mut bytes).is_ok() && stream.write_all(&bytes).is_ok() {}
 }
 
-/// Of round trips, in microseconds.
+/// Round-trip times in microseconds.
 struct Percentiles {
     p50: i64,
     p99: i64,
@@ -84,7 +83,7 @@ impl std::fmt::Display for Percentiles {
     }
 }
 
-/// A connection that has been used once.
+/// Connects and completes one round trip.
 fn connect(address: SocketAddr) -> TcpStream {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_nodelay(true).unwrap();
@@ -94,7 +93,7 @@ fn connect(address: SocketAddr) -> TcpStream {
 
 fn round_trip(stream: &mut TcpStream) {
     let mut bytes = [0; REQUEST_BYTES];
-    // A client id of no bytes.
+    // The request's length prefix. The remaining zeros encode an empty client ID.
     bytes[3] = 96;
     stream.write_all(&bytes).unwrap();
     stream.read_exact(&mut bytes).unwrap();

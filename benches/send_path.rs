@@ -1,8 +1,8 @@
-//! The way of a record from `send` on: the part under the sender's hands (choose the partition, append 100 bytes), and handing it over to a
-//! producer whose driver, and a broker in memory, work on the same thread.
+//! Measures the send path: partitioning and appending a 100-byte record, and sending through a producer whose driver and in-memory broker
+//! run on the same thread.
 //!
-//! Per record, of which there are many per iteration: `time` divided by the elements. An iteration of the latter ends when its last record is
-//! handed over, not with that one's outcome; what the driver has yet to do then falls into the next.
+//! The time per record is `time` divided by the number of elements. A producer iteration ends when its last `send` call returns, without
+//! waiting for the acknowledgement, so the driver's remaining work is counted in the next iteration.
 
 #![allow(missing_docs, clippy::unwrap_used, reason = "criterion's macros make public items; a benchmark may panic")]
 
@@ -29,7 +29,7 @@ const VALUE: [u8; 100] = [7; 100];
 /// Records per iteration.
 const RECORDS: u64 = 10_000;
 
-/// Batch sizes: Java's default and librdkafka's.
+/// The default batch sizes of Java and librdkafka.
 const BATCH_BYTES: [(&str, usize); 2] = [("16_KiB_batches", 16_384), ("1_MB_batches", 1_000_000)];
 
 fn choose_partition(criterion: &mut Criterion) {
@@ -72,7 +72,7 @@ impl ClientObserver for Nobody {
     fn delivered(&self, _at: Moment, _delivery: &BatchDelivery<'_>) {}
 }
 
-/// One iteration's records.
+/// Sends the records of one iteration.
 async fn send(producer: &Producer, clock: &Clock) {
     let topic = support::broker::topic();
     let mut now = clock.now();
@@ -86,7 +86,7 @@ async fn send(producer: &Producer, clock: &Clock) {
             Err(TrySendError::WouldBlock(_)) => producer.send(&record).await.unwrap(),
             Err(TrySendError::Failed(failure)) => panic!("{failure:?}"),
         }
-        // As the engine's senders give way.
+        // Yield as often as the engine's senders do.
         if (sequence + 1) % (RECORDS_PER_LOOK * BURSTS_PER_TURN) as u64 == 0 {
             tokio::task::yield_now().await;
         }

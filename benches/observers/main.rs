@@ -1,5 +1,5 @@
-//! The cost and speed of the parts that observe a cluster, each as a ratio to a reference from the same run. Needs a container engine and
-//! a browser: `make bench-observers`.
+//! Measures the cost and speed of the cluster observers, each as a ratio to a reference from the same run. Run it with
+//! `make bench-observers`; it needs a container engine and a browser.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr, reason = "a benchmark may panic, and prints what it measured")]
 
@@ -57,7 +57,7 @@ fn topic(number: u32) -> NewTopic {
     NewTopic { name: format!("topic-{number}").as_str().into(), placement, config: [].into() }
 }
 
-/// From the start of the navigation until every visible chart is drawn.
+/// Measures the time from the start of navigation until every visible chart is drawn.
 fn page() {
     let mut browser = browser::Browser::start().expect("set CHAOS_TEST_BROWSER=1");
     browser.resize(1280);
@@ -89,7 +89,7 @@ fn probes() {
     print("CPU without faults, probes / whole process", probes.as_f64().unwrap(), process.as_f64().unwrap(), "% of a core");
 }
 
-/// The controller responds to CreateTopics when the record is committed, so the response is the earliest that anyone can know.
+/// The controller responds to CreateTopics once the record is committed, so the response is the earliest that a client can know.
 async fn metadata_log(cluster: &DockerCluster, admin: &Admin, clock: &Clock) {
     let controllers = cluster.nodes().iter().filter_map(|node| Some(node.controller_listener?.into())).collect();
     let (seen, tail) = seen::Seen::start(controllers, clock, &Traffic::default(), true);

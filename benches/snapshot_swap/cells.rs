@@ -1,4 +1,4 @@
-//! The ways to hand the current snapshot to readers that are compared: each with a reader per thread and one writer.
+//! The strategies for sharing the current snapshot that are compared. Each has one writer and one reader per thread.
 
 use std::sync::{Arc, Mutex, RwLock};
 
@@ -11,23 +11,23 @@ use tokio::sync::watch;
 
 use crate::swap_rows::{OURS, RW_LOCK};
 
-/// Publishes; there is one.
+/// The single writer.
 pub(crate) trait Publish: Send {
     fn publish(&mut self, snapshot: Arc<Snapshot>);
 }
 
-/// Reads; there is one per thread.
+/// A reader. Each thread has its own.
 pub(crate) trait Read: Send {
-    /// The version of the current snapshot: as little as can be read, so that what is measured is getting at it.
+    /// Returns the current snapshot's version. This is the cheapest possible read, so the cost of access dominates.
     fn version(&mut self) -> u64;
 }
 
-/// A writer and so many readers.
+/// A writer and its readers.
 pub(crate) type Made = (Box<dyn Publish>, Vec<Box<dyn ReadMany>>);
 
-/// Reads in a loop that is compiled for each cell, behind one dynamic call.
+/// Runs a read loop that is monomorphised for each cell, so that the whole loop costs one dynamic call.
 pub(crate) trait ReadMany: Send {
-    /// Reads so often; returns the last version.
+    /// Reads `times` times and returns the last version.
     fn read_many(&mut self, times: u32) -> u64;
 }
 
@@ -41,13 +41,12 @@ impl<R: Read> ReadMany for R {
     }
 }
 
-/// A way, by name.
+/// A named strategy for sharing the snapshot.
 pub(crate) struct Way {
     pub(crate) name: &'static str,
     pub(crate) make: fn(Arc<Snapshot>, usize) -> Made,
 }
 
-/// All of them.
 pub(crate) const WAYS: [Way; 6] = [
     Way { name: OURS, make: |first, readers| shared(SnapshotCell::new((*first).clone()), readers) },
     Way { name: RW_LOCK, make: |first, readers| shared(RwLock::new(first), readers) },
@@ -57,7 +56,7 @@ pub(crate) const WAYS: [Way; 6] = [
     Way { name: "java_send", make: |first, readers| shared(JavaSend::new(first), readers) },
 ];
 
-/// The unit: a plain `ArcSwap`.
+/// Builds the baseline: a plain `ArcSwap` with one reader.
 pub(crate) fn alone(first: Arc<Snapshot>) -> Made {
     shared(ArcSwap::new(first), 1)
 }
@@ -141,7 +140,7 @@ impl Read for watch::Receiver<Arc<Snapshot>> {
     }
 }
 
-/// What `left-right` keeps twice.
+/// The value of which `left-right` keeps two copies.
 #[derive(Clone)]
 struct Current(Arc<Snapshot>);
 
@@ -170,13 +169,13 @@ impl Publish for WriteHandle<Current, Arc<Snapshot>> {
 
 impl Read for ReadHandle<Current> {
     fn version(&mut self) -> u64 {
-        // The writer lives as long as its readers here.
+        // `enter` cannot fail here, because the writer lives as long as its readers.
         self.enter().map_or(0, |current| current.0.update_version.0)
     }
 }
 
-/// What `KafkaProducer.send` does on every call: `ProducerMetadata.add` enters the topic's expiry into a map under a lock; the snapshot behind it
-/// is one volatile read. A cheap hash, for Java's strings remember theirs.
+/// Models each call of `KafkaProducer.send`: `ProducerMetadata.add` stores the topic's expiry in a map under a lock, and the snapshot is
+/// one volatile read. The hash function is cheap because Java strings cache their hash codes.
 struct JavaSend {
     expiries: Mutex<FxHashMap<TopicName, u64>>,
     topic: TopicName,

@@ -1,6 +1,6 @@
-//! The full grid. Each round measures every case once, and one undisturbed `arc-swap` load as the unit; the table shows medians.
+//! The full grid of cases. Each round measures every case once, and an uncontended `arc-swap` load as the baseline.
 //!
-//! With more readers than cores, only a read's CPU time says what it costs.
+//! With more readers than cores, only CPU time reflects the cost of a read.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::{snapshots, support};
 const PARTITIONS: [i32; 3] = [10, 1_000, 100_000];
 const SWAPS_PER_SECOND: [u32; 3] = [0, 10, MOST_SWAPS_PER_SECOND];
 
-/// How much is done.
+/// The size of a benchmark run.
 struct Plan {
     partitions: &'static [i32],
     rounds: u32,
@@ -27,7 +27,7 @@ struct Plan {
 const FULL: Plan = Plan { partitions: &PARTITIONS, rounds: 5, length: Duration::from_millis(100), sights: 20 };
 const TEST: Plan = Plan { partitions: &[10], rounds: 1, length: Duration::from_millis(2), sights: 2 };
 
-/// What is measured.
+/// The parameters of one measurement.
 #[derive(Clone, Copy)]
 struct Case {
     way: &'static str,
@@ -110,7 +110,7 @@ fn row(what: &str, case: Case, wall_ns: f64) -> Row {
     }
 }
 
-/// Medians over the rounds, one line per measurement.
+/// Prints the median over the rounds, one line per measurement.
 fn show(rows: &[Row]) {
     println!(
         "{:<12} {:<15} {:>10} {:>7} {:>8} {:>8} {:>10} {:>12} {:>10}",
@@ -135,7 +135,7 @@ fn show(rows: &[Row]) {
     }
 }
 
-/// What `cargo bench -- ...` asks for. Cargo hands all benchmarks the same words, so those of criterion are passed over.
+/// The arguments after `cargo bench --`. Cargo passes the same arguments to every benchmark, so criterion's flags are ignored.
 #[derive(Default)]
 struct Options {
     test: bool,
@@ -145,7 +145,7 @@ struct Options {
 
 impl Options {
     fn read(mut words: impl Iterator<Item = String>) -> Self {
-        // As criterion does: without `--bench`, which `cargo bench` gives, it is a test.
+        // As in criterion, this is a test run unless `cargo bench` passed `--bench`.
         let mut options = Self { test: true, ..Self::default() };
         let mut is_test_asked = false;
         while let Some(word) = words.next() {

@@ -1,7 +1,7 @@
-//! What it costs readers to get the current metadata snapshot while a writer swaps it: this project's cell against other ways.
+//! Compares the cost of reading the metadata snapshot while a writer swaps it, for `SnapshotCell` and its alternatives.
 //!
-//! By default, two cases run through criterion, and a table of ratios follows. `--grid` runs every combination of readers, swap rate and
-//! partitions instead, and `--out DIR` also writes its rows to `snapshot_swap.csv`. Other words filter by name.
+//! By default, criterion runs two cases and a table of ratios follows. `--grid` runs every combination of readers, swap rate and partitions
+//! instead, and `--out DIR` also writes the rows to `snapshot_swap.csv`. Other arguments filter by name.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr, reason = "a benchmark may panic, and prints its result")]
 
@@ -22,10 +22,10 @@ use std::sync::Arc;
 
 use kafka_chaos::kafka::metadata::Snapshot;
 
-/// Snapshots that the writer publishes in turn.
+/// The number of snapshots that the writer cycles through.
 const POOL: u64 = 16;
 
-/// The first snapshot and the later ones. They share their topics, as consecutive snapshots of a client do.
+/// Returns the initial snapshot and its successors. They share their topics, as a client's consecutive snapshots do.
 fn snapshots(partitions: i32) -> (Arc<Snapshot>, Vec<Arc<Snapshot>>) {
     let first = Arc::new(support::cluster::snapshot(partitions, 1));
     let pool = (2..2 + POOL).map(|version| Arc::new(support::cluster::again(&first, version))).collect();
@@ -35,7 +35,7 @@ fn snapshots(partitions: i32) -> (Arc<Snapshot>, Vec<Arc<Snapshot>>) {
 fn main() {
     let has = |flag: &str| std::env::args().any(|word| word == flag);
     let is_grid = has("--grid") || has("--out");
-    // `cargo bench` passes `--bench`. Without it, both parts only show that they work.
+    // `cargo bench` passes `--bench`. Without it, both parts run as smoke tests.
     if is_grid || !has("--bench") {
         grid::run();
     }

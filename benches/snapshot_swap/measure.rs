@@ -1,4 +1,4 @@
-//! The measurements: reads under swaps, how soon the slowest reader sees a new snapshot, and what it takes a reader to let go of one.
+//! Measures reads during swaps, the delay until the slowest reader sees a new snapshot, and the time a reader takes to drop one.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Barrier};
@@ -10,49 +10,47 @@ use rustix::time::{ClockId, clock_gettime};
 
 use crate::cells::{Made, Publish, ReadMany};
 
-/// Reads between two looks at the stop flag.
+/// The number of reads between checks of the stop flag.
 const READS_PER_LOOK: u32 = 1_000;
 
-/// Looks after which a reader gives way, some 100 us of our cell's reads. Senders give way too; and where there are more readers than cores, the
-/// writer would else wait for the end of a reader's time slice, which is the time of dozens of swaps.
+/// The number of checks after which a reader yields, about 100 us with `SnapshotCell`. Real senders also yield. Otherwise, with more
+/// readers than cores, the writer would wait for a reader's time slice to end and miss dozens of swaps.
 const LOOKS_PER_TURN: u64 = 20;
 
-/// The readers' priority, the lowest: the writer is the next that gets a core when a swap falls due, whoever waits. Among themselves readers share
-/// the cores as ever.
+/// Readers run at the lowest priority, so that the writer gets a core first when a swap is due. They still share the cores equally.
 const READERS_NICE: i32 = 19;
 
-/// Reads between two looks at the version while a reader waits to see a new snapshot.
+/// The number of reads between version checks while a reader waits for a new snapshot.
 const READS_PER_SIGHT: u32 = 16;
 
-/// Swaps that the writer makes in a row when it has waited for a core. What it missed beyond them is left out and shows as swaps that were not
-/// made: in one long row they would disturb readers less often than was asked for.
+/// The most swaps that the writer performs in a burst after waiting for a core. Further missed swaps are skipped and lower the achieved
+/// rate, because one long burst would disturb the readers less often than the target rate implies.
 const CATCH_UP_MAX: u64 = 10;
 
 const SECOND_NS: u64 = 1_000_000_000;
 
-/// Nanoseconds of a clock.
 pub(crate) fn nanoseconds(clock: ClockId) -> u64 {
     let time = clock_gettime(clock);
     time.tv_sec.unsigned_abs() * SECOND_NS + time.tv_nsec.unsigned_abs()
 }
 
-/// What readers did in a stretch of time.
+/// The totals of one measurement interval.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Reads {
     pub(crate) reads: u64,
-    /// The readers' CPU time together.
+    /// CPU time, summed over the readers.
     pub(crate) cpu_ns: u64,
-    /// Each reader's time, together.
+    /// Wall time, summed over the readers.
     pub(crate) wall_ns: u64,
     pub(crate) swaps: u64,
-    /// The writer's time in all swaps.
+    /// The writer's total time in swaps.
     pub(crate) swap_ns: u64,
-    /// For how long the writer swapped.
+    /// How long the writer ran.
     pub(crate) length_ns: u64,
 }
 
-/// Readers read for `length` while the writer swaps `swaps_per_second` times a second, as far as it gets a core for it; snapshots come from
-/// `pool`, in turn, and stay alive in it.
+/// Runs the readers for `length` while the writer swaps `swaps_per_second` times a second, provided that it gets a core. The writer cycles
+/// through `pool`, which keeps the snapshots alive.
 pub(crate) fn reads_under_swaps(made: Made, pool: &[Arc<Snapshot>], swaps_per_second: u32, length: Duration) -> Reads {
     let (mut writer, readers) = made;
     let (stop, all_ready) = (AtomicBool::new(false), Barrier::new(readers.len() + 1));
@@ -72,7 +70,7 @@ pub(crate) fn reads_under_swaps(made: Made, pool: &[Arc<Snapshot>], swaps_per_se
     })
 }
 
-/// The writer's part. The first swap falls due after half the pause between two.
+/// Runs the writer. The first swap is due after half an interval.
 fn swap(writer: &mut dyn Publish, pool: &[Arc<Snapshot>], swaps_per_second: u32, length: Duration) -> Reads {
     let mut sum = Reads::default();
     let rate = u64::from(swaps_per_second);
@@ -100,7 +98,7 @@ fn swap(writer: &mut dyn Publish, pool: &[Arc<Snapshot>], swaps_per_second: u32,
 fn read(mut reader: Box<dyn ReadMany>, stop: &AtomicBool, all_ready: &Barrier) -> Reads {
     let lowered = rustix::process::nice(READERS_NICE);
     all_ready.wait();
-    // Only now: whoever waits at the barrier would wait for a reader that has panicked.
+    // Unwrap after the barrier. An earlier panic would leave the other threads waiting at it forever.
     lowered.unwrap();
     let (cpu, wall) = (nanoseconds(ClockId::ThreadCPUTime), nanoseconds(ClockId::Monotonic));
     let mut looks = 0_u64;
@@ -118,7 +116,8 @@ fn read(mut reader: Box<dyn ReadMany>, stop: &AtomicBool, all_ready: &Barrier) -
     Reads { reads, cpu_ns: nanoseconds(ClockId::ThreadCPUTime) - cpu, wall_ns: nanoseconds(ClockId::Monotonic) - wall, ..Reads::default() }
 }
 
-/// For each of so many swaps: nanoseconds from its begin until the last reader has read the new snapshot. All readers read before the first.
+/// Returns, for each swap, the nanoseconds from its start until the last reader has seen the new snapshot. All readers are running before
+/// the first swap.
 pub(crate) fn until_all_see(made: Made, like: &Snapshot, swaps: u32) -> Vec<u64> {
     let (mut writer, readers) = made;
     let (stop, all_ready) = (AtomicBool::new(false), Barrier::new(readers.len() + 1));
@@ -145,7 +144,7 @@ pub(crate) fn until_all_see(made: Made, like: &Snapshot, swaps: u32) -> Vec<u64>
     })
 }
 
-/// Reads on and on; notes each new version and when it was first seen.
+/// Reads until stopped, and records each new version with the time at which it was first seen.
 fn watch(mut reader: Box<dyn ReadMany>, (known, at): &(AtomicU64, AtomicU64), stop: &AtomicBool, all_ready: &Barrier) {
     let mut last = reader.read_many(READS_PER_SIGHT);
     all_ready.wait();
@@ -159,8 +158,7 @@ fn watch(mut reader: Box<dyn ReadMany>, (known, at): &(AtomicU64, AtomicU64), st
     }
 }
 
-/// Nanoseconds in which a reader, on its own thread, lets go of the snapshot that it took out of our cell, when the cell holds another by then
-/// and nobody else holds the old one.
+/// Returns the nanoseconds that a reader thread takes to drop a snapshot that the cell has replaced, when it holds the last reference.
 pub(crate) fn drop_of_the_last_holder(held: Snapshot, next: Arc<Snapshot>) -> u64 {
     let cell = SnapshotCell::new(held);
     let (is_held, is_swapped) = (Barrier::new(2), Barrier::new(2));

@@ -1,4 +1,4 @@
-//! The default run: the CPU time of a read in two cases, through criterion, and its ratio to this project's cell.
+//! The default run: criterion measures the CPU time per read in two cases, which is then printed as a ratio to `SnapshotCell`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,14 +12,14 @@ use crate::swap_rows::{MOST_READERS, MOST_SWAPS_PER_SECOND, OURS};
 
 const PARTITIONS: i32 = 1_000;
 
-/// The name, the readers and the swaps per second.
+/// The case name, the number of readers and the swaps per second.
 const CASES: [(&str, usize, u32); 2] = [("alone", 1, 0), ("contended", MOST_READERS, MOST_SWAPS_PER_SECOND)];
 
-/// Readers and writer run for a time, not for a number of reads. Criterion's iterations only set that time.
+/// The readers and the writer run for a duration, not for a number of reads. Criterion's iteration count only sets that duration.
 const NS_PER_ITERATION: u64 = 10;
 const LENGTH_MIN: Duration = Duration::from_millis(2);
 
-/// The readers' CPU time in nanoseconds and their reads, by way and case.
+/// The readers' CPU time in nanoseconds and their number of reads, by strategy and case.
 type Totals = BTreeMap<(&'static str, &'static str), (u64, u64)>;
 
 pub(crate) fn run() {

@@ -1,4 +1,4 @@
-//! A broker in memory: takes every batch and answers at once. It reads requests as far as it must to answer them, and keeps nothing.
+//! An in-memory broker that acknowledges every batch immediately. It decodes only what it needs to respond, and stores nothing.
 
 use std::future::Future;
 use std::io;
@@ -11,14 +11,14 @@ use tokio::io::DuplexStream;
 use super::cluster::TOPIC;
 use super::fake_broker::{Call, Reply, messages, serve};
 
-/// Bytes on their way in one direction.
+/// The buffer size in each direction.
 const PIPE_BYTES: usize = 1 << 20;
 
-/// What the broker speaks: api key, lowest and highest version. Produce below 13 needs no topic ids.
+/// The supported APIs with their lowest and highest versions. Produce versions below 13 need no topic IDs.
 const VERSIONS: [(ApiKey, i16, i16); 4] =
     [(ApiKey::Produce, 3, 9), (ApiKey::Metadata, 4, 9), (ApiKey::ApiVersions, 0, 4), (ApiKey::InitProducerId, 0, 4)];
 
-/// Connects to a broker of its own for each connection; all lead the same partitions.
+/// Starts a separate broker for each connection. All of them lead the same partitions.
 #[derive(Clone, Debug)]
 pub(crate) struct InMemory {
     pub(crate) partitions: i32,
@@ -53,12 +53,10 @@ fn metadata(request: &MetadataRequest, partitions: i32) -> MetadataResponse {
     MetadataResponse::default().with_brokers(vec![messages::broker(1, "in-memory", 9092)]).with_topics(topics.collect())
 }
 
-/// The address that clients are given.
 pub(crate) fn bootstrap() -> Vec<HostPort> {
     vec![HostPort::new("in-memory", 9092)]
 }
 
-/// The topic that the broker leads.
 pub(crate) fn topic() -> kafka_chaos::ids::TopicName {
     kafka_chaos::ids::TopicName::from(TOPIC)
 }

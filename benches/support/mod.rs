@@ -1,4 +1,4 @@
-//! What the benchmarks share: made-up clusters, and a broker in memory.
+//! Shared benchmark fixtures: synthetic clusters and an in-memory broker.
 
 #![allow(dead_code, clippy::unwrap_used, reason = "compiled into each benchmark, which uses a part of it and may panic")]
 

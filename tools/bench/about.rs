@@ -1,4 +1,4 @@
-//! Where and of what figures were taken: written when the measurements begin, read when the page is made.
+//! The machine and commit of a benchmark run. They are recorded before measuring and read when the page is generated.
 
 use std::fs;
 use std::path::Path;
@@ -11,29 +11,23 @@ use crate::source;
 
 const FILE: &str = "about.json";
 
-/// The circumstances. Empty texts would be lies, so what cannot be found out is `unknown`.
+/// The benchmark environment. A text that cannot be determined is `unknown`, never empty.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct About {
-    /// Command that runs all benchmarks.
+    /// The command that runs all benchmarks.
     pub(crate) command: String,
-    /// When it began.
     pub(crate) began_at: String,
-    /// Of the sources; with `+` if they had changes that are not committed.
+    /// Ends with `+` if the sources had uncommitted changes.
     pub(crate) commit: String,
-    /// Compiler.
     pub(crate) rustc: String,
-    /// Kernel.
     pub(crate) kernel: String,
-    /// Processor.
     pub(crate) processor: String,
-    /// Its cores.
     pub(crate) cores: usize,
-    /// Memory, in bytes.
     pub(crate) memory_bytes: Option<u64>,
 }
 
 impl About {
-    /// Here and now.
+    /// Describes this machine at the current time.
     pub(crate) fn now(command: &str) -> anyhow::Result<Self> {
         let clock = Clock::real();
         let began_at = jiff::Timestamp::try_from(clock.wall_time_of(clock.now()))?;
@@ -50,13 +44,11 @@ impl About {
         })
     }
 
-    /// Writes it into a folder of results.
     pub(crate) fn write(&self, folder: &Path) -> anyhow::Result<()> {
         fs::create_dir_all(folder)?;
         Ok(fs::write(folder.join(FILE), serde_json::to_string_pretty(self)? + "\n")?)
     }
 
-    /// Reads it from there.
     pub(crate) fn read(folder: &Path) -> anyhow::Result<Self> {
         let path = folder.join(FILE);
         let text =
@@ -69,7 +61,7 @@ fn read(path: &str) -> Option<String> {
     fs::read_to_string(path).ok()
 }
 
-/// The first `NAME : value` of a file.
+/// Returns the value of the first `NAME : value` line in a file.
 fn field(path: &str, name: &str) -> Option<String> {
     let text = read(path)?;
     let line = text.lines().find(|line| line.starts_with(name))?;

@@ -1,4 +1,4 @@
-//! Pictures: panels of horizontal bars with their ranges, readable on white and on black.
+//! Draws SVG charts of horizontal bars with ranges, readable on light and dark backgrounds.
 
 use std::fmt::Write;
 
@@ -12,31 +12,30 @@ const BAR_HEIGHT: f64 = 16.0;
 const STEP: f64 = 24.0;
 const TITLE_HEIGHT: f64 = 34.0;
 const GAP: f64 = 14.0;
-/// The strokes at the ends of a range.
+/// The height of the caps at both ends of a range.
 const CAP_HEIGHT: f64 = 8.0;
-/// Of a range where it lies on its bar: dark enough for both colours of bars.
+/// The colour of a range where it overlaps its bar. It is dark enough for both bar colours.
 const ON_BAR: &str = "#1f2328";
 
-/// Some bars under one title.
+/// A group of bars with a title.
 #[derive(Clone, Debug)]
 pub(crate) struct Panel {
     pub(crate) title: String,
     pub(crate) bars: Vec<Bar>,
-    /// Bars grow with the logarithm; the shortest stands for a tenth of the least value.
+    /// Use a logarithmic scale, which starts at a tenth of the smallest value.
     pub(crate) is_logarithmic: bool,
 }
 
-/// One bar.
 #[derive(Clone, Debug)]
 pub(crate) struct Bar {
     pub(crate) label: String,
     pub(crate) spread: Spread,
-    /// The value as it is written.
+    /// The formatted value.
     pub(crate) text: String,
     pub(crate) is_ours: bool,
 }
 
-/// The picture of the panels, one below the other.
+/// Returns an SVG document with the panels stacked vertically.
 pub(crate) fn draw(description: &str, panels: &[Panel]) -> String {
     let height: f64 = panels.iter().map(|panel| TITLE_HEIGHT + STEP * panel.bars.len() as f64 + GAP).sum();
     let mut svg = String::new();
@@ -76,7 +75,7 @@ fn draw_bar(svg: &mut String, bar: &Bar, top: f64, scaled: impl Fn(f64) -> f64) 
     let _ = writeln!(svg, r#"<text x="{:.1}" y="{text_y:.1}">{}</text>"#, max.max(end) + 8.0, escaped(&bar.text));
 }
 
-/// Length of a value's bar.
+/// Returns the length of the bar for `value`.
 fn scaled(panel: &Panel, value: f64) -> f64 {
     let room = WIDTH - LABEL_WIDTH - VALUE_WIDTH;
     let greatest = panel.bars.iter().map(|bar| bar.spread.max).fold(f64::MIN_POSITIVE, f64::max);

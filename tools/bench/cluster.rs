@@ -1,4 +1,4 @@
-//! The cluster that all subjects send to: three nodes on the host's own network, and a fresh topic for each run.
+//! The cluster that every client sends to: three nodes on the host network, with a new topic for each run.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,16 +10,14 @@ use kafka_chaos::cluster::{DockerCluster, RunId, UpOptions};
 use kafka_chaos::ids::TopicName;
 use kafka_chaos::kafka::admin::{Admin, NewTopic, PartitionView, Placement};
 
-/// Partitions of a topic.
 pub(crate) const PARTITIONS: u32 = 6;
-/// Replicas of each.
 pub(crate) const REPLICATION_FACTOR: u16 = 3;
-/// Longest wait until every broker knows a topic with full ISRs.
+/// The timeout for every broker to report a new topic with full ISRs.
 const KNOWN_WITHIN: Duration = Duration::from_secs(60);
-/// Pause between two questions.
+/// The interval between metadata polls.
 const ROUND: Duration = Duration::from_millis(100);
 
-/// A running cluster; removed when it is dropped.
+/// A running cluster, which is removed on drop.
 #[derive(Debug)]
 pub(crate) struct BenchCluster {
     docker: DockerCluster,
@@ -29,7 +27,6 @@ pub(crate) struct BenchCluster {
 }
 
 impl BenchCluster {
-    /// Starts it.
     pub(crate) async fn up(kafka: &str) -> anyhow::Result<Self> {
         let text = format!(
             "name = 'bench'\n[cluster]\nkafka = '{kafka}'\nnodes = 3\nnetwork = 'host'\nmemory = '1536 MiB'\nheap = '768 MiB'\n\
@@ -43,27 +40,26 @@ impl BenchCluster {
         Ok(Self { docker, admin, clock, topics_made: 0 })
     }
 
-    /// Listeners, comma-separated.
+    /// Returns the listeners, comma-separated.
     pub(crate) fn bootstrap(&self) -> String {
         self.docker.bootstrap().iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
     }
 
-    /// The image of its nodes.
     pub(crate) fn image(&self) -> &str {
         self.docker.image()
     }
 
-    /// The run's id, which labels all that belongs to it.
+    /// Returns the run ID, which labels all of the cluster's resources.
     pub(crate) fn run_id(&self) -> &str {
         self.docker.run_id().as_str()
     }
 
-    /// Makes a topic that nobody has written to, and waits until every broker knows it.
+    /// Creates an empty topic and waits until every broker reports it.
     pub(crate) async fn fresh_topic(&mut self) -> anyhow::Result<TopicName> {
         self.topics_made += 1;
         let name = TopicName::from(format!("bench-{}", self.topics_made).as_str());
         let placement = Placement::Counted { partitions: PARTITIONS, replication_factor: REPLICATION_FACTOR };
-        // What a deleted topic holds would else stay on the disk for a minute.
+        // By default, a deleted topic's segments stay on disk for a minute.
         let config = [("min.insync.replicas", "2"), ("file.delete.delay.ms", "1000")];
         let config: BTreeMap<_, _> = config.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         self.admin.create_topics(&[NewTopic { name: name.clone(), placement, config }]).await?;
@@ -88,12 +84,11 @@ impl BenchCluster {
         true
     }
 
-    /// Deletes a topic, so that the disk does not fill.
+    /// Deletes a topic so that the disk does not fill up.
     pub(crate) async fn delete_topic(&self, name: TopicName) -> anyhow::Result<()> {
         self.admin.delete_topics(&[name]).await.context("cannot delete the topic")
     }
 
-    /// Removes the cluster.
     pub(crate) async fn down(self) -> anyhow::Result<()> {
         self.docker.down().await.context("cannot remove the cluster; run `chaos clean`")
     }

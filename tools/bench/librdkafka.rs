@@ -1,8 +1,8 @@
-//! librdkafka through the `rdkafka` crate: one thread that produces and polls, latencies from its delivery reports.
+//! Measures librdkafka through the `rdkafka` crate. One thread produces and polls, and latencies come from the delivery reports.
 //!
-//! The reports come through the event interface, a batch at a time; the clock is read once per poll, as our own recorder reads it once per batch.
-//! Waiting is done by sleeping between polls that do not wait: the crate's `poll` spins through the last millisecond of its timeout, and its
-//! `flush` polls, which would show as CPU time that librdkafka does not need.
+//! Reports arrive through the event interface, one batch at a time. The clock is read once per poll, as the native recorder reads it once
+//! per batch. The thread waits by sleeping between non-blocking polls: the crate's `poll` spins for the last millisecond of its timeout and
+//! its `flush` calls `poll`, which would inflate librdkafka's CPU time.
 
 use std::cell::RefCell;
 use std::time::Duration;
@@ -20,13 +20,13 @@ use rdkafka::types::RDKafkaErrorCode;
 use crate::load::{LoadArgs, RECORDS_PER_LOOK, number};
 use crate::measured::{Latency, Measured, own_threads};
 
-/// Longest wait for the first acknowledgement, and for the last.
+/// The timeout for the first acknowledgement, and for the last.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Wait for reports while the client's queue is full, or all is sent: the queue holds a hundred times what is sent meanwhile.
+/// The sleep between polls while the queue is full or after the last send. The queue holds 100 times what is sent in this interval.
 const REPORTS_WAIT: Duration = Duration::from_millis(1);
 
 thread_local! {
-    /// The reports come on the thread that polls, so nothing is locked.
+    /// Reports are delivered on the polling thread, so they need no lock.
     static REPORTS: RefCell<Reports> = RefCell::default();
 }
 
@@ -35,7 +35,7 @@ struct Reports {
     latencies: LatencyHistogram,
     ok: u64,
     failed: u64,
-    /// The time of this poll's reports; `None`: it has had none yet.
+    /// The timestamp for the current poll's reports, or `None` before its first report.
     now_us: Option<u64>,
 }
 
@@ -46,7 +46,7 @@ struct Observer {
 impl ClientContext for Observer {}
 
 impl ProducerContext for Observer {
-    /// The moment of `send`, in microseconds.
+    /// The time of the `send` call, in microseconds.
     type DeliveryOpaque = usize;
 
     fn delivery(&self, result: &DeliveryResult<'_>, sent_at_us: usize) {
@@ -62,7 +62,6 @@ impl ProducerContext for Observer {
     }
 }
 
-/// Sends the load and measures it.
 pub(crate) fn run(load: &LoadArgs) -> anyhow::Result<Measured> {
     let clock = Clock::real();
     let mut config = ClientConfig::new();
@@ -107,7 +106,7 @@ pub(crate) fn run(load: &LoadArgs) -> anyhow::Result<Measured> {
     Ok(measured.with_own_usage())
 }
 
-/// One look at the clock for a few records, as in `native`.
+/// Sends a burst of records with a single clock read, as `native` does.
 fn send(producer: &BaseProducer<Observer>, clock: &Clock, load: &LoadArgs, value: &mut [u8], first: u64, count: u64) -> anyhow::Result<()> {
     let now_us = usize::try_from(clock.now().0)?;
     for sequence in first..first + count {
@@ -132,7 +131,7 @@ fn poll(producer: &BaseProducer<Observer>) {
     producer.poll(Duration::ZERO);
 }
 
-/// Takes all that is there: a poll takes one event, which holds a batch's reports, and more than one may have come meanwhile.
+/// Sleeps, then drains all pending reports. A poll handles one event, which holds one batch's reports, and several may be pending.
 fn wait_and_poll(producer: &BaseProducer<Observer>) {
     std::thread::sleep(REPORTS_WAIT);
     loop {
@@ -159,7 +158,7 @@ fn first_acknowledged(producer: &BaseProducer<Observer>, clock: &Clock) -> anyho
     Ok(())
 }
 
-/// Waits for the last report; the last batch lingers as all others do.
+/// Waits for the last report without flushing, so that the last batch lingers like the others.
 fn finish(producer: &BaseProducer<Observer>, clock: &Clock, records: u64) -> anyhow::Result<()> {
     let give_up_at = clock.now() + PATIENCE;
     loop {

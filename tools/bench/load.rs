@@ -1,11 +1,11 @@
-//! What every subject is asked to do: so many records of one size to one topic, as fast as it takes them or at a fixed rate.
+//! The load that every client sends: a number of equally sized records to one topic, at maximum throughput or at a fixed rate.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::Args;
 
-/// Records between two looks at the clock, which is also how often librdkafka is polled; as in `chaos` itself.
+/// The number of records between clock reads, as in `chaos run`. librdkafka is polled at the same interval.
 pub(crate) const RECORDS_PER_LOOK: u64 = kafka_chaos::engine::RECORDS_PER_LOOK as u64;
 
 /// The load, as arguments of a subject's process.
@@ -32,23 +32,23 @@ pub(crate) struct LoadArgs {
 }
 
 impl LoadArgs {
-    /// The properties by name; of a name that was given twice, the last.
+    /// Returns the properties by name. If a name is repeated, its last value wins.
     pub(crate) fn properties(&self) -> BTreeMap<String, String> {
         self.properties.iter().cloned().collect()
     }
 
-    /// How long to wait before the next record, if that is not due yet.
+    /// Returns the time until the next record is due, or `None` if it can be sent now.
     pub(crate) fn wait(&self, sent: u64, elapsed: Duration) -> Option<Duration> {
         Duration::from_micros(sent * 1_000_000 / self.rate?).checked_sub(elapsed)
     }
 
-    /// A record's value; the caller writes each record's number into it.
+    /// Returns a value buffer, into which the caller writes each record's sequence number.
     pub(crate) fn value(&self) -> Vec<u8> {
         vec![b'x'; usize::try_from(self.record_bytes).unwrap_or(usize::MAX)]
     }
 }
 
-/// Makes a value this record's own.
+/// Writes the sequence number into a value, which makes it unique.
 pub(crate) fn number(value: &mut [u8], sequence: u64) {
     value[..8].copy_from_slice(&sequence.to_be_bytes());
 }

@@ -1,6 +1,4 @@
-//! Many producers in one process, one record a second each: memory per producer, threads, CPU, lateness. Made with `chaos run` and a plan of its
-//! own, engine by engine; the run with one producer is the base that the others' memory is counted from: that of the same engine, or else of
-//! ours, for both are the same program with one client.
+//! Measures memory per producer, threads, CPU and lateness of `chaos run` with many producers that each send one record per second.
 
 use std::fs;
 use std::io::Write;
@@ -14,7 +12,6 @@ use serde_json::Value;
 
 use crate::plan_run::{Ended, program, write_rows};
 
-/// The file of the runs.
 pub(crate) const FILE: &str = "many.csv";
 
 /// What to run.
@@ -40,7 +37,6 @@ pub(crate) struct ManyArgs {
     pub(crate) out: PathBuf,
 }
 
-/// One run to make.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Case {
     engine: String,
@@ -56,7 +52,7 @@ impl std::str::FromStr for Case {
     }
 }
 
-/// One run, as a row of the file. Empty cells are unknown.
+/// One run, as a CSV row. Empty cells are unknown.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Row {
     pub(crate) engine: String,
@@ -64,10 +60,10 @@ pub(crate) struct Row {
     pub(crate) records_ok: Option<u64>,
     pub(crate) records_not_ok: Option<u64>,
     pub(crate) memory_bytes_max: Option<u64>,
-    /// Above the run with one producer, by each producer more.
+    /// The memory above the run with one producer, divided by the number of additional producers.
     pub(crate) memory_bytes_per_producer: Option<f64>,
     pub(crate) threads_max: Option<u64>,
-    /// In the baseline, in percent of one core.
+    /// Measured during the baseline, as a percentage of one core.
     pub(crate) cpu_percent: Option<f64>,
     pub(crate) lateness_p50_us: Option<u64>,
     pub(crate) lateness_p99_us: Option<u64>,
@@ -77,7 +73,7 @@ pub(crate) struct Row {
     pub(crate) released_cpu_percent: Option<f64>,
 }
 
-/// Runs everything. The file is complete after each run.
+/// Runs every case. The file is rewritten after each run, so it is always complete.
 pub(crate) async fn run(args: &ManyArgs, out: &mut impl Write) -> anyhow::Result<()> {
     fs::create_dir_all(&args.out)?;
     let mut rows: Vec<Row> = Vec::new();
@@ -105,7 +101,8 @@ pub(crate) async fn run(args: &ManyArgs, out: &mut impl Write) -> anyhow::Result
     Ok(())
 }
 
-/// The run that a run's memory is counted from.
+/// Returns the run that memory is measured against: the one-producer run of the same engine, or else of the native engine, since both are
+/// the same program with one client.
 fn base_of<'a>(rows: &'a [Row], row: &Row) -> Option<&'a Row> {
     let of = |engine: &str| rows.iter().find(|base| base.engine == engine && base.producers == 1);
     of(&row.engine).or_else(|| of("native"))
@@ -120,9 +117,11 @@ async fn measure(chaos: &Path, case: &Case, args: &ManyArgs) -> anyhow::Result<R
     Ok(Row::new(case, &ended.with_context(|| format!("{} producers of {}", case.producers, case.engine))?.json))
 }
 
-/// One replica: with three, the brokers' part of some thousand requests a second takes a small machine's cores whole, and what is late then is
-/// not the generator. Keys: without them a client of ours would stay with one partition until it has filled a batch, which at this rate never
-/// happens, and talk to one leader only. With them every client talks to all brokers, librdkafka's too.
+/// The topic has one replica. With three, the brokers would saturate a small machine at a few thousand requests per second, and lateness
+/// would not be caused by the generator.
+///
+/// Records have keys so that every client, including librdkafka, talks to all brokers. Without keys, a native client would stick to one
+/// partition and its leader until a batch is full, which never happens at this rate.
 fn plan_of(case: &Case, args: &ManyArgs) -> String {
     let Case { engine, producers } = case;
     let ManyArgs { seconds, kafka, .. } = args;

@@ -1,4 +1,4 @@
-//! The figures of criterion's benchmarks, gathered from what it leaves into one file.
+//! Collects criterion's results into one CSV file.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,9 +8,8 @@ use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// The file of the figures.
 pub(crate) const FILE: &str = "micro.csv";
-/// How deep criterion's folders may lie: group, function, value, `new`.
+/// The maximum depth of criterion's directories: group, function, value, `new`.
 const DEPTH_MAX: usize = 5;
 
 /// Where they are.
@@ -24,20 +23,19 @@ pub(crate) struct MicroArgs {
     out: PathBuf,
 }
 
-/// One benchmark. Times are of one iteration.
+/// One benchmark. Times are per iteration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Row {
     pub(crate) benchmark: String,
     pub(crate) median_ns: f64,
-    /// Bounds of the median, 95 % confidence.
+    /// The lower bound of the median's 95% confidence interval. `high_ns` is the upper bound.
     pub(crate) low_ns: f64,
     pub(crate) high_ns: f64,
-    /// What an iteration works on, and how much of it; empty: one thing.
+    /// The throughput unit, of which one iteration processes `units`. Both are empty if an iteration is a single operation.
     pub(crate) unit: Option<String>,
     pub(crate) units: Option<u64>,
 }
 
-/// Gathers them.
 pub(crate) fn run(args: &MicroArgs) -> anyhow::Result<()> {
     let mut folders = Vec::new();
     find(&args.criterion, DEPTH_MAX, &mut folders)
@@ -54,7 +52,7 @@ pub(crate) fn run(args: &MicroArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Folders named `new` that hold estimates.
+/// Finds the directories named `new` that contain estimates.
 fn find(folder: &Path, depth: usize, into: &mut Vec<PathBuf>) -> anyhow::Result<()> {
     for entry in fs::read_dir(folder)? {
         let path = entry?.path();

@@ -1,4 +1,4 @@
-//! One `chaos run` of a benchmark, and what the process used as seen from outside: start-up, audit and report included.
+//! Runs `chaos run` once and samples its resource usage from outside, including startup, the audit and the report.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,13 +13,13 @@ use tempfile::TempDir;
 use crate::measured::status_number;
 use crate::run::{LOOK_EVERY, Run};
 
-/// PASS, FAIL and UNKNOWN. A late generator is a result here.
+/// The exit codes of PASS, FAIL and UNKNOWN. A late generator is a valid result here.
 const ENDED_WITH_RESULTS: [i32; 3] = [0, 1, 4];
 
-/// A run that has ended. Dropping it removes its files.
+/// A finished run. Dropping it removes its files.
 pub(crate) struct Ended {
     folder: TempDir,
-    /// `run.json`.
+    /// The contents of `run.json`.
     pub(crate) json: Value,
     pub(crate) usage: Usage,
 }
@@ -40,13 +40,13 @@ impl Usage {
     }
 }
 
-/// User and system time.
+/// Returns user plus system time.
 fn cpu_ticks(stat: &str) -> Option<u64> {
     Stat::from_read(stat.as_bytes()).ok().map(|stat| stat.utime + stat.stime)
 }
 
 impl Ended {
-    /// `command` starts `chaos`, directly or through a program that replaces itself with it.
+    /// `command` must start `chaos`, either directly or through a program that execs it.
     pub(crate) async fn run(mut command: Command, plan: &str, flags: &[&str]) -> anyhow::Result<Self> {
         let folder = tempfile::tempdir()?;
         let [plan_file, results, log] = ["plan.toml", "results", "output.txt"].map(|name| folder.path().join(name));
@@ -77,7 +77,7 @@ impl Ended {
     }
 }
 
-/// The named program, or `target/release/chaos` for `target/release/examples/bench`.
+/// Returns `named`, or else `target/release/chaos` when this program is `target/release/examples/bench`.
 pub(crate) fn program(named: Option<&Path>) -> anyhow::Result<PathBuf> {
     let own = std::env::current_exe()?;
     let beside = own.parent().and_then(Path::parent).map(|folder| folder.join("chaos"));

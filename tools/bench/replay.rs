@@ -18,19 +18,19 @@ use tempfile::TempDir;
 
 const GREETING: &str = concat!("chaos ", env!("CARGO_PKG_VERSION"), " (worker protocol 1)\n");
 
-/// Environment variables: the tape's directory, and the cores that the coordinator does not use.
+/// The environment variables that pass the recording's directory and the cores that the coordinator does not use.
 const TAPE: &str = "BENCH_TAPE";
 const CORES: &str = "BENCH_CORES";
 const EVENTS: &str = "events";
 
-/// Events are sent in portions, so that a hundred stand-ins leave CPU time for the brokers.
+/// Events are sent in batches, so that 100 stand-ins leave CPU time for the brokers.
 const SEND_EVERY: Duration = Duration::from_millis(20);
 
-/// One line per event: its time, its producer or `-`, and its JSON without that and the worker, from the first key on.
+/// A recording with one line per event: its time, its producer or `-`, and its JSON without the producer, the worker and the opening brace.
 pub(crate) struct Tape(TempDir);
 
 impl Tape {
-    /// Takes the events of worker 1 from a run's `facts.jsonl`.
+    /// Extracts the events of worker 1 from a run's `facts.jsonl`.
     pub(crate) fn of(facts: &Path) -> anyhow::Result<Self> {
         let folder = tempfile::tempdir()?;
         let mut tape = BufWriter::new(File::create(folder.path().join(EVENTS))?);
@@ -41,7 +41,7 @@ impl Tape {
         Ok(Self(folder))
     }
 
-    /// Runs its arguments on the first core, with this program as their workers.
+    /// Returns a command that runs its arguments on the first core, with this program as the worker executable.
     pub(crate) fn coordinator(&self) -> anyhow::Result<Command> {
         let cores = std::thread::available_parallelism()?.get();
         ensure!(cores > 1, "the replay needs two cores");
@@ -129,7 +129,7 @@ impl Worker {
         let (mut is_finishing, mut due_us, mut delay_max_us) = (false, i64::MIN, 0);
         for line in BufReader::new(File::open(folder.join(EVENTS))?).lines() {
             let (time_us, message) = message(&line?, worker, first_producer)?;
-            // Some events are dated back to when they began.
+            // Some events are backdated to their start, so timestamps are not monotonic.
             due_us = due_us.max(time_us);
             loop {
                 is_finishing |= commands.try_iter().any(is_finish);

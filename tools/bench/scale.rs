@@ -1,4 +1,4 @@
-//! How the CPU time and memory of `chaos run` grow with producers, partitions, duration and workers.
+//! Measures how the CPU time and memory of `chaos run` scale with producers, partitions, duration and workers.
 
 use std::fs;
 use std::io::Write;
@@ -59,11 +59,11 @@ pub(crate) struct Row {
     pub(crate) cpu_seconds: Option<f64>,
     pub(crate) memory_bytes_max: Option<u64>,
     pub(crate) event_bytes: u64,
-    /// The longest that a replayed worker's event waited for the coordinator during the load.
+    /// The longest time that a replayed worker's event waited for the coordinator during the load.
     pub(crate) stream_delay_max_us: Option<u64>,
 }
 
-/// The file is complete after each run.
+/// Runs every case. The file is rewritten after each run, so it is always complete.
 pub(crate) async fn run(args: &ScaleArgs, out: &mut impl Write) -> anyhow::Result<()> {
     fs::create_dir_all(&args.out)?;
     let (chaos, mut rows) = (program(args.chaos.as_deref())?, Vec::new());
@@ -93,7 +93,7 @@ async fn measure(case: Case, chaos: &Path, kafka: &str) -> anyhow::Result<Row> {
     })
 }
 
-/// Records one real worker, and replays it as each of many. The audit is off, because the replayed records are not in Kafka.
+/// Records one real worker and replays it as many workers. The audit is off because the replayed records are not in Kafka.
 async fn replay(chaos: &Path, kafka: &str, flags: &[&str]) -> anyhow::Result<(Ended, u64)> {
     let count = |workers: u64| format!("producers.*.count={}", workers * PRODUCERS_PER_WORKER);
     let recorded =

@@ -1,18 +1,16 @@
-//! The bars that the project has set itself: met or not, and never hidden.
+//! The project's performance targets. Every target is listed, whether or not it is met.
 
 use crate::page::three_digits;
 
-/// A bar.
 #[derive(Clone, Debug)]
 pub(super) struct Bar {
     pub(super) what: String,
     pub(super) limit: Limit,
     pub(super) unit: &'static str,
-    /// `None`: not measured.
+    /// `None` if it was not measured.
     pub(super) measured: Option<f64>,
 }
 
-/// What meets it.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Limit {
     AtMost(f64),
@@ -39,7 +37,6 @@ impl Bar {
     }
 }
 
-/// All of them.
 pub(super) fn table<'a>(bars: impl Iterator<Item = &'a Bar>) -> String {
     let rows: Vec<_> = bars.map(Bar::row).collect();
     format!("## Targets\n\n{}", super::table(&["", "target", "measured", ""], &rows))

@@ -1,4 +1,4 @@
-//! Many producers in one process.
+//! The section on many producers in one process.
 
 use std::path::Path;
 
@@ -7,13 +7,12 @@ use crate::many::{FILE, Row};
 use crate::page::bars::{Bar, Limit};
 use crate::page::{Section, rows, table, three_digits};
 
-/// The number of producers that the bars are set for.
+/// The number of producers that the targets apply to.
 const PRODUCERS: u32 = 4_000;
-/// Threads beside one per core.
+/// The number of threads allowed in addition to one per core.
 const THREADS_BESIDE_CORES: f64 = 4.0;
 const KIB: f64 = 1_024.0;
 
-/// The section.
 pub(super) fn section(folder: &Path, about: &About) -> anyhow::Result<Section> {
     let measured = rows::<Row>(folder, FILE)?.unwrap_or_default();
     let mut text = String::from("## Many producers in one process, one record per second each\n\n");

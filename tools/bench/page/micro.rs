@@ -1,11 +1,10 @@
-//! Criterion's benchmarks.
+//! The section on criterion's microbenchmarks.
 
 use std::path::Path;
 
 use crate::micro::{FILE, Row};
 use crate::page::{Section, rows, table, three_digits};
 
-/// The section.
 pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
     let mut text = String::from("## Single-threaded microbenchmarks\n\n");
     match rows::<Row>(folder, FILE)? {
@@ -29,7 +28,7 @@ fn cells(row: &Row) -> Vec<String> {
     vec![row.benchmark.clone(), each(row.median_ns), format!("{} to {}", each(row.low_ns), each(row.high_ns)), by.to_owned()]
 }
 
-/// A time in the unit that suits it.
+/// Formats a duration in a suitable unit.
 pub(super) fn time(ns: f64) -> String {
     let (value, unit) = match ns {
         ns if ns < 1e3 => (ns, "ns"),

@@ -1,4 +1,4 @@
-//! The paired runs.
+//! The section on the paired producer runs.
 
 use std::fs;
 use std::path::Path;
@@ -16,7 +16,7 @@ const PICTURE: &str = "producers.svg";
 const OTHERS: [Subject; 3] = [Subject::Librdkafka, Subject::FranzGo, Subject::Java];
 const MIB: f64 = 1_048_576.0;
 
-/// A figure of a row.
+/// Extracts a metric from a row.
 type Figure = fn(&Row) -> Option<f64>;
 
 const RATE: Figure = |row| Some(row.records_per_second);
@@ -24,7 +24,7 @@ const CPU: Figure = |row| row.cpu_seconds_per_million;
 const P99: Figure = |row| row.latency_p99_us.map(|us| us as f64 / 1e3);
 const FURTHER_CPU: Figure = |row| row.further_cpu_seconds_per_million;
 
-/// The section, with its picture beside it.
+/// Returns the section and writes its chart to `folder`.
 pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
     let measured = rows::<Row>(folder, FILE)?.unwrap_or_default();
     let mut text = String::from("## Single-producer throughput\n\n");
@@ -76,7 +76,7 @@ fn of_setting(measured: &[Row], setting: Setting) -> String {
     text
 }
 
-/// The setting in words.
+/// Describes a setting for the page.
 fn with(setting: Setting) -> String {
     let text =
         |properties: &[(&str, &str)]| properties.iter().map(|(name, value)| format!("`{name}={value}`")).collect::<Vec<_>>().join(", ");

@@ -1,4 +1,4 @@
-//! Growth with producers, partitions, duration and workers.
+//! The section on scaling with producers, partitions, duration and workers.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! The snapshot that all senders read: this project's cell against other ways.
+//! The section that compares `SnapshotCell` with other strategies for sharing the metadata snapshot.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -14,10 +14,10 @@ use crate::stats::Spread;
 use crate::swap_rows::{DROP, FILE, MOST_READERS, MOST_SWAPS_PER_SECOND, OURS, READERS, READS, RW_LOCK, Row, SEEN, UNIT};
 
 const PICTURE: &str = "snapshot.svg";
-/// Partitions in what is shown, which has the most swaps; the file has all.
+/// The page shows only this snapshot size, at the highest swap rate. The CSV file has every case.
 const SHOWN_PARTITIONS: i32 = 1_000;
 
-/// The section, with its picture beside it.
+/// Returns the section and writes its chart to `folder`.
 pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
     let measured = rows::<Row>(folder, FILE)?.unwrap_or_default();
     let mut text = String::from("## Metadata snapshot reads during updates\n\n");
@@ -51,7 +51,7 @@ fn ways(measured: &[Row]) -> Vec<String> {
     measured.iter().filter(|row| row.what == READS && row.way != UNIT && seen.insert(row.way.clone())).map(|row| row.way.clone()).collect()
 }
 
-/// Rows of one kind and way, in the case that is shown.
+/// Returns the rows of one measurement and strategy for the case that the page shows.
 fn shown<'a>(measured: &'a [Row], what: &'a str, way: &'a str, readers: usize) -> impl Iterator<Item = &'a Row> {
     let is_case = move |row: &&Row| row.what == SEEN || row.swaps_per_second == MOST_SWAPS_PER_SECOND;
     measured
@@ -60,7 +60,7 @@ fn shown<'a>(measured: &'a [Row], what: &'a str, way: &'a str, readers: usize) -
         .filter(is_case)
 }
 
-/// An asterisk for a case that had its swaps in no round.
+/// Returns an asterisk if the case missed its target swap rate in every round.
 fn mark(measured: &[Row], way: &str, readers: usize) -> &'static str {
     let has_any_its_swaps = shown(measured, READS, way, readers).map(Row::has_its_swaps).max();
     if has_any_its_swaps == Some(false) { " *" } else { "" }
@@ -76,7 +76,7 @@ fn reads_table(measured: &[Row]) -> String {
         let mut cells = vec![format!("`{way}`")];
         for readers in READERS {
             let (cpu, wall) = (Spread::of(reads(readers).filter_map(|row| row.cpu_ns)), Spread::of(reads(readers).map(|row| row.wall_ns)));
-            // Markdown takes a plain asterisk for emphasis.
+            // Markdown would treat an unescaped asterisk as emphasis.
             let mark = mark(measured, way, readers).replace('*', "\\*");
             cells.push(format!("{} / {}{mark}", median(cpu), median(wall)));
         }
@@ -130,9 +130,11 @@ fn bars(measured: &[Row]) -> Vec<Bar> {
     ]
 }
 
-/// Of each of our cases the median over the rounds of a ratio to another way's row of the same round and size; of these the worst. Rows of ours
-/// that did not have their swaps are left out; `None` if that leaves a case without a ratio. The other way may have had fewer: its readers were
-/// disturbed less often then, which is to its credit.
+/// Returns the worst median ratio among the `SnapshotCell` cases. Each ratio compares a row with another strategy's row of the same round
+/// and size.
+///
+/// `SnapshotCell` rows that missed their swap rate are excluded, and the result is `None` if that leaves a case without a ratio. The other
+/// strategy may miss its rate, because less contention only favours it.
 fn worst(
     measured: &[Row],
     is_case: impl Fn(&Row) -> bool,
