@@ -5,12 +5,12 @@
 //! ```text
 //! docker (up, attach, one node, logs) -> ready
 //!    |                                     \-> kafka::admin
-//!    |-> properties, ports, subnet, image, labels, owner      what is made, and how it is found again
-//!    |-> remove <- janitor                            the end: orderly, by last resort, or at the next start
-//!    |-> security                                     certificates and passwords, if the plan asks for them
-//!    |-> relay                                        what stands between clients and brokers, if the plan hurts that link
-//!    |-> guest                                        a container of clients beside the nodes
-//!    \-> daemon, inventory                            the engine, and what of ours it holds
+//!    |-> properties, ports, subnet, image, labels, owner   node configuration and resource labels
+//!    |-> remove <- janitor                            teardown, emergency cleanup and removal of orphans
+//!    |-> security                                     certificates and passwords, if the plan needs them
+//!    |-> relay                                        the proxy between clients and brokers, for client link faults
+//!    |-> guest                                        client containers
+//!    \-> daemon, inventory                            the container engine and its labelled resources
 //! existing (survey, control, journal, restore)         a cluster that chaos did not start
 //! ```
 

@@ -5,12 +5,12 @@
 //!            |   \-> steps -> fault
 //!            |-> workers -> worker::Fleet              with --workers
 //!            |-> capabilities, topics, broker_config, started   before the load
-//!            |-> layers -> probe (a thread)            what controller and brokers believe
+//!            |-> layers -> probe (a thread)            metadata of the controller and brokers
 //!            |-> brokers -> cluster, probe             once a second
 //!            |-> intake (a thread): files, analysis, screen (narrate)
-//!            \-> metrics (a thread): the page that intake sets, to whoever asks
-//! cli -> existing -> conductor                          with a prefix, on a cluster that is there already
-//! cli -> compare -> conductor, once per run             one plan with other values, run by run
+//!            \-> metrics (a thread): serves the Prometheus page that intake sets
+//! cli -> existing -> conductor                          with a prefix, on an existing cluster
+//! cli -> compare -> conductor, once per run             variants of one plan, in sequence
 //! cli -> hunt -> conductor, once per trial              generated plans that share one cluster
 //! ```
 //!

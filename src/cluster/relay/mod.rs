@@ -3,7 +3,7 @@
 //! ```text
 //! client -> listener (one per broker, which advertises it) -> connection -> the broker's own listener
 //!                                                                |
-//!             greeting (whose is it?)   links (which fault?)   flow = pipe + pace (what happens to bytes; pure)
+//!             identify (client group)   links (active fault)   flow = pipe + pace (queueing and delays; no I/O)
 //! ```
 //!
 //! It runs on its own thread, so that it and the load workers do not slow each other down. Without a fault it forwards immediately. It
