@@ -1,10 +1,10 @@
 //! Consumers that read whole topics and measure end-to-end latency, from a record's due time to its arrival.
 //!
 //! ```text
-//! start -> a thread, for all consumers: decoding must not make producers' records late
-//!            |-> follow (one per consumer): who leads which partition
-//!            |-> read (one per consumer and broker): fetches what that broker leads, notes each record's age
-//!            \-> second (one per consumer): what was noted, told as facts
+//! start -> one thread for all consumers, so that decoding does not delay the producers
+//!            |-> refresh_metadata (one per consumer): tracks the leader of each partition
+//!            |-> read (one per consumer and broker): fetches the partitions that the broker leads, and records their latencies
+//!            \-> reporter (one per consumer): emits the metrics as an event once a second
 //! ```
 //!
 //! They assign their own partitions and read from the beginning, without a group or commits, so only the brokers and links contribute to

@@ -1,9 +1,9 @@
 //! Requesters: clients that send only Metadata requests, on a schedule, to create request storms.
 //!
 //! ```text
-//! start -> a thread, for all groups: decoding megabytes must not make producers' records late
-//!            |-> requester (a task each): due time -> connection -> request -> answer
-//!            \-> second (one per group): what figures gathered, told as facts
+//! start -> one thread for all groups, so that decoding large responses does not delay the producers
+//!            |-> requester (one task each): due time -> connection -> request -> response
+//!            \-> reporter (one per group): emits the metrics as an event once a second
 //! ```
 //!
 //! Like Kafka's clients, a requester has one request in flight at a time. Requests that become due meanwhile are sent afterwards; none is
