@@ -1,6 +1,6 @@
 //! The results of a comparison as plain values, for the tables and `compare.json`.
 //!
-//! Field names are an interface: `docs/compare.md` lists them.
+//! Field names are an interface: `docs/reference/compare.md` lists them.
 
 use std::collections::BTreeMap;
 

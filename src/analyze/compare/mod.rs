@@ -2,7 +2,7 @@
 //!
 //! Pure: takes runs as values ([`model`]) and returns [`findings`]. The caller starts or loads the runs, and `report` renders the results.
 //!
-//! The method (see also docs/compare.md):
+//! The method (see also docs/reference/compare.md):
 //!
 //! * **A run is one observation.** Records within a run share one cluster and one moment, so the noise is the variation between runs.
 //!   Variant means are compared by Welch's t-test (`welch`), which does not assume equal variances.

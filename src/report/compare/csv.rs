@@ -1,6 +1,6 @@
 //! `compare.csv`, `differences.csv` and `runs.csv`: one row per metric and variant, per metric and difference, and per run.
 //!
-//! The columns are an interface, listed in `docs/compare.md`. An empty field means unknown or not applicable.
+//! The columns are an interface, listed in `docs/reference/compare.md`. An empty field means unknown or not applicable.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,6 @@
 //! `compare.json`: all findings, and the trade-off curve of cost against benefit.
 //!
-//! The field names are an interface, listed in `docs/compare.md`.
+//! The field names are an interface, listed in `docs/reference/compare.md`.
 
 use serde::Serialize;
 
