@@ -15,8 +15,8 @@ use crate::kafka::wire::headers::Extras;
 
 /// A producer client.
 pub(crate) trait Client: Clone + Send + Sync + 'static {
-    /// Accepts a record without blocking.
-    fn try_send(&self, now: Moment, record: &Record<'_>, extras: Extras<'_>) -> Result<(), TrySendError>;
+    /// Returns a function that accepts a few consecutive records without blocking. It may lock the client until it is dropped.
+    fn burst(&self) -> impl FnMut(Moment, &Record<'_>, Extras<'_>) -> Result<(), TrySendError>;
     /// Accepts a record once metadata and buffer memory are available.
     fn send(&self, record: &Record<'_>, extras: Extras<'_>) -> impl Future<Output = Result<(), Failure>> + Send;
     /// Completes or fails all records, so that every accepted record has an outcome.

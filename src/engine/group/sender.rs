@@ -92,21 +92,18 @@ impl<M: MakeClient> Sender<M> {
     async fn burst(&mut self, due_times: &mut DueTimes) {
         let now = self.group.clock.now();
         let end = self.stop.borrow().end;
-        for _ in 0..RECORDS_PER_LOOK {
-            let due = self.due(due_times);
-            if due > now || due >= end {
-                break;
-            }
+        let active_from = self.group.active_from;
+        let blocked = self.try_send(now, RECORDS_PER_LOOK, |lateness| {
+            let due = Some(active_from + Duration::from_micros(due_times.next_us())).filter(|due| *due <= now && *due < end)?;
             due_times.advance();
-            self.lateness.note(now.since(due));
-            if let Some(on) = self.hand_over(now, due) {
-                self.lateness.tell(&self.group);
-                self.lateness.fell_behind();
-                self.wait_for_room(on, now, due).await;
-                break;
-            }
-        }
+            lateness.note(now.since(due));
+            Some(due)
+        });
         self.lateness.tell(&self.group);
+        if let Some((on, due)) = blocked {
+            self.lateness.fell_behind();
+            self.wait_for_room(on, now, due).await;
+        }
     }
 
     async fn run_max(&mut self) {
@@ -116,11 +113,8 @@ impl<M: MakeClient> Sender<M> {
             if self.is_over(now) {
                 return;
             }
-            for _ in 0..RECORDS_PER_LOOK {
-                if let Some(on) = self.hand_over(now, now) {
-                    self.wait_for_room(on, now, now).await;
-                    break;
-                }
+            if let Some((on, due)) = self.try_send(now, RECORDS_PER_LOOK, |_| Some(now)) {
+                self.wait_for_room(on, now, due).await;
             }
             bursts += 1;
             if bursts.is_multiple_of(BURSTS_PER_TURN) {
@@ -137,7 +131,7 @@ impl<M: MakeClient> Sender<M> {
             let tag = RecordTag { mark: mark::pack(self.progress.slot, due), number: self.records.sequence, sent_at };
             let give_up_at = self.group.clock.instant_of(sent_at + wait);
             let known = self.made.recorder.begin_wait(tag.mark);
-            if let Some(on) = self.hand_over(sent_at, due) {
+            if let Some((on, _)) = self.try_send(sent_at, 1, |_| Some(due)) {
                 self.wait_for_room_until(give_up_at, on, tag, wait).await;
             }
             while let Some(known) = known.as_ref().filter(|_| self.made.recorder.is_waiting(tag.mark)) {
@@ -163,16 +157,25 @@ impl<M: MakeClient> Sender<M> {
         stop.give_up || due >= stop.end
     }
 
-    /// Sends the next record without blocking. `Some`: it would block.
-    fn hand_over(&mut self, now: Moment, due: Moment) -> Option<BlockedOn> {
-        self.progress.hand_over();
-        let record = self.records.current(&self.group.spec.topics, now, due).map_err(TrySendError::Failed);
-        match record.and_then(|(record, extras)| self.made.client.try_send(now, &record, extras)) {
-            Ok(()) => {}
-            Err(TrySendError::WouldBlock(on)) => return Some(on),
-            Err(TrySendError::Failed(failure)) => self.not_appended(now, now, due, &failure),
+    /// Sends up to `count` records without blocking, while `next_due` returns due times. `Some`: the record with this due time would block.
+    fn try_send(
+        &mut self,
+        now: Moment,
+        count: usize,
+        mut next_due: impl FnMut(&mut Lateness) -> Option<Moment>,
+    ) -> Option<(BlockedOn, Moment)> {
+        let mut send = self.made.client.burst();
+        for _ in 0..count {
+            let due = next_due(&mut self.lateness)?;
+            self.progress.hand_over();
+            let record = self.records.current(&self.group.spec.topics, now, due).map_err(TrySendError::Failed);
+            match record.and_then(|(record, extras)| send(now, &record, extras)) {
+                Ok(()) => {}
+                Err(TrySendError::WouldBlock(on)) => return Some((on, due)),
+                Err(TrySendError::Failed(failure)) => self.not_appended(now, now, due, &failure),
+            }
+            self.records.advance();
         }
-        self.records.advance();
         None
     }
 

@@ -105,12 +105,14 @@ fn failure(kind: &str) -> Failure {
 }
 
 impl Client for Fake {
-    fn try_send(&self, now: Moment, record: &Record<'_>, _: Extras<'_>) -> Result<(), TrySendError> {
-        if matches!(*self.mood.borrow(), Mood::Blocks | Mood::Hangs) {
-            return Err(TrySendError::WouldBlock(BlockedOn::Metadata));
+    fn burst(&self) -> impl FnMut(Moment, &Record<'_>, Extras<'_>) -> Result<(), TrySendError> {
+        |now, record, _| {
+            if matches!(*self.mood.borrow(), Mood::Blocks | Mood::Hangs) {
+                return Err(TrySendError::WouldBlock(BlockedOn::Metadata));
+            }
+            self.append(now, record);
+            Ok(())
         }
-        self.append(now, record);
-        Ok(())
     }
 
     async fn send(&self, record: &Record<'_>, _: Extras<'_>) -> Result<(), Failure> {

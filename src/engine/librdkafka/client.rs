@@ -116,8 +116,8 @@ impl MakeClient for MakeLibrdkafka {
 }
 
 impl Client for LibrdkafkaClient {
-    fn try_send(&self, now: Moment, record: &Record<'_>, extras: Extras<'_>) -> Result<(), TrySendError> {
-        self.shared.try_send(now, record, extras)
+    fn burst(&self) -> impl FnMut(Moment, &Record<'_>, Extras<'_>) -> Result<(), TrySendError> {
+        |now, record, extras| self.shared.try_send(now, record, extras)
     }
 
     async fn send(&self, record: &Record<'_>, extras: Extras<'_>) -> Result<(), Failure> {

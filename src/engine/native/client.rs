@@ -16,8 +16,8 @@ use crate::kafka::net::security::Security;
 use crate::kafka::wire::headers::Extras;
 
 impl Client for Producer {
-    fn try_send(&self, now: Moment, record: &Record<'_>, extras: Extras<'_>) -> Result<(), TrySendError> {
-        self.try_send_with(now, record, extras)
+    fn burst(&self) -> impl FnMut(Moment, &Record<'_>, Extras<'_>) -> Result<(), TrySendError> {
+        Self::burst(self)
     }
 
     async fn send(&self, record: &Record<'_>, extras: Extras<'_>) -> Result<(), Failure> {

@@ -3,6 +3,7 @@
 //! [`producer::Producer`] is the load-generating client, with one driver task each. [`rpc`] sends admin requests, [`traffic`] counts them,
 //! [`exhausted`] counts connections that failed for lack of file descriptors, and [`security`] implements TLS and SASL.
 
+mod appender;
 pub mod connector;
 mod doorbell;
 mod driver;

@@ -12,19 +12,17 @@ use tokio::time::timeout_at;
 
 use crate::clock::{Clock, Moment};
 use crate::ids::{HostPort, PartitionIndex, TopicName};
-use crate::kafka::core::accumulator::{Append, Appended};
 use crate::kafka::core::client::ProducerCore;
 use crate::kafka::core::config::ProducerConfig;
 use crate::kafka::core::failure;
 use crate::kafka::core::memory::MemoryTicket;
-use crate::kafka::core::partitioner::partition_of_key;
-use crate::kafka::event::{BlockedOn, ClientEvent, ClientObserver, Failure, RecordTag};
+use crate::kafka::event::{BlockedOn, ClientEvent, ClientObserver, Failure};
 use crate::kafka::metadata::{Snapshot, TopicView, ViewPool};
+use crate::kafka::net::appender::Appender;
 use crate::kafka::net::connector::{BrokerConnector, Connector, TcpConnector};
 use crate::kafka::net::driver::{Connect, Driver};
 use crate::kafka::net::security::Identity;
 use crate::kafka::net::shared::Shared;
-use crate::kafka::wire::batch::single_record_bytes_max_with;
 use crate::kafka::wire::headers::Extras;
 
 /// A record to send.
@@ -145,16 +143,21 @@ impl Producer {
     /// # Errors
     /// [`TrySendError::WouldBlock`]: use [`Producer::send`]; [`TrySendError::Failed`]: it can never be sent.
     pub fn try_send(&self, now: Moment, record: &Record<'_>) -> Result<(), TrySendError> {
-        self.try_send_with(now, record, Extras::default())
+        self.burst()(now, record, Extras::default())
     }
 
-    pub(crate) fn try_send_with(&self, now: Moment, record: &Record<'_>, extras: Extras<'_>) -> Result<(), TrySendError> {
-        self.refuse_at_once(record).map_err(TrySendError::Failed)?;
+    /// A `try_send` for a few consecutive records. It loads the metadata once, and keeps the client locked while records join a batch
+    /// that is not full. Drop it before any other call to the producer.
+    pub(crate) fn burst(&self) -> impl FnMut(Moment, &Record<'_>, Extras<'_>) -> Result<(), TrySendError> {
         let snapshot = self.shared.cell.load();
-        let Some(view) = known_topic(&snapshot, record) else { return Err(TrySendError::WouldBlock(BlockedOn::Metadata)) };
-        match self.append(now, now, record, extras, view, None).map_err(TrySendError::Failed)? {
-            None => Ok(()),
-            Some(_) => Err(TrySendError::WouldBlock(BlockedOn::Memory)),
+        let mut appender = Appender::new(&self.shared);
+        move |now, record, extras| {
+            self.refuse_at_once(record).map_err(TrySendError::Failed)?;
+            let Some(view) = known_topic(&snapshot, record) else { return Err(TrySendError::WouldBlock(BlockedOn::Metadata)) };
+            match appender.append(now, now, record, extras, view, None).map_err(TrySendError::Failed)? {
+                None => Ok(()),
+                Some(_) => Err(TrySendError::WouldBlock(BlockedOn::Memory)),
+            }
         }
     }
 
@@ -174,11 +177,12 @@ impl Producer {
             Some(view) => view,
             None => self.blocked(BlockedOn::Metadata, called_at, self.wait_for_topic(record, deadline).await)?,
         };
-        let Some(bytes) = self.append(called_at, self.shared.clock.now(), record, extras, &view, None)? else { return Ok(()) };
+        let append = |granted| Appender::new(&self.shared).append(called_at, self.shared.clock.now(), record, extras, &view, granted);
+        let Some(bytes) = append(None)? else { return Ok(()) };
         let waiting_since = self.shared.clock.now();
         let granted = self.blocked(BlockedOn::Memory, waiting_since, self.wait_for_memory(bytes, deadline).await)?;
         // With memory granted, an append fails only if the client is closing. Unused memory may go to the next waiter.
-        let appended = self.append(called_at, self.shared.clock.now(), record, extras, &view, Some(granted));
+        let appended = append(Some(granted));
         self.shared.memory_granted.notify_waiters();
         appended.map(|_| ())
     }
@@ -208,55 +212,6 @@ impl Producer {
     /// The record's topic, if the current snapshot has it with enough partitions.
     fn known_topic(&self, record: &Record<'_>) -> Option<Arc<TopicView>> {
         known_topic(&self.shared.cell.load(), record).cloned()
-    }
-
-    /// Appends the record, or returns `Some(bytes)` if a new batch needs that much memory and it is unavailable. `sent_at` is when `send`
-    /// was called; the batch's age counts from `now`.
-    fn append(
-        &self,
-        sent_at: Moment,
-        now: Moment,
-        record: &Record<'_>,
-        extras: Extras<'_>,
-        view: &TopicView,
-        granted_bytes: Option<usize>,
-    ) -> Result<Option<usize>, Failure> {
-        let bytes_max = single_record_bytes_max_with(record.key, record.value, extras);
-        let keyed = record.key.filter(|_| record.partition.is_none());
-        // Hash before taking the lock, so that other senders need not wait.
-        let by_key = keyed.map(|key| partition_of_key(key, view.partition_count()));
-        let mut core = self.shared.core();
-        if core.is_closing() {
-            // Checked under the lock, so that nothing is appended after the driver's last pass.
-            return Err(failure::used_after_close());
-        }
-        if bytes_max > core.config().request_bytes_max {
-            return Err(failure::larger_than_request(bytes_max, core.config().request_bytes_max));
-        }
-        if bytes_max > core.config().buffer_bytes {
-            return Err(failure::larger_than_buffer(bytes_max));
-        }
-        let append = Append {
-            topic: record.topic,
-            partition: record.partition.or(by_key.filter(|_| !core.config().ignore_keys)),
-            key: record.key,
-            value: record.value,
-            timestamp_ms: record.timestamp_ms,
-            tag: RecordTag { mark: record.mark, number: record.number, sent_at },
-        };
-        let appended = core.append_with(&append, extras, view, granted_bytes, now);
-        let total_bytes = core.memory_bytes().0;
-        drop(core);
-        match appended {
-            Appended::Done { wake } => {
-                if wake {
-                    self.shared.wake();
-                }
-                Ok(None)
-            }
-            Appended::NeedsMemory { bytes } if bytes > total_bytes => Err(failure::more_than_buffer(bytes, total_bytes)),
-            Appended::NeedsMemory { bytes } => Ok(Some(bytes)),
-        }
     }
 
     /// Java: `waitOnMetadata`. Requests another update after each one that lacks the topic.
