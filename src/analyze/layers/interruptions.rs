@@ -22,7 +22,7 @@ struct OfApp {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Interruptions {
     apps: BTreeMap<String, OfApp>,
-    room: Room<1_000_000>,
+    pub(super) room: Room<1_000_000>,
 }
 
 impl Interruptions {

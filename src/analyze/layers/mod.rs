@@ -174,8 +174,16 @@ impl Layers {
 
     /// The number of observations dropped at the limits. If there are any, stages may be missing.
     pub(crate) fn not_kept(&self) -> u64 {
-        self.log.room.refused + self.quorum.room.refused + self.caches.room.refused + self.clients.room.refused + self.ends.room.refused
+        let cluster = self.log.room.refused + self.quorum.room.refused + self.caches.room.refused + self.ends.room.refused;
+        cluster + self.clients.room.refused + self.interruptions.room.refused
     }
+}
+
+#[test]
+fn interruptions_beyond_the_limit_count_as_dropped() {
+    let mut layers = Layers::default();
+    layers.interruptions.room.refused = 2;
+    assert_eq!(layers.not_kept(), 2);
 }
 
 #[cfg(test)]
