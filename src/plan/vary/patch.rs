@@ -57,7 +57,7 @@ fn set_in(rules: &'static Table, table: &mut dyn TableLike, path: &[Segment], va
         Kind::Config { .. } if !rest.is_empty() => {
             // Property names contain dots, and may be quoted or not.
             let property = rest.iter().map(Segment::text).collect::<Vec<_>>().join(".");
-            let scope = scope_of(rules, table).filter(|_| aliases == Aliases::Remove);
+            let scope = scope_of(rules, key.name, table).filter(|_| aliases == Aliases::Remove);
             let properties = below(table, key.name)?;
             if let Some(scope) = scope {
                 let name = scope.canonical(&property, "").0;
@@ -76,11 +76,11 @@ fn set_in(rules: &'static Table, table: &mut dyn TableLike, path: &[Segment], va
     }
 }
 
-/// Which names mean the same property in this section. Environment variables have only one spelling.
-fn scope_of(rules: &Table, section: &dyn TableLike) -> Option<Scope> {
+/// Which names mean the same property under this key. Environment variables and headers have only one spelling.
+fn scope_of(rules: &Table, key: &str, section: &dyn TableLike) -> Option<Scope> {
     let engine = section.get("engine").and_then(Item::as_str).and_then(|name| EngineKind::of_name(&name.to_lowercase()));
     match rules.id {
-        "apps" => None,
+        _ if matches!(key, "env" | "headers") => None,
         "producers" => Some(Scope::Producer(engine.unwrap_or(EngineKind::Native))),
         "consumer-groups" => Some(Scope::Consumer(engine.unwrap_or(EngineKind::Librdkafka))),
         // Brokers and topics have the same spellings.
@@ -289,6 +289,19 @@ repeat = { times = 2, steps = [{ at = "0s", start = { broker = 2 } }] }
         ];
         for (path, value, expected) in rows {
             assert_eq!(changed(path, value), expected, "{path}={value}");
+        }
+    }
+
+    #[test]
+    fn variables_and_headers_have_no_aliases() {
+        let plan = "apps = [{ env = { FOO = 'a' } }]\ncheck = [{ env = { FOO = 'a' } }]\n\
+                    producers = [{ record = { headers = { FOO = 'a' } } }]";
+        for table in ["apps.0.env", "check.0.env", "producers.0.record.headers"] {
+            let mut document: DocumentMut = plan.parse().unwrap();
+            let path = path::read(&format!("{table}.KAFKA_FOO")).unwrap();
+            set(&mut document, &path, &value::list("b").unwrap()[0], Aliases::Remove).unwrap();
+            let text = document.to_string();
+            assert_eq!((text.matches(" FOO = 'a'").count(), text.matches("KAFKA_FOO").count()), (3, 1), "{text}");
         }
     }
 
