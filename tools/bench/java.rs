@@ -51,11 +51,12 @@ times
 
 /// Runs it.
 pub(crate) async fn run(job: Job<'_>) -> anyhow::Result<Measured> {
-    let label = format!("io.kafka-chaos.run={}", job.cluster.run_id());
+    let label = format!("io.kafka-chaos.run={}", job.destination.run_id);
     let mut command = Command::new("docker");
     command.args(["run", "--rm", "--network", "host", "--label", &label]);
+    command.args(job.destination.core.map(|core| format!("--cpuset-cpus={core}")));
     command.args(["-e", &format!("KAFKA_HEAP_OPTS={HEAP}"), "-e", &format!("KAFKA_JVM_PERFORMANCE_OPTS={COLLECTOR}")]);
-    command.args(["--entrypoint", "sh", job.cluster.image(), "-c", &format!("{WRITE_RECORD}{RUN_TOOL}"), "sh"]);
+    command.args(["--entrypoint", "sh", job.destination.image, "-c", &format!("{WRITE_RECORD}{RUN_TOOL}"), "sh"]);
     command.args([&job.record_bytes.to_string(), RECORD_FILE]);
     command.args(["--topic", job.topic, "--num-records", &job.records.to_string()]);
     command.args([
@@ -65,13 +66,13 @@ pub(crate) async fn run(job: Job<'_>) -> anyhow::Result<Measured> {
         &job.rate.map_or_else(|| "-1".to_owned(), |rate| rate.to_string()),
         "--producer-props",
     ]);
-    command.arg(format!("bootstrap.servers={}", job.cluster.bootstrap()));
+    command.arg(format!("bootstrap.servers={}", job.destination.bootstrap));
     command.args(job.setting.properties(Subject::Java));
     let output = command.stdin(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true).output().await.context("cannot run docker")?;
     let text = String::from_utf8_lossy(&output.stdout);
     let errors = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "ProducerPerformance ended with {}:\n{text}{errors}", output.status);
-    let version = job.cluster.image().rsplit_once(':').map_or("unknown", |(_, version)| version);
+    let version = job.destination.image.rsplit_once(':').map_or("unknown", |(_, version)| version);
     read(&text, version).with_context(|| format!("cannot parse the output of ProducerPerformance:\n{text}"))
 }
 

@@ -9,6 +9,8 @@ mod cluster;
 #[cfg(test)]
 #[path = "../documented.rs"]
 mod documented;
+#[path = "../../tests/support/fake_broker/mod.rs"]
+mod fake_broker;
 mod java;
 #[cfg(feature = "librdkafka")]
 mod librdkafka;
@@ -24,6 +26,7 @@ mod replay;
 #[path = "../run.rs"]
 mod run;
 mod scale;
+mod sink;
 #[path = "../source.rs"]
 mod source;
 #[path = "../stats.rs"]
@@ -47,6 +50,7 @@ use crate::measured::Measured;
 use crate::micro::MicroArgs;
 use crate::paired::PairedArgs;
 use crate::scale::ScaleArgs;
+use crate::sink::{CaseArgs, SinkArgs};
 
 /// Paired measurements of producers; `make bench` runs them all.
 #[derive(Debug, Parser)]
@@ -73,6 +77,14 @@ enum Command {
     Many(ManyArgs),
     /// CPU time and memory of `chaos run` as its plan grows; writes scale.csv
     Scale(ScaleArgs),
+    /// Measures each client on one core against a sink, beside the floor; writes sink.csv
+    Sink(SinkArgs),
+    /// Runs the sink until it is killed; prints its listeners
+    SinkServer,
+    /// Measures the engine of `chaos run` against a sink; prints one line of JSON
+    Generator(CaseArgs),
+    /// Measures the floor in the same way
+    Floor(CaseArgs),
     /// Started by `chaos run` during `scale`
     #[command(hide = true)]
     Worker { number: u32 },
@@ -97,6 +109,10 @@ fn main() -> anyhow::Result<()> {
         Command::Micro(args) => micro::run(&args),
         Command::Many(args) => conduct(async { many::run(&args, &mut std::io::stdout()).await }),
         Command::Scale(args) => conduct(async { scale::run(&args, &mut std::io::stdout()).await }),
+        Command::Sink(args) => conduct(async { sink::run(&args, &mut std::io::stdout()).await }),
+        Command::SinkServer => conduct(async { sink::server::run(&mut std::io::stdout()).await }),
+        Command::Generator(args) => print(&sink::generator::run(&args)?),
+        Command::Floor(args) => print(&sink::floor::run(&args)?),
         Command::Worker { number } => replay::serve(number),
         Command::Page { out } => page::write(&out),
         Command::Paired(args) => conduct(async { paired::run(&args, &mut std::io::stdout()).await }),

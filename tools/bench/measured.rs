@@ -50,11 +50,16 @@ impl Latency {
 impl Measured {
     /// Adds what the operating system says of this process. To be called when its work is done.
     pub(crate) fn with_own_usage(mut self) -> Self {
-        let cpu = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime);
-        self.cpu_seconds = Some(cpu.tv_sec as f64 + cpu.tv_nsec as f64 / 1e9);
+        self.cpu_seconds = Some(own_cpu_seconds());
         self.memory_bytes_max = own_status("VmHWM:").map(|kib| kib * 1_024);
         self
     }
+}
+
+/// User and system time of this process so far.
+pub(crate) fn own_cpu_seconds() -> f64 {
+    let cpu = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime);
+    cpu.tv_sec as f64 + cpu.tv_nsec as f64 / 1e9
 }
 
 /// Threads of this process now.

@@ -75,7 +75,7 @@ fn group_of(load: &LoadArgs) -> anyhow::Result<kafka_chaos::plan::model::Produce
     checked.plan.producers.into_iter().next().context("a plan with one group has one")
 }
 
-fn bootstrap(text: &str) -> anyhow::Result<Vec<HostPort>> {
+pub(crate) fn bootstrap(text: &str) -> anyhow::Result<Vec<HostPort>> {
     let address = |text: &str| {
         let (host, port) = text.rsplit_once(':').with_context(|| format!("`{text}` is not HOST:PORT"))?;
         Ok(HostPort::new(host, port.parse().with_context(|| format!("`{text}`: bad port"))?))

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::cluster::BenchCluster;
 use crate::measured::Measured;
 use crate::stats::Spread;
-use crate::subject::{self, Job, Setting, Subject};
+use crate::subject::{self, Destination, Job, Setting, Subject};
 
 /// The file of the runs.
 pub(crate) const FILE: &str = "producers.csv";
@@ -162,7 +162,8 @@ async fn measure(
     records: u64,
 ) -> anyhow::Result<Measured> {
     let topic = cluster.fresh_topic().await?;
-    let job = Job { cluster, topic: topic.as_str(), records, record_bytes: args.record_bytes, setting, rate };
+    let destination = Destination { bootstrap: &cluster.bootstrap(), image: cluster.image(), run_id: cluster.run_id(), core: None };
+    let job = Job { destination, topic: topic.as_str(), records, record_bytes: args.record_bytes, setting, rate };
     let measured = subject::measure(subject, job).await?;
     cluster.delete_topic(topic).await?;
     Ok(measured)
@@ -170,7 +171,7 @@ async fn measure(
 
 /// Each round begins with another subject, and every other cycle of rounds goes backwards, so that nobody always follows the same
 /// one.
-fn order(subjects: &[Subject], round: u32) -> Vec<Subject> {
+pub(crate) fn order<T: Clone>(subjects: &[T], round: u32) -> Vec<T> {
     let mut order = subjects.to_vec();
     let count = order.len().max(1);
     let turn = round.saturating_sub(1) as usize;

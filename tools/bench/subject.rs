@@ -1,5 +1,6 @@
 //! Who is measured, with which properties, and how its process is started.
 
+use std::ffi::OsStr;
 use std::path::Path;
 use std::process::Stdio;
 
@@ -7,7 +8,6 @@ use anyhow::{Context, bail, ensure};
 use clap::ValueEnum;
 use tokio::process::Command;
 
-use crate::cluster::BenchCluster;
 use crate::java;
 use crate::measured::Measured;
 
@@ -115,10 +115,22 @@ impl Setting {
     }
 }
 
+/// A cluster or the sink, and where its clients run.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Destination<'a> {
+    /// Listeners, comma-separated.
+    pub(crate) bootstrap: &'a str,
+    /// The image that has Kafka's tools, and the run ID that labels its container.
+    pub(crate) image: &'a str,
+    pub(crate) run_id: &'a str,
+    /// The only core that the client may use.
+    pub(crate) core: Option<u32>,
+}
+
 /// One run to make.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Job<'a> {
-    pub(crate) cluster: &'a BenchCluster,
+    pub(crate) destination: Destination<'a>,
     pub(crate) topic: &'a str,
     pub(crate) records: u64,
     pub(crate) record_bytes: u64,
@@ -144,16 +156,31 @@ async fn run_process(subject: Subject, job: Job<'_>) -> anyhow::Result<Measured>
     }
     let is_go = subject == Subject::FranzGo;
     ensure!(!is_go || Path::new(FRANZ_GO).exists(), "franz-go is not built: run examples/build franz-go-bench");
-    let mut command = Command::new(if is_go { FRANZ_GO.into() } else { std::env::current_exe()? });
+    let mut command = command_on(job.destination.core, if is_go { FRANZ_GO.into() } else { std::env::current_exe()? });
     command.args((!is_go).then(|| subject.name())).args(job.rate.map(|rate| format!("--rate={rate}")));
-    command.args(["--bootstrap", &job.cluster.bootstrap(), "--topic", job.topic]);
+    command.args(["--bootstrap", job.destination.bootstrap, "--topic", job.topic]);
     command.args(["--records", &job.records.to_string(), "--record-bytes", &job.record_bytes.to_string()]);
     for property in job.setting.properties(subject) {
         command.args(["--set", &property]);
     }
-    let output = command.stdin(Stdio::null()).stderr(Stdio::inherit()).kill_on_drop(true).output().await?;
-    ensure!(output.status.success(), "{} ended with {}", subject.name(), output.status);
-    serde_json::from_slice(&output.stdout).with_context(|| format!("{} printed no results", subject.name()))
+    results_of(subject.name(), command).await
+}
+
+/// A command whose process is killed when it is dropped. With `core`, it runs only there.
+pub(crate) fn command_on(core: Option<u32>, program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(if core.is_some() { OsStr::new("taskset") } else { program.as_ref() });
+    if let Some(core) = core {
+        command.args(["-c", &core.to_string()]).arg(program);
+    }
+    command.stdin(Stdio::null()).kill_on_drop(true);
+    command
+}
+
+/// Runs a process that prints its measurement.
+pub(crate) async fn results_of(name: &str, mut command: Command) -> anyhow::Result<Measured> {
+    let output = command.stdout(Stdio::piped()).spawn()?.wait_with_output().await?;
+    ensure!(output.status.success(), "{name} ended with {}", output.status);
+    serde_json::from_slice(&output.stdout).with_context(|| format!("{name} printed no results"))
 }
 
 #[cfg(test)]

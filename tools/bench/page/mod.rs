@@ -5,6 +5,7 @@ mod many;
 mod micro;
 mod producers;
 mod scale;
+mod sink;
 mod snapshot;
 
 use std::fmt::Write;
@@ -31,6 +32,7 @@ struct Section {
 pub(crate) fn write(folder: &Path) -> anyhow::Result<()> {
     let about = About::read(folder)?;
     let sections = [
+        sink::section(folder)?,
         producers::section(folder)?,
         many::section(folder, &about)?,
         scale::section(folder)?,
@@ -124,7 +126,7 @@ mod tests {
         write(folder.path()).unwrap();
         let page = fs::read_to_string(folder.path().join("README.md")).unwrap();
         let bars = page.lines().filter(|line| line.ends_with("| - | not measured |")).count();
-        assert_eq!(bars, 23, "every bar is shown:\n{page}");
+        assert_eq!(bars, 28, "every bar is shown:\n{page}");
         assert!(!page.contains("| met |"), "{page}");
     }
 }

@@ -1,0 +1,111 @@
+//! The generator as `chaos run` starts it: the native engine with the audit's ledger, and a thread that stores and analyses its events.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow};
+use kafka_chaos::audit::Ledger;
+use kafka_chaos::audit::ledger::RECORDS_MAX;
+use kafka_chaos::clock::Clock;
+use kafka_chaos::engine::generator::Generator;
+use kafka_chaos::engine::native::NativeEngine;
+use kafka_chaos::engine::{Engine, EngineContext};
+use kafka_chaos::kafka::net::security::Security;
+use kafka_chaos::plan::model::ProducerGroup;
+use kafka_chaos::record::fact::{Fact, Totals};
+use kafka_chaos::record::folder::RunFolder;
+use kafka_chaos::record::sink::{self, FactSource};
+use kafka_chaos::report::results::Results;
+
+use super::{Case, CaseArgs, RECORD_BYTES, TOPIC, WARM_UP};
+use crate::measured::{Measured, own_cpu_seconds};
+use crate::native::bootstrap;
+use crate::subject::Subject;
+
+const DRAIN: Duration = Duration::from_secs(10);
+
+pub(crate) fn run(args: &CaseArgs) -> anyhow::Result<Measured> {
+    let (warm_up, duration) = args.case.durations();
+    tokio::runtime::Runtime::new()?.block_on(measure(&group_of(args.case)?, &args.bootstrap, warm_up, duration))
+}
+
+fn group_of(case: Case) -> anyhow::Result<ProducerGroup> {
+    let (load, keys) = match case {
+        Case::Large | Case::Small => ("rate = 'max'".to_owned(), ""),
+        Case::Many => (format!("count = {}\nrate = '1/s'\nramp = '{}s'", Case::MANY_PRODUCERS, WARM_UP.as_secs() / 2), ", keys = 1000"),
+    };
+    let setting = case.setting();
+    let properties = setting.shared_properties().into_iter().chain(setting.own_properties(Subject::Native).iter().copied());
+    let config: String = properties.map(|(name, value)| format!("'{name}' = '{value}'\n")).collect();
+    let text = format!(
+        "name = 'bench'\ntopic = [{{ name = '{TOPIC}', partitions = 6, replication = 1 }}]\n\
+         [[producers]]\nname = 'chaos'\ntopics = ['{TOPIC}']\n{load}\nrecord = {{ size = '{RECORD_BYTES} B'{keys} }}\n\
+         [producers.config]\n{config}"
+    );
+    let checked = kafka_chaos::plan::parse("bench", &text).map_err(|problems| anyhow!("{}", problems.render(false)))?;
+    checked.plan.producers.into_iter().next().context("the plan has no producers")
+}
+
+/// Records in flight at the end are not counted, and neither is the drain's time.
+async fn measure(group: &ProducerGroup, listeners: &str, warm_up: Duration, duration: Duration) -> anyhow::Result<Measured> {
+    let clock = Clock::real();
+    let load_start = clock.now();
+    let steady = load_start + warm_up;
+    let (facts, source) = sink::channel(steady, 0, sink::CAPACITY);
+    let measured_seconds = 0..duration.as_secs().cast_signed();
+    let recording = std::thread::spawn(move || record(source, measured_seconds));
+    let context = EngineContext {
+        clock: clock.clone(),
+        bootstrap: bootstrap(listeners)?,
+        security: Security::plaintext(),
+        load_start,
+        steady,
+        seed: 1,
+        facts,
+        ledger: Arc::new(Ledger::new(RECORDS_MAX)),
+        worker: 0,
+        generator: Arc::new(Generator::new()),
+    };
+    let handle = NativeEngine.start(group, &context).await?;
+    tokio::time::sleep_until(clock.instant_of(steady)).await;
+    let cpu_before = own_cpu_seconds();
+    tokio::time::sleep_until(clock.instant_of(steady + duration)).await;
+    let cpu_seconds = own_cpu_seconds() - cpu_before;
+    handle.finish(DRAIN).await;
+    drop(context);
+    let totals = tokio::task::spawn_blocking(|| recording.join()).await?.map_err(|_| anyhow!("the recording thread panicked"))??;
+    Ok(Measured {
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        records: totals.ok,
+        failed: totals.failed + totals.indeterminate,
+        seconds: duration.as_secs_f64(),
+        cpu_seconds: Some(cpu_seconds),
+        ..Measured::default()
+    })
+}
+
+/// Stores and analyses all events, and returns the sum of these seconds.
+fn record(mut source: FactSource, seconds: std::ops::Range<i64>) -> anyhow::Result<Totals> {
+    let folder = tempfile::tempdir()?;
+    let mut results = Results::create(RunFolder::exactly(folder.path())?)?;
+    let mut totals = Totals::default();
+    tokio::runtime::Builder::new_current_thread().build()?.block_on(async {
+        while let Some(event) = source.next().await {
+            results.write(&event)?;
+            match &event.fact {
+                Fact::Second(second) if seconds.contains(&second.second) => totals.add(&second.counts),
+                Fact::FactsLost { count } => anyhow::bail!("{count} events were dropped"),
+                _ => {}
+            }
+        }
+        Ok(totals)
+    })
+}
+
+#[tokio::test]
+async fn the_sink_acknowledges_the_records_of_the_engine() {
+    assert_eq!(group_of(Case::Many).unwrap().count, Case::MANY_PRODUCERS);
+    let listeners = super::server::start().unwrap();
+    let measured = measure(&group_of(Case::Small).unwrap(), &listeners, Duration::ZERO, Duration::from_secs(2)).await.unwrap();
+    assert!(measured.records > 0 && measured.failed == 0, "{measured:?}");
+}

@@ -1,0 +1,239 @@
+//! Measures the generator without brokers. The sink runs on core 1, and each client in turn on core 0, beside a floor that does only the
+//! unavoidable work.
+
+pub(crate) mod floor;
+pub(crate) mod generator;
+pub(crate) mod server;
+
+use std::io::Write;
+use std::path::PathBuf;
+use std::process::Stdio;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use clap::{Args, ValueEnum};
+use kafka_chaos::clock::Clock;
+use kafka_chaos::cluster::{RunId, image};
+use serde::{Deserialize, Serialize};
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::process::Child;
+
+use crate::measured::Measured;
+use crate::paired::order;
+use crate::plan_run::write_rows;
+use crate::stats::Spread;
+use crate::subject::{self, Destination, Job, Setting, Subject, command_on};
+
+pub(crate) const FILE: &str = "sink.csv";
+
+const CLIENT_CORE: u32 = 0;
+const SINK_CORE: u32 = 1;
+const TOPIC: &str = "bench";
+const RECORD_BYTES: u64 = 100;
+
+/// The time for connecting, which is not measured. Many producers start within its first half.
+const WARM_UP: Duration = Duration::from_secs(4);
+
+#[derive(Args, Clone, Debug)]
+pub(crate) struct SinkArgs {
+    /// Rounds
+    #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..))]
+    rounds: u32,
+    /// The loads to measure [default: all]
+    #[arg(long, value_delimiter = ',', value_name = "CASE,...")]
+    cases: Vec<Case>,
+    /// Clients to measure; with many producers, only chaos and the floor run [default: all]
+    #[arg(long, value_delimiter = ',', value_name = "CLIENT,...")]
+    clients: Vec<Client>,
+    /// Records per run of librdkafka, franz-go and Java
+    #[arg(long, value_name = "N", default_value_t = 10_000_000, value_parser = clap::value_parser!(u64).range(1..))]
+    records: u64,
+    /// Kafka's version, for the Java client
+    #[arg(long, value_name = "VERSION", default_value = "4.3.0")]
+    kafka: String,
+    /// Results directory
+    #[arg(long, value_name = "DIR", default_value = "results/bench")]
+    out: PathBuf,
+}
+
+/// The load of the generator's or the floor's process.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct CaseArgs {
+    /// The sink's listeners, comma-separated
+    #[arg(long, value_name = "HOST:PORT,...")]
+    bootstrap: String,
+    /// The load
+    #[arg(long)]
+    case: Case,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Case {
+    /// One producer at its maximum rate, with 1 MB batches
+    Large,
+    /// The same with 16 KiB batches
+    Small,
+    /// 4,000 producers at one keyed record per second each
+    Many,
+}
+
+impl Case {
+    const MANY_PRODUCERS: u32 = 4_000;
+
+    fn setting(self) -> Setting {
+        match self {
+            Self::Large => Setting::Same,
+            Self::Small => Setting::Small,
+            Self::Many => Setting::Defaults,
+        }
+    }
+
+    /// The warm-up, and the measured time after it.
+    fn durations(self) -> (Duration, Duration) {
+        match self {
+            Self::Large | Self::Small => (Duration::ZERO, Duration::from_secs(3)),
+            Self::Many => (WARM_UP, Duration::from_secs(8)),
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Client {
+    Chaos,
+    Floor,
+    Librdkafka,
+    FranzGo,
+    Java,
+}
+
+impl Client {
+    fn peer(self) -> Option<Subject> {
+        match self {
+            Self::Chaos | Self::Floor => None,
+            Self::Librdkafka => Some(Subject::Librdkafka),
+            Self::FranzGo => Some(Subject::FranzGo),
+            Self::Java => Some(Subject::Java),
+        }
+    }
+}
+
+/// The name on the command line and in the file.
+pub(crate) fn name(value: &impl ValueEnum) -> String {
+    value.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Row {
+    pub(crate) case: Case,
+    pub(crate) round: u32,
+    pub(crate) client: Client,
+    pub(crate) version: String,
+    pub(crate) records_per_second: f64,
+    pub(crate) cpu_ns_per_record: Option<f64>,
+}
+
+/// The throughput of chaos over that of each round's fastest peer. Rounds that lack a peer are left out.
+pub(crate) fn speedup(rows: &[Row], case: Case) -> Option<Spread> {
+    per_round(rows, case, |find| {
+        let peers = [Client::Librdkafka, Client::FranzGo, Client::Java].map(|peer| Some(find(peer)?.records_per_second));
+        let fastest = peers.into_iter().try_fold(0.0, |fastest: f64, rate| Some(fastest.max(rate?)))?;
+        Some(find(Client::Chaos)?.records_per_second / fastest)
+    })
+}
+
+/// The CPU time per record of chaos over that of the floor.
+pub(crate) fn overhead(rows: &[Row], case: Case) -> Option<Spread> {
+    per_round(rows, case, |find| Some(find(Client::Chaos)?.cpu_ns_per_record? / find(Client::Floor)?.cpu_ns_per_record?))
+}
+
+fn per_round<'a>(rows: &'a [Row], case: Case, ratio: impl Fn(&dyn Fn(Client) -> Option<&'a Row>) -> Option<f64>) -> Option<Spread> {
+    let find = |round, client| rows.iter().find(|row| (row.case, row.round, row.client) == (case, round, client));
+    let rounds = rows.iter().map(|row| row.round).max()?;
+    Spread::of((1..=rounds).filter_map(|round| ratio(&|client| find(round, client))))
+}
+
+/// The file is complete after each run.
+pub(crate) async fn run(args: &SinkArgs, out: &mut impl Write) -> anyhow::Result<()> {
+    ensure!(std::thread::available_parallelism()?.get() > 1, "the sink needs a core of its own");
+    std::fs::create_dir_all(&args.out)?;
+    let cases = if args.cases.is_empty() { Case::value_variants() } else { &args.cases };
+    let clients = if args.clients.is_empty() { Client::value_variants() } else { &args.clients };
+    let (_sink, bootstrap) = start_sink().await?;
+    let image = if clients.contains(&Client::Java) { local_image(&args.kafka).await? } else { String::new() };
+    let run_id = RunId::fresh(&Clock::real());
+    let destination = Destination { bootstrap: &bootstrap, image: &image, run_id: run_id.as_str(), core: Some(CLIENT_CORE) };
+    let mut rows = Vec::new();
+    for round in 1..=args.rounds {
+        for &case in cases {
+            for client in order(clients, round).into_iter().filter(|client| case != Case::Many || client.peer().is_none()) {
+                let measured = measure(client, case, destination, args.records).await?;
+                let records = measured.records as f64;
+                let cpu_ns_per_record = measured.cpu_seconds.map(|seconds| seconds * 1e9 / records);
+                let records_per_second = records / measured.seconds;
+                let row = Row { case, round, client, version: measured.version, records_per_second, cpu_ns_per_record };
+                writeln!(out, "{}", serde_json::to_string(&row)?)?;
+                rows.push(row);
+                write_rows(&args.out.join(FILE), &rows)?;
+            }
+        }
+    }
+    for &case in cases {
+        for (what, ratio) in [("records/s, chaos / fastest peer", speedup(&rows, case)), ("CPU, chaos / floor", overhead(&rows, case))] {
+            let Some(Spread { min, median, max, .. }) = ratio else { continue };
+            writeln!(out, "{}: {what}: {median:.2} ({min:.2} to {max:.2})", name(&case))?;
+        }
+    }
+    Ok(())
+}
+
+async fn measure(client: Client, case: Case, destination: Destination<'_>, records: u64) -> anyhow::Result<Measured> {
+    if let Some(peer) = client.peer() {
+        let job = Job { destination, topic: TOPIC, records, record_bytes: RECORD_BYTES, setting: case.setting(), rate: None };
+        return subject::measure(peer, job).await;
+    }
+    let mut command = command_on(destination.core, std::env::current_exe()?);
+    command.arg(if client == Client::Floor { "floor" } else { "generator" });
+    command.args(["--bootstrap", destination.bootstrap, "--case", &name(&case)]);
+    let measured = subject::results_of(&name(&client), command).await?;
+    ensure!(measured.records > 0 && measured.failed == 0, "{}: {} records were not acknowledged", name(&client), measured.failed);
+    Ok(measured)
+}
+
+/// Returns the process, which ends when it is dropped, and its listeners.
+async fn start_sink() -> anyhow::Result<(Child, String)> {
+    let mut command = command_on(Some(SINK_CORE), std::env::current_exe()?);
+    let mut sink = command.arg("sink-server").stdout(Stdio::piped()).spawn().context("cannot run taskset")?;
+    let output = sink.stdout.take().context("the sink has no output")?;
+    let listeners = BufReader::new(output).lines().next_line().await?.context("the sink did not start")?;
+    Ok((sink, listeners))
+}
+
+async fn local_image(kafka: &str) -> anyhow::Result<String> {
+    for image in image::candidates(kafka) {
+        let inspected = command_on(None, "docker").args(["image", "inspect", &image]).output().await.context("cannot run docker")?;
+        if inspected.status.success() {
+            return Ok(image);
+        }
+    }
+    anyhow::bail!("there is no image of Kafka {kafka} for the Java client; run `make setup`")
+}
+
+#[test]
+fn ratios_are_taken_within_a_round_and_against_its_fastest_peer() {
+    let row = |round, client, records_per_second: f64| Row {
+        case: Case::Large,
+        round,
+        client,
+        version: String::new(),
+        records_per_second,
+        cpu_ns_per_record: Some(1e3 / records_per_second),
+    };
+    let complete = Client::value_variants().iter().zip([8.0, 16.0, 1.0, 2.0, 0.5]).map(|(client, rate)| row(1, *client, rate));
+    let rows: Vec<Row> = complete.chain([row(2, Client::Chaos, 9.0), row(2, Client::Java, 1.0)]).collect();
+    let summary = |spread: Option<Spread>| spread.map(|spread| (spread.median, spread.count));
+    assert_eq!(summary(speedup(&rows, Case::Large)), Some((4.0, 1)));
+    assert_eq!(summary(overhead(&rows, Case::Large)), Some((2.0, 1)));
+    assert_eq!(speedup(&rows, Case::Small), None);
+}
