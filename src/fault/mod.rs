@@ -1,9 +1,9 @@
 //! Runs steps: schedules them, resolves their targets, confirms their effects and undoes them.
 //!
 //! ```text
-//! plan's steps -> schedule (pure) -> lookup + target (who is that now?) -> inject -> observe (background) -> Observer
-//!                                                                            |
-//!                                                                          guard (heals what is still in force)
+//! plan's steps -> schedule (pure) -> lookup + target (the current nodes) -> inject -> observe (background) -> Observer
+//!                                                                             |
+//!                                                                           guard (undoes active faults)
 //! ```
 //!
 //! A step fails if it changes nothing or its effect cannot be observed. `step` implements the kinds of steps, and `run` calls this module

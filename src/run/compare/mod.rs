@@ -1,8 +1,8 @@
 //! Runs a comparison: several variants of one plan, each repeated, in an order that spreads machine drift evenly over them.
 //!
 //! ```text
-//! plan::vary (cells) -> manifest (order) -> folder (new or resumed) -> series -> run_at, once per run
-//!                                                                         \-> state: what is finished, what is set aside
+//! plan::vary (variants) -> manifest (order) -> folder (new or resumed) -> series -> run_at, once per run
+//!                                                                            \-> state: finished and unusable runs
 //! folders of runs -> load -> analyze::compare::model
 //! ```
 //!

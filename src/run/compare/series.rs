@@ -1,7 +1,7 @@
 //! Executes a comparison's remaining runs sequentially, in the manifest's order.
 //!
 //! ```text
-//! cluster up (once, if it can be shared) -> for each run: whole again -> run -> one line -> cluster down
+//! start the cluster (once, if it can be shared) -> for each run: restore it, run, print the result -> remove the cluster
 //! ```
 //!
 //! A run that ends with an error is retried once on a new cluster. If that fails too, the comparison stops and can be resumed.
