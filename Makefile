@@ -25,6 +25,8 @@ CRITERION_FLAGS ?= --warm-up-time 1 --measurement-time 3 --sample-size 50 --nopl
 CARGO_FEATURES ?= --all-features
 FEATURES := $(or $(CARGO_FEATURES),--no-default-features)
 FUZZ_SECONDS ?= 60
+# The default of --worker-image in the binary of "make dist".
+WORKER_IMAGE ?=
 
 # A fresh shell may not have the toolchain on its path yet.
 export PATH := $(PATH):$(or $(CARGO_HOME),$(HOME)/.cargo)/bin
@@ -56,7 +58,8 @@ RESULTS_REPEAT ?= 6
 RESULTS_WORK ?= $(TARGET)/results
 
 BASH_SCRIPTS := scripts/optimise-library scripts/clippy-and-compile .ci/run scripts/setup scripts/kubernetes \
-  scripts/api scripts/bench-hunt scripts/compat images/kafka/build clients/java/build examples/build
+  scripts/action scripts/api scripts/bench-hunt scripts/compat scripts/dist scripts/same-features \
+  images/kafka/build clients/java/build examples/build
 SH_SCRIPTS := clients/java/run $(addprefix images/kafka/root/, etc/kafka/docker/run \
   $(addprefix opt/kafka/bin/, kafka-run-class.sh log-options make-class-archive tool))
 
@@ -157,9 +160,8 @@ build: c-toolchain ## build the release binary
 	cargo build --release $(LOCKED) $(FEATURES)
 
 .PHONY: dist
-dist: build ## pack the release binary and its licences into target/dist
-	mkdir -p $(TARGET)/dist
-	tar -czf "$(TARGET)/dist/$$($(CHAOS) --version | tr ' ' -)-$$(uname -m)-linux.tar.gz" LICENSE-APACHE LICENSE-MIT -C $(dir $(CHAOS)) chaos
+dist: c-toolchain ## pack a static binary and its licences into target/dist; needs musl-gcc
+	CHAOS_DEFAULT_WORKER_IMAGE='$(WORKER_IMAGE)' scripts/dist $(TARGET)
 
 .PHONY: bench
 bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka and franz-go; rewrites results/bench (over an hour)
@@ -170,6 +172,7 @@ bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka 
 	cargo build --release --locked --bin chaos --manifest-path $(TARGET)/released/Cargo.toml --target-dir $(TARGET)/released/target
 	$(BENCH) about --command 'make bench' --out $(BENCH_OUT)
 	$(BENCH) paired --kafka $(KAFKA) --out $(BENCH_OUT) $(BENCH_PAIRED_FLAGS)
+	$(BENCH) sink --kafka $(KAFKA) --out $(BENCH_OUT)
 	$(BENCH) many --kafka $(KAFKA) --out $(BENCH_OUT) --released $(TARGET)/released/target/release/chaos $(BENCH_MANY_FLAGS)
 	$(BENCH) scale --kafka $(KAFKA) --out $(BENCH_OUT)
 	rm -rf $(TARGET)/criterion
@@ -178,6 +181,13 @@ bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka 
 	  $(CRITERION_FLAGS)
 	$(BENCH) micro --criterion $(TARGET)/criterion --out $(BENCH_OUT)
 	$(BENCH) page --out $(BENCH_OUT)
+
+.PHONY: bench-sink
+bench-sink: setup ## benchmark the generator, the other clients and the floor against a sink; rewrites results/bench/sink.csv (8 minutes)
+	scripts/setup examples
+	examples/build franz-go-bench
+	cargo build --release $(LOCKED) --all-features --example bench
+	$(BENCH) sink --kafka $(KAFKA) --out $(BENCH_OUT)
 
 .PHONY: bench-observers
 bench-observers: setup c-toolchain browser ## benchmark the probes, the metadata log reader, "chaos trace" and report.html
@@ -261,6 +271,7 @@ lint: lint-format c-toolchain ## run rustfmt, shellcheck, clippy with and withou
 .PHONY: lint-format
 lint-format:
 	cargo fmt --check
+	scripts/same-features
 	rustfmt --check --edition 2024 fuzz/fuzz_targets/*.rs tools/api/main.rs
 	@for script in $(BASH_SCRIPTS); do bash -n $$script || exit 1; done
 	@for script in $(SH_SCRIPTS); do sh -n $$script || exit 1; done

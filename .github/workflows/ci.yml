@@ -16,7 +16,7 @@ concurrency:
   cancel-in-progress: true
 
 env:
-  # Tests have only been run on the image in images/kafka.
+  # All jobs but official-image use the image in images/kafka.
   CHAOS_PULL: "0"
 
 jobs:
@@ -50,4 +50,18 @@ jobs:
     timeout-minutes: 180
     steps:
       - uses: actions/checkout@v5
+      # It installs Kubernetes, etcd and Docker Compose for the tests.
+      - uses: mamba-org/setup-micromamba@v2
       - run: sudo -E env "PATH=$PATH" make test-full
+
+  official-image:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    env:
+      CHAOS_PULL: "1"
+    steps:
+      - uses: actions/checkout@v5
+      # Pulled here, because the set-up would build its own image after a failed pull.
+      - run: docker pull apache/kafka:4.3.0 && docker pull apache/kafka:3.9.2
+      - run: sudo -E env "PATH=$PATH" make test-live

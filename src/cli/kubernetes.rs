@@ -12,6 +12,9 @@ const WORKERS: &str = "Workers";
 pub(super) const KUBERNETES: &str = "Kubernetes";
 const WORKERS_MAX: i64 = 1_000;
 
+/// The image that was published with this binary. The release workflow sets it through `make dist`.
+const RELEASED_WORKER_IMAGE: Option<&str> = option_env!("CHAOS_DEFAULT_WORKER_IMAGE");
+
 #[derive(Debug, clap::Args)]
 pub(super) struct KubernetesArgs {
     /// The kubeconfig file [default: $KUBECONFIG, ~/.kube/config, or the pod's service account]
@@ -45,7 +48,7 @@ pub(super) struct WorkerArgs {
     /// Where the workers run [default: local]
     #[arg(long, value_name = "PLACE", value_enum, requires = "workers", help_heading = WORKERS)]
     on: Option<Place>,
-    /// The pods' image: this version of chaos, with chaos as its entry point
+    /// The pods' image: this version of chaos, with chaos as its entry point [default in a release archive: its published image]
     #[arg(long, value_name = "IMAGE", env = "CHAOS_WORKER_IMAGE", help_heading = WORKERS)]
     worker_image: Option<String>,
     /// Each pod's CPU request [default: 1]
@@ -94,7 +97,7 @@ impl WorkerArgs {
         if !has_cluster {
             return Err(usage("--on kubernetes requires --bootstrap: pods cannot reach a cluster that chaos starts on this machine"));
         }
-        let image = self.worker_image.clone().filter(|image| !image.trim().is_empty());
+        let image = worker_image(self.worker_image.as_deref(), RELEASED_WORKER_IMAGE);
         let job = JobSettings {
             target,
             image: image
@@ -113,6 +116,11 @@ impl WorkerArgs {
     pub(super) fn is_given(&self) -> bool {
         self.workers.is_some()
     }
+}
+
+/// The first of the two images that is not blank.
+fn worker_image(given: Option<&str>, released: Option<&str>) -> Option<String> {
+    [given, released].into_iter().flatten().find(|image| !image.trim().is_empty()).map(str::to_owned)
 }
 
 pub(super) fn name(text: &str) -> Result<String, &'static str> {
@@ -139,4 +147,11 @@ fn toleration(text: &str) -> Result<Toleration, &'static str> {
         return Err("expected a taint such as pool=load:NoSchedule; the effects are NoSchedule, PreferNoSchedule and NoExecute");
     }
     Ok(Toleration { key: key.to_owned(), value: value.map(str::to_owned), effect: effect.map(str::to_owned) })
+}
+
+#[test]
+fn the_released_worker_image_is_only_a_default() {
+    assert_eq!(worker_image(Some("own"), Some("released")).as_deref(), Some("own"));
+    assert_eq!(worker_image(Some(" "), Some("released")).as_deref(), Some("released"));
+    assert_eq!(worker_image(None, Some("")), None);
 }

@@ -197,7 +197,9 @@ impl Globals {
         };
         let lines = tracing_subscriber::fmt().with_max_level(level).with_ansi(self.colours_on(&std::io::stderr()));
         // A failure to write a log line cannot be reported either.
-        lines.with_writer(std::io::stderr).log_internal_errors(false).init();
+        let subscriber = lines.with_writer(std::io::stderr).log_internal_errors(false).finish();
+        // `init()` would also forward the `log` records of dependencies, which can contain credentials.
+        tracing::subscriber::set_global_default(subscriber).expect("logging starts once");
     }
 
     /// Whether logging is on. Progress is then printed as plain lines, so that the two do not overwrite each other.
