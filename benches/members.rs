@@ -59,9 +59,9 @@ fn rate(progress: &[(f64, f64)]) -> f64 {
     (last.1 - first.1) / (last.0 - first.0)
 }
 
-struct Kept(String);
+struct KeptCluster(String);
 
-impl Drop for Kept {
+impl Drop for KeptCluster {
     fn drop(&mut self) {
         chaos(&["cluster", "down", &self.0]).status().unwrap();
     }
@@ -75,7 +75,7 @@ fn throughput(folder: &Path) {
     };
     run(folder, &(BACKLOG.to_owned() + &(0..ROUNDS).map(round).collect::<String>())).arg("--keep").status().unwrap();
     let results: serde_json::Value = serde_json::from_slice(&std::fs::read(folder.join("out/run.json")).unwrap()).unwrap();
-    let kept = Kept(results["run_id"].as_str().unwrap().to_owned());
+    let kept = KeptCluster(results["run_id"].as_str().unwrap().to_owned());
     let environment = text(&Command::new("docker").args(["exec", &format!("chaos-{}-1", kept.0), "env"]).output().unwrap());
     let bootstrap = environment.split("CLIENT://").nth(1).unwrap().split([',', '\n']).next().unwrap();
     let rows: Vec<_> = csv::Reader::from_path(folder.join("out/group-lag.csv")).unwrap().records().map(Result::unwrap).collect();

@@ -21,7 +21,7 @@ use support::cluster::{PARTITIONS_PER_TOPIC, nodes, topic_sizes};
 const PARTITIONS: [i32; 5] = [10, 100, 1_000, 10_000, 100_000];
 const NOW: Moment = Moment(86_400_000_000);
 
-fn answer(topics: impl Iterator<Item = (TopicName, i32)>) -> MetadataAnswer {
+fn response(topics: impl Iterator<Item = (TopicName, i32)>) -> MetadataAnswer {
     let partition = |index: i32| PartitionAnswer {
         error: None,
         index: PartitionIndex(index),
@@ -49,7 +49,7 @@ fn client(partitions: i32) -> (MetadataMachine, UpdateRequest, ChaCha8Rng) {
         machine.add_topic(&name, NOW);
     }
     let request = machine.next_request(NOW);
-    assert!(matches!(machine.accept(&request, answer(topic_sizes(partitions)), NOW, true, &mut random), Accepted::Updated { .. }));
+    assert!(matches!(machine.accept(&request, response(topic_sizes(partitions)), NOW, true, &mut random), Accepted::Updated { .. }));
     (machine, request, random)
 }
 
@@ -57,9 +57,9 @@ fn full(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("metadata_merge/full");
     for partitions in PARTITIONS {
         let (mut machine, request, mut random) = client(partitions);
-        let all = answer(topic_sizes(partitions));
+        let all = response(topic_sizes(partitions));
         group.bench_function(BenchmarkId::from_parameter(partitions), |bench| {
-            let accept = |answer| black_box(machine.accept(&request, answer, NOW, true, &mut random));
+            let accept = |response| black_box(machine.accept(&request, response, NOW, true, &mut random));
             bench.iter_batched(|| all.clone(), accept, BatchSize::LargeInput);
         });
     }
@@ -74,9 +74,9 @@ fn partial(criterion: &mut Criterion) {
         machine.add_topic(&name, NOW);
         let request = machine.next_request(NOW);
         assert!(!request.full, "one new topic calls for a partial update");
-        let one = answer(std::iter::once((name, PARTITIONS_PER_TOPIC)));
+        let one = response(std::iter::once((name, PARTITIONS_PER_TOPIC)));
         group.bench_function(BenchmarkId::from_parameter(partitions), |bench| {
-            let accept = |answer| black_box(machine.accept(&request, answer, NOW, true, &mut random));
+            let accept = |response| black_box(machine.accept(&request, response, NOW, true, &mut random));
             bench.iter_batched(|| one.clone(), accept, BatchSize::LargeInput);
         });
     }

@@ -39,7 +39,7 @@ const VERSION: i16 = 9;
 const PRODUCERS: u16 = 4;
 const IN_FLIGHT: usize = 5;
 const BATCHES: [(&str, usize); 2] = [("16 KiB", 16 << 10), ("1 MB", 1_000_000)];
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Indexes into the list of routes.
 const DIRECT: usize = 0;
@@ -97,7 +97,7 @@ async fn on_real_broker() {
         let cluster = DockerCluster::up(&spec, &RunId::fresh(&clock), &UpOptions::new(clock.clone(), Arc::new(|_| {}))).await.unwrap();
         (cluster.bootstrap().remove(0), Some(cluster))
     };
-    let admin = Admin::new(vec![broker.clone()], "bench", clock).with_call_timeout(PATIENCE);
+    let admin = Admin::new(vec![broker.clone()], "bench", clock).with_call_timeout(TIMEOUT);
     let placement = Placement::Counted { partitions: PRODUCERS.into(), replication_factor: 1 };
     let config = [("retention.ms", "60000"), ("segment.bytes", "134217728")].map(|(name, value)| (name.to_owned(), value.to_owned()));
     admin.create_topics(&[NewTopic { name: TOPIC.into(), placement, config: config.into() }]).await.unwrap();
@@ -118,7 +118,7 @@ fn compare(broker: &HostPort, scale: Scale) {
     routes.extend(toxiproxy.iter().map(|server| Route::new(server.address.clone(), vec![format!("/proc/{}", server.child.id()).into()])));
     for request in (0..PRODUCERS).map(|partition| Produce::new(partition, 0)) {
         let mut stream = routes[DIRECT].connect();
-        until("the broker leads every partition", || stream.write_all(&request.frame).is_ok() && error_code(&mut stream) == 0);
+        wait_until("the broker leads every partition", || stream.write_all(&request.frame).is_ok() && error_code(&mut stream) == 0);
     }
     // A thread's name is set only after it starts running.
     round_trips_us(&routes[PROXY], 1);
@@ -129,14 +129,14 @@ fn compare(broker: &HostPort, scale: Scale) {
         throughput(&routes, name, batch_bytes, scale);
     }
     latency(&routes, scale);
-    let served: Vec<_> = routes.iter().map(|route| Some(serve_at_once(route, scale.connections) as f64)).collect();
+    let served: Vec<_> = routes.iter().map(|route| Some(serve_concurrently(route, scale.connections) as f64)).collect();
     row("simultaneous connections served", &served, 0, Some(("2,000", served[PROXY].map(|served| served >= FULL.connections as f64))));
     if toxiproxy.is_none() {
         println!("Toxiproxy was not measured: CHAOS_BENCH_TOXIPROXY is not set");
     }
 
     let sent = routes[PROXY].records.load(Ordering::Relaxed);
-    until("the proxy has counted every record", || proxy.acknowledged() >= sent);
+    wait_until("the proxy has counted every record", || proxy.acknowledged() >= sent);
     assert_eq!(proxy.acknowledged(), sent);
     println!("records sent through the proxy, and counted by it as acknowledged: {sent}");
 }
@@ -230,16 +230,16 @@ fn round_trips_us(route: &Route, count: usize) -> Vec<f64> {
 }
 
 /// Opens all connections, then sends one request on each concurrently. Returns the number of acknowledged requests.
-fn serve_at_once(route: &Route, connections: usize) -> usize {
+fn serve_concurrently(route: &Route, connections: usize) -> usize {
     let (mut streams, request) = ((0..connections).map(|_| route.connect_and_use()).collect::<Vec<_>>(), Produce::new(0, 0));
     streams.iter_mut().for_each(|stream| stream.write_all(&request.frame).unwrap());
     streams.iter_mut().for_each(|stream| route.await_ack(stream, &request));
     streams.len()
 }
 
-fn until(what: &str, mut is_true: impl FnMut() -> bool) {
+fn wait_until(what: &str, mut is_true: impl FnMut() -> bool) {
     let clock = Clock::real();
-    let deadline = clock.now() + PATIENCE;
+    let deadline = clock.now() + TIMEOUT;
     while !is_true() {
         assert!(clock.now() < deadline, "timed out waiting until {what}");
         thread::sleep(Duration::from_millis(20));
@@ -298,8 +298,8 @@ impl Route {
     fn connect(&self) -> TcpStream {
         let stream = TcpStream::connect((&*self.address.host, self.address.port)).unwrap();
         stream.set_nodelay(true).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
-        stream.set_write_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
+        stream.set_write_timeout(Some(TIMEOUT)).unwrap();
         stream
     }
 
@@ -347,7 +347,7 @@ impl Toxiproxy {
         let mut command = Command::new(program);
         command.args(["-host", "127.0.0.1", "-port", "0", "-config"]).arg(config.path()).env("LOG_LEVEL", "fatal").stdout(Stdio::null());
         let mut server = Self { child: command.spawn().expect("CHAOS_BENCH_TOXIPROXY must name a program"), address: listen.into() };
-        until("Toxiproxy listens", || {
+        wait_until("Toxiproxy listens", || {
             assert_eq!(server.child.try_wait().unwrap(), None, "Toxiproxy has exited");
             TcpStream::connect(listen).is_ok()
         });

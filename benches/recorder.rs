@@ -18,7 +18,7 @@ use kafka_chaos::plan::model::ProducerGroup;
 use kafka_chaos::record::sink::{self, FactSource};
 
 /// The number of records in a large batch.
-const MOST_RECORDS: u64 = 9_000;
+const RECORDS_MAX: u64 = 9_000;
 
 /// The interval between records, which spreads latencies over the histogram realistically.
 const SPACING_US: u64 = 3;
@@ -27,7 +27,7 @@ const SPACING_US: u64 = 3;
 const SERVICE_US: u64 = 2_500;
 
 /// The capacity of the event channel, which this benchmark never reads.
-const FACTS_MAX: usize = 1_024;
+const EVENTS_MAX: usize = 1_024;
 
 fn group() -> ProducerGroup {
     let text = "name = 'bench'\n[[topic]]\nname = 'orders'\npartitions = 6\nreplication = 1\n[[producers]]\nname = 'native'\ntopics = ['orders']\nrate = 'max'\n";
@@ -35,8 +35,8 @@ fn group() -> ProducerGroup {
 }
 
 fn recorders() -> (Arc<GroupRecorder>, ClientRecorder, FactSource) {
-    let (facts, source) = sink::channel(Moment(0), 0, FACTS_MAX);
-    let group = Arc::new(GroupRecorder::native(&group(), facts, Arc::new(Ledger::new(u64::MAX))));
+    let (events, source) = sink::channel(Moment(0), 0, EVENTS_MAX);
+    let group = Arc::new(GroupRecorder::native(&group(), events, Arc::new(Ledger::new(u64::MAX))));
     let client = ClientRecorder::new(Arc::clone(&group), ProducerIndex(0), 1, Moment(0));
     (group, client, source)
 }
@@ -63,15 +63,15 @@ impl Batches {
         self.first += self.records;
         let first_us = self.last_us + SPACING_US;
         self.last_us += self.records * SPACING_US;
-        let tag = |place: u64| {
-            let sent_at = Moment(first_us + place * SPACING_US);
-            RecordTag { mark: mark::pack(0, sent_at), number: self.first + place, sent_at }
+        let tag = |index: u64| {
+            let sent_at = Moment(first_us + index * SPACING_US);
+            RecordTag { mark: mark::pack(0, sent_at), number: self.first + index, sent_at }
         };
         Acknowledged { tags: (0..self.records).map(tag).collect(), at: Moment(self.last_us + SERVICE_US) }
     }
 }
 
-fn tell(client: &ClientRecorder, topic: &TopicName, batch: &Acknowledged) {
+fn report_delivery(client: &ClientRecorder, topic: &TopicName, batch: &Acknowledged) {
     let (records, outcome) = (black_box(batch.tags.as_slice()), &Outcome::Ok { base_offset: 0 });
     client.delivered(batch.at, &BatchDelivery { topic, partition: PartitionIndex(0), records, outcome, sends: 1 });
 }
@@ -79,12 +79,12 @@ fn tell(client: &ClientRecorder, topic: &TopicName, batch: &Acknowledged) {
 fn deliver(criterion: &mut Criterion) {
     let mut benches = criterion.benchmark_group("recorder/delivered");
     let topic = support::broker::topic();
-    for records in [1, 150, MOST_RECORDS] {
+    for records in [1, 150, RECORDS_MAX] {
         let (_group, client, _source) = recorders();
         let mut batches = Batches::of(records);
         benches.throughput(Throughput::Elements(records));
         benches.bench_function(BenchmarkId::from_parameter(records), |bench| {
-            bench.iter_batched_ref(|| batches.next(), |batch| tell(&client, &topic, batch), BatchSize::LargeInput);
+            bench.iter_batched_ref(|| batches.next(), |batch| report_delivery(&client, &topic, batch), BatchSize::LargeInput);
         });
     }
     benches.finish();
@@ -93,10 +93,10 @@ fn deliver(criterion: &mut Criterion) {
 fn take_second(criterion: &mut Criterion) {
     let (group, client, _source) = recorders();
     let topic = support::broker::topic();
-    let mut batches = Batches::of(MOST_RECORDS);
+    let mut batches = Batches::of(RECORDS_MAX);
     criterion.bench_function("recorder/take_second", |bench| {
         // Each call drains everything recorded so far, so the setup must run before every iteration.
-        bench.iter_batched(|| tell(&client, &topic, &batches.next()), |()| group.take_second(0), BatchSize::PerIteration);
+        bench.iter_batched(|| report_delivery(&client, &topic, &batches.next()), |()| group.take_second(0), BatchSize::PerIteration);
     });
 }
 

@@ -24,8 +24,8 @@ fn main() {
     let rounds = if is_bench { ROUNDS } else { 10 };
     let broker = echo_server();
     let relay = Relay::start(&[Leg { broker: BROKER, port: 0, target: broker }], &Clock::real(), 7).unwrap();
-    let door = relay.listener(BROKER).unwrap();
-    let relayed = SocketAddr::from(([127, 0, 0, 1], door.port));
+    let listener_address = relay.listener(BROKER).unwrap();
+    let relayed = SocketAddr::from(([127, 0, 0, 1], listener_address.port));
     for idle in IDLE {
         let direct = Percentiles::of(broker, idle, rounds);
         let through = Percentiles::of(relayed, idle, rounds);

@@ -65,9 +65,9 @@ fn append(criterion: &mut Criterion) {
 }
 
 #[derive(Debug)]
-struct Nobody;
+struct NoopObserver;
 
-impl ClientObserver for Nobody {
+impl ClientObserver for NoopObserver {
     fn event(&self, _at: Moment, _event: &ClientEvent) {}
     fn delivered(&self, _at: Moment, _delivery: &BatchDelivery<'_>) {}
 }
@@ -103,7 +103,7 @@ fn producer(criterion: &mut Criterion) {
         let config = ProducerConfig::from_properties(&properties).unwrap();
         let connector = support::broker::InMemory { partitions: PARTITIONS };
         let bootstrap = support::broker::bootstrap();
-        let make = async { Producer::start_with(connector, config, bootstrap, "bench", clock.clone(), 1, Arc::new(Nobody)) };
+        let make = async { Producer::start_with(connector, config, bootstrap, "bench", clock.clone(), 1, Arc::new(NoopObserver)) };
         let producer = runtime.block_on(make);
         group.bench_function(name, |bench| bench.iter(|| runtime.block_on(send(&producer, &clock))));
     }

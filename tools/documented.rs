@@ -3,7 +3,7 @@
 /// The words of each `NAME=WORD` and `NAME='WORD WORD ...'`.
 pub(crate) fn flags(text: &str, name: &str) -> Vec<Vec<String>> {
     let value = |rest: &str| {
-        let is_end = |sign: char| sign.is_whitespace() || sign == '`';
+        let is_end = |character: char| character.is_whitespace() || character == '`';
         match rest.strip_prefix('\'') {
             Some(quoted) => words(quoted.split('\'').next()),
             None => words(rest.split(is_end).next()),
@@ -26,7 +26,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn flags_and_commands_are_found_wherever_they_stand() {
+    fn flags_and_commands_are_found_anywhere_in_the_text() {
         let text = "`A_FLAGS='--x 1 --y'\nB_FLAGS=--z` and `A_FLAGS=--x`\n$ make it\n$ cargo run -- go --far\n";
         assert_eq!(flags(text, "A_FLAGS"), [vec!["--x", "1", "--y"], vec!["--x"]]);
         assert_eq!(flags(text, "B_FLAGS"), [["--z"]]);

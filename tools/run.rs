@@ -6,9 +6,9 @@ use std::process::{Child, Command, ExitStatus};
 use std::time::Duration;
 
 /// The polling interval.
-pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(100);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Polls after an interruption: one minute, which is enough to remove a cluster.
-const LOOKS_TO_END: u32 = 600;
+const SHUTDOWN_POLLS: u32 = 600;
 
 /// Dropping it interrupts a child that is still running.
 #[derive(Debug)]
@@ -35,11 +35,11 @@ impl Run {
             return Ok(status);
         }
         Command::new("kill").args(["-INT", &self.id().to_string()]).status()?;
-        for _ in 0..LOOKS_TO_END {
+        for _ in 0..SHUTDOWN_POLLS {
             if let Some(status) = self.status()? {
                 return Ok(status);
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
         self.0.kill()?;
         self.0.wait()
@@ -78,7 +78,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_run_that_is_told_to_end_or_dropped_may_end_in_order() {
+    fn an_interrupted_or_dropped_run_can_shut_down_cleanly() {
         let folder = tempfile::tempdir().unwrap();
         let done = folder.path().join("done");
         let slow_to_end = || shell(&format!("sleep 0.3; touch {}; exit 130", done.display()), "while :; do sleep 0.1; done");

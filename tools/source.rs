@@ -26,7 +26,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_fails_says_nothing() {
+    fn a_failed_program_has_no_output() {
         assert_eq!(said("echo", &["a", "b"]).as_deref(), Some("a b"));
         assert_eq!(said("false", &[]), None);
         assert_eq!(said("no-such-program-here", &[]), None);

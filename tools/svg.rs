@@ -21,7 +21,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn signs_of_the_language_are_text() {
+    fn markup_characters_are_escaped() {
         assert_eq!(escaped("a < \"b\" & c > d"), "a &lt; &quot;b&quot; &amp; c &gt; d");
         assert!(begin(10.0, 5.5, "\"x\"").contains(r#"viewBox="0 0 10 5.5" width="10" height="5.5""#));
         assert!(begin(10.0, 5.5, "\"x\"").ends_with(r#"aria-label="&quot;x&quot;">"#));

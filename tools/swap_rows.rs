@@ -20,13 +20,13 @@ pub(crate) const SEEN: &str = "seen_by_all";
 pub(crate) const DROP: &str = "drop";
 
 /// The reader counts that are measured.
-pub(crate) const READERS: [usize; 4] = [1, 2, 4, MOST_READERS];
-pub(crate) const MOST_READERS: usize = 8;
+pub(crate) const READERS: [usize; 4] = [1, 2, 4, READERS_MAX];
+pub(crate) const READERS_MAX: usize = 8;
 /// The highest swap rate that is measured.
-pub(crate) const MOST_SWAPS_PER_SECOND: u32 = 10_000;
+pub(crate) const SWAPS_PER_SECOND_MAX: u32 = 10_000;
 
 /// The minimum fraction of the requested swap rate that must be achieved.
-const PART_MADE_MIN: f64 = 0.9;
+const ACHIEVED_FRACTION_MIN: f64 = 0.9;
 
 /// One measurement.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -57,8 +57,8 @@ pub(crate) struct Row {
 
 impl Row {
     /// Whether the achieved swap rate is close enough to the requested one for the row to be valid.
-    pub(crate) fn has_its_swaps(&self) -> bool {
-        let asked = f64::from(self.swaps_per_second);
-        asked == 0.0 || self.swaps_per_second_made.is_some_and(|made| made >= asked * PART_MADE_MIN)
+    pub(crate) fn reached_swap_rate(&self) -> bool {
+        let requested = f64::from(self.swaps_per_second);
+        requested == 0.0 || self.swaps_per_second_made.is_some_and(|achieved| achieved >= requested * ACHIEVED_FRACTION_MIN)
     }
 }

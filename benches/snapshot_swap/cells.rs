@@ -23,7 +23,7 @@ pub(crate) trait Read: Send {
 }
 
 /// A writer and its readers.
-pub(crate) type Made = (Box<dyn Publish>, Vec<Box<dyn ReadMany>>);
+pub(crate) type Handles = (Box<dyn Publish>, Vec<Box<dyn ReadMany>>);
 
 /// Runs a read loop that is monomorphised for each cell, so that the whole loop costs one dynamic call.
 pub(crate) trait ReadMany: Send {
@@ -42,26 +42,26 @@ impl<R: Read> ReadMany for R {
 }
 
 /// A named strategy for sharing the snapshot.
-pub(crate) struct Way {
+pub(crate) struct Strategy {
     pub(crate) name: &'static str,
-    pub(crate) make: fn(Arc<Snapshot>, usize) -> Made,
+    pub(crate) make: fn(Arc<Snapshot>, usize) -> Handles,
 }
 
-pub(crate) const WAYS: [Way; 6] = [
-    Way { name: OURS, make: |first, readers| shared(SnapshotCell::new((*first).clone()), readers) },
-    Way { name: RW_LOCK, make: |first, readers| shared(RwLock::new(first), readers) },
-    Way { name: "mutex_arc", make: |first, readers| shared(Mutex::new(first), readers) },
-    Way { name: "tokio_watch", make: watched },
-    Way { name: "left_right", make: left_right },
-    Way { name: "java_send", make: |first, readers| shared(JavaSend::new(first), readers) },
+pub(crate) const STRATEGIES: [Strategy; 6] = [
+    Strategy { name: OURS, make: |first, readers| shared(SnapshotCell::new((*first).clone()), readers) },
+    Strategy { name: RW_LOCK, make: |first, readers| shared(RwLock::new(first), readers) },
+    Strategy { name: "mutex_arc", make: |first, readers| shared(Mutex::new(first), readers) },
+    Strategy { name: "tokio_watch", make: watched },
+    Strategy { name: "left_right", make: left_right },
+    Strategy { name: "java_send", make: |first, readers| shared(JavaSend::new(first), readers) },
 ];
 
 /// Builds the baseline: a plain `ArcSwap` with one reader.
-pub(crate) fn alone(first: Arc<Snapshot>) -> Made {
+pub(crate) fn baseline(first: Arc<Snapshot>) -> Handles {
     shared(ArcSwap::new(first), 1)
 }
 
-fn shared<C>(cell: C, readers: usize) -> Made
+fn shared<C>(cell: C, readers: usize) -> Handles
 where
     C: Send + Sync + 'static,
     Arc<C>: Publish + Read,
@@ -123,7 +123,7 @@ impl Read for Arc<Mutex<Arc<Snapshot>>> {
     }
 }
 
-fn watched(first: Arc<Snapshot>, readers: usize) -> Made {
+fn watched(first: Arc<Snapshot>, readers: usize) -> Handles {
     let (writer, reader) = watch::channel(first);
     (Box::new(writer), (0..readers).map(|_| Box::new(reader.clone()) as Box<dyn ReadMany>).collect())
 }
@@ -154,7 +154,7 @@ impl Absorb<Arc<Snapshot>> for Current {
     }
 }
 
-fn left_right(first: Arc<Snapshot>, readers: usize) -> Made {
+fn left_right(first: Arc<Snapshot>, readers: usize) -> Handles {
     let (mut writer, reader) = left_right::new_from_empty::<Current, Arc<Snapshot>>(Current(first));
     writer.publish();
     (Box::new(writer), (0..readers).map(|_| Box::new(reader.clone()) as Box<dyn ReadMany>).collect())

@@ -6,26 +6,26 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::cells::{WAYS, Way, alone};
-use crate::measure::{Reads, drop_of_the_last_holder, reads_under_swaps, until_all_see};
+use crate::cells::{STRATEGIES, Strategy, baseline};
+use crate::measure::{Reads, last_reference_drop_ns, reads_under_swaps, visibility_delays};
 use crate::stats::Spread;
-use crate::swap_rows::{self, DROP, MOST_SWAPS_PER_SECOND, OURS, READERS, READS, Row, SEEN, UNIT};
+use crate::swap_rows::{self, DROP, OURS, READERS, READS, Row, SEEN, SWAPS_PER_SECOND_MAX, UNIT};
 use crate::{snapshots, support};
 
 /// Partitions in the snapshot.
 const PARTITIONS: [i32; 3] = [10, 1_000, 100_000];
-const SWAPS_PER_SECOND: [u32; 3] = [0, 10, MOST_SWAPS_PER_SECOND];
+const SWAPS_PER_SECOND: [u32; 3] = [0, 10, SWAPS_PER_SECOND_MAX];
 
 /// The size of a benchmark run.
-struct Plan {
+struct GridSize {
     partitions: &'static [i32],
     rounds: u32,
     length: Duration,
-    sights: u32,
+    visibility_swaps: u32,
 }
 
-const FULL: Plan = Plan { partitions: &PARTITIONS, rounds: 5, length: Duration::from_millis(100), sights: 20 };
-const TEST: Plan = Plan { partitions: &[10], rounds: 1, length: Duration::from_millis(2), sights: 2 };
+const FULL: GridSize = GridSize { partitions: &PARTITIONS, rounds: 5, length: Duration::from_millis(100), visibility_swaps: 20 };
+const TEST: GridSize = GridSize { partitions: &[10], rounds: 1, length: Duration::from_millis(2), visibility_swaps: 2 };
 
 /// The parameters of one measurement.
 #[derive(Clone, Copy)]
@@ -40,14 +40,14 @@ struct Case {
 pub(crate) fn run() {
     let options = Options::read(std::env::args().skip(1));
     let plan = if options.test { &TEST } else { &FULL };
-    let ways: Vec<&Way> = WAYS.iter().filter(|way| options.takes(way.name)).collect();
-    if ways.is_empty() {
+    let strategies: Vec<&Strategy> = STRATEGIES.iter().filter(|way| options.selects(way.name)).collect();
+    if strategies.is_empty() {
         return;
     }
     let mut rows = Vec::new();
     for round in 1..=plan.rounds {
         for partitions in plan.partitions {
-            measure_all(&ways, plan, *partitions, round, &mut rows);
+            measure_all(&strategies, plan, *partitions, round, &mut rows);
         }
     }
     show(&rows);
@@ -59,24 +59,24 @@ pub(crate) fn run() {
     }
 }
 
-fn measure_all(ways: &[&Way], plan: &Plan, partitions: i32, round: u32, rows: &mut Vec<Row>) {
+fn measure_all(strategies: &[&Strategy], plan: &GridSize, partitions: i32, round: u32, rows: &mut Vec<Row>) {
     let (first, pool) = snapshots(partitions);
-    let unit = reads_under_swaps(alone(Arc::clone(&first)), &pool, 0, plan.length);
+    let unit = reads_under_swaps(baseline(Arc::clone(&first)), &pool, 0, plan.length);
     rows.push(reads_row(Case { way: UNIT, partitions, readers: 1, swaps_per_second: 0, round }, unit));
-    for way in ways {
+    for way in strategies {
         for readers in READERS {
             for swaps_per_second in SWAPS_PER_SECOND {
                 let reads = reads_under_swaps((way.make)(Arc::clone(&first), readers), &pool, swaps_per_second, plan.length);
                 rows.push(reads_row(Case { way: way.name, partitions, readers, swaps_per_second, round }, reads));
             }
-            for delay_ns in until_all_see((way.make)(Arc::clone(&first), readers), &first, plan.sights) {
+            for delay_ns in visibility_delays((way.make)(Arc::clone(&first), readers), &first, plan.visibility_swaps) {
                 let case = Case { way: way.name, partitions, readers, swaps_per_second: 0, round };
                 rows.push(row(SEEN, case, delay_ns as f64));
             }
         }
     }
     let next = Arc::new(support::cluster::snapshot(1, 2));
-    let took_ns = drop_of_the_last_holder(support::cluster::snapshot(partitions, 1), next);
+    let took_ns = last_reference_drop_ns(support::cluster::snapshot(partitions, 1), next);
     rows.push(row(DROP, Case { way: OURS, partitions, readers: 1, swaps_per_second: 0, round }, took_ns as f64));
 }
 
@@ -122,14 +122,14 @@ fn show(rows: &[Row]) {
         if !shown.insert(key(row)) {
             continue;
         }
-        let of = |figure: fn(&Row) -> Option<f64>| {
-            Spread::of(rows.iter().filter(|other| key(other) == key(row)).filter_map(figure)).map(|spread| spread.median)
+        let of = |metric: fn(&Row) -> Option<f64>| {
+            Spread::of(rows.iter().filter(|other| key(other) == key(row)).filter_map(metric)).map(|spread| spread.median)
         };
         let text = |value: Option<f64>| value.map_or_else(|| "-".to_owned(), |value| format!("{value:.1}"));
         let (cpu, wall, swap) = (text(of(|row| row.cpu_ns)), text(of(|row| Some(row.wall_ns))), text(of(|row| row.swap_ns)));
-        let made = of(|row| row.swaps_per_second_made).map_or_else(|| "-".to_owned(), |made| format!("{made:.0}"));
+        let achieved = of(|row| row.swaps_per_second_made).map_or_else(|| "-".to_owned(), |achieved| format!("{achieved:.0}"));
         println!(
-            "{:<12} {:<15} {:>10} {:>7} {:>8} {made:>8} {cpu:>10} {wall:>12} {swap:>10}",
+            "{:<12} {:<15} {:>10} {:>7} {:>8} {achieved:>8} {cpu:>10} {wall:>12} {swap:>10}",
             row.what, row.way, row.partitions, row.readers, row.swaps_per_second
         );
     }
@@ -144,25 +144,25 @@ struct Options {
 }
 
 impl Options {
-    fn read(mut words: impl Iterator<Item = String>) -> Self {
+    fn read(mut arguments: impl Iterator<Item = String>) -> Self {
         // As in criterion, this is a test run unless `cargo bench` passed `--bench`.
         let mut options = Self { test: true, ..Self::default() };
-        let mut is_test_asked = false;
-        while let Some(word) = words.next() {
-            match word.as_str() {
+        let mut has_test_flag = false;
+        while let Some(argument) = arguments.next() {
+            match argument.as_str() {
                 "--bench" => options.test = false,
                 "--grid" => {}
-                "--test" => is_test_asked = true,
-                "--out" => options.out = Some(PathBuf::from(words.next().expect("--out DIR"))),
+                "--test" => has_test_flag = true,
+                "--out" => options.out = Some(PathBuf::from(arguments.next().expect("--out DIR"))),
                 other if other.starts_with('-') => eprintln!("snapshot_swap: {other} has no meaning here"),
-                _ => options.filters.push(word),
+                _ => options.filters.push(argument),
             }
         }
-        options.test |= is_test_asked;
+        options.test |= has_test_flag;
         options
     }
 
-    fn takes(&self, way: &str) -> bool {
+    fn selects(&self, way: &str) -> bool {
         self.filters.is_empty() || self.filters.iter().any(|filter| format!("snapshot_swap/{way}").contains(filter.as_str()))
     }
 }

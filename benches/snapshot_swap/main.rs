@@ -33,7 +33,7 @@ fn snapshots(partitions: i32) -> (Arc<Snapshot>, Vec<Arc<Snapshot>>) {
 }
 
 fn main() {
-    let has = |flag: &str| std::env::args().any(|word| word == flag);
+    let has = |flag: &str| std::env::args().any(|argument| argument == flag);
     let is_grid = has("--grid") || has("--out");
     // `cargo bench` passes `--bench`. Without it, both parts run as smoke tests.
     if is_grid || !has("--bench") {

@@ -8,20 +8,20 @@ use std::time::Duration;
 use kafka_chaos::kafka::metadata::{Snapshot, SnapshotCell};
 use rustix::time::{ClockId, clock_gettime};
 
-use crate::cells::{Made, Publish, ReadMany};
+use crate::cells::{Handles, Publish, ReadMany};
 
 /// The number of reads between checks of the stop flag.
-const READS_PER_LOOK: u32 = 1_000;
+const READS_PER_CHECK: u32 = 1_000;
 
 /// The number of checks after which a reader yields, about 100 us with `SnapshotCell`. Real senders also yield. Otherwise, with more
 /// readers than cores, the writer would wait for a reader's time slice to end and miss dozens of swaps.
-const LOOKS_PER_TURN: u64 = 20;
+const CHECKS_PER_YIELD: u64 = 20;
 
 /// Readers run at the lowest priority, so that the writer gets a core first when a swap is due. They still share the cores equally.
 const READERS_NICE: i32 = 19;
 
 /// The number of reads between version checks while a reader waits for a new snapshot.
-const READS_PER_SIGHT: u32 = 16;
+const READS_PER_POLL: u32 = 16;
 
 /// The most swaps that the writer performs in a burst after waiting for a core. Further missed swaps are skipped and lower the achieved
 /// rate, because one long burst would disturb the readers less often than the target rate implies.
@@ -51,8 +51,8 @@ pub(crate) struct Reads {
 
 /// Runs the readers for `length` while the writer swaps `swaps_per_second` times a second, provided that it gets a core. The writer cycles
 /// through `pool`, which keeps the snapshots alive.
-pub(crate) fn reads_under_swaps(made: Made, pool: &[Arc<Snapshot>], swaps_per_second: u32, length: Duration) -> Reads {
-    let (mut writer, readers) = made;
+pub(crate) fn reads_under_swaps(handles: Handles, pool: &[Arc<Snapshot>], swaps_per_second: u32, length: Duration) -> Reads {
+    let (mut writer, readers) = handles;
     let (stop, all_ready) = (AtomicBool::new(false), Barrier::new(readers.len() + 1));
     thread::scope(|scope| {
         let (stop, all_ready) = (&stop, &all_ready);
@@ -101,25 +101,25 @@ fn read(mut reader: Box<dyn ReadMany>, stop: &AtomicBool, all_ready: &Barrier) -
     // Unwrap after the barrier. An earlier panic would leave the other threads waiting at it forever.
     lowered.unwrap();
     let (cpu, wall) = (nanoseconds(ClockId::ThreadCPUTime), nanoseconds(ClockId::Monotonic));
-    let mut looks = 0_u64;
+    let mut checks = 0_u64;
     loop {
-        reader.read_many(READS_PER_LOOK);
-        looks += 1;
+        reader.read_many(READS_PER_CHECK);
+        checks += 1;
         if stop.load(Ordering::Relaxed) {
             break;
         }
-        if looks.is_multiple_of(LOOKS_PER_TURN) {
+        if checks.is_multiple_of(CHECKS_PER_YIELD) {
             thread::yield_now();
         }
     }
-    let reads = looks * u64::from(READS_PER_LOOK);
+    let reads = checks * u64::from(READS_PER_CHECK);
     Reads { reads, cpu_ns: nanoseconds(ClockId::ThreadCPUTime) - cpu, wall_ns: nanoseconds(ClockId::Monotonic) - wall, ..Reads::default() }
 }
 
 /// Returns, for each swap, the nanoseconds from its start until the last reader has seen the new snapshot. All readers are running before
 /// the first swap.
-pub(crate) fn until_all_see(made: Made, like: &Snapshot, swaps: u32) -> Vec<u64> {
-    let (mut writer, readers) = made;
+pub(crate) fn visibility_delays(handles: Handles, template: &Snapshot, swaps: u32) -> Vec<u64> {
+    let (mut writer, readers) = handles;
     let (stop, all_ready) = (AtomicBool::new(false), Barrier::new(readers.len() + 1));
     let seen: Vec<(AtomicU64, AtomicU64)> = readers.iter().map(|_| (AtomicU64::new(0), AtomicU64::new(0))).collect();
     thread::scope(|scope| {
@@ -128,9 +128,9 @@ pub(crate) fn until_all_see(made: Made, like: &Snapshot, swaps: u32) -> Vec<u64>
             scope.spawn(move || watch(reader, seen, stop, all_ready));
         }
         all_ready.wait();
-        let first = like.update_version.0 + 1;
+        let first = template.update_version.0 + 1;
         let delays = (first..first + u64::from(swaps)).map(|version| {
-            let next = Arc::new(crate::support::cluster::again(like, version));
+            let next = Arc::new(crate::support::cluster::again(template, version));
             let begin = nanoseconds(ClockId::Monotonic);
             writer.publish(next);
             while seen.iter().any(|(known, _)| known.load(Ordering::Acquire) < version) {
@@ -146,10 +146,10 @@ pub(crate) fn until_all_see(made: Made, like: &Snapshot, swaps: u32) -> Vec<u64>
 
 /// Reads until stopped, and records each new version with the time at which it was first seen.
 fn watch(mut reader: Box<dyn ReadMany>, (known, at): &(AtomicU64, AtomicU64), stop: &AtomicBool, all_ready: &Barrier) {
-    let mut last = reader.read_many(READS_PER_SIGHT);
+    let mut last = reader.read_many(READS_PER_POLL);
     all_ready.wait();
     while !stop.load(Ordering::Relaxed) {
-        let version = reader.read_many(READS_PER_SIGHT);
+        let version = reader.read_many(READS_PER_POLL);
         if version != last {
             at.store(nanoseconds(ClockId::Monotonic), Ordering::Relaxed);
             known.store(version, Ordering::Release);
@@ -159,7 +159,7 @@ fn watch(mut reader: Box<dyn ReadMany>, (known, at): &(AtomicU64, AtomicU64), st
 }
 
 /// Returns the nanoseconds that a reader thread takes to drop a snapshot that the cell has replaced, when it holds the last reference.
-pub(crate) fn drop_of_the_last_holder(held: Snapshot, next: Arc<Snapshot>) -> u64 {
+pub(crate) fn last_reference_drop_ns(held: Snapshot, next: Arc<Snapshot>) -> u64 {
     let cell = SnapshotCell::new(held);
     let (is_held, is_swapped) = (Barrier::new(2), Barrier::new(2));
     thread::scope(|scope| {

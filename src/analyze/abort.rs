@@ -2,14 +2,14 @@
 
 use super::Analysis;
 use super::expect::{Expected, expected};
-use super::figures::Measured;
+use super::figures::MetricSource;
 use super::live::LiveGroup;
 use crate::model::{Expectation, MetricId, Point, plain};
 
 impl Analysis {
     /// Why the run must stop, if one of the conditions holds. A metric that is unknown so far aborts nothing.
     pub(crate) fn abort_reason(&self, conditions: &[Expectation], live: &[LiveGroup]) -> Option<String> {
-        let measured = Measured::of(self, &self.conclusions().0);
+        let measured = MetricSource::of(self, &self.results().0);
         conditions.iter().find_map(|condition| {
             let finding = Expected::from_fact(&expected(condition))?.check(&measured);
             let value = finding.value.into_iter().chain(ongoing(condition, live)).reduce(f64::max)?;

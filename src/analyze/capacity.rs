@@ -29,7 +29,7 @@ impl Axis {
         if self == Self::Rate { "records/s" } else { "producers" }
     }
 
-    pub(crate) fn words(self, load: u64) -> String {
+    pub(crate) fn describe(self, load: u64) -> String {
         format!("{} {}", grouped(load), self.unit())
     }
 }
@@ -45,7 +45,7 @@ pub(crate) enum Outcome {
 
 /// One run of the search.
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct Point {
+pub(crate) struct SearchRun {
     /// Its directory, relative to that of the search.
     pub(crate) run: String,
     pub(crate) load: u64,
@@ -58,7 +58,7 @@ pub(crate) struct Point {
     pub(crate) expectations: Vec<ExpectationFinding>,
 }
 
-impl Point {
+impl SearchRun {
     pub(crate) fn of(run: String, load: u64, findings: &Findings, diagnosis: &Diagnosis) -> Self {
         let own = findings.groups.iter().filter(|group| group.engine != APP_ENGINE);
         let unsent: u64 = own.map(|group| group.totals.due.saturating_sub(group.totals.sent)).sum();
@@ -102,21 +102,21 @@ pub(crate) struct Search {
     #[serde(skip)]
     pub(crate) thresholds: Vec<f64>,
     /// In the order in which they ran.
-    pub(crate) runs: Vec<Point>,
+    pub(crate) runs: Vec<SearchRun>,
 }
 
 impl Search {
     /// The last run at each load.
-    pub(crate) fn settled(&self) -> Vec<&Point> {
-        let by_load: std::collections::BTreeMap<u64, &Point> = self.runs.iter().map(|point| (point.load, point)).collect();
+    pub(crate) fn last_runs(&self) -> Vec<&SearchRun> {
+        let by_load: std::collections::BTreeMap<u64, &SearchRun> = self.runs.iter().map(|point| (point.load, point)).collect();
         by_load.into_values().collect()
     }
 
     /// The highest passing load below the lowest load that did not pass, and the run at the latter.
-    pub(crate) fn bounds(&self) -> (Option<u64>, Option<&Point>) {
-        let settled = self.settled();
-        let passed = settled.iter().take_while(|point| point.outcome == Outcome::Passed).count();
-        (settled[..passed].last().map(|point| point.load), settled.get(passed).copied())
+    pub(crate) fn bounds(&self) -> (Option<u64>, Option<&SearchRun>) {
+        let last_runs = self.last_runs();
+        let passed = last_runs.iter().take_while(|point| point.outcome == Outcome::Passed).count();
+        (last_runs[..passed].last().map(|point| point.load), last_runs.get(passed).copied())
     }
 
     /// The load of the next run, or `None` if the search is complete.
@@ -138,13 +138,13 @@ impl Search {
 
     /// The capacity found, and what limits it.
     pub(crate) fn conclusion(&self) -> [String; 2] {
-        let ((passed, limit), words) = (self.bounds(), |load| self.raised.words(load));
-        let answer = match (passed, limit.map(|limit| limit.outcome)) {
+        let ((passed, limit), describe) = (self.bounds(), |load| self.raised.describe(load));
+        let capacity = match (passed, limit.map(|limit| limit.outcome)) {
             (None, _) => "no load passed".to_owned(),
-            (Some(passed), Some(Outcome::Failed)) if self.next().is_none() => words(passed),
-            (Some(passed), _) => format!("at least {}", words(passed)),
+            (Some(passed), Some(Outcome::Failed)) if self.next().is_none() => describe(passed),
+            (Some(passed), _) => format!("at least {}", describe(passed)),
         };
-        let why = limit.map(|limit| (limit.outcome, words(limit.load), limit.reason.as_deref().unwrap_or_default()));
+        let why = limit.map(|limit| (limit.outcome, describe(limit.load), limit.reason.as_deref().unwrap_or_default()));
         let mut detail = match why {
             None if self.next().is_none() => "Every load passed; raise --to to go further.".to_owned(),
             None => String::new(),
@@ -155,7 +155,7 @@ impl Search {
             Some((_, load, reason)) => format!("At {load} the plan failed: {reason}."),
         };
         detail.extend(self.next().map(|_| " The search is incomplete."));
-        [answer, detail.trim_start().to_owned()]
+        [capacity, detail.trim_start().to_owned()]
     }
 }
 
@@ -166,13 +166,13 @@ pub(crate) mod tests {
     use crate::record::sample::Sample;
 
     /// A complete search from 100 to 3,000. `outcome` takes the load and the run's index.
-    pub(crate) fn searched(outcome: impl Fn(u64, usize) -> Outcome) -> Search {
+    pub(crate) fn run_search(outcome: impl Fn(u64, usize) -> Outcome) -> Search {
         let (plan, thresholds) = ("<p>".to_owned(), vec![15_000.0]);
         let mut search = Search { plan, raised: Axis::Rate, from: 100, to: 3_000, precision_percent: 10, thresholds, runs: Vec::new() };
         while let Some(load) = search.next() {
             let (outcome, value) = (outcome(load, search.runs.len()), Some(load as f64 * 30.0));
             let (text, value_in_words) = ("outage.max <= 15000 ms".to_owned(), format!("{} ms", load * 30));
-            search.runs.push(Point {
+            search.runs.push(SearchRun {
                 run: format!("runs/{}", search.runs.len()),
                 load,
                 outcome,
@@ -193,38 +193,38 @@ pub(crate) mod tests {
     #[test]
     fn the_load_is_doubled_and_bisected_and_the_limit_is_named() {
         use Outcome::*;
-        let hiccup = |load, run| if run == 1 { GeneratorLimit } else { up_to(500, Failed)(load, run) };
-        for (search, loads, answer, detail) in [
+        let flaky = |load, run| if run == 1 { GeneratorLimit } else { up_to(500, Failed)(load, run) };
+        for (search, loads, capacity, detail) in [
             (
-                searched(up_to(500, Failed)),
+                run_search(up_to(500, Failed)),
                 &[100, 200, 400, 800, 600, 500, 550][..],
                 "500 records/s",
                 "At 550 records/s the plan failed: why.",
             ),
-            (searched(hiccup), &[100, 200, 200, 400, 800, 600, 500, 550], "500 records/s", "At 550"),
+            (run_search(flaky), &[100, 200, 200, 400, 800, 600, 500, 550], "500 records/s", "At 550"),
             (
-                searched(up_to(110, GeneratorLimit)),
+                run_search(up_to(110, GeneratorLimit)),
                 &[100, 200, 200, 150, 150, 125, 125, 112, 112, 106],
                 "at least 106 records/s",
                 "generator was the limit",
             ),
-            (searched(up_to(9_000, Failed)), &[100, 200, 400, 800, 1_600, 3_000], "at least 3,000 records/s", "raise --to"),
-            (searched(up_to(30, Failed)), &[100, 50, 25, 37, 31, 28, 29], "29 records/s", "At 31"),
-            (searched(up_to(0, Failed)), &[100, 50, 25, 12, 6], "no load passed", "At 6"),
-            (searched(up_to(0, Unknown)), &[100, 100], "no load passed", "was unknown"),
+            (run_search(up_to(9_000, Failed)), &[100, 200, 400, 800, 1_600, 3_000], "at least 3,000 records/s", "raise --to"),
+            (run_search(up_to(30, Failed)), &[100, 50, 25, 37, 31, 28, 29], "29 records/s", "At 31"),
+            (run_search(up_to(0, Failed)), &[100, 50, 25, 12, 6], "no load passed", "At 6"),
+            (run_search(up_to(0, Unknown)), &[100, 100], "no load passed", "was unknown"),
         ] {
             assert_eq!(search.runs.iter().map(|point| point.load).collect::<Vec<_>>(), loads);
             let [found, why] = search.conclusion();
-            assert!(found == answer && why.contains(detail), "{found}. {why}");
+            assert!(found == capacity && why.contains(detail), "{found}. {why}");
         }
     }
 
     #[test]
-    fn a_late_generator_and_a_backlog_are_told_apart_from_a_pass() {
+    fn a_late_generator_and_a_backlog_are_distinguished_from_a_pass() {
         let outcome = |lateness_us, unsent| {
             let load = Sample::new(&[("g", 1)]).load("g", -2, 19).second("g", 19, |second| second.counts.due += unsent);
             let analysis = Analysis::of_sample(&load.generator(-2, 20, lateness_us).end(20_000));
-            Point::of(String::new(), 1, &analysis.finish(), analysis.diagnosis()).outcome
+            SearchRun::of(String::new(), 1, &analysis.finish(), analysis.diagnosis()).outcome
         };
         assert_eq!([outcome(1_000, 0), outcome(30_000, 0), outcome(1_000, 5)], [Outcome::Passed, Outcome::GeneratorLimit, Outcome::Failed]);
     }

@@ -101,10 +101,10 @@ impl Consumer {
         finding.behind_max = finding.behind_max.max(second.behind);
         finding.behind_at_end = second.behind;
         add_all(&mut finding.errors, &second.errors);
-        let place = Window::of(second.second, steady_us) as usize;
-        add_all(&mut self.errors[place], &second.errors);
-        self.records[place] += second.records;
-        merge(&mut self.times[place], second.times()?)
+        let index = Window::of(second.second, steady_us) as usize;
+        add_all(&mut self.errors[index], &second.errors);
+        self.records[index] += second.records;
+        merge(&mut self.times[index], second.times()?)
     }
 
     fn finding(&self) -> ConsumerFinding {
@@ -112,7 +112,7 @@ impl Consumer {
         ConsumerFinding { warmup, baseline, after, ..self.finding.clone() }
     }
 
-    fn places(window: &NamedWindow) -> &'static [usize] {
+    fn window_indices(window: &NamedWindow) -> &'static [usize] {
         match window {
             NamedWindow::Baseline => &[Window::Baseline as usize],
             NamedWindow::After => &[Window::After as usize],
@@ -123,12 +123,12 @@ impl Consumer {
 
     /// The latency histograms that make up a window.
     pub(crate) fn times(&self, window: &NamedWindow) -> impl Iterator<Item = &LatencyHistogram> {
-        Self::places(window).iter().filter_map(|place| self.times[*place].as_ref())
+        Self::window_indices(window).iter().filter_map(|index| self.times[*index].as_ref())
     }
 
     /// The number of records read in a window.
     pub(crate) fn records(&self, window: &NamedWindow) -> u64 {
-        Self::places(window).iter().map(|place| self.records[*place]).sum()
+        Self::window_indices(window).iter().map(|index| self.records[*index]).sum()
     }
 }
 
@@ -138,7 +138,7 @@ mod tests {
     use crate::record::sample::Sample;
 
     #[test]
-    fn a_consumer_is_summed_up_with_its_windows_apart() {
+    fn a_consumer_is_summarised_by_window() {
         let sample = Sample::new(&[]).consumer("reader", -1, 12, |second| {
             if second.second == 11 {
                 second.behind = Some(40);

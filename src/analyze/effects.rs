@@ -14,7 +14,7 @@ use crate::record::fact::Fact;
 const TERMINATED: i64 = 143;
 
 /// An application can hold an input this long before a fault loses or repeats it. Kafka Streams commits every 30 s.
-const HELD_MS: i64 = 45_000;
+const BUFFERED_MS: i64 = 45_000;
 
 /// Inputs can be affected for this long after an incident's outage.
 const AFTERMATH_MS: i64 = 5_000;
@@ -39,7 +39,7 @@ pub(crate) struct Flow {
     #[serde(flatten)]
     pub(crate) counts: FlowCounts,
     pub(crate) latency: Option<FlowLatency>,
-    pub(crate) findings: Vec<Finding>,
+    pub(crate) findings: Vec<AttributedFinding>,
     /// How the guarantee is broken.
     pub(crate) broken: Vec<String>,
     pub(crate) unknown: Vec<String>,
@@ -48,7 +48,7 @@ pub(crate) struct Flow {
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct Finding {
+pub(crate) struct AttributedFinding {
     #[serde(flatten)]
     pub(crate) records: FlowFinding,
     /// The incident that is closest in time.
@@ -90,7 +90,7 @@ impl Effects {
 }
 
 impl FindingKind {
-    pub(crate) fn words(self) -> &'static str {
+    pub(crate) fn label(self) -> &'static str {
         match self {
             Self::Missing => "missing",
             Self::Duplicated => "duplicated",
@@ -116,7 +116,7 @@ fn closest<'a>(finding: &FlowFinding, incidents: impl Iterator<Item = &'a Incide
         let end_ms = incident.end_ms.unwrap_or(i64::MAX - AFTERMATH_MS).max(incident.start_ms + incident.longest_outage_ms);
         (incident.incident, incident.start_ms, end_ms)
     }));
-    let is_near = |ms: i64| spans.iter().any(|(_, start_ms, end_ms)| (start_ms - HELD_MS..=end_ms + AFTERMATH_MS).contains(&ms));
+    let is_near = |ms: i64| spans.iter().any(|(_, start_ms, end_ms)| (start_ms - BUFFERED_MS..=end_ms + AFTERMATH_MS).contains(&ms));
     // The overlap, or the distance as a negative number.
     let closest = spans.iter().max_by_key(|(_, start_ms, end_ms)| last_ms.min(*end_ms) - first_ms.max(*start_ms));
     closest.filter(|_| is_near(first_ms) && is_near(last_ms)).map(|(incident, ..)| *incident)
@@ -125,8 +125,9 @@ fn closest<'a>(finding: &FlowFinding, incidents: impl Iterator<Item = &'a Incide
 fn flow(result: FlowResult, incidents: &[Incident]) -> Flow {
     let FlowResult { name, from, to, dead_letter, is_exactly_once, keeps_order, apps, outcome, took_ms } = result;
     let FlowOutcome { counts, latency, findings, unknown } = outcome;
-    let findings =
-        Vec::from_iter(findings.into_iter().map(|records| Finding { incident: incident_of(&records, &apps, incidents), records }));
+    let findings = Vec::from_iter(
+        findings.into_iter().map(|records| AttributedFinding { incident: incident_of(&records, &apps, incidents), records }),
+    );
     let mut broken = Vec::new();
     for (count, is_required, what) in [
         (counts.missing, true, "had no output"),
@@ -170,7 +171,7 @@ fn counts_text(counts: &FlowCounts) -> String {
 }
 
 impl CommandKind {
-    pub(crate) fn word(self) -> &'static str {
+    pub(crate) fn label(self) -> &'static str {
         match self {
             Self::Check => "check",
             Self::Helper => "helper",
@@ -185,5 +186,5 @@ fn command(result: CommandResult) -> Command {
         None => (Verdict::Unknown, result.unknown.clone().unwrap_or_default()),
     };
     let last = result.last_output.last().map(|line| format!(": {}", line.trim())).unwrap_or_default();
-    Command { summary: format!("the {} `{}` {how}{last}", result.kind.word(), result.name), verdict, result }
+    Command { summary: format!("the {} `{}` {how}{last}", result.kind.label(), result.name), verdict, result }
 }

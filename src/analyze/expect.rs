@@ -1,6 +1,6 @@
 //! Checks the plan's expectations against the run's metrics.
 
-use crate::analyze::figures::{Measured, MetricKey, Unknown};
+use crate::analyze::figures::{MetricKey, MetricSource, Unknown};
 use crate::analyze::findings::ExpectationFinding;
 use crate::analyze::incident::damage::model::Harm;
 use crate::model::{Audited, Comparison, Expectation, ExpectationText, Fate, GroupMetric, MetricId, Window, plain};
@@ -21,7 +21,7 @@ pub(crate) fn expected(expectation: &Expectation) -> Fact {
 const NOT_MEASURED: &str = "not measured";
 
 /// Marks an expectation as unknown, discarding any value measured from only some of the clients.
-pub(super) fn void(finding: &mut ExpectationFinding, why: String) {
+pub(super) fn invalidate(finding: &mut ExpectationFinding, why: String) {
     (finding.value, finding.met, finding.value_in_words, finding.unknown) = (None, None, NOT_MEASURED.to_owned(), Some(why));
 }
 
@@ -56,13 +56,13 @@ impl Expected {
 
     /// Whether it names this group and sets its acknowledged records, or requires some to fail. The plan then overrides the built-in check
     /// for a group without any acknowledgement.
-    pub(crate) fn speaks_of_acks(&self, group: &str) -> bool {
-        let speaks = match self.metric {
+    pub(crate) fn covers_acks(&self, group: &str) -> bool {
+        let applies = match self.metric {
             Some(MetricId::Records(Fate::Ok)) => true,
-            Some(MetricId::Records(Fate::Failed | Fate::Indeterminate) | MetricId::RecordsFailedPercent) => !self.allows_none(),
+            Some(MetricId::Records(Fate::Failed | Fate::Indeterminate) | MetricId::RecordsFailedPercent) => !self.allows_zero(),
             _ => false,
         };
-        speaks && self.group.as_deref() == Some(group) && self.is_of_the_run()
+        applies && self.group.as_deref() == Some(group) && self.is_whole_run()
     }
 
     /// Whether it is about lost, duplicated, skipped or hanging records, which no lateness of the generator can cause.
@@ -94,17 +94,17 @@ impl Expected {
     }
 
     /// Whether it limits a metric over all groups, and `group` alone exceeds the limit.
-    pub(crate) fn is_exceeded_by(&self, group: &str, measured: &Measured<'_>) -> bool {
+    pub(crate) fn is_exceeded_by(&self, group: &str, measured: &MetricSource<'_>) -> bool {
         let own = Self { group: Some(group.to_owned()), ..self.clone() };
         self.group.is_none() && self.is_upper_bound() && own.check(measured).met == Some(false)
     }
 
     fn is_upper_bound(&self) -> bool {
-        self.comparison().is_some_and(|comparison| !comparison.holds(f64::MAX, self.value)) && self.allows_none()
+        self.comparison().is_some_and(|comparison| !comparison.holds(f64::MAX, self.value)) && self.allows_zero()
     }
 
     /// Whether zero would meet it.
-    fn allows_none(&self) -> bool {
+    fn allows_zero(&self) -> bool {
         self.comparison().is_none_or(|comparison| comparison.holds(0.0, self.value))
     }
 
@@ -113,33 +113,33 @@ impl Expected {
     }
 
     /// Whether it names this group and sets how many of its pairs may never recover.
-    pub(crate) fn speaks_of_hangs(&self, group: &str) -> bool {
+    pub(crate) fn covers_hangs(&self, group: &str) -> bool {
         let is_of_hangs = |metric| matches!(metric, MetricId::OutageHang | MetricId::Group(GroupMetric::PausedAtEnd));
-        self.metric.is_some_and(is_of_hangs) && self.group.as_deref() == Some(group) && self.is_of_the_run()
+        self.metric.is_some_and(is_of_hangs) && self.group.as_deref() == Some(group) && self.is_whole_run()
     }
 
     /// Whether it covers the whole run. An expectation on one window does not disable the built-in checks.
-    fn is_of_the_run(&self) -> bool {
+    fn is_whole_run(&self) -> bool {
         self.window.as_ref().is_none_or(|window| *window == Window::Run)
     }
 
-    pub(crate) fn check(&self, measured: &Measured<'_>) -> ExpectationFinding {
-        let figure = self.figure(measured);
+    pub(crate) fn check(&self, measured: &MetricSource<'_>) -> ExpectationFinding {
+        let measurement = self.measure(measured);
         let unit = self.metric.map_or("", |metric| metric.info().unit.suffix());
-        let value = figure.as_ref().ok().copied();
+        let value = measurement.as_ref().ok().copied();
         ExpectationFinding {
             text: self.text(),
             value,
             met: self.comparison().zip(value).map(|(comparison, value)| comparison.holds(value, self.value)),
             value_in_words: value.map_or_else(|| NOT_MEASURED.to_owned(), |value| format!("{}{unit}", plain(value))),
-            unknown: figure.err().map(|unknown| unknown.to_string()),
+            unknown: measurement.err().map(|unknown| unknown.to_string()),
         }
     }
 
-    fn figure(&self, measured: &Measured<'_>) -> Result<f64, Unknown> {
+    fn measure(&self, measured: &MetricSource<'_>) -> Result<f64, Unknown> {
         let metric = self.metric.ok_or(Unknown::Metric)?;
         let window = self.window.clone().unwrap_or_else(|| metric.info().window.clone());
-        measured.figure(&MetricKey { metric, group: self.group.clone(), window }, &self.except)
+        measured.value_of(&MetricKey { metric, group: self.group.clone(), window }, &self.except)
     }
 
     fn text(&self) -> String {

@@ -9,7 +9,7 @@ use crate::record::fact::{Fact, Stamped};
 use crate::record::files::millis;
 
 #[derive(Clone, Debug, Default)]
-struct Stages {
+struct StartupTimes {
     connected_us: Vec<u64>,
     ready_us: Vec<u64>,
     metadata_us: Vec<u64>,
@@ -20,7 +20,7 @@ struct Stages {
 /// All groups' first acknowledgements.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FirstAcks {
-    groups: BTreeMap<String, Stages>,
+    groups: BTreeMap<String, StartupTimes>,
 }
 
 impl FirstAcks {

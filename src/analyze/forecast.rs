@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use super::Analysis;
 use super::findings::Verdict;
-use super::parts::Part;
+use super::parts::RunPart;
 use super::settings::MAX_AGE;
 
 /// Steady requests that differ by more than this factor from one per client and max.age have another cause.
@@ -53,15 +53,15 @@ impl Measurement {
         };
         let max_age_ms = analysis.settings.of_group(group, MAX_AGE).filter(|age| *age > 0);
         let max_age_ms = max_age_ms.ok_or_else(|| format!("the plan does not set `metadata.max.age.ms` of `{group}`"))?;
-        let of_part = |is_in: fn(Part) -> bool| analysis.storm.clients.over(group, false, is_in);
-        let baseline = of_part(|part| part == Part::Baseline).ok_or("it has no baseline")?;
-        let seconds = analysis.storm.clients.seconds(Part::Baseline);
+        let of_part = |is_in: fn(RunPart) -> bool| analysis.storm.clients.aggregate(group, false, is_in);
+        let baseline = of_part(|part| part == RunPart::Baseline).ok_or("it has no baseline")?;
+        let seconds = analysis.storm.clients.seconds(RunPart::Baseline);
         if seconds.cast_signed() * 1_000 < max_age_ms {
             return Err(format!("its baseline of {seconds} s is shorter than its max.age of {max_age_ms} ms; lengthen `phases.steady`"));
         }
         let per_second = |sum: u64| sum as f64 / seconds as f64;
         let requests = baseline.requests.ok_or_else(|| format!("`{group}` does not count its Metadata requests"))?;
-        let parts = analysis.storm.clients.parts().filter(|part| matches!(part, Part::Step(_) | Part::MoreSteps));
+        let parts = analysis.storm.clients.parts().filter(|part| matches!(part, RunPart::Step(_) | RunPart::MoreSteps));
         let steps = parts.flat_map(|part| analysis.storm.clients.findings(part));
         let steps: Vec<_> = steps.filter(|of| of.group == group && !of.is_requesters).collect();
         let response_bytes_per_second = steps.iter().filter_map(|of| of.response_bytes_per_second_max).max().map(|bytes| bytes as f64);
@@ -184,7 +184,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn what_the_runs_do_not_support_is_unknown_or_rejected() {
+    fn unsupported_projections_are_unknown_or_rejected() {
         let projection = Projection::of(vec![measured(100, 10.0, None), measured(200, 40.0, Some(90.0))], 1_000, None).unwrap();
         assert_eq!((projection.peak.requests_per_second, projection.max_age_ms), (None, 10_000));
         assert!(matches!(&projection.warnings[..], [warning] if warning.starts_with("in run-200, each client sent 2.00")));
@@ -204,7 +204,7 @@ pub(crate) mod tests {
             let mut run = Sample::new(&[("g", 10)]).started(|run| run.plan_text = text);
             for second in -2..20 {
                 run = if second == 12 { run.step(1, "kill", "2", 12_000) } else { run };
-                run = run.asking("g", second, if second == 13 { 30 } else { 2 });
+                run = run.metadata_second("g", second, if second == 13 { 30 } else { 2 });
             }
             let analysis = Analysis::of_sample(&run.generator(-2, 20, 1_000).end(20_000));
             Measurement::of("r".to_owned(), &analysis, None)

@@ -13,7 +13,7 @@ use crate::record::histogram::LatencyHistogram;
 
 /// The metrics that one worker has reported.
 #[derive(Clone, Debug, Default)]
-struct Worker {
+struct WorkerHealth {
     /// Its cumulative CPU time.
     cpu_us: u64,
     /// The second and the cumulative CPU time at the start of the baseline.
@@ -21,7 +21,7 @@ struct Worker {
     /// The same at the end of the baseline.
     to: Option<(i64, u64)>,
     /// The last reported adjustment of its wall clock.
-    wall_set_by_us: Option<i64>,
+    clock_adjustment_us: Option<i64>,
     /// Connections that it could not open.
     refused: u64,
     rss_bytes_max: u64,
@@ -36,8 +36,8 @@ pub(crate) struct Generator {
     all: Option<LatencyHistogram>,
     baseline: Option<LatencyHistogram>,
     after: Option<LatencyHistogram>,
-    workers: BTreeMap<u32, Worker>,
-    standstill_max_us: u64,
+    workers: BTreeMap<u32, WorkerHealth>,
+    stall_max_us: u64,
     /// The largest wall-clock jump between two seconds.
     pub(crate) clock_step_max_us: u64,
     threads_max: u64,
@@ -61,8 +61,8 @@ impl Generator {
         worker.cpu_us = worker.cpu_us.max(second.cpu_us_total);
         worker.rss_bytes_max = worker.rss_bytes_max.max(second.rss_bytes);
         worker.refused = worker.refused.max(second.refused_connections);
-        self.standstill_max_us = self.standstill_max_us.max(stood_still_us(second));
-        if let Some(before) = worker.wall_set_by_us.replace(second.wall_set_by_us) {
+        self.stall_max_us = self.stall_max_us.max(stall_us(second));
+        if let Some(before) = worker.clock_adjustment_us.replace(second.wall_set_by_us) {
             self.clock_step_max_us = self.clock_step_max_us.max(second.wall_set_by_us.abs_diff(before));
         }
         let sample = Some((second.second, second.cpu_us_total));
@@ -115,7 +115,7 @@ impl Generator {
 
     pub(crate) fn finding(&self) -> GeneratorFinding {
         let all = quantiles(self.all.as_ref());
-        let percents: Vec<f64> = self.workers.values().filter_map(Worker::baseline_percent).collect();
+        let percents: Vec<f64> = self.workers.values().filter_map(WorkerHealth::baseline_percent).collect();
         GeneratorFinding {
             lateness_p50_us: all.map(|q| q.p50_us),
             lateness_p99_us: all.map(|q| q.p99_us),
@@ -125,7 +125,7 @@ impl Generator {
             threads_max: self.threads_max,
             baseline_lateness: quantiles(self.baseline.as_ref()),
             after_lateness: quantiles(self.after.as_ref()),
-            standstill_max_us: self.standstill_max_us,
+            standstill_max_us: self.stall_max_us,
             clock_step_max_us: self.clock_step_max_us,
             refused_connections: self.workers.values().map(|worker| worker.refused).sum(),
             baseline_cpu_percent: (!percents.is_empty()).then(|| percents.iter().sum()),
@@ -133,7 +133,7 @@ impl Generator {
     }
 }
 
-impl Worker {
+impl WorkerHealth {
     fn baseline_percent(&self) -> Option<f64> {
         let ((from, cpu_from), (to, cpu_to)) = (self.from?, self.to?);
         let length = u32::try_from(to - from).ok().filter(|length| *length > 0)?;
@@ -143,7 +143,7 @@ impl Worker {
 }
 
 /// How long the process stalled after the end of a second, excluding the warm-up. A stall that begins there may reach into the baseline.
-fn stood_still_us(second: &GeneratorSecond) -> u64 {
+fn stall_us(second: &GeneratorSecond) -> u64 {
     let end_us = (second.second + 1) * SECOND_US;
     second.told_late_us.saturating_sub(u64::try_from(-end_us).unwrap_or(0))
 }

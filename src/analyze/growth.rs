@@ -11,21 +11,21 @@ use crate::record::files::millis;
 use crate::record::step::{StepLedger, StepRecord};
 
 /// A producer's view of a topic, by group and topic.
-type Views = BTreeMap<(String, String), BTreeMap<ProducerIndex, View>>;
+type CachedTopics = BTreeMap<(String, String), BTreeMap<ProducerIndex, CachedTopic>>;
 
 #[derive(Clone, Debug, Default)]
-struct View {
+struct CachedTopic {
     /// When the cache first held the topic, and with how many partitions.
     since_us: i64,
     first_count: u32,
     /// Every later count.
-    rises: Vec<Rise>,
+    increases: Vec<CountIncrease>,
     /// First acknowledgement on each partition after growth began.
     uses: Vec<(i64, u32)>,
 }
 
 #[derive(Clone, Debug)]
-struct Rise {
+struct CountIncrease {
     time_us: i64,
     to: u32,
     reason: String,
@@ -34,7 +34,7 @@ struct Rise {
 /// All producers' views.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Growth {
-    views: Views,
+    views: CachedTopics,
     /// Whether a step has added partitions. First uses before that are ignored.
     begun: bool,
 }
@@ -42,16 +42,18 @@ pub(crate) struct Growth {
 impl Growth {
     pub(crate) fn fold(&mut self, stamped: &Stamped, steps: &StepLedger) {
         match &stamped.fact {
-            Fact::StepRequested { step, .. } => self.begun |= steps.find(*step).is_some_and(|step| Change::of(&step.subject).is_some()),
+            Fact::StepRequested { step, .. } => {
+                self.begun |= steps.find(*step).is_some_and(|step| TopicGrowth::of(&step.subject).is_some())
+            }
             Fact::PartitionCount { group, producer, topic, to, reason, .. } if *to > 0 => {
                 let producers = self.views.entry((group.clone(), topic.to_string())).or_default();
                 match producers.get_mut(producer) {
                     Some(view) => {
                         let reason = reason.clone().unwrap_or_else(|| "unknown".to_owned());
-                        view.rises.push(Rise { time_us: stamped.time_us, to: *to, reason });
+                        view.increases.push(CountIncrease { time_us: stamped.time_us, to: *to, reason });
                     }
                     None => {
-                        producers.insert(*producer, View { since_us: stamped.time_us, first_count: *to, ..View::default() });
+                        producers.insert(*producer, CachedTopic { since_us: stamped.time_us, first_count: *to, ..CachedTopic::default() });
                     }
                 }
             }
@@ -68,7 +70,7 @@ impl Growth {
     /// Findings for each step that added partitions, by step and group (in the given order).
     pub(crate) fn findings(&self, steps: &StepLedger, groups: &[String]) -> Vec<GrowthFinding> {
         let mut findings = Vec::new();
-        for (step, change) in steps.declared().filter_map(|step| Some((step, Change::of(&step.subject)?))) {
+        for (step, change) in steps.declared().filter_map(|step| Some((step, TopicGrowth::of(&step.subject)?))) {
             for group in groups {
                 if let Some(producers) = self.views.get(&(group.clone(), change.topic.clone())) {
                     findings.extend(finding(step, &change, group, producers));
@@ -81,33 +83,39 @@ impl Growth {
 
 /// The topic that a step grows, and its new partition count.
 #[derive(Debug, PartialEq, Eq)]
-struct Change {
+struct TopicGrowth {
     topic: String,
     from: Option<u32>,
     to: u32,
 }
 
-impl Change {
+impl TopicGrowth {
     fn of(subject: &Subject) -> Option<Self> {
         let Subject::Topic { name, change: TopicChange::Grow { from, to } } = subject else { return None };
         Some(Self { topic: name.to_string(), from: *from, to: *to })
     }
 }
 
-fn finding(step: &StepRecord, change: &Change, group: &str, producers: &BTreeMap<ProducerIndex, View>) -> Option<GrowthFinding> {
-    let known: Vec<&View> = producers.values().filter(|view| view.since_us < step.requested_us).collect();
+fn finding(
+    step: &StepRecord,
+    change: &TopicGrowth,
+    group: &str,
+    producers: &BTreeMap<ProducerIndex, CachedTopic>,
+) -> Option<GrowthFinding> {
+    let known: Vec<&CachedTopic> = producers.values().filter(|view| view.since_us < step.requested_us).collect();
     if known.is_empty() {
         return None;
     }
     let since_us = step.observed_us.or(step.acknowledged_us).unwrap_or(step.requested_us);
-    let learned: Vec<(&View, &Rise)> = known.iter().filter_map(|view| Some((*view, view.rise(step, change)?))).collect();
+    let learned: Vec<(&CachedTopic, &CountIncrease)> =
+        known.iter().filter_map(|view| Some((*view, view.increase(step, change)?))).collect();
     let mut by_reason = BTreeMap::new();
-    for (_, rise) in &learned {
-        *by_reason.entry(rise.reason.clone()).or_insert(0) += 1;
+    for (_, increase) in &learned {
+        *by_reason.entry(increase.reason.clone()).or_insert(0) += 1;
     }
-    let first_use = |(view, rise): &(&View, &Rise)| {
+    let first_use = |(view, increase): &(&CachedTopic, &CountIncrease)| {
         let from = change.from.unwrap_or_else(|| view.count_before(step.requested_us));
-        Some(view.first_use_us(from, rise.time_us)? - rise.time_us)
+        Some(view.first_use_us(from, increase.time_us)? - increase.time_us)
     };
     let from = change.from.or_else(|| known.iter().map(|view| view.count_before(step.requested_us)).min());
     Some(GrowthFinding {
@@ -118,19 +126,19 @@ fn finding(step: &StepRecord, change: &Change, group: &str, producers: &BTreeMap
         group: group.to_owned(),
         producers: known.len() as u64,
         never: (known.len() - learned.len()) as u64,
-        cached_ms: Spread::of(learned.iter().map(|(_, rise)| millis(rise.time_us - since_us))),
+        cached_ms: Spread::of(learned.iter().map(|(_, increase)| millis(increase.time_us - since_us))),
         by_reason,
         first_use_ms: Spread::of(learned.iter().filter_map(first_use).map(millis)),
     })
 }
 
-impl View {
-    fn rise(&self, step: &StepRecord, change: &Change) -> Option<&Rise> {
-        self.rises.iter().find(|rise| rise.time_us >= step.requested_us && rise.to >= change.to)
+impl CachedTopic {
+    fn increase(&self, step: &StepRecord, change: &TopicGrowth) -> Option<&CountIncrease> {
+        self.increases.iter().find(|increase| increase.time_us >= step.requested_us && increase.to >= change.to)
     }
 
     fn count_before(&self, time_us: i64) -> u32 {
-        self.rises.iter().take_while(|rise| rise.time_us < time_us).last().map_or(self.first_count, |rise| rise.to)
+        self.increases.iter().take_while(|increase| increase.time_us < time_us).last().map_or(self.first_count, |increase| increase.to)
     }
 
     fn first_use_us(&self, from: u32, after_us: i64) -> Option<i64> {
@@ -139,7 +147,7 @@ impl View {
 }
 
 /// Reasons other than age for which producers learned of growth, with counts. These must not be mistaken for the effect of a setting.
-pub(crate) fn accidents(finding: &GrowthFinding) -> BTreeSet<(String, u64)> {
+pub(crate) fn non_periodic_reasons(finding: &GrowthFinding) -> BTreeSet<(String, u64)> {
     finding
         .by_reason
         .iter()

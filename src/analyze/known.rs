@@ -12,9 +12,9 @@ impl<T: Default> Default for Known<T> {
 
 impl<T> Known<T> {
     /// Adds a part. `None` makes the aggregate unknown for good.
-    pub(crate) fn add<P>(&mut self, part: Option<P>, take: impl FnOnce(&mut T, P)) {
+    pub(crate) fn add<P>(&mut self, part: Option<P>, combine: impl FnOnce(&mut T, P)) {
         match (self.0.as_mut(), part) {
-            (Some(whole), Some(part)) => take(whole, part),
+            (Some(whole), Some(part)) => combine(whole, part),
             _ => self.0 = None,
         }
     }

@@ -44,7 +44,7 @@ pub struct LiveGroup {
     topics: BTreeSet<TopicName>,
     /// The latest second of each worker.
     workers: BTreeMap<u32, GroupSecond>,
-    stall: Stall,
+    stall: OpenStall,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -59,7 +59,7 @@ pub(crate) enum LiveRole {
 
 /// A stall whose end has not been reported yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Stall {
+struct OpenStall {
     /// The number of outage intervals that have ended since it began.
     ended: u64,
     longest_us: i64,
@@ -148,7 +148,7 @@ impl Live {
     fn second(&mut self, worker: u32, second: &GroupSecond) -> Option<Recovered> {
         let step = self.step.clone();
         let group = self.group(&second.group);
-        group.take(worker, second);
+        group.update(worker, second);
         let is_stalled = group.stalled_pairs.is_some_and(|pairs| pairs > 0);
         group.stall.open |= is_stalled;
         if !group.stall.open || is_stalled {
@@ -181,7 +181,7 @@ impl LiveGroup {
         matches!(self.role, LiveRole::App(_))
     }
 
-    fn take(&mut self, worker: u32, second: &GroupSecond) {
+    fn update(&mut self, worker: u32, second: &GroupSecond) {
         let latest = GroupSecond { histograms: BTreeMap::new(), histogram_max_us: BTreeMap::new(), ..second.clone() };
         self.workers.insert(worker, latest);
         self.totals.add(&second.counts);
@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn a_recovery_counts_from_the_step_that_hurt() {
+    fn a_recovery_is_measured_from_the_fault() {
         let stream = Sample::new(&[("steady", 1)])
             .step(1, "rolling", "all", 10_000)
             .step(2, "kill", "2", 10_100)
@@ -241,12 +241,12 @@ mod tests {
             .gap(Pair("steady", 0, 0), 19_200, Some(19_900))
             .second("steady", 20, |_| {});
         let (_, recovered) = recovered(&stream);
-        let told: Vec<_> = recovered.iter().map(|one| (one.step.as_ref().map(|(step, _)| step.0), one.since_request_us)).collect();
-        assert_eq!(told, [(Some(2), Some(9_000_000)), (Some(4), None)]);
+        let reported: Vec<_> = recovered.iter().map(|one| (one.step.as_ref().map(|(step, _)| step.0), one.since_request_us)).collect();
+        assert_eq!(reported, [(Some(2), Some(9_000_000)), (Some(4), None)]);
     }
 
     #[test]
-    fn a_stall_that_no_second_saw_is_told_and_a_short_one_is_not() {
+    fn a_stall_between_samples_is_reported_unless_it_is_short() {
         let stalled = |until_ms| {
             let stream = Sample::new(&[("steady", 1)]).gap(Pair("steady", 0, 0), 10_100, Some(until_ms));
             recovered(&stream.second("steady", 10, |_| {})).1.len()
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn figures_add_up_over_seconds_and_workers() {
+    fn metrics_add_up_over_seconds_and_workers() {
         let mut stream = Sample::new(&[("steady", 1)]).load("steady", 0, 3);
         stream = stream.second("steady", 2, |second| second.in_flight = 5);
         if let Some(last) = stream.facts.last_mut() {

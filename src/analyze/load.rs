@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use crate::analyze::findings::{LatencyFinding, Quantiles, WindowFinding};
 use crate::analyze::histograms::Histograms;
 use crate::analyze::known::Known;
-use crate::analyze::parts::{Part, Parts};
+use crate::analyze::parts::{RunPart, RunParts};
 use crate::analyze::peak::PeakSecond;
 use crate::analyze::settings::Settings;
 use crate::analyze::window::SECOND_US;
@@ -29,7 +29,7 @@ pub(crate) struct GroupLoad {
     blocked_memory_us: Known<u64>,
     /// The minimum and maximum partition count in any producer's cache at the end.
     pub(crate) cached_partitions: Known<Option<(u32, u32)>>,
-    parts: BTreeMap<Part, PartLoad>,
+    parts: BTreeMap<RunPart, PartLoad>,
 }
 
 /// A group's load in one part of the run.
@@ -68,7 +68,7 @@ pub(crate) struct Loads {
 
 impl Loads {
     /// Applies an event with its histograms. `parts` must have applied it already.
-    pub(crate) fn fold(&mut self, stamped: &Stamped, histograms: Histograms, parts: &Parts) {
+    pub(crate) fn fold(&mut self, stamped: &Stamped, histograms: Histograms, parts: &RunParts) {
         match &stamped.fact {
             Fact::RunStarted(run) => {
                 self.groups.extend(run.groups.iter().map(|group| (group.name.clone(), GroupLoad::default())));
@@ -108,10 +108,10 @@ impl Loads {
     pub(crate) fn traffic(&self, settings: &Settings) -> Traffic {
         let due_until_us = self.groups.values().map(|load| load.due_until_us).max().unwrap_or(0);
         let seconds = Some(due_until_us.min(self.drain_us.unwrap_or(i64::MAX)) as f64 / 1e6).filter(|seconds| *seconds > 0.0);
-        let acknowledged = |load: &GroupLoad| (load.seconds.ok - load.counts(Part::Warmup).ok) as f64;
+        let acknowledged = |load: &GroupLoad| (load.seconds.ok - load.counts(RunPart::Warmup).ok) as f64;
         let bytes: Option<f64> =
             self.iter().map(|(name, load)| Some(acknowledged(load) * settings.plan.as_ref()?.value_bytes(name)? as f64)).sum();
-        let latency = |is_in: fn(Part) -> bool| {
+        let latency = |is_in: fn(RunPart) -> bool| {
             let loads = self.groups.values().flat_map(GroupLoad::parts).filter(|(part, _)| is_in(*part));
             quantiles(merged(loads.map(|(_, load)| &load.response_ok)).as_deref())
         };
@@ -119,9 +119,9 @@ impl Loads {
             records_per_second: seconds
                 .map(|seconds| (100.0 * self.groups.values().map(acknowledged).sum::<f64>() / seconds).round() / 100.0),
             bytes_per_second: bytes.zip(seconds).map(|(bytes, seconds)| (bytes / seconds).round() as u64),
-            latency: latency(|part| part != Part::Warmup),
-            baseline_latency: latency(|part| part == Part::Baseline),
-            after_latency: latency(Part::is_after),
+            latency: latency(|part| part != RunPart::Warmup),
+            baseline_latency: latency(|part| part == RunPart::Baseline),
+            after_latency: latency(RunPart::is_after),
             metadata_requests_per_second_max: self.metadata_requests.get(),
         }
     }
@@ -136,7 +136,7 @@ impl Loads {
 }
 
 impl GroupLoad {
-    fn add(&mut self, second: &GroupSecond, histograms: Histograms, part: Part) -> Result<(), HistogramError> {
+    fn add(&mut self, second: &GroupSecond, histograms: Histograms, part: RunPart) -> Result<(), HistogramError> {
         self.seconds.add(&second.counts);
         self.out_of_range += second.out_of_range;
         if second.counts.due > 0 {
@@ -161,36 +161,36 @@ impl GroupLoad {
 
     /// How long its producers' sends waited for metadata. Also `None` if no producer has reported its totals.
     pub(crate) fn blocked_metadata_ms(&self) -> Option<u64> {
-        self.of_lives(&self.blocked_metadata_us)
+        self.lifetime_ms(&self.blocked_metadata_us)
     }
 
     /// The same for waits for memory.
     pub(crate) fn blocked_memory_ms(&self) -> Option<u64> {
-        self.of_lives(&self.blocked_memory_us)
+        self.lifetime_ms(&self.blocked_memory_us)
     }
 
-    fn of_lives(&self, sum_us: &Known<u64>) -> Option<u64> {
+    fn lifetime_ms(&self, sum_us: &Known<u64>) -> Option<u64> {
         sum_us.get().filter(|_| !self.producers.is_empty()).map(|us| us / 1000)
     }
 
     /// Its load in each part of the run.
-    pub(crate) fn parts(&self) -> impl Iterator<Item = (Part, &PartLoad)> {
+    pub(crate) fn parts(&self) -> impl Iterator<Item = (RunPart, &PartLoad)> {
         self.parts.iter().map(|(part, load)| (*part, load))
     }
 
     /// Its record counts in one part of the run.
-    pub(crate) fn counts(&self, part: Part) -> Totals {
+    pub(crate) fn counts(&self, part: RunPart) -> Totals {
         self.parts.get(&part).map(|load| load.counts).unwrap_or_default()
     }
 
     /// p99 of the response time in the baseline. An application has only a service time.
     pub(crate) fn baseline_p99_us(&self) -> Option<i64> {
-        let baseline = self.parts.get(&Part::Baseline)?;
+        let baseline = self.parts.get(&RunPart::Baseline)?;
         baseline.response_ok.as_ref().or(baseline.service_ok.as_ref())?.quantile_us(0.99).and_then(|us| i64::try_from(us).ok())
     }
 
     pub(crate) fn latency(&self) -> LatencyFinding {
-        let finding = |is_in: fn(Part) -> bool| {
+        let finding = |is_in: fn(RunPart) -> bool| {
             let loads = || self.parts().filter(move |(part, _)| is_in(*part)).map(|(_, load)| load);
             WindowFinding {
                 response: quantiles(merged(loads().map(|load| &load.response_ok)).as_deref()),
@@ -199,16 +199,16 @@ impl GroupLoad {
             }
         };
         LatencyFinding {
-            warmup: finding(|part| part == Part::Warmup),
-            baseline: finding(|part| part == Part::Baseline),
-            after: finding(Part::is_after),
+            warmup: finding(|part| part == RunPart::Warmup),
+            baseline: finding(|part| part == RunPart::Baseline),
+            after: finding(RunPart::is_after),
         }
     }
 }
 
 fn widen(bounds: &mut Option<(u32, u32)>, count: u32) {
-    let (least, greatest) = bounds.unwrap_or((count, count));
-    *bounds = Some((least.min(count), greatest.max(count)));
+    let (min, max) = bounds.unwrap_or((count, count));
+    *bounds = Some((min.min(count), max.max(count)));
 }
 
 impl Totals {

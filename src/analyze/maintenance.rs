@@ -20,10 +20,10 @@ const REPORTED_WITHIN_US: i64 = 2 * SECOND_US;
 /// A controlled shutdown moves the leaders first, and closes the listener within this time.
 const SHUTDOWN_US: i64 = 10 * SECOND_US;
 /// Leaders that move within this time are one move.
-const TOGETHER_US: i64 = 2 * SECOND_US;
+const SIMULTANEOUS_US: i64 = 2 * SECOND_US;
 
 #[derive(Debug)]
-struct Silence {
+struct PendingSilence {
     since_us: i64,
     /// When it is long enough to be reported.
     due_us: i64,
@@ -48,7 +48,7 @@ pub(crate) struct Detector {
     last_us: i64,
     /// The brokers whose next silence is a timeout.
     timed_out: BTreeSet<BrokerId>,
-    silent: BTreeMap<BrokerId, Silence>,
+    silent: BTreeMap<BrokerId, PendingSilence>,
     leaders: BTreeMap<(TopicName, PartitionIndex), (LeaderEpoch, Option<BrokerId>)>,
     /// Moves that may yet turn out to be the start of a shutdown, in order.
     moves: Vec<Move>,
@@ -88,7 +88,7 @@ impl Detector {
                 true => (Detected::Unresponsive, since_us + UNRESPONSIVE_AFTER_US),
                 false => (Detected::Down, time_us + DOWN_AFTER_US),
             };
-            self.silent.entry(node).or_insert(Silence { since_us, due_us, kind, why: why.clone(), is_reported: false });
+            self.silent.entry(node).or_insert(PendingSilence { since_us, due_us, kind, why: why.clone(), is_reported: false });
             return;
         }
         if self.is_watching {
@@ -129,12 +129,12 @@ impl Detector {
     /// Reports the moves that began before a time.
     fn report_moves(&mut self, before_us: i64) {
         while let Some(began_us) = self.moves.first().map(|first| first.time_us).filter(|began_us| *began_us < before_us) {
-            let together: Vec<Move> = self.moves.extract_if(.., |moved| moved.time_us <= began_us + TOGETHER_US).collect();
-            let nodes: Vec<BrokerId> = together.iter().map(|moved| moved.to).collect::<BTreeSet<_>>().into_iter().collect();
+            let simultaneous: Vec<Move> = self.moves.extract_if(.., |moved| moved.time_us <= began_us + SIMULTANEOUS_US).collect();
+            let nodes: Vec<BrokerId> = simultaneous.iter().map(|moved| moved.to).collect::<BTreeSet<_>>().into_iter().collect();
             let ids: Vec<String> = nodes.iter().map(ToString::to_string).collect();
             let target = format!("to broker{} {}", if ids.len() > 1 { "s" } else { "" }, ids.join(", "));
             let moves: Vec<String> =
-                together.iter().map(|Move { partition, from, to, .. }| format!("{partition}: {from} -> {to}")).collect();
+                simultaneous.iter().map(|Move { partition, from, to, .. }| format!("{partition}: {from} -> {to}")).collect();
             self.report(Detected::LeaderMove, target, nodes, began_us, moves.join(", "));
         }
     }
@@ -158,7 +158,7 @@ mod tests {
 
     #[derive(Clone, Copy)]
     enum Seen {
-        Refuses(i32),
+        RefusesConnection(i32),
         TimesOut(i32),
         Responds(i32),
         /// Broker 9 reports this epoch and leader.
@@ -170,7 +170,7 @@ mod tests {
     fn detected(seen: &[(i64, Seen)]) -> Vec<String> {
         let shows = |node, shows| Fact::BrokerShows { node: BrokerId(node), not_before_us: None, shows };
         let fact = |seen| match seen {
-            Refuses(node) | TimesOut(node) => shows(node, BrokerShows::Nothing { why: String::new() }),
+            RefusesConnection(node) | TimesOut(node) => shows(node, BrokerShows::Nothing { why: String::new() }),
             Responds(node) => shows(node, BrokerShows::Brokers { brokers: Vec::new() }),
             Leader(epoch, leader) => {
                 let (leader, leader_epoch, topic, partition) =
@@ -200,21 +200,22 @@ mod tests {
 
     #[test]
     fn a_restart_includes_the_leader_moves_that_it_causes() {
-        let crash = [(20_100, Refuses(1)), (29_000, Leader(1, 2)), (35_000, Responds(1)), (60_000, Leader(2, 1))];
+        let crash = [(20_100, RefusesConnection(1)), (29_000, Leader(1, 2)), (35_000, Responds(1)), (60_000, Leader(2, 1))];
         assert_eq!(detected(&crash), ["20100 down 1", "35000 up 1", "60000 leader-move to broker 1"]);
-        let shutdown = [(20_000, Leader(1, 2)), (20_300, Leader(0, 1)), (23_000, Refuses(1)), (35_000, Responds(1))];
+        let shutdown = [(20_000, Leader(1, 2)), (20_300, Leader(0, 1)), (23_000, RefusesConnection(1)), (35_000, Responds(1))];
         assert_eq!(detected(&shutdown), ["20000 down 1", "35000 up 1"]);
     }
 
     #[test]
     fn brief_silences_and_the_baseline_yield_nothing() {
-        let seen = [(3_000, Leader(1, 2)), (20_100, Refuses(1)), (20_200, Responds(1)), (30_000, TimesOut(2)), (32_000, Responds(2))];
+        let seen =
+            [(3_000, Leader(1, 2)), (20_100, RefusesConnection(1)), (20_200, Responds(1)), (30_000, TimesOut(2)), (32_000, Responds(2))];
         assert_eq!(detected(&seen), [""; 0]);
     }
 
     #[test]
     fn steps_are_in_order_and_none_is_left_pending() {
-        let seen = [(5_000, TimesOut(3)), (20_000, Leader(1, 2)), (22_000, Refuses(4)), (99_500, Leader(2, 1))];
+        let seen = [(5_000, TimesOut(3)), (20_000, Leader(1, 2)), (22_000, RefusesConnection(4)), (99_500, Leader(2, 1))];
         let expected = ["10000 unresponsive 3", "20000 leader-move to broker 2", "22000 down 4", "99500 leader-move to broker 1"];
         assert_eq!(detected(&seen), expected);
     }

@@ -167,7 +167,7 @@ impl Meters {
             }
             Fact::PhaseStarted { phase } => self.phase = Some(*phase),
             Fact::StepRequested { step, action, .. } => {
-                *word(&mut self.steps.requested, action) += 1;
+                *label(&mut self.steps.requested, action) += 1;
                 self.steps.latest = Some((*step, stamped.time_us));
                 self.steps.open.insert(*step);
             }
@@ -187,7 +187,7 @@ impl Meters {
         let Some(group) = self.group(&second.group) else { return };
         if let Some(reasons) = &second.metadata_requests {
             let known = group.metadata_requests.get_or_insert_default();
-            reasons.iter().for_each(|(reason, count)| *word(known, reason) += count);
+            reasons.iter().for_each(|(reason, count)| *label(known, reason) += count);
         }
         let mut unreadable = 0;
         for (classes, name) in [(&mut group.response_ok, "response_ok"), (&mut group.response_bad, "response_bad")] {
@@ -233,8 +233,8 @@ impl Meters {
 }
 
 /// The matching group, which is created if it is new and the limit allows it.
-fn entry<T>(groups: &mut Vec<T>, is_meant: impl Fn(&T) -> bool, new: impl FnOnce() -> T) -> Option<&mut T> {
-    let at = groups.iter().position(is_meant).unwrap_or(groups.len());
+fn entry<T>(groups: &mut Vec<T>, is_match: impl Fn(&T) -> bool, new: impl FnOnce() -> T) -> Option<&mut T> {
+    let at = groups.iter().position(is_match).unwrap_or(groups.len());
     if at == groups.len() {
         if at == GROUPS_MAX {
             return None;
@@ -245,9 +245,9 @@ fn entry<T>(groups: &mut Vec<T>, is_meant: impl Fn(&T) -> bool, new: impl FnOnce
 }
 
 /// The counter of a label, or that of `OTHER` beyond the limit.
-fn word<'w>(counts: &'w mut BTreeMap<String, u64>, word: &str) -> &'w mut u64 {
-    let is_room = counts.contains_key(word) || counts.len() < WORDS_MAX;
-    counts.entry(if is_room { word } else { OTHER }.to_owned()).or_default()
+fn label<'w>(counts: &'w mut BTreeMap<String, u64>, label: &str) -> &'w mut u64 {
+    let has_capacity = counts.contains_key(label) || counts.len() < WORDS_MAX;
+    counts.entry(if has_capacity { label } else { OTHER }.to_owned()).or_default()
 }
 
 #[cfg(test)]
@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_add_up_by_reason_and_stay_unknown_where_nobody_counts() {
+    fn requests_add_up_by_reason_and_stay_unknown_if_not_counted() {
         let reasons = |counts: &[(&str, u64)]| Some(counts.iter().map(|(reason, count)| ((*reason).to_owned(), *count)).collect());
         let meters = folded(
             &Sample::new(&[("steady", 1), ("foreign", 1)])
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn times_are_counted_by_class_and_summed() {
+    fn latencies_are_counted_by_bucket_and_summed() {
         let mut histogram = LatencyHistogram::new();
         for value_us in [500, 1_000, 1_001, 5_000, 200_000_000] {
             histogram.record(value_us);
@@ -300,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn groups_and_words_are_bounded_and_what_is_left_out_is_counted() {
+    fn groups_and_labels_are_bounded_and_the_excess_is_counted() {
         let names: Vec<String> = (0..GROUPS_MAX + 3).map(|group| format!("g{group}")).collect();
         let groups: Vec<(&str, u32)> = names.iter().map(|name| (name.as_str(), 1)).collect();
         let last = names.last().unwrap();

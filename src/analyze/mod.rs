@@ -63,13 +63,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
 use crate::analyze::expect::Expected;
-use crate::analyze::figures::Measured;
+use crate::analyze::figures::MetricSource;
 use crate::analyze::findings::{Findings, GroupFinding, StepFinding, Verdict};
 use crate::analyze::incident::attribution::Attribution;
 use crate::analyze::incident::model::Diagnosis;
-use crate::analyze::layers::path::Explainer;
-use crate::analyze::outage::{GroupBasis, OutageReport, Stretches};
-use crate::analyze::parts::Part;
+use crate::analyze::layers::path::OutageExplainer;
+use crate::analyze::outage::{GroupBasis, OutageIntervals, OutageReport};
+use crate::analyze::parts::RunPart;
 use crate::analyze::window::StepWindow;
 use crate::ids::TopicName;
 use crate::record::apps::app_of_reader;
@@ -88,8 +88,8 @@ pub struct Analysis {
     settings: settings::Settings,
     expected: Vec<Expected>,
     steps: StepLedger,
-    parts: parts::Parts,
-    stretches: Stretches,
+    parts: parts::RunParts,
+    intervals: OutageIntervals,
     loads: load::Loads,
     requests: requests::Requests,
     requesters: requesters::Requesters,
@@ -119,7 +119,7 @@ pub struct Analysis {
     /// Computed on first use, and invalidated by the next event.
     attribution: OnceLock<Attribution>,
     group_results: OnceLock<Vec<groups::model::ConsumerGroup>>,
-    conclusions: OnceLock<Box<(Findings, Diagnosis)>>,
+    results: OnceLock<Box<(Findings, Diagnosis)>>,
 }
 
 impl Analysis {
@@ -132,7 +132,7 @@ impl Analysis {
     /// Applies an event.
     pub fn fold(&mut self, stamped: &Stamped) {
         self.attribution.take();
-        self.conclusions.take();
+        self.results.take();
         self.group_results.take();
         let histograms = histograms::Histograms::of(&stamped.fact);
         self.series.fold(stamped, &histograms);
@@ -141,7 +141,7 @@ impl Analysis {
         self.steps.fold(stamped);
         self.parts.fold(stamped, &self.steps);
         self.loads.fold(stamped, histograms, &self.parts);
-        self.stretches.fold(stamped);
+        self.intervals.fold(stamped);
         self.errors.fold(stamped);
         self.requests.fold(stamped);
         self.requesters.fold(stamped);
@@ -186,34 +186,34 @@ impl Analysis {
     /// The number of potential outages so far. It grows when [`Self::recovery_rows`] may have changed.
     #[must_use]
     pub fn stretches(&self) -> usize {
-        self.stretches.stretches.len()
+        self.intervals.intervals.len()
     }
 
     /// The rows of `recovery.csv` so far. With `zeros`, also one for each pair that a step did not affect (up to [`ZERO_ROWS_MAX`]).
     #[must_use]
     pub fn recovery_rows(&self, zeros: bool) -> Vec<RecoveryRow> {
-        let Attribution { windows, basis, hits, .. } = self.attribution();
-        outage::rows(&self.stretches, hits, windows, basis, zeros && !self.too_many_zero_rows(windows))
+        let Attribution { windows, basis, step_outages, .. } = self.attribution();
+        outage::rows(&self.intervals, step_outages, windows, basis, zeros && !self.too_many_zero_rows(windows))
     }
 
     /// The findings from all events so far.
     #[must_use]
     pub fn finish(&self) -> Findings {
-        self.conclusions().0.clone()
+        self.results().0.clone()
     }
 
     pub(crate) fn diagnosis(&self) -> &Diagnosis {
-        &self.conclusions().1
+        &self.results().1
     }
 
-    fn conclusions(&self) -> &(Findings, Diagnosis) {
-        self.conclusions.get_or_init(|| Box::new(self.conclude()))
+    fn results(&self) -> &(Findings, Diagnosis) {
+        self.results.get_or_init(|| Box::new(self.compute_results()))
     }
 
-    fn conclude(&self) -> (Findings, Diagnosis) {
+    fn compute_results(&self) -> (Findings, Diagnosis) {
         let explainer = self.explainer(&self.attribution().outages);
-        let Attribution { windows, basis, hits, .. } = self.attribution();
-        let outages = outage::report(&self.stretches, hits, &self.steps, windows, basis);
+        let Attribution { windows, basis, step_outages, .. } = self.attribution();
+        let outages = outage::report(&self.intervals, step_outages, &self.steps, windows, basis);
         let groups: Vec<GroupFinding> = self.groups().iter().map(|group| self.group(group)).collect();
         let names: Vec<String> = groups.iter().map(|group| group.name.clone()).collect();
         let mut totals = Totals::default();
@@ -232,11 +232,11 @@ impl Analysis {
             consumers: self.consumers.findings(),
             storm: self.storm.findings(),
             growth: self.growth.findings(&self.steps, &names),
-            layers: self.layers.findings(layers::Scene {
+            layers: self.layers.findings(layers::LayerContext {
                 steps: &self.steps,
                 windows,
-                stretches: &self.stretches,
-                hits,
+                intervals: &self.intervals,
+                step_outages,
                 explainer: &explainer,
                 basis,
                 end_us: self.end_us(),
@@ -244,7 +244,7 @@ impl Analysis {
             probes: self.layers.probes(),
             audit: self.audit.finding(&self.steps),
             generator: self.generator.finding(),
-            stretches_not_kept: self.stretches.not_kept + self.groups.not_kept() + self.apps.not_kept(),
+            stretches_not_kept: self.intervals.dropped + self.groups.dropped() + self.apps.dropped(),
             unplanned: self.unplanned.findings(),
             facts_lost: self.facts_lost,
             relay_refused: self.relay_refused,
@@ -252,10 +252,13 @@ impl Analysis {
             ended_ms: self.ending.time_us().map(millis),
             groups,
         };
-        let measured = Measured::of(self, &findings);
+        let measured = MetricSource::of(self, &findings);
         findings.expectations = self.expected.iter().map(|expected| expected.check(&measured)).collect();
         if let Some(worker) = self.workers.incomplete() {
-            findings.expectations.iter_mut().for_each(|of| expect::void(of, format!("the results of {} are incomplete", worker.title())));
+            findings
+                .expectations
+                .iter_mut()
+                .for_each(|of| expect::invalidate(of, format!("the results of {} are incomplete", worker.title())));
         }
         let workers = self.workers.findings(&self.generator);
         findings.warnings.extend(warnings::of_clocks(&workers));
@@ -301,9 +304,9 @@ impl Analysis {
     /// The time series for the run's charts.
     #[must_use]
     pub fn series(&self) -> series::findings::SeriesFinding {
-        let Attribution { windows, basis, hits, .. } = self.attribution();
-        let (loads, stretches) = (&self.loads, &self.stretches);
-        self.series.finding(series::Scene { loads, stretches, hits, windows, basis, end_us: self.end_us() })
+        let Attribution { windows, basis, step_outages, .. } = self.attribution();
+        let (loads, intervals) = (&self.loads, &self.intervals);
+        self.series.finding(series::ChartContext { loads, intervals, step_outages, windows, basis, end_us: self.end_us() })
     }
 
     /// Summed errors of records and batches.
@@ -314,15 +317,16 @@ impl Analysis {
 
     fn attribution(&self) -> &Attribution {
         self.attribution.get_or_init(|| {
-            let basis: Vec<GroupBasis> = self.stretches.groups.iter().map(|(_, name)| self.basis(name)).collect();
-            let outages = self.stretches.outages(&basis, self.end_us());
+            let basis: Vec<GroupBasis> = self.intervals.groups.iter().map(|(_, name)| self.basis(name)).collect();
+            let outages = self.intervals.outages(&basis, self.end_us());
             let explainer = self.explainer(&outages);
-            Attribution::of(&self.stretches, outages, basis, &self.steps, &explainer)
+            Attribution::of(&self.intervals, outages, basis, &self.steps, &explainer)
         })
     }
 
-    fn explainer(&self, outages: &[usize]) -> Explainer<'_> {
-        Explainer::new(&self.layers, &self.settings, &self.steps, &self.stretches, outages, self.end_us()).knowing(self.conduct())
+    fn explainer(&self, outages: &[usize]) -> OutageExplainer<'_> {
+        OutageExplainer::new(&self.layers, &self.settings, &self.steps, &self.intervals, outages, self.end_us())
+            .with_behaviours(self.behaviours())
     }
 
     /// The end of the load, or the time of the last event. Later work, such as an audit that waits for partitions, lengthens no outage.
@@ -334,9 +338,9 @@ impl Analysis {
         let load = self.loads.get(group);
         let p99_us = load.and_then(load::GroupLoad::baseline_p99_us).unwrap_or(0);
         let planned_us = self.settings.outage_threshold_us();
-        let (threshold_us, ordinary_us) = (planned_us.unwrap_or(p99_us + ABOVE_BASELINE_US), layers::ordinary_us(p99_us, planned_us));
+        let (threshold_us, bottleneck_us) = (planned_us.unwrap_or(p99_us + ABOVE_BASELINE_US), layers::bottleneck_us(p99_us, planned_us));
         let due_until_us = load.map_or(if app_of_reader(group).is_some() { self.end_us() } else { i64::MIN }, |load| load.due_until_us);
-        GroupBasis { ordinary_us, threshold_us, due_until_us }
+        GroupBasis { bottleneck_us, threshold_us, due_until_us }
     }
 
     fn deleted_topics(&self) -> BTreeMap<TopicName, u32> {
@@ -348,7 +352,7 @@ impl Analysis {
     }
 
     fn too_many_zero_rows(&self, windows: &[StepWindow]) -> bool {
-        self.stretches.pairs.len() * windows.len() > ZERO_ROWS_MAX
+        self.intervals.pairs.len() * windows.len() > ZERO_ROWS_MAX
     }
 
     /// The groups that the run declared, and any others that its events mention.
@@ -372,7 +376,7 @@ impl Analysis {
             engine: info.engine.clone(),
             producers: info.producers,
             totals: load.totals(info.producers),
-            warmup_totals: load.counts(Part::Warmup),
+            warmup_totals: load.counts(RunPart::Warmup),
             metadata_requests: self.requests.finding(&info.name),
             first_ack_ms: stages.acknowledged,
             first_ack_stages_ms: stages,

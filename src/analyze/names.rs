@@ -11,7 +11,7 @@ pub(crate) struct Names {
 
 impl Names {
     /// The name's number, which is assigned on first use.
-    pub(crate) fn number(&mut self, name: &str) -> usize {
+    pub(crate) fn intern(&mut self, name: &str) -> usize {
         if let Some(number) = self.index.get(name) {
             return *number;
         }

@@ -14,7 +14,7 @@ pub(crate) const STEPS_MAX: usize = 50;
 
 /// A part of the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Part {
+pub(crate) enum RunPart {
     Warmup,
     Baseline,
     /// After the baseline and before the first step.
@@ -24,7 +24,7 @@ pub(crate) enum Part {
     MoreSteps,
 }
 
-impl Part {
+impl RunPart {
     /// The name used in result files.
     pub(crate) fn name(self) -> &'static str {
         match self {
@@ -50,13 +50,13 @@ impl Part {
 
 /// The steps that have been requested so far.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Parts {
+pub(crate) struct RunParts {
     steady_us: i64,
     /// Disruptive leaf steps with their request times, in firing order.
     steps: Vec<(i64, StepNumber)>,
 }
 
-impl Parts {
+impl RunParts {
     pub(crate) fn fold(&mut self, stamped: &Stamped, steps: &StepLedger) {
         match &stamped.fact {
             Fact::RunStarted(run) => self.steady_us = run.phases_us[1],
@@ -71,15 +71,15 @@ impl Parts {
     }
 
     /// The part that contains `second`, given the steps seen so far.
-    pub(crate) fn of(&self, second: i64) -> Part {
+    pub(crate) fn of(&self, second: i64) -> RunPart {
         let end_us = (second + 1).saturating_mul(SECOND_US);
         match self.steps.iter().rposition(|(requested_us, _)| *requested_us < end_us) {
-            Some(at) if at < STEPS_MAX => Part::Step(self.steps[at].1),
-            Some(_) => Part::MoreSteps,
+            Some(at) if at < STEPS_MAX => RunPart::Step(self.steps[at].1),
+            Some(_) => RunPart::MoreSteps,
             None => match Window::of(second, self.steady_us) {
-                Window::Warmup => Part::Warmup,
-                Window::Baseline => Part::Baseline,
-                Window::After => Part::After,
+                Window::Warmup => RunPart::Warmup,
+                Window::Baseline => RunPart::Baseline,
+                Window::After => RunPart::After,
             },
         }
     }
@@ -89,13 +89,13 @@ impl Parts {
         self.steady_us
     }
 
-    /// The steps that share [`Part::MoreSteps`].
+    /// The steps that share [`RunPart::MoreSteps`].
     pub(crate) fn more_steps(&self) -> impl Iterator<Item = StepNumber> {
         self.steps.iter().skip(STEPS_MAX).map(|(_, step)| *step)
     }
 
     /// Number of steps without a part of their own.
-    pub(crate) fn left_out(&self) -> u64 {
+    pub(crate) fn merged_steps(&self) -> u64 {
         self.steps.len().saturating_sub(STEPS_MAX) as u64
     }
 }
@@ -105,8 +105,8 @@ mod tests {
     use super::*;
     use crate::record::sample::Sample;
 
-    fn parts(stream: &Sample) -> Parts {
-        let mut parts = Parts::default();
+    fn parts(stream: &Sample) -> RunParts {
+        let mut parts = RunParts::default();
         stream.replay(|fact, steps| parts.fold(fact, steps));
         parts
     }
@@ -137,17 +137,17 @@ mod tests {
         for (second, expected) in table {
             assert_eq!(of(second), expected, "{second}");
         }
-        assert_eq!(parts.left_out(), 0);
+        assert_eq!(parts.merged_steps(), 0);
     }
 
     #[test]
-    fn late_steps_of_very_many_share_a_part() {
+    fn steps_beyond_the_limit_share_a_part() {
         let stream = (0..60).fold(Sample::new(&[]), |stream, step| {
             let at_ms = 10_000 + i64::from(step) * 1_000;
             stream.child(step, None, None, "kill", "1", at_ms)
         });
         let parts = parts(&stream);
-        assert_eq!([parts.of(59), parts.of(60), parts.of(69)], [Part::Step(StepNumber(49)), Part::MoreSteps, Part::MoreSteps]);
-        assert_eq!(parts.left_out(), 10);
+        assert_eq!([parts.of(59), parts.of(60), parts.of(69)], [RunPart::Step(StepNumber(49)), RunPart::MoreSteps, RunPart::MoreSteps]);
+        assert_eq!(parts.merged_steps(), 10);
     }
 }

@@ -14,19 +14,19 @@ pub(crate) struct Processes {
 impl Processes {
     pub(crate) fn fold(&mut self, stamped: &Stamped) {
         let Fact::ClientProcess(seen) = &stamped.fact else { return };
-        let most = self.groups.entry(seen.group.clone()).or_default();
-        most.cpu_us_total = most.cpu_us_total.max(seen.cpu_us_total);
-        most.rss_bytes = most.rss_bytes.max(seen.rss_bytes);
-        most.threads = most.threads.max(seen.threads);
+        let peak = self.groups.entry(seen.group.clone()).or_default();
+        peak.cpu_us_total = peak.cpu_us_total.max(seen.cpu_us_total);
+        peak.rss_bytes = peak.rss_bytes.max(seen.rss_bytes);
+        peak.threads = peak.threads.max(seen.threads);
     }
 
     /// `None` if the group has no process of its own.
     pub(crate) fn finding(&self, group: &str) -> Option<ProcessFinding> {
-        let most = self.groups.get(group)?;
+        let peak = self.groups.get(group)?;
         Some(ProcessFinding {
-            cpu_seconds: (most.cpu_us_total / 10_000) as f64 / 100.0,
-            rss_bytes_max: most.rss_bytes,
-            threads_max: most.threads,
+            cpu_seconds: (peak.cpu_us_total / 10_000) as f64 / 100.0,
+            rss_bytes_max: peak.rss_bytes,
+            threads_max: peak.threads,
         })
     }
 }
@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_most_of_each_figure_counts() {
+    fn the_maximum_of_each_metric_is_kept() {
         let mut processes = Processes::default();
         for (cpu_us_total, rss_bytes, threads) in [(10_000, 500, 7), (1_230_000, 900, 9), (1_250_000, 800, 8)] {
             let seen = ClientProcess { group: "java".into(), second: 0, cpu_us_total, rss_bytes, threads };

@@ -12,14 +12,14 @@ use crate::record::histogram::{HistogramError, LatencyHistogram};
 /// All requester groups, in plan order.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Requesters {
-    groups: Vec<Group>,
+    groups: Vec<RequesterTotals>,
     steady_us: i64,
     /// Number of histograms that could not be decoded, as in a corrupt or foreign file.
     pub(crate) unreadable: u64,
 }
 
 #[derive(Clone, Debug)]
-struct Group {
+struct RequesterTotals {
     finding: RequesterFinding,
     /// Warm-up, baseline and after.
     round_trips: [Option<LatencyHistogram>; 3],
@@ -32,7 +32,7 @@ impl Requesters {
         match &stamped.fact {
             Fact::RunStarted(run) => {
                 self.steady_us = run.phases_us[1];
-                self.groups.extend(run.requesters.iter().map(Group::new));
+                self.groups.extend(run.requesters.iter().map(RequesterTotals::new));
             }
             Fact::RequesterSecond(second) => {
                 let steady_us = self.steady_us;
@@ -46,11 +46,11 @@ impl Requesters {
     }
 
     pub(crate) fn findings(&self) -> Vec<RequesterFinding> {
-        self.groups.iter().map(Group::finding).collect()
+        self.groups.iter().map(RequesterTotals::finding).collect()
     }
 }
 
-impl Group {
+impl RequesterTotals {
     fn new(info: &RequesterInfo) -> Self {
         let RequesterInfo { name, requesters, list } = info.clone();
         let finding = RequesterFinding { name, requesters, list, ..RequesterFinding::default() };
@@ -101,7 +101,7 @@ mod tests {
     use crate::record::sample::Sample;
 
     #[test]
-    fn a_group_is_summed_up_with_its_windows_apart() {
+    fn a_group_is_summarised_by_window() {
         let sample = Sample::new(&[]).requesters("storm", -1, 12, |second| {
             if second.second >= 10 {
                 (second.sent, second.ok, second.failed) = (150, 140, 10);

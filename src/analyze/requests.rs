@@ -22,9 +22,9 @@ struct GroupRequests {
     /// Whether the group reported any per-second metrics.
     has_seconds: bool,
     /// Totals that each producer reported at shutdown; `None` if it does not count requests.
-    told: BTreeMap<ProducerIndex, Option<ByReason>>,
+    reported: BTreeMap<ProducerIndex, Option<ByReason>>,
     /// Counts from per-request events.
-    seen: BTreeMap<ProducerIndex, ByReason>,
+    from_events: BTreeMap<ProducerIndex, ByReason>,
     /// Sum of the per-second counts: the fallback for a terminated client that emits no per-request events.
     seconds: Known<ByReason>,
     /// Sum of the per-second request bytes, known only for clients that emit per-request events.
@@ -50,13 +50,13 @@ impl Requests {
             }
             Fact::MetadataRequest { group, producer, reason, request_bytes, response_bytes, outcome, .. } => {
                 let group = entry(&mut self.groups, group);
-                *entry(group.seen.entry(*producer).or_default(), reason) += 1;
+                *entry(group.from_events.entry(*producer).or_default(), reason) += 1;
                 *entry(&mut group.by_outcome, outcome) += 1;
                 group.request_bytes += request_bytes.unwrap_or(0);
                 group.response_bytes += response_bytes.unwrap_or(0);
             }
             Fact::ProducerTotals { group, producer, metadata_requests, .. } => {
-                entry(&mut self.groups, group).told.insert(*producer, metadata_requests.clone());
+                entry(&mut self.groups, group).reported.insert(*producer, metadata_requests.clone());
             }
             Fact::Second(second) => {
                 let group = entry(&mut self.groups, &second.group);
@@ -77,7 +77,7 @@ impl Requests {
     pub(crate) fn per_producer(&self, group: &str) -> Option<Vec<u64>> {
         let group = self.groups.get(group)?;
         let counts: Option<Vec<u64>> = group.clients().map(|reasons| reasons.map(sum)).collect();
-        counts.filter(|_| group.is_told() && group.seconds.get().is_some())
+        counts.filter(|_| group.has_reported() && group.seconds.get().is_some())
     }
 
     /// Number of producers whose reported total differs from their per-request events. 0 for clients that emit no such events.
@@ -86,7 +86,11 @@ impl Requests {
         if !group.has_details() {
             return 0;
         }
-        group.told.iter().filter(|(producer, told)| told.as_ref().map_or(0, sum) != group.seen.get(producer).map_or(0, sum)).count()
+        group
+            .reported
+            .iter()
+            .filter(|(producer, reported)| reported.as_ref().map_or(0, sum) != group.from_events.get(producer).map_or(0, sum))
+            .count()
     }
 }
 
@@ -94,14 +98,14 @@ impl GroupRequests {
     fn finding(&self) -> RequestFinding {
         let mut by_reason = ByReason::new();
         self.producers().filter_map(|(_, reasons)| reasons).for_each(|reasons| add(&mut by_reason, reasons));
-        let is_counted = self.is_told() && self.seconds.get().is_some() && self.producers().all(|(_, reasons)| reasons.is_some());
+        let is_counted = self.has_reported() && self.seconds.get().is_some() && self.producers().all(|(_, reasons)| reasons.is_some());
         let has_details = self.has_details();
-        if let Some(seconds) = self.seconds.get().filter(|_| !has_details && self.told.is_empty()) {
+        if let Some(seconds) = self.seconds.get().filter(|_| !has_details && self.reported.is_empty()) {
             by_reason.clone_from(seconds);
         }
         let has_reasons = is_counted && !by_reason.contains_key(UNKNOWN_REASON);
         // A client that gives no reasons may still report every request.
-        let tells_each = has_details || is_counted && self.by_outcome.values().sum::<u64>() == sum(&by_reason);
+        let reports_each = has_details || is_counted && self.by_outcome.values().sum::<u64>() == sum(&by_reason);
         let counts = |of: fn(&ByReason) -> u64| Spread::of(self.clients().flatten().map(of).map(signed));
         RequestFinding {
             total: is_counted.then(|| sum(&by_reason)),
@@ -110,18 +114,18 @@ impl GroupRequests {
             by_age_per_producer: counts(|reasons| reasons.get("age").copied().unwrap_or(0)).filter(|_| has_reasons),
             request_bytes: has_details.then_some(self.request_bytes),
             response_bytes: has_details.then_some(self.response_bytes),
-            by_outcome: tells_each.then(|| self.by_outcome.clone()),
+            by_outcome: reports_each.then(|| self.by_outcome.clone()),
         }
     }
 
     /// Whether the producers report every request with its bytes and outcome.
     fn has_details(&self) -> bool {
-        self.is_told() && self.seconds.get().is_some() && self.bytes.get().is_some()
+        self.has_reported() && self.seconds.get().is_some() && self.bytes.get().is_some()
     }
 
     /// Whether the group reported anything. If not, its request count is unknown rather than 0.
-    fn is_told(&self) -> bool {
-        self.has_seconds || !self.told.is_empty() || !self.seen.is_empty()
+    fn has_reported(&self) -> bool {
+        self.has_seconds || !self.reported.is_empty() || !self.from_events.is_empty()
     }
 
     /// The requests of each client.
@@ -131,9 +135,9 @@ impl GroupRequests {
     }
 
     fn producers(&self) -> impl Iterator<Item = (&ProducerIndex, Option<&ByReason>)> {
-        let told = self.told.iter().map(|(producer, reasons)| (producer, reasons.as_ref()));
-        let only_seen = self.seen.iter().filter(|(producer, _)| !self.told.contains_key(producer));
-        told.chain(only_seen.map(|(producer, reasons)| (producer, Some(reasons))))
+        let reported = self.reported.iter().map(|(producer, reasons)| (producer, reasons.as_ref()));
+        let only_events = self.from_events.iter().filter(|(producer, _)| !self.reported.contains_key(producer));
+        reported.chain(only_events.map(|(producer, reasons)| (producer, Some(reasons))))
     }
 }
 

@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_figure_is_a_value_that_occurred() {
+    fn every_statistic_is_an_observed_value() {
         let table: [(&[i64], [i64; 4]); 4] =
             [(&[7], [7, 7, 7, 7]), (&[9, -3], [-3, -3, 9, 9]), (&[3, 1, 2], [1, 2, 3, 3]), (&[0, 0, 0, 5], [0, 0, 5, 5])];
         for (values, expected) in table {

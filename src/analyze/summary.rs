@@ -2,11 +2,11 @@
 
 use crate::analyze::audit::findings::AuditFinding;
 use crate::analyze::findings::{Findings, GrowthFinding};
-use crate::analyze::growth::accidents;
+use crate::analyze::growth::non_periodic_reasons;
 use crate::analyze::incident::model::{Diagnosis, Incident, Overlap};
-use crate::analyze::layers::words::seconds;
+use crate::analyze::layers::text::seconds;
 use crate::analyze::{audit, storm};
-pub(super) use crate::digits::capital;
+pub(super) use crate::digits::capitalize;
 use crate::digits::{grouped, joined};
 use crate::ids::TopicName;
 use crate::record::apps::APP_ENGINE;
@@ -29,7 +29,7 @@ pub(crate) fn sentences(findings: &Findings, diagnosis: &Diagnosis) -> Vec<Strin
     let never = incidents.iter().filter(|incident| !incident.is_of_group()).map(|incident| incident.never_recovered).sum();
     sentences.extend((never > 0).then(|| format!("{} never recovered.", pairs(never))));
     sentences.extend(notes(findings, diagnosis));
-    sentences.extend(storm::words::sentences(findings));
+    sentences.extend(storm::text::sentences(findings));
     sentences
 }
 
@@ -40,7 +40,7 @@ pub(crate) fn has_only_apps(findings: &Findings) -> bool {
 /// Findings that belong to no incident: record loss, deleted topics and the time to discover new partitions.
 pub(crate) fn notes(findings: &Findings, diagnosis: &Diagnosis) -> Vec<String> {
     let lost = findings.audit.as_ref().and_then(audit::sentence);
-    lost.into_iter().chain(diagnosis.deleted_topics.iter().map(gone)).chain(findings.growth.iter().map(growth)).collect()
+    lost.into_iter().chain(diagnosis.deleted_topics.iter().map(deleted_topic)).chain(findings.growth.iter().map(growth)).collect()
 }
 
 fn incident(incident: &Incident) -> String {
@@ -98,7 +98,7 @@ pub(crate) fn records(findings: &Findings) -> String {
 }
 
 /// Producer metrics do not reveal a topic deletion.
-fn gone((topic, &count): (&TopicName, &u32)) -> String {
+fn deleted_topic((topic, &count): (&TopicName, &u32)) -> String {
     let times = if count == 1 { String::new() } else { format!(" {count} times") };
     format!("Topic `{topic}` was deleted{times}: its acknowledged records are gone, and producers get no error for them.")
 }
@@ -118,9 +118,9 @@ fn growth(growth: &GrowthFinding) -> String {
     if *never > 0 {
         text.push_str(&format!("; {never} of {producers} never did"));
     }
-    let accidents = accidents(growth);
-    if !accidents.is_empty() {
-        let count: u64 = accidents.iter().map(|(_, count)| count).sum();
+    let non_periodic = non_periodic_reasons(growth);
+    if !non_periodic.is_empty() {
+        let count: u64 = non_periodic.iter().map(|(_, count)| count).sum();
         text.push_str(&format!("; {count} refreshed for a reason other than metadata.max.age.ms"));
     }
     text + "."
@@ -132,9 +132,9 @@ pub(crate) fn pairs(count: u64) -> String {
 }
 
 /// Formats a range of durations in seconds.
-fn range_s(least_ms: i64, greatest_ms: i64) -> String {
+fn range_s(min_ms: i64, max_ms: i64) -> String {
     let tenths = |ms: i64| (ms + 50).div_euclid(100);
     let text = |tenths: i64| format!("{}{}.{}", if tenths < 0 { "-" } else { "" }, tenths.abs() / 10, tenths.abs() % 10);
-    let (least, greatest) = (tenths(least_ms), tenths(greatest_ms));
-    if least == greatest { format!("{} s", text(least)) } else { format!("{} to {} s", text(least), text(greatest)) }
+    let (min, max) = (tenths(min_ms), tenths(max_ms));
+    if min == max { format!("{} s", text(min)) } else { format!("{} to {} s", text(min), text(max)) }
 }

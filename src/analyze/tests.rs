@@ -10,21 +10,21 @@ pub(super) fn findings(stream: &Sample) -> Findings {
     Analysis::of_sample(stream).finish()
 }
 
-fn calm() -> Sample {
+fn steady_run() -> Sample {
     Sample::new(&[("steady", 1)]).pairs("steady", 1, 2).load("steady", -2, 20).generator(-2, 20, 1_000)
 }
 
 fn killed() -> Sample {
-    calm().step(1, "kill", "2", 12_000)
+    steady_run().step(1, "kill", "2", 12_000)
 }
 
 #[test]
-fn what_a_deleted_topic_held_is_told_as_gone() {
+fn the_records_of_a_deleted_topic_are_reported_as_gone() {
     let summary = |stream: Sample| findings(&stream.end(20_000)).summary.join(" ");
     assert!(summary(killed()).contains(" 0 failed;"));
     let once = killed().step(2, "recreate-topic", "orders (as it was)", 14_000);
-    let told = summary(once);
-    assert!(told.contains("Topic `orders` was deleted: its acknowledged records are gone"), "{told}");
+    let reported = summary(once);
+    assert!(reported.contains("Topic `orders` was deleted: its acknowledged records are gone"), "{reported}");
     let twice = killed().step(2, "recreate-topic", "orders (3 partitions)", 14_000).step(3, "delete-topic", "orders", 16_000);
     assert!(summary(twice).contains("Topic `orders` was deleted 2 times:"));
 }
@@ -33,7 +33,7 @@ fn what_a_deleted_topic_held_is_told_as_gone() {
 const HANGS: &str = "1 producer-partition pair of group `steady` had not recovered by the end";
 
 /// The reason given when the generator stalls.
-const STOOD_STILL: &str = "the load generator was late: it stalled for 501 ms (limit 500 ms), which can look like an outage";
+const STALLED: &str = "the load generator was late: it stalled for 501 ms (limit 500 ms), which can look like an outage";
 
 /// The reason given when a node exits without a step.
 const ENDED: &str =
@@ -47,15 +47,15 @@ fn verdicts_and_their_first_reasons() {
     let unmet = |stream: Sample| stream.expect("records.ok", ">=", 1e9);
     let stopped = |stream: Sample| stream.at(16_000, Fact::RunEnded { interrupted: Some("SIGINT".to_owned()) });
     let ended = |seen: &mut BrokerSecond| seen.state = Some("exited".to_owned());
-    let out_of_files = |second, count, stream: Sample| stream.generator_second(second, |told| told.refused_connections = count);
+    let out_of_files = |second, count, stream: Sample| stream.generator_second(second, |reported| reported.refused_connections = count);
     let damaged = |second: &mut ConsumerSecond| second.end_to_end = Some("none".to_owned());
     let table: [(Sample, Verdict, &str); 30] = [
-        (calm().end(20_000), Verdict::Pass, ""),
+        (steady_run().end(20_000), Verdict::Pass, ""),
         (killed().expect("records.failed", "==", 0.0).end(20_000), Verdict::Pass, ""),
         (unmet(killed()).end(20_000), Verdict::Fail, "expected records.ok >= 1000000000, but it is 2200"),
-        (calm().child(1, None, None, "kill", "9", 12_000).end(20_000), Verdict::Fail, "step 1 `kill 9` did not end"),
+        (steady_run().child(1, None, None, "kill", "9", 12_000).end(20_000), Verdict::Fail, "step 1 `kill 9` did not end"),
         (
-            calm().child(1, None, None, "kill", "9", 12_000).done(1, 12_000, StepOutcome::NoOp).end(20_000),
+            steady_run().child(1, None, None, "kill", "9", 12_000).done(1, 12_000, StepOutcome::NoOp).end(20_000),
             Verdict::Fail,
             "step 1 `kill 9` changed nothing (seen)",
         ),
@@ -71,15 +71,15 @@ fn verdicts_and_their_first_reasons() {
             Verdict::Unknown,
             "the load generator was late: p99 30 ms in the baseline, the limit is 20 ms",
         ),
-        (killed().generator(11, 12, 501_000).end(20_000), Verdict::Unknown, STOOD_STILL),
+        (killed().generator(11, 12, 501_000).end(20_000), Verdict::Unknown, STALLED),
         // A late generator invalidates timings, but not a hang.
         (hang(killed()).generator(11, 12, 501_000).end(20_000), Verdict::Hang, HANGS),
-        (unmet(killed()).generator(11, 12, 501_000).end(20_000), Verdict::Unknown, STOOD_STILL),
+        (unmet(killed()).generator(11, 12, 501_000).end(20_000), Verdict::Unknown, STALLED),
         (killed().generator(11, 12, 500_000).end(20_000), Verdict::Pass, ""),
-        (killed().generator_second(18, |told| told.told_late_us = 501_000).end(20_000), Verdict::Unknown, STOOD_STILL),
+        (killed().generator_second(18, |reported| reported.told_late_us = 501_000).end(20_000), Verdict::Unknown, STALLED),
         // A stall in the warm-up counts only as far as it extends into the baseline.
-        (killed().generator_second(-2, |told| told.told_late_us = 1_501_000).end(20_000), Verdict::Unknown, STOOD_STILL),
-        (killed().generator_second(-2, |told| told.told_late_us = 1_500_000).end(20_000), Verdict::Pass, ""),
+        (killed().generator_second(-2, |reported| reported.told_late_us = 1_501_000).end(20_000), Verdict::Unknown, STALLED),
+        (killed().generator_second(-2, |reported| reported.told_late_us = 1_500_000).end(20_000), Verdict::Pass, ""),
         (
             out_of_files(15, 3, out_of_files(3, 2, killed())).end(20_000),
             Verdict::Unknown,
@@ -124,7 +124,7 @@ fn verdicts_and_their_first_reasons() {
 }
 
 #[test]
-fn what_never_recovered_lasts_until_the_end_of_the_load_however_long_the_audit_takes() {
+fn an_open_outage_ends_with_the_load_however_long_the_audit_takes() {
     let longest_ms = |run_ended_ms: i64| {
         let stream = killed().gap(Pair("steady", 0, 0), 12_000, None).at(20_000, Fact::PhaseStarted { phase: Phase::End });
         findings(&stream.at(run_ended_ms, Fact::RunEnded { interrupted: None })).steps[0].outages[0].outage_ms.map(|spread| spread.max)
@@ -133,15 +133,15 @@ fn what_never_recovered_lasts_until_the_end_of_the_load_however_long_the_audit_t
 }
 
 #[test]
-fn a_clock_that_is_set_is_told_and_one_that_drifts_is_not() {
+fn a_clock_jump_causes_a_warning_but_drift_does_not() {
     let warned = |steps: [i64; 3]| {
-        let set = |stream: Sample, (second, by)| stream.generator_second(second, |told| told.wall_set_by_us = by);
+        let set = |stream: Sample, (second, by)| stream.generator_second(second, |reported| reported.wall_set_by_us = by);
         let stream = (2..).zip(steps).fold(killed(), set).end(20_000);
         findings(&stream).warnings.into_iter().filter(|warning| warning.contains("clock jumped")).collect::<Vec<_>>()
     };
     assert_eq!(warned([5_000, 150_000, 300_000]), [""; 0]);
-    let said = warned([0, -7_200_000_000, 90_000_000]);
-    assert!(said.len() == 1 && said[0].starts_with("the system clock jumped by 7290.0 s"), "{said:?}");
+    let messages = warned([0, -7_200_000_000, 90_000_000]);
+    assert!(messages.len() == 1 && messages[0].starts_with("the system clock jumped by 7290.0 s"), "{messages:?}");
 }
 
 /// A second in which nothing is acknowledged.
@@ -150,9 +150,9 @@ fn unacknowledged(stream: Sample, second: i64) -> Sample {
         Fact::RunStarted(run) => Some(run.groups[0].name.clone()),
         _ => None,
     });
-    stream.second(&group.unwrap(), second, |figures| {
-        figures.counts = Totals { due: 10, sent: 10, failed: 10, ..Totals::default() };
-        figures.histograms.clear();
+    stream.second(&group.unwrap(), second, |metrics| {
+        metrics.counts = Totals { due: 10, sent: 10, failed: 10, ..Totals::default() };
+        metrics.histograms.clear();
     })
 }
 
@@ -173,13 +173,13 @@ fn over(name: &str, mut stream: Sample) -> Sample {
 }
 
 #[test]
-fn a_group_without_any_ack_hangs_unless_the_plan_speaks_of_it() {
-    let deaf = || (-2..20).fold(Sample::new(&[("steady", 1)]).pairs("steady", 1, 1), unacknowledged);
-    assert_eq!(findings(&deaf().end(20_000)).verdict, Verdict::Hang);
-    assert_eq!(findings(&of_group("steady", deaf().expect("outage.hang", "==", 0.0)).end(20_000)).verdict, Verdict::Hang);
-    let spoken_of = || of_group("steady", deaf().expect("records.ok", "==", 0.0));
-    assert_eq!(findings(&spoken_of().end(20_000)).verdict, Verdict::Pass);
-    assert_eq!(findings(&spoken_of().gap(Pair("steady", 0, 0), 10, None).end(20_000)).verdict, Verdict::Pass);
+fn a_group_without_any_ack_hangs_unless_the_plan_expects_that() {
+    let never_acked = || (-2..20).fold(Sample::new(&[("steady", 1)]).pairs("steady", 1, 1), unacknowledged);
+    assert_eq!(findings(&never_acked().end(20_000)).verdict, Verdict::Hang);
+    assert_eq!(findings(&of_group("steady", never_acked().expect("outage.hang", "==", 0.0)).end(20_000)).verdict, Verdict::Hang);
+    let expected_none = || of_group("steady", never_acked().expect("records.ok", "==", 0.0));
+    assert_eq!(findings(&expected_none().end(20_000)).verdict, Verdict::Pass);
+    assert_eq!(findings(&expected_none().gap(Pair("steady", 0, 0), 10, None).end(20_000)).verdict, Verdict::Pass);
     for (metric, comparison, bound, verdict) in [
         ("records.failed", ">=", 1.0, Verdict::Pass),
         ("records.failed-percent", "==", 100.0, Verdict::Pass),
@@ -188,13 +188,13 @@ fn a_group_without_any_ack_hangs_unless_the_plan_speaks_of_it() {
         ("records.indeterminate", "==", 0.0, Verdict::Hang),
         ("records.sent", ">=", 1.0, Verdict::Hang),
     ] {
-        let stream = of_group("steady", deaf().expect(metric, comparison, bound));
+        let stream = of_group("steady", never_acked().expect(metric, comparison, bound));
         assert_eq!(findings(&stream.end(20_000)).verdict, verdict, "{metric} {comparison} {bound}");
     }
 }
 
 #[test]
-fn expectations_are_told_with_their_figures() {
+fn expectations_are_reported_with_their_values() {
     let stream = killed()
         .gap(Pair("steady", 0, 0), 12_000, Some(21_000))
         .totals("steady", 0, Totals { due: 30, sent: 29, ok: 20, failed: 5, indeterminate: 4 }, &[("age", 3), ("start", 1)], 6)
@@ -215,8 +215,8 @@ fn expectations_are_told_with_their_figures() {
 }
 
 #[test]
-fn latencies_are_told_by_window() {
-    let group = &findings(&calm().end(20_000)).groups[0];
+fn latencies_are_reported_by_window() {
+    let group = &findings(&steady_run().end(20_000)).groups[0];
     let counts = [&group.latency.warmup, &group.latency.baseline, &group.latency.after].map(|w| w.response.unwrap().count);
     assert_eq!(counts, [200, 1_000, 1_000]);
     assert_eq!(group.latency.baseline.response.unwrap().max_us, 3_000);
@@ -224,8 +224,8 @@ fn latencies_are_told_by_window() {
 }
 
 #[test]
-fn the_generator_tells_of_the_baseline_and_of_the_whole_load() {
-    let generator = findings(&calm().end(20_000)).generator;
+fn the_generator_is_measured_in_the_baseline_and_over_the_whole_load() {
+    let generator = findings(&steady_run().end(20_000)).generator;
     assert_eq!(generator.baseline_cpu_percent, Some(10.0));
     assert_eq!((generator.lateness_p99_us, generator.rss_bytes_max, generator.threads_max), (Some(1_000), 40_000_000, 3));
     assert!((generator.cpu_seconds - 2.9).abs() < 1e-9, "{}", generator.cpu_seconds);
@@ -233,18 +233,18 @@ fn the_generator_tells_of_the_baseline_and_of_the_whole_load() {
 
 #[test]
 fn requests_are_counted_from_totals_or_else_from_events_and_must_agree() {
-    let events = calm().request("steady", 0, "start", -1_900).request("steady", 0, "age", 3_000);
+    let events = steady_run().request("steady", 0, "start", -1_900).request("steady", 0, "age", 3_000);
     let cut_off = findings(&events);
     assert_eq!(cut_off.groups[0].metadata_requests.total, Some(2));
-    let events = calm().request("steady", 0, "start", -1_900).request("steady", 0, "age", 3_000);
-    let told = findings(&events.totals("steady", 0, Totals::default(), &[("start", 1), ("age", 4)], 6).end(20_000));
-    let requests = &told.groups[0].metadata_requests;
+    let events = steady_run().request("steady", 0, "start", -1_900).request("steady", 0, "age", 3_000);
+    let reported = findings(&events.totals("steady", 0, Totals::default(), &[("start", 1), ("age", 4)], 6).end(20_000));
+    let requests = &reported.groups[0].metadata_requests;
     assert_eq!((requests.total, requests.by_age_per_producer.unwrap().max, requests.response_bytes), (Some(5), 4, Some(800)));
-    assert!(told.warnings[0].contains("differ from their recorded events"), "{:?}", told.warnings);
+    assert!(reported.warnings[0].contains("differ from their recorded events"), "{:?}", reported.warnings);
 }
 
 #[test]
-fn the_order_of_facts_within_a_second_does_not_matter() {
+fn the_order_of_events_within_a_second_does_not_matter() {
     let stream = killed().gap(Pair("steady", 0, 0), 12_000, Some(21_000)).end(30_000);
     let first = findings(&stream);
     let mut facts = stream.facts;
@@ -262,7 +262,7 @@ fn foreign() -> Sample {
         without_reasons(second);
         (second.metadata_requests, second.cached_partitions_min, second.cached_partitions_max) = (None, None, None);
     };
-    let told = |group: &str, requests: Option<u64>, cached: Option<u32>| Fact::ProducerTotals {
+    let reported = |group: &str, requests: Option<u64>, cached: Option<u32>| Fact::ProducerTotals {
         group: group.to_owned(),
         producer: ProducerIndex(0),
         totals: Totals { due: 1_200, sent: 1_200, ok: 1_200, failed: 0, indeterminate: 0 },
@@ -275,11 +275,11 @@ fn foreign() -> Sample {
     for second in -2..10 {
         stream = stream.second("counting", second, without_reasons).second("silent", second, silent);
     }
-    stream.at(60_000, told("counting", Some(12), Some(6))).at(60_000, told("silent", None, None))
+    stream.at(60_000, reported("counting", Some(12), Some(6))).at(60_000, reported("silent", None, None))
 }
 
 #[test]
-fn what_a_client_cannot_tell_is_unknown_and_never_zero() {
+fn an_unreported_metric_is_unknown_and_never_zero() {
     let findings = findings(&foreign().end(60_000));
     let [counting, silent] = &findings.groups[..] else { panic!() };
     let requests = &counting.metadata_requests;
@@ -293,7 +293,7 @@ fn what_a_client_cannot_tell_is_unknown_and_never_zero() {
 }
 
 #[test]
-fn a_foreign_client_that_was_cut_off_has_the_count_of_its_seconds() {
+fn a_terminated_external_client_has_the_sum_of_its_per_second_counts() {
     let mut stream = foreign();
     stream.facts.retain(|stamped| !matches!(stamped.fact, Fact::ProducerTotals { .. }));
     let findings = findings(&stream);

@@ -13,19 +13,19 @@ use crate::record::step::StepLedger;
 
 /// The state that a step puts a node in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
+enum NodeState {
     Up,
     /// Killed or stopped.
     Down,
     /// Paused.
-    Frozen,
+    Paused,
 }
 
 /// The expected state of a node.
 #[derive(Clone, Debug)]
 struct Planned {
     /// Acceptable states: the target of the last step, plus earlier states as long as a poll can still show them.
-    may_be: Vec<State>,
+    allowed: Vec<NodeState>,
     /// The last step on this node, if any.
     step: Option<StepNumber>,
     /// When that step completed; `None` if it is in progress or failed.
@@ -34,7 +34,7 @@ struct Planned {
 
 impl Default for Planned {
     fn default() -> Self {
-        Self { may_be: vec![State::Up], step: None, done_us: Some(i64::MIN) }
+        Self { allowed: vec![NodeState::Up], step: None, done_us: Some(i64::MIN) }
     }
 }
 
@@ -52,14 +52,14 @@ impl Unplanned {
         match &stamped.fact {
             Fact::StepRequested { step, nodes, .. } => {
                 let state = match steps.find(*step).map_or(NodeEffect::Unchanged, |step| step.effect.on_nodes()) {
-                    NodeEffect::Exited => State::Down,
-                    NodeEffect::Paused => State::Frozen,
-                    NodeEffect::Running => State::Up,
+                    NodeEffect::Exited => NodeState::Down,
+                    NodeEffect::Paused => NodeState::Paused,
+                    NodeEffect::Running => NodeState::Up,
                     NodeEffect::Disconnected | NodeEffect::Connected | NodeEffect::Unchanged => return,
                 };
                 for node in nodes {
                     let planned = self.planned.entry(*node).or_default();
-                    planned.may_be.push(state);
+                    planned.allowed.push(state);
                     (planned.step, planned.done_us) = (Some(*step), None);
                 }
             }
@@ -70,7 +70,7 @@ impl Unplanned {
             }
             Fact::Broker(seen) => {
                 if let Some(state) = &seen.state {
-                    self.saw(seen.node, state, stamped.time_us);
+                    self.observe(seen.node, state, stamped.time_us);
                 }
             }
             _ => {}
@@ -79,24 +79,24 @@ impl Unplanned {
 
     /// A poll carries its start time but is recorded after all nodes were polled, so it may follow steps that it does not reflect. Only a
     /// poll that started after the last step completed must show that step's effect.
-    fn saw(&mut self, node: BrokerId, state: &str, time_us: i64) {
+    fn observe(&mut self, node: BrokerId, state: &str, time_us: i64) {
         let planned = self.planned.entry(node).or_default();
         if planned.done_us.is_some_and(|done_us| time_us > done_us) {
-            planned.may_be.drain(..planned.may_be.len() - 1);
+            planned.allowed.drain(..planned.allowed.len() - 1);
         }
         let seen = match state {
-            "running" => State::Up,
-            "exited" => State::Down,
-            "paused" => State::Frozen,
-            "absent" => return self.find(node, state, time_us),
+            "running" => NodeState::Up,
+            "exited" => NodeState::Down,
+            "paused" => NodeState::Paused,
+            "absent" => return self.report(node, state, time_us),
             _ => return,
         };
-        if !planned.may_be.contains(&seen) {
-            self.find(node, state, time_us);
+        if !planned.allowed.contains(&seen) {
+            self.report(node, state, time_us);
         }
     }
 
-    fn find(&mut self, node: BrokerId, state: &str, time_us: i64) {
+    fn report(&mut self, node: BrokerId, state: &str, time_us: i64) {
         let finding = UnplannedFinding { node: node.0, state: state.to_owned(), seen_ms: millis(time_us) };
         let found = self.found.entry(node).or_insert_with(|| finding.clone());
         if found.state == "exited" && state == "absent" {
@@ -112,7 +112,7 @@ impl Unplanned {
 
 impl UnplannedFinding {
     /// The reason shown in the verdict.
-    pub(crate) fn words(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         let what = match self.state.as_str() {
             "absent" => "was removed",
             "paused" => "was paused",
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn what_steps_do_is_planned() {
+    fn states_that_steps_cause_are_planned() {
         let stream = Sample::new(&[("steady", 1)])
             .broker(2, 1, is("running"))
             .step(1, "kill", "2", 2_500)
@@ -168,7 +168,7 @@ mod tests {
 
     /// A poll takes up to 0.7 s and carries its start time.
     #[test]
-    fn a_look_that_began_before_a_step_and_is_told_after_it_shows_what_was() {
+    fn a_poll_that_began_before_a_step_may_show_the_earlier_state() {
         let stream = Sample::new(&[("steady", 1)])
             .step(1, "pause", "2", 1_500)
             .step(2, "unpause", "2", 4_050)
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn a_step_that_is_under_way_or_failed_leaves_what_was_possible() {
+    fn an_unfinished_step_allows_the_earlier_states() {
         let stream = Sample::new(&[("steady", 1)])
             .child(1, None, None, "stop", "2", 1_500)
             .broker(2, 1, is("running"))
@@ -197,13 +197,13 @@ mod tests {
     }
 
     #[test]
-    fn that_a_container_is_gone_says_more_than_that_it_ended() {
+    fn a_removed_container_replaces_an_exit() {
         let stream = Sample::new(&[("steady", 1)]).broker(2, 1, is("exited")).broker(2, 2, is("absent")).broker(2, 3, is("absent"));
         assert_eq!(found(&stream), [(2, "absent".to_owned(), 3_000)]);
     }
 
     #[test]
-    fn what_nobody_planned_is_found_once_for_each_node() {
+    fn an_unplanned_state_is_reported_once_per_node() {
         let stream = Sample::new(&[("steady", 1)])
             .step(1, "start", "2", 1_500)
             .broker(2, 2, is("running"))

@@ -8,9 +8,9 @@ use super::Analysis;
 use super::apps::model::App;
 use super::effects::{Command, Flow};
 use super::expect::Expected;
-use super::figures::Measured;
+use super::figures::MetricSource;
 use super::findings::{Check, CheckFinding, ExpectationFinding, Findings, GroupFinding, Verdict};
-use super::groups::model::{ConsumerGroup, Failure};
+use super::groups::model::{ConsumerGroup, TimedFailure};
 use super::outage::{ABOVE_BASELINE_US, OutageReport};
 use super::workers::Worker;
 use crate::record::course::EndCause;
@@ -30,14 +30,14 @@ enum Rank {
     /// Any other problem is a consequence of the early end.
     Aborted,
     Interrupted,
-    /// Ranks below `Void` if the run has such a reason, because a lost event or an unplanned broker exit can look like a hang.
+    /// Ranks below `Invalid` if the run has such a reason, because a lost event or an unplanned broker exit can look like a hang.
     Hang,
     /// A crash, or lost, skipped or duplicated records. These hold even if the measurements are unreliable.
     Damage,
     /// The measurements are incomplete, or the experiment was not the planned one.
-    Void,
+    Invalid,
     /// Times cannot be trusted, or a client was not tested.
-    Doubt,
+    Unreliable,
     Fail,
     /// One expectation or strict check could not be measured, but the rest of the run is sound.
     Unmeasured,
@@ -47,7 +47,7 @@ impl Rank {
     fn verdict(self) -> Verdict {
         match self {
             Self::Interrupted => Verdict::Interrupted,
-            Self::Void | Self::Doubt | Self::Unmeasured => Verdict::Unknown,
+            Self::Invalid | Self::Unreliable | Self::Unmeasured => Verdict::Unknown,
             Self::Hang => Verdict::Hang,
             Self::Fail | Self::Damage | Self::Aborted => Verdict::Fail,
         }
@@ -75,12 +75,12 @@ pub(super) struct Evidence<'a> {
 
 /// What a check is applied to.
 #[derive(Clone, Copy)]
-enum Subject<'a> {
+enum CheckSubject<'a> {
     End,
     Worker(&'a Worker),
     Measurements,
     Producers(&'a GroupFinding),
-    Member(&'a ConsumerGroup, &'a Failure),
+    Member(&'a ConsumerGroup, &'a TimedFailure),
     ConsumerGroup(&'a ConsumerGroup),
     AppSetup(&'a App),
     App(&'a App),
@@ -97,7 +97,7 @@ enum Subject<'a> {
 struct Case<'a> {
     kind: Check,
     name: String,
-    subjects: Vec<Subject<'a>>,
+    subjects: Vec<CheckSubject<'a>>,
 }
 
 /// The name of the case whose reasons mean that an application was not tested. Scorecards look it up.
@@ -108,49 +108,53 @@ pub(crate) fn app_setup_case(app: &str) -> String {
 fn cases<'a>(&Evidence { analysis, findings, workers, apps, flows, commands, .. }: &Evidence<'a>) -> Vec<Case<'a>> {
     let mut cases = Vec::new();
     let mut add = |kind, name, subjects| cases.push(Case { kind, name, subjects });
-    add(Check::End, "the run came to its end".to_owned(), vec![Subject::End]);
+    add(Check::End, "the run came to its end".to_owned(), vec![CheckSubject::End]);
     let processes = || apps.iter().filter(|app| app.is_process());
     let did_not_crash = |app: &App| format!("`{}` did not crash", app.name);
     // Nothing else was measured.
     if analysis.ending.early().is_some_and(|(cause, _)| *cause == EndCause::AppStart) {
-        processes().filter(|app| app.has_crashed()).for_each(|app| add(Check::Recovery, did_not_crash(app), vec![Subject::App(app)]));
+        processes().filter(|app| app.has_crashed()).for_each(|app| add(Check::Recovery, did_not_crash(app), vec![CheckSubject::App(app)]));
         return cases;
     }
     if !workers.is_empty() {
-        add(Check::Trust, "every worker finished on time".to_owned(), workers.iter().map(Subject::Worker).collect());
+        add(Check::Trust, "every worker finished on time".to_owned(), workers.iter().map(CheckSubject::Worker).collect());
     }
-    add(Check::Trust, "the figures can be trusted".to_owned(), vec![Subject::Measurements]);
+    add(Check::Trust, "the figures can be trusted".to_owned(), vec![CheckSubject::Measurements]);
     for group in &findings.groups {
-        add(Check::Recovery, format!("no hang in group `{}` but what the plan allows", group.name), vec![Subject::Producers(group)]);
+        add(Check::Recovery, format!("no hang in group `{}` but what the plan allows", group.name), vec![CheckSubject::Producers(group)]);
     }
     let groups = || analysis.consumer_groups().iter().filter(|group| !group.is_app);
     for group in groups() {
-        let failures = group.failures.iter().map(|failure| Subject::Member(group, failure));
+        let failures = group.failures.iter().map(|failure| CheckSubject::Member(group, failure));
         add(Check::Trust, format!("no member of `{}` failed", group.name), failures.collect());
-        add(Check::Recovery, format!("consumer group `{}` resumed", group.name), vec![Subject::ConsumerGroup(group)]);
+        add(Check::Recovery, format!("consumer group `{}` resumed", group.name), vec![CheckSubject::ConsumerGroup(group)]);
     }
     for app in processes() {
-        add(Check::Trust, app_setup_case(&app.name), vec![Subject::AppSetup(app)]);
-        add(Check::Recovery, did_not_crash(app), vec![Subject::App(app)]);
+        add(Check::Trust, app_setup_case(&app.name), vec![CheckSubject::AppSetup(app)]);
+        add(Check::Recovery, did_not_crash(app), vec![CheckSubject::App(app)]);
         if !app.rules.is_empty() {
-            add(Check::Step, format!("every rule of `{}` fired", app.name), vec![Subject::Rules(app)]);
+            add(Check::Step, format!("every rule of `{}` fired", app.name), vec![CheckSubject::Rules(app)]);
         }
     }
     let names = findings.groups.iter().map(|group| &group.name).chain(groups().map(|group| &group.name));
     for name in names.filter(|_| analysis.settings.is_strict()) {
-        add(Check::Expect, format!("no lost or skipped record and no client bug was found in `{name}`"), vec![Subject::Strict(name)]);
+        add(Check::Expect, format!("no lost or skipped record and no client bug was found in `{name}`"), vec![CheckSubject::Strict(name)]);
     }
     for flow in flows {
-        add(Check::Expect, format!("flow `{}` kept its guarantee", flow.name), vec![Subject::Flow(flow)]);
+        add(Check::Expect, format!("flow `{}` kept its guarantee", flow.name), vec![CheckSubject::Flow(flow)]);
     }
     for command in commands {
-        add(Check::Expect, format!("{} `{}` succeeded", command.result.kind.word(), command.result.name), vec![Subject::Command(command)]);
+        add(
+            Check::Expect,
+            format!("{} `{}` succeeded", command.result.kind.label(), command.result.name),
+            vec![CheckSubject::Command(command)],
+        );
     }
     for step in analysis.steps.steps() {
-        add(Check::Step, step_name(step), vec![Subject::Step(step)]);
+        add(Check::Step, step_name(step), vec![CheckSubject::Step(step)]);
     }
     for (expectation, expected) in findings.expectations.iter().zip(&analysis.expected) {
-        add(Check::Expect, expectation.text.clone(), vec![Subject::Expectation(expectation, expected)]);
+        add(Check::Expect, expectation.text.clone(), vec![CheckSubject::Expectation(expectation, expected)]);
     }
     cases
 }
@@ -159,7 +163,7 @@ fn step_name(step: &StepRecord) -> String {
     format!("step {} `{} {}`", step.step, step.action, step.target)
 }
 
-impl Subject<'_> {
+impl CheckSubject<'_> {
     /// The clients that this subject concerns.
     fn clients(self, evidence: &Evidence<'_>) -> Vec<String> {
         let one = match self {
@@ -169,7 +173,7 @@ impl Subject<'_> {
             Self::Flow(flow) => return flow.apps.clone(),
             Self::Command(_) => return evidence.apps.iter().filter(|app| app.is_process()).map(|app| app.name.clone()).collect(),
             Self::Expectation(finding, expected) if expected.group().is_none() && finding.met == Some(false) => {
-                let measured = Measured::of(evidence.analysis, evidence.findings);
+                let measured = MetricSource::of(evidence.analysis, evidence.findings);
                 return evidence.apps.iter().map(|app| app.name.clone()).filter(|name| expected.is_exceeded_by(name, &measured)).collect();
             }
             Self::Expectation(_, expected) => expected.group(),
@@ -180,13 +184,14 @@ impl Subject<'_> {
 }
 
 impl Case<'_> {
-    fn reasons(&self, evidence: &Evidence<'_>) -> Vec<Reason> {
+    fn reasons(&self, evidence: &Evidence<'_>) -> Vec<VerdictReason> {
         let mut reasons = Vec::new();
         for subject in &self.subjects {
             for &(code, rank, rule) in CHECKS {
-                let is_damage = rank == Rank::Fail && matches!(subject, Subject::Expectation(_, expected) if expected.is_about_damage());
+                let is_damage =
+                    rank == Rank::Fail && matches!(subject, CheckSubject::Expectation(_, expected) if expected.is_about_damage());
                 let rank = if is_damage { Rank::Damage } else { rank };
-                let reason = |text| Reason { code, rank, text, clients: subject.clients(evidence) };
+                let reason = |text| VerdictReason { code, rank, text, clients: subject.clients(evidence) };
                 reasons.extend(rule.apply(evidence, *subject).into_iter().map(reason));
             }
         }
@@ -195,13 +200,13 @@ impl Case<'_> {
 
     /// The time from a step's request until it was observed.
     fn duration_ms(&self) -> Option<i64> {
-        let [Subject::Step(step)] = self.subjects[..] else { return None };
+        let [CheckSubject::Step(step)] = self.subjects[..] else { return None };
         step.observed_us.max(step.acknowledged_us).map(|ended_us| millis(ended_us - step.requested_us))
     }
 }
 
 #[derive(Clone)]
-struct Reason {
+struct VerdictReason {
     code: &'static str,
     rank: Rank,
     text: String,
@@ -209,20 +214,20 @@ struct Reason {
 }
 
 /// Sorts the reasons by precedence, keeping the order within a rank, and returns the verdict of the first.
-fn apply_precedence(reasons: &mut [Reason]) -> Verdict {
-    let is_void = reasons.iter().any(|reason| reason.rank == Rank::Void);
-    reasons.sort_by_key(|reason| if is_void && reason.rank == Rank::Hang { Rank::Doubt } else { reason.rank });
+fn apply_precedence(reasons: &mut [VerdictReason]) -> Verdict {
+    let is_invalid = reasons.iter().any(|reason| reason.rank == Rank::Invalid);
+    reasons.sort_by_key(|reason| if is_invalid && reason.rank == Rank::Hang { Rank::Unreliable } else { reason.rank });
     reasons.first().map_or(Verdict::Pass, |reason| reason.rank.verdict())
 }
 
-pub(super) struct Judgement {
+pub(super) struct Ruling {
     pub(super) verdict: Verdict,
     pub(super) reasons: Vec<String>,
     pub(super) reason_codes: Vec<&'static str>,
 }
 
-impl Judgement {
-    fn of(mut reasons: Vec<Reason>) -> Self {
+impl Ruling {
+    fn of(mut reasons: Vec<VerdictReason>) -> Self {
         let verdict = apply_precedence(&mut reasons);
         let (reason_codes, reasons) = reasons.into_iter().map(|reason| (reason.code, reason.text)).unzip();
         Self { verdict, reasons, reason_codes }
@@ -230,9 +235,9 @@ impl Judgement {
 }
 
 pub(super) struct Decision {
-    pub(super) of_run: Judgement,
+    pub(super) of_run: Ruling,
     /// In the order of [`Evidence::apps`].
-    pub(super) of_apps: Vec<Judgement>,
+    pub(super) of_apps: Vec<Ruling>,
     pub(super) checks: Vec<CheckFinding>,
 }
 
@@ -247,14 +252,14 @@ pub(super) fn decide(evidence: &Evidence<'_>) -> Decision {
         all.extend(own);
     }
     let of_apps = evidence.apps.iter().map(|app| of_app(evidence, &app.name, &all)).collect();
-    Decision { of_run: Judgement::of(all), of_apps, checks }
+    Decision { of_run: Ruling::of(all), of_apps, checks }
 }
 
 /// An application is measured on the wire, so a late generator does not affect it. It cannot pass if a step failed or the run ended early,
 /// because it was not exposed to the whole plan.
-fn of_app(evidence: &Evidence<'_>, name: &str, all: &[Reason]) -> Judgement {
-    let concerns = |reason: &&Reason| reason.rank == Rank::Void || reason.clients.iter().any(|client| client == name);
-    let mut own = Judgement::of(all.iter().filter(concerns).cloned().collect());
+fn of_app(evidence: &Evidence<'_>, name: &str, all: &[VerdictReason]) -> Ruling {
+    let concerns = |reason: &&VerdictReason| reason.rank == Rank::Invalid || reason.clients.iter().any(|client| client == name);
+    let mut own = Ruling::of(all.iter().filter(concerns).cloned().collect());
     let has_failed_step = evidence.analysis.steps.steps().any(|step| step.outcome != Some(StepOutcome::Done) && !evidence.allows(step));
     let is_cut_short = evidence.analysis.ending.early().is_some() || evidence.analysis.ending.time_us().is_none();
     if (is_cut_short && own.verdict != Verdict::Fail) || (has_failed_step && own.verdict == Verdict::Pass) {

@@ -1,6 +1,6 @@
 //! Warnings about measurement quality that do not change the verdict.
 
-use super::layers::words::span;
+use super::layers::text::span;
 use super::load::GroupLoad;
 use super::verdict::LATENESS_P99_MAX_US;
 use super::workers::Worker;
@@ -37,14 +37,14 @@ pub(super) fn of(analysis: &Analysis) -> Vec<String> {
         let unknown = "so controller elections and the `layer.*` metrics are unknown; add --controller to read it";
         warnings.push(format!("causes are inferred from Metadata responses, without the metadata log, {unknown}"));
     }
-    if layers.not_kept() > 0 {
-        warnings.push(format!("{} observations exceeded the tracking limit: causes and waterfalls may be incomplete", layers.not_kept()));
+    if layers.dropped() > 0 {
+        warnings.push(format!("{} observations exceeded the tracking limit: causes and waterfalls may be incomplete", layers.dropped()));
     }
-    if layers.not_taken_in() > 0 {
-        let count = layers.not_taken_in();
+    if layers.unapplied() > 0 {
+        let count = layers.unapplied();
         warnings.push(format!("{count} records of the metadata log could not be applied, so causes may be incomplete; see layers.csv"));
     }
-    let more_steps = analysis.parts.left_out();
+    let more_steps = analysis.parts.merged_steps();
     if more_steps > 0 {
         warnings.push(format!("the metrics of the last {more_steps} steps are combined"));
     }
@@ -72,10 +72,10 @@ fn baseline(analysis: &Analysis, name: &str, load: &GroupLoad) -> Option<String>
         let has_steps = !analysis.attribution().windows.is_empty();
         return has_steps.then(|| format!("group `{name}` has no baseline: its outage threshold is 500 ms"));
     };
-    let (all, threshold_us) = (&analysis.stretches, analysis.basis(name).threshold_us);
+    let (all, threshold_us) = (&analysis.intervals, analysis.basis(name).threshold_us);
     let group = all.groups.find(name)?;
-    let stalls = all.stretches.iter().filter(|stretch| stretch.pair.group == group && stretch.first_due_us >= 0);
-    let lengths = stalls.map(|stretch| stretch.first_ok_us.unwrap_or(analysis.end_us()) - stretch.first_due_us);
+    let stalls = all.intervals.iter().filter(|interval| interval.pair.group == group && interval.first_due_us >= 0);
+    let lengths = stalls.map(|interval| interval.first_ok_us.unwrap_or(analysis.end_us()) - interval.first_due_us);
     let hidden = lengths.filter(|length_us| (ABOVE_BASELINE_US + 1..=threshold_us).contains(length_us)).count();
     (hidden > 0 && 2 * p99_us > ABOVE_BASELINE_US).then(|| {
         format!(

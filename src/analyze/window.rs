@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn a_step_answers_until_the_next_one_that_disturbs() {
+    fn a_step_window_lasts_until_the_next_disruptive_step() {
         let stream = Sample::new(&[])
             .child(1, None, None, "rolling", "all", 10_000)
             .child(2, Some(1), Some(1), "kill", "1", 10_000)

@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_error_first_warns_and_then_voids_the_run() {
+    fn a_clock_error_first_warns_and_then_invalidates_the_run() {
         let outcome = |error_us| {
             let findings = analysed(WorkerEvent::Finished, error_us).finish();
             (findings.verdict, findings.warnings.iter().any(|warning| warning.contains("clock")))

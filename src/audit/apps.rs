@@ -12,13 +12,13 @@ use roaring::RoaringTreemap;
 use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 
 use crate::ids::{TopicName, TopicPartition};
-use crate::kafka::wire::header::BatchHeader;
+use crate::kafka::wire::batch_header::BatchHeader;
 use crate::kafka::wire::log::LogBatch;
 use crate::record::apps::{AppAudit, AppEvent};
 use crate::record::fact::Fact;
 
 /// Maximum batches and reported values stored per application: about 250 MB.
-const KEPT_MAX: usize = 5_000_000;
+const STORED_MAX: usize = 5_000_000;
 
 /// Maximum records per application that are checked for duplicates: 400 MB.
 const RECORDS_MAX: u64 = 50_000_000;
@@ -28,8 +28,8 @@ fn is_commit_marker(batch: &LogBatch) -> bool {
 }
 
 /// Counts records with the same key and value as another record in their topic.
-fn identical(seen: &[(&TopicName, &Seen)]) -> u64 {
-    let of_topic = |logs: &[(&TopicName, &Seen)]| {
+fn identical(seen: &[(&TopicName, &AppRecords)]) -> u64 {
+    let of_topic = |logs: &[(&TopicName, &AppRecords)]| {
         let mut hashes: Vec<u64> = logs.iter().flat_map(|(_, seen)| &seen.records.sent).copied().collect();
         hashes.sort_unstable();
         hashes.windows(2).filter(|pair| pair[0] == pair[1]).count() as u64
@@ -46,11 +46,11 @@ fn value_hash(value: &[u8]) -> u64 {
 pub(crate) struct AppClaims {
     partitions: BTreeMap<TopicPartition, PartitionClaims>,
     /// By topic, then by the hash of the value.
-    reported: BTreeMap<TopicName, FxHashMap<u64, Report>>,
+    reported: BTreeMap<TopicName, FxHashMap<u64, ReportedValue>>,
     /// Whether a value was reported twice, in which case copies in the log prove nothing.
     has_repeats: bool,
     reprocessed: Option<u64>,
-    kept: usize,
+    stored: usize,
     /// Number of acknowledged records.
     records: u64,
 }
@@ -62,26 +62,26 @@ struct PartitionClaims {
     /// Records of batches that repeated the sequence numbers of another. The broker acknowledges those as retries, and stores nothing.
     displaced: u64,
     /// Fingerprints of batches that were rejected or got no response.
-    doubtful: FxHashSet<u64>,
-    /// Fingerprint and content checksum of the idempotent batches in `doubtful`.
-    doubtful_contents: FxHashSet<(u64, u32)>,
+    indeterminate: FxHashSet<u64>,
+    /// Fingerprint and content checksum of the idempotent batches in `indeterminate`.
+    indeterminate_contents: FxHashSet<(u64, u32)>,
     consumed: RoaringTreemap,
 }
 
 impl PartitionClaims {
     fn has_sent(&self, batch: &LogBatch) -> bool {
-        self.acknowledged.contains_key(&(batch.base_offset, batch.fingerprint)) || self.doubtful.contains(&batch.fingerprint)
+        self.acknowledged.contains_key(&(batch.base_offset, batch.fingerprint)) || self.indeterminate.contains(&batch.fingerprint)
     }
 
     /// Whether the log has a failed batch in place of the acknowledged one with this content, which reused its sequence numbers.
     fn is_displaced_by(&self, batch: &LogBatch, content: u32) -> bool {
-        let stored = self.doubtful.contains(&batch.fingerprint).then(|| batch.content());
-        stored.is_some_and(|stored| stored != content && self.doubtful_contents.contains(&(batch.fingerprint, stored)))
+        let stored = self.indeterminate.contains(&batch.fingerprint).then(|| batch.records_crc());
+        stored.is_some_and(|stored| stored != content && self.indeterminate_contents.contains(&(batch.fingerprint, stored)))
     }
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Report {
+struct ReportedValue {
     /// How often the value was reported as acknowledged. A restarted process can use its values again.
     acknowledged: u32,
     /// The process and the numeric value, if values count up as in Kafka's verifiable producer.
@@ -89,34 +89,34 @@ struct Report {
 }
 
 impl AppClaims {
-    fn has_room(&mut self) -> bool {
-        self.kept += 1;
-        self.kept <= KEPT_MAX
+    fn reserve(&mut self) -> bool {
+        self.stored += 1;
+        self.stored <= STORED_MAX
     }
 
     pub(crate) fn acknowledged(&mut self, partition: &TopicPartition, offset: i64, batch: &BatchHeader) {
         self.records += u64::from(batch.records);
-        if self.has_room() {
+        if self.reserve() {
             let claims = self.partitions.entry(partition.clone()).or_default();
-            let (_, content) = *claims.acknowledged.entry((offset, batch.fingerprint)).or_insert((batch.records, batch.content));
-            claims.displaced += if content == batch.content { 0 } else { u64::from(batch.records) };
+            let (_, content) = *claims.acknowledged.entry((offset, batch.fingerprint)).or_insert((batch.records, batch.records_crc));
+            claims.displaced += if content == batch.records_crc { 0 } else { u64::from(batch.records) };
         }
     }
 
-    pub(crate) fn doubtful(&mut self, partition: &TopicPartition, batch: &BatchHeader) {
-        if self.has_room() {
+    pub(crate) fn indeterminate(&mut self, partition: &TopicPartition, batch: &BatchHeader) {
+        if self.reserve() {
             let claims = self.partitions.entry(partition.clone()).or_default();
-            claims.doubtful.insert(batch.fingerprint);
-            claims.doubtful_contents.extend((batch.content != 0).then_some((batch.fingerprint, batch.content)));
+            claims.indeterminate.insert(batch.fingerprint);
+            claims.indeterminate_contents.extend((batch.records_crc != 0).then_some((batch.fingerprint, batch.records_crc)));
         }
     }
 
     pub(crate) fn reported(&mut self, process: u32, topic: TopicName, value: &str, is_acknowledged: bool) {
         let sequence = value.rsplit('.').next().and_then(|number| number.parse().ok()).map(|number| (process, number));
-        if self.has_room() {
+        if self.reserve() {
             let report =
                 self.reported.entry(topic).or_default().entry(value_hash(value.as_bytes())).and_modify(|_| self.has_repeats = true);
-            report.or_insert(Report { acknowledged: 0, sequence }).acknowledged += u32::from(is_acknowledged);
+            report.or_insert(ReportedValue { acknowledged: 0, sequence }).acknowledged += u32::from(is_acknowledged);
         }
     }
 
@@ -129,15 +129,15 @@ impl AppClaims {
 
 /// The claims of all applications, and the results of reading the logs.
 #[derive(Debug, Default)]
-pub(crate) struct Apps {
+pub(crate) struct AppAuditor {
     pub(crate) claims: BTreeMap<String, AppClaims>,
     /// For each partition, in the order of `claims`.
-    seen: Mutex<BTreeMap<TopicPartition, Vec<Seen>>>,
+    seen: Mutex<BTreeMap<TopicPartition, Vec<AppRecords>>>,
 }
 
 /// One application's records in one log.
 #[derive(Debug, Default)]
-struct Seen {
+struct AppRecords {
     found: u64,
     written_without_ack: u64,
     /// Records outside transactions or in committed ones.
@@ -163,20 +163,20 @@ struct Hashes {
 
 /// One pass over one log.
 #[derive(Debug)]
-pub(super) struct LogCheck<'a> {
-    apps: &'a Apps,
+pub(super) struct AppLogCheck<'a> {
+    apps: &'a AppAuditor,
     partition: &'a TopicPartition,
     start: i64,
-    seen: Vec<Seen>,
+    seen: Vec<AppRecords>,
 }
 
-impl LogCheck<'_> {
+impl AppLogCheck<'_> {
     pub(super) fn batch(&mut self, batch: &LogBatch) {
         for (claims, seen) in self.apps.claims.values().zip(&mut self.seen) {
             let (of_partition, reported) = (claims.partitions.get(self.partition), claims.reported.get(&self.partition.topic));
-            seen.has_transactions |= batch.transaction_of.is_some();
+            seen.has_transactions |= batch.txn_producer_id.is_some();
             if batch.is_control {
-                let ended = batch.transaction_of.and_then(|producer| seen.pending.remove(&producer));
+                let ended = batch.txn_producer_id.and_then(|producer| seen.pending.remove(&producer));
                 if let Some(ended) = ended.filter(|_| is_commit_marker(batch)) {
                     seen.records.sent.extend(ended.sent);
                     seen.records.values.extend(ended.values);
@@ -184,7 +184,7 @@ impl LogCheck<'_> {
                 continue;
             }
             let is_own = of_partition.is_some_and(|claims| claims.has_sent(batch)) && claims.records <= RECORDS_MAX;
-            let hashes = match batch.transaction_of {
+            let hashes = match batch.txn_producer_id {
                 Some(producer) => seen.pending.entry(producer).or_default(),
                 None => &mut seen.records,
             };
@@ -192,7 +192,7 @@ impl LogCheck<'_> {
                 let acknowledged = claims.acknowledged.get(&(batch.base_offset, batch.fingerprint));
                 match acknowledged.filter(|(_, content)| !claims.is_displaced_by(batch, *content)) {
                     Some((records, _)) => seen.found += u64::from(*records) * u64::from(batch.base_offset >= self.start),
-                    None if claims.doubtful.contains(&batch.fingerprint) => {
+                    None if claims.indeterminate.contains(&batch.fingerprint) => {
                         seen.written_without_ack += (batch.next_offset - batch.base_offset).unsigned_abs();
                     }
                     None => {}
@@ -227,9 +227,9 @@ impl LogCheck<'_> {
     }
 }
 
-impl Apps {
-    pub(super) fn check<'a>(&'a self, partition: &'a TopicPartition, start: i64) -> LogCheck<'a> {
-        LogCheck { apps: self, partition, start, seen: self.claims.values().map(|_| Seen::default()).collect() }
+impl AppAuditor {
+    pub(super) fn check<'a>(&'a self, partition: &'a TopicPartition, start: i64) -> AppLogCheck<'a> {
+        AppLogCheck { apps: self, partition, start, seen: self.claims.values().map(|_| AppRecords::default()).collect() }
     }
 
     /// Whether an application wrote this batch, which may contain records forwarded from the plan's producers. Batches sent with acks=0 are
@@ -251,7 +251,7 @@ impl Apps {
             let not_audited = match claims.partitions.keys().find_map(|partition| unread.get_key_value(partition)) {
                 Some((partition, why)) => Some(format!("{partition} could not be read: {why}")),
                 None if logs.is_empty() && !claims.partitions.is_empty() => Some("no partition could be read".to_owned()),
-                None => (claims.kept > KEPT_MAX).then(|| format!("it has more than {KEPT_MAX} batches and reported values")),
+                None => (claims.stored > STORED_MAX).then(|| format!("it has more than {STORED_MAX} batches and reported values")),
             };
             let seen: Vec<_> = logs.iter().map(|(partition, seen)| (&partition.topic, &seen[at])).collect();
             let audit = if not_audited.is_some() { AppAudit { not_audited, ..AppAudit::default() } } else { self.audit(claims, &seen) };
@@ -260,8 +260,8 @@ impl Apps {
         self.claims.iter().enumerate().map(audit).collect()
     }
 
-    fn audit(&self, claims: &AppClaims, seen: &[(&TopicName, &Seen)]) -> AppAudit {
-        let sum = |of: fn(&Seen) -> u64| seen.iter().map(|(_, seen)| of(seen)).sum::<u64>();
+    fn audit(&self, claims: &AppClaims, seen: &[(&TopicName, &AppRecords)]) -> AppAudit {
+        let sum = |of: fn(&AppRecords) -> u64| seen.iter().map(|(_, seen)| of(seen)).sum::<u64>();
         let acknowledged =
             |one: &PartitionClaims| one.acknowledged.values().map(|(records, _)| u64::from(*records)).sum::<u64>() + one.displaced;
         let acknowledged: u64 = claims.partitions.values().map(acknowledged).sum();
@@ -280,7 +280,7 @@ impl Apps {
             ..AppAudit::default()
         };
         let others = || self.claims.values().filter(|other| !std::ptr::eq(*other, claims));
-        let is_shared = |(topic, own): (&TopicName, &FxHashMap<u64, Report>)| {
+        let is_shared = |(topic, own): (&TopicName, &FxHashMap<u64, ReportedValue>)| {
             others().filter_map(|other| other.reported.get(topic)).any(|other| own.keys().any(|hash| other.contains_key(hash)))
         };
         let mut copies: FxHashMap<(&TopicName, u64), u64> = FxHashMap::default();

@@ -7,10 +7,10 @@ use rustc_hash::FxHashMap;
 
 use super::consumed::shape::LogShape;
 use super::ledger::{Index, Outcomes};
-use super::lost::{self, Edge, Segments};
+use super::lost::{self, EpochSpans, FoundRecord};
 use super::sequences::Sequences;
 use crate::ids::{LeaderEpoch, TopicId, TopicPartition};
-use crate::kafka::wire::log::{Entry, LogBatch};
+use crate::kafka::wire::log::{LogBatch, RecordEntry};
 use crate::load::payload;
 use crate::record::audit::{AuditCounts, AuditPair, AuditPartition, EpochStart, LostPlace, LostRecords};
 
@@ -25,7 +25,7 @@ pub struct PartitionCheck {
     next_offset: i64,
     summary: AuditPartition,
     /// Keyed by the producer's position in the index.
-    found: FxHashMap<usize, Found>,
+    found: FxHashMap<usize, ProducerRecords>,
     /// Only if the run has consumer groups or transactions.
     shape: Option<LogShape>,
     /// Whether the plan's producers have used the partition; known from the first batch on.
@@ -34,12 +34,12 @@ pub struct PartitionCheck {
 
 /// One producer's records in the log.
 #[derive(Debug, Default)]
-struct Found {
-    numbers: Sequences,
-    greatest: Option<u32>,
+struct ProducerRecords {
+    sequences: Sequences,
+    highest: Option<u32>,
     duplicated: u64,
     out_of_order: u64,
-    segments: Segments,
+    segments: EpochSpans,
 }
 
 /// The audit result of a partition.
@@ -78,7 +78,7 @@ impl PartitionCheck {
 
     /// Also collects what the audit of consumer groups and transactions needs.
     pub(super) fn with_shape(self, index: &Index) -> Self {
-        Self { shape: index.claims.probes(&self.partition).map(LogShape::new), ..self }
+        Self { shape: index.claims.sampled_offsets(&self.partition).map(LogShape::new), ..self }
     }
 
     /// The first offset not yet seen. Earlier records are ignored.
@@ -100,14 +100,14 @@ impl PartitionCheck {
         for entry in batch.entries() {
             match entry {
                 // The first batch of a response, or of a log whose start was deleted, may begin before the requested offset.
-                Ok(Entry { record, .. }) if record.offset < self.next_offset => {}
-                Ok(entry @ Entry { record, .. }) => {
-                    self.missing(record.offset);
+                Ok(RecordEntry { record, .. }) if record.offset < self.next_offset => {}
+                Ok(entry @ RecordEntry { record, .. }) => {
+                    self.count_gap(record.offset);
                     self.next_offset = record.offset + 1;
                     seen += 1;
                     match &mut self.shape {
-                        Some(shape) if batch.is_control => shape.marker(&record, batch.transaction_of),
-                        Some(shape) => shape.record(&entry, batch.transaction_of),
+                        Some(shape) if batch.is_control => shape.marker(&record, batch.txn_producer_id),
+                        Some(shape) => shape.record(&entry, batch.txn_producer_id),
                         None => {}
                     }
                     if !batch.is_control && is_forwarded {
@@ -126,12 +126,12 @@ impl PartitionCheck {
             }
         }
         *if batch.is_control { &mut self.summary.control_records } else { &mut self.summary.records } += seen;
-        self.missing(batch.next_offset);
+        self.count_gap(batch.next_offset);
         self.next_offset = batch.next_offset;
     }
 
     /// Counts the offsets up to `offset` as gaps.
-    fn missing(&mut self, offset: i64) {
+    fn count_gap(&mut self, offset: i64) {
         self.summary.missing_offsets += u64::try_from(offset - self.next_offset).unwrap_or(0);
         self.next_offset = self.next_offset.max(offset);
     }
@@ -159,17 +159,17 @@ impl PartitionCheck {
         let number = identity.sequence.and_then(|sequence| u32::try_from(sequence).ok());
         let author = identity.group_hash.map(|hash| (hash, identity.producer));
         let known = author.and_then(|author| index.place_of(author)).zip(number);
-        let Some((place, number)) = known else {
+        let Some((position, sequence)) = known else {
             self.summary.foreign += 1;
             return;
         };
-        self.found.entry(place).or_default().enter(number, epoch, Edge { number, offset, due_us: identity.due_us });
+        self.found.entry(position).or_default().add(sequence, epoch, FoundRecord { sequence, offset, due_us: identity.due_us });
     }
 
     /// Ends the log at `end_offset` and compares it with the reported outcomes. Returns at most `lost_max` ranges of lost records.
     #[must_use]
     pub fn finish(mut self, end_offset: i64, index: &Index, lost_max: usize) -> PartitionFindings {
-        self.missing(end_offset);
+        self.count_gap(end_offset);
         self.summary.end_offset = self.next_offset;
         if let Some(shape) = self.shape.take() {
             let offsets = self.summary.log_start_offset.unsigned_abs()..self.next_offset.unsigned_abs();
@@ -180,23 +180,23 @@ impl PartitionCheck {
         // Each offset that the plan deleted accounts for at most one record that precedes its producer's first remaining record.
         let deleted_before = self.topic_id.and_then(|id| index.deleted.get(&(id, self.partition.partition)));
         let mut deletable = deleted_before.map_or(0, |before| self.summary.log_start_offset.min(*before) as usize);
-        for (place, said) in index.on(&self.partition) {
-            let found = self.found.remove(&place).unwrap_or_default();
-            let missing = said.acknowledged.without(&found.numbers);
-            let first = found.numbers.ranges().next().map_or(u32::MAX, |range| *range.start());
-            let deleted: Sequences = missing.ranges().flatten().take_while(|number| *number < first).take(deletable).collect();
+        for (position, outcomes) in index.on(&self.partition) {
+            let found = self.found.remove(&position).unwrap_or_default();
+            let missing = outcomes.acknowledged.without(&found.sequences);
+            let first = found.sequences.ranges().next().map_or(u32::MAX, |range| *range.start());
+            let deleted: Sequences = missing.ranges().flatten().take_while(|sequence| *sequence < first).take(deletable).collect();
             deletable -= deleted.len() as usize;
             let missing = missing.without(&deleted);
-            let producer = index.producer(place);
-            let stretches = lost::stretches(&missing, said, &found.segments, &self.summary).take(lost_max - lost.len());
-            let told: Vec<LostRecords> = stretches.map(|stretch| stretch.of(producer, &self.partition)).collect();
-            lost_untold += missing.len() - told.iter().map(|stretch| stretch.records).sum::<u64>();
-            lost.extend(told);
-            pairs.push(self.pair(place, said, &found, missing.len(), index));
+            let producer = index.producer(position);
+            let ranges = lost::lost_ranges(&missing, outcomes, &found.segments, &self.summary).take(lost_max - lost.len());
+            let reported: Vec<LostRecords> = ranges.map(|lost_range| lost_range.into_event(producer, &self.partition)).collect();
+            lost_untold += missing.len() - reported.iter().map(|lost_range| lost_range.records).sum::<u64>();
+            lost.extend(reported);
+            pairs.push(self.pair(position, outcomes, &found, missing.len(), index));
         }
         // Producers that have records here but reported no outcomes.
-        for (place, found) in std::mem::take(&mut self.found) {
-            pairs.push(self.pair(place, &Outcomes::default(), &found, 0, index));
+        for (position, found) in std::mem::take(&mut self.found) {
+            pairs.push(self.pair(position, &Outcomes::default(), &found, 0, index));
         }
         pairs.sort_by(|left, right| (&left.group, left.producer).cmp(&(&right.group, right.producer)));
         PartitionFindings { partition: self.summary, pairs, lost, lost_untold }
@@ -204,46 +204,47 @@ impl PartitionCheck {
 
     /// Finishes the audit of a partition that no longer exists.
     #[must_use]
-    pub(super) fn gone(self, index: &Index, lost_max: usize) -> PartitionFindings {
+    pub(super) fn finish_deleted(self, index: &Index, lost_max: usize) -> PartitionFindings {
         let mut findings = self.finish(0, index, lost_max);
         findings.lost.iter_mut().for_each(|lost| lost.place = LostPlace::NoPartition);
         findings
     }
 
-    fn pair(&self, place: usize, said: &Outcomes, found: &Found, lost: u64, index: &Index) -> AuditPair {
-        let producer = index.producer(place);
+    fn pair(&self, position: usize, outcomes: &Outcomes, found: &ProducerRecords, lost: u64, index: &Index) -> AuditPair {
+        let producer = index.producer(position);
         // Records that failed before a partition was assigned may be on any partition.
-        let nowhere = index.without_partition(place, &self.partition.topic);
-        let failed_found = found.numbers.count_in(said.failed()) + nowhere.map_or(0, |failed| found.numbers.count_in(failed.failed()));
-        let indeterminate_found = found.numbers.count_in(said.indeterminate());
-        let in_any = found.numbers.count_in(&said.acknowledged) + failed_found + indeterminate_found;
+        let unassigned = index.without_partition(position, &self.partition.topic);
+        let failed_found =
+            found.sequences.count_in(outcomes.failed()) + unassigned.map_or(0, |failed| found.sequences.count_in(failed.failed()));
+        let indeterminate_found = found.sequences.count_in(outcomes.indeterminate());
+        let in_any = found.sequences.count_in(&outcomes.acknowledged) + failed_found + indeterminate_found;
         let counts = AuditCounts {
-            acknowledged: said.acknowledged.len(),
-            found: found.numbers.len(),
+            acknowledged: outcomes.acknowledged.len(),
+            found: found.sequences.len(),
             lost,
             duplicated: found.duplicated,
             out_of_order: found.out_of_order,
-            failed: said.failed().len(),
+            failed: outcomes.failed().len(),
             failed_found,
-            indeterminate: said.indeterminate().len(),
+            indeterminate: outcomes.indeterminate().len(),
             indeterminate_found,
-            untold_found: found.numbers.len().saturating_sub(in_any),
+            untold_found: found.sequences.len().saturating_sub(in_any),
         };
         let TopicPartition { topic, partition } = self.partition.clone();
         AuditPair { group: producer.group.clone(), producer: producer.producer, topic, partition, counts }
     }
 }
 
-impl Found {
-    fn enter(&mut self, number: u32, epoch: LeaderEpoch, edge: Edge) {
-        if !self.numbers.insert(number) {
+impl ProducerRecords {
+    fn add(&mut self, sequence: u32, epoch: LeaderEpoch, record: FoundRecord) {
+        if !self.sequences.insert(sequence) {
             self.duplicated += 1;
             return;
         }
-        if self.greatest.is_some_and(|greatest| number < greatest) {
+        if self.highest.is_some_and(|highest| sequence < highest) {
             self.out_of_order += 1;
         }
-        self.greatest = self.greatest.max(Some(number));
-        self.segments.enter(epoch, edge);
+        self.highest = self.highest.max(Some(sequence));
+        self.segments.add(epoch, record);
     }
 }

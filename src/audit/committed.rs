@@ -10,16 +10,16 @@ use super::reader::CLIENT_ID;
 use crate::clock::Clock;
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::admin::{
-    Admin, Caller, End, ErrorCode, FetchBounds, FetchFrom, FetchPosition, NO_TOPIC_ID, Piece, Security, TopicView, Traffic,
+    Admin, Caller, End, ErrorCode, FetchBounds, FetchFrom, FetchPosition, FetchedBatches, NO_TOPIC_ID, Security, TopicView, Traffic,
 };
-use crate::kafka::wire::log::{Entry, LogError, next_unpacked};
+use crate::kafka::wire::log::{LogError, RecordEntry, next_unpacked};
 
-const BOUNDS: FetchBounds = FetchBounds { partition_bytes: 4 << 20, bytes: 4 << 20, wait: Duration::from_millis(100) };
-const RESPONSE_WITHIN: Duration = Duration::from_secs(10);
-const RETRY_AFTER: Duration = Duration::from_millis(250);
+const FETCH_LIMITS: FetchBounds = FetchBounds { partition_bytes: 4 << 20, bytes: 4 << 20, wait: Duration::from_millis(100) };
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_BACKOFF: Duration = Duration::from_millis(250);
 
 /// Receives each committed record, and may end the read.
-pub(crate) type Visit<'a> = dyn FnMut(&TopicPartition, &Entry<'_>) -> ControlFlow<()> + Send + 'a;
+pub(crate) type Visit<'a> = dyn FnMut(&TopicPartition, &RecordEntry<'_>) -> ControlFlow<()> + Send + 'a;
 
 #[derive(Clone, Debug)]
 pub(crate) struct CommittedReader {
@@ -27,20 +27,20 @@ pub(crate) struct CommittedReader {
     pub(crate) security: Security,
     pub(crate) brokers: BTreeMap<BrokerId, HostPort>,
     /// How long a read may go without progress.
-    pub(crate) patience: Duration,
+    pub(crate) stall_timeout: Duration,
 }
 
 /// How much of a topic's history was available.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Extent {
-    Whole,
+    Complete,
     /// Retention, compaction or DeleteRecords has removed records.
     Trimmed,
     NoTopic,
 }
 
 /// The state of one partition's read.
-struct Cursor {
+struct ReadCursor {
     partition: TopicPartition,
     /// `None` before the log's start is known.
     next_offset: Option<i64>,
@@ -52,22 +52,22 @@ impl CommittedReader {
     /// Returns the reason as an error if the topic cannot be read to its end.
     pub(crate) async fn read(&self, topic: &TopicName, visit: &mut Visit<'_>) -> Result<Extent, String> {
         let admin = Admin::new(self.brokers.values().cloned().collect(), self.security.named(CLIENT_ID), self.clock.clone());
-        let admin = admin.with_patience(self.patience);
+        let admin = admin.with_patience(self.stall_timeout);
         let Some(view) = describe(&admin, topic).await.map_err(|why| format!("{topic} could not be read: {why}"))? else {
             return Ok(Extent::NoTopic);
         };
-        let mut extent = Extent::Whole;
+        let mut extent = Extent::Complete;
         for index in 0..view.partitions.len() as i32 {
             let partition = TopicPartition { topic: topic.clone(), partition: PartitionIndex(index) };
-            let mut cursor = Cursor { partition, next_offset: None, is_trimmed: false, is_cancelled: false };
+            let mut cursor = ReadCursor { partition, next_offset: None, is_trimmed: false, is_cancelled: false };
             let (mut reached, mut advanced_at) = (None, self.clock.now());
             while let Err(why) = self.read_from_leader(&admin, &mut cursor, visit).await {
                 if std::mem::replace(&mut reached, cursor.next_offset) != cursor.next_offset {
                     advanced_at = self.clock.now();
-                } else if self.clock.now().since(advanced_at) > self.patience {
+                } else if self.clock.now().since(advanced_at) > self.stall_timeout {
                     return Err(format!("{} could not be read: {why}", cursor.partition));
                 }
-                tokio::time::sleep(RETRY_AFTER).await;
+                tokio::time::sleep(RETRY_BACKOFF).await;
             }
             if cursor.is_trimmed {
                 extent = Extent::Trimmed;
@@ -79,13 +79,13 @@ impl CommittedReader {
         Ok(extent)
     }
 
-    async fn read_from_leader(&self, admin: &Admin, cursor: &mut Cursor, visit: &mut Visit<'_>) -> Result<(), String> {
+    async fn read_from_leader(&self, admin: &Admin, cursor: &mut ReadCursor, visit: &mut Visit<'_>) -> Result<(), String> {
         let TopicPartition { topic: name, partition } = cursor.partition.clone();
         let view = describe(admin, &name).await?.ok_or("its topic was deleted")?;
         let led = view.partition(partition).and_then(|of| Some((self.brokers.get(&of.leader?)?, of.leader_epoch)));
         let (leader, leader_epoch) = led.ok_or("it has no leader")?;
         let mut caller =
-            Caller::new(leader.clone(), self.security.named(CLIENT_ID), RESPONSE_WITHIN, self.clock.clone(), Traffic::default());
+            Caller::new(leader.clone(), self.security.named(CLIENT_ID), REQUEST_TIMEOUT, self.clock.clone(), Traffic::default());
         let start = caller.end_of(End::Start, &cursor.partition).await.map_err(|error| error.to_string())?;
         cursor.is_trimmed |= start > cursor.next_offset.unwrap_or(0);
         let mut offset = start.max(cursor.next_offset.unwrap_or(0));
@@ -94,8 +94,8 @@ impl CommittedReader {
         let end = caller.end_of(End::HighWatermark, &cursor.partition).await.map_err(|error| error.to_string())?;
         while offset < end && !cursor.is_cancelled {
             let from = FetchFrom { topic: view.id.unwrap_or(NO_TOPIC_ID), partition, leader_epoch, offset };
-            let piece = caller.fetch_one(&FetchPosition { name: name.clone(), from, last_epoch: None }, BOUNDS, true).await;
-            let taken = cursor.take(piece.map_err(|error| error.to_string())?, &mut offset, visit);
+            let fetched = caller.fetch_one(&FetchPosition { name: name.clone(), from, last_epoch: None }, FETCH_LIMITS, true).await;
+            let taken = cursor.take(fetched.map_err(|error| error.to_string())?, &mut offset, visit);
             cursor.next_offset = Some(offset);
             taken.map_err(|error| error.to_string())?;
             if offset == from.offset && !cursor.is_cancelled {
@@ -117,18 +117,23 @@ async fn describe(admin: &Admin, topic: &TopicName) -> Result<Option<TopicView>,
     }
 }
 
-impl Cursor {
+impl ReadCursor {
     /// Visits the committed records of a response, and moves `offset` past all that it has seen.
-    fn take(&mut self, Piece { mut log, mut aborted }: Piece, offset: &mut i64, visit: &mut Visit<'_>) -> Result<(), LogError> {
+    fn take(
+        &mut self,
+        FetchedBatches { mut log, mut aborted }: FetchedBatches,
+        offset: &mut i64,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), LogError> {
         aborted.sort_unstable_by(|one, other| other.cmp(one));
         let mut aborting = FxHashSet::default();
         while let Some(batch) = next_unpacked(&mut log)? {
             aborting.extend(std::iter::from_fn(|| aborted.pop_if(|(first_offset, _)| *first_offset < batch.next_offset)).map(|(_, id)| id));
-            let is_visible = !batch.is_control && batch.transaction_of.is_none_or(|producer| !aborting.contains(&producer));
+            let is_visible = !batch.is_control && batch.txn_producer_id.is_none_or(|producer| !aborting.contains(&producer));
             for entry in batch.entries() {
                 let entry = entry?;
                 if batch.is_control && entry.record.commits() == Some(false) {
-                    batch.transaction_of.iter().for_each(|producer| _ = aborting.remove(producer));
+                    batch.txn_producer_id.iter().for_each(|producer| _ = aborting.remove(producer));
                 }
                 if entry.record.offset >= *offset {
                     self.is_trimmed |= entry.record.offset > *offset;

@@ -11,7 +11,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use super::consumed::Claims;
 use super::consumed::shape::LogShape;
 use super::sequences::Sequences;
-use super::service::Service;
+use super::service::ServiceReports;
 use crate::ids::{PartitionIndex, ProducerIndex, TopicId, TopicName, TopicPartition};
 use crate::load::seed::group_hash;
 
@@ -27,38 +27,38 @@ pub struct Outcomes {
     /// Sequence numbers of acknowledged records.
     pub acknowledged: Sequences,
     /// Failed and indeterminate records. Boxed because most partitions have none.
-    bad: Option<Box<Bad>>,
+    unacknowledged: Option<Box<Unacknowledged>>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
-struct Bad {
+struct Unacknowledged {
     failed: Sequences,
     indeterminate: Sequences,
 }
 
-static NONE: std::sync::LazyLock<Bad> = std::sync::LazyLock::new(Bad::default);
+static NONE: std::sync::LazyLock<Unacknowledged> = std::sync::LazyLock::new(Unacknowledged::default);
 
 impl Outcomes {
     /// Records that are definitely not in the log, according to the client.
     #[must_use]
     pub fn failed(&self) -> &Sequences {
-        &self.bad.as_deref().unwrap_or(&NONE).failed
+        &self.unacknowledged.as_deref().unwrap_or(&NONE).failed
     }
 
     /// Records that may be in the log.
     #[must_use]
     pub fn indeterminate(&self) -> &Sequences {
-        &self.bad.as_deref().unwrap_or(&NONE).indeterminate
+        &self.unacknowledged.as_deref().unwrap_or(&NONE).indeterminate
     }
 
     /// The set to which failed records are added.
     pub fn failed_mut(&mut self) -> &mut Sequences {
-        &mut self.bad.get_or_insert_default().failed
+        &mut self.unacknowledged.get_or_insert_default().failed
     }
 
     /// The set to which indeterminate records are added.
     pub fn indeterminate_mut(&mut self) -> &mut Sequences {
-        &mut self.bad.get_or_insert_default().indeterminate
+        &mut self.unacknowledged.get_or_insert_default().indeterminate
     }
 
     /// Total number of outcomes.
@@ -107,7 +107,7 @@ pub struct Ledger {
     producers: Mutex<BTreeMap<(String, ProducerIndex), ProducerEntry>>,
     deleted: Mutex<BTreeMap<(TopicId, PartitionIndex), i64>>,
     /// Kept even when the audit is off.
-    pub(crate) service: Service,
+    pub(crate) service: ServiceReports,
     claims: Mutex<Claims>,
 }
 
@@ -157,7 +157,7 @@ impl Ledger {
     }
 
     /// Adds a producer whose outcomes were lost with its worker, so that the audit still recognises its records.
-    pub(crate) fn enter_unknown(&self, group: &str, producer: ProducerIndex) {
+    pub(crate) fn add_unknown(&self, group: &str, producer: ProducerIndex) {
         let unknown = || ProducerEntry { group: group.to_owned(), producer, sent: 0, pairs: Vec::new() };
         self.producers.lock().unwrap_or_else(PoisonError::into_inner).entry((group.to_owned(), producer)).or_insert_with(unknown);
     }
@@ -179,7 +179,7 @@ impl Ledger {
     }
 
     /// The plan deletes the records before this offset, so the audit does not count them as lost.
-    pub(crate) fn deleting(&self, topic: TopicId, partition: PartitionIndex, before: i64) {
+    pub(crate) fn record_deletion(&self, topic: TopicId, partition: PartitionIndex, before: i64) {
         self.deleted.lock().unwrap_or_else(PoisonError::into_inner).insert((topic, partition), before);
     }
 }
@@ -209,12 +209,12 @@ impl Index {
     fn new(entries: impl Iterator<Item = ProducerEntry>) -> Self {
         let mut index = Self::default();
         for entry in entries {
-            let (place, author) = (index.producers.len(), (group_hash(&entry.group), entry.producer));
-            for (pair_place, pair) in entry.pairs.iter().enumerate() {
+            let (position, author) = (index.producers.len(), (group_hash(&entry.group), entry.producer));
+            for (pair_position, pair) in entry.pairs.iter().enumerate() {
                 let partition = TopicPartition { topic: pair.topic.clone(), partition: pair.partition };
-                index.by_partition.entry(partition).or_default().push((place, pair_place));
+                index.by_partition.entry(partition).or_default().push((position, pair_position));
             }
-            index.by_author.insert(author, place);
+            index.by_author.insert(author, position);
             index.producers.push(entry);
         }
         index
@@ -233,20 +233,20 @@ impl Index {
 
     /// The producer at this position.
     #[must_use]
-    pub fn producer(&self, place: usize) -> &ProducerEntry {
-        &self.producers[place]
+    pub fn producer(&self, position: usize) -> &ProducerEntry {
+        &self.producers[position]
     }
 
     /// The position and outcomes of each producer that reported records on this partition.
     pub fn on(&self, partition: &TopicPartition) -> impl Iterator<Item = (usize, &Outcomes)> {
         let pairs = self.by_partition.get(partition).map_or(&[][..], Vec::as_slice);
-        pairs.iter().map(|(place, pair)| (*place, &self.producers[*place].pairs[*pair].outcomes))
+        pairs.iter().map(|(position, pair)| (*position, &self.producers[*position].pairs[*pair].outcomes))
     }
 
     /// The outcomes of a producer's records for `topic` that were never assigned a partition.
     #[must_use]
-    pub fn without_partition(&self, place: usize, topic: &TopicName) -> Option<&Outcomes> {
-        let pair = self.producers[place].pairs.iter().find(|pair| pair.partition == NO_PARTITION && pair.topic == *topic)?;
+    pub fn without_partition(&self, position: usize, topic: &TopicName) -> Option<&Outcomes> {
+        let pair = self.producers[position].pairs.iter().find(|pair| pair.partition == NO_PARTITION && pair.topic == *topic)?;
         Some(&pair.outcomes)
     }
 
@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn beyond_its_bound_records_are_counted_and_not_kept() {
+    fn records_beyond_the_limit_are_counted_but_not_stored() {
         let ledger = Ledger::new(10);
         assert!(ledger.admit(7));
         assert!(!ledger.admit(4));
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_nobody_will_ask_keeps_and_refuses_nothing() {
+    fn a_disabled_ledger_stores_and_rejects_nothing() {
         let ledger = Ledger::new(0);
         assert!(!ledger.admit(7));
         ledger.enter(entry("steady", 0, &[1]));
@@ -290,8 +290,8 @@ mod tests {
         ledger.enter(entry("steady", 1, &[3]));
         ledger.enter(entry("burst", 0, &[4]));
         let index = ledger.take();
-        let place = index.place_of((group_hash("steady"), ProducerIndex(1))).unwrap();
-        assert_eq!(index.producer(place).group, "steady");
+        let position = index.place_of((group_hash("steady"), ProducerIndex(1))).unwrap();
+        assert_eq!(index.producer(position).group, "steady");
         assert_eq!(index.place_of((group_hash("other"), ProducerIndex(1))), None);
         let partition = TopicPartition { topic: "orders".into(), partition: PartitionIndex(2) };
         assert_eq!(index.partitions().collect::<Vec<_>>(), [&partition]);

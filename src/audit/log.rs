@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::apps::LogCheck;
+use super::apps::AppLogCheck;
 use super::check::{PartitionCheck, PartitionFindings};
 use super::ledger::Index;
 use super::reader::Progress;
@@ -13,49 +13,49 @@ use crate::ids::{HostPort, LeaderEpoch, TopicId, TopicPartition};
 use crate::kafka::admin::{AdminError, Caller, End, ErrorCode, FetchBounds, FetchFrom, FetchPosition, Fetched, Identity, Traffic};
 use crate::kafka::wire::log::{LogError, next_unpacked};
 
-const WITHIN: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Fetch size, and how long the leader may wait for data.
-const BOUNDS: FetchBounds = FetchBounds { partition_bytes: 4 << 20, bytes: 4 << 20, wait: Duration::from_millis(100) };
+const FETCH_LIMITS: FetchBounds = FetchBounds { partition_bytes: 4 << 20, bytes: 4 << 20, wait: Duration::from_millis(100) };
 /// Delay before checking again whether the leader's whole log is committed.
 const COMMIT_PAUSE: Duration = Duration::from_millis(50);
 
 /// Why a log could not be read to its end.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum ReadError {
+pub(super) enum LogReadError {
     /// The request failed.
     #[error(transparent)]
-    Asking(#[from] AdminError),
+    Request(#[from] AdminError),
     /// The leader returned an error code.
     #[error("the leader rejected the fetch: {0}")]
-    Refused(ErrorCode),
+    Rejected(ErrorCode),
     /// The returned records cannot be decoded.
     #[error("{0}")]
-    Damaged(#[from] LogError),
+    Corrupt(#[from] LogError),
     /// A batch is too large, or the leader returned none although the log continues.
     #[error("the leader returned no records at offset {offset}, below the end offset {end}")]
-    Nothing { offset: i64, end: i64 },
+    NoRecords { offset: i64, end: i64 },
     /// The end of the log is not committed.
     #[error("offsets {from} to {to} are not committed: an in-sync replica is not fetching them")]
     Uncommitted { from: i64, to: i64 },
     /// The audit's deadline passed.
     #[error("the audit timed out at offset {offset}")]
-    Late { offset: i64 },
+    TimedOut { offset: i64 },
 }
 
-impl ReadError {
+impl LogReadError {
     /// Whether a retry may succeed.
-    pub(super) fn is_passing(&self) -> bool {
+    pub(super) fn is_transient(&self) -> bool {
         match self {
-            Self::Refused(code) => !matches!(*code, ErrorCode::TOPIC_AUTHORIZATION_FAILED | ErrorCode::CLUSTER_AUTHORIZATION_FAILED),
-            Self::Damaged(_) => false,
-            Self::Asking(_) | Self::Nothing { .. } | Self::Uncommitted { .. } | Self::Late { .. } => true,
+            Self::Rejected(code) => !matches!(*code, ErrorCode::TOPIC_AUTHORIZATION_FAILED | ErrorCode::CLUSTER_AUTHORIZATION_FAILED),
+            Self::Corrupt(_) => false,
+            Self::Request(_) | Self::NoRecords { .. } | Self::Uncommitted { .. } | Self::TimedOut { .. } => true,
         }
     }
 }
 
 /// A partition to read, with the identifiers that a fetch needs.
 #[derive(Clone, Debug)]
-pub(super) struct Place {
+pub(super) struct ReadTarget {
     pub(super) partition: TopicPartition,
     pub(super) topic: TopicId,
     pub(super) leader_epoch: Option<LeaderEpoch>,
@@ -63,7 +63,7 @@ pub(super) struct Place {
 
 /// Reads from one leader.
 #[derive(Debug)]
-pub(super) struct LogReader {
+pub(super) struct LeaderReader {
     caller: Caller,
     clock: Clock,
     deadline: Moment,
@@ -71,80 +71,80 @@ pub(super) struct LogReader {
 
 /// The ledger index that logs are compared with, and the shared progress counters.
 #[derive(Clone, Debug)]
-pub(super) struct Against {
+pub(super) struct CheckContext {
     pub(super) index: Arc<Index>,
     pub(super) progress: Arc<Progress>,
     pub(super) lost_max: usize,
 }
 
-impl LogReader {
+impl LeaderReader {
     pub(super) fn new(listener: HostPort, client: Identity, clock: Clock, traffic: Traffic, deadline: Moment) -> Self {
-        Self { caller: Caller::new(listener, client, WITHIN, clock.clone(), traffic), clock, deadline }
+        Self { caller: Caller::new(listener, client, REQUEST_TIMEOUT, clock.clone(), traffic), clock, deadline }
     }
 
     /// Reads a log from its start. Returns `None` if it still ends at `known_end`.
     pub(super) async fn read(
         &mut self,
-        place: &Place,
+        target: &ReadTarget,
         known_end: Option<i64>,
-        against: &Against,
-    ) -> Result<Option<PartitionFindings>, ReadError> {
-        if known_end.is_some() && known_end == Some(self.end(End::LogEnd, place).await?) {
+        context: &CheckContext,
+    ) -> Result<Option<PartitionFindings>, LogReadError> {
+        if known_end.is_some() && known_end == Some(self.end(End::LogEnd, target).await?) {
             return Ok(None);
         }
-        let start = self.end(End::Start, place).await?;
-        let mut check = PartitionCheck::new(place.partition.clone(), start).with_topic_id(place.topic).with_shape(&against.index);
-        let mut apps = against.index.claims.apps.check(&place.partition, start);
+        let start = self.end(End::Start, target).await?;
+        let mut check = PartitionCheck::new(target.partition.clone(), start).with_topic_id(target.topic).with_shape(&context.index);
+        let mut apps = context.index.claims.apps.check(&target.partition, start);
         loop {
             let offset = check.next_offset();
             if self.clock.now() >= self.deadline {
-                return Err(ReadError::Late { offset });
+                return Err(LogReadError::TimedOut { offset });
             }
-            let Place { partition, topic, leader_epoch } = place;
+            let ReadTarget { partition, topic, leader_epoch } = target;
             let from = FetchFrom { topic: *topic, partition: partition.partition, leader_epoch: *leader_epoch, offset };
             let position = FetchPosition { name: partition.topic.clone(), from, last_epoch: None };
-            let (fetched, _) = self.caller.fetch_validated(&[position], BOUNDS).await?.pop().unwrap_or_default();
+            let (fetched, _) = self.caller.fetch_validated(&[position], FETCH_LIMITS).await?.pop().unwrap_or_default();
             if let Some(code) = fetched.error {
-                return Err(ReadError::Refused(code));
+                return Err(LogReadError::Rejected(code));
             }
             let committed = fetched.high_watermark;
-            take(fetched, &mut check, &mut apps, &against.index)?;
-            against.progress.records.fetch_add((check.next_offset() - offset).unsigned_abs(), Ordering::Relaxed);
+            check_batches(fetched, &mut check, &mut apps, &context.index)?;
+            context.progress.records.fetch_add((check.next_offset() - offset).unsigned_abs(), Ordering::Relaxed);
             if check.next_offset() >= committed {
-                if self.is_whole(place, check.next_offset()).await? {
+                if self.is_complete(target, check.next_offset()).await? {
                     apps.finish();
-                    return Ok(Some(check.finish(committed, &against.index, against.lost_max)));
+                    return Ok(Some(check.finish(committed, &context.index, context.lost_max)));
                 }
             } else if check.next_offset() == offset {
-                return Err(ReadError::Nothing { offset, end: committed });
+                return Err(LogReadError::NoRecords { offset, end: committed });
             }
         }
     }
 
     /// Whether the log ends at `read_to`. If uncommitted records follow, waits briefly before returning.
-    async fn is_whole(&mut self, place: &Place, read_to: i64) -> Result<bool, ReadError> {
-        let end = self.end(End::LogEnd, place).await?;
+    async fn is_complete(&mut self, target: &ReadTarget, read_to: i64) -> Result<bool, LogReadError> {
+        let end = self.end(End::LogEnd, target).await?;
         if end <= read_to {
             return Ok(true);
         }
         if self.clock.now() + COMMIT_PAUSE >= self.deadline {
-            return Err(ReadError::Uncommitted { from: read_to, to: end - 1 });
+            return Err(LogReadError::Uncommitted { from: read_to, to: end - 1 });
         }
         tokio::time::sleep(COMMIT_PAUSE).await;
         Ok(false)
     }
 
-    async fn end(&mut self, end: End, place: &Place) -> Result<i64, ReadError> {
-        let told = self.caller.ends(end, &[(place.partition.clone(), place.leader_epoch)]).await?;
-        match told.into_values().next() {
+    async fn end(&mut self, end: End, target: &ReadTarget) -> Result<i64, LogReadError> {
+        let offsets = self.caller.ends(end, &[(target.partition.clone(), target.leader_epoch)]).await?;
+        match offsets.into_values().next() {
             Some(Ok(offset)) => Ok(offset),
-            Some(Err(code)) => Err(ReadError::Refused(code)),
-            None => Err(ReadError::Refused(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)),
+            Some(Err(code)) => Err(LogReadError::Rejected(code)),
+            None => Err(LogReadError::Rejected(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)),
         }
     }
 }
 
-fn take(fetched: Fetched, check: &mut PartitionCheck, apps: &mut LogCheck<'_>, index: &Index) -> Result<(), ReadError> {
+fn check_batches(fetched: Fetched, check: &mut PartitionCheck, apps: &mut AppLogCheck<'_>, index: &Index) -> Result<(), LogReadError> {
     let mut log = fetched.records;
     while let Some(batch) = next_unpacked(&mut log)? {
         if batch.next_offset > check.next_offset() {

@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 
 use super::check::{PartitionCheck, PartitionFindings};
 use super::ledger::Index;
-use super::log::{Against, LogReader, Place, ReadError};
+use super::log::{CheckContext, LeaderReader, LogReadError, ReadTarget};
 use crate::clock::{Clock, Moment};
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, ErrorCode, NO_TOPIC_ID, Security, Traffic};
@@ -22,7 +22,7 @@ use crate::kafka::admin::{Admin, AdminError, ClusterView, ErrorCode, NO_TOPIC_ID
 /// The reader's `client.id`, as shown in broker logs.
 pub const CLIENT_ID: &str = "chaos-audit";
 /// Delay between passes over the partitions that could not be read yet.
-const ROUND: Duration = Duration::from_millis(250);
+const PASS_INTERVAL: Duration = Duration::from_millis(250);
 /// Maximum ranges of lost records reported per partition. All lost records are counted.
 const LOST_MAX: usize = 1_000;
 
@@ -65,8 +65,8 @@ pub struct Reading {
 
 /// The partitions to read, classified by a Metadata response.
 #[derive(Debug, Default)]
-struct Sorted {
-    by_leader: BTreeMap<BrokerId, Vec<Place>>,
+struct Classified {
+    by_leader: BTreeMap<BrokerId, Vec<ReadTarget>>,
     gone: Vec<TopicPartition>,
     waiting: BTreeMap<TopicPartition, String>,
 }
@@ -78,13 +78,13 @@ pub async fn read(job: &Job, index: &Arc<Index>, progress: &Arc<Progress>) -> Re
     let admin =
         Admin::new(bootstrap, job.security.named(CLIENT_ID), job.clock.clone()).with_traffic(traffic.clone()).with_patience(job.within);
     let deadline = job.clock.now() + job.within;
-    let mut round = Round { job, index, progress, traffic: &traffic, deadline, reading: Reading::default() };
-    round.until_read(&admin).await;
-    round.reading.bytes = traffic.take().response_bytes;
-    round.reading
+    let mut audit = AuditRead { job, index, progress, traffic: &traffic, deadline, reading: Reading::default() };
+    audit.until_read(&admin).await;
+    audit.reading.bytes = traffic.take().response_bytes;
+    audit.reading
 }
 
-struct Round<'a> {
+struct AuditRead<'a> {
     job: &'a Job,
     index: &'a Arc<Index>,
     progress: &'a Arc<Progress>,
@@ -93,41 +93,41 @@ struct Round<'a> {
     reading: Reading,
 }
 
-impl Round<'_> {
+impl AuditRead<'_> {
     async fn until_read(&mut self, admin: &Admin) {
         let mut topics = self.job.topics.clone();
         topics.extend(self.index.partitions().map(|partition| partition.topic.clone()));
         topics.extend(self.index.claims.apps.topics());
         let topics: Vec<TopicName> = topics.into_iter().collect();
         loop {
-            let left = match admin.metadata(Some(&topics)).await {
-                Ok(view) => self.pass(&sorted(&view, &topics, self.index)).await,
-                Err(error) => self.nobody_answers(&error),
+            let needs_pass = match admin.metadata(Some(&topics)).await {
+                Ok(view) => self.pass(&classify(&view, &topics, self.index)).await,
+                Err(error) => self.on_metadata_error(&error),
             };
-            if !left || self.job.clock.now() + ROUND >= self.deadline {
+            if !needs_pass || self.job.clock.now() + PASS_INTERVAL >= self.deadline {
                 return;
             }
-            tokio::time::sleep(ROUND).await;
+            tokio::time::sleep(PASS_INTERVAL).await;
         }
     }
 
     /// Reads the partitions that are unread or have grown. Returns whether another pass is needed.
-    async fn pass(&mut self, sorted: &Sorted) -> bool {
-        let partitions = sorted.by_leader.values().map(Vec::len).sum::<usize>() + sorted.gone.len() + sorted.waiting.len();
+    async fn pass(&mut self, classified: &Classified) -> bool {
+        let partitions = classified.by_leader.values().map(Vec::len).sum::<usize>() + classified.gone.len() + classified.waiting.len();
         self.progress.partitions.store(partitions as u64, Ordering::Relaxed);
-        for partition in &sorted.gone {
-            let gone = PartitionCheck::new(partition.clone(), 0).gone(self.index, LOST_MAX);
+        for partition in &classified.gone {
+            let gone = PartitionCheck::new(partition.clone(), 0).finish_deleted(self.index, LOST_MAX);
             self.reading.read.insert(partition.clone(), gone);
             self.reading.unread.remove(partition);
         }
-        self.reading.unread.extend(sorted.waiting.clone());
+        self.reading.unread.extend(classified.waiting.clone());
         let mut leaders = JoinSet::new();
-        for (leader, places) in &sorted.by_leader {
-            let known = |place: &Place| self.reading.read.get(&place.partition).map(|read| read.partition.end_offset);
-            let places: Vec<(Place, Option<i64>)> = places.iter().map(|place| (place.clone(), known(place))).collect();
+        for (leader, targets) in &classified.by_leader {
+            let known = |target: &ReadTarget| self.reading.read.get(&target.partition).map(|read| read.partition.end_offset);
+            let targets: Vec<(ReadTarget, Option<i64>)> = targets.iter().map(|target| (target.clone(), known(target))).collect();
             match self.job.brokers.get(leader) {
                 Some(listener) => {
-                    let reader = LogReader::new(
+                    let reader = LeaderReader::new(
                         listener.clone(),
                         self.job.security.named(CLIENT_ID),
                         self.job.clock.clone(),
@@ -135,26 +135,26 @@ impl Round<'_> {
                         self.deadline,
                     );
                     let (index, progress) = (Arc::clone(self.index), Arc::clone(self.progress));
-                    leaders.spawn(read_leader(reader, places, Against { index, progress, lost_max: LOST_MAX }));
+                    leaders.spawn(read_leader(reader, targets, CheckContext { index, progress, lost_max: LOST_MAX }));
                 }
                 None => {
                     let why = format!("its leader, node {leader}, is not part of this run");
-                    self.reading.unread.extend(places.into_iter().map(|(place, _)| (place.partition, why.clone())));
+                    self.reading.unread.extend(targets.into_iter().map(|(target, _)| (target.partition, why.clone())));
                 }
             }
         }
-        let mut left = !sorted.waiting.is_empty();
+        let mut needs_pass = !classified.waiting.is_empty();
         while let Some(read) = leaders.join_next().await {
             // The panic hook has already reported a task that panicked.
             for (partition, outcome) in read.unwrap_or_default() {
-                left |= self.enter(partition, outcome);
+                needs_pass |= self.store(partition, outcome);
             }
         }
-        left
+        needs_pass
     }
 
     /// Stores a partition's result. Returns whether another pass is needed.
-    fn enter(&mut self, partition: TopicPartition, outcome: Result<Option<PartitionFindings>, ReadError>) -> bool {
+    fn store(&mut self, partition: TopicPartition, outcome: Result<Option<PartitionFindings>, LogReadError>) -> bool {
         match outcome {
             // The log has not grown.
             Ok(None) => false,
@@ -167,12 +167,12 @@ impl Round<'_> {
             Err(error) => {
                 self.reading.read.remove(&partition);
                 self.reading.unread.insert(partition, error.to_string());
-                error.is_passing()
+                error.is_transient()
             }
         }
     }
 
-    fn nobody_answers(&mut self, error: &AdminError) -> bool {
+    fn on_metadata_error(&mut self, error: &AdminError) -> bool {
         let partitions: Vec<TopicPartition> = self.index.partitions().cloned().collect();
         for partition in partitions {
             self.reading.unread.entry(partition).or_insert_with(|| error.to_string());
@@ -182,20 +182,20 @@ impl Round<'_> {
 }
 
 /// Groups the partitions of `topics` and of the ledger by leader.
-fn sorted(view: &ClusterView, topics: &[TopicName], index: &Index) -> Sorted {
-    let mut sorted = Sorted::default();
+fn classify(view: &ClusterView, topics: &[TopicName], index: &Index) -> Classified {
+    let mut classified = Classified::default();
     for name in topics {
         let Some(topic) = view.topics.iter().find(|topic| topic.name == *name) else { continue };
         let partition_of = |partition: PartitionIndex| TopicPartition { topic: name.clone(), partition };
         for partition in &topic.partitions {
             match partition.leader {
-                Some(leader) => sorted.by_leader.entry(leader).or_default().push(Place {
+                Some(leader) => classified.by_leader.entry(leader).or_default().push(ReadTarget {
                     partition: partition_of(partition.partition),
                     topic: topic.id.unwrap_or(NO_TOPIC_ID),
                     leader_epoch: partition.leader_epoch,
                 }),
                 None => {
-                    sorted.waiting.insert(partition_of(partition.partition), "it has no leader".to_owned());
+                    classified.waiting.insert(partition_of(partition.partition), "it has no leader".to_owned());
                 }
             }
         }
@@ -203,30 +203,30 @@ fn sorted(view: &ClusterView, topics: &[TopicName], index: &Index) -> Sorted {
     for partition in index.partitions() {
         let topic = view.topics.iter().find(|topic| topic.name == partition.topic);
         match topic.map(|topic| (topic.error, topic.partition(partition.partition))) {
-            Some((Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) | None, None)) => sorted.gone.push(partition.clone()),
+            Some((Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) | None, None)) => classified.gone.push(partition.clone()),
             Some((Some(code), None)) => {
-                sorted.waiting.insert(partition.clone(), format!("the Metadata request failed with {code}"));
+                classified.waiting.insert(partition.clone(), format!("the Metadata request failed with {code}"));
             }
             None => {
-                sorted.waiting.insert(partition.clone(), "the topic is missing from the Metadata response".to_owned());
+                classified.waiting.insert(partition.clone(), "the topic is missing from the Metadata response".to_owned());
             }
             Some((_, Some(_))) => {}
         }
     }
-    sorted
+    classified
 }
 
-type OfLeader = Vec<(TopicPartition, Result<Option<PartitionFindings>, ReadError>)>;
+type LeaderResults = Vec<(TopicPartition, Result<Option<PartitionFindings>, LogReadError>)>;
 
 /// Reads one leader's partitions, skipping those that have not grown since the last pass.
-async fn read_leader(mut reader: LogReader, places: Vec<(Place, Option<i64>)>, against: Against) -> OfLeader {
+async fn read_leader(mut reader: LeaderReader, targets: Vec<(ReadTarget, Option<i64>)>, context: CheckContext) -> LeaderResults {
     let mut outcomes = Vec::new();
-    for (place, known_end) in places {
-        let outcome = reader.read(&place, known_end, &against).await;
+    for (target, known_end) in targets {
+        let outcome = reader.read(&target, known_end, &context).await;
         if matches!(outcome, Ok(Some(_))) && known_end.is_none() {
-            against.progress.partitions_read.fetch_add(1, Ordering::Relaxed);
+            context.progress.partitions_read.fetch_add(1, Ordering::Relaxed);
         }
-        outcomes.push((place.partition, outcome));
+        outcomes.push((target.partition, outcome));
     }
     outcomes
 }

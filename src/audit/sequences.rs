@@ -30,14 +30,14 @@ impl Sequences {
             if to.checked_add(1) == Some(number) {
                 to = number;
             } else {
-                self.enter(from, to);
+                self.insert_run(from, to);
                 (from, to) = (number, number);
             }
         }
-        self.enter(from, to);
+        self.insert_run(from, to);
     }
 
-    fn enter(&mut self, from: u32, to: u32) {
+    fn insert_run(&mut self, from: u32, to: u32) {
         if to - from >= RUN_MIN {
             self.0.insert_range(from..=to);
         } else {
@@ -132,7 +132,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_holds_what_a_plain_set_holds(
+        fn it_behaves_like_a_plain_set(
             runs in prop::collection::vec((0_u32..200_000, 1_u32..300), 0..40),
             others in prop::collection::vec((0_u32..200_000, 1_u32..300), 0..40),
         ) {
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_number_of_all_fits() {
+    fn the_highest_sequence_number_fits() {
         let mut set: Sequences = (u32::MAX - 20..=u32::MAX).collect();
         assert_eq!(set.len(), 21);
         assert!(set.contains(u32::MAX) && !set.insert(u32::MAX) && set.insert(0));

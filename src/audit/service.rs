@@ -8,7 +8,7 @@ use crate::clock::Moment;
 
 /// The latest report of every producer group, by group name and worker.
 #[derive(Debug, Default)]
-pub(crate) struct Service(Mutex<Reports>);
+pub(crate) struct ServiceReports(Mutex<Reports>);
 
 type Reports = BTreeMap<(String, u32), GroupService>;
 
@@ -25,7 +25,7 @@ pub(crate) struct GroupService {
     pub(crate) sent_after: Option<Moment>,
 }
 
-impl Service {
+impl ServiceReports {
     fn reports(&self) -> MutexGuard<'_, Reports> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -44,7 +44,7 @@ impl Service {
     }
 
     /// Drops a lost worker's reports, so that they do not block a wait.
-    pub(crate) fn forget(&self, worker: u32) {
+    pub(crate) fn remove_worker(&self, worker: u32) {
         self.reports().retain(|(_, of), _| *of != worker);
     }
 
@@ -54,13 +54,13 @@ impl Service {
 
     /// Whether each of these applications has reported no stall after `since`. An idle one has none.
     pub(crate) fn unstalled_since(&self, since: Moment, apps: &[String]) -> Result<String, String> {
-        let objection = |name: &String| match self.of(name) {
+        let problem = |name: &String| match self.of(name) {
             GroupService { at, .. } if at < Some(since) => Some(format!("`{name}` has not reported")),
             GroupService { stalled_pairs: 1.., .. } => Some(format!("`{name}` is stalled")),
             _ => None,
         };
-        let objections: Vec<String> = apps.iter().filter_map(objection).collect();
-        if objections.is_empty() { Ok("no application is stalled".to_owned()) } else { Err(objections.join("; ")) }
+        let problems: Vec<String> = apps.iter().filter_map(problem).collect();
+        if problems.is_empty() { Ok("no application is stalled".to_owned()) } else { Err(problems.join("; ")) }
     }
 
     /// `Ok` lists the served groups if every active group is served, judged by records sent after `since`. `Err` lists the others with
@@ -68,8 +68,8 @@ impl Service {
     pub(crate) fn served_since(&self, since: Moment) -> Result<String, String> {
         let (mut served, mut unserved) = (Vec::new(), Vec::new());
         for ((name, worker), group) in self.reports().iter() {
-            let place = if *worker == 0 { String::new() } else { format!(" on worker {worker}") };
-            let mut reject = |why: &str| unserved.push(format!("group `{name}`{place} {why}"));
+            let location = if *worker == 0 { String::new() } else { format!(" on worker {worker}") };
+            let mut reject = |why: &str| unserved.push(format!("group `{name}`{location} {why}"));
             match *group {
                 GroupService { at, .. } if at < Some(since) => reject("has not reported"),
                 GroupService { stalled_pairs: n @ 1.., is_idle: false, .. } => reject(&format!("has {n} stalled producer-partition pairs")),
@@ -93,7 +93,7 @@ mod tests {
 
     #[test]
     fn a_stalled_feeder_does_not_keep_applications_from_counting_as_recovered() {
-        let (service, apps) = (Service::default(), ["billing".to_owned()]);
+        let (service, apps) = (ServiceReports::default(), ["billing".to_owned()]);
         let report = |at, stalled_pairs| GroupService { at: Some(Moment(at)), stalled_pairs, ..GroupService::default() };
         service.report("feed", report(5, 3));
         service.report("billing", report(1, 0));

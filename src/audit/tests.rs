@@ -3,11 +3,11 @@
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::records::{Compression, Record, RecordBatchEncoder, RecordEncodeOptions, TimestampType};
 
-use super::apps::{AppClaims, Apps};
+use super::apps::{AppAuditor, AppClaims};
 use super::check::{EPOCHS_MAX, PartitionCheck, PartitionFindings};
 use super::ledger::{Index, Ledger, NO_PARTITION, Outcomes, PairOutcomes, ProducerEntry};
 use crate::ids::{LeaderEpoch, PartitionIndex, ProducerIndex, TopicId, TopicPartition};
-use crate::kafka::wire::header::BatchHeader;
+use crate::kafka::wire::batch_header::BatchHeader;
 use crate::kafka::wire::log::next_unpacked;
 use crate::load::payload::Payload;
 use crate::record::apps::{AppAudit, AppEvent};
@@ -82,8 +82,8 @@ impl Log {
     }
 
     /// Audits the log from `start` against the reported outcomes.
-    fn check_from(self, start: i64, said: &[(u32, i32, Outcomes)]) -> PartitionFindings {
-        self.check_against(start, &index(said))
+    fn check_from(self, start: i64, reported: &[(u32, i32, Outcomes)]) -> PartitionFindings {
+        self.check_against(start, &index(reported))
     }
 
     fn check_against(self, start: i64, index: &Index) -> PartitionFindings {
@@ -95,14 +95,14 @@ impl Log {
         check.finish(end, index, 100)
     }
 
-    fn check(self, said: &[(u32, i32, Outcomes)]) -> PartitionFindings {
-        self.check_from(0, said)
+    fn check(self, reported: &[(u32, i32, Outcomes)]) -> PartitionFindings {
+        self.check_from(0, reported)
     }
 }
 
-fn index(said: &[(u32, i32, Outcomes)]) -> Index {
+fn index(reported: &[(u32, i32, Outcomes)]) -> Index {
     let ledger = Ledger::new(1_000_000);
-    let mut producers: Vec<u32> = said.iter().map(|(producer, ..)| *producer).collect();
+    let mut producers: Vec<u32> = reported.iter().map(|(producer, ..)| *producer).collect();
     producers.dedup();
     for producer in producers {
         let of = |(_, partition, outcomes): &(u32, i32, Outcomes)| PairOutcomes {
@@ -110,7 +110,7 @@ fn index(said: &[(u32, i32, Outcomes)]) -> Index {
             partition: PartitionIndex(*partition),
             outcomes: outcomes.clone(),
         };
-        let pairs: Vec<PairOutcomes> = said.iter().filter(|(of, ..)| *of == producer).map(of).collect();
+        let pairs: Vec<PairOutcomes> = reported.iter().filter(|(of, ..)| *of == producer).map(of).collect();
         let sent = pairs.iter().map(|pair| pair.outcomes.len()).sum();
         ledger.enter(ProducerEntry { group: GROUP.to_owned(), producer: ProducerIndex(producer), sent, pairs });
     }
@@ -140,7 +140,7 @@ fn a_clean_history_passes() {
 }
 
 #[test]
-fn what_a_new_leader_did_not_have_is_lost_at_its_first_offset() {
+fn records_truncated_by_a_new_leader_are_lost_at_its_first_offset() {
     let log = Log::new().batch(0, 0..10).epoch(3).batch(0, 15..20);
     let findings = log.check(&[(0, 0, acknowledged(0..20))]);
     assert_eq!(counts(&findings, 0), AuditCounts { acknowledged: 20, found: 15, lost: 5, ..AuditCounts::default() });
@@ -151,7 +151,7 @@ fn what_a_new_leader_did_not_have_is_lost_at_its_first_offset() {
 }
 
 #[test]
-fn every_place_where_records_can_be_missing_is_told() {
+fn every_location_of_lost_records_is_reported() {
     let change = |before: Option<i32>, epoch, start_offset| LostPlace::LeaderChange {
         epoch_before: before.map(LeaderEpoch),
         epoch: LeaderEpoch(epoch),
@@ -169,12 +169,12 @@ fn every_place_where_records_can_be_missing_is_told() {
         let findings = log.check_from(start, &[(0, 0, acknowledged(0..20))]);
         assert_eq!(findings.lost[0].place, place, "{name}");
     }
-    let gone = PartitionCheck::new(partition(), 0).gone(&index(&[(0, 0, acknowledged(0..20))]), 100);
+    let gone = PartitionCheck::new(partition(), 0).finish_deleted(&index(&[(0, 0, acknowledged(0..20))]), 100);
     assert_eq!((gone.lost[0].place, gone.lost[0].records), (LostPlace::NoPartition, 20));
 }
 
 #[test]
-fn copies_are_counted_beyond_the_first_and_are_not_out_of_order() {
+fn duplicates_are_counted_and_are_not_out_of_order() {
     let findings = Log::new().batch(0, 0..10).batch(0, 5..10).batch(0, 10..20).check(&[(0, 0, acknowledged(0..20))]);
     let expected = AuditCounts { acknowledged: 20, found: 20, duplicated: 5, ..AuditCounts::default() };
     assert_eq!(counts(&findings, 0), expected);
@@ -182,16 +182,16 @@ fn copies_are_counted_beyond_the_first_and_are_not_out_of_order() {
 }
 
 #[test]
-fn records_behind_a_later_one_are_out_of_order() {
+fn records_after_a_higher_sequence_are_out_of_order() {
     let findings = Log::new().batch(0, [0, 1, 4, 5, 2, 3, 6]).check(&[(0, 0, acknowledged(0..7))]);
     assert_eq!(counts(&findings, 0), AuditCounts { acknowledged: 7, found: 7, out_of_order: 2, ..AuditCounts::default() });
 }
 
 #[test]
-fn a_damaged_record_is_nobodys_and_the_one_that_it_was_is_lost() {
-    let mut damaged = value(0, 1);
-    damaged[60] ^= 0x10;
-    let log = Log::new().batch(0, [0]).values(vec![damaged], false).batch(0, [2]);
+fn a_corrupt_record_is_unattributed_and_the_original_is_lost() {
+    let mut corrupt = value(0, 1);
+    corrupt[60] ^= 0x10;
+    let log = Log::new().batch(0, [0]).values(vec![corrupt], false).batch(0, [2]);
     let findings = log.check(&[(0, 0, acknowledged(0..3))]);
     assert_eq!(findings.partition.corrupt, 1);
     assert_eq!(counts(&findings, 0), AuditCounts { acknowledged: 3, found: 2, lost: 1, ..AuditCounts::default() });
@@ -199,24 +199,24 @@ fn a_damaged_record_is_nobodys_and_the_one_that_it_was_is_lost() {
 }
 
 #[test]
-fn records_of_nobody_in_this_run_are_foreign() {
-    let stranger = Payload::new(100, "other", ProducerIndex(0), 7).write(0, 0).to_vec();
+fn records_of_unknown_producers_are_foreign() {
+    let foreign = Payload::new(100, "other", ProducerIndex(0), 7).write(0, 0).to_vec();
     let unknown = value(9, 0);
-    let log = Log::new().values(vec![stranger, unknown, b"{}".to_vec(), Vec::new()], false).batch(0, [0]);
+    let log = Log::new().values(vec![foreign, unknown, b"{}".to_vec(), Vec::new()], false).batch(0, [0]);
     let findings = log.check(&[(0, 0, acknowledged([0]))]);
     assert_eq!(findings.partition.foreign, 4);
     assert_eq!(counts(&findings, 0).found, 1);
 }
 
 #[test]
-fn records_that_failed_or_may_be_there_are_set_against_what_is() {
-    let mut said = acknowledged(0..2);
-    said.failed_mut().extend([2, 3]);
-    said.indeterminate_mut().extend([4, 5, 6]);
-    let mut nowhere = Outcomes::default();
-    nowhere.failed_mut().extend([7, 8]);
+fn failed_and_indeterminate_records_are_compared_with_the_log() {
+    let mut reported = acknowledged(0..2);
+    reported.failed_mut().extend([2, 3]);
+    reported.indeterminate_mut().extend([4, 5, 6]);
+    let mut unassigned = Outcomes::default();
+    unassigned.failed_mut().extend([7, 8]);
     let log = Log::new().batch(0, [0, 1, 2, 4, 5, 7, 30]);
-    let findings = log.check(&[(0, 0, said), (0, NO_PARTITION.0, nowhere)]);
+    let findings = log.check(&[(0, 0, reported), (0, NO_PARTITION.0, unassigned)]);
     let expected = AuditCounts {
         acknowledged: 2,
         found: 7,
@@ -231,7 +231,7 @@ fn records_that_failed_or_may_be_there_are_set_against_what_is() {
 }
 
 #[test]
-fn offsets_that_hold_nothing_are_counted() {
+fn offset_gaps_are_counted() {
     let log = Log::new().batch(0, 0..5).gap(3).batch(0, 5..10).gap(2);
     let findings = log.check(&[(0, 0, acknowledged(0..10))]);
     assert_eq!((findings.partition.records, findings.partition.missing_offsets, findings.partition.end_offset), (10, 5, 15));
@@ -239,7 +239,7 @@ fn offsets_that_hold_nothing_are_counted() {
 }
 
 #[test]
-fn a_batch_that_was_seen_and_records_before_the_beginning_are_passed_over() {
+fn repeated_batches_and_records_before_the_log_start_are_skipped() {
     let log = Log::new().batch(0, 0..10).batch(0, 10..20);
     let again = [&log.bytes[..], &log.bytes[..]].concat();
     let log = Log { bytes: BytesMut::from(&again[..]), ..log };
@@ -250,7 +250,7 @@ fn a_batch_that_was_seen_and_records_before_the_beginning_are_passed_over() {
 }
 
 #[test]
-fn stretches_beyond_the_bound_are_counted() {
+fn lost_ranges_beyond_the_limit_are_counted() {
     let findings = {
         let index = index(&[(0, 0, acknowledged(0..100))]);
         let mut check = PartitionCheck::new(partition(), 0);
@@ -262,16 +262,16 @@ fn stretches_beyond_the_bound_are_counted() {
 }
 
 #[test]
-fn a_stretch_takes_in_numbers_that_went_elsewhere() {
+fn a_lost_range_spans_sequences_sent_to_other_partitions() {
     // Odd numbers went to another partition.
-    let said = acknowledged((0..20).filter(|number| number % 2 == 0));
-    let findings = Log::new().batch(0, [0, 2, 4]).epoch(1).batch(0, [14, 16, 18]).check(&[(0, 0, said)]);
+    let reported = acknowledged((0..20).filter(|number| number % 2 == 0));
+    let findings = Log::new().batch(0, [0, 2, 4]).epoch(1).batch(0, [14, 16, 18]).check(&[(0, 0, reported)]);
     let [lost] = &findings.lost[..] else { panic!("{:?}", findings.lost) };
     assert_eq!((lost.first_sequence, lost.last_sequence, lost.records), (6, 12, 4));
 }
 
 #[test]
-fn beyond_so_many_epochs_a_partition_is_still_counted_in_full() {
+fn a_partition_beyond_the_epoch_limit_is_still_counted_in_full() {
     let written = (0..1_500_u32).filter(|number| *number != 1_250);
     let log = written.fold(Log::new(), |log, number| log.epoch(i32::try_from(number).unwrap()).batch(0, [number]));
     let findings = log.check(&[(0, 0, acknowledged(0..1_500))]);
@@ -284,7 +284,7 @@ fn beyond_so_many_epochs_a_partition_is_still_counted_in_full() {
 
 /// The second producer wrote only in epochs beyond the limit, whose start offsets are not stored.
 #[test]
-fn beyond_so_many_epochs_nothing_is_said_of_where_they_begin() {
+fn start_offsets_beyond_the_epoch_limit_are_not_reported() {
     let log = (0..1_200_u32).fold(Log::new(), |log, number| log.epoch(i32::try_from(number).unwrap()).batch(0, [number]));
     let log = log.epoch(1_300).batch(1, [1, 2]).epoch(1_400).batch(1, [5, 6]);
     let findings = log.check(&[(0, 0, acknowledged(0..1_200)), (1, 0, acknowledged(0..10))]);
@@ -295,11 +295,11 @@ fn beyond_so_many_epochs_nothing_is_said_of_where_they_begin() {
 
 #[test]
 fn records_that_the_plan_deleted_are_not_lost_and_hide_no_other_loss() {
-    let mut said = Outcomes::default();
-    said.acknowledged.extend(0..10);
+    let mut reported = Outcomes::default();
+    reported.acknowledged.extend(0..10);
     // Deleted before, log start offset, remaining records, lost.
     for (before, start, remaining, lost) in [(4, 4, 4..10, 0), (4, 6, 6..10, 2), (4, 4, 5..10, 1), (5, 5, 4..9, 1), (4, 0, 4..10, 4)] {
-        let mut index = index(&[(0, 0, said.clone())]);
+        let mut index = index(&[(0, 0, reported.clone())]);
         index.deleted.insert((topic_id(2), PartitionIndex(0)), before);
         let findings = Log::new().gap(start).batch(0, remaining).check_against(start, &index);
         assert_eq!(findings.pairs[0].counts.lost, lost, "deleted before {before}, log starts at {start}");
@@ -317,7 +317,7 @@ fn a_deletion_before_the_topic_was_recreated_excuses_no_loss() {
 fn app_audit(values: &[&str], start: i64, claim: impl Fn(&mut AppClaims, &[(i64, u64)])) -> AppAudit {
     let mut log = values.iter().fold(Log::new(), |log, value| log.values(vec![value.as_bytes().to_vec()], false)).bytes.freeze();
     let batches: Vec<_> = std::iter::from_fn(|| next_unpacked(&mut log).unwrap()).collect();
-    let (mut apps, of) = (Apps::default(), partition());
+    let (mut apps, of) = (AppAuditor::default(), partition());
     claim(
         apps.claims.entry("app".to_owned()).or_default(),
         &batches.iter().map(|batch| (batch.base_offset, batch.fingerprint)).collect::<Vec<_>>(),
@@ -338,7 +338,9 @@ fn header(fingerprint: u64, records: u32) -> BatchHeader {
 fn different_batches_that_were_acknowledged_at_one_offset_are_lost() {
     for (contents, lost) in [([1, 1, 1], 0), ([1, 2, 3], 2)] {
         let audit = app_audit(&["0"], 0, |claims, log| {
-            contents.into_iter().for_each(|content| claims.acknowledged(&partition(), 0, &BatchHeader { content, ..header(log[0].1, 1) }));
+            contents
+                .into_iter()
+                .for_each(|content| claims.acknowledged(&partition(), 0, &BatchHeader { records_crc: content, ..header(log[0].1, 1) }));
         });
         assert_eq!([audit.found, audit.lost], [Some(1), Some(lost)]);
     }
@@ -361,7 +363,7 @@ fn an_applications_batches_must_be_where_they_were_acknowledged() {
             [log[0], log[2]]
                 .into_iter()
                 .for_each(|(offset, fingerprint)| claims.acknowledged(&partition(), offset, &header(fingerprint, 1)));
-            claims.doubtful(&partition(), &header(log[1].1, 1));
+            claims.indeterminate(&partition(), &header(log[1].1, 1));
             // One is overwritten by another batch, and one is beyond the end of the log.
             claims.acknowledged(&partition(), 3, &header(7, 1));
             claims.acknowledged(&partition(), 4, &header(8, 5));
@@ -372,7 +374,7 @@ fn an_applications_batches_must_be_where_they_were_acknowledged() {
 
 #[test]
 fn a_batch_that_reuses_the_sequence_numbers_of_a_failed_but_stored_one_is_lost() {
-    let stored = next_unpacked(&mut Log::new().values(vec![b"0".to_vec()], false).bytes.freeze()).unwrap().unwrap().content();
+    let stored = next_unpacked(&mut Log::new().values(vec![b"0".to_vec()], false).bytes.freeze()).unwrap().unwrap().records_crc();
     let rows = [
         ("the failed batch was stored", stored, 7, 1),
         ("the failed batch was not stored", 7, stored, 0),
@@ -381,8 +383,8 @@ fn a_batch_that_reuses_the_sequence_numbers_of_a_failed_but_stored_one_is_lost()
     ];
     for (case, failed, acknowledged, lost) in rows {
         let audit = app_audit(&["0"], 0, |claims, log| {
-            claims.doubtful(&partition(), &BatchHeader { content: failed, ..header(log[0].1, 1) });
-            claims.acknowledged(&partition(), 0, &BatchHeader { content: acknowledged, ..header(log[0].1, 1) });
+            claims.indeterminate(&partition(), &BatchHeader { records_crc: failed, ..header(log[0].1, 1) });
+            claims.acknowledged(&partition(), 0, &BatchHeader { records_crc: acknowledged, ..header(log[0].1, 1) });
         });
         assert_eq!([audit.lost, audit.written_without_ack], [Some(lost); 2], "{case}");
     }

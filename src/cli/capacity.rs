@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::plan_args::{PlanArgs, Prepared};
 use super::{Exit, Globals, Output, UsageError};
-use crate::analyze::capacity::{Axis, Outcome, Point, Search};
+use crate::analyze::capacity::{Axis, Outcome, Search, SearchRun};
 use crate::analyze::findings::Verdict;
 use crate::clock::Clock;
 use crate::plan::Scenario;
@@ -79,10 +79,10 @@ impl Arguments {
         let from = self.from.unwrap_or_else(|| (scaling.planned().round() as u64).max(1));
         let to = self.to.unwrap_or_else(|| from.saturating_mul(GROWTH_MAX).min(scaling.highest()));
         if from.max(to) > scaling.highest() {
-            return Err(UsageError(format!("this plan can be raised to at most {}", raised.words(scaling.highest()))));
+            return Err(UsageError(format!("this plan can be raised to at most {}", raised.describe(scaling.highest()))));
         }
         if from > to {
-            return Err(UsageError(format!("--to is below the first load, {}; lower --from", raised.words(from))));
+            return Err(UsageError(format!("--to is below the first load, {}; lower --from", raised.describe(from))));
         }
         let thresholds = plan.expectations.iter().map(|expectation| expectation.value).collect();
         Ok(Search { plan: plan.name.clone(), raised, from, to, precision_percent: self.precision, thresholds, runs: Vec::new() })
@@ -104,7 +104,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     let screen = globals.screen(arguments.quiet, &clock);
     stop.listen_to_signals()?;
     let folder = results_folder(arguments.out.as_deref(), &format!("capacity-{}", search.plan), &clock)?.path().to_owned();
-    let runs = Runs { plan: &arguments.plan, scaling, workers, folder: &folder, screen: &screen, clock: &clock, stop: &stop };
+    let runs = SearchRunner { plan: &arguments.plan, scaling, workers, folder: &folder, screen: &screen, clock: &clock, stop: &stop };
     let outcome = runs.until_found(&mut search).await;
     screen.clear();
     if search.runs.is_empty() {
@@ -125,7 +125,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     })
 }
 
-struct Runs<'a> {
+struct SearchRunner<'a> {
     plan: &'a PlanArgs,
     scaling: Scaling,
     workers: Option<Workers>,
@@ -135,18 +135,18 @@ struct Runs<'a> {
     stop: &'a Stop,
 }
 
-impl Runs<'_> {
+impl SearchRunner<'_> {
     /// The files are rewritten after every run. A signal or an `[[abort-if]]` ends the search.
     async fn until_found(&self, search: &mut Search) -> anyhow::Result<()> {
         while let Some(load) = search.next().filter(|_| self.stop.cause().is_none()) {
             let number = search.runs.len() + 1;
-            let (head, name) = (format!("run {number} ({})", search.raised.words(load)), format!("{RUNS}/{number:02}-{load}"));
+            let (head, name) = (format!("run {number} ({})", search.raised.describe(load)), format!("{RUNS}/{number:02}-{load}"));
             self.screen.note(Tone::Plain, &format!("{head}: starting"));
             let prepared = self.plan.load(&self.scaling.assignments(load)).await?;
             let options = prepared.options(self.workers.as_ref(), Some(self.folder.join(&name)));
             let ended = run_at(&options, &self.screen.of_a_part(), self.clock, self.stop).await?;
             if ended.taken.findings.verdict != Verdict::Interrupted {
-                let point = Point::of(name, load, &ended.taken.findings, ended.taken.diagnosis());
+                let point = SearchRun::of(name, load, &ended.taken.findings, ended.taken.diagnosis());
                 let (tone, reason) =
                     point.reason.as_ref().map_or((Tone::Good, String::new()), |reason| (Tone::Warning, format!(": {reason}")));
                 self.screen.note(tone, &format!("{head}: {}{reason}", report::label(point.outcome)));

@@ -7,7 +7,7 @@ use clap::Args;
 use super::Exit;
 use super::existing::BootstrapArgs;
 use crate::cluster::daemon::Daemon;
-use crate::cluster::existing::{self, Scope};
+use crate::cluster::existing::{self, CleanScope};
 use crate::cluster::{inventory, janitor, remove};
 
 /// Arguments of `chaos clean`.
@@ -40,7 +40,8 @@ pub(super) async fn run(args: &CleanArgs, out: &mut dyn Write) -> anyhow::Result
     if let Some(endpoint) = args.cluster.endpoint()? {
         // Ignore write errors: the cluster must be restored even if the output is closed.
         let mut report = |line| _ = writeln!(out, "{line}");
-        existing::clean(&endpoint, &existing::journal_directory()?, Scope { all: args.all, dry_run: args.dry_run }, &mut report).await?;
+        existing::clean(&endpoint, &existing::journal_directory()?, CleanScope { all: args.all, dry_run: args.dry_run }, &mut report)
+            .await?;
         return Ok(Exit::Success);
     }
     // Without a home directory, no run can have written a journal.
@@ -55,17 +56,17 @@ pub(super) async fn run(args: &CleanArgs, out: &mut dyn Write) -> anyhow::Result
     let mut failed = Vec::new();
     for (run, objects) in runs {
         let fate = janitor::fate_of(&objects);
-        let words = fate.words();
+        let status = fate.words();
         if !fate.is_swept(args.all) {
-            writeln!(out, "{run}: {words}; skipped")?;
+            writeln!(out, "{run}: {status}; skipped")?;
         } else if args.dry_run {
             let found = remove::Removed { containers: objects.containers.len(), networks: objects.networks.len() };
-            writeln!(out, "{run}: {words}; would remove {}", found.words())?;
+            writeln!(out, "{run}: {status}; would remove {}", found.words())?;
         } else {
             match remove::run(&daemon, &run).await {
-                Ok(removed) => writeln!(out, "{run}: {words}; removed {}", removed.words())?,
+                Ok(removed) => writeln!(out, "{run}: {status}; removed {}", removed.words())?,
                 Err(error) => {
-                    writeln!(out, "{run}: {words}; some resources could not be removed")?;
+                    writeln!(out, "{run}: {status}; some resources could not be removed")?;
                     failed.push(error);
                 }
             }

@@ -129,9 +129,9 @@ async fn up(args: &UpArgs, out: &mut dyn Write, painter: Painter) -> anyhow::Res
     Permissions { programs: args.allow_exec, ..Permissions::default() }.check_images(&spec)?;
     let clock = Clock::real();
     let run = RunId::fresh(&clock);
-    let (told, mut steps) = mpsc::channel(PROGRESS_MAX);
+    let (sender, mut steps) = mpsc::channel(PROGRESS_MAX);
     // Drop progress lines rather than block when the queue is full.
-    let progress = Arc::new(move |step: Progress| drop(told.try_send(step)));
+    let progress = Arc::new(move |step: Progress| drop(sender.try_send(step)));
     let options = UpOptions { keep: true, ..UpOptions::new(clock, progress) };
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let mut starting = Box::pin(DockerCluster::create(&spec, &run, &options));
@@ -200,13 +200,13 @@ async fn down(run: Option<&str>, out: &mut dyn Write) -> anyhow::Result<Exit> {
     let daemon = Daemon::connect().await?;
     let runs = inventory::all(&daemon).await?;
     let run = match choose(run, &runs) {
-        Choice::This(run) => run,
+        Choice::Selected(run) => run,
         Choice::Nothing => {
             writeln!(out, "there is no cluster to remove")?;
             return Ok(Exit::Success);
         }
-        Choice::Refused(why) => {
-            writeln!(out, "{why}")?;
+        Choice::Rejected(reason) => {
+            writeln!(out, "{reason}")?;
             return Ok(Exit::Usage);
         }
     };
@@ -218,25 +218,25 @@ async fn down(run: Option<&str>, out: &mut dyn Write) -> anyhow::Result<Exit> {
 /// The cluster that `down` removes.
 #[derive(Debug, PartialEq, Eq)]
 enum Choice {
-    This(String),
+    Selected(String),
     Nothing,
-    Refused(String),
+    Rejected(String),
 }
 
 /// Selects the named cluster even if it is in use. Without a name, selects the only cluster that is not in use.
 fn choose(named: Option<&str>, runs: &BTreeMap<String, RunObjects>) -> Choice {
     if let Some(named) = named {
         return match runs.contains_key(named) {
-            true => Choice::This(named.to_owned()),
-            false => Choice::Refused(format!("there is no cluster `{named}`; list clusters with `chaos cluster status`")),
+            true => Choice::Selected(named.to_owned()),
+            false => Choice::Rejected(format!("there is no cluster `{named}`; list clusters with `chaos cluster status`")),
         };
     }
     let free: Vec<&String> =
         runs.iter().filter(|(_, run)| !matches!(janitor::fate_of(run), Fate::InUse | Fate::Unknown)).map(|(id, _)| id).collect();
     match free.as_slice() {
         [] => Choice::Nothing,
-        [only] => Choice::This((*only).clone()),
-        [first, ..] => Choice::Refused(format!("there are {} clusters; specify one, for example: chaos cluster down {first}", free.len())),
+        [only] => Choice::Selected((*only).clone()),
+        [first, ..] => Choice::Rejected(format!("there are {} clusters; specify one, for example: chaos cluster down {first}", free.len())),
     }
 }
 
@@ -316,10 +316,10 @@ mod tests {
     }
 
     #[test]
-    fn without_a_name_only_an_unmistakable_cluster_goes_down() {
+    fn without_a_name_only_an_unambiguous_cluster_is_removed() {
         let (alive, dead) = (Owner::current(), Owner { start_ticks: 1, ..Owner::current() });
         let (in_use, kept) = (|id: &str| (id.to_owned(), run(&alive)), |id: &str| (id.to_owned(), run(&dead)));
-        let this = |id: &str| Choice::This(id.to_owned());
+        let this = |id: &str| Choice::Selected(id.to_owned());
         let cases = [
             ("none", None, vec![], Some(Choice::Nothing)),
             ("only one in use", None, vec![in_use("a")], Some(Choice::Nothing)),
@@ -333,7 +333,7 @@ mod tests {
             let choice = choose(named, &runs.into_iter().collect());
             match expected {
                 Some(expected) => assert_eq!(choice, expected, "{name}"),
-                None => assert!(matches!(choice, Choice::Refused(_)), "{name}: {choice:?}"),
+                None => assert!(matches!(choice, Choice::Rejected(_)), "{name}: {choice:?}"),
             }
         }
     }

@@ -1,6 +1,6 @@
 //! `chaos doctor`: checks the prerequisites for running brokers and suggests fixes. It changes nothing.
 //!
-//! `examine` gathers the data, and separate functions evaluate each check.
+//! `run_checks` gathers the data, and separate functions evaluate each check.
 
 use std::io::Write;
 use std::path::Path;
@@ -60,12 +60,12 @@ impl Check {
         Self { name, ok: true, found: found.into(), mend: None }
     }
 
-    fn optional(name: &'static str, found: impl Into<String>, mend: impl Into<String>) -> Self {
-        Self { name, ok: true, found: found.into(), mend: Some(mend.into()) }
+    fn optional(name: &'static str, found: impl Into<String>, fix: impl Into<String>) -> Self {
+        Self { name, ok: true, found: found.into(), mend: Some(fix.into()) }
     }
 
-    fn bad(name: &'static str, found: impl Into<String>, mend: impl Into<String>) -> Self {
-        Self { name, ok: false, found: found.into(), mend: Some(mend.into()) }
+    fn bad(name: &'static str, found: impl Into<String>, fix: impl Into<String>) -> Self {
+        Self { name, ok: false, found: found.into(), mend: Some(fix.into()) }
     }
 }
 
@@ -74,28 +74,28 @@ impl Check {
 /// # Errors
 /// If `out` cannot be written.
 pub(super) async fn run(args: &DoctorArgs, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
-    let checks = examine(&args.kafka).await;
-    let all_well = checks.iter().all(|check| check.ok);
+    let checks = run_checks(&args.kafka).await;
+    let all_ok = checks.iter().all(|check| check.ok);
     if args.json {
-        writeln!(out, "{}", serde_json::to_string_pretty(&serde_json::json!({ "ok": all_well, "checks": checks }))?)?;
+        writeln!(out, "{}", serde_json::to_string_pretty(&serde_json::json!({ "ok": all_ok, "checks": checks }))?)?;
     } else {
         show(&checks, out, Painter { enabled: colour })?;
     }
-    Ok(if all_well { Exit::Success } else { Exit::Environment })
+    Ok(if all_ok { Exit::Success } else { Exit::Environment })
 }
 
 fn show(checks: &[Check], out: &mut dyn Write, painter: Painter) -> std::io::Result<()> {
     for check in checks {
         let mark = if check.ok { painter.paint(Tone::Good, "ok     ") } else { painter.paint(Tone::Bad, "missing") };
         writeln!(out, "{mark} {:<12} {}", check.name, check.found)?;
-        if let Some(mend) = &check.mend {
-            writeln!(out, "{:21}{}", "", painter.paint(Tone::Warning, mend))?;
+        if let Some(fix) = &check.mend {
+            writeln!(out, "{:21}{}", "", painter.paint(Tone::Warning, fix))?;
         }
     }
     Ok(())
 }
 
-async fn examine(kafka: &str) -> Vec<Check> {
+async fn run_checks(kafka: &str) -> Vec<Check> {
     let mut checks = Vec::new();
     let mut runs = Vec::new();
     match Daemon::connect().await {
@@ -146,12 +146,12 @@ fn engine_missing(error: &ClusterError) -> Check {
     }
     let has_client =
         |name: &str| std::env::var_os("PATH").is_some_and(|path| std::env::split_paths(&path).any(|dir| dir.join(name).exists()));
-    let mend = engine_mend(&error.to_string(), has_client("docker") || has_client("dockerd"), Path::new("/etc/debian_version").exists());
-    Check::bad("engine", first_line(error), mend)
+    let fix = engine_fix(&error.to_string(), has_client("docker") || has_client("dockerd"), Path::new("/etc/debian_version").exists());
+    Check::bad("engine", first_line(error), fix)
 }
 
 /// Suggests how to get a container engine: grant permission, start it or install it.
-fn engine_mend(error: &str, is_installed: bool, is_debian: bool) -> &'static str {
+fn engine_fix(error: &str, is_installed: bool, is_debian: bool) -> &'static str {
     if error.to_lowercase().contains("permission denied") {
         "sudo usermod -aG docker $USER     (then log in again)"
     } else if is_installed {
@@ -182,11 +182,11 @@ fn image(kafka: &str, found: Result<Option<String>, ClusterError>) -> Check {
 
 /// Checks the Java engine's image. It is optional, because only some plans need it.
 fn java(kafka: &str, found: Result<JavaImage, ClusterError>) -> Check {
-    let mend = format!("{}     (only plans with engine = \"java\" need it)", JavaImage::mend(kafka));
+    let fix = format!("{}     (only plans with engine = \"java\" need it)", JavaImage::mend(kafka));
     match found {
         Ok(JavaImage::Ready(image)) => Check::good("java engine", image),
-        Ok(JavaImage::Stale(image)) => Check::optional("java engine", format!("{image} was built for a different version of chaos"), mend),
-        Ok(JavaImage::Missing(image)) => Check::optional("java engine", format!("{image} not found"), mend),
+        Ok(JavaImage::Stale(image)) => Check::optional("java engine", format!("{image} was built for a different version of chaos"), fix),
+        Ok(JavaImage::Missing(image)) => Check::optional("java engine", format!("{image} not found"), fix),
         Err(error) => Check::bad("java engine", first_line(&error), "docker images"),
     }
 }
@@ -223,8 +223,8 @@ fn open_files(hard: Option<u64>) -> Check {
     if hard.is_none_or(|limit| limit >= OPEN_FILES_WANTED) {
         return Check::good("open files", found);
     }
-    let mend = format!("sudo prlimit --pid $$ --nofile={OPEN_FILES_WANTED}     (ulimit -n cannot go above the hard limit)");
-    Check::bad("open files", format!("{found}; at least {OPEN_FILES_WANTED} needed"), mend)
+    let fix = format!("sudo prlimit --pid $$ --nofile={OPEN_FILES_WANTED}     (ulimit -n cannot go above the hard limit)");
+    Check::bad("open files", format!("{found}; at least {OPEN_FILES_WANTED} needed"), fix)
 }
 
 #[cfg(test)]
@@ -232,7 +232,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_engine_is_mended_by_what_is_wrong_with_it() {
+    fn the_engine_fix_depends_on_the_error() {
         let cases = [
             ("Permission denied (os error 13)", true, true, "sudo usermod -aG docker $USER     (then log in again)"),
             ("Socket not found", true, true, "sudo systemctl start docker     (or: sudo service docker start)"),
@@ -240,7 +240,7 @@ mod tests {
             ("Socket not found", false, false, "install Docker 20.10 or later, or set DOCKER_HOST to a running container engine"),
         ];
         for (error, is_installed, is_debian, expected) in cases {
-            assert_eq!(engine_mend(error, is_installed, is_debian), expected);
+            assert_eq!(engine_fix(error, is_installed, is_debian), expected);
         }
     }
 
@@ -266,14 +266,14 @@ mod tests {
     }
 
     #[test]
-    fn a_stale_java_program_is_told_from_a_missing_one() {
+    fn a_stale_java_image_is_distinguished_from_a_missing_one() {
         let image = || "chaos-java-client:4.3.0".to_owned();
         assert!(java("4.3.0", Ok(JavaImage::Ready(image()))).ok);
-        for (found, said) in
+        for (found, expected) in
             [(JavaImage::Stale(image()), "for a different version"), (JavaImage::Missing(image()), "chaos-java-client:4.3.0 not found")]
         {
             let check = java("4.3.0", Ok(found));
-            assert!(check.ok && check.found.contains(said) && check.mend.unwrap().starts_with("chaos setup --kafka 4.3.0"));
+            assert!(check.ok && check.found.contains(expected) && check.mend.unwrap().starts_with("chaos setup --kafka 4.3.0"));
         }
     }
 
@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn memory_is_what_is_free_where_that_is_known() {
+    fn available_memory_is_used_where_it_is_known() {
         assert!(memory(8 << 30, None).ok);
         assert!(memory(8 << 30, Some(4 << 30)).ok);
         assert!(!memory(8 << 30, Some(1 << 30)).ok);

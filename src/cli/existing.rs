@@ -7,8 +7,8 @@ use anyhow::Context;
 use super::kubernetes::{self, KUBERNETES, KubernetesArgs};
 use super::{UsageError, command_config};
 use crate::clock::Clock;
-use crate::cluster::existing::Endpoint;
-use crate::cluster::kubernetes::Target;
+use crate::cluster::existing::ClusterEndpoint;
+use crate::cluster::kubernetes::KubeTarget;
 use crate::ids::HostPort;
 use crate::model::{ClusterConfig, ExistingSpec, PodSelector};
 use crate::plan::existing::{Additions, node_tables};
@@ -65,9 +65,9 @@ pub(super) struct ExistingArgs {
 
 impl BootstrapArgs {
     /// `None` without `--bootstrap`.
-    pub(super) fn endpoint(&self) -> anyhow::Result<Option<Endpoint>> {
+    pub(super) fn endpoint(&self) -> anyhow::Result<Option<ClusterEndpoint>> {
         let security = self.command_config.as_deref().map(command_config::read).transpose()?.unwrap_or_default();
-        let endpoint = Endpoint { bootstrap: self.bootstrap.clone(), controllers: Vec::new(), security, clock: Clock::real() };
+        let endpoint = ClusterEndpoint { bootstrap: self.bootstrap.clone(), controllers: Vec::new(), security, clock: Clock::real() };
         Ok(Some(endpoint).filter(|_| !self.bootstrap.is_empty()))
     }
 }
@@ -76,14 +76,14 @@ impl ObservedArgs {
     /// Connects to the cluster and queries its topology. `None` without `--bootstrap`.
     pub(super) async fn connect(&self) -> anyhow::Result<Option<Existing>> {
         let Some(endpoint) = self.brokers.endpoint()? else { return Ok(None) };
-        let endpoint = Endpoint { controllers: self.controller.clone(), ..endpoint };
+        let endpoint = ClusterEndpoint { controllers: self.controller.clone(), ..endpoint };
         let survey = endpoint.survey().await?;
         let list = |servers: &[HostPort]| {
             Some(servers.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")).filter(|list| !list.is_empty())
         };
-        let options = words([
+        let options = to_arguments([
             ("--bootstrap", list(&endpoint.bootstrap)),
-            ("--command-config", self.brokers.command_config.as_deref().map(shown)),
+            ("--command-config", self.brokers.command_config.as_deref().map(path_text)),
             ("--controller", list(&endpoint.controllers)),
         ]);
         let (cluster_id, brokers, controllers) = (survey.cluster_id.clone(), survey.broker_ids(), survey.voters.clone());
@@ -93,7 +93,7 @@ impl ObservedArgs {
             survey.brokers.iter().map(|broker| broker.rack.clone().filter(|rack| !rack.contains(','))).collect();
         let config = ClusterConfig { racks: racks.unwrap_or_default(), ..survey.config.clone() };
         let additions = Additions { cluster, config, ..Additions::default() };
-        Ok(Some(Existing { endpoint, survey, additions, kubernetes: Target::default() }))
+        Ok(Some(Existing { endpoint, survey, additions, kubernetes: KubeTarget::default() }))
     }
 }
 
@@ -113,12 +113,12 @@ impl ExistingArgs {
         let Some(mut existing) = self.observed.connect().await? else { return Ok(None) };
         let options = &mut existing.additions.cluster.options;
         let kubernetes = self.kubernetes.target();
-        options.extend(words([
+        options.extend(to_arguments([
             ("--compose", self.compose.clone()),
-            ("--nodes", self.nodes.as_deref().map(shown)),
+            ("--nodes", self.nodes.as_deref().map(path_text)),
             ("--broker-pods", self.broker_pods.clone()),
             ("--broker-namespace", self.broker_namespace.clone()),
-            ("--kubeconfig", kubernetes.kubeconfig.as_deref().map(shown)),
+            ("--kubeconfig", kubernetes.kubeconfig.as_deref().map(path_text)),
             ("--context", kubernetes.context.clone()),
             ("--namespace", kubernetes.namespace.clone()),
         ]));
@@ -128,15 +128,15 @@ impl ExistingArgs {
     }
 }
 
-fn shown(path: &Path) -> String {
+fn path_text(path: &Path) -> String {
     path.display().to_string()
 }
 
-fn words<const N: usize>(options: [(&str, Option<String>); N]) -> Vec<String> {
+fn to_arguments<const N: usize>(options: [(&str, Option<String>); N]) -> Vec<String> {
     options.into_iter().filter_map(|(name, value)| Some([name.to_owned(), value?])).flatten().collect()
 }
 
 fn read_nodes(path: &Path) -> anyhow::Result<String> {
     let text = plan::read_text(path).with_context(|| UsageError(format!("{}: cannot be read", path.display())))?;
-    Ok(node_tables(&shown(path), &text).map_err(PlanError::from)?)
+    Ok(node_tables(&path_text(path), &text).map_err(PlanError::from)?)
 }

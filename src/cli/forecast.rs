@@ -61,17 +61,17 @@ fn runs_in(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
 /// The runs cannot be read, or do not support a projection.
 pub(super) fn run(arguments: &Arguments, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
     let folders: Vec<Vec<PathBuf>> = arguments.folders.iter().map(|folder| runs_in(folder)).collect::<Result<_, _>>()?;
-    let (mut runs, mut left_out) = (Vec::new(), Vec::new());
+    let (mut runs, mut excluded) = (Vec::new(), Vec::new());
     for folder in folders.into_iter().flatten().collect::<BTreeSet<_>>() {
         let (name, replay) = (folder.display().to_string(), Replay::read(&folder).map_err(|error| UsageError(error.to_string()))?);
         match Measurement::of(name.clone(), replay.analysis(), arguments.group.as_deref()) {
             Ok(run) => runs.push(run),
-            Err(why) => left_out.push(format!("{name} is left out: {why}")),
+            Err(why) => excluded.push(format!("{name} is left out: {why}")),
         }
     }
-    let with_left_out = |why: String| UsageError([&[why][..], &left_out].concat().join("\n  "));
-    let mut projection = Projection::of(runs, arguments.clients, arguments.max_age).map_err(with_left_out)?;
-    projection.warnings.extend(left_out);
+    let with_excluded = |why: String| UsageError([&[why][..], &excluded].concat().join("\n  "));
+    let mut projection = Projection::of(runs, arguments.clients, arguments.max_age).map_err(with_excluded)?;
+    projection.warnings.extend(excluded);
     write!(out, "{}", if arguments.json { report::json(&projection) } else { report::text(&projection, Style { colour }) })?;
     Ok(Exit::Success)
 }

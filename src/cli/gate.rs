@@ -4,7 +4,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use super::{Exit, Output, UsageError};
-use crate::analyze::compare::gate::{BASELINE_RUNS_MIN, Gate, Subject, Tolerance};
+use crate::analyze::compare::gate::{BASELINE_RUNS_MIN, Gate, GateSubject, Tolerance};
 use crate::report::markdown::escape;
 
 #[derive(Debug, clap::Args)]
@@ -20,7 +20,7 @@ pub(super) struct GateArgs {
 /// The stored results, which are read before anything runs.
 #[derive(Debug)]
 pub(super) struct Baseline {
-    subjects: Vec<Subject>,
+    subjects: Vec<GateSubject>,
     tolerances: Vec<Tolerance>,
 }
 
@@ -29,7 +29,7 @@ impl GateArgs {
         self.baseline.is_some()
     }
 
-    pub(super) fn read(&self, read: impl FnOnce(&Path) -> anyhow::Result<Vec<Subject>>) -> Result<Option<Baseline>, UsageError> {
+    pub(super) fn read(&self, read: impl FnOnce(&Path) -> anyhow::Result<Vec<GateSubject>>) -> Result<Option<Baseline>, UsageError> {
         let Some(folder) = &self.baseline else { return Ok(None) };
         let unusable = |why: String| UsageError(format!("--baseline {}: {why}", folder.display()));
         let subjects = read(folder).map_err(|error| unusable(format!("{error:#}")))?;
@@ -47,7 +47,7 @@ impl GateArgs {
 
 impl Baseline {
     /// Prints the result after the report, or on standard error if that is JSON.
-    pub(super) fn judge(&self, current: &[Subject], is_json: bool, is_markdown: bool) -> anyhow::Result<Exit> {
+    pub(super) fn judge(&self, current: &[GateSubject], is_json: bool, is_markdown: bool) -> anyhow::Result<Exit> {
         let gate = Gate::of(&self.subjects, current, &self.tolerances);
         if is_json {
             write!(std::io::stderr(), "{gate}")?;

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::UsageError;
-use crate::cluster::kubernetes::Target;
+use crate::cluster::kubernetes::KubeTarget;
 use crate::model::{check_kubernetes_name, units};
 use crate::worker::{JobSettings, Toleration, Workers};
 
@@ -29,13 +29,13 @@ pub(super) struct KubernetesArgs {
 }
 
 impl KubernetesArgs {
-    pub(super) fn target(&self) -> Target {
-        Target { kubeconfig: self.kubeconfig.clone(), context: self.context.clone(), namespace: self.namespace.clone() }
+    pub(super) fn target(&self) -> KubeTarget {
+        KubeTarget { kubeconfig: self.kubeconfig.clone(), context: self.context.clone(), namespace: self.namespace.clone() }
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-enum Place {
+enum WorkerLocation {
     Local,
     Kubernetes,
 }
@@ -47,7 +47,7 @@ pub(super) struct WorkerArgs {
     workers: Option<u32>,
     /// Where the workers run [default: local]
     #[arg(long, value_name = "PLACE", value_enum, requires = "workers", help_heading = WORKERS)]
-    on: Option<Place>,
+    on: Option<WorkerLocation>,
     /// The pods' image: this version of chaos, with chaos as its entry point [default in a release archive: its published image]
     #[arg(long, value_name = "IMAGE", env = "CHAOS_WORKER_IMAGE", help_heading = WORKERS)]
     worker_image: Option<String>,
@@ -76,9 +76,9 @@ pub(super) struct WorkerArgs {
 
 impl WorkerArgs {
     /// `has_cluster` is true if pods can reach the brokers, or if nothing will be started.
-    pub(super) fn workers(&self, target: Target, has_cluster: bool) -> Result<Option<Workers>, UsageError> {
+    pub(super) fn workers(&self, target: KubeTarget, has_cluster: bool) -> Result<Option<Workers>, UsageError> {
         let usage = |text: &str| UsageError(text.to_owned());
-        if self.on != Some(Place::Kubernetes) {
+        if self.on != Some(WorkerLocation::Kubernetes) {
             let options = [
                 ("--worker-cpu", self.worker_cpu.is_some()),
                 ("--worker-memory", self.worker_memory.is_some()),

@@ -42,19 +42,19 @@ pub(super) fn run(args: &ManArgs, program: Command, out: &mut dyn Write) -> anyh
     }
     let mut command = &program;
     for name in &args.command {
-        let Some(below) = command.find_subcommand(name) else {
+        let Some(subcommand) = command.find_subcommand(name) else {
             let known: Vec<&str> = command.get_subcommands().map(Command::get_name).collect();
             let known = if known.is_empty() { "it has no subcommands".to_owned() } else { format!("expected one of {}", known.join(", ")) };
-            return Err(UsageError(format!("`{}` has no command `{name}`: {known}", words(command))).into());
+            return Err(UsageError(format!("`{}` has no command `{name}`: {known}", full_name(command))).into());
         };
-        command = below;
+        command = subcommand;
     }
     out.write_all(&page(command)?)?;
     Ok(Exit::Success)
 }
 
 /// The command as the user types it.
-fn words(command: &Command) -> &str {
+fn full_name(command: &Command) -> &str {
     command.get_bin_name().unwrap_or(command.get_name())
 }
 
@@ -62,7 +62,7 @@ fn words(command: &Command) -> &str {
 fn write_all(command: &Command, folder: &Path) -> anyhow::Result<usize> {
     let file = folder.join(Man::new(command.clone()).get_filename());
     std::fs::write(&file, page(command)?).with_context(|| format!("cannot write {}", file.display()))?;
-    command.get_subcommands().try_fold(1, |count, below| Ok(count + write_all(below, folder)?))
+    command.get_subcommands().try_fold(1, |count, subcommand| Ok(count + write_all(subcommand, folder)?))
 }
 
 fn page(command: &Command) -> std::io::Result<Vec<u8>> {

@@ -62,10 +62,10 @@ pub fn main() -> ExitCode {
     if let Ok(program) = std::env::current_exe() {
         crate::member::launch::OWN_PROGRAM.get_or_init(|| program);
     }
-    if let [command, separator, place] = &std::env::args_os().skip(1).take(4).collect::<Vec<_>>()[..]
+    if let [command, separator, location] = &std::env::args_os().skip(1).take(4).collect::<Vec<_>>()[..]
         && (command, separator) == (&"worker".into(), &"--".into())
     {
-        return worker(&place.to_string_lossy());
+        return worker(&location.to_string_lossy());
     }
     // clap prints its own errors (exit code 2) and help (exit code 0).
     let arguments = Arguments::parse();
@@ -220,10 +220,10 @@ fn runtime(blocking_threads: usize) -> std::io::Result<tokio::runtime::Runtime> 
 }
 
 /// Runs the internal `worker` command.
-fn worker(place: &str) -> ExitCode {
+fn worker(location: &str) -> ExitCode {
     open_files::raise();
     let outcome = runtime(2).and_then(|runtime| {
-        let outcome = runtime.block_on(crate::worker::program::run(place));
+        let outcome = runtime.block_on(crate::worker::program::run(location));
         runtime.shutdown_background();
         outcome
     });
@@ -301,14 +301,14 @@ fn write_error(error: &anyhow::Error, painter: Painter, out: &mut impl Write) ->
         return writeln!(out, "{}", problems.render(painter.enabled));
     }
     writeln!(out, "{} {error}", painter.paint(Tone::Bad, "error:"))?;
-    let mut told = error.to_string();
+    let mut previous = error.to_string();
     for cause in error.chain().skip(1) {
         let cause = cause.to_string();
         // Typed errors often include their source's message already.
-        if !told.contains(&cause) {
+        if !previous.contains(&cause) {
             writeln!(out, "  caused by: {cause}")?;
         }
-        told = cause;
+        previous = cause;
     }
     Ok(())
 }

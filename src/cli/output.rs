@@ -26,7 +26,7 @@ impl<W: Write> Output<W> {
     }
 
     /// Treats a broken pipe as success.
-    fn done<T>(&mut self, outcome: Result<T>, all: T) -> Result<T> {
+    fn ignore_broken_pipe<T>(&mut self, outcome: Result<T>, all: T) -> Result<T> {
         match outcome {
             Err(error) if error.kind() == ErrorKind::BrokenPipe => {
                 self.is_closed = true;
@@ -43,7 +43,7 @@ impl<W: Write> Write for Output<W> {
             return Ok(bytes.len());
         }
         let outcome = self.inner.write(bytes);
-        self.done(outcome, bytes.len())
+        self.ignore_broken_pipe(outcome, bytes.len())
     }
 
     fn flush(&mut self) -> Result<()> {
@@ -51,7 +51,7 @@ impl<W: Write> Write for Output<W> {
             return Ok(());
         }
         let outcome = self.inner.flush();
-        self.done(outcome, ())
+        self.ignore_broken_pipe(outcome, ())
     }
 }
 
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reader_that_has_left_is_no_error_and_a_full_disk_is() {
+    fn a_closed_pipe_is_ignored_and_a_full_disk_is_an_error() {
         let mut output = Output::of(Pipe { left: 1, kind: ErrorKind::BrokenPipe });
         for _ in 0..3 {
             output.write_all(b"line\n").unwrap();

@@ -106,18 +106,18 @@ mod tests {
     #[test]
     fn several_runs_are_shown_one_after_the_other_and_the_worst_decides() {
         let root = tempfile::tempdir().unwrap();
-        let (whole, killed) = (root.path().join("whole"), root.path().join("killed"));
-        sample_run(&whole, true);
+        let (complete, killed) = (root.path().join("whole"), root.path().join("killed"));
+        sample_run(&complete, true);
         sample_run(&killed, false);
-        assert_eq!(report(&[&whole], false).0, Exit::Success);
-        let (code, text) = report(&[&whole, &killed], false);
+        assert_eq!(report(&[&complete], false).0, Exit::Success);
+        let (code, text) = report(&[&complete, &killed], false);
         assert_eq!(code, Exit::Interrupted);
         assert!(text.contains("sample  PASS") && text.contains("sample  INTERRUPTED"), "{text}");
     }
 
     /// Each run is printed before the next one is read, so that only one is in memory.
     #[test]
-    fn what_came_before_a_folder_that_is_no_runs_is_told() {
+    fn runs_before_an_invalid_directory_are_reported() {
         let root = tempfile::tempdir().unwrap();
         sample_run(root.path(), true);
         std::fs::remove_file(root.path().join(REPORT)).unwrap();
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn the_page_is_written_again_unless_told_otherwise() {
+    fn the_page_is_rewritten_unless_disabled() {
         let root = tempfile::tempdir().unwrap();
         sample_run(root.path(), false);
         let page = root.path().join(REPORT);
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_that_cannot_be_written_is_warned_of_and_nothing_else() {
+    fn an_unwritable_page_is_only_a_warning() {
         let root = tempfile::tempdir().unwrap();
         sample_run(root.path(), true);
         // A directory with that name blocks the write, even for root.

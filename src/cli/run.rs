@@ -87,7 +87,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
             options.reuse = *reuse;
             options.request_log = *request_log;
         };
-        return carry_out(&plan.plan.display().to_string(), plan.load(&[]), output, workers.as_ref(), adjust, globals).await;
+        return execute(&plan.plan.display().to_string(), plan.load(&[]), output, workers.as_ref(), adjust, globals).await;
     }
     let Prepared { checked, existing, .. } = plan.load(&[]).await?;
     if !output.quiet {
@@ -95,18 +95,18 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     }
     let mut warnings = [checked.warnings.lines(), crate::run::warnings(&checked.plan)?].concat();
     let mut fleet = dry_fleet::Preview::of(&checked.plan, workers.as_ref(), &plan.cluster.kubernetes.target())?;
-    let mut refusal = None;
+    let mut rejection = None;
     if let Some(existing) = existing {
         let found = existing.preflight(&checked.plan).await?;
         warnings.extend(found.warnings);
-        (fleet.topology, refusal) = (Some(found.topology), found.refusal);
+        (fleet.topology, rejection) = (Some(found.topology), found.rejection);
     }
     let exit = dry_run::run(&checked.plan, &warnings, &fleet, output.json, &mut Output::stdout(), globals.colours_on(&std::io::stdout()))?;
-    refusal.map_or(Ok(exit), |error| Err(error.into()))
+    rejection.map_or(Ok(exit), |error| Err(error.into()))
 }
 
 /// Runs the plan that `prepare` returns, on its existing cluster if it has one, and prints the result.
-pub(super) async fn carry_out(
+pub(super) async fn execute(
     name: &str,
     prepare: impl Future<Output = anyhow::Result<Prepared>>,
     output: &OutputArgs,
@@ -115,7 +115,7 @@ pub(super) async fn carry_out(
     globals: Globals,
 ) -> anyhow::Result<Exit> {
     let file = output.junit.as_deref();
-    check_places(file, output.out.as_deref())?;
+    check_junit_path(file, output.out.as_deref())?;
     // Write this first, so that the result of an earlier run cannot be mistaken for this one's.
     file.map_or(Ok(()), |file| junit::begin(file, name))?;
     // Ignore a failure to record the error: the original error is more useful.
@@ -138,9 +138,9 @@ pub(super) async fn carry_out(
 }
 
 /// The JUnit file is written first, so it cannot be inside the output directory, which must be empty.
-fn check_places(junit: Option<&Path>, out: Option<&Path>) -> anyhow::Result<()> {
+fn check_junit_path(junit: Option<&Path>, out: Option<&Path>) -> anyhow::Result<()> {
     let (Some(junit), Some(out)) = (junit, out) else { return Ok(()) };
-    if place(junit)?.starts_with(place(out)?) {
+    if normalize(junit)?.starts_with(normalize(out)?) {
         let message = format!("--junit {} is inside the --out directory, which must be empty; choose a path outside it", junit.display());
         return Err(UsageError(message).into());
     }
@@ -148,16 +148,16 @@ fn check_places(junit: Option<&Path>, out: Option<&Path>) -> anyhow::Result<()> 
 }
 
 /// Makes a path absolute and removes `..` without resolving symlinks.
-fn place(path: &Path) -> std::io::Result<PathBuf> {
-    let mut place = PathBuf::new();
+fn normalize(path: &Path) -> std::io::Result<PathBuf> {
+    let mut normalized = PathBuf::new();
     for part in std::path::absolute(path)?.components() {
         if part == Component::ParentDir {
-            place.pop();
+            normalized.pop();
         } else {
-            place.push(part);
+            normalized.push(part);
         }
     }
-    Ok(place)
+    Ok(normalized)
 }
 
 /// Parses the metrics address: a port on localhost, or an IP address with a port.

@@ -75,7 +75,7 @@ async fn find_or_pull(daemon: &Daemon, kafka: &str, out: &mut dyn Write) -> anyh
     let [official, fallback] = image::candidates(kafka);
     writeln!(out, "pulling {official}")?;
     out.flush()?;
-    match image::pull(daemon, kafka, image::PULL_WITHIN).await {
+    match image::pull(daemon, kafka, image::PULL_TIMEOUT).await {
         Err(ClusterError::ImageMissing { reason, .. }) => {
             writeln!(out, "cannot pull {official} ({reason}); building {fallback} instead")?;
             out.flush()?;
@@ -86,9 +86,9 @@ async fn find_or_pull(daemon: &Daemon, kafka: &str, out: &mut dyn Write) -> anyh
 }
 
 /// Terminates a script and its children when the command is interrupted. The script then removes its own files.
-struct Group(Option<Pid>);
+struct ProcessGroup(Option<Pid>);
 
-impl Drop for Group {
+impl Drop for ProcessGroup {
     fn drop(&mut self) {
         if let Some(group) = self.0 {
             // It may have exited already.
@@ -103,7 +103,7 @@ async fn script(daemon: &Daemon, path: &Path, arguments: &[&str]) -> anyhow::Res
     let mut command = tokio::process::Command::new("bash");
     command.arg(path).args(arguments).env("DOCKER_HOST", daemon.address()).env_remove("DOCKER_CONTEXT");
     let mut child = command.stdin(Stdio::null()).process_group(0).spawn().context("cannot start bash")?;
-    let mut group = Group(child.id().and_then(|id| Pid::from_raw(id.cast_signed())));
+    let mut group = ProcessGroup(child.id().and_then(|id| Pid::from_raw(id.cast_signed())));
     let status = child.wait().await?;
     group.0 = None;
     if !status.success() {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::existing::ObservedArgs;
 use super::plan_args::Prepared;
-use super::run::{OutputArgs, carry_out};
+use super::run::{OutputArgs, execute};
 use super::{Exit, Globals, UsageError};
 use crate::model::units;
 use crate::plan::{self, PlanError, canary};
@@ -46,5 +46,5 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         let checked = plan::read(NAME, &existing.additions.apply(&canary::text(&brokers, arguments.lasts))).map_err(PlanError::from)?;
         Ok(Prepared { checked, existing: Some(existing), permissions: Permissions::default() })
     };
-    carry_out(NAME, prepare, &arguments.output, None, |_| {}, globals).await
+    execute(NAME, prepare, &arguments.output, None, |_| {}, globals).await
 }

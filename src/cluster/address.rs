@@ -25,16 +25,16 @@ pub(super) fn current(variable: impl Fn(&str) -> Option<String>) -> Result<Strin
     let Some(folder) = folder else { return Ok(DEFAULT_ADDRESS.to_owned()) };
     let context = match variable("DOCKER_CONTEXT") {
         Some(name) => Some(name),
-        None => text_in(&folder.join("config.json"), "/currentContext")?,
+        None => json_string_at(&folder.join("config.json"), "/currentContext")?,
     };
     let Some(context) = context.filter(|name| !name.is_empty() && name != "default") else { return Ok(DEFAULT_ADDRESS.to_owned()) };
     let path = folder.join("contexts/meta").join(hex(&Sha256::digest(&context))).join("meta.json");
-    text_in(&path, "/Endpoints/docker/Host")?
+    json_string_at(&path, "/Endpoints/docker/Host")?
         .ok_or_else(|| ClusterError::Context { path, reason: format!("the context `{context}` does not exist or has no endpoint") })
 }
 
 /// A string in one of Docker's JSON files. Like `docker`, this ignores a file that is missing, empty or another user's, as after `sudo`.
-fn text_in(path: &Path, pointer: &str) -> Result<Option<String>, ClusterError> {
+fn json_string_at(path: &Path, pointer: &str) -> Result<Option<String>, ClusterError> {
     let invalid = |reason: String| ClusterError::Context { path: path.to_owned(), reason };
     let bytes = match std::fs::read(path) {
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory | ErrorKind::PermissionDenied) => {

@@ -6,13 +6,13 @@ use std::time::Duration;
 use bollard::Docker;
 use bollard::errors::Error;
 
-use super::error::root_of;
+use super::error::root_cause;
 use super::{ClusterError, address};
 
 /// Timeout for the engine's first response.
-const CONNECT_WITHIN: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for later requests. Streams and graceful stops have their own.
-const REQUEST_WITHIN: Duration = Duration::from_secs(60);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A connected container engine.
 #[derive(Clone, Debug)]
@@ -42,16 +42,16 @@ impl Daemon {
         let unreachable = |reason| ClusterError::EngineUnreachable { address: address.to_owned(), reason };
         let negotiate = async {
             // Without negotiation, an engine older than the client rejects every request.
-            let docker = Docker::connect_with_host(address)?.with_timeout(REQUEST_WITHIN).negotiate_version().await?;
-            let answer = docker.version().await?;
-            Ok::<_, Error>((docker, answer))
+            let docker = Docker::connect_with_host(address)?.with_timeout(REQUEST_TIMEOUT).negotiate_version().await?;
+            let response = docker.version().await?;
+            Ok::<_, Error>((docker, response))
         };
-        let (docker, answer) = tokio::time::timeout(CONNECT_WITHIN, negotiate)
+        let (docker, response) = tokio::time::timeout(CONNECT_TIMEOUT, negotiate)
             .await
-            .map_err(|_| unreachable(format!("no response within {} s", CONNECT_WITHIN.as_secs())))?
-            .map_err(|error| unreachable(root_of(&error)))?;
+            .map_err(|_| unreachable(format!("no response within {} s", CONNECT_TIMEOUT.as_secs())))?
+            .map_err(|error| unreachable(root_cause(&error)))?;
         let api_version = docker.client_version().to_string();
-        Ok(Self { docker, address: address.to_owned(), version: answer.version.unwrap_or_default(), api_version })
+        Ok(Self { docker, address: address.to_owned(), version: response.version.unwrap_or_default(), api_version })
     }
 
     /// The engine's address, in `DOCKER_HOST` format.
@@ -77,7 +77,7 @@ impl Daemon {
     /// # Errors
     /// If the engine does not respond.
     pub async fn memory_bytes(&self) -> Result<Option<u64>, ClusterError> {
-        let info = self.docker.info().await.map_err(could_not("report its total memory"))?;
+        let info = self.docker.info().await.map_err(engine_error("report its total memory"))?;
         Ok(info.mem_total.and_then(|bytes| u64::try_from(bytes).ok()))
     }
 
@@ -91,27 +91,27 @@ impl Daemon {
     }
 
     /// A client whose requests may take `extra` longer than usual.
-    pub(crate) fn patient_client(&self, extra: Duration) -> Docker {
-        self.docker.clone().with_timeout(REQUEST_WITHIN + extra)
+    pub(crate) fn client_with_extra_timeout(&self, extra: Duration) -> Docker {
+        self.docker.clone().with_timeout(REQUEST_TIMEOUT + extra)
     }
 }
 
 /// Applies a timeout to an operation that consists of several requests or a stream.
-pub(crate) async fn bounded<T>(
+pub(crate) async fn with_timeout<T>(
     within: Duration,
-    doing: &str,
+    action: &str,
     work: impl Future<Output = Result<T, ClusterError>>,
 ) -> Result<T, ClusterError> {
     match tokio::time::timeout(within, work).await {
         Ok(outcome) => outcome,
-        Err(_) => Err(ClusterError::EngineTooSlow { doing: doing.to_owned(), within }),
+        Err(_) => Err(ClusterError::EngineTooSlow { doing: action.to_owned(), within }),
     }
 }
 
 /// Adds the attempted action to an engine error.
-pub(crate) fn could_not(doing: impl Into<String>) -> impl FnOnce(Error) -> ClusterError {
-    let doing = doing.into();
-    move |source| ClusterError::Engine { doing, source: Box::new(source) }
+pub(crate) fn engine_error(action: impl Into<String>) -> impl FnOnce(Error) -> ClusterError {
+    let action = action.into();
+    move |source| ClusterError::Engine { doing: action, source: Box::new(source) }
 }
 
 /// The HTTP status of an error response.
@@ -128,24 +128,24 @@ mod tests {
     use crate::cluster::fake::FakeEngine;
 
     #[tokio::test]
-    async fn an_old_engine_is_spoken_to_in_its_own_version() {
+    async fn the_api_version_is_negotiated_with_an_old_engine() {
         let engine = FakeEngine::start(|_| None);
         let daemon = Daemon::connect_to(&engine.address()).await.unwrap();
         assert_eq!((daemon.version(), daemon.api_version()), ("20.10.24", "1.41"));
-        let asked = engine.asked();
-        assert_eq!(asked.len(), 2, "negotiated once, then asked for its version: {asked:?}");
-        assert!(asked.iter().all(|path| path == "/version" || path == "/v1.41/version"), "{asked:?}");
+        let requests = engine.requests();
+        assert_eq!(requests.len(), 2, "negotiated once, then asked for its version: {requests:?}");
+        assert!(requests.iter().all(|path| path == "/version" || path == "/v1.41/version"), "{requests:?}");
     }
 
     #[tokio::test]
-    async fn without_an_engine_the_error_says_where_it_was_looked_for() {
+    async fn a_missing_engine_error_names_the_address() {
         let error = Daemon::connect_to("unix:///nowhere/engine.sock").await.unwrap_err();
         let text = error.to_string();
         assert!(text.contains("unix:///nowhere/engine.sock") && text.contains("systemctl start docker"), "{text}");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_engine_that_never_answers_is_given_up() {
+    async fn an_unresponsive_engine_times_out() {
         let folder = tempfile::tempdir().unwrap();
         let _listener = tokio::net::UnixListener::bind(folder.path().join("engine.sock")).unwrap();
         let address = format!("unix://{}", folder.path().join("engine.sock").display());

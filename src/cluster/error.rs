@@ -43,7 +43,7 @@ pub enum ClusterError {
         reason: &'static str,
     },
     /// The engine returned an error.
-    #[error("the container engine could not {doing}: {}", root_of(source.as_ref()))]
+    #[error("the container engine could not {doing}: {}", root_cause(source.as_ref()))]
     Engine {
         /// The action, worded to follow "could not".
         doing: String,
@@ -258,7 +258,7 @@ pub enum ClusterError {
 }
 
 /// The root cause of an error. The top-level message of an HTTP client is only "client error".
-pub(super) fn root_of(error: &(dyn Error + 'static)) -> String {
+pub(super) fn root_cause(error: &(dyn Error + 'static)) -> String {
     let mut root = error;
     while let Some(source) = root.source() {
         root = source;

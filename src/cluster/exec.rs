@@ -7,15 +7,16 @@ use bollard::exec::{CreateExecOptions, StartExecOptions, StartExecResults};
 use futures_util::StreamExt;
 
 use super::ClusterError;
-use super::daemon::{Daemon, bounded, could_not};
+use super::daemon::{Daemon, engine_error, with_timeout};
 
-const SCRIPT_WITHIN: Duration = Duration::from_secs(20);
+const SCRIPT_TIMEOUT: Duration = Duration::from_secs(20);
 
 impl Daemon {
     /// Returns the exit code and all output. Without `user`, the script runs as the container's user.
     pub(super) async fn shell(&self, container: &str, user: Option<&str>, script: &str) -> Result<(i64, Vec<u8>), ClusterError> {
-        let (mut output, doing) = (Vec::new(), format!("run a command in the container {container}"));
-        let code = bounded(SCRIPT_WITHIN, &doing, self.stream_shell(container, user, script, &mut |piece| output.extend(piece))).await?;
+        let (mut output, action) = (Vec::new(), format!("run a command in the container {container}"));
+        let code =
+            with_timeout(SCRIPT_TIMEOUT, &action, self.stream_shell(container, user, script, &mut |chunk| output.extend(chunk))).await?;
         Ok((code, output))
     }
 
@@ -34,12 +35,12 @@ impl Daemon {
             user,
             ..CreateExecOptions::default()
         };
-        let (client, failed) = (self.client(), || could_not(format!("run a command in the container {container}")));
+        let (client, failed) = (self.client(), || engine_error(format!("run a command in the container {container}")));
         let id = client.create_exec(container, options).await.map_err(failed())?.id;
         if let StartExecResults::Attached { mut output, .. } = client.start_exec(&id, None::<StartExecOptions>).await.map_err(failed())? {
-            while let Some(piece) = output.next().await {
+            while let Some(chunk) = output.next().await {
                 if let LogOutput::StdOut { message } | LogOutput::StdErr { message } | LogOutput::Console { message } =
-                    piece.map_err(failed())?
+                    chunk.map_err(failed())?
                 {
                     read(&message);
                 }

@@ -9,29 +9,29 @@ use tokio::net::{UnixListener, UnixStream};
 const VERSION: &str = r#"{"Version":"20.10.24","ApiVersion":"1.41","MinAPIVersion":"1.12"}"#;
 
 /// Returns status and body for a path without its version prefix. `None` means 404.
-type Answer = dyn Fn(&str) -> Option<(&'static str, String)> + Send + Sync;
+type Responder = dyn Fn(&str) -> Option<(&'static str, String)> + Send + Sync;
 
 /// The socket is removed on drop.
 #[derive(Debug)]
 pub(super) struct FakeEngine {
     folder: tempfile::TempDir,
-    asked: Arc<Mutex<Vec<String>>>,
+    requests: Arc<Mutex<Vec<String>>>,
 }
 
 impl FakeEngine {
     /// Starts an engine with API 1.41.
-    pub(super) fn start(answer: impl Fn(&str) -> Option<(&'static str, String)> + Send + Sync + 'static) -> Self {
+    pub(super) fn start(respond: impl Fn(&str) -> Option<(&'static str, String)> + Send + Sync + 'static) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let listener = UnixListener::bind(folder.path().join("engine.sock")).unwrap();
-        let asked = Arc::new(Mutex::new(Vec::new()));
-        let told = Arc::clone(&asked);
-        let answer: Arc<Answer> = Arc::new(answer);
+        let requests = Arc::new(Mutex::new(Vec::new()));
+        let recorded = Arc::clone(&requests);
+        let respond: Arc<Responder> = Arc::new(respond);
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                tokio::spawn(serve(stream, Arc::clone(&answer), Arc::clone(&told)));
+                tokio::spawn(serve(stream, Arc::clone(&respond), Arc::clone(&recorded)));
             }
         });
-        Self { folder, asked }
+        Self { folder, requests }
     }
 
     /// The address in `DOCKER_HOST` format.
@@ -40,12 +40,12 @@ impl FakeEngine {
     }
 
     /// The requested paths, in order.
-    pub(super) fn asked(&self) -> Vec<String> {
-        self.asked.lock().unwrap().clone()
+    pub(super) fn requests(&self) -> Vec<String> {
+        self.requests.lock().unwrap().clone()
     }
 }
 
-async fn serve(stream: UnixStream, answer: Arc<Answer>, asked: Arc<Mutex<Vec<String>>>) {
+async fn serve(stream: UnixStream, respond: Arc<Responder>, requests: Arc<Mutex<Vec<String>>>) {
     let mut stream = BufReader::new(stream);
     let mut request = String::new();
     stream.read_line(&mut request).await.unwrap();
@@ -61,11 +61,11 @@ async fn serve(stream: UnixStream, answer: Arc<Answer>, asked: Arc<Mutex<Vec<Str
         // A real engine responds like this to a client that is too new.
         ("400 Bad Request", r#"{"message":"client version is too new. Maximum supported API version is 1.41"}"#.to_owned())
     } else {
-        answer(plain).unwrap_or(("404 Not Found", r#"{"message":"no such thing"}"#.to_owned()))
+        respond(plain).unwrap_or(("404 Not Found", r#"{"message":"no such thing"}"#.to_owned()))
     };
-    asked.lock().unwrap().push(path);
+    requests.lock().unwrap().push(path);
     let length = body.len();
-    let answer = format!("HTTP/1.1 {status}\r\nContent-Type: application/json\r\nContent-Length: {length}\r\n\r\n{body}");
+    let response = format!("HTTP/1.1 {status}\r\nContent-Type: application/json\r\nContent-Length: {length}\r\n\r\n{body}");
     // The client may have disconnected.
-    let _ = stream.get_mut().write_all(answer.as_bytes()).await;
+    let _ = stream.get_mut().write_all(response.as_bytes()).await;
 }

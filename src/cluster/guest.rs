@@ -22,12 +22,12 @@ use futures_util::{StreamExt, TryStreamExt};
 use tokio::io::AsyncWrite;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::daemon::{Daemon, bounded, could_not, status_of};
+use super::daemon::{Daemon, engine_error, status_of, with_timeout};
 use super::owner::{Liveness, Owner};
 use super::{ClusterError, RunId, labels, remove};
 
 /// Timeout for removing a guest.
-const REMOVE_WITHIN: Duration = Duration::from_secs(10);
+const REMOVE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Creates the guests of one run.
 #[derive(Clone, Debug)]
@@ -103,13 +103,13 @@ impl GuestHost {
 
     pub(super) async fn create(&self, request: &GuestRequest, body: ContainerCreateBody) -> Result<Guest, ClusterError> {
         let name = self.run.clients_name(&request.group);
-        self.remove_left_over(&name).await?;
+        self.remove_leftover(&name).await?;
         let client = self.daemon.client();
         let named = CreateContainerOptionsBuilder::new().name(&name).build();
-        let made = client.create_container(Some(named), body).await;
-        made.map_err(could_not(format!("create the container {name}")))?;
+        let created = client.create_container(Some(named), body).await;
+        created.map_err(engine_error(format!("create the container {name}")))?;
         let remover = GuestRemover { host: self.clone(), name };
-        match self.start_made(&remover).await {
+        match self.start_created(&remover).await {
             Ok(guest) => Ok(guest),
             Err(error) => {
                 // Auto-removal applies only to containers that have run. If this fails too, the first error matters more.
@@ -119,26 +119,27 @@ impl GuestHost {
         }
     }
 
-    async fn start_made(&self, remover: &GuestRemover) -> Result<Guest, ClusterError> {
+    async fn start_created(&self, remover: &GuestRemover) -> Result<Guest, ClusterError> {
         let (client, name) = (self.daemon.client(), &remover.name);
         let streams = AttachContainerOptionsBuilder::new().stream(true).stdin(true).stdout(true).stderr(true).build();
         let attached = client.attach_container(name, Some(streams)).await;
-        let AttachContainerResults { output, input } = attached.map_err(could_not(format!("attach to the container {name}")))?;
+        let AttachContainerResults { output, input } = attached.map_err(engine_error(format!("attach to the container {name}")))?;
         let exit = self.exit_code(name);
         let started = client.start_container(name, None::<StartContainerOptions>).await;
-        started.map_err(could_not(format!("start the container {name}")))?;
+        started.map_err(engine_error(format!("start the container {name}")))?;
         let reading = format!("read from the container {name}");
-        let output =
-            output.try_filter_map(|piece| std::future::ready(Ok(piece_of(piece)))).map_err(move |error| could_not(reading.clone())(error));
+        let output = output
+            .try_filter_map(|chunk| std::future::ready(Ok(output_of(chunk))))
+            .map_err(move |error| engine_error(reading.clone())(error));
         Ok(Guest { input, output: output.boxed(), end: GuestEnd { remover: remover.clone(), exit } })
     }
 
     /// Removes a container of this name left by an earlier run on the same cluster. One owned by a live process may be about to start, so
     /// it stays and causes a name conflict.
-    async fn remove_left_over(&self, name: &str) -> Result<(), ClusterError> {
+    async fn remove_leftover(&self, name: &str) -> Result<(), ClusterError> {
         let found = match self.daemon.client().inspect_container(name, None::<InspectContainerOptions>).await {
             Err(error) if status_of(&error) == Some(404) => return Ok(()),
-            found => found.map_err(could_not(format!("inspect the container {name}")))?,
+            found => found.map_err(engine_error(format!("inspect the container {name}")))?,
         };
         let labels = found.config.and_then(|config| config.labels).unwrap_or_default();
         match labels::owner_of(&labels).map(|owner| owner.liveness()) {
@@ -149,10 +150,10 @@ impl GuestHost {
         }
     }
 
-    async fn remove(&self, name: &str, by_force: bool) -> Result<(), ClusterError> {
+    async fn remove(&self, name: &str, force: bool) -> Result<(), ClusterError> {
         let doing = format!("remove the container {name}");
-        let removed = async { remove::container(&self.daemon, name, by_force).await.map(|_| ()).map_err(could_not(doing.clone())) };
-        bounded(REMOVE_WITHIN, &doing, removed).await
+        let removed = async { remove::container(&self.daemon, name, force).await.map(|_| ()).map_err(engine_error(doing.clone())) };
+        with_timeout(REMOVE_TIMEOUT, &doing, removed).await
     }
 
     /// Starts waiting before the container runs, because it is removed soon after it exits and can then no longer be queried.
@@ -193,8 +194,8 @@ impl GuestHost {
     }
 }
 
-fn piece_of(piece: LogOutput) -> Option<GuestOutput> {
-    match piece {
+fn output_of(chunk: LogOutput) -> Option<GuestOutput> {
+    match chunk {
         LogOutput::StdOut { message } | LogOutput::Console { message } => Some(GuestOutput::Out(message)),
         LogOutput::StdErr { message } => Some(GuestOutput::Err(message)),
         LogOutput::StdIn { .. } => None,
@@ -232,14 +233,14 @@ impl GuestRemover {
     /// Sends a signal, such as `SIGTERM`.
     pub(crate) async fn signal(&self, signal: &str) -> Result<(), ClusterError> {
         let options = KillContainerOptionsBuilder::new().signal(signal).build();
-        self.host.daemon.client().kill_container(&self.name, Some(options)).await.map_err(could_not(format!("signal {}", self.name)))
+        self.host.daemon.client().kill_container(&self.name, Some(options)).await.map_err(engine_error(format!("signal {}", self.name)))
     }
 
     /// Freezes or thaws all its processes.
     pub(crate) async fn set_paused(&self, is_paused: bool) -> Result<(), ClusterError> {
         let (client, name) = (self.host.daemon.client(), &self.name);
         let changed = if is_paused { client.pause_container(name).await } else { client.unpause_container(name).await };
-        changed.map_err(could_not(format!("pause or unpause {name}")))
+        changed.map_err(engine_error(format!("pause or unpause {name}")))
     }
 
     /// Removes the guest, whatever its state.
@@ -274,34 +275,34 @@ mod tests {
     }
 
     /// Starts a guest, which fails, and returns the request paths that mention it, without their common prefix.
-    async fn asked_by_start(engine: &FakeEngine) -> Vec<String> {
+    async fn requests_of_start(engine: &FakeEngine) -> Vec<String> {
         let host = GuestHost::new(Daemon::connect_to(&engine.address()).await.unwrap(), RunId::new("r1").unwrap());
         let request = GuestRequest { group: "steady".to_owned(), image: "any".to_owned(), environment: Vec::new() };
         let error = host.start(&request).await.unwrap_err();
         assert!(error.to_string().contains(&format!("attach to the container {NAME}")), "{error}");
-        let asked = engine.asked().into_iter().filter(|path| path.contains(NAME));
-        asked.map(|path| path.trim_start_matches("/v1.41").trim_start_matches("/containers/").to_owned()).collect()
+        let requests = engine.requests().into_iter().filter(|path| path.contains(NAME));
+        requests.map(|path| path.trim_start_matches("/v1.41").trim_start_matches("/containers/").to_owned()).collect()
     }
 
-    fn is_removal(path: &str, by_force: bool) -> bool {
-        path.starts_with(&format!("{NAME}?")) && path.contains(&format!("force={by_force}"))
+    fn is_removal(path: &str, force: bool) -> bool {
+        path.starts_with(&format!("{NAME}?")) && path.contains(&format!("force={force}"))
     }
 
     #[tokio::test]
     async fn a_guest_that_cannot_be_started_is_removed() {
-        let asked = asked_by_start(&FakeEngine::start(unattachable)).await;
-        assert_eq!(asked.len(), 4, "{asked:?}");
-        assert!(asked[0].ends_with("/json") && asked[1].starts_with("create?"), "{asked:?}");
-        assert!(asked[2].contains("/attach") && is_removal(&asked[3], true), "{asked:?}");
+        let requests = requests_of_start(&FakeEngine::start(unattachable)).await;
+        assert_eq!(requests.len(), 4, "{requests:?}");
+        assert!(requests[0].ends_with("/json") && requests[1].starts_with("create?"), "{requests:?}");
+        assert!(requests[2].contains("/attach") && is_removal(&requests[3], true), "{requests:?}");
     }
 
     #[tokio::test]
-    async fn what_an_earlier_run_has_left_is_removed_but_not_what_a_living_one_has_made() {
+    async fn a_leftover_container_is_removed_unless_its_owner_is_alive() {
         let dead = FakeEngine::start(|path| with_a_container(path, &Owner { start_ticks: 1, ..Owner::current() }));
-        let asked = asked_by_start(&dead).await;
-        assert!(is_removal(&asked[1], true) && asked[2].starts_with("create?"), "{asked:?}");
+        let requests = requests_of_start(&dead).await;
+        assert!(is_removal(&requests[1], true) && requests[2].starts_with("create?"), "{requests:?}");
         let alive = FakeEngine::start(|path| with_a_container(path, &Owner::current()));
-        let asked = asked_by_start(&alive).await;
-        assert!(asked[1].starts_with("create?"), "{asked:?}");
+        let requests = requests_of_start(&alive).await;
+        assert!(requests[1].starts_with("create?"), "{requests:?}");
     }
 }

@@ -5,12 +5,12 @@ use std::time::Duration;
 use bollard::query_parameters::CreateImageOptionsBuilder;
 use futures_util::TryStreamExt;
 
-use super::daemon::{Daemon, could_not, status_of};
+use super::daemon::{Daemon, engine_error, status_of};
 use super::{ClusterError, Progress, ProgressFn};
 use crate::model::Release;
 
 /// Default timeout for a pull.
-pub(crate) const PULL_WITHIN: Duration = Duration::from_secs(300);
+pub(crate) const PULL_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Images that can run a Kafka version, in order of preference.
 #[must_use]
@@ -35,7 +35,7 @@ async fn exists(daemon: &Daemon, image: &str) -> Result<bool, ClusterError> {
     match daemon.client().inspect_image(image).await {
         Ok(_) => Ok(true),
         Err(error) if status_of(&error) == Some(404) => Ok(false),
-        Err(error) => Err(could_not(format!("look up the image {image}"))(error)),
+        Err(error) => Err(engine_error(format!("look up the image {image}"))(error)),
     }
 }
 
@@ -70,7 +70,7 @@ pub async fn pull(daemon: &Daemon, version: &str, within: Duration) -> Result<St
 async fn download(daemon: &Daemon, image: &str, within: Duration) -> Result<(), String> {
     let (name, tag) = name_and_tag(image);
     let options = CreateImageOptionsBuilder::new().from_image(name).tag(tag).build();
-    let client = daemon.patient_client(within);
+    let client = daemon.client_with_extra_timeout(within);
     let layers = client.create_image(Some(options), None, None).try_for_each(|_| std::future::ready(Ok(())));
     let pulled = tokio::time::timeout(within, layers).await.map_err(|_| format!("timed out after {} s", within.as_secs()))?;
     pulled.map_err(|error| error.to_string())?;
@@ -110,15 +110,14 @@ mod tests {
 
     #[tokio::test]
     async fn a_pull_that_fails_names_the_reason_and_the_command_that_builds() {
-        let refuses =
+        let rejects =
             FakeEngine::start(|path| path.starts_with("/images/create").then(|| ("500 Error", r#"{"message":"no route"}"#.into())));
         // After a network failure during a pull, engines return 200 with the error in the stream.
-        let breaks_off = FakeEngine::start(|path| {
+        let fails_midway = FakeEngine::start(|path| {
             path.starts_with("/images/create").then(|| ("200 OK", r#"{"errorDetail":{"message":"no route"},"error":"no route"}"#.into()))
         });
-        let brings_nothing =
-            FakeEngine::start(|path| path.starts_with("/images/create").then(|| ("200 OK", r#"{"status":"done"}"#.into())));
-        for (engine, reason) in [(refuses, "no route"), (breaks_off, "no route"), (brings_nothing, "reported no error")] {
+        let pulls_nothing = FakeEngine::start(|path| path.starts_with("/images/create").then(|| ("200 OK", r#"{"status":"done"}"#.into())));
+        for (engine, reason) in [(rejects, "no route"), (fails_midway, "no route"), (pulls_nothing, "reported no error")] {
             let daemon = Daemon::connect_to(&engine.address()).await.unwrap();
             let text = pull(&daemon, "4.3.0", Duration::from_secs(5)).await.unwrap_err().to_string();
             assert!(text.contains(reason) && text.contains("chaos setup --kafka 4.3.0"), "{text}");
@@ -126,7 +125,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_own_image_is_never_replaced_by_the_default_one() {
+    async fn a_custom_image_is_never_replaced_by_the_default_one() {
         let engine = FakeEngine::start(|path| has(path, &["apache/kafka:4.3.0", "own/kafka:1"]));
         let daemon = Daemon::connect_to(&engine.address()).await.unwrap();
         let obtain = async |image: &str| {

@@ -6,7 +6,7 @@ use bollard::models::{ContainerSummary, ContainerSummaryStateEnum, Volume};
 use bollard::query_parameters::{ListContainersOptionsBuilder, ListNetworksOptionsBuilder, ListVolumesOptionsBuilder};
 
 use super::ClusterError;
-use super::daemon::{Daemon, could_not};
+use super::daemon::{Daemon, engine_error};
 use super::labels;
 use super::owner::Owner;
 
@@ -111,11 +111,11 @@ pub async fn of_run(daemon: &Daemon, run: &str) -> Result<RunObjects, ClusterErr
 async fn list(daemon: &Daemon, label: String) -> Result<BTreeMap<String, RunObjects>, ClusterError> {
     let filters = HashMap::from([("label".to_owned(), vec![label])]);
     let options = ListContainersOptionsBuilder::new().all(true).filters(&filters).build();
-    let containers = daemon.client().list_containers(Some(options)).await.map_err(could_not("list containers"))?;
+    let containers = daemon.client().list_containers(Some(options)).await.map_err(engine_error("list containers"))?;
     let options = ListNetworksOptionsBuilder::new().filters(&filters).build();
-    let networks = daemon.client().list_networks(Some(options)).await.map_err(could_not("list networks"))?;
+    let networks = daemon.client().list_networks(Some(options)).await.map_err(engine_error("list networks"))?;
     let options = ListVolumesOptionsBuilder::new().filters(&filters).build();
-    let volumes = daemon.client().list_volumes(Some(options)).await.map_err(could_not("list volumes"))?;
+    let volumes = daemon.client().list_volumes(Some(options)).await.map_err(engine_error("list volumes"))?;
 
     let mut runs: BTreeMap<String, RunObjects> = BTreeMap::new();
     // Check the label again, in case the engine ignored the filter.
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_has_no_label_of_ours_is_not_seen() {
+    async fn objects_without_the_run_label_are_ignored() {
         let engine = FakeEngine::start(unfiltered);
         let daemon = Daemon::connect_to(&engine.address()).await.unwrap();
         let runs = all(&daemon).await.unwrap();

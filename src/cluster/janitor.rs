@@ -11,7 +11,7 @@ use super::owner::{Liveness, Owner};
 use super::{ClusterError, remove};
 
 /// Timeout for removing one orphan. It is short, because it delays a cluster start and longer waits rarely help.
-const SWEEP_WITHIN: Duration = Duration::from_secs(15);
+const SWEEP_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The janitor's classification of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -83,7 +83,7 @@ pub async fn sweep(daemon: &Daemon) -> Result<Sweep, ClusterError> {
     let mut sweep = Sweep::default();
     for (run, objects) in inventory::all(daemon).await? {
         if fate_of(&objects).is_swept(false) {
-            match remove::run_within(daemon, &run, SWEEP_WITHIN).await {
+            match remove::run_within(daemon, &run, SWEEP_TIMEOUT).await {
                 Ok(_) => sweep.removed.push(run),
                 Err(error) => sweep.left.push((run, error)),
             }
@@ -101,7 +101,7 @@ mod tests {
 
     /// Two clusters of dead owners; the network of the first cannot be removed.
     #[tokio::test(start_paused = true)]
-    async fn a_leftover_that_stays_keeps_no_other_from_going() {
+    async fn a_failed_removal_does_not_block_the_others() {
         let place = Place::current().to_label();
         let network = move |run: &str| {
             let labels = [(labels::RUN, run), (labels::OWNER_PID, "4294967290"), (labels::OWNER_START, "7"), (labels::OWNER_PLACE, &place)];
@@ -126,13 +126,13 @@ mod tests {
         });
         let daemon = Daemon::connect_to(&engine.address()).await.unwrap();
         let sweep = sweep(&daemon).await.unwrap();
-        assert_eq!(sweep.removed, ["second"], "{:?}", engine.asked());
+        assert_eq!(sweep.removed, ["second"], "{:?}", engine.requests());
         let [(run, error)] = &sweep.left[..] else { panic!("{sweep:?}") };
         assert!(run == "first" && error.to_string().contains("network first"), "{error}");
     }
 
     #[test]
-    fn only_what_nobody_owns_or_wants_is_swept() {
+    fn only_orphaned_clusters_are_swept_by_default() {
         let cases = [
             (false, Some(Liveness::Alive), Fate::InUse, false, false),
             (false, Some(Liveness::Dead), Fate::Leftover, true, true),

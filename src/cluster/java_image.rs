@@ -3,7 +3,7 @@
 
 use sha2::{Digest, Sha256};
 
-use super::daemon::{Daemon, could_not, status_of};
+use super::daemon::{Daemon, engine_error, status_of};
 use super::{ClusterError, sources};
 use crate::digits::hex;
 
@@ -35,7 +35,7 @@ impl JavaImage {
                 Ok(if is_ready { Self::Ready(image) } else { Self::Stale(image) })
             }
             Err(error) if status_of(&error) == Some(404) => Ok(Self::Missing(image)),
-            Err(error) => Err(could_not(format!("look up the image {image}"))(error)),
+            Err(error) => Err(engine_error(format!("look up the image {image}"))(error)),
         }
     }
 
@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_image_of_other_sources_is_not_taken() {
+    async fn an_image_built_from_other_sources_is_stale() {
         let name = "chaos-java-client:4.3.0".to_owned();
         for (engine, expected) in [
             (FakeEngine::start(|path| labelled(path, &sources_digest())), JavaImage::Ready(name.clone())),

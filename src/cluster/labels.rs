@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn an_owner_survives_its_labels() {
+    fn an_owner_round_trips_through_labels() {
         let owner = Owner::current();
         let labels = of_run(&RunId::new("r1").unwrap(), &owner);
         assert_eq!(owner_of(&labels), Some(owner));

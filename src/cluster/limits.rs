@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_change_leaves_what_it_does_not_name() {
+    fn a_change_keeps_the_limits_that_it_does_not_set() {
         let usual = Limits { cpu_thousandths: None, memory_bytes: Some(768 << 20) };
         let tight = Limits { cpu_thousandths: Some(500), memory_bytes: Some(512 << 20) };
         let rows = [

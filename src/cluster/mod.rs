@@ -53,7 +53,7 @@ pub use guest::GuestHost;
 pub use labels::RunId;
 pub use limits::Limits;
 pub use progress::{Progress, ProgressFn};
-pub(crate) use properties::ports_wanted;
+pub(crate) use properties::ports_needed;
 pub use relay::{LOOKER, Relay};
 pub use security::{Access, AccessParts};
 

@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn an_owner_is_told_by_pid_start_and_place() {
+    fn an_owner_is_identified_by_pid_start_time_and_namespace() {
         let here = place("machine", "boot-1", "pid:[1]");
         let owner = |place: Place| Owner { pid: 77, start_ticks: 5000, place };
         let cases = [
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_place_survives_its_label() {
+    fn a_place_round_trips_through_its_label() {
         let here = Place::current();
         assert_eq!(Place::from_label(&here.to_label()), Some(here));
         assert_eq!(Place::from_label("one two"), None);

@@ -23,7 +23,7 @@ const RANGE_MIN: usize = 500;
 #[must_use]
 pub fn usable_range() -> RangeInclusive<u16> {
     let text = fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").unwrap_or_default();
-    beside(parse_range(&text).unwrap_or(DEFAULT_EPHEMERAL))
+    outside_ephemeral(parse_range(&text).unwrap_or(DEFAULT_EPHEMERAL))
 }
 
 fn parse_range(text: &str) -> Option<RangeInclusive<u16>> {
@@ -35,7 +35,7 @@ fn parse_range(text: &str) -> Option<RangeInclusive<u16>> {
 }
 
 /// The ports below the ephemeral range, or above it if there are too few. If both are too small, the ports below the default range.
-fn beside(ephemeral: RangeInclusive<u16>) -> RangeInclusive<u16> {
+fn outside_ephemeral(ephemeral: RangeInclusive<u16>) -> RangeInclusive<u16> {
     let below = FIRST_PORT..=ephemeral.start().saturating_sub(1);
     let above = ephemeral.end().saturating_add(1).max(FIRST_PORT)..=u16::MAX;
     [below, above].into_iter().find(|range| range.len() >= RANGE_MIN).unwrap_or(FIRST_PORT..=DEFAULT_EPHEMERAL.start() - 1)
@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_range_lies_beside_the_ephemeral_one() {
+    fn the_range_is_outside_the_ephemeral_range() {
         let cases = [
             ("the usual one", "32768\t60999\n", 10_000..=32_767),
             ("high", "49152 65535", 10_000..=49_151),
@@ -84,7 +84,7 @@ mod tests {
             ("unreadable", "", 10_000..=32_767),
         ];
         for (name, text, expected) in cases {
-            assert_eq!(beside(parse_range(text).unwrap_or(DEFAULT_EPHEMERAL)), expected, "{name}");
+            assert_eq!(outside_ephemeral(parse_range(text).unwrap_or(DEFAULT_EPHEMERAL)), expected, "{name}");
         }
     }
 
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn runs_that_start_at_once_begin_apart() {
+    fn concurrent_runs_choose_different_ports() {
         let first = choose(6, &(10_000..=32_767), &BTreeSet::new(), "run-a", |_| true).unwrap();
         let second = choose(6, &(10_000..=32_767), &BTreeSet::new(), "run-b", |_| true).unwrap();
         assert!(first.iter().all(|port| !second.contains(port)), "{first:?} {second:?}");

@@ -29,7 +29,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fields_are_found_behind_a_strange_name() {
+    fn a_process_name_with_parentheses_is_parsed() {
         let folder = tempfile::tempdir().unwrap();
         let stat = "42 (a) b (c) S 1 2 3 4 5 6 7 8 9 10 250 50 0 0 20 0 7".to_owned() + &" 0".repeat(32);
         std::fs::write(folder.path().join("stat"), stat).unwrap();

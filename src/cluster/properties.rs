@@ -72,14 +72,14 @@ impl Wiring {
 }
 
 /// How many ports of 127.0.0.1 a cluster needs.
-pub(crate) fn ports_wanted(spec: &ClusterConfig) -> usize {
+pub(crate) fn ports_needed(spec: &ClusterConfig) -> usize {
     let brokers = spec.layout.brokers().len() + usize::from(spec.joining);
     let internal = if spec.network == NetworkMode::Host { brokers } else { 0 };
     let relay = if spec.links.clients { brokers } else { 0 };
     brokers + spec.layout.controllers().len() + internal + relay
 }
 
-/// Assigns ports to the nodes. `ports` must have [`ports_wanted`] entries.
+/// Assigns ports to the nodes. `ports` must have [`ports_needed`] entries.
 pub(crate) fn wire(spec: &ClusterConfig, ports: &[u16]) -> Vec<Wiring> {
     let (brokers, controllers, joiners) = (spec.layout.brokers(), spec.layout.controllers(), spec.joiners());
     let mut ports = ports.iter().copied();
@@ -191,7 +191,7 @@ fn own_properties(spec: &ClusterConfig, run: &RunId, all: &[Wiring], node: &Wiri
         ("controller.listener.names", "CONTROLLER".into()),
         ("listener.security.protocol.map", format!("INTERNAL:PLAINTEXT,CONTROLLER:{protocol},CLIENT:{protocol}")),
         ("inter.broker.listener.name", "INTERNAL".into()),
-        ("listeners", listeners(spec.network, run, node, Side::Bound)),
+        ("listeners", listeners(spec.network, run, node, ListenerKind::Bound)),
         ("log.dirs", if has_small_disk(spec, node) { format!("{LOG_DIR},{SMALL_DISK}") } else { LOG_DIR.into() }),
         ("offsets.topic.replication.factor", replication.clone()),
         ("transaction.state.log.replication.factor", replication.clone()),
@@ -205,7 +205,7 @@ fn own_properties(spec: &ClusterConfig, run: &RunId, all: &[Wiring], node: &Wiri
     .map(|(name, value)| (name.to_owned(), value))
     .into();
     if node.client.is_some() {
-        properties.insert("advertised.listeners".into(), listeners(spec.network, run, node, Side::Advertised));
+        properties.insert("advertised.listeners".into(), listeners(spec.network, run, node, ListenerKind::Advertised));
     }
     if !spec.racks.is_empty() {
         properties.insert("replica.selector.class".into(), "org.apache.kafka.common.replica.RackAwareReplicaSelector".into());
@@ -219,27 +219,27 @@ pub(crate) fn has_small_disk(spec: &ClusterConfig, node: &Wiring) -> bool {
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum Side {
+enum ListenerKind {
     Bound,
     Advertised,
 }
 
 /// `listeners` or `advertised.listeners`. The controller's listener is not advertised: the voters' list says where it is.
-fn listeners(network: NetworkMode, run: &RunId, node: &Wiring, side: Side) -> String {
+fn listeners(network: NetworkMode, run: &RunId, node: &Wiring, side: ListenerKind) -> String {
     let name = run.container_name(node.id);
     let on_host = |port: u16| format!("127.0.0.1:{port}");
     let mut entries = Vec::new();
     if let Some(client) = node.client {
         // Advertise the proxy, so that clients still go through it after a metadata refresh.
-        let client = node.relay.filter(|_| side == Side::Advertised).unwrap_or(client);
+        let client = node.relay.filter(|_| side == ListenerKind::Advertised).unwrap_or(client);
         let (internal, client) = match (network, side) {
             (NetworkMode::Host, _) => (on_host(node.internal.unwrap_or_default()), on_host(client)),
-            (NetworkMode::Bridge, Side::Bound) => (format!(":{INTERNAL_PORT}"), format!(":{CLIENT_PORT}")),
-            (NetworkMode::Bridge, Side::Advertised) => (format!("{name}:{INTERNAL_PORT}"), on_host(client)),
+            (NetworkMode::Bridge, ListenerKind::Bound) => (format!(":{INTERNAL_PORT}"), format!(":{CLIENT_PORT}")),
+            (NetworkMode::Bridge, ListenerKind::Advertised) => (format!("{name}:{INTERNAL_PORT}"), on_host(client)),
         };
         entries.extend([format!("INTERNAL://{internal}"), format!("CLIENT://{client}")]);
     }
-    if let (Some(controller), Side::Bound) = (node.controller, side) {
+    if let (Some(controller), ListenerKind::Bound) = (node.controller, side) {
         let address = if network == NetworkMode::Host { on_host(controller) } else { format!(":{CONTROLLER_PORT}") };
         entries.push(format!("CONTROLLER://{address}"));
     }
@@ -286,7 +286,7 @@ mod tests {
     }
 
     fn environment_of(spec: &ClusterConfig, node: usize) -> BTreeMap<String, String> {
-        let ports: Vec<u16> = (20_001..).take(ports_wanted(spec)).collect();
+        let ports: Vec<u16> = (20_001..).take(ports_needed(spec)).collect();
         let all = wire(spec, &ports);
         environment(spec, &run(), &all, &all[node - 1], false).unwrap()
     }
@@ -373,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn with_a_relay_its_port_is_advertised_and_the_brokers_own_is_bound() {
+    fn a_proxied_broker_advertises_the_proxy_port_and_binds_its_own() {
         let mut spec = spec(Layout::Combined { nodes: 2 }, NetworkMode::Bridge);
         spec.links.clients = true;
         let environment = environment_of(&spec, 2);
@@ -391,7 +391,7 @@ mod tests {
     }
 
     #[test]
-    fn the_plan_wins_but_for_the_wiring() {
+    fn the_plan_overrides_all_but_reserved_properties() {
         let mut spec = spec(Layout::Combined { nodes: 1 }, NetworkMode::Bridge);
         spec.config.insert("auto.create.topics.enable".into(), "true".into());
         spec.config.insert("broker.session.timeout.ms".into(), "9000".into());
@@ -437,7 +437,7 @@ mod tests {
     }
 
     #[test]
-    fn cluster_ids_are_kafkas_kind_of_uuid() {
+    fn cluster_ids_are_valid_kafka_uuids() {
         let first = cluster_id(&RunId::new("r1").unwrap());
         let second = cluster_id(&RunId::new("r2").unwrap());
         assert_ne!(first, second);
@@ -451,7 +451,7 @@ mod tests {
     }
 
     #[test]
-    fn ports_are_dealt_out_without_gaps() {
+    fn ports_are_assigned_without_gaps() {
         for (layout, network, wanted) in [
             (Layout::Combined { nodes: 3 }, NetworkMode::Bridge, 6),
             (Layout::Combined { nodes: 3 }, NetworkMode::Host, 9),
@@ -459,10 +459,10 @@ mod tests {
             (Layout::Dedicated { brokers: 3, controllers: 1 }, NetworkMode::Host, 7),
         ] {
             let mut spec = spec(layout, network);
-            assert_eq!(ports_wanted(&spec), wanted);
+            assert_eq!(ports_needed(&spec), wanted);
             spec.links.clients = true;
             let wanted = wanted + 3;
-            assert_eq!(ports_wanted(&spec), wanted, "the relay has one per broker");
+            assert_eq!(ports_needed(&spec), wanted, "the relay has one per broker");
             let ports: Vec<u16> = (20_001..).take(wanted).collect();
             let used: Vec<u16> = wire(&spec, &ports).iter().flat_map(Wiring::ports).collect();
             assert_eq!(used, ports, "{spec:?}");

@@ -15,16 +15,16 @@ use crate::digits::joined;
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::{Admin, ClusterView, QuorumView};
 use crate::kafka::net::security::Credentials;
-use crate::kafka::zookeeper::{self, Status};
+use crate::kafka::zookeeper::{self, ServerStatus};
 
 /// Pause between polls.
-const ROUND: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A starting node may accept a connection and never respond.
-const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The responses of one poll.
 #[derive(Debug, Default)]
-struct Round {
+struct ReadinessPoll {
     /// The quorum, from any broker that responded.
     quorum: Option<QuorumView>,
     /// Each broker's own view; `None`: it did not respond.
@@ -35,16 +35,16 @@ struct Round {
 ///
 /// # Errors
 /// [`ClusterError::NotReady`] after `within`, or as soon as the request is rejected. It includes the nodes' last log lines.
-pub(crate) async fn enrol(cluster: &DockerCluster, user: &Credentials, clock: &Clock, within: Duration) -> Result<(), ClusterError> {
+pub(crate) async fn create_user(cluster: &DockerCluster, user: &Credentials, clock: &Clock, within: Duration) -> Result<(), ClusterError> {
     let controllers = cluster.nodes().iter().filter_map(|node| node.controller_listener);
     let controllers = controllers.map(HostPort::from).collect();
     let client = cluster.access().controllers.named("chaos-admin");
-    let admin = Admin::new(controllers, client, clock.clone()).with_call_timeout(ANSWER_WITHIN).with_patience(within);
+    let admin = Admin::new(controllers, client, clock.clone()).with_call_timeout(RESPONSE_TIMEOUT).with_patience(within);
     match admin.enrol(user).await {
         Ok(()) => Ok(()),
         Err(error) => {
             let missing = format!("could not create user {}: {error}", user.user);
-            Err(ClusterError::NotReady { within, missing, log: all_telling_lines(cluster).await })
+            Err(ClusterError::NotReady { within, missing, log: all_log_excerpts(cluster).await })
         }
     }
 }
@@ -55,45 +55,45 @@ pub(crate) async fn enrol(cluster: &DockerCluster, user: &Credentials, clock: &C
 /// [`ClusterError::NodeEnded`] as soon as a node exits, [`ClusterError::NotReady`] after `within`. Both include the last log lines.
 pub(crate) async fn wait(cluster: &DockerCluster, clock: &Clock, within: Duration, progress: &ProgressFn) -> Result<(), ClusterError> {
     let admin = Admin::new(cluster.bootstrap(), cluster.access().clients.named("chaos-admin"), clock.clone())
-        .with_call_timeout(ANSWER_WITHIN)
+        .with_call_timeout(RESPONSE_TIMEOUT)
         .with_patience(Duration::ZERO);
-    let give_up_at = clock.now() + within;
+    let deadline = clock.now() + within;
     let mut target = None;
-    let mut said = String::new();
+    let mut reported = String::new();
     loop {
         let mut members = Vec::new();
         for node in cluster.nodes() {
             match cluster.state(node.id).await? {
                 NodeState::Exited { code } => {
-                    return Err(ClusterError::NodeEnded { node: node.id, code, log: cluster.telling_lines(node.id).await });
+                    return Err(ClusterError::NodeEnded { node: node.id, code, log: cluster.log_excerpt(node.id).await });
                 }
                 // Not part of the cluster yet.
                 NodeState::NotStarted if node.joins_later => {}
                 _ => members.push(node),
             }
         }
-        let round = ask(&admin, &members).await;
-        target = target.or_else(|| end_offset(&members, round.quorum.as_ref()));
+        let responses = poll(&admin, &members).await;
+        target = target.or_else(|| end_offset(&members, responses.quorum.as_ref()));
         let servers = join_all(cluster.zookeeper().iter().map(zookeeper::status)).await;
         let missing =
-            if servers.is_empty() { missing(&members, target, &round) } else { missing_with_zookeeper(&members, &servers, &round) };
+            if servers.is_empty() { missing(&members, target, &responses) } else { missing_with_zookeeper(&members, &servers, &responses) };
         let Some(missing) = missing else { return Ok(()) };
-        if clock.now() >= give_up_at {
-            return Err(ClusterError::NotReady { within, missing, log: all_telling_lines(cluster).await });
+        if clock.now() >= deadline {
+            return Err(ClusterError::NotReady { within, missing, log: all_log_excerpts(cluster).await });
         }
-        if missing != said {
+        if missing != reported {
             progress(Progress::Waiting { missing: missing.clone() });
-            said = missing;
+            reported = missing;
         }
-        tokio::time::sleep(ROUND).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-async fn ask(admin: &Admin, nodes: &[&Node]) -> Round {
+async fn poll(admin: &Admin, nodes: &[&Node]) -> ReadinessPoll {
     let listeners = nodes.iter().filter_map(|node| Some((node.id, node.client_listener.as_ref()?)));
     let view_of = async |(id, listener): (BrokerId, &HostPort)| (id, admin.metadata_of(listener, None).await.ok());
     let (quorum, views) = tokio::join!(admin.describe_quorum(), join_all(listeners.map(view_of)));
-    Round { quorum: quorum.ok(), views }
+    ReadinessPoll { quorum: quorum.ok(), views }
 }
 
 /// The metadata log's end offset once all nodes are listed, which every node must reach. The caller keeps the first value, because the log
@@ -106,11 +106,11 @@ fn end_offset(nodes: &[&Node], quorum: Option<&QuorumView>) -> Option<i64> {
 }
 
 /// Describes the first unmet readiness condition; `None`: the cluster is ready.
-fn missing(nodes: &[&Node], target: Option<i64>, round: &Round) -> Option<String> {
-    if let Some(silent) = silent(round) {
-        return Some(silent);
+fn missing(nodes: &[&Node], target: Option<i64>, responses: &ReadinessPoll) -> Option<String> {
+    if let Some(unresponsive) = unresponsive(responses) {
+        return Some(unresponsive);
     }
-    let Some(quorum) = &round.quorum else { return Some("no active controller".into()) };
+    let Some(quorum) = &responses.quorum else { return Some("no active controller".into()) };
     let Some(target) = target else {
         let unseen = nodes.iter().map(|node| node.id).filter(|id| quorum.replicas().all(|replica| replica.id != *id));
         return Some(format!("node {} is not yet known to the controller", joined(unseen, ", ")));
@@ -120,27 +120,27 @@ fn missing(nodes: &[&Node], target: Option<i64>, round: &Round) -> Option<String
     if !behind.is_empty() {
         return Some(format!("node {} has not reached offset {target} of the metadata log", joined(&behind, ", ")));
     }
-    round.views.iter().find_map(|(broker, view)| view.as_ref().and_then(|view| missing_in(nodes, *broker, view)))
+    responses.views.iter().find_map(|(broker, view)| view.as_ref().and_then(|view| missing_in(nodes, *broker, view)))
 }
 
 /// The same for ZooKeeper mode, which has no metadata log: all servers must serve, and all brokers must report the same controller.
-fn missing_with_zookeeper(nodes: &[&Node], servers: &[Result<Status, String>], round: &Round) -> Option<String> {
+fn missing_with_zookeeper(nodes: &[&Node], servers: &[Result<ServerStatus, String>], responses: &ReadinessPoll) -> Option<String> {
     let ids = nodes.iter().filter(|node| !node.is_broker).map(|node| node.id);
-    let down: Vec<BrokerId> = ids.zip(servers).filter(|(_, status)| **status != Ok(Status::Serving)).map(|(id, _)| id).collect();
+    let down: Vec<BrokerId> = ids.zip(servers).filter(|(_, status)| **status != Ok(ServerStatus::Serving)).map(|(id, _)| id).collect();
     if !down.is_empty() {
         return Some(format!("ZooKeeper server {} is not serving", joined(&down, ", ")));
     }
-    let views = || round.views.iter().filter_map(|(broker, view)| Some((*broker, view.as_ref()?)));
+    let views = || responses.views.iter().filter_map(|(broker, view)| Some((*broker, view.as_ref()?)));
     let controller = views().find_map(|(_, view)| view.controller);
     let has_controller = views().all(|(_, view)| view.controller.is_some() && view.controller == controller);
-    (silent(round))
+    (unresponsive(responses))
         .or_else(|| (!has_controller).then(|| "no active controller".to_owned()))
         .or_else(|| views().find_map(|(broker, view)| missing_in(nodes, broker, view)))
 }
 
-fn silent(round: &Round) -> Option<String> {
-    let silent: Vec<BrokerId> = round.views.iter().filter(|(_, view)| view.is_none()).map(|(id, _)| *id).collect();
-    (!silent.is_empty()).then(|| format!("no response from broker {}", joined(&silent, ", ")))
+fn unresponsive(responses: &ReadinessPoll) -> Option<String> {
+    let unresponsive: Vec<BrokerId> = responses.views.iter().filter(|(_, view)| view.is_none()).map(|(id, _)| *id).collect();
+    (!unresponsive.is_empty()).then(|| format!("no response from broker {}", joined(&unresponsive, ", ")))
 }
 
 /// The first unmet condition in one broker's view.
@@ -155,10 +155,10 @@ fn missing_in(nodes: &[&Node], broker: BrokerId, view: &ClusterView) -> Option<S
     })
 }
 
-async fn all_telling_lines(cluster: &DockerCluster) -> String {
+async fn all_log_excerpts(cluster: &DockerCluster) -> String {
     let mut text = String::new();
     for node in cluster.nodes() {
-        let _ = writeln!(text, "node {}:\n{}", node.id, cluster.telling_lines(node.id).await);
+        let _ = writeln!(text, "node {}:\n{}", node.id, cluster.log_excerpt(node.id).await);
     }
     text
 }
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_thing_missing_is_named() {
+    fn the_first_unmet_condition_is_named() {
         let full = || Some(view(&[1, 2], &[1, 2]));
         let all = || Some(quorum(&[(1, 9), (2, 9), (3, 9)]));
         let cases = [
@@ -208,23 +208,23 @@ mod tests {
             ("ready", Some(9), all(), full(), full(), None),
         ];
         for (name, target, quorum, first, second, expected) in cases {
-            let round = Round { quorum, views: vec![(BrokerId(1), first), (BrokerId(2), second)] };
-            assert_eq!(missing(&nodes().iter().collect::<Vec<_>>(), target, &round).as_deref(), expected, "{name}");
+            let responses = ReadinessPoll { quorum, views: vec![(BrokerId(1), first), (BrokerId(2), second)] };
+            assert_eq!(missing(&nodes().iter().collect::<Vec<_>>(), target, &responses).as_deref(), expected, "{name}");
         }
     }
 
     #[test]
     fn in_zookeeper_mode_the_brokers_must_agree_on_a_controller() {
         let cases = [
-            (Ok(Status::NotServing), [Some(1), Some(1)], Some("ZooKeeper server 3 is not serving")),
-            (Ok(Status::Serving), [None, None], Some("no active controller")),
-            (Ok(Status::Serving), [Some(1), Some(2)], Some("no active controller")),
-            (Ok(Status::Serving), [Some(2), Some(2)], None),
+            (Ok(ServerStatus::NotServing), [Some(1), Some(1)], Some("ZooKeeper server 3 is not serving")),
+            (Ok(ServerStatus::Serving), [None, None], Some("no active controller")),
+            (Ok(ServerStatus::Serving), [Some(1), Some(2)], Some("no active controller")),
+            (Ok(ServerStatus::Serving), [Some(2), Some(2)], None),
         ];
         for (server, controllers, expected) in cases {
             let views = controllers.map(|controller| Some(ClusterView { controller: controller.map(BrokerId), ..view(&[1, 2], &[1, 2]) }));
-            let round = Round { quorum: None, views: [BrokerId(1), BrokerId(2)].into_iter().zip(views).collect() };
-            assert_eq!(missing_with_zookeeper(&nodes().iter().collect::<Vec<_>>(), &[server], &round).as_deref(), expected);
+            let responses = ReadinessPoll { quorum: None, views: [BrokerId(1), BrokerId(2)].into_iter().zip(views).collect() };
+            assert_eq!(missing_with_zookeeper(&nodes().iter().collect::<Vec<_>>(), &[server], &responses).as_deref(), expected);
         }
     }
 

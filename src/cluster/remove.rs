@@ -10,18 +10,18 @@ use bollard::errors::Error;
 use bollard::query_parameters::{RemoveContainerOptionsBuilder, RemoveVolumeOptions};
 use futures_util::future::join_all;
 
-use super::daemon::{Daemon, could_not, status_of};
+use super::daemon::{Daemon, engine_error, status_of};
 use super::inventory::{self, RunObjects};
 use super::{ClusterError, RunId};
 
 /// Time limit for all attempts to remove a run.
-const REMOVE_WITHIN: Duration = Duration::from_secs(60);
+const REMOVE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time limit for the emergency cleanup to reach the engine.
-const CONNECT_WITHIN: Duration = Duration::from_secs(30);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Consecutive empty listings required after an interrupted start: a busy engine may still be processing its last request.
-const EMPTY_LISTINGS_AFTER_A_CUT: u32 = 3;
+const EMPTY_LISTINGS_AFTER_INTERRUPT: u32 = 3;
 /// Pause between attempts: the engine cannot remove a network while it is still busy with one of its containers.
-const RETRY_AFTER: Duration = Duration::from_millis(200);
+const RETRY_BACKOFF: Duration = Duration::from_millis(200);
 
 /// Counts of removed objects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -47,7 +47,7 @@ impl Removed {
 /// The engine's error or [`ClusterError::NotRemoved`] if objects remain after a minute; [`ClusterError::EngineTooSlow`] if no listing
 /// returns.
 pub async fn run(daemon: &Daemon, run: &str) -> Result<Removed, ClusterError> {
-    run_within(daemon, run, REMOVE_WITHIN).await
+    run_within(daemon, run, REMOVE_TIMEOUT).await
 }
 
 /// As [`run`], with another time limit.
@@ -66,7 +66,7 @@ async fn until_gone(daemon: &Daemon, run: &str, empty_listings: u32, within: Dur
                 return;
             }
             // List again: a request from an interrupted start may have created another object.
-            tokio::time::sleep(RETRY_AFTER).await;
+            tokio::time::sleep(RETRY_BACKOFF).await;
         }
     };
     match tokio::time::timeout(within, attempts).await {
@@ -143,7 +143,7 @@ impl Removal<'_> {
     }
 
     fn fail(&mut self, kind: &str, name: &str, error: Error) {
-        self.failing.get_or_insert_with(|| could_not(format!("remove the {kind} {name}"))(error));
+        self.failing.get_or_insert_with(|| engine_error(format!("remove the {kind} {name}"))(error));
     }
 
     /// The error to return after the time limit.
@@ -157,12 +157,12 @@ impl Removal<'_> {
 }
 
 /// Removes a container with its anonymous volumes. Returns `false` if it is already gone, is being removed by another caller, or is running
-/// and `by_force` is not set.
+/// and `force` is not set.
 ///
 /// # Errors
 /// Any other error from the engine.
-pub(super) async fn container(daemon: &Daemon, id_or_name: &str, by_force: bool) -> Result<bool, Error> {
-    let options = RemoveContainerOptionsBuilder::new().force(by_force).v(true).build();
+pub(super) async fn container(daemon: &Daemon, id_or_name: &str, force: bool) -> Result<bool, Error> {
+    let options = RemoveContainerOptionsBuilder::new().force(force).v(true).build();
     match daemon.client().remove_container(id_or_name, Some(options)).await {
         Ok(()) => Ok(true),
         Err(error) if matches!(status_of(&error), Some(404 | 409)) => Ok(false),
@@ -180,10 +180,10 @@ fn names(left: &RunObjects) -> String {
 /// Cheap to clone. It fires at most once across all clones, and never after an orderly teardown. It blocks the calling thread for at most
 /// 30 s longer than [`run`].
 #[derive(Clone, Debug)]
-pub struct LastResort(Arc<Target>);
+pub struct LastResort(Arc<CleanupTarget>);
 
 #[derive(Debug)]
-struct Target {
+struct CleanupTarget {
     /// The engine's address.
     address: String,
     run: RunId,
@@ -192,7 +192,7 @@ struct Target {
 
 impl LastResort {
     pub(crate) fn armed(address: &str, run: &RunId) -> Self {
-        Self(Arc::new(Target { address: address.to_owned(), run: run.clone(), is_armed: AtomicBool::new(true) }))
+        Self(Arc::new(CleanupTarget { address: address.to_owned(), run: run.clone(), is_armed: AtomicBool::new(true) }))
     }
 
     /// Disables the cleanup, because the run was removed or is kept.
@@ -213,8 +213,8 @@ impl LastResort {
         let removal = std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(no_runtime)?;
             runtime.block_on(async {
-                let daemon = connected(&target.address).await?;
-                until_gone(&daemon, target.run.as_str(), EMPTY_LISTINGS_AFTER_A_CUT, REMOVE_WITHIN).await
+                let daemon = connect_with_retries(&target.address).await?;
+                until_gone(&daemon, target.run.as_str(), EMPTY_LISTINGS_AFTER_INTERRUPT, REMOVE_TIMEOUT).await
             })
         });
         match removal.join() {
@@ -225,20 +225,20 @@ impl LastResort {
 }
 
 /// Connects to the engine with retries, because it may be restarting.
-async fn connected(address: &str) -> Result<Daemon, ClusterError> {
-    let mut refused = None;
+async fn connect_with_retries(address: &str) -> Result<Daemon, ClusterError> {
+    let mut last_error = None;
     let attempts = async {
         loop {
             match Daemon::connect_to(address).await {
                 Ok(daemon) => return daemon,
-                Err(error) => refused = Some(error),
+                Err(error) => last_error = Some(error),
             }
-            tokio::time::sleep(RETRY_AFTER).await;
+            tokio::time::sleep(RETRY_BACKOFF).await;
         }
     };
-    tokio::time::timeout(CONNECT_WITHIN, attempts)
+    tokio::time::timeout(CONNECT_TIMEOUT, attempts)
         .await
-        .map_err(|_| refused.unwrap_or_else(|| ClusterError::EngineTooSlow { doing: "respond".to_owned(), within: CONNECT_WITHIN }))
+        .map_err(|_| last_error.unwrap_or_else(|| ClusterError::EngineTooSlow { doing: "respond".to_owned(), within: CONNECT_TIMEOUT }))
 }
 
 fn no_runtime(source: std::io::Error) -> ClusterError {
@@ -247,9 +247,9 @@ fn no_runtime(source: std::io::Error) -> ClusterError {
 
 /// Runs the emergency cleanup when dropped: on a panic, an error, or cancellation of the future that holds it.
 #[derive(Debug)]
-pub(crate) struct Leash(pub(crate) LastResort);
+pub(crate) struct CleanupGuard(pub(crate) LastResort);
 
-impl Drop for Leash {
+impl Drop for CleanupGuard {
     fn drop(&mut self) {
         // The error cannot be reported here. The janitor finds the leftovers by their labels.
         let _ = self.0.fire();
@@ -265,22 +265,22 @@ mod tests {
     use crate::cluster::labels;
 
     #[tokio::test(start_paused = true)]
-    async fn an_engine_that_is_just_restarting_is_asked_again() {
+    async fn a_restarting_engine_is_retried() {
         crate::clock::loopback::pace_time();
-        let asked = AtomicUsize::new(0);
+        let requests = AtomicUsize::new(0);
         let engine = FakeEngine::start(move |path| {
             let lists = [("/containers/", "[]"), ("/networks", "[]"), ("/volumes", r#"{"Volumes":[]}"#)];
             let (_, nothing) = lists.into_iter().find(|(list, _)| path.starts_with(list))?;
-            let is_up = asked.fetch_add(1, Ordering::SeqCst) >= 4;
+            let is_up = requests.fetch_add(1, Ordering::SeqCst) >= 4;
             Some(if is_up { ("200 OK", nothing.to_owned()) } else { ("500 Internal Server Error", r#"{"message":"not yet"}"#.to_owned()) })
         });
         let daemon = Daemon::connect_to(&engine.address()).await.unwrap();
         assert_eq!(run(&daemon, "some-run").await.unwrap(), Removed::default());
-        assert!(engine.asked().len() > 5, "{:?}", engine.asked());
+        assert!(engine.requests().len() > 5, "{:?}", engine.requests());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_engine_that_never_comes_back_is_said_with_its_own_words() {
+    async fn a_persistent_engine_error_is_returned_with_its_message() {
         let engine = FakeEngine::start(|_| Some(("500 Internal Server Error", r#"{"message":"broken for good"}"#.to_owned())));
         let daemon = Daemon::connect_to(&engine.address()).await.unwrap();
         let error = run(&daemon, "some-run").await.unwrap_err();
@@ -289,7 +289,7 @@ mod tests {
 
     /// The run has a container that can never be removed, one that can, a network and a volume.
     #[tokio::test(start_paused = true)]
-    async fn what_fails_for_good_is_said_and_keeps_nothing_else_from_being_removed() {
+    async fn a_permanent_failure_is_reported_and_does_not_block_other_removals() {
         crate::clock::loopback::pace_time();
         let object =
             |name: &str| format!(r#"{{"Id":"{name}","Names":["/{name}"],"Name":"{name}","Labels":{{"{}":"some-run"}}}}"#, labels::RUN);
@@ -311,14 +311,14 @@ mod tests {
         let daemon = Daemon::connect_to(&engine.address()).await.unwrap();
         let error = run_within(&daemon, "some-run", Duration::from_millis(600)).await.unwrap_err().to_string();
         assert!(error.contains("container stuck") && error.contains("device or resource busy"), "{error}");
-        let asked = engine.asked();
+        let requests = engine.requests();
         for name in ["/containers/stuck", "/containers/good", "/networks/net", "/volumes/mark"] {
-            assert!(asked.iter().filter(|path| path.contains(name)).count() >= 2, "{name}: {asked:?}");
+            assert!(requests.iter().filter(|path| path.contains(name)).count() >= 2, "{name}: {requests:?}");
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_engine_that_hangs_is_given_up_within_the_bound() {
+    async fn a_hanging_engine_times_out() {
         let engine = FakeEngine::start(|_| Some(("200 OK", "[]".to_owned())));
         let daemon = Daemon::connect_to(&engine.address()).await.unwrap();
         let address = engine.address();
@@ -327,14 +327,14 @@ mod tests {
         let path = std::path::PathBuf::from(address.trim_start_matches("unix://"));
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         let _listener = tokio::net::UnixListener::bind(&path).unwrap();
-        let bounded = tokio::time::timeout(REMOVE_WITHIN + Duration::from_secs(1), run(&daemon, "some-run"));
+        let bounded = tokio::time::timeout(REMOVE_TIMEOUT + Duration::from_secs(1), run(&daemon, "some-run"));
         let error = bounded.await.unwrap().unwrap_err();
         assert!(error.to_string().contains("list"), "{error}");
         std::fs::remove_dir_all(path.parent().unwrap()).unwrap();
     }
 
     #[tokio::test]
-    async fn a_container_that_cannot_be_removed_any_more_is_no_error_and_all_else_is() {
+    async fn only_not_found_and_conflict_are_ignored_when_removing_a_container() {
         let engine = FakeEngine::start(|path| {
             let status =
                 ["204 No Content", "409 Conflict", "500 Internal Server Error"].into_iter().find(|status| path.contains(&status[..3]))?;

@@ -54,7 +54,7 @@ pub(crate) enum Capability {
 
 /// What a power loss has removed from a node's logs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Cut {
+pub(crate) struct Truncation {
     pub(crate) bytes: u64,
     pub(crate) partitions: usize,
 }
@@ -94,7 +94,7 @@ pub(crate) trait Deployment: Cluster {
         Box::pin(async { Ok(()) })
     }
     /// How long a new connection to a healthy broker takes, where the network makes that noticeable.
-    fn connects_within(&self) -> Duration {
+    fn connect_time(&self) -> Duration {
         Duration::ZERO
     }
     /// Called before every kill, stop and pause. Waits until the cluster can spare the node, or rejects the fault.
@@ -110,7 +110,7 @@ pub(crate) trait Deployment: Cluster {
         Box::pin(async { Ok(()) })
     }
     /// Cuts the unflushed tail of each partition log of a node that is down, except in the `flushed` topics.
-    fn cut_unflushed<'a>(&'a self, _: BrokerId, _flushed: &'a BTreeSet<TopicName>) -> Operation<'a, Cut> {
+    fn truncate_unflushed<'a>(&'a self, _: BrokerId, _flushed: &'a BTreeSet<TopicName>) -> Operation<'a, Truncation> {
         Box::pin(async { Err(ClusterError::Unsupported(Capability::PowerLoss.to_string())) })
     }
     /// Where client containers run; `None` without [`Capability::ClientContainers`].

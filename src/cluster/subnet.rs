@@ -24,7 +24,7 @@ impl Subnet {
     }
 
     /// The upper half, for containers that are not nodes.
-    pub(crate) fn of_others(self) -> Self {
+    pub(crate) fn upper_half(self) -> Self {
         let prefix = self.prefix + 1;
         Self { base: self.base + (1 << (32 - prefix)), prefix }
     }
@@ -60,14 +60,14 @@ mod tests {
         for (text, last, others) in rows {
             let subnet: Subnet = text.parse().unwrap();
             assert_eq!(subnet.address_of(BrokerId(101)).to_string(), last);
-            assert_eq!(subnet.of_others().to_string(), others);
+            assert_eq!(subnet.upper_half().to_string(), others);
             assert_eq!(subnet.to_string(), text);
         }
         assert_eq!("172.19.4.1/16".parse::<Subnet>().unwrap().to_string(), "172.19.0.0/16");
     }
 
     #[test]
-    fn a_subnet_without_room_for_nodes_is_refused() {
+    fn a_subnet_without_room_for_nodes_is_rejected() {
         for text in ["10.1.2.0/25", "fd00::/64", "10.1.2.0", "10.1.2.0/0", "10.1.2.0/x", ""] {
             assert_eq!(text.parse::<Subnet>(), Err(text.to_owned()));
         }

@@ -106,7 +106,7 @@ mod tests {
             config,
             ..spec(Layout::Dedicated { brokers: 2, controllers: servers }, network)
         };
-        let all = properties::wire(&spec, &(20_001..).take(properties::ports_wanted(&spec)).collect::<Vec<_>>());
+        let all = properties::wire(&spec, &(20_001..).take(properties::ports_needed(&spec)).collect::<Vec<_>>());
         let launch = launch(&spec, &RunId::new("r1").unwrap(), &all, &all[node - 1], true).unwrap();
         let properties = parse(&launch.properties).into_iter().map(|entry| (entry.name, entry.value)).collect();
         (launch, properties)

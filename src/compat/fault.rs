@@ -8,9 +8,9 @@ use super::primitive::Primitive;
 use super::step::from_released;
 use crate::clock::{Clock, Moment};
 use crate::cluster::Cluster;
-use crate::fault::schedule::{Schedule, Turn};
+use crate::fault::schedule::{Instruction, Schedule};
 use crate::fault::target::TargetError;
-use crate::fault::{Guards, NumberedStep, Observer, Outcome, ResolvedNode, Scope, StepRunner};
+use crate::fault::{Guards, NumberedStep, Outcome, ResolvedNode, Scope, StepObserver, StepRunner};
 use crate::ids::{BrokerId, StepNumber};
 
 /// Kind of a step, named as in plans.
@@ -174,7 +174,7 @@ pub trait StepSink: Debug + Send + Sync {
 #[derive(Debug)]
 struct Sink(Arc<dyn StepSink>);
 
-impl Observer for Sink {
+impl StepObserver for Sink {
     fn requested(&self, step: &NumberedStep, nodes: Vec<ResolvedNode>, at: Moment) {
         self.0.on_step(StepEvent::Requested { step: info(step), nodes, at });
     }
@@ -286,22 +286,22 @@ impl Schedule {
 
     /// What to do now.
     pub fn next(&mut self, now: Moment) -> Next {
-        match self.turn(now) {
-            Turn::Resolve { target, is_fault } => match target.released() {
+        match self.next_instruction(now) {
+            Instruction::Resolve { target, is_fault } => match target.released() {
                 Some(target) => Next::Resolve { target, is_fault },
                 None => unreachable!("every target of an `Action` has a released form"),
             },
-            Turn::Begin { step, nodes } => Next::Begin { step: info(&step), nodes },
-            Turn::Unresolved { step, error } => Next::Unresolved { step: info(&step), error },
-            Turn::Fire(step, call, nodes) => match call.public {
+            Instruction::Begin { step, nodes } => Next::Begin { step: info(&step), nodes },
+            Instruction::Unresolved { step, error } => Next::Unresolved { step: info(&step), error },
+            Instruction::Fire(step, call, nodes) => match call.public {
                 Some(primitive) => Next::Fire(Firing { step: info(&step), primitive, nodes }),
                 None => unreachable!("every `Action` consists of primitives"),
             },
-            Turn::GroupAcknowledged(step) => Next::GroupAcknowledged(step),
-            Turn::GroupFinished(step, outcome) => Next::GroupFinished(step, outcome),
-            Turn::Until(moment) => Next::Until(moment),
-            Turn::Idle => Next::Idle,
-            Turn::Done => Next::Done,
+            Instruction::GroupAcknowledged(step) => Next::GroupAcknowledged(step),
+            Instruction::GroupFinished(step, outcome) => Next::GroupFinished(step, outcome),
+            Instruction::Until(moment) => Next::Until(moment),
+            Instruction::Idle => Next::Idle,
+            Instruction::Done => Next::Done,
         }
     }
 }

@@ -9,7 +9,7 @@ use super::plan::{Cell, Plan, to_cells, to_variants};
 use crate::clock::Clock;
 use crate::cluster;
 use crate::plan::vary::Change;
-use crate::run::compare::{CompareError, Manifest, Opened, Runs};
+use crate::run::compare::{CompareError, ComparisonRunner, Manifest, Opened};
 use crate::run::{Ended, Permissions, RunError, RunOptions, Site, Stop, run_at, warnings};
 use crate::ui::Screen;
 
@@ -136,8 +136,18 @@ impl Series<'_> {
     pub async fn carry_out(&self) -> Result<(), CompareError> {
         let Self { folder, manifest, cells, again, screen, clock, stop } = *self;
         let cells = &to_variants(cells);
-        Runs { folder, manifest, cells, again, site: Site::default(), permissions: Permissions::default(), screen, clock, stop }
-            .carry_out()
-            .await
+        ComparisonRunner {
+            folder,
+            manifest,
+            variants: cells,
+            repeat_unusable: again,
+            site: Site::default(),
+            permissions: Permissions::default(),
+            screen,
+            clock,
+            stop,
+        }
+        .execute()
+        .await
     }
 }

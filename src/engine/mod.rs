@@ -3,11 +3,11 @@
 //! An [`Engine`] starts a producer group and returns a [`GroupHandle`]. The group emits its events to the run's [`FactSink`]. `run` calls
 //! engines through `workload`; schedules and payloads are in `load`.
 
-mod apart;
 mod apps;
 mod bootstrap;
 pub mod consumers;
 pub(crate) mod contents;
+mod dedicated;
 mod effects;
 #[cfg(test)]
 pub(crate) mod fixtures;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 
 use super::wire::{self, Role, Wire};
-use super::workload::{Setting, Starting, Workload, Workloads};
+use super::workload::{SetupContext, Starting, Workload, Workloads};
 use super::{Engine, EngineContext, EngineError, GroupHandle, Stage, bootstrap, registry};
 use crate::clock::Moment;
 use crate::cluster::runtime::Capability;
@@ -19,7 +19,7 @@ use crate::record::fact::{GroupInfo, RunStarted};
 
 /// How a group's producers use transactions.
 #[derive(Clone, Debug)]
-pub(super) struct Transactions {
+pub(super) struct TransactionConfig {
     pub(super) spec: TransactionSpec,
     /// Prefix of their transactional IDs.
     pub(super) id_prefix: String,
@@ -42,7 +42,7 @@ pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
 
 pub(super) fn groups<'a>(plan: &'a Scenario, is_wanted: impl Fn(&str) -> bool) -> Vec<Result<Producers<'a>, EngineError>> {
     let workload = |group: &'a ProducerSpec| {
-        let transactions = plan.transactions.get(&group.name).map(|&spec| Transactions { spec, id_prefix: plan.prefix() });
+        let transactions = plan.transactions.get(&group.name).map(|&spec| TransactionConfig { spec, id_prefix: plan.prefix() });
         let engine = registry::with_transactions(group.engine, transactions)?;
         let is_observed = plan.observed.contains(&group.name);
         Ok(Producers { plan, group, engine, is_observed, resolved: OnceLock::new(), wire: OnceLock::new() })
@@ -62,9 +62,9 @@ impl Producers<'_> {
 
 /// A group whose producers all run in other processes.
 #[derive(Debug)]
-struct Elsewhere;
+struct RemoteGroup;
 
-impl GroupHandle for Elsewhere {
+impl GroupHandle for RemoteGroup {
     fn stop_sending(&self, _: Moment) {}
 
     fn finish(self: Box<Self>, _: Duration) -> BoxFuture<'static, ()> {
@@ -81,7 +81,7 @@ impl Workload for Producers<'_> {
         if self.group.engine == EngineKind::Java { &[Capability::ClientContainers] } else { &[] }
     }
 
-    fn prepare<'a>(&'a self, Setting { cluster, clock, .. }: Setting<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
+    fn prepare<'a>(&'a self, SetupContext { cluster, clock, .. }: SetupContext<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
         Box::pin(async move {
             let (mut bootstrap, mut access, seed) = (load_bootstrap(cluster.nodes()), cluster.access(), self.plan.seed);
             if self.is_observed {
@@ -110,7 +110,7 @@ impl Workload for Producers<'_> {
     fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
         let group = self.resolved.get().unwrap_or(self.group);
         if context.generator.share.divided(&group.name).is_some_and(|range| range.is_empty()) {
-            return Box::pin(async { Ok(Box::new(Elsewhere) as _) });
+            return Box::pin(async { Ok(Box::new(RemoteGroup) as _) });
         }
         let Some(wire) = self.wire.get() else { return self.engine.start(group, context) };
         Box::pin(async move {

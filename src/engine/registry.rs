@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::engine::java::JavaEngine;
 use crate::engine::native::NativeEngine;
-use crate::engine::producers::Transactions;
+use crate::engine::producers::TransactionConfig;
 use crate::engine::{Engine, EngineError};
 use crate::model::EngineKind;
 
@@ -17,11 +17,11 @@ pub fn engine(kind: EngineKind) -> Result<Arc<dyn Engine>, EngineError> {
 }
 
 /// The plan's checks reject transactions on the native engine.
-pub(super) fn with_transactions(kind: EngineKind, transactions: Option<Transactions>) -> Result<Arc<dyn Engine>, EngineError> {
+pub(super) fn with_transactions(kind: EngineKind, transactions: Option<TransactionConfig>) -> Result<Arc<dyn Engine>, EngineError> {
     match kind {
         EngineKind::Native => Ok(Arc::new(NativeEngine)),
         #[cfg(feature = "librdkafka")]
-        EngineKind::Librdkafka => Ok(Arc::new(crate::engine::librdkafka::Configured::new(transactions))),
+        EngineKind::Librdkafka => Ok(Arc::new(crate::engine::librdkafka::ConfiguredEngine::new(transactions))),
         #[cfg_attr(feature = "librdkafka", expect(unreachable_patterns, reason = "compiled in every build, so that clippy sees it"))]
         EngineKind::Librdkafka => Err(EngineError::NotAvailable {
             engine: kind.name(),
@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_engine_that_is_not_there_says_what_to_do() {
+    fn a_missing_engine_gives_a_hint() {
         assert!(engine(EngineKind::Native).is_ok() && engine(EngineKind::Java).is_ok());
         let librdkafka = engine(EngineKind::Librdkafka).map_err(|error| error.to_string());
         if cfg!(feature = "librdkafka") {

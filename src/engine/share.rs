@@ -12,7 +12,7 @@ use crate::model::EngineKind;
 use crate::plan::Scenario;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Kind {
+pub(crate) enum ClientKind {
     Producers,
     Requesters,
     Members,
@@ -20,7 +20,7 @@ pub(crate) enum Kind {
 
 /// One process's part of each group that is divided among workers. The default divides nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Share(BTreeMap<String, (Kind, Range<u32>)>);
+pub(crate) struct Share(BTreeMap<String, (ClientKind, Range<u32>)>);
 
 impl Share {
     /// The indexes that this process runs, of a group with `count` of them.
@@ -34,14 +34,15 @@ impl Share {
     }
 
     /// The groups of a kind that this process has a part of.
-    pub(crate) fn groups(&self, kind: Kind) -> impl Iterator<Item = (&str, Range<u32>)> {
+    pub(crate) fn groups(&self, kind: ClientKind) -> impl Iterator<Item = (&str, Range<u32>)> {
         let parts = self.0.iter().filter(move |(_, (of, range))| *of == kind && !range.is_empty());
         parts.map(|(name, (_, range))| (name.as_str(), range.clone()))
     }
 
     /// Its producers, requesters and members.
     pub(crate) fn counts(&self) -> [u32; 3] {
-        [Kind::Producers, Kind::Requesters, Kind::Members].map(|kind| self.groups(kind).map(|(_, range)| range.end - range.start).sum())
+        [ClientKind::Producers, ClientKind::Requesters, ClientKind::Members]
+            .map(|kind| self.groups(kind).map(|(_, range)| range.end - range.start).sum())
     }
 }
 
@@ -64,11 +65,12 @@ impl Division {
     /// Each worker gets a contiguous range of each group. Remainders are assigned round-robin, so that small groups spread too.
     pub(crate) fn of(plan: &Scenario, workers: u32) -> Result<Self, String> {
         let Scenario { groups, apps, observed, .. } = plan;
-        let producers = plan.producers.iter().map(|of| (&of.name, Kind::Producers, of.engine, of.count, schedule::senders_per_client(of)));
-        let requesters = plan.requesters.iter().map(|of| (&of.name, Kind::Requesters, EngineKind::Native, of.count, 1));
-        let members = groups.iter().map(|of| (&of.name, Kind::Members, of.engine, of.count, 1));
+        let producers =
+            plan.producers.iter().map(|of| (&of.name, ClientKind::Producers, of.engine, of.count, schedule::senders_per_client(of)));
+        let requesters = plan.requesters.iter().map(|of| (&of.name, ClientKind::Requesters, EngineKind::Native, of.count, 1));
+        let members = groups.iter().map(|of| (&of.name, ClientKind::Members, of.engine, of.count, 1));
         let mut division = Self { workers: vec![Share::default(); workers as usize], ..Self::default() };
-        let mut dealt = 0;
+        let mut assigned = 0;
         for (name, kind, engine, count, per_client) in producers.chain(requesters).chain(members) {
             if engine == EngineKind::Java || observed.contains(name) {
                 division.undivided.push(name.clone());
@@ -76,19 +78,19 @@ impl Division {
             }
             let (clients, mut next) = (count.div_ceil(per_client), 0);
             for (share, worker) in division.workers.iter_mut().zip(0..) {
-                let turn = (worker + workers - dealt % workers) % workers;
+                let turn = (worker + workers - assigned % workers) % workers;
                 let end = count.min(next + per_client * (clients / workers + u32::from(turn < clients % workers)));
                 share.0.insert(name.clone(), (kind, next..end));
                 next = end;
             }
             division.coordinator.0.insert(name.clone(), (kind, 0..0));
-            dealt += clients;
+            assigned += clients;
         }
         division.undivided.extend(apps.iter().map(|app| app.name.clone()).chain(plan.consumers.iter().map(|reader| reader.name.clone())));
-        match dealt {
+        match assigned {
             0 => Err("--workers needs native or librdkafka clients that are not behind the proxy, and the plan has none".to_owned()),
-            _ if dealt < workers => {
-                Err(format!("--workers {workers} exceeds the number of clients that workers can run; use at most {dealt}"))
+            _ if assigned < workers => {
+                Err(format!("--workers {workers} exceeds the number of clients that workers can run; use at most {assigned}"))
             }
             _ => Ok(division),
         }

@@ -10,7 +10,7 @@ use crate::cluster::Cluster;
 use crate::ids::{BrokerId, HostPort, TopicName, TopicPartition};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, End, InEpoch, KeyType};
 
-pub(super) const POLL_EVERY: Duration = Duration::from_millis(250);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// An offset that has not been confirmed for this long is unknown.
 pub(super) const STALE_AFTER: Duration = Duration::from_secs(1);
@@ -37,7 +37,7 @@ impl Witness {
         Self { admin, brokers, clock: clock.clone() }
     }
 
-    pub(super) async fn find(&self, key_type: KeyType, key: &str) -> Result<(BrokerId, &HostPort), AdminError> {
+    pub(super) async fn find_coordinator(&self, key_type: KeyType, key: &str) -> Result<(BrokerId, &HostPort), AdminError> {
         let requests: Vec<_> = self.brokers.values().map(|broker| Box::pin(self.admin.coordinator_of(broker, key_type, key))).collect();
         let node = select_ok(requests).await?.0;
         Ok((node, self.brokers.get(&node).ok_or(AdminError::NoBootstrap)?))

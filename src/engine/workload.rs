@@ -35,7 +35,7 @@ pub(crate) type Progress<'a> = &'a (dyn Fn(&str) + Sync);
 
 /// The resources that a workload may use before the start time of the load is fixed.
 #[derive(Clone, Copy)]
-pub(crate) struct Setting<'a> {
+pub(crate) struct SetupContext<'a> {
     pub(crate) cluster: &'a dyn Deployment,
     pub(crate) clock: &'a Clock,
     pub(crate) run: &'a RunId,
@@ -78,12 +78,12 @@ pub(crate) trait Workload: Debug + Send + Sync {
     }
 
     /// Starts services that other workloads depend on. Called for one workload at a time, before any `prepare`. May be cancelled.
-    fn set_up<'a>(&'a self, _setting: Setting<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
+    fn set_up<'a>(&'a self, _context: SetupContext<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
         Box::pin(async { Ok(()) })
     }
 
     /// Does slow set-up before the start time of the load is fixed. May be cancelled.
-    fn prepare<'a>(&'a self, _setting: Setting<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
+    fn prepare<'a>(&'a self, _context: SetupContext<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
         Box::pin(async { Ok(()) })
     }
 
@@ -115,7 +115,7 @@ pub(crate) trait Workload: Debug + Send + Sync {
     }
 
     /// Verifies results after the audit, while the cluster is up. May be cancelled.
-    fn verify<'a>(&'a self, _setting: Setting<'a>, _facts: &'a FactSink, _progress: Progress<'a>) -> BoxFuture<'a, ()> {
+    fn verify<'a>(&'a self, _context: SetupContext<'a>, _facts: &'a FactSink, _progress: Progress<'a>) -> BoxFuture<'a, ()> {
         Box::pin(async {})
     }
 }

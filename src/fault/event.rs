@@ -69,7 +69,7 @@ impl Outcome {
 }
 
 /// Receives the progress of each step, in the order of these methods. Called from several tasks; must not block.
-pub(crate) trait Observer: fmt::Debug + Send + Sync {
+pub(crate) trait StepObserver: fmt::Debug + Send + Sync {
     /// Called just before the step acts. `nodes` are the nodes that its target resolved to.
     fn requested(&self, step: &NumberedStep, nodes: Vec<ResolvedNode>, at: Moment);
 

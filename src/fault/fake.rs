@@ -20,9 +20,9 @@ pub(crate) struct FakeCluster {
     pub(crate) nodes: Vec<Node>,
     /// A node whose state query never returns.
     pub(crate) unresponsive: Option<BrokerId>,
-    up: Mutex<BTreeMap<BrokerId, Up>>,
+    up: Mutex<BTreeMap<BrokerId, FakeNode>>,
     /// Nodes that are off the network; their brokers are frozen.
-    off: Mutex<BTreeSet<BrokerId>>,
+    disconnected: Mutex<BTreeSet<BrokerId>>,
     /// Limits that differ from the defaults.
     limits: Mutex<BTreeMap<BrokerId, Limits>>,
     boot: Duration,
@@ -35,7 +35,7 @@ pub(crate) struct FakeCluster {
 }
 
 #[derive(Debug)]
-enum Up {
+enum FakeNode {
     Running(FakeBroker),
     Paused(FakeBroker),
     Exited(i64),
@@ -56,7 +56,7 @@ impl FakeCluster {
             let broker = FakeBroker::start(id, 0, &state).await;
             let client_listener = Some(broker.host_port());
             known.push(fixtures::node(id, client_listener));
-            up.insert(BrokerId(id), Up::Running(broker));
+            up.insert(BrokerId(id), FakeNode::Running(broker));
         }
         Self { state, nodes: known, up: Mutex::new(up), boot, ..Self::default() }
     }
@@ -79,7 +79,7 @@ impl FakeCluster {
         self.nodes.push(Node { is_controller: false, joins_later: true, ..fixtures::node(id, client_listener) });
         broker.stop().await;
         self.state.lock().unwrap().brokers.remove(&id);
-        self.up.lock().unwrap().insert(BrokerId(id), Up::NotStarted);
+        self.up.lock().unwrap().insert(BrokerId(id), FakeNode::NotStarted);
         self
     }
 
@@ -93,15 +93,15 @@ impl FakeCluster {
         self.calls.lock().unwrap().clone()
     }
 
-    fn called(&self, call: &str, node: BrokerId) -> MutexGuard<'_, BTreeMap<BrokerId, Up>> {
+    fn called(&self, call: &str, node: BrokerId) -> MutexGuard<'_, BTreeMap<BrokerId, FakeNode>> {
         self.calls.lock().unwrap().push(format!("{call} {node}"));
         self.up.lock().unwrap()
     }
 
     fn end(&self, call: &str, node: BrokerId, code: i64) -> BoxFuture<'_, Result<(), ClusterError>> {
-        let ended = self.called(call, node).insert(node, Up::Exited(code));
+        let ended = self.called(call, node).insert(node, FakeNode::Exited(code));
         Box::pin(async move {
-            if let Some(Up::Running(broker) | Up::Paused(broker)) = ended {
+            if let Some(FakeNode::Running(broker) | FakeNode::Paused(broker)) = ended {
                 broker.stop().await;
             }
             Ok(())
@@ -110,22 +110,22 @@ impl FakeCluster {
 
     fn freeze(&self, call: &str, node: BrokerId, is_frozen: bool) -> BoxFuture<'_, Result<(), ClusterError>> {
         let mut up = self.called(call, node);
-        if let Some(Up::Running(broker) | Up::Paused(broker)) = up.remove(&node) {
+        if let Some(FakeNode::Running(broker) | FakeNode::Paused(broker)) = up.remove(&node) {
             broker.freeze(is_frozen);
-            up.insert(node, if is_frozen { Up::Paused(broker) } else { Up::Running(broker) });
+            up.insert(node, if is_frozen { FakeNode::Paused(broker) } else { FakeNode::Running(broker) });
         }
         Box::pin(async { Ok(()) })
     }
 
     fn link(&self, call: &str, node: BrokerId, is_connected: bool) -> BoxFuture<'_, Result<(), ClusterError>> {
-        if let Some(Up::Running(broker)) = self.called(call, node).get(&node) {
+        if let Some(FakeNode::Running(broker)) = self.called(call, node).get(&node) {
             broker.freeze(!is_connected);
         }
-        let mut off = self.off.lock().unwrap();
+        let mut disconnected = self.disconnected.lock().unwrap();
         if is_connected {
-            off.remove(&node)
+            disconnected.remove(&node)
         } else {
-            off.insert(node)
+            disconnected.insert(node)
         };
         Box::pin(async { Ok(()) })
     }
@@ -151,7 +151,7 @@ impl Cluster for FakeCluster {
             let broker = FakeBroker::start(node.0, listener.port, &self.state).await;
             // The broker listens but does not respond until it has booted.
             broker.freeze_for(self.boot);
-            self.up.lock().unwrap().insert(node, Up::Running(broker));
+            self.up.lock().unwrap().insert(node, FakeNode::Running(broker));
             Ok(())
         })
     }
@@ -182,7 +182,7 @@ impl Cluster for FakeCluster {
     }
 
     fn is_connected(&self, node: BrokerId) -> BoxFuture<'_, Result<bool, ClusterError>> {
-        let is_connected = !self.off.lock().unwrap().contains(&node);
+        let is_connected = !self.disconnected.lock().unwrap().contains(&node);
         Box::pin(async move { Ok(is_connected) })
     }
 
@@ -205,11 +205,11 @@ impl Cluster for FakeCluster {
         let state = match self.up.lock().unwrap().get(&node) {
             _ if self.unresponsive == Some(node) => return Box::pin(std::future::pending()),
             None => NodeState::Absent,
-            Some(Up::Running(_)) if self.off.lock().unwrap().contains(&node) => NodeState::Disconnected,
-            Some(Up::Running(_)) => NodeState::Running,
-            Some(Up::Paused(_)) => NodeState::Paused,
-            Some(Up::NotStarted) => NodeState::NotStarted,
-            Some(Up::Exited(code)) => NodeState::Exited { code: *code },
+            Some(FakeNode::Running(_)) if self.disconnected.lock().unwrap().contains(&node) => NodeState::Disconnected,
+            Some(FakeNode::Running(_)) => NodeState::Running,
+            Some(FakeNode::Paused(_)) => NodeState::Paused,
+            Some(FakeNode::NotStarted) => NodeState::NotStarted,
+            Some(FakeNode::Exited(code)) => NodeState::Exited { code: *code },
         };
         Box::pin(async move { Ok(state) })
     }

@@ -66,8 +66,8 @@ pub enum HealFailure {
     Admin(#[from] AdminError),
 }
 
-type Undoing<'a> = BoxFuture<'a, Result<(), HealFailure>>;
-type UndoCall = dyn for<'a> Fn(&'a dyn Cluster, &'a Clock) -> Undoing<'a> + Send + Sync;
+type UndoFuture<'a> = BoxFuture<'a, Result<(), HealFailure>>;
+type UndoCall = dyn for<'a> Fn(&'a dyn Cluster, &'a Clock) -> UndoFuture<'a> + Send + Sync;
 
 /// How to undo one fault. The step that injects the fault supplies it.
 #[derive(Clone)]
@@ -82,7 +82,7 @@ impl Undo {
     /// The debug form of `key` identifies it, also in messages. The public methods of [`Guards`] list the keys that are a [`Heal`].
     pub(crate) fn new(
         key: &(impl Any + fmt::Debug),
-        call: impl for<'a> Fn(&'a dyn Cluster, &'a Clock) -> Undoing<'a> + Send + Sync + 'static,
+        call: impl for<'a> Fn(&'a dyn Cluster, &'a Clock) -> UndoFuture<'a> + Send + Sync + 'static,
     ) -> Self {
         Self { name: format!("{key:?}"), public: (key as &dyn Any).downcast_ref().cloned(), before_teardown: false, call: Arc::new(call) }
     }
@@ -110,19 +110,19 @@ impl Guards {
         self.lock().iter().rev().filter_map(|undo| undo.public.clone()).collect()
     }
 
-    /// Undoes the active faults, latest first. Unless the cluster `stays`, only pauses are undone. Continues after a failure, forgets all
+    /// Undoes the active faults, latest first. Unless the cluster `is_kept`, only pauses are undone. Continues after a failure, forgets all
     /// faults and returns the failures.
-    pub async fn heal_all(&self, cluster: &dyn Cluster, clock: &Clock, stays: bool) -> Vec<HealError> {
-        let failed = self.undo_all(cluster, clock, stays).await;
+    pub async fn heal_all(&self, cluster: &dyn Cluster, clock: &Clock, is_kept: bool) -> Vec<HealError> {
+        let failed = self.undo_all(cluster, clock, is_kept).await;
         failed.into_iter().filter_map(|(undo, source)| Some(HealError { heal: undo.public?, source })).collect()
     }
 
     /// Like [`Self::heal_all`], but also returns the failures that have no `Heal`.
-    pub(crate) async fn undo_all(&self, cluster: &dyn Cluster, clock: &Clock, stays: bool) -> Vec<(Undo, HealFailure)> {
+    pub(crate) async fn undo_all(&self, cluster: &dyn Cluster, clock: &Clock, is_kept: bool) -> Vec<(Undo, HealFailure)> {
         let mut failed = Vec::new();
         // Release each fault only after undoing it, so that a cancelled caller can call again and resume.
         while let Some(undo) = self.latest() {
-            let undone = if stays || undo.before_teardown { (undo.call)(cluster, clock).await } else { Ok(()) };
+            let undone = if is_kept || undo.before_teardown { (undo.call)(cluster, clock).await } else { Ok(()) };
             self.release(&undo);
             failed.extend(undone.err().map(|source| (undo, source)));
         }

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use tokio::time::timeout_at;
 
+use super::poll::{PollResult, Poller, first_response};
 use super::target::{Sight, TargetError};
-use super::watch::{Look, Watch, first_answer};
 use crate::cluster::{Node, NodeState};
 use crate::ids::BrokerId;
 use crate::kafka::admin::KeyType;
@@ -16,11 +16,11 @@ use crate::member::control::Control;
 use crate::model::{Coordinator, Target};
 
 /// Timeout for a query that only describes a node's roles.
-const NICE_TO_KNOW_WITHIN: Duration = Duration::from_millis(500);
+const OPTIONAL_QUERY_TIMEOUT: Duration = Duration::from_millis(500);
 /// Timeout for a query that resolves the target.
-const NEEDED_WITHIN: Duration = Duration::from_secs(5);
+const REQUIRED_QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
-impl Watch {
+impl Poller {
     /// Replaces a coordinator role by the broker that has it. Other targets are returned unchanged.
     pub(super) async fn find_coordinator(&self, target: Target, members: &Control) -> Result<Target, TargetError> {
         let Target::Coordinator(role) = &target else { return Ok(target) };
@@ -35,29 +35,29 @@ impl Watch {
         let find = || async {
             let brokers = self.running_brokers().await.unwrap_or_default();
             let requests = brokers.iter().map(|(_, listener)| Box::pin(self.probe.coordinator_of(listener, key_type, &key)) as _);
-            first_answer(requests.collect::<Vec<_>>().into_iter()).await.map_or(Look::NotYet(String::new()), Look::Seen)
+            first_response(requests.collect::<Vec<_>>().into_iter()).await.map_or(PollResult::NotYet(String::new()), PollResult::Met)
         };
-        let found = self.until(Duration::from_millis(100), NEEDED_WITHIN, find).await;
+        let found = self.until(Duration::from_millis(100), REQUIRED_QUERY_TIMEOUT, find).await;
         found.map(|(_, node)| Target::Node(node)).map_err(|_| TargetError::NoCoordinator(key.clone()))
     }
 
     /// Takes a snapshot with the data that `target` needs. For a fault it also includes the node's roles, if they arrive quickly.
-    pub(super) async fn sight(&self, target: &Target, is_fault: bool) -> Sight {
+    pub(super) async fn snapshot(&self, target: &Target, is_fault: bool) -> Sight {
         let states = self.states().await.unwrap_or_default();
         let (nodes, brokers) = members(self.cluster.nodes(), &states);
         let running = states.iter().filter(|(_, state)| *state == NodeState::Running).map(|(node, _)| *node);
         let up: Vec<_> = running.filter_map(|node| Some((node.id, node.client_listener.as_ref()?))).collect();
-        let bound = |is_needed| match (is_needed, is_fault) {
-            (true, _) => NEEDED_WITHIN,
-            (false, true) => NICE_TO_KNOW_WITHIN,
+        let limit = |is_needed| match (is_needed, is_fault) {
+            (true, _) => REQUIRED_QUERY_TIMEOUT,
+            (false, true) => OPTIONAL_QUERY_TIMEOUT,
             (false, false) => Duration::ZERO,
         };
         let until = |span| self.clock.instant_of(self.clock.now() + span);
         let controllers = up.iter().map(|(_, listener)| Box::pin(self.probe.controller_of(listener)) as _);
-        let controller = first_answer(controllers.collect::<Vec<_>>().into_iter());
+        let controller = first_response(controllers.collect::<Vec<_>>().into_iter());
         let (view, controller) = tokio::join!(
-            timeout_at(until(bound(target.needs_metadata())), self.any_view(&up)),
-            timeout_at(until(bound(*target == Target::Controller)), controller),
+            timeout_at(until(limit(target.needs_metadata())), self.any_view(&up)),
+            timeout_at(until(limit(*target == Target::Controller)), controller),
         );
         Sight {
             nodes,

@@ -14,10 +14,10 @@ mod guard;
 pub(crate) mod inject;
 mod lookup;
 pub(crate) mod operation;
+mod poll;
 mod runner;
 pub mod schedule;
 pub mod target;
-mod watch;
 
 #[cfg(test)]
 pub(crate) mod fake;
@@ -31,8 +31,8 @@ pub use guard::{Guards, Heal, HealError, HealFailure};
 pub use runner::StepRunner;
 pub use target::ResolvedNode;
 
-pub(crate) use event::{NumberedStep, Observer};
+pub(crate) use event::{NumberedStep, StepObserver};
 pub(crate) use guard::Undo;
-pub(crate) use inject::Hands;
+pub(crate) use inject::Injector;
+pub(crate) use poll::{PollResult, Poller};
 pub(crate) use runner::{ADMIN_CLIENT_ID, Attempt, Confirmed, PROBE_CLIENT_ID};
-pub(crate) use watch::{Look, Watch};

@@ -12,12 +12,12 @@ use crate::cluster::runtime::Capability;
 use crate::compat::mirror::{Action, Primitive};
 use crate::fault::target::TargetError;
 use crate::ids::BrokerId;
-use crate::model::{Length, Target, Usage};
+use crate::model::{StepDuration, Target, Usage};
 use crate::record::course::{Effect, NodeEffect, Subject};
 
 /// The auto traits of the public `Schedule`, which holds operations.
-pub(crate) trait Shared: Send + Sync + RefUnwindSafe + 'static {}
-impl<T: Send + Sync + RefUnwindSafe + 'static> Shared for T {}
+pub(crate) trait ThreadSafe: Send + Sync + RefUnwindSafe + 'static {}
+impl<T: Send + Sync + RefUnwindSafe + 'static> ThreadSafe for T {}
 
 type Function<A, R> = Arc<dyn Fn(A) -> R + Send + Sync + RefUnwindSafe>;
 
@@ -50,7 +50,7 @@ pub(crate) struct Operation {
     pub(crate) target: String,
     pub(crate) details: String,
     /// Its estimated duration, by the number of brokers.
-    pub(crate) length: Function<usize, Length>,
+    pub(crate) length: Function<usize, StepDuration>,
     /// The kinds of its parts that `[[expect]]` can name as windows.
     pub(crate) parts: Vec<StepKind>,
     /// The runtime capability that it needs beyond the Kafka protocol.
@@ -115,7 +115,7 @@ impl Operation {
             summary: format!("{} {arguments}", kind.name).trim_end().to_owned(),
             target: String::new(),
             details: String::new(),
-            length: Arc::new(|_| Length::default()),
+            length: Arc::new(|_| StepDuration::default()),
             parts: Vec::new(),
             needs: None,
             partitions: None,
@@ -130,7 +130,7 @@ impl Operation {
 
     /// An operation that sends one admin request for `target`. `more` is appended to its summary.
     pub(crate) fn admin(kind: StepKind, target: impl Display, more: impl Display, call: Call) -> Self {
-        Self::new(kind, format!("{target}{more}"), Work::Call(call)).on(target).takes(Length::admin_change())
+        Self::new(kind, format!("{target}{more}"), Work::Call(call)).on(target).takes(StepDuration::admin_change())
     }
 
     pub(crate) fn on(self, target: impl Display) -> Self {
@@ -164,7 +164,7 @@ impl Operation {
         Self { needs: Some(capability), ..self }
     }
 
-    pub(crate) fn takes(self, length: Length) -> Self {
+    pub(crate) fn takes(self, length: StepDuration) -> Self {
         Self { length: Arc::new(move |_| length), ..self }
     }
 
@@ -188,7 +188,7 @@ impl Work {
 }
 
 impl Call {
-    pub(crate) fn new<A: Clone + Shared, F>(perform: fn(Attempt, A) -> F, arguments: A) -> Self
+    pub(crate) fn new<A: Clone + ThreadSafe, F>(perform: fn(Attempt, A) -> F, arguments: A) -> Self
     where
         F: Future<Output = Confirmed> + Send + 'static,
     {

@@ -11,13 +11,13 @@ use rand_chacha::rand_core::SeedableRng;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-use super::event::{NumberedStep, Observer, Outcome};
+use super::event::{NumberedStep, Outcome, StepObserver};
 use super::guard::Guards;
-use super::inject::Hands;
+use super::inject::Injector;
 use super::operation::{Call, Timed};
-use super::schedule::{Schedule, Turn};
+use super::poll::{PollResult, Poller};
+use super::schedule::{Instruction, Schedule};
 use super::target::{self, ResolvedNode};
-use super::watch::{Look, Watch};
 use crate::audit::Ledger;
 use crate::clock::{Clock, Moment};
 use crate::cluster::runtime::Deployment;
@@ -35,11 +35,11 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 /// On a slow network, the probe timeout is the time needed to open this many connections.
 const CONNECTIONS_PER_PROBE: u32 = 3;
 /// How long an admin change is retried until a broker accepts it.
-const CHANGE_PATIENCE: Duration = Duration::from_secs(30);
+const CHANGE_RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout for observing a step's effect, unless [`StepRunner::with_observe_within`] overrides it.
-const OBSERVE_WITHIN: Duration = Duration::from_secs(60);
+const OBSERVE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Interval between two attempts to confirm a step.
-const CONFIRM_EVERY: Duration = Duration::from_millis(20);
+const CONFIRM_INTERVAL: Duration = Duration::from_millis(20);
 /// Capacity of the channel for the reports of running steps.
 const REPORTS_MAX: usize = 64;
 /// A separate random stream for targets, so that they are independent of other uses of the plan's seed.
@@ -49,28 +49,28 @@ const RANDOM_STREAM: u64 = 0x7461_7267;
 #[derive(Debug)]
 pub struct StepRunner {
     seed: u64,
-    crew: Crew,
+    context: StepContext,
 }
 
 /// The state shared with each step's task.
 #[derive(Clone, Debug)]
-struct Crew {
-    hands: Hands,
-    watch: Watch,
+struct StepContext {
+    injector: Injector,
+    poller: Poller,
     clock: Clock,
-    observer: Arc<dyn Observer>,
+    observer: Arc<dyn StepObserver>,
     observe_within: Duration,
 }
 
 /// A message from a step's task to the schedule.
-enum Report {
+enum StepReport {
     Acknowledged(StepNumber, Moment),
     Finished(Box<NumberedStep>, Outcome),
 }
 
 /// The overall result of a plan's steps.
 #[derive(Debug, Default)]
-pub(crate) struct Summary {
+pub(crate) struct StepResults {
     /// Lists the failed parts of a group, not the group itself.
     pub(crate) failed: Vec<(NumberedStep, Outcome)>,
     pub(crate) dropped: usize,
@@ -79,11 +79,17 @@ pub(crate) struct Summary {
 
 impl StepRunner {
     /// `seed` is the plan's.
-    pub(crate) fn of(cluster: Arc<dyn Cluster>, clock: Clock, seed: u64, guards: Arc<Guards>, observer: Arc<dyn Observer>) -> Self {
+    pub(crate) fn of(cluster: Arc<dyn Cluster>, clock: Clock, seed: u64, guards: Arc<Guards>, observer: Arc<dyn StepObserver>) -> Self {
         Self::build(cluster, None, clock, seed, guards, observer)
     }
 
-    pub(crate) fn on(deployment: &Arc<dyn Deployment>, clock: Clock, seed: u64, guards: Arc<Guards>, observer: Arc<dyn Observer>) -> Self {
+    pub(crate) fn on(
+        deployment: &Arc<dyn Deployment>,
+        clock: Clock,
+        seed: u64,
+        guards: Arc<Guards>,
+        observer: Arc<dyn StepObserver>,
+    ) -> Self {
         Self::build(Arc::clone(deployment) as _, Some(Arc::clone(deployment)), clock, seed, guards, observer)
     }
 
@@ -93,9 +99,9 @@ impl StepRunner {
         clock: Clock,
         seed: u64,
         guards: Arc<Guards>,
-        observer: Arc<dyn Observer>,
+        observer: Arc<dyn StepObserver>,
     ) -> Self {
-        let probe_timeout = deployment.iter().map(|of| CONNECTIONS_PER_PROBE * of.connects_within()).fold(PROBE_TIMEOUT, Duration::max);
+        let probe_timeout = deployment.iter().map(|of| CONNECTIONS_PER_PROBE * of.connect_time()).fold(PROBE_TIMEOUT, Duration::max);
         // In ZooKeeper mode only the controller accepts changes, and an added broker can become the controller.
         let are_forwarded = cluster.zookeeper().is_empty();
         let listeners: Vec<HostPort> = cluster
@@ -105,14 +111,14 @@ impl StepRunner {
             .filter_map(|node| node.client_listener.clone())
             .collect();
         let security = cluster.access().clients;
-        let admin = Admin::new(listeners.clone(), security.named(ADMIN_CLIENT_ID), clock.clone()).with_patience(CHANGE_PATIENCE);
+        let admin = Admin::new(listeners.clone(), security.named(ADMIN_CLIENT_ID), clock.clone()).with_patience(CHANGE_RETRY_TIMEOUT);
         let [probe, controller_probe] = [security, cluster.access().controllers].map(|security| {
             let probe = Admin::new(listeners.clone(), security.named(PROBE_CLIENT_ID), clock.clone());
             Arc::new(probe.with_call_timeout(probe_timeout).with_patience(Duration::ZERO))
         });
-        let watch = Watch { cluster: Arc::clone(&cluster), probe, controller_probe, clock: clock.clone() };
+        let poller = Poller { cluster: Arc::clone(&cluster), probe, controller_probe, clock: clock.clone() };
         let ledger = Arc::new(Ledger::new(0));
-        let hands = Hands {
+        let injector = Injector {
             cluster,
             deployment,
             admin: Arc::new(admin),
@@ -120,96 +126,96 @@ impl StepRunner {
             clock: clock.clone(),
             members: Control::default(),
             ledger,
-            gone: Arc::default(),
+            deleted_ids: Arc::default(),
         };
-        Self { seed, crew: Crew { hands, watch, clock, observer, observe_within: OBSERVE_WITHIN } }
+        Self { seed, context: StepContext { injector, poller, clock, observer, observe_within: OBSERVE_TIMEOUT } }
     }
 
     /// Sets the timeout for observing a step's effect (default 60 s).
     #[must_use]
     pub fn with_observe_within(mut self, within: Duration) -> Self {
-        self.crew.observe_within = within;
+        self.context.observe_within = within;
         self
     }
 
     /// Connects the steps to the run's producers.
     pub(crate) fn with_ledger(mut self, ledger: Arc<Ledger>) -> Self {
-        self.crew.hands.ledger = ledger;
+        self.context.injector.ledger = ledger;
         self
     }
 
     /// Lets steps act on consumer group members.
     pub(crate) fn with_members(mut self, members: Control) -> Self {
-        self.crew.hands.members = members;
+        self.context.injector.members = members;
         self
     }
 
     /// Runs steps, whose times count from `zero`, until all are finished. After the first failure, no more start.
-    pub(crate) async fn run_timed(&self, steps: &[Timed], zero: Moment) -> Summary {
-        let brokers = self.crew.hands.cluster.nodes().iter().filter(|node| node.is_broker);
+    pub(crate) async fn run_timed(&self, steps: &[Timed], zero: Moment) -> StepResults {
+        let brokers = self.context.injector.cluster.nodes().iter().filter(|node| node.is_broker);
         let (joiners, brokers): (Vec<&Node>, Vec<&Node>) = brokers.partition(|node| node.joins_later);
         let ids = |nodes: Vec<&Node>| nodes.into_iter().map(|node| node.id).collect();
-        let mut shift = Shift::new(self.crew.clone(), Schedule::of(steps, ids(brokers), ids(joiners), zero), self.seed);
-        while shift.turn().await {}
-        shift.summary.dropped = shift.schedule.dropped();
-        shift.summary
+        let mut event_loop = EventLoop::new(self.context.clone(), Schedule::of(steps, ids(brokers), ids(joiners), zero), self.seed);
+        while event_loop.advance().await {}
+        event_loop.summary.dropped = event_loop.schedule.dropped();
+        event_loop.summary
     }
 }
 
 /// The event loop for one run of steps.
-struct Shift {
-    crew: Crew,
+struct EventLoop {
+    context: StepContext,
     schedule: Schedule,
     rng: ChaCha12Rng,
     tasks: JoinSet<()>,
-    reports: mpsc::Receiver<Report>,
-    reporter: mpsc::Sender<Report>,
-    summary: Summary,
+    reports: mpsc::Receiver<StepReport>,
+    reporter: mpsc::Sender<StepReport>,
+    summary: StepResults,
 }
 
-impl Shift {
-    fn new(crew: Crew, schedule: Schedule, seed: u64) -> Self {
+impl EventLoop {
+    fn new(context: StepContext, schedule: Schedule, seed: u64) -> Self {
         let mut rng = ChaCha12Rng::seed_from_u64(seed);
         rng.set_stream(RANDOM_STREAM);
         let (reporter, reports) = mpsc::channel(REPORTS_MAX);
-        Self { crew, schedule, rng, tasks: JoinSet::new(), reports, reporter, summary: Summary::default() }
+        Self { context, schedule, rng, tasks: JoinSet::new(), reports, reporter, summary: StepResults::default() }
     }
 
     /// Executes the schedule's next instruction. Returns false when all steps are done.
-    async fn turn(&mut self) -> bool {
-        match self.schedule.turn_with(self.crew.clock.now(), &|usage| self.crew.hands.members.holds(usage)) {
-            Turn::Fire(step, call, nodes) => {
-                self.tasks.spawn(self.crew.clone().perform(step, call, nodes, self.reporter.clone()));
+    async fn advance(&mut self) -> bool {
+        match self.schedule.next_instruction_with(self.context.clock.now(), &|usage| self.context.injector.members.is_used(usage)) {
+            Instruction::Fire(step, call, nodes) => {
+                self.tasks.spawn(self.context.clone().perform(step, call, nodes, self.reporter.clone()));
             }
-            Turn::Resolve { target, is_fault } => {
-                let sight = self.crew.watch.sight(&target, is_fault).await;
-                let target = self.crew.watch.find_coordinator(target, &self.crew.hands.members).await;
-                self.schedule.resolved(target.and_then(|target| target::nodes_of(&target, &sight, &mut self.rng)));
+            Instruction::Resolve { target, is_fault } => {
+                let snapshot = self.context.poller.snapshot(&target, is_fault).await;
+                let target = self.context.poller.find_coordinator(target, &self.context.injector.members).await;
+                self.schedule.resolved(target.and_then(|target| target::nodes_of(&target, &snapshot, &mut self.rng)));
             }
-            Turn::Begin { step, nodes } => self.crew.requested(&step, nodes),
-            Turn::Unresolved { step, error } => {
+            Instruction::Begin { step, nodes } => self.context.requested(&step, nodes),
+            Instruction::Unresolved { step, error } => {
                 let outcome = Outcome::Failed(error.to_string());
-                self.crew.requested(&step, vec![]);
-                self.crew.finished(step.number, outcome.clone());
+                self.context.requested(&step, vec![]);
+                self.context.finished(step.number, outcome.clone());
                 self.summary.failed.push((step, outcome));
             }
-            Turn::GroupAcknowledged(step) => self.crew.observer.acknowledged(step, self.crew.clock.now()),
-            Turn::GroupFinished(step, outcome) => self.crew.finished(step, outcome),
-            Turn::Until(moment) => {
-                let due = self.crew.clock.instant_of(moment);
+            Instruction::GroupAcknowledged(step) => self.context.observer.acknowledged(step, self.context.clock.now()),
+            Instruction::GroupFinished(step, outcome) => self.context.finished(step, outcome),
+            Instruction::Until(moment) => {
+                let due = self.context.clock.instant_of(moment);
                 // A timeout means that the step is due.
-                let _ = tokio::time::timeout_at(due, self.take_report()).await;
+                let _ = tokio::time::timeout_at(due, self.receive_report()).await;
             }
-            Turn::Idle => self.take_report().await,
-            Turn::Done => return false,
+            Instruction::Idle => self.receive_report().await,
+            Instruction::Done => return false,
         }
         true
     }
 
     /// Waits for the next report from a step's task. Cancel-safe.
-    async fn take_report(&mut self) {
+    async fn receive_report(&mut self) {
         tokio::select! {
-            Some(report) = self.reports.recv() => self.heard(report),
+            Some(report) = self.reports.recv() => self.on_report(report),
             Some(ended) = self.tasks.join_next() => {
                 if let Err(error) = ended && error.is_panic() {
                     std::panic::resume_unwind(error.into_panic());
@@ -219,13 +225,13 @@ impl Shift {
         }
     }
 
-    fn heard(&mut self, report: Report) {
+    fn on_report(&mut self, report: StepReport) {
         match report {
-            Report::Acknowledged(step, at) => {
+            StepReport::Acknowledged(step, at) => {
                 self.summary.last_acknowledged = self.summary.last_acknowledged.max(Some(at));
                 self.schedule.acknowledged(step, at);
             }
-            Report::Finished(step, outcome) => {
+            StepReport::Finished(step, outcome) => {
                 let has_succeeded = outcome.is_done() || (step.operation.may_change_nothing && matches!(outcome, Outcome::NoOp(_)));
                 self.schedule.finished(step.number, has_succeeded);
                 if !has_succeeded {
@@ -236,12 +242,20 @@ impl Shift {
     }
 }
 
-impl Crew {
+impl StepContext {
     /// Runs one step from request to completion.
-    async fn perform(self, step: NumberedStep, call: Call, nodes: Vec<ResolvedNode>, reports: mpsc::Sender<Report>) {
-        let Self { hands, watch, observe_within: confirm_within, .. } = self.clone();
-        let attempt =
-            Attempt { hands, watch, confirm_within, observer: Arc::clone(&self.observer), step, nodes, reports, requested: Arc::default() };
+    async fn perform(self, step: NumberedStep, call: Call, nodes: Vec<ResolvedNode>, reports: mpsc::Sender<StepReport>) {
+        let Self { injector, poller, observe_within: confirm_within, .. } = self.clone();
+        let attempt = Attempt {
+            injector,
+            poller,
+            confirm_within,
+            observer: Arc::clone(&self.observer),
+            step,
+            nodes,
+            reports,
+            requested: Arc::default(),
+        };
         let confirmed = (call.perform)(attempt.clone()).await;
         // A step that failed its precondition has not been reported yet.
         attempt.request();
@@ -249,7 +263,7 @@ impl Crew {
         let outcome = confirmed.map(|(at, detail)| self.observer.observed(step, at, detail)).err().unwrap_or(Outcome::Done);
         self.finished(step, outcome.clone());
         // The receiver lives as long as this task does.
-        let _ = attempt.reports.send(Report::Finished(Box::new(attempt.step), outcome)).await;
+        let _ = attempt.reports.send(StepReport::Finished(Box::new(attempt.step), outcome)).await;
     }
 
     fn requested(&self, step: &NumberedStep, nodes: Vec<ResolvedNode>) {
@@ -267,37 +281,37 @@ pub(crate) type Confirmed = Result<(Moment, String), Outcome>;
 /// One execution of a step: its access to the cluster, and the reporting of its progress.
 #[derive(Clone)]
 pub(crate) struct Attempt {
-    pub(crate) hands: Hands,
-    pub(crate) watch: Watch,
+    pub(crate) injector: Injector,
+    pub(crate) poller: Poller,
     pub(crate) confirm_within: Duration,
-    observer: Arc<dyn Observer>,
+    observer: Arc<dyn StepObserver>,
     step: NumberedStep,
     nodes: Vec<ResolvedNode>,
-    reports: mpsc::Sender<Report>,
+    reports: mpsc::Sender<StepReport>,
     requested: Arc<OnceLock<()>>,
 }
 
 impl Attempt {
     pub(crate) fn cluster(&self) -> &dyn Cluster {
-        &*self.hands.cluster
+        &*self.injector.cluster
     }
 
     /// Reports the step as requested, once.
     pub(crate) fn request(&self) {
-        self.requested.get_or_init(|| self.observer.requested(&self.step, self.nodes.clone(), self.hands.clock.now()));
+        self.requested.get_or_init(|| self.observer.requested(&self.step, self.nodes.clone(), self.injector.clock.now()));
     }
 
     /// Reports the step as acknowledged, which lets the next one fire.
     pub(crate) async fn acknowledge(&self, at: Moment) {
         self.observer.acknowledged(self.step.number, at);
-        let _ = self.reports.send(Report::Acknowledged(self.step.number, at)).await;
+        let _ = self.reports.send(StepReport::Acknowledged(self.step.number, at)).await;
     }
 
     /// Makes the step's change, between its request and its acknowledgement.
     pub(crate) async fn inject<T>(&self, change: impl Future<Output = Result<T, Outcome>>) -> Result<T, Outcome> {
         self.request();
         let done = change.await?;
-        self.acknowledge(self.hands.clock.now()).await;
+        self.acknowledge(self.injector.clock.now()).await;
         Ok(done)
     }
 
@@ -308,7 +322,7 @@ impl Attempt {
     }
 
     /// Polls until the change is visible from outside.
-    pub(crate) async fn confirm<L: Future<Output = Look<String>>>(&self, look: impl FnMut() -> L) -> Confirmed {
-        self.watch.until(CONFIRM_EVERY, self.confirm_within, look).await.map_err(Outcome::NotObserved)
+    pub(crate) async fn confirm<L: Future<Output = PollResult<String>>>(&self, check: impl FnMut() -> L) -> Confirmed {
+        self.poller.until(CONFIRM_INTERVAL, self.confirm_within, check).await.map_err(Outcome::NotObserved)
     }
 }

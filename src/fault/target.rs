@@ -83,49 +83,49 @@ pub enum TargetError {
 }
 
 /// Resolves `target` to at least one node. A coordinator target must already have been replaced by its node.
-pub(crate) fn nodes_of(target: &Target, sight: &Sight, rng: &mut ChaCha12Rng) -> Result<Vec<ResolvedNode>, TargetError> {
+pub(crate) fn nodes_of(target: &Target, snapshot: &Sight, rng: &mut ChaCha12Rng) -> Result<Vec<ResolvedNode>, TargetError> {
     let ids = match target {
-        Target::Node(node) if sight.nodes.contains(node) => vec![*node],
+        Target::Node(node) if snapshot.nodes.contains(node) => vec![*node],
         Target::Node(node) => return Err(TargetError::NoSuchNode(*node)),
         Target::LeaderOf(partition) => {
-            let view = partition_of(partition, sight)?;
+            let view = partition_of(partition, snapshot)?;
             vec![view.leader.ok_or_else(|| TargetError::NoLeader(partition.clone()))?]
         }
         Target::FollowerOf(partition) => {
-            let view = partition_of(partition, sight)?;
+            let view = partition_of(partition, snapshot)?;
             let mut followers = view.replicas.iter().filter(|replica| view.isr.contains(replica) && Some(**replica) != view.leader);
             vec![*followers.next().ok_or_else(|| TargetError::NoFollower(partition.clone()))?]
         }
-        Target::Controller => vec![sight.controller.ok_or(TargetError::NoController)?],
-        Target::Random if sight.running.is_empty() => return Err(TargetError::NobodyRuns),
-        Target::Random => vec![sight.running[rng.random_range(0..sight.running.len())]],
-        Target::All if sight.brokers.is_empty() => return Err(TargetError::NobodyRuns),
-        Target::All => sight.brokers.clone(),
-        Target::Rack(rack) => brokers_in(rack, sight)?,
+        Target::Controller => vec![snapshot.controller.ok_or(TargetError::NoController)?],
+        Target::Random if snapshot.running.is_empty() => return Err(TargetError::NobodyRuns),
+        Target::Random => vec![snapshot.running[rng.random_range(0..snapshot.running.len())]],
+        Target::All if snapshot.brokers.is_empty() => return Err(TargetError::NobodyRuns),
+        Target::All => snapshot.brokers.clone(),
+        Target::Rack(rack) => brokers_in(rack, snapshot)?,
         Target::Coordinator(_) => return Err(TargetError::NoCoordinator(target.to_string())),
     };
-    Ok(ids.into_iter().map(|id| describe(id, sight)).collect())
+    Ok(ids.into_iter().map(|id| describe(id, snapshot)).collect())
 }
 
-fn brokers_in(rack: &Rack, sight: &Sight) -> Result<Vec<BrokerId>, TargetError> {
-    let ids = rack.select(&sight.brokers);
-    let mut listed = sight.view.iter().flat_map(|view| &view.brokers);
+fn brokers_in(rack: &Rack, snapshot: &Sight) -> Result<Vec<BrokerId>, TargetError> {
+    let ids = rack.select(&snapshot.brokers);
+    let mut listed = snapshot.view.iter().flat_map(|view| &view.brokers);
     if let Some(broker) = listed.find(|broker| ids.contains(&broker.id) != (broker.rack.as_deref() == Some(&rack.name))) {
         return Err(TargetError::WrongRack(broker.id, rack.name.clone()));
     }
     if ids.is_empty() { Err(TargetError::EmptyRack(rack.name.clone())) } else { Ok(ids) }
 }
 
-fn partition_of<'a>(partition: &TopicPartition, sight: &'a Sight) -> Result<&'a PartitionView, TargetError> {
-    let view = sight.view.as_ref().ok_or_else(|| TargetError::NobodyAnswered(partition.to_string()))?;
+fn partition_of<'a>(partition: &TopicPartition, snapshot: &'a Sight) -> Result<&'a PartitionView, TargetError> {
+    let view = snapshot.view.as_ref().ok_or_else(|| TargetError::NobodyAnswered(partition.to_string()))?;
     view.partition(partition).ok_or_else(|| TargetError::NoSuchPartition(partition.clone()))
 }
 
-fn describe(id: BrokerId, sight: &Sight) -> ResolvedNode {
+fn describe(id: BrokerId, snapshot: &Sight) -> ResolvedNode {
     let led_in = |view: &ClusterView| {
         view.topics.iter().flat_map(|topic| &topic.partitions).filter(|partition| partition.leader == Some(id)).count()
     };
-    ResolvedNode { id, was_controller: sight.controller.map(|controller| controller == id), led: sight.view.as_ref().map(led_in) }
+    ResolvedNode { id, was_controller: snapshot.controller.map(|controller| controller == id), led: snapshot.view.as_ref().map(led_in) }
 }
 
 #[cfg(test)]
@@ -141,7 +141,7 @@ mod tests {
         PartitionView { leader: leader.map(BrokerId), ..PartitionView::sample(index, None, &[3, 1, 2], isr) }
     }
 
-    fn sight() -> Sight {
+    fn snapshot() -> Sight {
         let partitions = vec![partition(0, Some(3), &[2, 3, 1]), partition(1, None, &[1]), partition(2, Some(3), &[3])];
         let orders = TopicView::orders(partitions);
         Sight {
@@ -153,8 +153,8 @@ mod tests {
         }
     }
 
-    fn resolved(target: &Target, sight: &Sight) -> Result<Vec<i32>, TargetError> {
-        let nodes = nodes_of(target, sight, &mut ChaCha12Rng::seed_from_u64(7))?;
+    fn resolved(target: &Target, snapshot: &Sight) -> Result<Vec<i32>, TargetError> {
+        let nodes = nodes_of(target, snapshot, &mut ChaCha12Rng::seed_from_u64(7))?;
         Ok(nodes.iter().map(|node| node.id.0).collect())
     }
 
@@ -169,25 +169,25 @@ mod tests {
             (Target::All, vec![1, 2, 3]),
         ];
         for (target, nodes) in rows {
-            assert_eq!(resolved(&target, &sight()), Ok(nodes), "{target:?}");
+            assert_eq!(resolved(&target, &snapshot()), Ok(nodes), "{target:?}");
         }
     }
 
     #[test]
     fn a_rack_includes_its_stopped_brokers_and_must_match_the_cluster() {
         let rack = |name| Target::Rack(Rack { name: String::from(name), all: vec!["a".into(), "b".into()] });
-        assert_eq!((resolved(&rack("a"), &sight()), resolved(&rack("b"), &sight())), (Ok(vec![1, 3]), Ok(vec![2])));
-        assert_eq!(resolved(&rack("c"), &sight()), Err(TargetError::EmptyRack("c".into())));
-        let mut sight = sight();
+        assert_eq!((resolved(&rack("a"), &snapshot()), resolved(&rack("b"), &snapshot())), (Ok(vec![1, 3]), Ok(vec![2])));
+        assert_eq!(resolved(&rack("c"), &snapshot()), Err(TargetError::EmptyRack("c".into())));
+        let mut snapshot = snapshot();
         let broker = BrokerView { id: BrokerId(3), listener: HostPort::new("127.0.0.1", 1), rack: Some("b".into()), is_fenced: false };
-        sight.view.as_mut().unwrap().brokers.push(broker);
+        snapshot.view.as_mut().unwrap().brokers.push(broker);
         for name in ["a", "b"] {
-            assert_eq!(resolved(&rack(name), &sight), Err(TargetError::WrongRack(BrokerId(3), name.into())));
+            assert_eq!(resolved(&rack(name), &snapshot), Err(TargetError::WrongRack(BrokerId(3), name.into())));
         }
     }
 
     #[test]
-    fn a_target_that_stands_for_nobody_is_an_error() {
+    fn a_target_without_a_node_is_an_error() {
         let rows = [
             (Target::Node(BrokerId(9)), TargetError::NoSuchNode(BrokerId(9))),
             (Target::LeaderOf(orders(7)), TargetError::NoSuchPartition(orders(7))),
@@ -195,9 +195,9 @@ mod tests {
             (Target::FollowerOf(orders(2)), TargetError::NoFollower(orders(2))),
         ];
         for (target, error) in rows {
-            assert_eq!(resolved(&target, &sight()), Err(error));
+            assert_eq!(resolved(&target, &snapshot()), Err(error));
         }
-        let blind = Sight { nodes: ids(&[1]), ..Sight::default() };
+        let empty = Sight { nodes: ids(&[1]), ..Sight::default() };
         let rows = [
             (Target::LeaderOf(orders(0)), TargetError::NobodyAnswered("orders/0".to_owned())),
             (Target::Controller, TargetError::NoController),
@@ -205,7 +205,7 @@ mod tests {
             (Target::All, TargetError::NobodyRuns),
         ];
         for (target, error) in rows {
-            assert_eq!(resolved(&target, &blind), Err(error));
+            assert_eq!(resolved(&target, &empty), Err(error));
         }
     }
 
@@ -213,7 +213,7 @@ mod tests {
     fn random_takes_only_running_brokers_and_repeats_with_its_seed() {
         let draw = |seed| {
             let mut rng = ChaCha12Rng::seed_from_u64(seed);
-            (0..32).map(|_| nodes_of(&Target::Random, &sight(), &mut rng).unwrap()[0].id.0).collect::<Vec<_>>()
+            (0..32).map(|_| nodes_of(&Target::Random, &snapshot(), &mut rng).unwrap()[0].id.0).collect::<Vec<_>>()
         };
         assert_eq!(draw(7), draw(7));
         assert_ne!(draw(7), draw(8));
@@ -221,12 +221,12 @@ mod tests {
     }
 
     #[test]
-    fn a_resolved_node_tells_what_it_was() {
+    fn a_resolved_node_has_its_roles() {
         let mut rng = ChaCha12Rng::seed_from_u64(7);
-        let node = nodes_of(&Target::Node(BrokerId(3)), &sight(), &mut rng).unwrap()[0];
+        let node = nodes_of(&Target::Node(BrokerId(3)), &snapshot(), &mut rng).unwrap()[0];
         assert_eq!(node, ResolvedNode { id: BrokerId(3), was_controller: Some(false), led: Some(2) });
-        let blind = Sight { nodes: ids(&[3]), ..Sight::default() };
-        let node = nodes_of(&Target::Node(BrokerId(3)), &blind, &mut rng).unwrap()[0];
+        let empty = Sight { nodes: ids(&[3]), ..Sight::default() };
+        let node = nodes_of(&Target::Node(BrokerId(3)), &empty, &mut rng).unwrap()[0];
         assert_eq!(node, ResolvedNode { id: BrokerId(3), was_controller: None, led: None });
     }
 }

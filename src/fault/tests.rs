@@ -39,12 +39,12 @@ impl Log {
 
     /// The detail of a step's `Observed` event.
     fn detail(&self, number: u32) -> String {
-        let told = self.0.lock().unwrap();
-        let seen = told.iter().find_map(|event| match event {
+        let events = self.0.lock().unwrap();
+        let found = events.iter().find_map(|event| match event {
             StepEvent::Observed { step, detail, .. } if step.0 == number => Some(detail.clone()),
             _ => None,
         });
-        seen.unwrap_or_default()
+        found.unwrap_or_default()
     }
 
     /// The first node that a step targeted.
@@ -92,7 +92,7 @@ fn spec(name: &str, partitions: u32) -> TopicSpec {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_kill_tells_whom_it_hit_and_is_seen_when_the_listener_is_silent() {
+async fn a_kill_reports_its_node_and_is_confirmed_when_the_listener_stops_responding() {
     let cluster = Arc::new(FakeCluster::start(3).await);
     cluster.topic("orders", &[&[1, 2], &[2, 3], &[1, 3]]);
     let run = run(&cluster, [Action::Kill { target: Target::LeaderOf(orders(0)) }]).await;
@@ -141,22 +141,22 @@ async fn a_rolling_restart_goes_through_every_node() {
 #[tokio::test(start_paused = true)]
 async fn a_topic_is_observed_when_every_running_broker_shows_it() {
     let cluster = Arc::new(FakeCluster::start(2).await);
-    cluster.state.lock().unwrap().blind.insert(2);
-    let seeing = async {
+    cluster.state.lock().unwrap().without_topics.insert(2);
+    let reveal = async {
         tokio::time::sleep(Duration::from_millis(150)).await;
-        cluster.state.lock().unwrap().blind.clear();
+        cluster.state.lock().unwrap().without_topics.clear();
     };
     let grow = Action::AddPartitions { topic: "orders".into(), to: 6 };
-    let (run, ()) = tokio::join!(run(&cluster, [Action::CreateTopic { topic: spec("orders", 3) }, grow]), seeing);
+    let (run, ()) = tokio::join!(run(&cluster, [Action::CreateTopic { topic: spec("orders", 3) }, grow]), reveal);
     assert_eq!(run.summary.failed, []);
     let [_, acknowledged, observed] = run.log.times(1);
     assert!(observed.unwrap().since(acknowledged.unwrap()) >= Duration::from_millis(50), "broker 2 did not show it before");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_step_that_nobody_can_see_is_not_done() {
+async fn a_step_that_a_broker_never_shows_is_not_observed() {
     let cluster = Arc::new(FakeCluster::start(2).await);
-    cluster.state.lock().unwrap().blind.insert(2);
+    cluster.state.lock().unwrap().without_topics.insert(2);
     let create = Action::CreateTopic { topic: spec("orders", 3) };
     let run = run_observing(&cluster, [create], Duration::from_millis(300)).await;
     assert_eq!(run.only_failure(), Outcome::NotObserved("broker 2: does not show topic orders".to_owned()));
@@ -182,7 +182,7 @@ async fn a_step_that_would_change_nothing_is_a_no_op_and_stops_the_plan() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn growing_a_topic_that_does_not_exist_is_no_no_op_but_a_failure() {
+async fn adding_partitions_to_a_missing_topic_fails() {
     let cluster = Arc::new(FakeCluster::start(1).await);
     let run = run(&cluster, [Action::AddPartitions { topic: "orders".into(), to: 2 }]).await;
     assert_eq!(run.only_failure(), Outcome::Failed("topic orders: UNKNOWN_TOPIC_OR_PARTITION (3)".to_owned()));
@@ -197,7 +197,7 @@ async fn a_target_that_does_not_exist_fails_under_a_number() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_condition_that_does_not_come_fails_with_what_is_missing() {
+async fn a_wait_that_times_out_names_the_unmet_condition() {
     let cluster = Arc::new(FakeCluster::start(2).await);
     cluster.topic("orders", &[&[1, 2]]);
     cluster.state.lock().unwrap().out_of_sync.insert(2);
@@ -224,27 +224,27 @@ async fn a_link_that_is_cut_stays_so_and_is_healed_by_its_guard() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_link_with_a_time_is_cut_and_mended_between_the_same_two_nodes() {
+async fn a_temporary_link_fault_is_repaired_between_the_same_two_nodes() {
     let cluster = Arc::new(FakeCluster::start(2).await);
     cluster.topic("orders", &[&[2, 1]]);
     let lasts = Duration::from_millis(40);
     let run = run(&cluster, [link(Target::LeaderOf(orders(0)), Target::Controller, LinkAct::Cut, Some(lasts))]).await;
     assert_eq!(run.summary.failed, []);
     assert_eq!(cluster.calls(), ["cut 2 -> 1", "mend 2 -> 1"]);
-    let [[_, cut, _], [mended, ..]] = [run.log.times(2), run.log.times(3)];
-    assert!(mended.unwrap().since(cut.unwrap()) >= lasts);
+    let [[_, cut, _], [restored, ..]] = [run.log.times(2), run.log.times(3)];
+    assert!(restored.unwrap().since(cut.unwrap()) >= lasts);
     assert_eq!(run.guards.in_force(), []);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_link_that_is_so_already_is_a_no_op_and_a_link_to_itself_fails() {
+async fn an_unchanged_link_is_a_no_op_and_a_link_to_itself_fails() {
     let cut = || link(node(2), node(1), LinkAct::Cut, None);
     let cluster = Arc::new(FakeCluster::start(2).await);
     let twice = run(&cluster, [cut(), cut()]).await;
     assert_eq!(twice.only_failure(), Outcome::NoOp("node 2 is already cut off from node 1".to_owned()));
     let cluster = Arc::new(FakeCluster::start(2).await);
-    let mend = run(&cluster, [link(node(2), node(1), LinkAct::Mend, None)]).await;
-    assert_eq!(mend.only_failure(), Outcome::NoOp("node 2 can already reach node 1".to_owned()));
+    let restore = run(&cluster, [link(node(2), node(1), LinkAct::Mend, None)]).await;
+    assert_eq!(restore.only_failure(), Outcome::NoOp("node 2 can already reach node 1".to_owned()));
     let itself = run(&cluster, [link(node(1), Target::Controller, LinkAct::Cut, None)]).await;
     assert_eq!(itself.only_failure(), Outcome::Failed("node 1 has no link to itself".to_owned()));
 }
@@ -254,7 +254,7 @@ fn client_link(to: Target, group: Option<&str>, fault: ClientFault, lasts: Optio
 }
 
 #[tokio::test(start_paused = true)]
-async fn links_from_clients_are_hurt_seen_and_healed() {
+async fn client_link_faults_are_injected_confirmed_and_undone() {
     let (cluster, relay) = FakeCluster::start(2).await.with_relay();
     let delay = Duration::from_millis(30);
     let slow = ClientFault::Slow(Pace { delay, ..Pace::default() });
@@ -281,7 +281,7 @@ async fn links_from_clients_are_hurt_seen_and_healed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_link_from_clients_that_is_so_already_is_a_no_op() {
+async fn an_unchanged_client_link_is_a_no_op() {
     let (cluster, _relay) = FakeCluster::start(2).await.with_relay();
     let run = run(&cluster, [client_link(Target::All, None, ClientFault::None, None)]).await;
     assert_eq!(run.only_failure(), Outcome::NoOp("the links between these clients and broker 1, 2 are already in this state".to_owned()));
@@ -300,7 +300,7 @@ async fn all_nodes_are_hit_at_once_as_parts_of_a_group() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_off_the_network_is_asked_by_nobody_until_it_is_back() {
+async fn a_disconnected_node_is_not_queried_until_it_reconnects() {
     let cluster = Arc::new(FakeCluster::start(3).await);
     cluster.topic("orders", &[&[1, 2]]);
     let disconnect = || Action::Disconnect { target: Target::LeaderOf(orders(0)) };
@@ -333,8 +333,8 @@ async fn a_broker_that_joins_is_expected_from_then_on() {
     let cluster = Arc::new(FakeCluster::start_slow(2, Duration::from_millis(100)).await.with_joiner().await);
     cluster.topic("orders", &[&[1, 2]]);
     let wait = |until| Action::Wait { until, within: Duration::from_secs(5) };
-    let until_seen = wait(Condition::Elapsed(Duration::from_secs(1)));
-    let run = run(&cluster, [wait(Condition::IsrFull), Action::AddBroker, until_seen, Action::Pause { target: Target::All }]).await;
+    let until_observed = wait(Condition::Elapsed(Duration::from_secs(1)));
+    let run = run(&cluster, [wait(Condition::IsrFull), Action::AddBroker, until_observed, Action::Pause { target: Target::All }]).await;
     assert_eq!(run.summary.failed, []);
     let mut calls = cluster.calls();
     calls[1..].sort();
@@ -345,7 +345,7 @@ async fn a_broker_that_joins_is_expected_from_then_on() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_is_on_its_network_cannot_be_brought_back() {
+async fn connecting_a_connected_node_is_a_no_op() {
     let cluster = Arc::new(FakeCluster::start(1).await);
     let run = run(&cluster, [Action::Connect { target: node(1) }]).await;
     assert_eq!(run.only_failure(), Outcome::NoOp("node 1 is already connected".to_owned()));
@@ -365,14 +365,14 @@ async fn a_run_that_is_cut_off_leaves_guards_that_heal_in_reverse_order() {
         step(Action::Pause { target: node(1) }),
         step(Action::Wait { until: Condition::Elapsed(Duration::from_secs(60)), within: Duration::from_secs(60) }),
     ];
-    let hurt = async {
+    let faulted = async {
         while guards.in_force().len() < 3 {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
     tokio::select! {
         _ = runner.run(&steps, clock.now()) => panic!("the wait is long"),
-        () = hurt => {}
+        () = faulted => {}
     }
     assert!(guards.heal_all(&*cluster, &Clock::real(), false).await.is_empty());
     assert_eq!(cluster.calls()[3..], ["unpause 1", "unpause 2"], "a node that is down stays down unless asked for");
@@ -401,29 +401,29 @@ async fn leaders_are_elected_where_it_is_needed_and_shown_by_every_broker() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_move_is_seen_when_it_is_over() {
+async fn a_reassignment_is_confirmed_when_it_completes() {
     let cluster = Arc::new(FakeCluster::start(3).await);
     cluster.topic("orders", &[&[1, 2], &[2, 1]]);
-    cluster.state.lock().unwrap().moves_take = 3;
+    cluster.state.lock().unwrap().reassignment_polls = 3;
     let reassign = |to| Action::Reassign { topic: "orders".into(), to, within: Duration::from_secs(5) };
     let to_three = Reassignment::One(PartitionIndex(1), vec![BrokerId(3), BrokerId(1)]);
     let over_all = Reassignment::Over(vec![]);
-    let seen = Action::Wait { until: Condition::Elapsed(Duration::from_secs(1)), within: Duration::from_secs(1) };
-    let run = run(&cluster, [reassign(to_three), seen.clone(), reassign(over_all.clone()), seen, reassign(over_all)]).await;
+    let found = Action::Wait { until: Condition::Elapsed(Duration::from_secs(1)), within: Duration::from_secs(1) };
+    let run = run(&cluster, [reassign(to_three), found.clone(), reassign(over_all.clone()), found, reassign(over_all)]).await;
     assert_eq!(cluster.state.lock().unwrap().topics["orders"], [[1, 2], [2, 3]]);
-    assert_eq!(cluster.state.lock().unwrap().moving[&("orders".to_owned(), 1)], 0, "it was waited for");
+    assert_eq!(cluster.state.lock().unwrap().reassigning[&("orders".to_owned(), 1)], 0, "it was waited for");
     assert_eq!(run.only_failure(), Outcome::NoOp("every selected partition already has the requested replicas".to_owned()));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_topic_comes_back_as_another_one_with_what_it_had() {
+async fn a_recreated_topic_has_a_new_id_and_keeps_its_settings() {
     let cluster = Arc::new(FakeCluster::start(2).await);
     let mut spec = spec("orders", 3);
     spec.config.insert("retention.ms".to_owned(), "5".to_owned());
     let recreate = |shape| Action::RecreateTopic { topic: "orders".into(), shape };
     let smaller = Reshape { partitions: Some(1), config: Some([].into()), ..Reshape::default() };
     // The first recreation gets TOPIC_ALREADY_EXISTS (36) once and must retry.
-    cluster.state.lock().unwrap().refusals.extend([0, 36, 0]);
+    cluster.state.lock().unwrap().errors.extend([0, 36, 0]);
     let run = run(&cluster, [Action::CreateTopic { topic: spec }, recreate(Reshape::default()), recreate(smaller)]).await;
     assert_eq!(run.summary.failed, []);
     let id = |number: u128| uuid::Uuid::from_u128(number);
@@ -438,16 +438,16 @@ async fn a_broker_that_lags_does_not_take_a_topics_properties_away() {
     let cluster = Arc::new(FakeCluster::start(2).await);
     let mut spec = spec("orders", 3);
     spec.config.insert("retention.ms".to_owned(), "5".to_owned());
-    cluster.state.lock().unwrap().unheard.insert(1, 2);
+    cluster.state.lock().unwrap().stale_configs.insert(1, 2);
     let recreate = Action::RecreateTopic { topic: "orders".into(), shape: Reshape::default() };
     let run = run(&cluster, [Action::CreateTopic { topic: spec }, recreate]).await;
     assert_eq!(run.summary.failed, []);
     let state = cluster.state.lock().unwrap();
-    assert_eq!((state.unheard[&1], state.configs[&(2, "orders".to_owned())].len()), (0, 1));
+    assert_eq!((state.stale_configs[&1], state.configs[&(2, "orders".to_owned())].len()), (0, 1));
 }
 
 #[tokio::test(start_paused = true)]
-async fn properties_change_on_a_topic_and_on_brokers_and_brokers_get_them_back() {
+async fn topic_and_broker_properties_change_and_broker_properties_are_restored() {
     let cluster = Arc::new(FakeCluster::start(2).await);
     cluster.topic("orders", &[&[1, 2]]);
     let change = |name: &str, value: &str| PropertyChange { set: [(name.to_owned(), value.to_owned())].into(), unset: [].into() };

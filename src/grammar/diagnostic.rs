@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_problem_shows_its_place_and_its_hint() {
+    fn a_problem_shows_its_location_and_its_hint() {
         let text = "name = \"x\"\nseed = true\n";
         let problem = Problem::error(18..22, "`seed` is a whole number").label("found a boolean").hint("write `seed = 7`");
         let problems = Problems::new("p.toml", text, vec![problem]);

@@ -37,7 +37,7 @@ pub(crate) struct Key {
     /// The type of its value.
     pub(crate) kind: Kind,
     /// Whether it is required, and its default.
-    pub(crate) need: Need,
+    pub(crate) presence: Presence,
     /// An example in TOML.
     pub(crate) example: &'static str,
     /// Its description.
@@ -46,7 +46,7 @@ pub(crate) struct Key {
 
 /// Whether a key is required.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Need {
+pub(crate) enum Presence {
     Required,
     /// Has no default, or one that depends on other keys.
     Optional,
@@ -160,8 +160,8 @@ impl Table {
 }
 
 /// Shorthand for declaring a `Key`.
-pub(crate) const fn key(name: &'static str, kind: Kind, need: Need, example: &'static str, about: &'static str) -> Key {
-    Key { name, kind, need, example, about }
+pub(crate) const fn key(name: &'static str, kind: Kind, presence: Presence, example: &'static str, about: &'static str) -> Key {
+    Key { name, kind, presence, example, about }
 }
 
 /// Shorthand for declaring a table of arguments.
@@ -204,17 +204,17 @@ pub(crate) const NODE_ID: Kind = Kind::Integer { min: 0, max: i32::MAX as u64 };
 /// The `config-file` key that accompanies a `config` table.
 pub(crate) const fn config_file(example: &'static str) -> Key {
     let about = "Java properties file, relative to the plan. `config` overrides it, and its secrets are not read.";
-    key("config-file", PATH, Need::Optional, example, about)
+    key("config-file", PATH, Presence::Optional, example, about)
 }
 pub(crate) const KAFKA_VERSION: Kind = Kind::Text { what: "a version in quotes", pattern: r"^[0-9]+\.[0-9]+(\.[0-9]+)?$" };
 /// The `image` key that accompanies a `kafka` key.
 pub(crate) const KAFKA_IMAGE: Key = key(
     "image",
     Kind::Text { what: "an image name in quotes", pattern: "^[A-Za-z0-9][A-Za-z0-9._/:@-]*$" },
-    Need::Optional,
+    Presence::Optional,
     "image = \"example/kafka:4.3.0\"",
     "Image of that version, derived from apache/kafka. Requires `--allow-exec`. Default: apache/kafka.",
 );
 pub(crate) const PATH: Kind = Kind::Text { what: "a path in quotes", pattern: "" };
 /// The key that names an existing topic.
-pub(crate) const TOPIC: Key = key("topic", TOPIC_NAME, Need::Required, "topic = \"orders\"", "Topic name.");
+pub(crate) const TOPIC: Key = key("topic", TOPIC_NAME, Presence::Required, "topic = \"orders\"", "Topic name.");

@@ -87,7 +87,7 @@ impl Profile {
     }
 
     /// A longer recovery is suspect. A member notices a rebalance by its next heartbeat, and proves its progress by its next commit.
-    pub(super) fn patience(&self) -> Duration {
+    pub(super) fn recovery_limit(&self) -> Duration {
         let of_group = self.interval("Heartbeat").max(self.interval("OffsetCommit") * 3 / 2);
         Duration::from_secs(5) + if self.uses_group { of_group } else { Duration::ZERO }
     }

@@ -135,7 +135,7 @@ impl fmt::Display for Fault {
 
 /// A fault in a trial, with the position of the catalog entry that it comes from.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Part {
+pub(crate) struct TrialFault {
     pub(super) entry: usize,
     pub(super) fault: Fault,
 }
@@ -153,7 +153,7 @@ pub(super) enum Purpose {
 pub(crate) struct Trial {
     pub(crate) number: u32,
     pub(super) purpose: Purpose,
-    pub(super) parts: Vec<Part>,
+    pub(super) parts: Vec<TrialFault>,
     /// How long the application may take to recover. `None`: as long as in any run.
     pub(crate) grace: Option<Duration>,
     /// How long the run waits for a rule to fire.
@@ -200,7 +200,7 @@ impl Trial {
     /// The `[[rule]]` and `[[step]]` tables.
     pub(crate) fn tables(&self) -> String {
         let mut text = String::new();
-        for (part, Part { fault, .. }) in self.parts.iter().enumerate() {
+        for (part, TrialFault { fault, .. }) in self.parts.iter().enumerate() {
             for (at, injection) in fault.0.iter().enumerate() {
                 text += &match injection {
                     Injection::Request(request) => self.rule_table(part, at, request),

@@ -21,4 +21,4 @@ pub(crate) use self::evidence::Message;
 pub(crate) use self::fault::Trial;
 pub(crate) use self::outcome::Outcome;
 pub(crate) use self::search::{Budget, Search, Settings};
-pub(crate) use self::summary::{Cell, CellResult, Finding, Summary};
+pub(crate) use self::summary::{FaultCoverage, FaultResult, Finding, Summary};

@@ -6,14 +6,14 @@ use serde::{Deserialize, Serialize};
 
 use super::catalog::Profile;
 use super::evidence::Evidence;
-use super::fault::{Fault, Injection, Part, Trial, rule_name};
-use crate::analyze::apps::model::{App, Bug, BugKind, Hang};
+use super::fault::{Fault, Injection, Trial, TrialFault, rule_name};
+use crate::analyze::apps::model::{App, AppHang, Bug, BugKind};
 use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::incident::model::Diagnosis;
 use crate::record::apps::{Exchange, Point, Symptom as Stall};
 
 /// With one of these reasons, the trial was not the planned experiment.
-const VOIDING: [&str; 8] = [
+const INVALIDATING: [&str; 8] = [
     "interrupted",
     "incomplete_recording",
     "events_lost",
@@ -43,7 +43,7 @@ const PROMPT_US: i64 = 200_000;
 /// In the order in which one explains another. The names are an interface: `hunt.json` holds them in `symptom`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Kind {
+pub(crate) enum SymptomKind {
     Crash,
     Hang,
     Loss,
@@ -56,7 +56,7 @@ pub(crate) enum Kind {
     ClientBug,
 }
 
-impl Kind {
+impl SymptomKind {
     /// The application may only be slow, so the symptom counts only after the full wait of an ordinary run.
     pub(super) fn needs_full_wait(self) -> bool {
         matches!(self, Self::Hang | Self::FailedSends | Self::RequestLoop | Self::BrokenGuarantee | Self::CheckFailed)
@@ -75,7 +75,7 @@ impl Kind {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Symptom {
-    pub(super) kind: Kind,
+    pub(super) kind: SymptomKind,
     /// A few words. Equal words and an equal API mean one cause.
     pub(super) title: String,
     /// As the run reports it.
@@ -86,7 +86,7 @@ pub(crate) struct Symptom {
 /// The injections of one part that fired.
 #[derive(Clone, Debug)]
 pub(super) struct Fired {
-    pub(super) part: Part,
+    pub(super) part: TrialFault,
     pub(super) is_complete: bool,
     pub(super) times: u64,
     pub(super) last_ms: i64,
@@ -103,7 +103,7 @@ pub(crate) struct Outcome {
     /// By the part from which the application was recovering.
     pub(super) points: Vec<(usize, Point)>,
     /// Why the trial proves nothing.
-    pub(super) doubt: Option<String>,
+    pub(super) inconclusive: Option<String>,
     /// How long the run waited for the application's recovery.
     pub(super) waited: Duration,
     /// The reasons for which a run without faults is not healthy, and their verdict.
@@ -123,15 +123,15 @@ impl Outcome {
         let problems = reasons.iter().filter(|(code, _)| !HARMLESS.contains(code)).map(|(_, text)| text.clone()).collect();
         let is_failure = matches!(findings.verdict, Verdict::Fail | Verdict::Hang);
         let Some(app) = diagnosis.apps.iter().find(|app| app.is_process()) else {
-            return Self { doubt: Some("the application did not start".to_owned()), problems, is_failure, ..Self::default() };
+            return Self { inconclusive: Some("the application did not start".to_owned()), problems, is_failure, ..Self::default() };
         };
         let mut symptoms = symptoms(app, &reasons);
         symptoms.iter_mut().for_each(|symptom| symptom.detail = symptom.detail.replace(namespace, ""));
-        let is_only_slow = !symptoms.is_empty() && symptoms.iter().all(|symptom| symptom.kind == Kind::Hang);
+        let is_only_slow = !symptoms.is_empty() && symptoms.iter().all(|symptom| symptom.kind == SymptomKind::Hang);
         let exchanges = app.trace.exchanges.iter().map(|exchange| &exchange.what);
         let is_starved = findings.generator.standstill_max_us > STARVED_US || (is_only_slow && are_brokers_starved(exchanges));
-        let doubt = reason(&VOIDING)
-            .filter(|_| !app.has_crashed() || reason(&VOIDING[..VOIDING.len() - 1]).is_some())
+        let inconclusive = reason(&INVALIDATING)
+            .filter(|_| !app.has_crashed() || reason(&INVALIDATING[..INVALIDATING.len() - 1]).is_some())
             .or_else(|| is_starved.then(|| "the machine was overloaded".to_owned()))
             .or_else(|| reason(&INCONCLUSIVE).filter(|_| symptoms.is_empty()));
         let last_firing = app.trace.firings.last().map(|firing| firing.at_ms);
@@ -141,7 +141,7 @@ impl Outcome {
             symptoms,
             is_interrupted: last_firing > app.trace.recoveries_ms.last().copied(),
             points: app.trace.points.iter().filter_map(|point| Some((part_of(point.after.as_deref()?)?, point.clone()))).collect(),
-            doubt,
+            inconclusive,
             waited: Duration::from_millis(app.work.as_ref().map_or(0, |work| work.grace_ms.unsigned_abs())),
             problems,
             is_failure,
@@ -151,8 +151,8 @@ impl Outcome {
     }
 
     /// Whether the trial's files are worth keeping.
-    pub(crate) fn is_remarkable(&self) -> bool {
-        !self.symptoms.is_empty() || self.doubt.is_some()
+    pub(crate) fn is_worth_keeping(&self) -> bool {
+        !self.symptoms.is_empty() || self.inconclusive.is_some()
     }
 }
 
@@ -164,7 +164,7 @@ pub(super) fn are_brokers_starved<'a>(exchanges: impl Iterator<Item = &'a Exchan
 
 fn fired(trial: &Trial, app: &App, has_symptoms: bool) -> Vec<Fired> {
     let mut all = Vec::new();
-    for (position, Part { entry, fault }) in trial.parts.iter().enumerate() {
+    for (position, TrialFault { entry, fault }) in trial.parts.iter().enumerate() {
         let firings = |at| app.trace.firings.iter().filter(move |firing| firing.what.rule == rule_name(position, at));
         let has_fired = |at: &usize| match fault.0[*at] {
             Injection::Request(_) => firings(*at).next().is_some(),
@@ -175,7 +175,7 @@ fn fired(trial: &Trial, app: &App, has_symptoms: bool) -> Vec<Fired> {
         let count = (0..fault.0.len()).take_while(has_fired).count();
         if count > 0 {
             all.push(Fired {
-                part: Part { entry: *entry, fault: Fault(fault.0[..count].to_vec()) },
+                part: TrialFault { entry: *entry, fault: Fault(fault.0[..count].to_vec()) },
                 is_complete: count == fault.0.len(),
                 times: firings(0).count() as u64,
                 last_ms: (0..count).flat_map(firings).map(|firing| firing.at_ms).max().unwrap_or(0),
@@ -191,30 +191,32 @@ fn symptoms(app: &App, reasons: &[(&str, String)]) -> Vec<Symptom> {
     let mut all = Vec::new();
     for (code, text) in reasons {
         let (kind, title) = match *code {
-            "app_crashed" => (Kind::Crash, "crashes"),
-            "app_exited" => (Kind::Crash, "exits with code 0 and leaves its work undone"),
-            "not_recovered" | "nothing_acknowledged" if app.stalls().is_empty() => (Kind::Hang, "does not recover"),
-            "records_lost" => (Kind::Loss, "loses acknowledged records"),
-            "records_skipped" => (Kind::Skipped, "skips records"),
-            "flow_broken" => (Kind::BrokenGuarantee, "breaks the guarantee of a flow"),
-            "check_failed" => (Kind::CheckFailed, "fails a check"),
+            "app_crashed" => (SymptomKind::Crash, "crashes"),
+            "app_exited" => (SymptomKind::Crash, "exits with code 0 and leaves its work undone"),
+            "not_recovered" | "nothing_acknowledged" if app.stalls().is_empty() => (SymptomKind::Hang, "does not recover"),
+            "records_lost" => (SymptomKind::Loss, "loses acknowledged records"),
+            "records_skipped" => (SymptomKind::Skipped, "skips records"),
+            "flow_broken" => (SymptomKind::BrokenGuarantee, "breaks the guarantee of a flow"),
+            "check_failed" => (SymptomKind::CheckFailed, "fails a check"),
             _ => continue,
         };
-        let exit = app.exits.iter().find(|exit| !exit.what.exit.is_planned).filter(|_| kind == Kind::Crash);
+        let exit = app.exits.iter().find(|exit| !exit.what.exit.is_planned).filter(|_| kind == SymptomKind::Crash);
         all.push(symptom(kind, title, text.clone(), exit.map(|exit| exit.at_ms)));
     }
-    all.extend(app.stalls().iter().map(|stall| symptom(Kind::Hang, stall_title(stall), stall.describe(&app.name), Some(stall.start_ms))));
+    all.extend(
+        app.stalls().iter().map(|stall| symptom(SymptomKind::Hang, stall_title(stall), stall.describe(&app.name), Some(stall.start_ms))),
+    );
     for Bug { bug, at_ms, evidence } in &app.bugs {
         let (kind, title) = match bug {
-            BugKind::OffsetJump => (Kind::Skipped, "skips records"),
-            BugKind::NoRetry => (Kind::FailedSends, "drops records without a retry"),
-            BugKind::FetchAfterCommit => (Kind::Repeated, "gets records twice in a clean rebalance"),
-            BugKind::CommitRewind => (Kind::Repeated, "moves its committed offset back"),
-            BugKind::RequestLoop => (Kind::RequestLoop, "repeats a request without progress"),
-            BugKind::MetadataStorm | BugKind::EndlessRefresh => (Kind::RequestLoop, "floods the brokers with Metadata requests"),
-            BugKind::NoReconnectBackoff => (Kind::RequestLoop, "reconnects without a backoff"),
-            BugKind::WrongLeader | BugKind::NoRefresh | BugKind::NoRebootstrap => (Kind::ClientBug, "does not follow the cluster"),
-            BugKind::EvictionLoop => (Kind::ClientBug, "keeps losing its place in the group"),
+            BugKind::OffsetJump => (SymptomKind::Skipped, "skips records"),
+            BugKind::NoRetry => (SymptomKind::FailedSends, "drops records without a retry"),
+            BugKind::FetchAfterCommit => (SymptomKind::Repeated, "gets records twice in a clean rebalance"),
+            BugKind::CommitRewind => (SymptomKind::Repeated, "moves its committed offset back"),
+            BugKind::RequestLoop => (SymptomKind::RequestLoop, "repeats a request without progress"),
+            BugKind::MetadataStorm | BugKind::EndlessRefresh => (SymptomKind::RequestLoop, "floods the brokers with Metadata requests"),
+            BugKind::NoReconnectBackoff => (SymptomKind::RequestLoop, "reconnects without a backoff"),
+            BugKind::WrongLeader | BugKind::NoRefresh | BugKind::NoRebootstrap => (SymptomKind::ClientBug, "does not follow the cluster"),
+            BugKind::EvictionLoop => (SymptomKind::ClientBug, "keeps losing its place in the group"),
         };
         // These times are rounded down to a second.
         all.push(symptom(kind, title, evidence.trim_end_matches('.').to_owned(), Some(at_ms + 999)));
@@ -223,7 +225,7 @@ fn symptoms(app: &App, reasons: &[(&str, String)]) -> Vec<Symptom> {
     all
 }
 
-fn stall_title(stall: &Hang) -> &'static str {
+fn stall_title(stall: &AppHang) -> &'static str {
     match stall.symptom {
         Stall::NeverFetched | Stall::FetchesNothing | Stall::FetchesStopped => "stops reading",
         Stall::CommitsStopped => "stops committing",

@@ -8,9 +8,9 @@ use rand_chacha::ChaCha12Rng;
 use serde::{Deserialize, Serialize};
 
 use super::catalog::{Profile, Ranked};
-use super::fault::{Fault, Injection, Part, Purpose, Trial};
-use super::outcome::{Fired, Kind, Outcome, Symptom};
-use super::suspect::{REPEATS_MAX, REPEATS_MIN, Stage, Suspect};
+use super::fault::{Fault, Injection, Purpose, Trial, TrialFault};
+use super::outcome::{Fired, Outcome, Symptom, SymptomKind};
+use super::suspect::{REPEATS_MAX, REPEATS_MIN, Suspect, SuspectStage};
 use crate::model::RuleAction;
 
 /// One process gets faults one after another, each after its recovery from the last, for about this long.
@@ -27,7 +27,7 @@ const EXCLUSIVE_RANKS: u32 = 3;
 const MISSES_MAX: u32 = 2;
 
 /// A hunt is given up after so many trials in a row that proved nothing.
-const DOUBTS_MAX: u32 = 5;
+const INCONCLUSIVE_MAX: u32 = 5;
 
 /// The time to keep for each suspect: the full wait, and two repeats.
 const CONFIRMATION: Duration = Duration::from_secs(80);
@@ -65,7 +65,7 @@ pub(super) enum Status {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Entry {
+pub(super) struct CatalogEntry {
     pub(super) fault: Fault,
     /// The rank, and a seeded number that orders equal ranks.
     order: (u32, u32),
@@ -81,11 +81,11 @@ pub(crate) struct Search {
     /// Why the hunt cannot go on, and whether that is a failure of the application.
     #[serde(skip)]
     pub(super) obstacle: Option<(Vec<String>, bool)>,
-    pub(super) entries: Vec<Entry>,
+    pub(super) entries: Vec<CatalogEntry>,
     aims: BTreeSet<String>,
     pub(super) suspects: Vec<Suspect>,
     /// The symptoms of each run without a fault.
-    pub(super) controls: Vec<Vec<Kind>>,
+    pub(super) controls: Vec<Vec<SymptomKind>>,
     started: u32,
     pub(super) trials: u32,
     #[serde(skip)]
@@ -105,10 +105,11 @@ impl Search {
     /// Whether every position in a stored state exists.
     pub(crate) fn is_consistent(&self) -> bool {
         let is_known = |at: usize| at < self.suspects.len();
-        let is_valid_entry = |entry: &Entry| !entry.fault.0.is_empty() && !matches!(entry.status, Status::Suspect(at) if !is_known(at));
+        let is_valid_entry =
+            |entry: &CatalogEntry| !entry.fault.0.is_empty() && !matches!(entry.status, Status::Suspect(at) if !is_known(at));
         let is_valid = |suspect: &Suspect| {
-            let is_open = |at: usize| is_known(at) && !matches!(self.suspects[at].stage, Stage::Merged(_));
-            suspect.fits(self.entries.len()) && !matches!(suspect.stage, Stage::Merged(at) if !is_open(at))
+            let is_open = |at: usize| is_known(at) && !matches!(self.suspects[at].stage, SuspectStage::Merged(_));
+            suspect.fits(self.entries.len()) && !matches!(suspect.stage, SuspectStage::Merged(at) if !is_open(at))
         };
         self.entries.iter().all(is_valid_entry) && self.suspects.iter().all(is_valid)
     }
@@ -129,77 +130,77 @@ impl Search {
         Some(trial)
     }
 
-    pub(super) fn trial(&self, purpose: Purpose, parts: Vec<Part>, is_full_wait: bool) -> Trial {
+    pub(super) fn trial(&self, purpose: Purpose, parts: Vec<TrialFault>, is_full_wait: bool) -> Trial {
         let intervals =
             parts.iter().flat_map(|part| part.fault.requests()).filter_map(|one| Some(self.profile.as_ref()?.interval(&one.api)));
         // A request can come just while the application recovers from another fault.
         let within = intervals.max().unwrap_or_default() + Duration::from_secs(2);
-        let grace = (!is_full_wait).then(|| self.patience(&parts));
+        let grace = (!is_full_wait).then(|| self.recovery_limit(&parts));
         Trial { number: 0, purpose, parts, grace, within }
     }
 
-    fn patience(&self, parts: &[Part]) -> Duration {
+    fn recovery_limit(&self, parts: &[TrialFault]) -> Duration {
         let failover = if parts.iter().any(|part| part.fault.kills_broker()) { FAILOVER } else { Duration::ZERO };
-        self.profile.as_ref().map(Profile::patience).unwrap_or_default() + failover
+        self.profile.as_ref().map(Profile::recovery_limit).unwrap_or_default() + failover
     }
 
     /// One at a time, confirming gets no more time than searching, so that a few slow recoveries cannot use up the hunt.
-    fn choose(&self, Budget { total, remaining, is_parallel }: Budget) -> Option<(Purpose, Vec<Part>, bool)> {
+    fn choose(&self, Budget { total, remaining, is_parallel }: Budget) -> Option<(Purpose, Vec<TrialFault>, bool)> {
         let is_idle = |purpose| self.running.iter().all(|trial| trial.purpose != purpose);
         let in_stage = |stage| (0..self.suspects.len()).filter(move |at| self.suspects[*at].stage == stage);
         let investigate = |at: usize| {
             let (parts, is_full_wait) = self.suspects[at].next();
             is_idle(Purpose::Suspect(at)).then_some((Purpose::Suspect(at), parts, is_full_wait))
         };
-        let has_findings = in_stage(Stage::Reproduced).next().is_some();
+        let has_findings = in_stage(SuspectStage::Reproduced).next().is_some();
         let controls = self.controls.len() + self.running.iter().filter(|trial| trial.purpose == Purpose::Control).count();
         let control = |wanted: u32| (has_findings && controls < wanted as usize).then(|| (Purpose::Control, Vec::new(), false));
-        let confirm = || control(REPEATS_MIN).or_else(|| in_stage(Stage::Confirming).find_map(investigate));
-        let reserved = CONFIRMATION * in_stage(Stage::Confirming).count() as u32 + total / RESERVE_SHARE;
+        let confirm = || control(REPEATS_MIN).or_else(|| in_stage(SuspectStage::Confirming).find_map(investigate));
+        let reserved = CONFIRMATION * in_stage(SuspectStage::Confirming).count() as u32 + total / RESERVE_SHARE;
         let is_confirmation_due = is_parallel || self.confirmed_for <= self.searched_for || remaining <= reserved;
         let search = || Some((Purpose::Search, self.next_faults(is_parallel), false)).filter(|(_, parts, _)| !parts.is_empty());
         let repeat = || {
-            let mut open: Vec<usize> = in_stage(Stage::Reproduced).filter(|at| self.suspects[*at].repeats < REPEATS_MAX).collect();
+            let mut open: Vec<usize> = in_stage(SuspectStage::Reproduced).filter(|at| self.suspects[*at].repeats < REPEATS_MAX).collect();
             open.sort_by_key(|at| self.suspects[*at].repeats);
             let fewest = open.first().map_or(REPEATS_MAX, |at| self.suspects[*at].repeats);
             control(fewest).or_else(|| open.into_iter().find_map(investigate))
         };
-        let doubt_recovery = || (0..self.suspects.len()).filter(|at| self.suspects[*at].may_hide_hang()).find_map(investigate);
-        in_stage(Stage::Isolating)
+        let recheck_recovery = || (0..self.suspects.len()).filter(|at| self.suspects[*at].may_hide_hang()).find_map(investigate);
+        in_stage(SuspectStage::Isolating)
             .find_map(investigate)
             .or_else(|| confirm().filter(|_| is_confirmation_due))
-            .or_else(|| doubt_recovery().filter(|_| is_parallel))
+            .or_else(|| recheck_recovery().filter(|_| is_parallel))
             .or_else(|| search().filter(|_| remaining > reserved))
             .or_else(confirm)
-            .or_else(doubt_recovery)
+            .or_else(recheck_recovery)
             .or_else(repeat)
     }
 
-    fn next_faults(&self, is_parallel: bool) -> Vec<Part> {
+    fn next_faults(&self, is_parallel: bool) -> Vec<TrialFault> {
         let Some(profile) = &self.profile else { return Vec::new() };
         let is_free = |at: &usize| self.running.iter().flat_map(|trial| &trial.parts).all(|part| part.entry != *at);
         let mut pending: Vec<usize> =
             (0..self.entries.len()).filter(|at| self.entries[*at].status == Status::Pending).filter(is_free).collect();
         pending.retain(|at| !self.has_known_problem(&self.entries[*at].fault));
         let order = |at: &usize| {
-            let Entry { fault, order: (rank, tiebreak), .. } = &self.entries[*at];
+            let CatalogEntry { fault, order: (rank, tiebreak), .. } = &self.entries[*at];
             (rank + if is_parallel && fault.kills_broker() && !self.settings.is_random { EXCLUSIVE_RANKS } else { 0 }, *tiebreak)
         };
         pending.sort_by_key(order);
         let first_rank = pending.first().map_or(0, |at| order(at).0);
-        let (mut parts, mut cost) = (Vec::<Part>::new(), Duration::ZERO);
+        let (mut parts, mut cost) = (Vec::<TrialFault>::new(), Duration::ZERO);
         for entry in pending.into_iter().take_while(|at| order(at).0 < first_rank + RANKS_PER_TRIAL) {
             let fault = self.entries[entry].fault.clone();
             // The proxy cannot tell when the application has recovered from these.
             let is_alone = fault.is_step() || fault.requests().any(|one| one.action == RuleAction::LoseRequest && one.delay_ms.is_none());
             if is_alone && parts.is_empty() {
-                return vec![Part { entry, fault }];
+                return vec![TrialFault { entry, fault }];
             }
             let is_first_start_taken = fault.needs_first_start() && parts.iter().any(|part| part.fault.needs_first_start());
             let fits = parts.is_empty() || (cost + profile.cost(&fault) <= TRIAL_COST_MAX && parts.len() < TRIAL_FAULTS_MAX);
             if fits && !is_alone && !is_first_start_taken {
                 cost += profile.cost(&fault);
-                parts.push(Part { entry, fault });
+                parts.push(TrialFault { entry, fault });
             }
         }
         // A fault that may stop the application goes last.
@@ -209,11 +210,13 @@ impl Search {
 
     fn has_known_problem(&self, fault: &Fault) -> bool {
         let explains = |suspect: &Suspect| {
-            let [Part { fault: known, .. }] = &suspect.best[..] else { return false };
+            let [TrialFault { fault: known, .. }] = &suspect.best[..] else { return false };
             match (suspect.stage, &known.with_times(1).0[..]) {
-                (Stage::Isolating | Stage::NotReproduced, _) => false,
+                (SuspectStage::Isolating | SuspectStage::NotReproduced, _) => false,
                 // A client that mishandles an error does so in every phase.
-                (Stage::Confirming | Stage::Reproduced | Stage::Merged(_), [Injection::Request(lone)]) if lone.error.is_some() => {
+                (SuspectStage::Confirming | SuspectStage::Reproduced | SuspectStage::Merged(_), [Injection::Request(lone)])
+                    if lone.error.is_some() =>
+                {
                     fault.requests().any(|one| (&one.api, &one.error, one.action) == (&lone.api, &lone.error, lone.action))
                 }
                 (_, [lone]) => fault.with_times(1).0.contains(lone),
@@ -232,10 +235,10 @@ impl Search {
     pub(crate) fn record(&mut self, trial: &Trial, outcome: &Outcome, took: Duration) -> Option<String> {
         self.cancel(trial);
         self.trials += 1;
-        let is_isolating = matches!(trial.purpose, Purpose::Suspect(at) if self.suspects[at].stage == Stage::Isolating);
+        let is_isolating = matches!(trial.purpose, Purpose::Suspect(at) if self.suspects[at].stage == SuspectStage::Isolating);
         *(if trial.purpose == Purpose::Search || is_isolating { &mut self.searched_for } else { &mut self.confirmed_for }) += took;
-        if let Some(why) = &outcome.doubt {
-            return Some(self.record_doubt(trial, why));
+        if let Some(reason) = &outcome.inconclusive {
+            return Some(self.record_inconclusive(trial, reason));
         }
         self.doubts = 0;
         match trial.purpose {
@@ -243,9 +246,9 @@ impl Search {
             Purpose::Control => self.record_control(trial, outcome),
             Purpose::Search => return self.record_search(trial, outcome),
             Purpose::Suspect(at) => {
-                let (before, patience) = (self.suspects[at].stage, self.patience(&trial.parts));
-                self.suspects[at].record(trial.number, outcome, patience);
-                return self.settle(at, before);
+                let (before, limit) = (self.suspects[at].stage, self.recovery_limit(&trial.parts));
+                self.suspects[at].record(trial.number, outcome, limit);
+                return self.on_stage_change(at, before);
             }
         }
         None
@@ -261,16 +264,16 @@ impl Search {
         self.controls.push(outcome.symptoms.iter().map(|symptom| symptom.kind).collect());
     }
 
-    fn record_doubt(&mut self, trial: &Trial, why: &str) -> String {
+    fn record_inconclusive(&mut self, trial: &Trial, reason: &str) -> String {
         self.doubts += 1;
-        if self.doubts >= DOUBTS_MAX {
-            self.obstacle = Some((vec![format!("{DOUBTS_MAX} trials in a row proved nothing, the last because {why}")], false));
+        if self.doubts >= INCONCLUSIVE_MAX {
+            self.obstacle = Some((vec![format!("{INCONCLUSIVE_MAX} trials in a row proved nothing, the last because {reason}")], false));
         }
         if trial.purpose == Purpose::Search {
             // Alone, a fault that spoils its trials is given up without taking others with it.
             trial.parts.iter().take(1).for_each(|part| self.miss(part.entry));
         }
-        format!("trial {} proves nothing: {why}", trial.number)
+        format!("trial {} proves nothing: {reason}", trial.number)
     }
 
     fn record_clean(&mut self, outcome: &Outcome) -> Option<String> {
@@ -297,7 +300,7 @@ impl Search {
                     (false, true) => (rank, 0),
                     (false, false) => (rank, random.next_u32()),
                 };
-                self.entries.push(Entry { fault, order, status: Status::Pending, misses: 0 });
+                self.entries.push(CatalogEntry { fault, order, status: Status::Pending, misses: 0 });
             }
         }
     }
@@ -317,9 +320,10 @@ impl Search {
             }
             // Without its recovery, the last fault has not held, and those behind it have not had their turn.
             let proven = &outcome.fired[..outcome.fired.len().saturating_sub(outcome.is_interrupted.into())];
-            self.hold(trial, outcome, proven);
+            self.mark_held(trial, outcome, proven);
             let unproven = trial.parts.iter().filter(|part| self.entries[part.entry].status == Status::Pending);
-            let is_blamed = |part: &&Part| !outcome.is_interrupted || outcome.fired.iter().any(|fired| fired.part.entry == part.entry);
+            let is_blamed =
+                |part: &&TrialFault| !outcome.is_interrupted || outcome.fired.iter().any(|fired| fired.part.entry == part.entry);
             Vec::from_iter(unproven.filter(is_blamed)).into_iter().for_each(|part| self.miss(part.entry));
             return None;
         };
@@ -329,20 +333,20 @@ impl Search {
         let culprit = culprit(symptom, outcome).unwrap_or(last);
         let mut suspect = Suspect::new(symptom.clone(), outcome, culprit, (trial.number, self.elapsed));
         // The faults before the culprit have held, unless a symptom may have begun earlier.
-        let has_stopped = |one: &Symptom| outcome.is_interrupted && (one.kind <= Kind::Hang || one.kind == Kind::RequestLoop);
-        if outcome.symptoms.iter().all(|one| has_stopped(one) || (one.kind != Kind::Hang && one.at_ms >= Some(culprit.last_ms))) {
+        let has_stopped = |one: &Symptom| outcome.is_interrupted && (one.kind <= SymptomKind::Hang || one.kind == SymptomKind::RequestLoop);
+        if outcome.symptoms.iter().all(|one| has_stopped(one) || (one.kind != SymptomKind::Hang && one.at_ms >= Some(culprit.last_ms))) {
             let earlier = outcome.fired.iter().take_while(|fired| fired.part != culprit.part).count();
-            self.hold(trial, outcome, &outcome.fired[..earlier]);
+            self.mark_held(trial, outcome, &outcome.fired[..earlier]);
             suspect.entries.drain(..earlier);
         }
         let at = self.suspects.len();
         suspect.entries.iter().for_each(|entry| self.entries[*entry].status = Status::Suspect(at));
         self.suspects.push(suspect);
-        self.settle(at, Stage::Isolating)
+        self.on_stage_change(at, SuspectStage::Isolating)
     }
 
     /// Marks these faults as held, and adds the pairs that their recoveries suggest.
-    fn hold(&mut self, trial: &Trial, outcome: &Outcome, fired: &[Fired]) {
+    fn mark_held(&mut self, trial: &Trial, outcome: &Outcome, fired: &[Fired]) {
         for Fired { part, .. } in fired.iter().filter(|fired| fired.is_complete) {
             self.entries[part.entry].status = Status::Held;
             let [Injection::Request(first)] = &part.fault.0[..] else { continue };
@@ -356,18 +360,18 @@ impl Search {
     }
 
     /// Follows a change of a suspect's stage.
-    fn settle(&mut self, at: usize, before: Stage) -> Option<String> {
+    fn on_stage_change(&mut self, at: usize, before: SuspectStage) -> Option<String> {
         if self.suspects[at].stage == before {
             return None;
         }
-        if before == Stage::Isolating {
+        if before == SuspectStage::Isolating {
             let suspect = &mut self.suspects[at];
             let cleared = std::mem::replace(&mut suspect.entries, suspect.best.iter().map(|part| part.entry).collect());
             cleared.into_iter().for_each(|entry| self.entries[entry].status = Status::Pending);
             suspect.entries.iter().for_each(|entry| self.entries[*entry].status = Status::Suspect(at));
             self.merge(at);
-        } else if !matches!(self.suspects[at].stage, Stage::Confirming | Stage::Reproduced) {
-            if self.suspects[at].stage == Stage::NotReproduced {
+        } else if !matches!(self.suspects[at].stage, SuspectStage::Confirming | SuspectStage::Reproduced) {
+            if self.suspects[at].stage == SuspectStage::NotReproduced {
                 for entry in self.suspects[at].entries.clone() {
                     self.entries[entry].misses += 1;
                     let is_open = self.entries[entry].misses < MISSES_MAX;
@@ -375,29 +379,30 @@ impl Search {
                 }
             }
             // Those that were merged with it need their own confirmation now.
-            let merged: Vec<usize> = (0..self.suspects.len()).filter(|other| self.suspects[*other].stage == Stage::Merged(at)).collect();
+            let merged: Vec<usize> =
+                (0..self.suspects.len()).filter(|other| self.suspects[*other].stage == SuspectStage::Merged(at)).collect();
             for other in merged {
-                self.suspects[other].stage = Stage::Confirming;
+                self.suspects[other].stage = SuspectStage::Confirming;
                 self.merge(other);
             }
         }
         let suspect = &self.suspects[at];
         let word = match suspect.stage {
-            Stage::Confirming => "suspect".to_owned(),
-            Stage::Reproduced => "reproduced".to_owned(),
-            Stage::Slow(seconds) => format!("cleared, because it recovers after {seconds} s"),
-            Stage::NotReproduced => "not reproduced".to_owned(),
+            SuspectStage::Confirming => "suspect".to_owned(),
+            SuspectStage::Reproduced => "reproduced".to_owned(),
+            SuspectStage::Slow(seconds) => format!("cleared, because it recovers after {seconds} s"),
+            SuspectStage::NotReproduced => "not reproduced".to_owned(),
             _ => return None,
         };
         Some(format!("{word}: {}", suspect.describe()))
     }
 
     fn merge(&mut self, at: usize) {
-        let is_open = |suspect: &Suspect| matches!(suspect.stage, Stage::Confirming | Stage::Reproduced);
+        let is_open = |suspect: &Suspect| matches!(suspect.stage, SuspectStage::Confirming | SuspectStage::Reproduced);
         let is_same =
             |other: &usize| *other != at && is_open(&self.suspects[*other]) && self.suspects[*other].has_cause_of(&self.suspects[at]);
-        if let Some(other) = (0..self.suspects.len()).find(is_same).filter(|_| self.suspects[at].stage == Stage::Confirming) {
-            self.suspects[at].stage = Stage::Merged(other);
+        if let Some(other) = (0..self.suspects.len()).find(is_same).filter(|_| self.suspects[at].stage == SuspectStage::Confirming) {
+            self.suspects[at].stage = SuspectStage::Merged(other);
         }
     }
 }

@@ -6,9 +6,9 @@ use serde::Serialize;
 
 use super::evidence::Evidence;
 use super::fault::{Injection, Purpose, Trial};
-use super::outcome::Kind;
-use super::search::{Entry, Search, Status};
-use super::suspect::{REPEATS_MIN, Stage, Suspect};
+use super::outcome::SymptomKind;
+use super::search::{CatalogEntry, Search, Status};
+use super::suspect::{REPEATS_MIN, Suspect, SuspectStage};
 use crate::analyze::findings::Verdict;
 use crate::digits::joined;
 use crate::ids::ClientPhase;
@@ -32,13 +32,13 @@ pub(crate) struct Summary {
     /// Slow recoveries, and stops that are by design.
     pub(crate) remarks: Vec<String>,
     pub(crate) not_judged: Vec<String>,
-    pub(crate) coverage: Vec<Cell>,
+    pub(crate) coverage: Vec<FaultCoverage>,
 }
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Finding {
     pub(crate) verdict: Verdict,
-    symptom: Kind,
+    symptom: SymptomKind,
     pub(crate) description: String,
     /// As the run reports it.
     pub(crate) detail: String,
@@ -64,7 +64,7 @@ pub(crate) struct Finding {
 /// In the order in which one stands for several in a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum CellResult {
+pub(crate) enum FaultResult {
     Broke,
     Unconfirmed,
     Slow,
@@ -76,12 +76,12 @@ pub(crate) enum CellResult {
 
 /// One fault. Of a pair, `api`, `phase` and `fault` are those of the second.
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct Cell {
+pub(crate) struct FaultCoverage {
     pub(crate) api: String,
     pub(crate) phase: Option<&'static str>,
     pub(crate) fault: String,
     pub(crate) description: String,
-    pub(crate) result: CellResult,
+    pub(crate) result: FaultResult,
 }
 
 impl Suspect {
@@ -96,25 +96,26 @@ impl Suspect {
 
 impl Search {
     pub(crate) fn faults_tried(&self) -> usize {
-        self.entries.iter().filter(|entry| self.result_of_entry(entry) <= CellResult::Held).count()
+        self.entries.iter().filter(|entry| self.result_of_entry(entry) <= FaultResult::Held).count()
     }
 
     pub(crate) fn findings(&self) -> usize {
-        self.suspects_with(CellResult::Broke).count()
+        self.suspects_with(FaultResult::Broke).count()
     }
 
     /// The positions of the suspects with this result, except those that are merged with another.
-    fn suspects_with(&self, result: CellResult) -> impl Iterator<Item = usize> {
-        (0..self.suspects.len()).filter(move |at| !matches!(self.suspects[*at].stage, Stage::Merged(_)) && self.result_of(*at) == result)
+    fn suspects_with(&self, result: FaultResult) -> impl Iterator<Item = usize> {
+        (0..self.suspects.len())
+            .filter(move |at| !matches!(self.suspects[*at].stage, SuspectStage::Merged(_)) && self.result_of(*at) == result)
     }
 
     pub(crate) fn summary(&self, is_interrupted: bool) -> Summary {
         let listed = |name: &str, result| {
             Vec::from_iter(self.suspects_with(result).zip(1..).map(|(at, number)| self.finding(at, format!("{name}-{number}.toml"))))
         };
-        let findings = listed("finding", CellResult::Broke);
-        let unconfirmed = listed("unconfirmed", CellResult::Unconfirmed);
-        let coverage: Vec<Cell> = self.entries.iter().map(|entry| self.cell(entry)).collect();
+        let findings = listed("finding", FaultResult::Broke);
+        let unconfirmed = listed("unconfirmed", FaultResult::Unconfirmed);
+        let coverage: Vec<FaultCoverage> = self.entries.iter().map(|entry| self.coverage_of(entry)).collect();
         let faults_tried = self.faults_tried();
         let (mut reasons, is_failure) = self.obstacle.clone().unwrap_or_default();
         let failed_controls = self.controls.iter().filter(|symptoms| !symptoms.is_empty()).count();
@@ -152,29 +153,31 @@ impl Search {
         }
     }
 
-    fn without_fault(&self, kind: Kind) -> usize {
+    fn without_fault(&self, kind: SymptomKind) -> usize {
         self.controls.iter().filter(|symptoms| symptoms.contains(&kind)).count()
     }
 
-    fn result_of(&self, at: usize) -> CellResult {
+    fn result_of(&self, at: usize) -> FaultResult {
         let suspect = &self.suspects[at];
         match suspect.stage {
-            Stage::Reproduced if self.controls.len() >= REPEATS_MIN as usize && self.without_fault(suspect.symptom.kind) == 0 => {
-                CellResult::Broke
+            SuspectStage::Reproduced if self.controls.len() >= REPEATS_MIN as usize && self.without_fault(suspect.symptom.kind) == 0 => {
+                FaultResult::Broke
             }
-            Stage::Merged(other) => self.result_of(other),
-            Stage::Slow(_) => CellResult::Slow,
-            Stage::Excused => CellResult::StoppedByDesign,
-            Stage::Reproduced | Stage::Isolating | Stage::Confirming | Stage::NotReproduced => CellResult::Unconfirmed,
+            SuspectStage::Merged(other) => self.result_of(other),
+            SuspectStage::Slow(_) => FaultResult::Slow,
+            SuspectStage::Excused => FaultResult::StoppedByDesign,
+            SuspectStage::Reproduced | SuspectStage::Isolating | SuspectStage::Confirming | SuspectStage::NotReproduced => {
+                FaultResult::Unconfirmed
+            }
         }
     }
 
     fn finding(&self, at: usize, plan: String) -> Finding {
         let suspect = &self.suspects[at];
         let kind = suspect.symptom.kind;
-        let merged = self.suspects.iter().filter(|other| other.stage == Stage::Merged(at)).map(Suspect::faults);
+        let merged = self.suspects.iter().filter(|other| other.stage == SuspectStage::Merged(at)).map(Suspect::faults);
         Finding {
-            verdict: if kind == Kind::Hang { Verdict::Hang } else { Verdict::Fail },
+            verdict: if kind == SymptomKind::Hang { Verdict::Hang } else { Verdict::Fail },
             symptom: kind,
             description: suspect.describe(),
             detail: suspect.symptom.detail.clone(),
@@ -192,19 +195,19 @@ impl Search {
         }
     }
 
-    fn cell(&self, entry: &Entry) -> Cell {
+    fn coverage_of(&self, entry: &CatalogEntry) -> FaultCoverage {
         let (api, phase, fault) = match entry.fault.requests().next_back() {
             Some(last) => (last.api.clone(), last.phase.map(ClientPhase::name), last.label()),
             None => ("any".to_owned(), None, if entry.fault.kills_broker() { "broker kill" } else { "poison record" }.to_owned()),
         };
-        Cell { api, phase, fault, description: entry.fault.to_string(), result: self.result_of_entry(entry) }
+        FaultCoverage { api, phase, fault, description: entry.fault.to_string(), result: self.result_of_entry(entry) }
     }
 
-    fn result_of_entry(&self, entry: &Entry) -> CellResult {
+    fn result_of_entry(&self, entry: &CatalogEntry) -> FaultResult {
         match entry.status {
-            Status::Pending => CellResult::NotTried,
-            Status::NeverFired => CellResult::NeverFired,
-            Status::Held => CellResult::Held,
+            Status::Pending => FaultResult::NotTried,
+            Status::NeverFired => FaultResult::NeverFired,
+            Status::Held => FaultResult::Held,
             Status::Suspect(at) => self.result_of(at),
         }
     }
@@ -212,11 +215,11 @@ impl Search {
 
 fn remark(suspect: &Suspect) -> Option<String> {
     match suspect.stage {
-        Stage::Slow(seconds) => {
+        SuspectStage::Slow(seconds) => {
             let trials = suspect.recoveries.max(1);
             Some(format!("needs about {seconds} s to recover after {}; it recovered in {trials} of {trials} full waits", suspect.faults()))
         }
-        Stage::Excused => Some(format!("{}, which can be by design", suspect.describe())),
+        SuspectStage::Excused => Some(format!("{}, which can be by design", suspect.describe())),
         _ => None,
     }
 }

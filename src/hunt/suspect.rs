@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::evidence::Evidence;
-use super::fault::{Fault, Injection, Part};
-use super::outcome::{Fired, Kind, Outcome, Symptom};
+use super::fault::{Fault, Injection, TrialFault};
+use super::outcome::{Fired, Outcome, Symptom, SymptomKind};
 use crate::ids::ClientPhase;
 use crate::model::RuleAction;
 
@@ -22,7 +22,7 @@ const FEW: usize = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Stage {
+pub(super) enum SuspectStage {
     Isolating,
     Confirming,
     Reproduced,
@@ -38,13 +38,13 @@ pub(super) enum Stage {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Suspect {
     pub(super) symptom: Symptom,
-    pub(super) stage: Stage,
+    pub(super) stage: SuspectStage,
     /// The fewest faults that have shown the symptom.
-    pub(super) best: Vec<Part>,
+    pub(super) best: Vec<TrialFault>,
     /// The catalog entries whose result depends on it.
     pub(super) entries: Vec<usize>,
-    candidates: VecDeque<Vec<Part>>,
-    tried: Vec<Vec<Part>>,
+    candidates: VecDeque<Vec<TrialFault>>,
+    tried: Vec<Vec<TrialFault>>,
     /// Trials of `best`, and those that showed the symptom.
     pub(super) repeats: u32,
     pub(super) reproduced: u32,
@@ -63,10 +63,10 @@ pub(super) struct Suspect {
 impl Suspect {
     /// `culprit` is the most likely one of the faults that fired.
     pub(super) fn new(symptom: Symptom, outcome: &Outcome, culprit: &Fired, (trial, found_after): (u32, Duration)) -> Self {
-        let best: Vec<Part> = outcome.fired.iter().map(|fired| fired.part.clone()).collect();
+        let best: Vec<TrialFault> = outcome.fired.iter().map(|fired| fired.part.clone()).collect();
         let mut this = Self {
             symptom,
-            stage: Stage::Isolating,
+            stage: SuspectStage::Isolating,
             entries: best.iter().map(|part| part.entry).collect(),
             tried: vec![best.clone()],
             best,
@@ -80,15 +80,17 @@ impl Suspect {
             trial,
             evidence: outcome.evidence.clone(),
         };
-        if this.best.len() > 1 && matches!(this.symptom.kind, Kind::Loss | Kind::BrokenGuarantee | Kind::CheckFailed) {
+        if this.best.len() > 1 && matches!(this.symptom.kind, SymptomKind::Loss | SymptomKind::BrokenGuarantee | SymptomKind::CheckFailed) {
             // These show only at the end of a trial, so their time names no fault.
             let mut likely = Vec::from_iter(
-                this.best.iter().filter_map(|part| Some((part.fault.risk_to_records(this.symptom.kind == Kind::Loss)?, part.clone()))),
+                this.best
+                    .iter()
+                    .filter_map(|part| Some((part.fault.risk_to_records(this.symptom.kind == SymptomKind::Loss)?, part.clone()))),
             );
             likely.sort_by_key(|(rank, part)| (*rank, part.fault.0.len()));
             this.candidates.extend(likely.into_iter().take(FEW).map(|(_, part)| vec![part]));
         } else if this.best.len() > 1 {
-            let stronger = Part { fault: culprit.part.fault.stronger(), ..culprit.part.clone() };
+            let stronger = TrialFault { fault: culprit.part.fault.stronger(), ..culprit.part.clone() };
             this.candidates.extend([vec![culprit.part.clone()], vec![stronger]]);
         }
         this.add_candidates(culprit.times);
@@ -102,7 +104,7 @@ impl Suspect {
     }
 
     /// The faults of its next trial, and whether that needs the full wait.
-    pub(super) fn next(&self) -> (Vec<Part>, bool) {
+    pub(super) fn next(&self) -> (Vec<TrialFault>, bool) {
         match self.candidates.front() {
             Some(candidate) => (candidate.clone(), false),
             // A short wait cannot tell a slow recovery from a hang.
@@ -112,11 +114,11 @@ impl Suspect {
 
     /// A fault after which the application recovers slowly may also lose a race, and then hang.
     pub(super) fn may_hide_hang(&self) -> bool {
-        matches!(self.stage, Stage::Slow(_)) && self.recoveries < REPEATS_MIN
+        matches!(self.stage, SuspectStage::Slow(_)) && self.recoveries < REPEATS_MIN
     }
 
-    /// `patience` is the wait of a short trial.
-    pub(super) fn record(&mut self, trial: u32, outcome: &Outcome, patience: Duration) {
+    /// `recovery_limit` is the wait of a short trial.
+    pub(super) fn record(&mut self, trial: u32, outcome: &Outcome, recovery_limit: Duration) {
         let is_full_wait = self.next().1;
         let symptom = self.symptom_in(outcome);
         if let Some(symptom) = symptom.filter(|_| !self.has_waited) {
@@ -131,33 +133,33 @@ impl Suspect {
             }
             return self.add_candidates(outcome.fired.last().filter(|_| symptom.is_some()).map_or(0, |fired| fired.times));
         }
-        if let Stage::Slow(_) = self.stage {
+        if let SuspectStage::Slow(_) = self.stage {
             if symptom.is_none() {
                 self.recoveries += 1;
                 return;
             }
             // The short trials before may have been slow recoveries too.
-            (self.repeats, self.reproduced, self.stage) = (self.recoveries, 0, Stage::Confirming);
+            (self.repeats, self.reproduced, self.stage) = (self.recoveries, 0, SuspectStage::Confirming);
         }
         self.repeats += 1;
         if symptom.is_some() {
             self.reproduced += 1;
             self.has_waited |= is_full_wait;
-        } else if is_full_wait && !self.has_waited && outcome.waited >= patience {
-            (self.stage, self.recoveries) = (Stage::Slow(outcome.waited.as_secs()), 1);
+        } else if is_full_wait && !self.has_waited && outcome.waited >= recovery_limit {
+            (self.stage, self.recoveries) = (SuspectStage::Slow(outcome.waited.as_secs()), 1);
             return;
         } else if !self.has_recurred && self.tried.len() > 1 {
             // The trials of the isolation did not show it either.
-            self.stage = Stage::NotReproduced;
+            self.stage = SuspectStage::NotReproduced;
             return;
         } else if self.strengthen() {
-            (self.repeats, self.reproduced, self.stage) = (0, 0, Stage::Confirming);
+            (self.repeats, self.reproduced, self.stage) = (0, 0, SuspectStage::Confirming);
         }
         let has_waited = self.has_waited || !self.symptom.kind.needs_full_wait();
         if self.reproduced >= REPEATS_MIN && has_waited {
-            self.stage = Stage::Reproduced;
+            self.stage = SuspectStage::Reproduced;
         } else if self.repeats - self.reproduced >= REPEATS_MIN {
-            self.stage = Stage::NotReproduced;
+            self.stage = SuspectStage::NotReproduced;
         }
     }
 
@@ -165,9 +167,9 @@ impl Suspect {
     /// Fewer faults with any symptom are a better suspect.
     fn symptom_in<'a>(&self, outcome: &'a Outcome) -> Option<&'a Symptom> {
         let (kind, all) = (self.symptom.kind, || outcome.symptoms.iter().filter(|_| !outcome.fired.is_empty()));
-        let is_stall = |kind: Kind| kind.is_stopping() || kind == Kind::RequestLoop;
-        let is_akin = |other: &&Symptom| self.stage == Stage::Isolating || (is_stall(kind) && is_stall(other.kind));
-        all().find(|other| other.kind == kind).or_else(|| all().find(is_akin))
+        let is_stall = |kind: SymptomKind| kind.is_stopping() || kind == SymptomKind::RequestLoop;
+        let is_similar = |other: &&Symptom| self.stage == SuspectStage::Isolating || (is_stall(kind) && is_stall(other.kind));
+        all().find(|other| other.kind == kind).or_else(|| all().find(is_similar))
     }
 
     /// Makes a lone fault fire more often. Returns whether that was possible.
@@ -179,8 +181,8 @@ impl Suspect {
 
     /// Adds the smaller variants of `best`, and ends the isolation if there are none. A lone fault has just fired `times` times.
     fn add_candidates(&mut self, times: u64) {
-        let smaller: Vec<Vec<Part>> = match &self.best[..] {
-            [only] => shorter(&only.fault, times).into_iter().map(|fault| vec![Part { fault, ..only.clone() }]).collect(),
+        let smaller: Vec<Vec<TrialFault>> = match &self.best[..] {
+            [only] => shorter(&only.fault, times).into_iter().map(|fault| vec![TrialFault { fault, ..only.clone() }]).collect(),
             few if few.len() <= FEW => (0..few.len()).map(|left_out| [&few[..left_out], &few[left_out + 1..]].concat()).collect(),
             many => {
                 let (first, second) = many.split_at(many.len() / 2);
@@ -196,10 +198,10 @@ impl Suspect {
         });
         if self.candidates.is_empty() {
             // One firing is not enough, so it is a race. The trials that showed it ended at a firing that this fault has too.
-            if self.best.iter().any(|part| part.fault.times() > 1) && self.symptom.kind <= Kind::Hang {
+            if self.best.iter().any(|part| part.fault.times() > 1) && self.symptom.kind <= SymptomKind::Hang {
                 self.strengthen();
             }
-            self.stage = if self.is_by_design() { Stage::Excused } else { Stage::Confirming };
+            self.stage = if self.is_by_design() { SuspectStage::Excused } else { SuspectStage::Confirming };
         }
     }
 
@@ -208,7 +210,7 @@ impl Suspect {
         let injections: Vec<&Injection> = self.injections().collect();
         let only_scales = matches!(injections[..], [Injection::Request(only)] if only.action == RuleAction::AddInstance);
         let is_fatal = injections.iter().any(|injection| injection.is_fatal());
-        (is_fatal && self.symptom.kind.is_stopping()) || (only_scales && self.symptom.kind == Kind::Crash)
+        (is_fatal && self.symptom.kind.is_stopping()) || (only_scales && self.symptom.kind == SymptomKind::Crash)
     }
 
     pub(super) fn injections(&self) -> impl DoubleEndedIterator<Item = &Injection> {

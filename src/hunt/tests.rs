@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::catalog::Profile;
-use super::fault::{Fault, Injection, Part, Purpose};
-use super::outcome::{Fired, Kind, Symptom};
+use super::fault::{Fault, Injection, Purpose, TrialFault};
+use super::outcome::{Fired, Symptom, SymptomKind};
 use super::*;
 use crate::analyze::findings::Verdict;
 use crate::ids::ClientPhase::{self, Rebalance, Recovery, Shutdown, StartUp, Steady};
@@ -45,12 +45,12 @@ fn recovery_points(first: &RequestFault) -> Vec<Point> {
     }
 }
 
-fn symptom(kind: Kind) -> Symptom {
+fn symptom(kind: SymptomKind) -> Symptom {
     Symptom { kind, title: format!("{kind:?}"), detail: "<b>detail</b>".to_owned(), at_ms: None }
 }
 
 /// What a fault does to the application in a trial.
-type Bug<'a> = &'a dyn Fn(&Trial, &Fault) -> Option<Kind>;
+type Bug<'a> = &'a dyn Fn(&Trial, &Fault) -> Option<SymptomKind>;
 
 fn simulate(trial: &Trial, bug: Bug<'_>) -> (Outcome, Duration) {
     let (mut outcome, mut took) = (Outcome { profile: profile(), ..Outcome::default() }, Duration::from_secs(5));
@@ -60,9 +60,9 @@ fn simulate(trial: &Trial, bug: Bug<'_>) -> (Outcome, Duration) {
         outcome.points.extend(part.fault.requests().take(1).flat_map(recovery_points).map(|point| (position, point)));
         let Some(kind) = bug(trial, &part.fault) else { continue };
         outcome.symptoms.push(symptom(kind));
-        if kind <= Kind::Hang {
+        if kind <= SymptomKind::Hang {
             outcome.is_interrupted = true;
-            took += if kind == Kind::Hang { trial.grace.unwrap_or(Duration::from_secs(50)) } else { Duration::ZERO };
+            took += if kind == SymptomKind::Hang { trial.grace.unwrap_or(Duration::from_secs(50)) } else { Duration::ZERO };
             break;
         }
     }
@@ -94,7 +94,7 @@ fn hunt(bug: Bug<'_>) -> Summary {
     hunt_with(TEN_MINUTES, |trial| simulate(trial, bug))
 }
 
-fn on(words: &'static str, kind: Kind) -> impl Fn(&Trial, &Fault) -> Option<Kind> {
+fn on(words: &'static str, kind: SymptomKind) -> impl Fn(&Trial, &Fault) -> Option<SymptomKind> {
     move |_, fault| fault.to_string().contains(words).then_some(kind)
 }
 
@@ -114,13 +114,17 @@ fn a_healthy_application_passes_and_the_untried_faults_are_counted() {
 #[test]
 fn a_bug_is_reduced_to_its_fault_and_repeated_with_and_without_it() {
     let rows = [
-        ("one OffsetCommit gets ILLEGAL_GENERATION", Kind::Crash, "Crash after one OffsetCommit gets ILLEGAL_GENERATION"),
-        ("the leaders move at one Fetch", Kind::Hang, "Hang after the leaders move at one Fetch"),
-        ("one Heartbeat gets NOT_COORDINATOR", Kind::Loss, "Loss after one Heartbeat gets NOT_COORDINATOR"),
-        ("one OffsetFetch at start-up is 2s late", Kind::Skipped, "Skipped after the response to one OffsetFetch at start-up is 2s late"),
+        ("one OffsetCommit gets ILLEGAL_GENERATION", SymptomKind::Crash, "Crash after one OffsetCommit gets ILLEGAL_GENERATION"),
+        ("the leaders move at one Fetch", SymptomKind::Hang, "Hang after the leaders move at one Fetch"),
+        ("one Heartbeat gets NOT_COORDINATOR", SymptomKind::Loss, "Loss after one Heartbeat gets NOT_COORDINATOR"),
+        (
+            "one OffsetFetch at start-up is 2s late",
+            SymptomKind::Skipped,
+            "Skipped after the response to one OffsetFetch at start-up is 2s late",
+        ),
         (
             "then the response to one OffsetCommit in a rebalance is 2s late",
-            Kind::Repeated,
+            SymptomKind::Repeated,
             "Repeated after another instance joins at one Fetch, and then the response to one OffsetCommit in a rebalance is 2s late",
         ),
     ];
@@ -135,7 +139,7 @@ fn a_bug_is_reduced_to_its_fault_and_repeated_with_and_without_it() {
 
 #[test]
 fn a_broken_guarantee_is_first_blamed_on_a_kill() {
-    let (bug, mut broken) = (on("is killed at one Fetch", Kind::BrokenGuarantee), Vec::new());
+    let (bug, mut broken) = (on("is killed at one Fetch", SymptomKind::BrokenGuarantee), Vec::new());
     hunt_with(TEN_MINUTES, |trial| {
         let (outcome, took) = simulate(trial, &bug);
         broken.extend((!outcome.symptoms.is_empty()).then_some((trial.number, trial.parts.len())));
@@ -146,21 +150,22 @@ fn a_broken_guarantee_is_first_blamed_on_a_kill() {
 
 #[test]
 fn a_race_gets_a_fault_that_fires_often() {
-    let race = |_: &Trial, fault: &Fault| (fault.to_string().contains("reset at one Fetch,") && fault.times() >= 4).then_some(Kind::Hang);
+    let race =
+        |_: &Trial, fault: &Fault| (fault.to_string().contains("reset at one Fetch,") && fault.times() >= 4).then_some(SymptomKind::Hang);
     assert_eq!(descriptions(&hunt(&race).findings), ["Hang after the connection is reset at one Fetch, up to 48 times"]);
 }
 
 #[test]
 fn faults_with_one_cause_are_one_finding() {
-    let summary = hunt(&on("one Heartbeat gets", Kind::Crash));
+    let summary = hunt(&on("one Heartbeat gets", SymptomKind::Crash));
     assert!(summary.findings.len() == 1 && !summary.findings[0].also.is_empty(), "{:?}", summary.findings);
 }
 
 #[test]
-fn a_slow_recovery_is_a_remark_and_no_finding() {
+fn a_slow_recovery_is_a_note_and_not_a_finding() {
     let summary = hunt_with(TEN_MINUTES, |trial| {
         let (outcome, took) =
-            simulate(trial, &|trial, fault| on("the leaders move", Kind::Hang)(trial, fault).filter(|_| trial.grace.is_some()));
+            simulate(trial, &|trial, fault| on("the leaders move", SymptomKind::Hang)(trial, fault).filter(|_| trial.grace.is_some()));
         (Outcome { waited: Duration::from_secs(30), ..outcome }, took)
     });
     assert_eq!(summary.verdict, Verdict::Pass);
@@ -175,8 +180,9 @@ fn a_slow_recovery_does_not_clear_a_fault_that_hangs_in_other_trials() {
             let is_full_wait = trial.grace.is_none() && !trial.parts.is_empty();
             full_waits += u32::from(is_full_wait);
             let is_stalled = !is_full_wait || full_waits >= hangs_from;
-            let (outcome, took) =
-                simulate(trial, &|trial, fault| on("the leaders move at one Fetch", Kind::Hang)(trial, fault).filter(|_| is_stalled));
+            let (outcome, took) = simulate(trial, &|trial, fault| {
+                on("the leaders move at one Fetch", SymptomKind::Hang)(trial, fault).filter(|_| is_stalled)
+            });
             (Outcome { waited: Duration::from_secs(30), ..outcome }, took)
         });
         assert_eq!(summary.verdict, verdict);
@@ -207,7 +213,7 @@ fn the_second_fault_of_a_producer_aims_at_the_retry_of_the_same_records() {
 #[test]
 fn a_stall_that_ends_is_still_a_finding_if_it_was_a_request_loop() {
     let summary = hunt_with(TEN_MINUTES, |trial| {
-        let kind = if trial.grace.is_some() { Kind::Hang } else { Kind::RequestLoop };
+        let kind = if trial.grace.is_some() { SymptomKind::Hang } else { SymptomKind::RequestLoop };
         let (outcome, took) = simulate(trial, &on("the leaders move at one Fetch", kind));
         (Outcome { waited: Duration::from_secs(30), ..outcome }, took)
     });
@@ -217,13 +223,13 @@ fn a_stall_that_ends_is_still_a_finding_if_it_was_a_request_loop() {
 #[test]
 fn a_fatal_error_may_stop_the_application_but_not_skip_records() {
     let long = |kind| hunt_with(10 * TEN_MINUTES, |trial| simulate(trial, &on("one Fetch gets UNKNOWN_SERVER_ERROR", kind)));
-    let stopped = long(Kind::Crash);
+    let stopped = long(SymptomKind::Crash);
     assert_eq!((stopped.verdict, stopped.remarks.len()), (Verdict::Pass, 1));
-    assert_eq!(long(Kind::Skipped).verdict, Verdict::Fail);
+    assert_eq!(long(SymptomKind::Skipped).verdict, Verdict::Fail);
 
     let both = hunt_with(10 * TEN_MINUTES, |trial| {
-        let (mut outcome, took) = simulate(trial, &on("one Fetch gets UNKNOWN_SERVER_ERROR", Kind::Crash));
-        outcome.symptoms.extend(outcome.is_interrupted.then(|| symptom(Kind::Loss)));
+        let (mut outcome, took) = simulate(trial, &on("one Fetch gets UNKNOWN_SERVER_ERROR", SymptomKind::Crash));
+        outcome.symptoms.extend(outcome.is_interrupted.then(|| symptom(SymptomKind::Loss)));
         (outcome, took)
     });
     assert_eq!(descriptions(&both.findings), ["Loss after one Fetch gets UNKNOWN_SERVER_ERROR after 2s"]);
@@ -231,12 +237,12 @@ fn a_fatal_error_may_stop_the_application_but_not_skip_records() {
 
 #[test]
 fn what_happens_once_or_also_without_a_fault_is_neither_a_finding_nor_a_pass() {
-    let once = hunt(&|trial, _| (trial.number == 2).then_some(Kind::Loss));
+    let once = hunt(&|trial, _| (trial.number == 2).then_some(SymptomKind::Loss));
     assert_eq!((once.verdict, once.findings.len(), once.unconfirmed.len()), (Verdict::Unknown, 0, 1));
 
     // A run without a fault has only the short wait, after which a slow application can still owe outputs.
-    let unknown = [Kind::ClientBug, Kind::BrokenGuarantee, Kind::CheckFailed].map(|kind| (kind, Verdict::Unknown));
-    for (kind, verdict) in [(Kind::Loss, Verdict::Fail)].into_iter().chain(unknown) {
+    let unknown = [SymptomKind::ClientBug, SymptomKind::BrokenGuarantee, SymptomKind::CheckFailed].map(|kind| (kind, Verdict::Unknown));
+    for (kind, verdict) in [(SymptomKind::Loss, Verdict::Fail)].into_iter().chain(unknown) {
         let always = hunt_with(TEN_MINUTES, |trial| {
             let (outcome, took) = simulate(trial, &|_, _| None);
             (Outcome { symptoms: Vec::from_iter((trial.purpose != Purpose::Clean).then(|| symptom(kind))), ..outcome }, took)
@@ -248,8 +254,8 @@ fn what_happens_once_or_also_without_a_fault_is_neither_a_finding_nor_a_pass() {
 #[test]
 fn an_overloaded_machine_or_an_unhealthy_clean_run_ends_the_hunt_without_a_finding() {
     let starved = hunt_with(TEN_MINUTES, |trial| {
-        let (outcome, took) = simulate(trial, &|_, _| Some(Kind::Hang));
-        (Outcome { doubt: (trial.number > 1).then(|| "the machine was overloaded".to_owned()), ..outcome }, took)
+        let (outcome, took) = simulate(trial, &|_, _| Some(SymptomKind::Hang));
+        (Outcome { inconclusive: (trial.number > 1).then(|| "the machine was overloaded".to_owned()), ..outcome }, took)
     });
     assert_eq!((starved.verdict, starved.trials, starved.findings.len() + starved.unconfirmed.len()), (Verdict::Unknown, 6, 0));
 
@@ -273,7 +279,7 @@ fn brokers_are_starved_if_most_simple_requests_are_slow() {
 
 #[test]
 fn the_seed_decides_the_trials_and_a_stored_state_continues_them() {
-    let bug = on("one Heartbeat gets NOT_COORDINATOR", Kind::Loss);
+    let bug = on("one Heartbeat gets NOT_COORDINATOR", SymptomKind::Loss);
     let trials = |seed, is_stored: bool| {
         let (mut search, mut trials) = (new_search(seed), Vec::new());
         for _ in 0..12 {
@@ -328,7 +334,8 @@ fn every_fault_is_one_that_a_broker_can_cause_and_makes_a_valid_plan() {
     let (command, feeds) = (["true".to_owned()], [Feed { topic: "orders".to_owned(), record: None }]);
     let (steps, rules): (Vec<_>, Vec<_>) = search.entries.iter().map(|entry| entry.fault.clone()).partition(Fault::is_step);
     for faults in rules.chunks(90).chain(steps.chunks(1)) {
-        let trial = search.trial(Purpose::Search, faults.iter().map(|fault| Part { entry: 0, fault: fault.clone() }).collect(), false);
+        let trial =
+            search.trial(Purpose::Search, faults.iter().map(|fault| TrialFault { entry: 0, fault: fault.clone() }).collect(), false);
         let plan = TrialPlan { about: "", namespace: Some("trial-1-"), phases: &trial.phases(), faults: &trial.tables() };
         let parsed = build("hunt.toml", Options { command: &command, feeds: &feeds, trial: Some(plan), ..Options::default() }).unwrap();
         let read: Vec<Injection> = parsed.plan.rules.into_iter().map(|rule| Injection::Request(rule.fault)).collect();

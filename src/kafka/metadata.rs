@@ -5,7 +5,7 @@
 
 mod cell;
 #[cfg(test)]
-mod every_order;
+mod loom_tests;
 mod pool;
 
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::kafka::wire::error::ErrorCode;
 pub use cell::SnapshotCell;
 pub(crate) use pool::ViewPool;
 
-/// The cell's synchronization primitives. The loom test in `every_order` substitutes its own.
+/// The cell's synchronization primitives. The loom test in `loom_tests` substitutes its own.
 mod parts {
     pub(super) use arc_swap::{ArcSwap, Guard};
     pub(super) use tokio::sync::watch;
@@ -241,8 +241,8 @@ impl SnapshotChanges {
     fn compare_topic(&mut self, name: &TopicName, old: Option<(&Snapshot, &TopicView)>, new: (&Snapshot, &TopicView)) {
         let (topic_id, to) = (new.1.id, new.1.partition_count());
         let from = old.map_or(0, |(_, topic)| topic.partition_count());
-        let is_another = old.is_some_and(|(_, topic)| topic.id != topic_id);
-        if from != to || is_another {
+        let is_recreated = old.is_some_and(|(_, topic)| topic.id != topic_id);
+        if from != to || is_recreated {
             self.partition_counts.push(CountChange { topic: name.clone(), topic_id, from, to });
         }
         for partition in &new.1.partitions {
@@ -252,7 +252,7 @@ impl SnapshotChanges {
             };
             let before = old.and_then(known);
             let (leader, epoch) = known(new).unwrap_or((None, None));
-            if before != Some((leader, epoch)) || is_another {
+            if before != Some((leader, epoch)) || is_recreated {
                 let partition = TopicPartition { topic: name.clone(), partition: partition.index };
                 self.leaders.push(LeaderChange { partition, topic_id, from: before.and_then(|(leader, _)| leader), to: leader, epoch });
             }

@@ -1,7 +1,7 @@
 //! Parses and writes Java properties files, such as `client.properties`. Pure, and independent of the rest of `kafka`.
 
 /// One property. It has no `Debug`, because the value may be a password.
-pub(crate) struct Entry {
+pub(crate) struct PropertyEntry {
     /// The line on which the property starts, from 1.
     pub(crate) line: usize,
     pub(crate) name: String,
@@ -22,7 +22,7 @@ pub(crate) fn decode(bytes: &[u8]) -> String {
 
 /// The properties in file order, as Java's `Properties.load` reads them: comments, escapes, continuation lines, and LF, CRLF or CR line
 /// ends. A byte order mark is skipped, and so is white space after a final ` \`. If a name repeats, the last entry applies.
-pub(crate) fn parse(text: &str) -> Vec<Entry> {
+pub(crate) fn parse(text: &str) -> Vec<PropertyEntry> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let mut entries = Vec::new();
     let mut lines = text.lines().flat_map(|line| line.split('\r')).map(trimmed).zip(1..);
@@ -37,7 +37,7 @@ pub(crate) fn parse(text: &str) -> Vec<Entry> {
             logical.push_str(part);
         }
         let (name, value) = split(&logical);
-        entries.push(Entry { line, name: unescaped(name), value: unescaped(value) });
+        entries.push(PropertyEntry { line, name: unescaped(name), value: unescaped(value) });
     }
     entries
 }

@@ -177,7 +177,7 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(20))]
         #[test]
-        fn poisson_gaps_have_the_mean_and_spread_of_their_rate(rate in 0.5_f64..500.0, seed: [u8; 32]) {
+        fn poisson_gaps_are_exponential_with_the_mean_of_their_rate(rate in 0.5_f64..500.0, seed: [u8; 32]) {
             let due = take(DueTimes::poisson(rate, seed), 20_000);
             prop_assert!(due.windows(2).all(|pair| pair[0] <= pair[1]));
             let mean = due[due.len() - 1] as f64 / due.len() as f64 * rate / 1e6;

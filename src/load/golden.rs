@@ -47,7 +47,7 @@ fn lines() -> String {
 }
 
 #[test]
-fn the_java_program_is_held_to_what_the_load_is_today() {
+fn the_java_drivers_golden_file_matches_the_generated_load() {
     let lines = lines();
     assert!(lines == GOLDEN, "clients/java/test/golden.txt must hold:\n{lines}");
 }

@@ -22,19 +22,19 @@ const SEED_MASK: u64 = 0xfff;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct RecordId {
-    pub(crate) author: Author,
+    pub(crate) author: ProducerKey,
     pub(crate) sequence: u64,
 }
 
 /// Identifies a producer by its group, plan seed and index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Author {
+pub(crate) struct ProducerKey {
     pub(crate) group_hash: u32,
     seed: u16,
     producer: u32,
 }
 
-impl Author {
+impl ProducerKey {
     pub(crate) fn new(group_hash: u32, seed: u64, producer: ProducerIndex) -> Self {
         Self { group_hash, seed: (seed & SEED_MASK) as u16, producer: producer.0 }
     }
@@ -47,7 +47,7 @@ impl Author {
 impl RecordId {
     #[inline]
     pub(crate) fn text(self) -> [u8; ID_BYTES] {
-        let Author { group_hash, seed, producer } = self.author;
+        let ProducerKey { group_hash, seed, producer } = self.author;
         let high = 0x9092 << 48 | u64::from(group_hash) << 16 | 0x4000 | u64::from(seed);
         uuid_text(high, 8 << 60 | u64::from(producer & 0xf_ffff) << 40 | self.sequence & 0xff_ffff_ffff)
     }
@@ -56,7 +56,8 @@ impl RecordId {
     fn at(bytes: &[u8]) -> Option<Self> {
         let text = bytes.first_chunk::<ID_BYTES>().filter(|text| text.starts_with(PREFIX) && text[14] == b'4' && text[19] == b'8')?;
         let (high, low) = uuid::Uuid::try_parse_ascii(text).ok()?.as_u64_pair();
-        let author = Author { group_hash: (high >> 16) as u32, seed: (high & SEED_MASK) as u16, producer: (low >> 40) as u32 & 0xf_ffff };
+        let author =
+            ProducerKey { group_hash: (high >> 16) as u32, seed: (high & SEED_MASK) as u16, producer: (low >> 40) as u32 & 0xf_ffff };
         Some(Self { author, sequence: low & 0xff_ffff_ffff })
     }
 
@@ -69,7 +70,7 @@ impl RecordId {
 
     /// The ID of a default binary value, which does not hold the seed.
     pub(crate) fn of(identity: Identity, seed: u64) -> Option<Self> {
-        Some(Self { author: Author::new(identity.group_hash?, seed, identity.producer), sequence: identity.sequence? })
+        Some(Self { author: ProducerKey::new(identity.group_hash?, seed, identity.producer), sequence: identity.sequence? })
     }
 }
 
@@ -137,7 +138,7 @@ mod tests {
     const TEXT: &str = "9092dead-beef-4007-8000-030000000100";
 
     fn id() -> RecordId {
-        RecordId { author: Author::new(0xdead_beef, 7, ProducerIndex(3)), sequence: 256 }
+        RecordId { author: ProducerKey::new(0xdead_beef, 7, ProducerIndex(3)), sequence: 256 }
     }
 
     #[test]

@@ -17,8 +17,8 @@
 //! records, so it does not compress.
 
 use crate::ids::ProducerIndex;
-use crate::kafka::wire::log::Entry;
-use crate::kafka::wire::marks::Mark;
+use crate::kafka::wire::log::RecordEntry;
+use crate::kafka::wire::step_marker::StepMarker;
 use crate::load::id;
 use crate::load::seed::group_hash;
 
@@ -138,8 +138,8 @@ pub fn parse(value: &[u8]) -> Option<Identity> {
 }
 
 /// The identity in a record's ID header or else in its value. A record that a step has written has none.
-pub(crate) fn identity(entry: &Entry<'_>) -> Option<Identity> {
-    if Mark::of(entry.headers).is_some() {
+pub(crate) fn identity(entry: &RecordEntry<'_>) -> Option<Identity> {
+    if StepMarker::of(entry.headers).is_some() {
         return None;
     }
     entry.headers.get(id::ID_HEADER).map_or_else(|| parse(entry.value()), |header| id::identity(header, entry.value()))
@@ -148,7 +148,7 @@ pub(crate) fn identity(entry: &Entry<'_>) -> Option<Identity> {
 /// Reads only the scheduled send time, without computing the checksum.
 #[cfg(feature = "librdkafka")]
 pub(crate) fn due_us<'a>(value: &[u8], headers: impl Iterator<Item = (&'a str, Option<&'a [u8]>)>) -> Option<i64> {
-    match headers.filter(|(name, _)| [id::ID_HEADER, crate::kafka::wire::marks::STEP_HEADER].contains(name)).last() {
+    match headers.filter(|(name, _)| [id::ID_HEADER, crate::kafka::wire::step_marker::STEP_HEADER].contains(name)).last() {
         Some((_, header)) => id::due_us(header?),
         None => Some(i64::from_le_bytes(value.get(GROUP_END..DUE_END).filter(|_| value.starts_with(&MAGIC))?.try_into().ok()?)),
     }
@@ -173,7 +173,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_says_as_much_as_fits() {
+    fn a_value_holds_every_header_field_that_fits() {
         let group = Some(group_hash("steady"));
         for (size, sequence, group_hash, due_us, is_intact) in [
             (8, None, None, None, None),
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn short_and_foreign_values_are_nobodys() {
+    fn short_and_foreign_values_have_no_identity() {
         for size in 0..8 {
             assert_eq!(parse(Payload::new(size, "steady", ProducerIndex(3), 1).write(0, 0)), None);
         }

@@ -62,11 +62,11 @@ pub(crate) struct Control {
 }
 
 impl Control {
-    pub(crate) fn holds(&self, usage: &Usage) -> bool {
+    pub(crate) fn is_used(&self, usage: &Usage) -> bool {
         usage.apps.iter().filter_map(|name| self.groups.get(name)).any(|app| app.uses(usage.feature))
     }
 
     pub(crate) fn stable_since(&self, since: Moment) -> Result<(), String> {
-        self.groups.iter().try_for_each(|(name, group)| group.stable_since(since).map_err(|why| format!("group `{name}`: {why}")))
+        self.groups.iter().try_for_each(|(name, group)| group.stable_since(since).map_err(|reason| format!("group `{name}`: {reason}")))
     }
 }

@@ -65,10 +65,10 @@ type SendSignal = Box<dyn Fn(&str) + Send + Sync>;
 pub(crate) struct Process {
     pub(crate) output: BoxStream<'static, io::Result<GuestOutput>>,
     input: Pin<Box<dyn AsyncWrite + Send>>,
-    handle: Handle,
+    handle: MemberHandle,
 }
 
-enum Handle {
+enum MemberHandle {
     Local(Child),
     Container(GuestEnd),
     Remote(SendSignal, oneshot::Receiver<Option<i64>>),
@@ -93,13 +93,16 @@ impl Launcher {
                     child.stdin.take().zip(child.stdout.take()).zip(child.stderr.take()).ok_or(io::ErrorKind::BrokenPipe)?;
                 let out = ReaderStream::with_capacity(out, READ_BYTES).map_ok(GuestOutput::Out);
                 let output = select(out, ReaderStream::new(err).map_ok(GuestOutput::Err)).boxed();
-                (Process { output, input: Box::pin(input), handle: Handle::Local(child) }, serde_json::to_string(settings)?)
+                (Process { output, input: Box::pin(input), handle: MemberHandle::Local(child) }, serde_json::to_string(settings)?)
             }
             Self::Container { host, image } => {
                 let environment = vec![JAVA_OPTIONS.to_owned(), "CHAOS_MEMBER=1".to_owned()];
                 let request = GuestRequest { group: format!("{}-{member}.{process}", settings.group), image: image.clone(), environment };
                 let Guest { input, output, end } = host.start(&request).await.map_err(io::Error::other)?;
-                (Process { output: output.map_err(io::Error::other).boxed(), input, handle: Handle::Container(end) }, settings.for_java())
+                (
+                    Process { output: output.map_err(io::Error::other).boxed(), input, handle: MemberHandle::Container(end) },
+                    settings.for_java(),
+                )
             }
         };
         // If it has already exited, its exit status and output explain more than the broken pipe.
@@ -125,7 +128,7 @@ impl Process {
         signal: SendSignal,
         exit: oneshot::Receiver<Option<i64>>,
     ) -> Self {
-        Self { output, input: Box::pin(tokio::io::sink()), handle: Handle::Remote(signal, exit) }
+        Self { output, input: Box::pin(tokio::io::sink()), handle: MemberHandle::Remote(signal, exit) }
     }
 
     async fn write(&mut self, line: &str) -> io::Result<()> {
@@ -137,25 +140,25 @@ impl Process {
     pub(crate) async fn signal(&mut self, signal: Signal) {
         let name = SIGNALS.iter().find(|(known, _)| *known == signal).map_or("KILL", |(_, name)| name);
         match &self.handle {
-            Handle::Local(child) => _ = pid_of(child).map(|pid| kill_process(pid, signal)),
-            Handle::Container(_) => _ = self.write(name).await,
-            Handle::Remote(send, _) => send(name),
+            MemberHandle::Local(child) => _ = pid_of(child).map(|pid| kill_process(pid, signal)),
+            MemberHandle::Container(_) => _ = self.write(name).await,
+            MemberHandle::Remote(send, _) => send(name),
         }
     }
 
     /// See [`has_changed_state`]. Containers use [`SIGNAL_CONFIRMED`].
     pub(crate) fn has_changed_state(&self) -> bool {
-        matches!(&self.handle, Handle::Local(child) if has_changed_state(child))
+        matches!(&self.handle, MemberHandle::Local(child) if has_changed_state(child))
     }
 
     /// Waits for the exit code. For a process killed by a signal, it is 128 plus the signal number.
     pub(crate) async fn exit_code(&mut self) -> Option<i64> {
         match &mut self.handle {
-            Handle::Local(child) => {
+            MemberHandle::Local(child) => {
                 child.wait().await.ok().and_then(|status| status.code().or(status.signal().map(|n| 128 + n))).map(i64::from)
             }
-            Handle::Container(end) => end.exit_code().await,
-            Handle::Remote(_, exit) => exit.await.ok().flatten(),
+            MemberHandle::Container(end) => end.exit_code().await,
+            MemberHandle::Remote(_, exit) => exit.await.ok().flatten(),
         }
     }
 }

@@ -10,7 +10,7 @@ use rdkafka::producer::{Producer, ProducerContext};
 use crate::record::groups::TransactionOutcome;
 
 /// A call that times out continues in the background, and the next one resumes it.
-pub(crate) const ATTEMPT: Duration = Duration::from_secs(1);
+pub(crate) const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
 const BACKOFF: Duration = Duration::from_millis(1);
 
@@ -35,10 +35,10 @@ pub(crate) fn end<C: ProducerContext>(
     // With a timeout, `flush` would wait in steps of 100 ms.
     retry(gives_up, || producer.flush(Duration::ZERO))?;
     if commits {
-        match retry(gives_up, || producer.commit_transaction(ATTEMPT)) {
+        match retry(gives_up, || producer.commit_transaction(ATTEMPT_TIMEOUT)) {
             Err(KafkaError::Transaction(error)) if error.txn_requires_abort() => {}
             result => return result.map(|()| TransactionOutcome::Committed),
         }
     }
-    retry(gives_up, || producer.abort_transaction(ATTEMPT)).map(|()| TransactionOutcome::Aborted)
+    retry(gives_up, || producer.abort_transaction(ATTEMPT_TIMEOUT)).map(|()| TransactionOutcome::Aborted)
 }

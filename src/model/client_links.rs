@@ -11,11 +11,11 @@ use crate::ids::BrokerId;
 
 /// The active faults on the links between clients and brokers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ClientLinks(BTreeMap<BrokerId, Page>);
+pub struct ClientLinks(BTreeMap<BrokerId, BrokerFaults>);
 
 /// The faults on one broker's links.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Page {
+struct BrokerFaults {
     common: ClientFault,
     /// Per-group overrides of `common`.
     groups: BTreeMap<String, ClientFault>,
@@ -25,30 +25,30 @@ impl ClientLinks {
     /// The fault between a broker and a client of this group, or a client without a group for `None`.
     #[must_use]
     pub fn fault(&self, broker: BrokerId, group: Option<&str>) -> ClientFault {
-        let Some(page) = self.0.get(&broker) else { return ClientFault::None };
-        group.and_then(|group| page.groups.get(group)).copied().unwrap_or(page.common)
+        let Some(faults) = self.0.get(&broker) else { return ClientFault::None };
+        group.and_then(|group| faults.groups.get(group)).copied().unwrap_or(faults.common)
     }
 
     /// Whether the group overrides the fault that applies to the broker's other clients.
     #[must_use]
     pub fn has_own(&self, broker: BrokerId, group: &str) -> bool {
-        self.0.get(&broker).is_some_and(|page| page.groups.contains_key(group))
+        self.0.get(&broker).is_some_and(|faults| faults.groups.contains_key(group))
     }
 
     /// Whether `fault` is already in effect for the group (or all clients), so that setting it would change nothing.
     #[must_use]
     pub fn is_so(&self, broker: BrokerId, group: Option<&str>, fault: ClientFault) -> bool {
-        let no_groups = self.0.get(&broker).is_none_or(|page| page.groups.is_empty());
+        let no_groups = self.0.get(&broker).is_none_or(|faults| faults.groups.is_empty());
         self.fault(broker, group) == fault && (group.is_some() || no_groups)
     }
 
     /// Sets or clears the fault for one group or for all clients.
     pub fn set(&mut self, broker: BrokerId, group: Option<&str>, fault: ClientFault) {
-        let page = self.0.entry(broker).or_default();
+        let faults = self.0.entry(broker).or_default();
         match group {
-            None => *page = Page { common: fault, groups: BTreeMap::new() },
-            Some(group) if page.common == fault => _ = page.groups.remove(group),
-            Some(group) => _ = page.groups.insert(group.to_owned(), fault),
+            None => *faults = BrokerFaults { common: fault, groups: BTreeMap::new() },
+            Some(group) if faults.common == fault => _ = faults.groups.remove(group),
+            Some(group) => _ = faults.groups.insert(group.to_owned(), fault),
         }
     }
 
@@ -56,7 +56,7 @@ impl ClientLinks {
     #[must_use]
     pub fn is_whole(&self) -> bool {
         let is_none = |fault: &ClientFault| *fault == ClientFault::None;
-        self.0.values().all(|page| is_none(&page.common) && page.groups.values().all(is_none))
+        self.0.values().all(|faults| is_none(&faults.common) && faults.groups.values().all(is_none))
     }
 }
 
@@ -67,7 +67,7 @@ mod tests {
     const TWO: BrokerId = BrokerId(2);
 
     #[test]
-    fn the_last_word_counts_for_those_that_it_is_about() {
+    fn the_latest_fault_wins_for_the_clients_that_it_covers() {
         let mut links = ClientLinks::default();
         let of = |links: &ClientLinks| [None, Some("a"), Some("b")].map(|group| links.fault(TWO, group));
         use ClientFault::{BlackHole, None as Whole, Reset};
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn a_step_that_says_what_holds_changes_nothing() {
+    fn setting_the_active_fault_changes_nothing() {
         let mut links = ClientLinks::default();
         assert!(links.is_so(TWO, None, ClientFault::None) && links.is_so(TWO, Some("a"), ClientFault::None));
         links.set(TWO, Some("a"), ClientFault::Reset);

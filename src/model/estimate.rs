@@ -6,10 +6,10 @@ use std::time::Duration;
 /// From the start of a container until its broker serves.
 const START: Duration = Duration::from_secs(8);
 /// The longest wait for a broker to start.
-const START_MOST: Duration = Duration::from_secs(60);
+const START_MAX: Duration = Duration::from_secs(60);
 /// From a topic change until it is observed.
 const TOPIC_CHANGE: Duration = Duration::from_secs(1);
-const TOPIC_CHANGE_MOST: Duration = Duration::from_secs(30);
+const TOPIC_CHANGE_MAX: Duration = Duration::from_secs(30);
 
 /// An estimated duration with its bounds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -58,23 +58,23 @@ impl Add for Estimate {
 
 /// How long an action takes until it is acknowledged, when the next step may fire, and until its effect is observed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Length {
+pub(crate) struct StepDuration {
     pub(crate) acknowledged: Estimate,
     pub(crate) observed: Estimate,
 }
 
-impl Length {
+impl StepDuration {
     /// Acknowledged at once, and confirmed later.
     pub(crate) fn background(expected: Duration, most: Duration) -> Self {
         Self { acknowledged: Estimate::default(), observed: Estimate::between(expected, most) }
     }
 
     pub(crate) fn start() -> Self {
-        Self::background(START, START_MOST)
+        Self::background(START, START_MAX)
     }
 
     pub(crate) fn admin_change() -> Self {
-        Self::background(TOPIC_CHANGE, TOPIC_CHANGE_MOST)
+        Self::background(TOPIC_CHANGE, TOPIC_CHANGE_MAX)
     }
 
     pub(crate) fn both(length: Estimate) -> Self {

@@ -44,8 +44,8 @@ impl fmt::Display for ExpectationText<'_> {
         let unit = self.metric.map_or("", |metric| metric.info().unit.suffix());
         write!(f, "{} {} {}{unit}", self.name, self.comparison, plain(self.value))?;
         self.group.iter().try_for_each(|group| write!(f, " ({group})"))?;
-        let usual = self.metric.map(|metric| &metric.info().window);
-        if let Some(window) = self.window.filter(|window| Some(*window) != usual) {
+        let default_window = self.metric.map(|metric| &metric.info().window);
+        if let Some(window) = self.window.filter(|window| Some(*window) != default_window) {
             write!(f, " in {}", of_plan(window))?;
         }
         let except: Vec<String> = self.except.iter().map(of_plan).collect();
@@ -69,8 +69,8 @@ impl fmt::Display for Expectation {
 }
 
 fn of_plan(window: &Window) -> String {
-    let whose = if matches!(window, Window::Step(_)) { "the plan's " } else { "" };
-    format!("{whose}{window}")
+    let prefix = if matches!(window, Window::Step(_)) { "the plan's " } else { "" };
+    format!("{prefix}{window}")
 }
 
 /// Formats with at most three decimals and no trailing zeros. A nonzero value that would round to zero is shown in full.
@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_keeps_three_decimals_or_what_there_is_of_it() {
+    fn a_value_keeps_three_decimals_unless_it_would_round_to_zero() {
         let texts = [12_000.0, 0.5, 27.333_333, 0.0, 0.000_4, -0.000_4].map(plain);
         assert_eq!(texts, ["12000", "0.5", "27.333", "0", "0.0004", "-0.0004"]);
     }

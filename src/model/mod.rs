@@ -40,7 +40,7 @@ pub(crate) use content::{AvroSpec, ContentSpec, FileFormat, RegistrySpec, Schema
 pub(crate) use effects::{CheckSpec, Effects, FlowSpec, Guarantee, HelperRole, HelperSpec, IdSource, Readiness, Sink};
 pub use engine::EngineKind;
 pub use estimate::Estimate;
-pub(crate) use estimate::Length;
+pub(crate) use estimate::StepDuration;
 pub(crate) use existing::{ExistingSpec, NodeAction, NodeControl, NodeMap, PodSelector, WatchSpec, check_kubernetes_name};
 pub use expectation::Comparison;
 pub(crate) use expectation::{Expectation, ExpectationText, plain};

@@ -34,7 +34,7 @@ pub(crate) struct Template(pub(crate) Vec<Piece>);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TemplateError {
     /// The byte range of the placeholder.
-    pub(crate) place: Range<usize>,
+    pub(crate) span: Range<usize>,
     pub(crate) message: String,
     pub(crate) hint: &'static str,
 }
@@ -52,7 +52,7 @@ impl Template {
             literal += before;
             let line = text[start..].lines().next().unwrap_or_default();
             let Some(length) = line.find('}') else {
-                return Err(TemplateError { place: start..start + 1, message: "a placeholder has no closing `}`".to_owned(), hint: KNOWN });
+                return Err(TemplateError { span: start..start + 1, message: "a placeholder has no closing `}`".to_owned(), hint: KNOWN });
             };
             next = start + length + 1;
             let piece = if before.ends_with('{') && text[next..].starts_with('}') {
@@ -60,7 +60,7 @@ impl Template {
             } else {
                 placeholder(&line[1..length])
             };
-            let piece = piece.map_err(|(message, hint)| TemplateError { place: start..next, message, hint })?;
+            let piece = piece.map_err(|(message, hint)| TemplateError { span: start..next, message, hint })?;
             pieces.extend([Piece::Text(std::mem::take(&mut literal)), piece]);
         }
         pieces.push(Piece::Text(literal + &text[next..]));
@@ -130,8 +130,8 @@ mod tests {
     }
 
     #[test]
-    fn a_mistake_is_named_with_its_place() {
-        for (text, place, message) in [
+    fn a_mistake_is_reported_with_its_span() {
+        for (text, span, message) in [
             ("a {ID}", 2..6, "unknown placeholder `{ID}`"),
             ("é{int:5..1}", 2..12, "`{int}` has an invalid argument, or lacks one"),
             ("{int:1.5..2}", 0..12, "`{int}` has an invalid argument, or lacks one"),
@@ -140,7 +140,7 @@ mod tests {
             ("{{id}}", 1..5, "a placeholder has double braces"),
         ] {
             let error = Template::parse(text).unwrap_err();
-            assert_eq!((error.place, error.message.as_str()), (place, message), "{text}");
+            assert_eq!((error.span, error.message.as_str()), (span, message), "{text}");
         }
     }
 }

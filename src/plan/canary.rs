@@ -9,8 +9,8 @@ const RECORDS_PER_PARTITION_SECOND: usize = 10;
 const REPLICAS: usize = 3;
 
 /// `brokers` are given with their racks. `lasts` is `None` for a watch that ends with a signal.
-pub(crate) fn text(brokers: &[(BrokerId, Option<&str>)], lasts: Option<Duration>) -> String {
-    let lasts = lasts.map(|lasts| format!("for = \"{}\"\n", super::units::show_duration(lasts))).unwrap_or_default();
+pub(crate) fn text(brokers: &[(BrokerId, Option<&str>)], duration: Option<Duration>) -> String {
+    let duration = duration.map(|duration| format!("for = \"{}\"\n", super::units::show_duration(duration))).unwrap_or_default();
     let (assignment, rate) = (toml::Value::from(assignment(brokers)), RECORDS_PER_PARTITION_SECOND * brokers.len());
     let expectations = ["records.failed", "records.indeterminate", "records.lost", "outage.hang"];
     let expectations = expectations.map(|metric| format!("\n[[expect]]\nmetric = \"{metric}\"\nis = \"== 0\"\n")).concat();
@@ -36,15 +36,15 @@ steady = "3s"
 recovery = "1s"
 
 [watch]
-{lasts}{expectations}"#
+{duration}{expectations}"#
     )
 }
 
 /// Each broker leads one partition, followed by its successors in an order that alternates between racks.
 fn assignment(brokers: &[(BrokerId, Option<&str>)]) -> Vec<Vec<i32>> {
     let mut counts = BTreeMap::new();
-    let mut place = |rack| *counts.entry(rack).and_modify(|count| *count += 1).or_insert(0);
-    let mut order: Vec<_> = brokers.iter().map(|(id, rack)| (place(*rack), *rack, id.0)).collect();
+    let mut rack_index = |rack| *counts.entry(rack).and_modify(|count| *count += 1).or_insert(0);
+    let mut order: Vec<_> = brokers.iter().map(|(id, rack)| (rack_index(*rack), *rack, id.0)).collect();
     order.sort_unstable();
     (0..order.len()).map(|first| order.iter().cycle().skip(first).take(REPLICAS.min(order.len())).map(|(.., id)| *id).collect()).collect()
 }

@@ -14,7 +14,7 @@ use toml::de::{DeTable, DeValue};
 
 use super::{PLAN_BYTES_MAX, Problems};
 use crate::grammar::problem::Problem;
-use crate::kafka::properties::{Entry, decode, parse};
+use crate::kafka::properties::{PropertyEntry, decode, parse};
 use crate::model::secret;
 use crate::properties;
 
@@ -72,9 +72,9 @@ fn missing(text: &str) -> Vec<(String, Range<usize>)> {
             _ => string(section).into_iter().collect(),
         }
     };
-    let held = strings("config-files", "path");
+    let embedded = strings("config-files", "path");
     let named = ["cluster", "producers", "consumer-groups"].into_iter().flat_map(|section| strings(section, "config-file"));
-    named.filter(|(name, _)| held.iter().all(|(path, _)| path != name)).collect()
+    named.filter(|(name, _)| embedded.iter().all(|(path, _)| path != name)).collect()
 }
 
 /// The table for one file. The error is a message and a hint.
@@ -111,7 +111,7 @@ fn read(path: &Path) -> io::Result<Vec<u8>> {
 }
 
 /// Java accepts any line as a property. A stray line of a secret would then be printed as an unknown name.
-fn is_property(Entry { name, value, .. }: &Entry) -> bool {
+fn is_property(PropertyEntry { name, value, .. }: &PropertyEntry) -> bool {
     let is_name = name.len() <= NAME_BYTES_MAX
         && name.starts_with(|c: char| c.is_ascii_alphabetic())
         && name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
@@ -120,7 +120,7 @@ fn is_property(Entry { name, value, .. }: &Entry) -> bool {
 }
 
 /// `LINE = "name=value"`, or `LINE = "name"` if the value is left out.
-fn line(Entry { line, name, value }: &Entry) -> String {
+fn line(PropertyEntry { line, name, value }: &PropertyEntry) -> String {
     let with_value = format!("{line} = {}\n", toml::Value::from(format!("{name}={}", value.trim())));
     // Masking recognises secrets by name and by content.
     let is_copied = properties::is_read_from_files(name) && secret::mask_plan(&with_value) == with_value;

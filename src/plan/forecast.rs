@@ -146,8 +146,8 @@ fn metadata_requests(group: &ProducerGroup, clients: u32, end: Duration) -> Opti
         None => METADATA_MAX_AGE_MS,
     };
     let of_client = |client: u32| {
-        let made_at = group.active.from + start_of(group, client * group.share.map_or(1, NonZeroU32::get));
-        let life = end.checked_sub(made_at).filter(|life| !life.is_zero())?;
+        let created_at = group.active.from + start_of(group, client * group.share.map_or(1, NonZeroU32::get));
+        let life = end.checked_sub(created_at).filter(|life| !life.is_zero())?;
         Some(u64::try_from(life.as_millis()).unwrap_or(u64::MAX) / age_ms + group.topics.len() as u64)
     };
     Some((0..clients).filter_map(of_client).sum())
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn each_client_asks_for_its_topics_and_again_for_age() {
+    fn each_client_requests_its_topics_and_refreshes_periodically() {
         assert_eq!(group("rate = \"1/s\"\n").metadata_requests, Some(2), "two topics, and 45 s are less than five minutes");
         let often = group("count = 3\nrate = \"1/s\"\nconfig = { \"metadata.max.age.ms\" = 2000 }\n");
         assert_eq!(often.metadata_requests, Some(3 * (2 + 22)));
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn producers_that_start_later_send_and_ask_less() {
+    fn producers_that_start_later_send_fewer_records_and_requests() {
         let late = "active = { from = \"25s\" }\nconfig = { \"metadata.max.age.ms\" = 2000 }\n";
         let group = group(&format!("count = 4\nrate = \"5/s\"\nramp = \"8s\"\n{late}"));
         // They live for 20, 18, 16 and 14 s of the 45 s.
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn requesters_and_nodes_are_counted_in() {
+    fn requesters_and_added_nodes_are_counted() {
         let producers = "[[producers]]\nname = \"g\"\ntopics = [\"orders\"]\nrate = \"1/s\"\n";
         let requesters = "[[requesters]]\nname = \"storm\"\ncount = 4\nrate = \"5/s\"\nlist = \"all\"\nactive = { from = \"40s\" }\n";
         let step = "[[step]]\nat = \"0s\"\nadd-broker = {}\n";

@@ -130,7 +130,7 @@ pub(crate) fn read_text(path: &Path) -> io::Result<String> {
 pub(crate) fn read(path: &str, text: &str) -> Result<Parsed, Problems> {
     let mut syntax = syntax::parse(text);
     let invalid = |list| Err(Problems::new(path, text, list));
-    if !syntax.sound {
+    if !syntax.is_reliable {
         return invalid(syntax.problems);
     }
     existing::prefix_topics(syntax.tree.get_mut());

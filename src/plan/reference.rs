@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use super::sections::PLAN;
 use crate::grammar::problem::list;
-use crate::grammar::{CPU_THOUSANDTHS, Key, Kind, Need, OneOf, Table};
+use crate::grammar::{CPU_THOUSANDTHS, Key, Kind, OneOf, Presence, Table};
 use crate::model::units::show_size;
 use crate::model::{EngineKind, MetricId, Unit};
 use crate::properties::Scope;
@@ -133,9 +133,9 @@ fn tables() -> Vec<&'static Table> {
     let mut found: Vec<&'static Table> = vec![&PLAN];
     let mut next = 0;
     while let Some(table) = found.get(next) {
-        for below in table.keys.iter().filter_map(|key| below(&key.kind)) {
-            if !found.iter().any(|known| known.id == below.id) {
-                found.push(below);
+        for nested in table.keys.iter().filter_map(|key| nested_table(&key.kind)) {
+            if !found.iter().any(|known| known.id == nested.id) {
+                found.push(nested);
             }
         }
         next += 1;
@@ -144,7 +144,7 @@ fn tables() -> Vec<&'static Table> {
 }
 
 /// The table type of a value, or of its elements.
-fn below(kind: &Kind) -> Option<&'static Table> {
+fn nested_table(kind: &Kind) -> Option<&'static Table> {
     match kind {
         Kind::Table(table) | Kind::Tables(table) => Some(table),
         _ => None,
@@ -166,7 +166,7 @@ fn section(page: &mut String, table: &Table) {
     }
     page.push_str("\n| Key | Value | Default | Description |\n|---|---|---|---|\n");
     for key in table.keys {
-        row(page, &[&format!("`{}`", key.name), &takes(&key.kind), &absent(key), key.about]);
+        row(page, &[&format!("`{}`", key.name), &accepted_values(&key.kind), &default_text(key), key.about]);
     }
     page.push('\n');
 }
@@ -204,17 +204,17 @@ fn choice(choice: &OneOf) -> String {
     format!("Set {} one of {keys}.", if choice.required { "exactly" } else { "at most" })
 }
 
-fn absent(key: &Key) -> String {
-    match (key.need, &key.kind) {
-        (Need::Required, _) => "required".to_owned(),
-        (Need::Optional, _) => String::new(),
-        (Need::Default(default), Kind::Integer { .. }) => default.to_owned(),
-        (Need::Default(default), _) => format!("`\"{default}\"`"),
+fn default_text(key: &Key) -> String {
+    match (key.presence, &key.kind) {
+        (Presence::Required, _) => "required".to_owned(),
+        (Presence::Optional, _) => String::new(),
+        (Presence::Default(default), Kind::Integer { .. }) => default.to_owned(),
+        (Presence::Default(default), _) => format!("`\"{default}\"`"),
     }
 }
 
 /// Describes the values that a key accepts.
-fn takes(kind: &Kind) -> String {
+fn accepted_values(kind: &Kind) -> String {
     match kind {
         Kind::Integer { min, max } if *max == i64::MAX as u64 => format!("{min} or more"),
         Kind::Integer { min, max } => format!("{min} to {max}"),
@@ -229,7 +229,7 @@ fn takes(kind: &Kind) -> String {
         Kind::Choice { words } => words.iter().map(|word| format!("`\"{word}\"`")).collect::<Vec<_>>().join(", "),
         Kind::List(item) => match **item {
             Kind::List(_) => "list of broker ID lists".to_owned(),
-            _ => format!("{} list", takes(item)),
+            _ => format!("{} list", accepted_values(item)),
         },
         Kind::Table(table) => format!("[table](#{})", anchor(table)),
         Kind::Tables(table) => format!("[tables](#{})", anchor(table)),
@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_told_with_its_bounds_and_default() {
+    fn a_key_is_listed_with_its_bounds_and_default() {
         let page = text();
         for row in [
             "| `count` | 1 to 100000 | 1 | Number of producers. |",

@@ -10,14 +10,14 @@ pub(super) const PRODUCERS_MAX: u64 = 100_000;
 /// The groups whose rate or count is scaled. They keep their proportions.
 #[derive(Debug)]
 pub(crate) struct Scaling {
-    is_of_rate: bool,
+    scales_rate: bool,
     /// Name, producer count and rate per producer of each group.
     groups: Vec<(String, u32, f64)>,
 }
 
 impl Scaling {
     /// Selects the named producer groups, or all of them if `names` is empty.
-    pub(crate) fn of(plan: &Scenario, is_of_rate: bool, names: &[String]) -> Result<Self, String> {
+    pub(crate) fn of(plan: &Scenario, scales_rate: bool, names: &[String]) -> Result<Self, String> {
         let all: Vec<&str> = plan.producers.iter().map(|group| group.name.as_str()).collect();
         if all.is_empty() {
             return Err("the plan has no [[producers]] whose load could be raised".to_owned());
@@ -29,25 +29,25 @@ impl Scaling {
         for group in plan.producers.iter().filter(|group| names.is_empty() || names.contains(&group.name)) {
             let rate = match group.load {
                 Load::Open { rate_per_second, .. } => rate_per_second,
-                _ if is_of_rate => {
+                _ if scales_rate => {
                     return Err(format!("`{}` has no fixed rate; give it one, or use --group or --raise clients", group.name));
                 }
                 _ => 0.0,
             };
             groups.push((group.name.clone(), group.count, rate));
         }
-        Ok(Self { is_of_rate, groups })
+        Ok(Self { scales_rate, groups })
     }
 
     /// The plan's own load: records per second, or producers.
     pub(crate) fn planned(&self) -> f64 {
-        self.groups.iter().map(|(_, count, rate)| f64::from(*count) * if self.is_of_rate { *rate } else { 1.0 }).sum()
+        self.groups.iter().map(|(_, count, rate)| f64::from(*count) * if self.scales_rate { *rate } else { 1.0 }).sum()
     }
 
     /// The highest load that a plan can express.
     pub(crate) fn highest(&self) -> u64 {
         let factor =
-            |(_, count, rate): &(_, u32, f64)| if self.is_of_rate { RATE_MAX / rate } else { PRODUCERS_MAX as f64 / f64::from(*count) };
+            |(_, count, rate): &(_, u32, f64)| if self.scales_rate { RATE_MAX / rate } else { PRODUCERS_MAX as f64 / f64::from(*count) };
         (self.planned() * self.groups.iter().map(factor).fold(f64::MAX, f64::min) + 1e-6) as u64
     }
 
@@ -57,7 +57,7 @@ impl Scaling {
         let assignment = |(name, count, rate): &(String, u32, f64)| {
             let before = exact.round();
             exact += f64::from(*count) * factor;
-            if self.is_of_rate {
+            if self.scales_rate {
                 format!("producers.\"{name}\".rate={}/s", ((rate * factor * 1e6).round() / 1e6).clamp(1e-6, RATE_MAX))
             } else {
                 format!("producers.\"{name}\".count={}", (exact.round() - before).clamp(1.0, PRODUCERS_MAX as f64))
@@ -78,12 +78,12 @@ mod tests {
 
     #[test]
     fn a_scaled_plan_has_the_requested_load_up_to_the_highest() {
-        let scaling = |text: &str, is_of_rate| Scaling::of(&read("p.toml", text).unwrap().plan, is_of_rate, &[]).unwrap();
-        for (is_of_rate, planned, highest) in [(true, 32.0, 3_200_000), (false, 7.0, 175_000)] {
-            let base = scaling(PLAN, is_of_rate);
+        let scaling = |text: &str, scales_rate| Scaling::of(&read("p.toml", text).unwrap().plan, scales_rate, &[]).unwrap();
+        for (scales_rate, planned, highest) in [(true, 32.0, 3_200_000), (false, 7.0, 175_000)] {
+            let base = scaling(PLAN, scales_rate);
             assert_eq!((base.planned(), base.highest()), (planned, highest));
             for load in [5, 100, 1_001, highest] {
-                let scaled = scaling(&vary::set(PLAN, &base.assignments(load)).unwrap().0, is_of_rate);
+                let scaled = scaling(&vary::set(PLAN, &base.assignments(load)).unwrap().0, scales_rate);
                 assert!((scaled.planned() - load as f64).abs() < 1e-3, "{load}: {scaled:?}");
             }
         }

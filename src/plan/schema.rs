@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value, json};
 
 use super::sections::PLAN;
-use crate::grammar::{CPU_THOUSANDTHS, DURATION_PATTERN, Key, Kind, NAME_PATTERN, Need, PARTITION_MAX, SIZE_PATTERN, Table};
+use crate::grammar::{CPU_THOUSANDTHS, DURATION_PATTERN, Key, Kind, NAME_PATTERN, PARTITION_MAX, Presence, SIZE_PATTERN, Table};
 use crate::model::{MetricId, Window};
 use crate::properties::SET_FOR_CLIENTS;
 use crate::properties::producer_config::{self, Support, librdkafka_names};
@@ -34,7 +34,7 @@ pub fn text() -> String {
 
 fn table(grammar: &Table, definitions: &mut Map<String, Value>) -> Value {
     let properties: Map<String, Value> = grammar.keys.iter().map(|key| (key.name.to_owned(), property(key, definitions))).collect();
-    let required: Vec<&str> = grammar.keys.iter().filter(|key| matches!(key.need, Need::Required)).map(|key| key.name).collect();
+    let required: Vec<&str> = grammar.keys.iter().filter(|key| matches!(key.presence, Presence::Required)).map(|key| key.name).collect();
     let mut schema = json!({
         "type": "object",
         "description": grammar.about,
@@ -62,7 +62,7 @@ fn one_of(keys: &[&str], required: bool) -> Value {
 fn property(key: &Key, definitions: &mut Map<String, Value>) -> Value {
     let mut schema = value(&key.kind, definitions);
     schema["description"] = json!(key.about);
-    if let Need::Default(default) = key.need {
+    if let Presence::Default(default) = key.presence {
         schema["default"] = match key.kind {
             Kind::Integer { .. } => default.parse::<u64>().map_or(Value::Null, Value::from),
             _ => json!(default),
@@ -82,8 +82,8 @@ fn value(kind: &Kind, definitions: &mut Map<String, Value>) -> Value {
         Kind::Ratio => json!({ "type": "number", "minimum": 0, "maximum": 1 }),
         Kind::CpusOrNone => {
             let cores = |thousandths: &u64| *thousandths as f64 / 1000.0;
-            let (least, most) = (cores(CPU_THOUSANDTHS.start()), cores(CPU_THOUSANDTHS.end()));
-            json!({ "anyOf": [{ "const": "none" }, { "type": "number", "minimum": least, "maximum": most }] })
+            let (min, max) = (cores(CPU_THOUSANDTHS.start()), cores(CPU_THOUSANDTHS.end()));
+            json!({ "anyOf": [{ "const": "none" }, { "type": "number", "minimum": min, "maximum": max }] })
         }
         Kind::Choice { words } => json!({ "enum": words }),
         Kind::Metric => json!({ "enum": MetricId::all().iter().map(|info| info.name).collect::<Vec<_>>() }),

@@ -144,14 +144,14 @@ fn group(group: &ProducerSpec, content: Option<&ContentSpec>) -> Vec<String> {
 
 fn requesters(group: &RequesterGroup) -> Vec<String> {
     let noun = if group.count == 1 { "requester" } else { "requesters" };
-    let asked = match &group.list {
+    let requested = match &group.list {
         TopicList::All => "all topics".to_owned(),
         TopicList::Nothing => "no topics".to_owned(),
         TopicList::Named(topics) if topics.len() > NAMES_SHOWN_MAX => format!("{} topics by name", topics.len()),
         TopicList::Named(topics) => topics.iter().map(TopicName::as_str).collect::<Vec<_>>().join(", "),
     };
     let all = if group.count == 1 { String::new() } else { format!(" ({}/s total)", group.rate_per_second * f64::from(group.count)) };
-    let mut lines = vec![format!("{}: {} {noun}, {}/s each{all}, for {asked}", group.name, group.count, group.rate_per_second)];
+    let mut lines = vec![format!("{}: {} {noun}, {}/s each{all}, for {requested}", group.name, group.count, group.rate_per_second)];
     lines.extend(active(&group.active).map(|active| format!("  sends requests {active}")));
     lines
 }
@@ -194,16 +194,16 @@ fn load(load: &Load, count: u32) -> String {
 fn time(plan: &Scenario) -> Vec<String> {
     let Times { steady_at, steps, recovery_at, end_at, .. } = plan.timeline();
     let mut lines = vec![
-        event(&about(Estimate::default()), &format!("warm-up for {}", show_duration(plan.phases.warmup))),
-        event(&about(Estimate::exactly(steady_at)), &format!("steady state for {} (baseline)", show_duration(plan.phases.steady))),
+        event(&time_text(Estimate::default()), &format!("warm-up for {}", show_duration(plan.phases.warmup))),
+        event(&time_text(Estimate::exactly(steady_at)), &format!("steady state for {} (baseline)", show_duration(plan.phases.steady))),
     ];
     for ((at, step), number) in steps.into_iter().zip(1..) {
-        lines.push(event(&about(at), &format!("{} (step {number}, line {})", step.operation.summary, step.line)));
+        lines.push(event(&time_text(at), &format!("{} (step {number}, line {})", step.operation.summary, step.line)));
         lines.extend(rounds(step, 1));
     }
-    lines.push(event(&about(recovery_at), &format!("recovery for {}", show_duration(plan.phases.recovery))));
+    lines.push(event(&time_text(recovery_at), &format!("recovery for {}", show_duration(plan.phases.recovery))));
     let length = if end_at.least == end_at.most { String::new() } else { format!(", at least {}", show_duration(end_at.least)) };
-    lines.push(event(&about(end_at), &format!("end of the load{length}")));
+    lines.push(event(&time_text(end_at), &format!("end of the load{length}")));
     lines
 }
 
@@ -212,7 +212,7 @@ fn event(at: &str, what: &str) -> String {
 }
 
 /// Formats a time. An estimate is truncated to seconds and marked with `~`.
-fn about(at: Estimate) -> String {
+fn time_text(at: Estimate) -> String {
     if at.least == at.most { show_duration(at.expected) } else { format!("~{}", show_duration(Duration::from_secs(at.expected.as_secs()))) }
 }
 

@@ -21,7 +21,7 @@ const IDENTITY: &str = "name = \"suite\"\nabout = \"Runs applications through th
 const PHASES: &str = "[phases]\nwarmup = \"15s\"\nsteady = \"10s\"\nrecovery = \"30s\"\n";
 
 /// Extra broker properties for a hunt, which forms hundreds of groups.
-const OF_TRIALS: &str = "\"group.initial.rebalance.delay.ms\" = 0\n";
+const TRIAL_PROPERTIES: &str = "\"group.initial.rebalance.delay.ms\" = 0\n";
 
 /// The cluster that the suite starts.
 const NODES: &str = r#"nodes = 3
@@ -87,7 +87,7 @@ pub(crate) struct Feed {
 }
 
 /// The tables that the `--apps` file may have.
-const OF_APPS_FILE: [&str; 6] = ["apps", "topic", "producers", "flow", "check", "helper"];
+const APPS_FILE_TABLES: [&str; 6] = ["apps", "topic", "producers", "flow", "check", "helper"];
 
 /// A file of `[[apps]]` and the tables around them.
 #[derive(Clone, Copy, Debug)]
@@ -101,7 +101,7 @@ pub(crate) struct AppsFile<'a> {
 /// # Errors
 /// If the options or the file are invalid. Problems in the file refer to its own lines.
 pub(crate) fn build(path: &str, options: Options<'_>) -> Result<Parsed, Problems> {
-    let tables = options.apps.map(|file| only_tables(file.path, file.text, "--apps", &OF_APPS_FILE)).transpose()?.unwrap_or_default();
+    let tables = options.apps.map(|file| only_tables(file.path, file.text, "--apps", &APPS_FILE_TABLES)).transpose()?.unwrap_or_default();
     let head = head(options, &declared_topics(&tables.parse().unwrap_or_default()));
     let app = if options.command.is_empty() { String::new() } else { command_app(options.command) + options.app_keys };
     let brokers = options.existing.and_then(|existing| existing.cluster.brokers.first_chunk()).map_or([1, 2, 3], |ids| ids.map(|id| id.0));
@@ -170,10 +170,10 @@ fn head(options: Options<'_>, declared: &BTreeSet<&str>) -> String {
     let kafka = options.kafka.map(|version| format!("kafka = {}\n", quoted(version))).unwrap_or_default();
     let nodes = if options.existing.is_some() { "" } else { NODES };
     let creation = if options.creates_topics { AUTO_CREATION } else { "" };
-    let (identity, of_trials, phases) = match options.trial {
+    let (identity, trial_properties, phases) = match options.trial {
         Some(TrialPlan { about, namespace, phases, .. }) => {
             let namespace = namespace.map(|prefix| format!("namespace = {}\n", quoted(prefix))).unwrap_or_default();
-            (format!("name = \"hunt\"\nabout = {}\n{namespace}", quoted(about)), OF_TRIALS, phases)
+            (format!("name = \"hunt\"\nabout = {}\n{namespace}", quoted(about)), TRIAL_PROPERTIES, phases)
         }
         None => (IDENTITY.to_owned(), "", PHASES),
     };
@@ -183,7 +183,7 @@ outage-threshold = "1s"
 checks = "strict"
 
 [cluster]
-{kafka}{nodes}{of_trials}{creation}
+{kafka}{nodes}{trial_properties}{creation}
 {phases}"#
     );
     let reference = options.trial.is_none().then_some(REFERENCE_TOPIC);

@@ -20,16 +20,16 @@ pub(super) struct Syntax<'p> {
     /// The syntax errors.
     pub(super) problems: Vec<Problem>,
     /// Whether the tree is reliable enough to check.
-    pub(super) sound: bool,
+    pub(super) is_reliable: bool,
 }
 
 pub(super) fn parse(text: &str) -> Syntax<'_> {
     let (tree, mut errors) = DeTable::parse_recoverable(text);
-    errors.sort_by_key(|error| place(error, text).start);
+    errors.sort_by_key(|error| error_span(error, text).start);
     let broken = errors.iter().position(|error| !is_local(error));
     errors.truncate(broken.map_or(errors.len(), |first| first + 1));
     let problems = errors.iter().map(|error| problem(error, text)).collect();
-    Syntax { tree, problems, sound: broken.is_none() }
+    Syntax { tree, problems, is_reliable: broken.is_none() }
 }
 
 fn is_local(error: &Error) -> bool {
@@ -37,7 +37,7 @@ fn is_local(error: &Error) -> bool {
 }
 
 fn problem(error: &Error, text: &str) -> Problem {
-    let problem = Problem::error(place(error, text), format!("invalid TOML: {}", error.message()));
+    let problem = Problem::error(error_span(error, text), format!("invalid TOML: {}", error.message()));
     if error.message().starts_with("duplicate key") {
         problem.hint("a key can appear only once in a table; repeated sections use double brackets, as in `[[topic]]`")
     } else if is_local(error) {
@@ -48,7 +48,7 @@ fn problem(error: &Error, text: &str) -> Problem {
 }
 
 /// The span of an error. An empty span is widened to the next character of the line, if there is one.
-fn place(error: &Error, text: &str) -> Range<usize> {
+fn error_span(error: &Error, text: &str) -> Range<usize> {
     let span = error.span().unwrap_or(0..0);
     let start = span.start.min(text.len());
     if span.end > start {
@@ -61,7 +61,7 @@ fn place(error: &Error, text: &str) -> Range<usize> {
 }
 
 /// Whether a problem is probably caused by a syntax error: it reports a missing key, or is on the same line as one.
-pub(super) fn is_consequence(problem: &Problem, slips: &[Problem], text: &str) -> bool {
+pub(super) fn is_consequence(problem: &Problem, syntax_errors: &[Problem], text: &str) -> bool {
     let line = |offset: usize| text.get(..offset).unwrap_or(text).matches('\n').count();
-    problem.absent || slips.iter().any(|slip| line(slip.span.start) == line(problem.span.start))
+    problem.absent || syntax_errors.iter().any(|error| line(error.span.start) == line(problem.span.start))
 }

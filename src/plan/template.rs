@@ -42,18 +42,18 @@ pub fn nearest_to(name: &str) -> Option<&'static str> {
 /// # Errors
 /// The reason that the name is invalid, with a suggestion if possible.
 pub fn check_name(name: &str) -> Result<(), String> {
-    let is_odd = |character: char| !(character.is_ascii_alphanumeric() || "._-".contains(character));
+    let is_invalid = |character: char| !(character.is_ascii_alphanumeric() || "._-".contains(character));
     if name.is_empty() {
         return Err("the plan name must not be empty; use a name such as `broker-kill`".to_owned());
     }
     if name.len() > NAME_BYTES_MAX {
         return Err(format!("the plan name must have at most {NAME_BYTES_MAX} characters, but has {}", name.chars().count()));
     }
-    if !name.contains(is_odd) && name.starts_with(|first: char| first.is_ascii_alphanumeric()) {
+    if !name.contains(is_invalid) && name.starts_with(|first: char| first.is_ascii_alphanumeric()) {
         return Ok(());
     }
     let stem = name.rsplit('/').next().unwrap_or(name);
-    let words: Vec<&str> = stem.split(is_odd).map(|word| word.trim_matches(['.', '_', '-'])).filter(|word| !word.is_empty()).collect();
+    let words: Vec<&str> = stem.split(is_invalid).map(|word| word.trim_matches(['.', '_', '-'])).filter(|word| !word.is_empty()).collect();
     let near = if words.is_empty() { String::new() } else { format!("; try `{}`", words.join("-").trim_end_matches(".toml")) };
     let folder = if name.contains('/') { "; use --out to choose a directory" } else { "" };
     Err(format!("`{name}` is not a valid plan name: use letters, digits, `.`, `_` and `-`, and start with a letter or digit{near}{folder}"))
@@ -65,9 +65,9 @@ pub fn check_name(name: &str) -> Result<(), String> {
 #[must_use]
 pub fn renamed(text: &str, name: &str, beside_schema: bool) -> String {
     let body = text.strip_prefix(SCHEMA_LINE).unwrap_or(text);
-    let place = DeTable::parse(body).ok().and_then(|tree| tree.get_ref().get("name").map(toml::Spanned::span));
-    let body = match place {
-        Some(place) => format!("{}\"{name}\"{}", &body[..place.start], &body[place.end..]),
+    let span = DeTable::parse(body).ok().and_then(|tree| tree.get_ref().get("name").map(toml::Spanned::span));
+    let body = match span {
+        Some(span) => format!("{}\"{name}\"{}", &body[..span.start], &body[span.end..]),
         None => body.to_owned(),
     };
     if beside_schema { format!("{SCHEMA_LINE}{body}") } else { body }
@@ -79,7 +79,7 @@ mod tests {
     use crate::plan::read;
 
     #[test]
-    fn templates_are_sound_plans_without_a_warning() {
+    fn templates_are_valid_plans_without_a_warning() {
         for template in ALL {
             let checked = read(template.name, template.text).unwrap_or_else(|problems| panic!("{problems}"));
             assert_eq!((checked.plan.name.as_str(), checked.warnings.is_empty()), (template.name, true));
@@ -104,14 +104,14 @@ mod tests {
     }
 
     #[test]
-    fn a_plan_gets_another_name_and_the_schemas_line_where_the_schema_is() {
+    fn renaming_adds_the_schema_line_only_beside_the_schema() {
         let text = format!("{SCHEMA_LINE}# name = \"no\"\nname = 'old' # why\n[[topic]]\nname = \"orders\"\n");
         assert_eq!(renamed(&text, "new", false), "# name = \"no\"\nname = \"new\" # why\n[[topic]]\nname = \"orders\"\n");
         assert_eq!(renamed("name = \"old\"\n", "new", true), format!("{SCHEMA_LINE}name = \"new\"\n"));
     }
 
     #[test]
-    fn odd_names_are_refused_with_one_that_would_do() {
+    fn invalid_names_are_rejected_with_a_suggestion() {
         for name in ["kill", "kill-2.of_3", "9"] {
             assert_eq!(check_name(name), Ok(()), "{name}");
         }
@@ -125,14 +125,14 @@ mod tests {
             ("", "must not be empty"),
         ];
         for (name, expected) in rows {
-            let said = check_name(name).unwrap_err();
-            assert!(said.contains(expected), "{name}: {said}");
+            let message = check_name(name).unwrap_err();
+            assert!(message.contains(expected), "{name}: {message}");
         }
         assert!(check_name(&"x".repeat(201)).is_err());
     }
 
     #[test]
-    fn a_misspelt_template_has_one_near() {
+    fn a_misspelt_template_gets_a_suggestion() {
         assert_eq!((find("kill").map(|found| found.name), find("kil").is_none()), (Some("kill"), true));
         assert_eq!((nearest_to("grwth"), nearest_to("something-else")), (Some("growth"), None));
     }

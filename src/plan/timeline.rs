@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::Scenario;
 use crate::fault::operation::Timed;
 use crate::model::Phases;
-use crate::step::sequence::{Course, lay_out};
+use crate::step::sequence::{StepTimes, lay_out};
 
 pub use crate::compat::plan::Timeline;
 pub use crate::model::Estimate;
@@ -26,7 +26,7 @@ impl Scenario {
     pub(crate) fn timeline(&self) -> Times<'_> {
         let Phases { warmup, steady, recovery } = self.phases;
         let steps_at = warmup.saturating_add(steady);
-        let Course { fired, length } = lay_out(&self.steps, Estimate::exactly(steps_at), self.cluster.layout.brokers().len());
+        let StepTimes { fired, length } = lay_out(&self.steps, Estimate::exactly(steps_at), self.cluster.layout.brokers().len());
         let steps = fired.into_iter().zip(&self.steps).collect();
         let recovery_at = length.observed.max(length.acknowledged);
         Times { steady_at: warmup, steps_at, steps, recovery_at, end_at: recovery_at + Estimate::exactly(recovery) }
@@ -42,9 +42,9 @@ mod tests {
     use crate::compat::step::from_released;
     use crate::ids::BrokerId;
     use crate::model::Down;
-    use crate::model::Length;
+    use crate::model::StepDuration;
 
-    fn length_of(action: &Action, brokers: usize) -> Length {
+    fn length_of(action: &Action, brokers: usize) -> StepDuration {
         (from_released(&[step(0, action.clone())], &[])[0].operation.length)(brokers)
     }
 
@@ -60,23 +60,23 @@ mod tests {
     fn a_step_that_still_runs_delays_the_next() {
         let wait = |time| Action::Wait { until: Condition::Elapsed(seconds(time)), within: seconds(time) };
         let steps = [step(0, wait(10)), step(4, wait(1)), step(20, wait(1))];
-        let Course { fired, length } = lay_out(&from_released(&steps, &[]), Estimate::exactly(seconds(15)), 3);
+        let StepTimes { fired, length } = lay_out(&from_released(&steps, &[]), Estimate::exactly(seconds(15)), 3);
         let at: Vec<u64> = fired.iter().map(|at| at.expected.as_secs()).collect();
         assert_eq!(at, [15, 25, 35]);
-        assert_eq!(length, Length::both(Estimate::exactly(seconds(36))));
+        assert_eq!(length, StepDuration::both(Estimate::exactly(seconds(36))));
     }
 
     #[test]
-    fn being_seen_from_outside_holds_nobody_up() {
+    fn confirmation_does_not_delay_the_next_step() {
         let target = Target::Node(BrokerId(2));
         let steps = [step(0, Action::Start { target: target.clone() }), step(1, Action::Pause { target })];
-        let Course { fired, length } = lay_out(&from_released(&steps, &[]), Estimate::default(), 3);
+        let StepTimes { fired, length } = lay_out(&from_released(&steps, &[]), Estimate::default(), 3);
         assert_eq!(fired[1], Estimate::exactly(seconds(1)));
-        assert_eq!((length.acknowledged.expected, length.observed.expected), (seconds(1), Length::start().observed.expected));
+        assert_eq!((length.acknowledged.expected, length.observed.expected), (seconds(1), StepDuration::start().observed.expected));
     }
 
     #[test]
-    fn a_roll_costs_each_broker_its_outage_and_the_wait() {
+    fn a_rolling_restart_takes_each_brokers_downtime_and_wait() {
         let how = Down::Kill;
         let roll = |then| Action::Rolling { brokers: Vec::new(), how, down: seconds(4), then, within: seconds(60) };
         let waiting = length_of(&roll(Some(Condition::IsrFull)), 3).acknowledged;

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-use super::board::Board;
+use super::state::ProbeState;
 use crate::clock::Moment;
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::{AdminError, Caller, End, Identity, MetadataAnswer, Traffic};
@@ -19,104 +19,104 @@ use crate::kafka::admin::{AdminError, Caller, End, Identity, MetadataAnswer, Tra
 /// A broker counts as silent after this time without a response.
 const SILENT_AFTER: Duration = Duration::from_secs(1);
 /// The timeout after which a request and its connection are abandoned.
-const GIVE_UP_AFTER: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// The backoff after a failed poll.
-const AFTER_FAILURE: Duration = Duration::from_millis(50);
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 /// The number of cached responses: one for each controller ID that a broker may report, in a cluster of ordinary size.
-const SAID_MAX: usize = 8;
+const CACHED_MAX: usize = 8;
 
 /// Why a poll returned no result.
-enum Failed {
+enum PollError {
     /// The broker did not respond.
     Silent(AdminError),
     /// A step completed while a response was overdue.
-    Overtaken,
+    Interrupted,
 }
 
 /// Polls a broker forever.
-pub(super) async fn watch(board: Arc<Board>, node: BrokerId, listener: HostPort, client: Identity, traffic: Traffic) {
-    let mut caller = Caller::new(listener, client, GIVE_UP_AFTER, board.clock.clone(), traffic);
-    let mut last_word = LastWord::default();
+pub(super) async fn watch(shared: Arc<ProbeState>, node: BrokerId, listener: HostPort, client: Identity, traffic: Traffic) {
+    let mut caller = Caller::new(listener, client, REQUEST_TIMEOUT, shared.clock.clone(), traffic);
+    let mut cache = ResponseCache::default();
     loop {
-        let began = board.clock.now();
-        let look = Look { board: &board, node, began };
-        match look.at(&mut caller, &mut last_word).await {
-            Ok(()) => board.pause(began, Duration::ZERO).await,
-            Err(Failed::Silent(error)) => {
-                board.broker_silent(node, error.to_string(), began, false);
-                board.pause(began, AFTER_FAILURE).await;
+        let began = shared.clock.now();
+        let poll = BrokerPoll { shared: &shared, node, began };
+        match poll.run(&mut caller, &mut cache).await {
+            Ok(()) => shared.pause(began, Duration::ZERO).await,
+            Err(PollError::Silent(error)) => {
+                shared.on_broker_silent(node, error.to_string(), began, false);
+                shared.pause(began, RETRY_BACKOFF).await;
             }
-            Err(Failed::Overtaken) => {}
+            Err(PollError::Interrupted) => {}
         }
     }
 }
 
 /// Raw responses that are equivalent to the broker's latest one. There are several because a broker reports a random controller ID.
 #[derive(Default)]
-struct LastWord(VecDeque<MetadataAnswer>);
+struct ResponseCache(VecDeque<MetadataAnswer>);
 
-impl LastWord {
-    fn holds(&self, answer: &MetadataAnswer) -> bool {
-        self.0.iter().any(|said| said.is_same(answer))
+impl ResponseCache {
+    fn contains(&self, response: &MetadataAnswer) -> bool {
+        self.0.iter().any(|cached| cached.is_same(response))
     }
 
-    fn add(&mut self, answer: MetadataAnswer, is_news: bool) {
-        if is_news {
+    fn add(&mut self, response: MetadataAnswer, is_changed: bool) {
+        if is_changed {
             self.0.clear();
         }
-        if self.0.len() == SAID_MAX {
+        if self.0.len() == CACHED_MAX {
             self.0.pop_front();
         }
-        self.0.push_back(answer);
+        self.0.push_back(response);
     }
 }
 
-struct Look<'a> {
-    board: &'a Board,
+struct BrokerPoll<'a> {
+    shared: &'a ProbeState,
     node: BrokerId,
     began: Moment,
 }
 
-impl Look<'_> {
+impl BrokerPoll<'_> {
     /// # Errors
     /// If the broker does not respond.
-    async fn at(&self, caller: &mut Caller, last_word: &mut LastWord) -> Result<(), Failed> {
-        self.patiently(caller.connect()).await?;
-        let asked_at = self.board.clock.now();
-        let answer = self.patiently(caller.metadata(&self.board.watched().list)).await?;
-        if !(last_word.holds(&answer) && self.board.broker_repeated(self.node, asked_at)) {
-            let view = answer.read().map_err(Failed::Silent)?;
-            let is_news = self.board.broker_showed(self.node, view, asked_at);
-            last_word.add(answer, is_news);
+    async fn run(&self, caller: &mut Caller, cache: &mut ResponseCache) -> Result<(), PollError> {
+        self.await_response(caller.connect()).await?;
+        let sent_at = self.shared.clock.now();
+        let response = self.await_response(caller.metadata(&self.shared.watched().list)).await?;
+        if !(cache.contains(&response) && self.shared.on_same_metadata(self.node, sent_at)) {
+            let view = response.read().map_err(PollError::Silent)?;
+            let is_changed = self.shared.on_metadata(self.node, view, sent_at);
+            cache.add(response, is_changed);
         }
 
-        let asked = self.board.open_questions(self.node);
-        if asked.is_empty() {
+        let unconfirmed = self.shared.unconfirmed_leaderships(self.node);
+        if unconfirmed.is_empty() {
             return Ok(());
         }
-        let in_epochs: Vec<_> = asked.iter().map(|(partition, lead)| (partition.clone(), Some(lead.epoch))).collect();
-        let asked_at = self.board.clock.now();
-        match self.patiently(caller.ends(End::HighWatermark, &in_epochs)).await {
-            Ok(answers) => self.board.broker_served(self.node, &asked, &answers, asked_at),
+        let partitions: Vec<_> = unconfirmed.iter().map(|(partition, leadership)| (partition.clone(), Some(leadership.epoch))).collect();
+        let sent_at = self.shared.clock.now();
+        match self.await_response(caller.ends(End::HighWatermark, &partitions)).await {
+            Ok(results) => self.shared.on_list_offsets(self.node, &unconfirmed, &results, sent_at),
             // A failed ListOffsets request does not make the broker silent. The next poll shows whether it is reachable.
-            Err(Failed::Silent(error)) => tracing::debug!(node = %self.node, %error, "the ListOffsets probe failed"),
-            Err(Failed::Overtaken) => return Err(Failed::Overtaken),
+            Err(PollError::Silent(error)) => tracing::debug!(node = %self.node, %error, "the ListOffsets probe failed"),
+            Err(PollError::Interrupted) => return Err(PollError::Interrupted),
         }
         Ok(())
     }
 
     /// Waits for a response, and reports the broker as silent if it is overdue.
-    async fn patiently<T>(&self, question: impl Future<Output = Result<T, AdminError>>) -> Result<T, Failed> {
-        let mut question = pin!(question);
-        if let Ok(answer) = timeout(SILENT_AFTER, &mut question).await {
-            return answer.map_err(Failed::Silent);
+    async fn await_response<T>(&self, request: impl Future<Output = Result<T, AdminError>>) -> Result<T, PollError> {
+        let mut request = pin!(request);
+        if let Ok(response) = timeout(SILENT_AFTER, &mut request).await {
+            return response.map_err(PollError::Silent);
         }
-        let mended = self.board.mended.notified();
+        let step_completed = self.shared.step_completed.notified();
         let why = format!("timed out after {} s", SILENT_AFTER.as_secs());
-        self.board.broker_silent(self.node, why, self.began, true);
+        self.shared.on_broker_silent(self.node, why, self.began, true);
         tokio::select! {
-            answer = question => answer.map_err(Failed::Silent),
-            () = mended => Err(Failed::Overtaken),
+            response = request => response.map_err(PollError::Silent),
+            () = step_completed => Err(PollError::Interrupted),
         }
     }
 }

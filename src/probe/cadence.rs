@@ -8,9 +8,9 @@ use std::time::Duration;
 use crate::clock::Moment;
 
 /// The interval of fast polling, from start to start.
-const FAST: Duration = Duration::from_millis(10);
+const FAST_INTERVAL: Duration = Duration::from_millis(10);
 /// The interval of slow polling, from start to start.
-const SLOW: Duration = Duration::from_millis(500);
+const SLOW_INTERVAL: Duration = Duration::from_millis(500);
 /// How long polling stays fast after a step starts.
 const AFTER_STEP: Duration = Duration::from_secs(5);
 /// How long polling stays fast after the layers agree, because changes tend to come in bursts.
@@ -23,33 +23,33 @@ pub(super) struct Cadence {
     /// Polling is fast until this time, whatever is observed.
     fast_until: Moment,
     /// A disagreement keeps polling fast until this time.
-    patient_until: Moment,
+    disagree_until: Moment,
     agrees: bool,
     /// Whether the expiry of `disagree_until` has been reported.
-    told_impatience: bool,
-    /// Time spent in fast polling up to `counted_to`, since the last `take_fast`.
-    fast: Duration,
+    expiry_reported: bool,
+    /// Time spent in fast polling up to `counted_to`, since the last `take_fast_time`.
+    fast_time: Duration,
     counted_to: Moment,
 }
 
 impl Cadence {
     /// Starts with slow polling.
     pub(super) fn new(now: Moment) -> Self {
-        Self { fast_until: now, patient_until: now, agrees: true, told_impatience: false, fast: Duration::ZERO, counted_to: now }
+        Self { fast_until: now, disagree_until: now, agrees: true, expiry_reported: false, fast_time: Duration::ZERO, counted_to: now }
     }
 
     /// Called when a step starts.
     pub(super) fn step_fired(&mut self, now: Moment) {
-        self.count(now);
+        self.accumulate(now);
         self.fast_until = self.fast_until.max(now + AFTER_STEP);
-        self.stir(now);
+        self.extend_deadline(now);
     }
 
     /// Called when a layer changes.
     pub(super) fn changed(&mut self, now: Moment) {
-        self.count(now);
+        self.accumulate(now);
         self.agrees = false;
-        self.stir(now);
+        self.extend_deadline(now);
     }
 
     /// Records whether the layers agree. A new disagreement counts as a change.
@@ -57,7 +57,7 @@ impl Cadence {
         match (self.agrees, agrees) {
             (true, false) => self.changed(now),
             (false, true) => {
-                self.count(now);
+                self.accumulate(now);
                 self.fast_until = self.fast_until.max(now + AFTER_AGREEMENT);
                 self.agrees = true;
             }
@@ -67,35 +67,35 @@ impl Cadence {
 
     /// When to start the next poll, after one that ran from `began` to `ended`. Polling takes at most half of the time, so that it does not
     /// flood large clusters. The pause is capped, because a very slow poll was only waiting.
-    pub(super) fn next_look(&self, began: Moment, ended: Moment, now: Moment) -> Moment {
-        let every = if now < self.fast_end() { FAST } else { SLOW };
-        (began + every).max(ended + ended.since(began).min(SLOW))
+    pub(super) fn next_poll(&self, began: Moment, ended: Moment, now: Moment) -> Moment {
+        let interval = if now < self.fast_end() { FAST_INTERVAL } else { SLOW_INTERVAL };
+        (began + interval).max(ended + ended.since(began).min(SLOW_INTERVAL))
     }
 
     /// Whether polling has slowed down although the layers disagree. Returns true once per occurrence.
-    pub(super) fn lost_patience(&mut self, now: Moment) -> bool {
-        let is_lost = !self.agrees && now >= self.fast_end();
-        is_lost && !std::mem::replace(&mut self.told_impatience, true)
+    pub(super) fn take_expiry(&mut self, now: Moment) -> bool {
+        let is_expired = !self.agrees && now >= self.fast_end();
+        is_expired && !std::mem::replace(&mut self.expiry_reported, true)
     }
 
     /// The time spent in fast polling since the last call.
-    pub(super) fn take_fast(&mut self, now: Moment) -> Duration {
-        self.count(now);
-        std::mem::take(&mut self.fast)
+    pub(super) fn take_fast_time(&mut self, now: Moment) -> Duration {
+        self.accumulate(now);
+        std::mem::take(&mut self.fast_time)
     }
 
-    fn stir(&mut self, now: Moment) {
-        self.patient_until = now + DISAGREE_MAX;
-        self.told_impatience = false;
+    fn extend_deadline(&mut self, now: Moment) {
+        self.disagree_until = now + DISAGREE_MAX;
+        self.expiry_reported = false;
     }
 
     fn fast_end(&self) -> Moment {
-        if self.agrees { self.fast_until } else { self.fast_until.max(self.patient_until) }
+        if self.agrees { self.fast_until } else { self.fast_until.max(self.disagree_until) }
     }
 
     /// Accumulates the fast polling time. Must be called before the state changes.
-    fn count(&mut self, now: Moment) {
-        self.fast += self.fast_end().min(now).since(self.counted_to);
+    fn accumulate(&mut self, now: Moment) {
+        self.fast_time += self.fast_end().min(now).since(self.counted_to);
         self.counted_to = now;
     }
 }
@@ -132,7 +132,7 @@ mod tests {
                     Differ => cadence.compared(now, false),
                 }
             }
-            if cadence.next_look(now, now, now) == now + FAST {
+            if cadence.next_poll(now, now, now) == now + FAST_INTERVAL {
                 match spans.last_mut() {
                     Some((_, until)) if *until == at_ms => *until = at_ms + 100,
                     _ => spans.push((at_ms, at_ms + 100)),
@@ -140,14 +140,14 @@ mod tests {
             }
             clock.advance(Duration::from_millis(100));
         }
-        let counted = cadence.take_fast(clock.now());
+        let counted = cadence.take_fast_time(clock.now());
         let sum: u64 = spans.iter().map(|(from, until)| until - from).sum();
         assert_eq!(counted, Duration::from_millis(sum), "what is told is what was done");
         spans
     }
 
     #[test]
-    fn looks_are_fast_while_something_changes() {
+    fn polling_is_fast_while_something_changes() {
         let rows: [Row<'_>; 10] = [
             ("nothing happens", &[], 3_000, &[]),
             ("nothing but agreement", &[(100, Agree), (600, Agree)], 3_000, &[]),
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_look_is_followed_by_a_pause_as_long() {
+    fn a_slow_poll_is_followed_by_an_equal_pause() {
         let begun = Moment(1_000_000);
         let mut cadence = Cadence::new(begun);
         let ms = Duration::from_millis;
@@ -176,24 +176,24 @@ mod tests {
                 cadence.step_fired(begun);
             }
             let now = if is_fast { begun + ms(took) } else { begun + AFTER_STEP };
-            assert_eq!(cadence.next_look(begun, begun + ms(took), now), begun + ms(expected), "{is_fast} {took}");
+            assert_eq!(cadence.next_poll(begun, begun + ms(took), now), begun + ms(expected), "{is_fast} {took}");
         }
     }
 
     #[test]
-    fn patience_is_lost_once_for_each_stir() {
+    fn a_lasting_disagreement_is_reported_once_per_change() {
         let start = Moment(0);
         let mut cadence = Cadence::new(start);
-        assert!(!cadence.lost_patience(start), "nothing differs");
+        assert!(!cadence.take_expiry(start), "nothing differs");
         cadence.changed(start);
-        assert!(!cadence.lost_patience(start + DISAGREE_MAX - Duration::from_millis(1)));
-        assert!(cadence.lost_patience(start + DISAGREE_MAX));
-        assert!(!cadence.lost_patience(start + DISAGREE_MAX * 2), "said once");
+        assert!(!cadence.take_expiry(start + DISAGREE_MAX - Duration::from_millis(1)));
+        assert!(cadence.take_expiry(start + DISAGREE_MAX));
+        assert!(!cadence.take_expiry(start + DISAGREE_MAX * 2), "said once");
         cadence.changed(start + DISAGREE_MAX * 2);
-        assert!(cadence.lost_patience(start + DISAGREE_MAX * 3), "and again after another change");
+        assert!(cadence.take_expiry(start + DISAGREE_MAX * 3), "and again after another change");
         cadence.compared(start + DISAGREE_MAX * 4, true);
         cadence.changed(start + DISAGREE_MAX * 4);
         cadence.compared(start + DISAGREE_MAX * 4, true);
-        assert!(!cadence.lost_patience(start + DISAGREE_MAX * 6), "they agreed in time");
+        assert!(!cadence.take_expiry(start + DISAGREE_MAX * 6), "they agreed in time");
     }
 }

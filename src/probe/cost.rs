@@ -11,12 +11,12 @@ pub(super) fn thread_cpu() -> Option<Duration> {
 }
 
 /// The metrics of one second.
-pub(super) fn second(second: i64, carried: TrafficCounts, cpu: Option<Duration>, fast: Duration, unsettled: Option<String>) -> ProbeSecond {
+pub(super) fn second(second: i64, traffic: TrafficCounts, cpu: Option<Duration>, fast: Duration, unsettled: Option<String>) -> ProbeSecond {
     ProbeSecond {
         second,
-        requests: carried.requests,
-        request_bytes: carried.request_bytes,
-        response_bytes: carried.response_bytes,
+        requests: traffic.requests,
+        request_bytes: traffic.request_bytes,
+        response_bytes: traffic.response_bytes,
         cpu_us: cpu.map(|cpu| u64::try_from(cpu.as_micros()).unwrap_or(u64::MAX)),
         fast_ms: u64::try_from(fast.as_millis()).unwrap_or(u64::MAX),
         unsettled,
@@ -28,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn work_shows_in_the_threads_own_time() {
+    fn work_increases_the_thread_cpu_time() {
         let before = thread_cpu().unwrap();
         let sum: u64 = (0..2_000_000_u64).map(|value| value.rotate_left(7) ^ std::hint::black_box(value)).sum();
         std::hint::black_box(sum);

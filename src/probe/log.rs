@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::board::Board;
+use super::state::ProbeState;
 use crate::clock::{Clock, Moment};
 use crate::ids::{BrokerId, LeaderEpoch, TopicName};
 use crate::kafka::raft::image::{Broker, Change, ConfigKind, ConfigResource, Image, Partition, PartitionKey};
@@ -10,7 +10,7 @@ use crate::kafka::raft::{ImageReason, TailEvent, TailObserver};
 use crate::record::fact::Fact;
 use crate::record::layer::{BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState};
 
-impl TailObserver for Board {
+impl TailObserver for ProbeState {
     fn event(&self, at: Moment, event: &TailEvent<'_>) {
         match event {
             TailEvent::Image { image, offset, controller, why } => {
@@ -28,16 +28,16 @@ impl TailObserver for Board {
             TailEvent::Committed { high_watermark, not_before } => self.committed(at, *high_watermark, *not_before),
             TailEvent::Truncated { to_offset, records } => {
                 self.facts.emit(at, Fact::ControllerTruncated { end_offset: *to_offset, records: *records });
-                self.state().picture.truncated(*to_offset);
+                self.state().snapshot.truncated(*to_offset);
             }
-            TailEvent::Followed { controller, epoch, detail } => self.followed(at, *controller, *epoch, detail),
+            TailEvent::Followed { controller, epoch, detail } => self.on_controller(at, *controller, *epoch, detail),
         }
-        self.stirred.notify_waiters();
+        self.changed.notify_waiters();
     }
 }
 
-impl Board {
-    pub(super) fn followed(&self, at: Moment, controller: Option<BrokerId>, epoch: Option<LeaderEpoch>, detail: &str) {
+impl ProbeState {
+    pub(super) fn on_controller(&self, at: Moment, controller: Option<BrokerId>, epoch: Option<LeaderEpoch>, detail: &str) {
         self.facts.emit(at, Fact::ControllerFollowed { node: controller, epoch, detail: detail.to_owned() });
         let mut state = self.state();
         state.controller = controller;
@@ -47,7 +47,7 @@ impl Board {
 
     pub(super) fn image(&self, at: Moment, image: ControllerImage, why: ImageReason) {
         let mut state = self.state();
-        state.picture.load(&image, why != ImageReason::Truncated);
+        state.snapshot.load(&image, why != ImageReason::Truncated);
         state.compare(at);
         self.facts.emit(at, Fact::ControllerImage(Box::new(image)));
     }
@@ -59,11 +59,11 @@ impl Board {
         }
         let mut state = self.state();
         for change in changes {
-            let told = ControllerRecord { offset, controller_epoch, controller_time_us, change };
-            if !matches!(told.change, ControllerChange::NotTakenIn { .. }) {
-                state.picture.apply(&told);
+            let entry = ControllerRecord { offset, controller_epoch, controller_time_us, change };
+            if !matches!(entry.change, ControllerChange::NotTakenIn { .. }) {
+                state.snapshot.apply(&entry);
             }
-            self.facts.emit(at, Fact::ControllerRecord(Box::new(told)));
+            self.facts.emit(at, Fact::ControllerRecord(Box::new(entry)));
         }
         state.cadence.changed(at);
         state.compare(at);
@@ -71,7 +71,7 @@ impl Board {
 
     pub(super) fn committed(&self, at: Moment, high_watermark: i64, not_before: Option<Moment>) {
         let mut state = self.state();
-        if state.picture.committed(high_watermark) {
+        if state.snapshot.committed(high_watermark) {
             let not_before_us = not_before.map(|moment| self.facts.time_us(moment));
             self.facts.emit(at, Fact::ControllerCommitted { high_watermark, not_before_us });
             state.compare(at);
@@ -101,8 +101,8 @@ pub(super) fn image_of(image: &Image, watched: &BTreeSet<TopicName>) -> Controll
 
 /// The changes of a record that are relevant to the probes.
 fn changes_of(change: &Change, watched: &BTreeSet<TopicName>) -> Vec<ControllerChange> {
-    let of_watched = |key: &PartitionKey| watched.contains(&key.topic);
-    let told = match change {
+    let is_watched = |key: &PartitionKey| watched.contains(&key.topic);
+    let relevant = match change {
         Change::BrokerRegistered { after, .. } => Some(ControllerChange::BrokerRegistered(broker_of(after))),
         Change::BrokerChanged { after, .. } => Some(ControllerChange::BrokerChanged(broker_of(after))),
         Change::BrokerUnregistered { before } => Some(ControllerChange::BrokerUnregistered { broker: before.id }),
@@ -112,12 +112,12 @@ fn changes_of(change: &Change, watched: &BTreeSet<TopicName>) -> Vec<ControllerC
         Change::TopicRemoved { topic, topic_id } => {
             watched.contains(topic).then(|| ControllerChange::TopicRemoved { topic: topic.clone(), topic_id: *topic_id })
         }
-        Change::PartitionMade { key, after } => of_watched(key).then(|| ControllerChange::PartitionMade(partition_of(key, after))),
+        Change::PartitionMade { key, after } => is_watched(key).then(|| ControllerChange::PartitionMade(partition_of(key, after))),
         Change::PartitionChanged(step) => {
-            of_watched(&step.key).then(|| ControllerChange::PartitionChanged(partition_of(&step.key, &step.after)))
+            is_watched(&step.key).then(|| ControllerChange::PartitionChanged(partition_of(&step.key, &step.after)))
         }
         Change::ElrCleared { partitions } => {
-            let watched = partitions.iter().filter(|step| of_watched(&step.key));
+            let watched = partitions.iter().filter(|step| is_watched(&step.key));
             return watched.map(|step| ControllerChange::PartitionChanged(partition_of(&step.key, &step.after))).collect();
         }
         Change::Config { resource, key, after, .. } => config_of(resource, key, after.as_deref(), watched),
@@ -130,7 +130,7 @@ fn changes_of(change: &Change, watched: &BTreeSet<TopicName>) -> Vec<ControllerC
         // Other records change nothing that the layers below would show.
         _ => None,
     };
-    told.into_iter().collect()
+    relevant.into_iter().collect()
 }
 
 fn config_of(resource: &ConfigResource, key: &str, value: Option<&str>, watched: &BTreeSet<TopicName>) -> Option<ControllerChange> {
@@ -213,14 +213,14 @@ mod tests {
     }
 
     /// A probe state that watches `orders`, and the receiver of its events.
-    fn board() -> (Board, FactSource) {
+    fn probe_state() -> (ProbeState, FactSource) {
         let clock = Clock::manual();
         let (facts, source) = sink::channel(clock.now(), 0, 64);
-        (Board::new(vec!["orders".into()], clock, facts), source)
+        (ProbeState::new(vec!["orders".into()], clock, facts), source)
     }
 
     #[test]
-    fn only_what_a_layer_below_would_show_is_told() {
+    fn only_changes_visible_in_lower_layers_are_emitted() {
         let topic = |name: &str| Change::TopicMade { topic: name.into(), topic_id: topic_id(7) };
         let rows = [
             (Change::BrokerRegistered { before: None, after: broker(true) }, 1),
@@ -251,9 +251,9 @@ mod tests {
     }
 
     #[test]
-    fn a_partition_is_told_as_the_log_has_it() {
+    fn a_partition_is_emitted_with_its_state_in_the_log() {
         let watched = [TopicName::from("orders")].into();
-        let told = changes_of(&Change::PartitionChanged(step("orders")), &watched);
+        let changes = changes_of(&Change::PartitionChanged(step("orders")), &watched);
         let expected = PartitionState {
             topic: "orders".into(),
             topic_id: topic_id(7),
@@ -266,36 +266,36 @@ mod tests {
             elr: vec![BrokerId(2)],
             is_unclean: true,
         };
-        assert_eq!(told, [ControllerChange::PartitionChanged(expected)]);
+        assert_eq!(changes, [ControllerChange::PartitionChanged(expected)]);
     }
 
     #[test]
-    fn an_image_is_told_with_brokers_and_watched_topics() {
+    fn an_image_is_emitted_with_brokers_and_watched_topics() {
         let mut image = Image::default();
         for (name, id) in [("orders", 7), ("others", 8)] {
             let topic = topic_id(id);
-            let made = PartitionRecord { replicas: vec![BrokerId(1)], isr: vec![BrokerId(1)], ..partition_record(id, 0) };
-            for record in [MetadataRecord::Topic { name: name.into(), id: topic }, MetadataRecord::Partition(made)] {
+            let created = PartitionRecord { replicas: vec![BrokerId(1)], isr: vec![BrokerId(1)], ..partition_record(id, 0) };
+            for record in [MetadataRecord::Topic { name: name.into(), id: topic }, MetadataRecord::Partition(created)] {
                 image.replay(&record).unwrap();
             }
         }
-        let (board, mut source) = board();
+        let (shared, mut source) = probe_state();
         let event = TailEvent::Image { image: &image, offset: 33, controller: BrokerId(3), why: ImageReason::First };
-        board.event(board.clock.now(), &event);
-        let Some(Fact::ControllerImage(told)) = source.try_next().map(|stamped| stamped.fact) else { panic!("no image") };
-        assert_eq!((told.offset, told.controller, told.brokers.len()), (33, Some(BrokerId(3)), 0));
-        let partitions: Vec<_> = told.partitions.iter().map(|state| (state.topic.as_str(), state.leader)).collect();
+        shared.event(shared.clock.now(), &event);
+        let Some(Fact::ControllerImage(emitted)) = source.try_next().map(|stamped| stamped.fact) else { panic!("no image") };
+        assert_eq!((emitted.offset, emitted.controller, emitted.brokers.len()), (33, Some(BrokerId(3)), 0));
+        let partitions: Vec<_> = emitted.partitions.iter().map(|state| (state.topic.as_str(), state.leader)).collect();
         assert_eq!(partitions, [("orders", Some(BrokerId(1)))]);
     }
 
     #[test]
-    fn what_is_committed_and_cut_off_is_told_of_told_records_alone() {
-        let (board, mut source) = board();
-        let now = board.clock.now();
+    fn commits_and_truncations_are_reported_only_for_emitted_records() {
+        let (shared, mut source) = probe_state();
+        let now = shared.clock.now();
         let committed = |high_watermark| TailEvent::Committed { high_watermark, not_before: Some(now) };
         let (change, nothing) = (record(40, Change::PartitionChanged(step("orders"))), record(41, Change::Nothing));
         let elected = record(43, Change::ControllerElected { node: BrokerId(3) });
-        let refused = record(44, Change::Refused { reason: "no such topic".into() });
+        let rejected = record(44, Change::Refused { reason: "no such topic".into() });
         let events = [
             TailEvent::Followed { controller: Some(BrokerId(3)), epoch: Some(LeaderEpoch(2)), detail: "it says so" },
             TailEvent::Record(&change),
@@ -306,25 +306,25 @@ mod tests {
             TailEvent::Record(&elected),
             TailEvent::Truncated { to_offset: 43, records: 1 },
             committed(44),
-            TailEvent::Record(&refused),
+            TailEvent::Record(&rejected),
         ];
         for event in &events {
-            board.event(now, event);
+            shared.event(now, event);
         }
-        assert_eq!(board.controller(), Some(BrokerId(3)));
-        let mut told = std::iter::from_fn(|| source.try_next()).map(|stamped| stamped.fact);
-        let Some(Fact::ControllerFollowed { node: Some(BrokerId(3)), detail, .. }) = told.next() else { panic!("not followed") };
+        assert_eq!(shared.controller(), Some(BrokerId(3)));
+        let mut emitted = std::iter::from_fn(|| source.try_next()).map(|stamped| stamped.fact);
+        let Some(Fact::ControllerFollowed { node: Some(BrokerId(3)), detail, .. }) = emitted.next() else { panic!("not followed") };
         assert_eq!(detail, "it says so");
-        let Some(Fact::ControllerRecord(first)) = told.next() else { panic!("no record") };
+        let Some(Fact::ControllerRecord(first)) = emitted.next() else { panic!("no record") };
         // A manual clock treats its reading as the time since 1970.
         let since_1970_us = i64::try_from(now.0).unwrap();
         assert_eq!((first.offset, first.controller_epoch, first.controller_time_us), (40, LeaderEpoch(2), -since_1970_us));
-        let rest: Vec<_> = told.collect();
+        let rest: Vec<_> = emitted.collect();
         assert_eq!(rest[0], Fact::ControllerCommitted { high_watermark: 41, not_before_us: Some(0) }, "{rest:?}");
         assert!(matches!(&rest[1], Fact::ControllerRecord(record) if record.offset == 43), "{rest:?}");
         assert_eq!(rest[2], Fact::ControllerTruncated { end_offset: 43, records: 1 });
-        let Fact::ControllerRecord(refused) = &rest[3] else { panic!("{rest:?}") };
-        assert_eq!(refused.change, ControllerChange::NotTakenIn { reason: "no such topic".into() });
+        let Fact::ControllerRecord(rejected) = &rest[3] else { panic!("{rest:?}") };
+        assert_eq!(rejected.change, ControllerChange::NotTakenIn { reason: "no such topic".into() });
         assert_eq!(rest.len(), 4);
     }
 }

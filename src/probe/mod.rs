@@ -14,28 +14,28 @@
 //! inspects a live cluster without a run. Every request has a timeout, so an unresponsive node delays nothing else. `analyze` interprets
 //! the results.
 
-mod board;
 mod broker;
 mod cadence;
 mod cost;
-mod fetched;
-mod led;
+mod fetch_progress;
+mod leadership;
 mod log;
-mod picture;
+mod metadata_diff;
 mod prober;
 mod quorum;
 #[cfg(test)]
 mod sample;
 mod serving;
-mod shown;
+mod snapshot;
+mod state;
 #[cfg(test)]
 mod tests;
 pub mod trace;
 mod zookeeper;
 
-pub use led::{BrokerProbe, WatchedTopic};
+pub use leadership::{BrokerProbe, WatchedTopic};
 pub use prober::{ProbeConfig, ProbedNode, Prober, StepNudge};
 
 /// The client ID of all probes. It distinguishes them from producers and admin clients in the brokers' request logs.
 pub const CLIENT_ID: &str = "chaos-probe";
-pub(crate) use prober::Extras;
+pub(crate) use prober::ProbeExtras;

@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::board::Board;
+use super::state::ProbeState;
 use super::{CLIENT_ID, broker, cost, quorum, zookeeper};
 use crate::clock::Clock;
 use crate::ids::{BrokerId, HostPort, TopicName};
@@ -24,7 +24,7 @@ use crate::record::second::each_second;
 use crate::record::sink::FactSink;
 
 /// The timeout for shutdown. Nothing on the thread blocks for long.
-const END_WITHIN: Duration = Duration::from_secs(2);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A node to probe.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,7 +54,7 @@ pub struct ProbeConfig {
 
 /// Settings that are not part of the released [`ProbeConfig`].
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Extras {
+pub(crate) struct ProbeExtras {
     /// If there are servers, the controller's layers are read from them, and controller listeners are ignored.
     pub(crate) zookeeper: Vec<HostPort>,
     /// Topics in the metadata log whose names begin with this are probed too.
@@ -64,7 +64,7 @@ pub(crate) struct Extras {
 /// A handle to the running probes, which stop when it is dropped.
 #[derive(Debug)]
 pub struct Prober {
-    board: Arc<Board>,
+    shared: Arc<ProbeState>,
     traffic: Traffic,
     stop: DropGuard,
     ended: oneshot::Receiver<()>,
@@ -72,7 +72,7 @@ pub struct Prober {
 
 /// Notifies the probes of steps, from any thread. Has no effect once they have stopped.
 #[derive(Clone, Debug)]
-pub struct StepNudge(Arc<Board>);
+pub struct StepNudge(Arc<ProbeState>);
 
 impl StepNudge {
     /// Signals that a step has started, so the layers may change.
@@ -92,10 +92,10 @@ impl Prober {
     /// # Errors
     /// If the thread or its runtime cannot be created.
     pub fn start(config: ProbeConfig, clock: &Clock) -> io::Result<Self> {
-        Self::start_with(config, Extras::default(), clock)
+        Self::start_with(config, ProbeExtras::default(), clock)
     }
 
-    pub(crate) fn start_with(config: ProbeConfig, extras: Extras, clock: &Clock) -> io::Result<Self> {
+    pub(crate) fn start_with(config: ProbeConfig, extras: ProbeExtras, clock: &Clock) -> io::Result<Self> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (prober, work) = Self::split(config, extras, clock);
         thread::Builder::new().name("chaos-probes".to_owned()).spawn(move || runtime.block_on(work))?;
@@ -105,36 +105,36 @@ impl Prober {
     /// The handle, and the future that runs the probes.
     pub(super) fn split(
         config: ProbeConfig,
-        Extras { zookeeper, adopted_prefix }: Extras,
+        ProbeExtras { zookeeper, adopted_prefix }: ProbeExtras,
         clock: &Clock,
     ) -> (Self, impl Future<Output = ()> + use<>) {
-        let mut board = Board::new(config.topics, clock.clone(), config.facts);
-        board.adopted_prefix = adopted_prefix;
-        let board = Arc::new(board);
+        let mut shared = ProbeState::new(config.topics, clock.clone(), config.facts);
+        shared.adopted_prefix = adopted_prefix;
+        let shared = Arc::new(shared);
         let stop = CancellationToken::new();
         let (tx, ended) = oneshot::channel();
         let traffic = Traffic::default();
         let probes = Probes {
-            board: Arc::clone(&board),
+            shared: Arc::clone(&shared),
             nodes: config.nodes,
             zookeeper,
-            to_brokers: config.clients.named(CLIENT_ID),
-            to_controllers: config.controllers.named(CLIENT_ID),
+            broker_identity: config.clients.named(CLIENT_ID),
+            controller_identity: config.controllers.named(CLIENT_ID),
             traffic: traffic.clone(),
         };
         let until = stop.clone();
-        let look = async move {
-            probes.look(until).await;
+        let work = async move {
+            probes.run(until).await;
             // The receiver may have been dropped.
             let _ = tx.send(());
         };
-        (Self { board, traffic, stop: stop.drop_guard(), ended }, look)
+        (Self { shared, traffic, stop: stop.drop_guard(), ended }, work)
     }
 
     /// A handle through which steps notify the probes.
     #[must_use]
     pub fn nudge(&self) -> StepNudge {
-        StepNudge(Arc::clone(&self.board))
+        StepNudge(Arc::clone(&self.shared))
     }
 
     /// The probes' request counters, to be shared with other users of their client ID.
@@ -146,59 +146,59 @@ impl Prober {
     /// Stops the thread after it has reported the last, partial second. No events follow.
     pub async fn finish(self) {
         drop(self.stop);
-        let _ = timeout(END_WITHIN, self.ended).await;
+        let _ = timeout(SHUTDOWN_TIMEOUT, self.ended).await;
     }
 }
 
 /// The state of the probe thread.
 struct Probes {
-    board: Arc<Board>,
+    shared: Arc<ProbeState>,
     nodes: Vec<ProbedNode>,
     zookeeper: Vec<HostPort>,
-    to_brokers: Identity,
-    to_controllers: Identity,
+    broker_identity: Identity,
+    controller_identity: Identity,
     traffic: Traffic,
 }
 
 impl Probes {
-    async fn look(self, until: CancellationToken) {
+    async fn run(self, until: CancellationToken) {
         let mut tasks = JoinSet::new();
         for node in &self.nodes {
             if let Some(listener) = &node.client_listener {
                 tasks.spawn(broker::watch(
-                    Arc::clone(&self.board),
+                    Arc::clone(&self.shared),
                     node.id,
                     listener.clone(),
-                    self.to_brokers.clone(),
+                    self.broker_identity.clone(),
                     self.traffic.clone(),
                 ));
             }
         }
         let uses_kraft = self.zookeeper.is_empty();
         if !uses_kraft {
-            tasks.spawn(zookeeper::watch(Arc::clone(&self.board), self.zookeeper.clone()));
+            tasks.spawn(zookeeper::watch(Arc::clone(&self.shared), self.zookeeper.clone()));
         }
-        let in_reach = |node: &ProbedNode| Some((node.id, node.controller_listener.clone().filter(|_| uses_kraft)?));
-        let controllers: BTreeMap<BrokerId, HostPort> = self.nodes.iter().filter_map(in_reach).collect();
+        let reachable = |node: &ProbedNode| Some((node.id, node.controller_listener.clone().filter(|_| uses_kraft)?));
+        let controllers: BTreeMap<BrokerId, HostPort> = self.nodes.iter().filter_map(reachable).collect();
         let tail = (!controllers.is_empty()).then(|| {
             let config = TailConfig {
                 controllers: controllers.values().cloned().collect(),
-                client: self.to_controllers.clone(),
+                client: self.controller_identity.clone(),
                 tells_history: false,
             };
-            Tail::start(config, self.board.clock.clone(), self.traffic.clone(), Arc::<Board>::clone(&self.board))
+            Tail::start(config, self.shared.clock.clone(), self.traffic.clone(), Arc::<ProbeState>::clone(&self.shared))
         });
-        tasks.spawn(quorum::watch(Arc::clone(&self.board), controllers, self.to_controllers.clone(), self.traffic.clone()));
-        let (clock, mut cpu_before, mut last_second) = (&self.board.clock, cost::thread_cpu(), 0);
+        tasks.spawn(quorum::watch(Arc::clone(&self.shared), controllers, self.controller_identity.clone(), self.traffic.clone()));
+        let (clock, mut cpu_before, mut last_second) = (&self.shared.clock, cost::thread_cpu(), 0);
         let mut report_cost = |second, at| {
             let cpu = cost::thread_cpu();
             let used = cpu.zip(std::mem::replace(&mut cpu_before, cpu)).map(|(now, before)| now.saturating_sub(before));
-            let (fast, unsettled) = self.board.take_fast(at);
-            self.board.facts.emit(at, Fact::ProbeSecond(Box::new(cost::second(second, self.traffic.take(), used, fast, unsettled))));
+            let (fast, unsettled) = self.shared.take_fast_time(at);
+            self.shared.facts.emit(at, Fact::ProbeSecond(Box::new(cost::second(second, self.traffic.take(), used, fast, unsettled))));
         };
         // The last second is reported after the tasks have ended, so that it includes all their requests.
         let report = |second, at, is_last| if is_last { last_second = second } else { report_cost(second, at) };
-        each_second(clock, clock.now(), self.board.facts.origin(), &until, report).await;
+        each_second(clock, clock.now(), self.shared.facts.origin(), &until, report).await;
         if let Some(tail) = tail {
             tail.stop().await;
         }

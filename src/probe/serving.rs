@@ -8,65 +8,65 @@ use crate::kafka::admin::ErrorCode;
 
 /// One leadership term of a partition. It includes the topic ID, because the epochs of a recreated topic restart at 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Lead {
+pub(super) struct Leadership {
     pub(super) topic_id: Option<TopicId>,
     pub(super) epoch: LeaderEpoch,
 }
 
 /// A partition's high watermark, or the broker's error code.
-pub(super) type Said = Result<i64, ErrorCode>;
+pub(super) type OffsetResult = Result<i64, ErrorCode>;
 
 /// One broker's latest response for each partition.
 #[derive(Debug, Default)]
-pub(super) struct Serving(BTreeMap<TopicPartition, Answer>);
+pub(super) struct Serving(BTreeMap<TopicPartition, LastResponse>);
 
 #[derive(Debug)]
-struct Answer {
-    lead: Lead,
-    said: Said,
+struct LastResponse {
+    leadership: Leadership,
+    result: OffsetResult,
     /// When the request was sent.
-    asked_at: Moment,
+    sent_at: Moment,
 }
 
 /// A response that differs from the previous one.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Served {
+pub(super) struct ServingChange {
     pub(super) partition: TopicPartition,
     pub(super) epoch: LeaderEpoch,
     /// The send time of the previous request for the same leadership, if there was one.
     pub(super) not_before: Option<Moment>,
-    pub(super) said: Said,
+    pub(super) result: OffsetResult,
 }
 
 impl Serving {
     /// Whether the broker is known to serve a partition in that leadership.
-    pub(super) fn serves(&self, partition: &TopicPartition, lead: Lead) -> bool {
-        self.0.get(partition).is_some_and(|answer| answer.lead == lead && answer.said.is_ok())
+    pub(super) fn serves(&self, partition: &TopicPartition, leadership: Leadership) -> bool {
+        self.0.get(partition).is_some_and(|last| last.leadership == leadership && last.result.is_ok())
     }
 
     /// Applies the response to a request sent at `sent_at`, and returns the changes. Partitions missing from it are ignored.
-    pub(super) fn answered(
+    pub(super) fn on_response(
         &mut self,
-        asked: &[(TopicPartition, Lead)],
-        answers: &BTreeMap<TopicPartition, Said>,
-        asked_at: Moment,
-    ) -> Vec<Served> {
-        let mut served = Vec::new();
-        for (partition, lead) in asked {
-            let Some(said) = answers.get(partition) else { continue };
-            let before = self.0.insert(partition.clone(), Answer { lead: *lead, said: *said, asked_at });
-            let before = before.filter(|before| before.lead == *lead);
+        requested: &[(TopicPartition, Leadership)],
+        results: &BTreeMap<TopicPartition, OffsetResult>,
+        sent_at: Moment,
+    ) -> Vec<ServingChange> {
+        let mut changes = Vec::new();
+        for (partition, leadership) in requested {
+            let Some(result) = results.get(partition) else { continue };
+            let before = self.0.insert(partition.clone(), LastResponse { leadership: *leadership, result: *result, sent_at });
+            let before = before.filter(|before| before.leadership == *leadership);
             // A rising high watermark is not a change.
-            if before.as_ref().is_none_or(|before| before.said.err() != said.err()) {
-                let not_before = before.map(|before| before.asked_at);
-                served.push(Served { partition: partition.clone(), epoch: lead.epoch, not_before, said: *said });
+            if before.as_ref().is_none_or(|before| before.result.err() != result.err()) {
+                let not_before = before.map(|before| before.sent_at);
+                changes.push(ServingChange { partition: partition.clone(), epoch: leadership.epoch, not_before, result: *result });
             }
         }
-        served
+        changes
     }
 
     /// Discards the responses of a broker that has stopped responding.
-    pub(super) fn forget(&mut self) {
+    pub(super) fn clear(&mut self) {
         self.0.clear();
     }
 }
@@ -83,10 +83,10 @@ mod tests {
     const UNKNOWN_EPOCH: ErrorCode = ErrorCode(75);
 
     /// A name, topic ID, epoch and response; the expected change with its lower bound; and whether the broker then serves.
-    type Row<'a> = (&'a str, u128, i32, Option<Said>, Option<Option<u64>>, bool);
+    type Row<'a> = (&'a str, u128, i32, Option<OffsetResult>, Option<Option<u64>>, bool);
 
     #[test]
-    fn an_answer_is_told_when_its_error_or_epoch_changes() {
+    fn a_response_is_reported_when_its_error_or_epoch_changes() {
         let orders = TopicPartition { topic: "orders".into(), partition: PartitionIndex(0) };
         let rows: [Row<'_>; 9] = [
             ("first", 7, 3, Some(Err(UNKNOWN_EPOCH)), Some(None), false),
@@ -101,20 +101,20 @@ mod tests {
         ];
         let at = |row: usize| Moment(0) + Duration::from_secs(row as u64);
         let mut serving = Serving::default();
-        for (row, (name, id, epoch, said, expected, serves)) in rows.into_iter().enumerate() {
-            let lead = Lead { topic_id: Some(topic_id(id)), epoch: LeaderEpoch(epoch) };
-            let answers = said.map(|said| (orders.clone(), said)).into_iter().collect();
-            let told = serving.answered(&[(orders.clone(), lead)], &answers, at(row));
-            let expected = expected.map(|not_before| Served {
+        for (row, (name, id, epoch, result, expected, serves)) in rows.into_iter().enumerate() {
+            let leadership = Leadership { topic_id: Some(topic_id(id)), epoch: LeaderEpoch(epoch) };
+            let results = result.map(|result| (orders.clone(), result)).into_iter().collect();
+            let changes = serving.on_response(&[(orders.clone(), leadership)], &results, at(row));
+            let expected = expected.map(|not_before| ServingChange {
                 partition: orders.clone(),
                 epoch: LeaderEpoch(epoch),
                 not_before: not_before.map(Duration::from_secs).map(|span| Moment(0) + span),
-                said: said.unwrap(),
+                result: result.unwrap(),
             });
-            assert_eq!(told, Vec::from_iter(expected), "{name}");
-            assert_eq!(serving.serves(&orders, lead), serves, "{name}");
+            assert_eq!(changes, Vec::from_iter(expected), "{name}");
+            assert_eq!(serving.serves(&orders, leadership), serves, "{name}");
         }
-        serving.forget();
-        assert!(!serving.serves(&orders, Lead { topic_id: Some(topic_id(8)), epoch: LeaderEpoch(4) }));
+        serving.clear();
+        assert!(!serving.serves(&orders, Leadership { topic_id: Some(topic_id(8)), epoch: LeaderEpoch(4) }));
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::board::Board;
+use super::state::ProbeState;
 use super::*;
 use crate::clock::Clock;
 use crate::ids::{BrokerId, HostPort};
@@ -53,8 +53,8 @@ fn short(fact: &Fact) -> Option<String> {
             Some(format!("{node} shows {what}{}", since(*not_before_us)))
         }
         Fact::Servable { node, topic, partition, leader_epoch, not_before_us, error, high_watermark } => {
-            let said = error.map_or_else(|| format!("up to {}", high_watermark.unwrap()), |code| format!("error {code}"));
-            Some(format!("{node} serves {topic}/{partition} in {}: {said}{}", leader_epoch.0, since(*not_before_us)))
+            let result = error.map_or_else(|| format!("up to {}", high_watermark.unwrap()), |code| format!("error {code}"));
+            Some(format!("{node} serves {topic}/{partition} in {}: {result}{}", leader_epoch.0, since(*not_before_us)))
         }
         Fact::NodeFetched { node, log_end_offset, not_before_us, .. } => {
             Some(format!("{node} fetched {log_end_offset}{}", since(*not_before_us)))
@@ -68,31 +68,31 @@ fn since(not_before_us: Option<i64>) -> &'static str {
 }
 
 /// Asserts the next layer events. They are sorted, because brokers are polled concurrently.
-async fn assert_told(source: &mut FactSource, expected: &[&str]) {
-    let mut told = Vec::new();
-    while told.len() < expected.len() {
+async fn assert_events(source: &mut FactSource, expected: &[&str]) {
+    let mut events = Vec::new();
+    while events.len() < expected.len() {
         let next = tokio::time::timeout(Duration::from_secs(20), source.next()).await;
-        let Ok(next) = next else { panic!("nothing more is told after {told:?}, and {expected:?} is expected") };
-        told.extend(short(&next.unwrap().fact));
+        let Ok(next) = next else { panic!("nothing more is told after {events:?}, and {expected:?} is expected") };
+        events.extend(short(&next.unwrap().fact));
     }
-    told.sort();
-    assert_eq!(told, expected);
+    events.sort();
+    assert_eq!(events, expected);
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_broker_is_followed_by_its_own_word() {
+async fn each_broker_is_polled_for_its_own_metadata() {
     let (state, clock) = (cluster(), Clock::real());
     let (one, two) = (FakeBroker::start(1, 0, &state).await, FakeBroker::start(2, 0, &state).await);
     let (facts, mut source) = sink(&clock);
     let nodes = vec![node(1, Some(one.host_port())), node(2, Some(two.host_port())), node(3, None)];
-    let (prober, work) = Prober::split(config(nodes, facts), super::Extras::default(), &clock);
+    let (prober, work) = Prober::split(config(nodes, facts), super::ProbeExtras::default(), &clock);
     tokio::spawn(work);
     let all = |id: i32| ["2 brokers", "orders with 1", "orders/0 led by 1 in 3"].map(|what| format!("{id} shows {what}"));
     let (first, second) = (all(1), all(2));
     let mut expected: Vec<_> = first.iter().chain(&second).map(String::as_str).collect();
     expected.insert(3, "1 serves orders/0 in 3: up to 40");
     expected.sort_unstable();
-    assert_told(&mut source, &expected).await;
+    assert_events(&mut source, &expected).await;
 
     {
         let mut state = state.lock().unwrap();
@@ -102,10 +102,10 @@ async fn each_broker_is_followed_by_its_own_word() {
     prober.nudge().step_fired();
     let moved =
         ["1 shows orders/0 led by 2 in 4, not before", "2 serves orders/0 in 4: up to 40", "2 shows orders/0 led by 2 in 4, not before"];
-    assert_told(&mut source, &moved).await;
+    assert_events(&mut source, &moved).await;
 
     one.stop().await;
-    assert_told(&mut source, &["1 shows nothing, not before"]).await;
+    assert_events(&mut source, &["1 shows nothing, not before"]).await;
     prober.finish().await;
     let mut last = None::<Stamped>;
     while let Some(next) = source.try_next() {
@@ -114,11 +114,11 @@ async fn each_broker_is_followed_by_its_own_word() {
     let Some(Fact::ProbeSecond(cost)) = last.map(|stamped| stamped.fact) else { panic!("the cost comes last") };
     let ProbeSecond { request_bytes, response_bytes, fast_ms, .. } = *cost;
     assert!(cost.requests.contains_key("Metadata") && request_bytes > 0 && response_bytes > 0 && fast_ms > 0, "{cost:?}");
-    assert!(state.lock().unwrap().asked.iter().all(|(client_id, ..)| client_id == CLIENT_ID));
+    assert!(state.lock().unwrap().requests.iter().all(|(client_id, ..)| client_id == CLIENT_ID));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_broker_that_does_not_answer_keeps_its_one_question() {
+async fn an_unresponsive_broker_has_only_one_request_in_flight() {
     let (state, clock) = (cluster(), Clock::real());
     let one = FakeBroker::start(1, 0, &state).await;
     let (facts, mut source) = sink(&clock);
@@ -126,10 +126,10 @@ async fn a_broker_that_does_not_answer_keeps_its_one_question() {
     let (prober, work) = Prober::split(config(nodes, facts), Default::default(), &clock);
     tokio::spawn(work);
     let all = ["1 serves orders/0 in 3: up to 40", "1 shows 1 brokers", "1 shows orders with 1", "1 shows orders/0 led by 1 in 3"];
-    assert_told(&mut source, &all).await;
+    assert_events(&mut source, &all).await;
     one.freeze(true);
     prober.nudge().step_fired();
-    assert_told(&mut source, &["1 shows nothing, not before"]).await;
+    assert_events(&mut source, &["1 shows nothing, not before"]).await;
     // Long enough for many more polls, if requests were abandoned.
     tokio::time::sleep(Duration::from_millis(1_500)).await;
     assert_eq!(state.lock().unwrap().connections, 1, "clients wait in the same queue");
@@ -140,42 +140,42 @@ async fn a_broker_that_does_not_answer_keeps_its_one_question() {
         "1 shows orders with 1, not before",
         "1 shows orders/0 led by 1 in 3, not before",
     ];
-    assert_told(&mut source, &again).await;
+    assert_events(&mut source, &again).await;
     // Polling continues, and a completed step causes a retry over a new connection.
     one.freeze(true);
-    assert_told(&mut source, &["1 shows nothing, not before"]).await;
+    assert_events(&mut source, &["1 shows nothing, not before"]).await;
     prober.nudge().step_done();
     while state.lock().unwrap().connections < 2 {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     one.freeze(false);
-    assert_told(&mut source, &again).await;
+    assert_events(&mut source, &again).await;
     prober.finish().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_the_active_controller_is_asked_how_far_nodes_have_fetched() {
+async fn only_the_active_controller_is_queried_for_fetch_progress() {
     let (state, clock) = (cluster(), Clock::real());
     let (one, two) = (FakeBroker::start(1, 0, &state).await, FakeBroker::start(2, 0, &state).await);
     let (facts, mut source) = sink(&clock);
-    let board = std::sync::Arc::new(Board::new(Vec::new(), clock, facts));
+    let probes = std::sync::Arc::new(ProbeState::new(Vec::new(), clock, facts));
     let controllers = [(BrokerId(1), one.host_port()), (BrokerId(2), two.host_port())].into();
-    let task = tokio::spawn(quorum::watch(std::sync::Arc::clone(&board), controllers, CLIENT_ID.into(), Traffic::default()));
+    let task = tokio::spawn(quorum::watch(std::sync::Arc::clone(&probes), controllers, CLIENT_ID.into(), Traffic::default()));
     let follow = |controller: Option<i32>| {
-        board.state().controller = controller.map(BrokerId);
-        board.stirred.notify_waiters();
+        probes.state().controller = controller.map(BrokerId);
+        probes.changed.notify_waiters();
     };
     two.freeze(true);
     follow(Some(2));
     tokio::task::yield_now().await;
     // The request to the previous controller is not waited for.
     follow(Some(1));
-    assert_told(&mut source, &["1 fetched 60", "2 fetched 60"]).await;
+    assert_events(&mut source, &["1 fetched 60", "2 fetched 60"]).await;
     task.abort();
 }
 
 #[tokio::test]
-async fn a_prober_that_is_dropped_asks_no_more() {
+async fn a_dropped_prober_stops_polling() {
     let (state, clock) = (cluster(), Clock::real());
     let one = FakeBroker::start(1, 0, &state).await;
     let (facts, mut source) = sink(&clock);

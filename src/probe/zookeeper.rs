@@ -5,32 +5,32 @@
 
 use std::sync::Arc;
 
-use super::board::Board;
 use super::log::{image_of, us_from};
+use super::state::ProbeState;
 use crate::ids::{BrokerId, HostPort, LeaderEpoch};
 use crate::kafka::raft::ImageReason;
-use crate::kafka::zookeeper::{self, Ensemble, Metadata, ReadError, Scope};
+use crate::kafka::zookeeper::{self, Ensemble, Metadata, ReadError, ZnodeScope};
 use crate::record::layer::ControllerImage;
 
 /// Follows the znodes until it is dropped.
-pub(super) async fn watch(board: Arc<Board>, servers: Vec<HostPort>) {
-    let scope = Scope { topics: Some(board.watched().set.clone()), configs: true };
-    let mut recorder = Recorder::default();
-    zookeeper::follow(Ensemble { servers, chroot: String::new() }, scope, move |reading| recorder.observe(&board, reading.as_deref()))
+pub(super) async fn watch(shared: Arc<ProbeState>, servers: Vec<HostPort>) {
+    let scope = ZnodeScope { topics: Some(shared.watched().set.clone()), configs: true };
+    let mut recorder = ZnodeRecorder::default();
+    zookeeper::follow(Ensemble { servers, chroot: String::new() }, scope, move |reading| recorder.observe(&shared, reading.as_deref()))
         .await;
 }
 
 #[derive(Default)]
-struct Recorder {
+struct ZnodeRecorder {
     last: Option<Metadata>,
     offset: i64,
     /// The controller and epoch that were reported last; the outer `None`: none was reported yet.
     reported: Option<Option<(BrokerId, Option<LeaderEpoch>)>>,
 }
 
-impl Recorder {
-    fn observe(&mut self, board: &Board, reading: Result<&Metadata, &ReadError>) {
-        let at = board.clock.now();
+impl ZnodeRecorder {
+    fn observe(&mut self, shared: &ProbeState, reading: Result<&Metadata, &ReadError>) {
+        let at = shared.clock.now();
         let controller = reading.ok().and_then(|metadata| Some((metadata.controller()?, metadata.controller_epoch)));
         if self.reported.replace(controller) != Some(controller) {
             let detail = match (reading, controller) {
@@ -38,28 +38,28 @@ impl Recorder {
                 (Ok(_), None) => "/controller does not exist".to_owned(),
                 (Ok(_), Some(_)) => "owns /controller".to_owned(),
             };
-            board.followed(at, controller.map(|(node, _)| node), controller.and_then(|(_, epoch)| epoch), &detail);
+            shared.on_controller(at, controller.map(|(node, _)| node), controller.and_then(|(_, epoch)| epoch), &detail);
         }
         if let Ok(metadata) = reading {
             match self.last.replace(metadata.clone()) {
-                Some(before) => self.record(board, &before, metadata),
+                Some(before) => self.record(shared, &before, metadata),
                 None => {
-                    let image = ControllerImage { controller: metadata.controller(), ..image_of(&metadata.image(), &board.watched().set) };
-                    board.image(at, image, ImageReason::First);
+                    let image = ControllerImage { controller: metadata.controller(), ..image_of(&metadata.image(), &shared.watched().set) };
+                    shared.image(at, image, ImageReason::First);
                 }
             }
         }
-        board.stirred.notify_waiters();
+        shared.changed.notify_waiters();
     }
 
-    fn record(&mut self, board: &Board, before: &Metadata, after: &Metadata) {
-        let (at, epoch) = (board.clock.now(), after.controller_epoch.unwrap_or(LeaderEpoch(0)));
+    fn record(&mut self, shared: &ProbeState, before: &Metadata, after: &Metadata) {
+        let (at, epoch) = (shared.clock.now(), after.controller_epoch.unwrap_or(LeaderEpoch(0)));
         for (write, change) in zookeeper::changes(before, after) {
             self.offset += 1;
-            let written_us = write.map_or(board.facts.time_us(at), |write| us_from(&board.clock, write.unix_ms, board.facts.origin()));
-            board.record(at, (self.offset, epoch), written_us, &change);
+            let written_us = write.map_or(shared.facts.time_us(at), |write| us_from(&shared.clock, write.unix_ms, shared.facts.origin()));
+            shared.record(at, (self.offset, epoch), written_us, &change);
         }
-        board.committed(at, self.offset + 1, None);
+        shared.committed(at, self.offset + 1, None);
     }
 }
 
@@ -90,12 +90,12 @@ mod tests {
     fn a_failover_and_an_outage_become_the_events_of_a_metadata_log() {
         let clock = Clock::manual();
         let (facts, mut source) = sink::channel(clock.now(), 0, 64);
-        let (board, mut recorder) = (Board::new(vec!["orders".into()], clock, facts), Recorder::default());
+        let (shared, mut recorder) = (ProbeState::new(vec!["orders".into()], clock, facts), ZnodeRecorder::default());
         let healthy = Metadata::sample();
         let expired = healthy.clone().delete("/brokers/ids/1").delete("/controller");
         let elected = expired.clone().elect(30, 2, 8).state(31, 0, (2, 5), &[2, 3]);
         for reading in [Ok(&healthy), Ok(&expired), Ok(&elected), Err(&ReadError::Disconnected), Err(&ReadError::NoQuorum), Ok(&elected)] {
-            recorder.observe(&board, reading);
+            recorder.observe(&shared, reading);
         }
         let events: Vec<String> = std::iter::from_fn(|| source.try_next()).map(|stamped| summary(stamped.fact)).collect();
         let expected = [

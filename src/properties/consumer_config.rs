@@ -106,7 +106,7 @@ pub(crate) fn of_member(group: &GroupSpec, member: u32) -> BTreeMap<String, Stri
 }
 
 /// Everything that the engine, or brokers of this version and configuration, would reject.
-pub(crate) fn examine(group: &GroupSpec, kafka: &str, brokers: &BTreeMap<String, String>) -> Vec<Rejection> {
+pub(crate) fn validate(group: &GroupSpec, kafka: &str, brokers: &BTreeMap<String, String>) -> Vec<Rejection> {
     let mut found: Vec<_> = group.config.iter().filter_map(|(key, value)| translate(key, value.trim(), group.engine).err()).collect();
     let is_auto = group.commit == Commit::Auto;
     if group.property("enable.auto.commit").is_some_and(|value| value.eq_ignore_ascii_case("true") != is_auto) {

@@ -179,7 +179,7 @@ fn ignored(property: &Property, source: Source, scope: Scope, context: Context<'
 
 /// Reports the broker or topic properties that this Kafka version lacks or rejects, with at most the given severity. Returns those
 /// without an error.
-pub(crate) fn examined(fields: &Fields<'_>, mut properties: Vec<Property>, scope: Scope, kafka: &str, worst: Severity) -> Vec<Property> {
+pub(crate) fn validated(fields: &Fields<'_>, mut properties: Vec<Property>, scope: Scope, kafka: &str, worst: Severity) -> Vec<Property> {
     // An invalid version is empty, and has been reported.
     if kafka.is_empty() {
         return properties;

@@ -7,7 +7,7 @@ mod merge;
 pub mod producer_config;
 pub(crate) mod server_config;
 
-pub(crate) use merge::{Context, Files, examined, inline, merged, values};
+pub(crate) use merge::{Context, Files, inline, merged, validated, values};
 
 use self::producer_config::librdkafka_names;
 use crate::model::{EngineKind, RESERVED_PROPERTIES};
@@ -51,7 +51,7 @@ pub(crate) fn dotted(name: &str) -> String {
 pub(crate) fn is_security(name: &str) -> bool {
     const PREFIXES: [&str; 9] =
         ["security.", "ssl.", "sasl.", "enable.ssl.", "enable.sasl.", "https.ca.", "listener.name.", "authorizer.", "principal.builder."];
-    PREFIXES.iter().any(|prefix| name.starts_with(prefix)) || server_config::OF_AUTHORIZER.contains(&name)
+    PREFIXES.iter().any(|prefix| name.starts_with(prefix)) || server_config::AUTHORIZER_PROPERTIES.contains(&name)
 }
 
 impl Scope {

@@ -88,14 +88,14 @@ mod tests {
     }
 
     #[test]
-    fn a_named_folder_is_made_or_taken_empty_but_never_shared() {
+    fn a_named_folder_is_created_or_reused_if_empty_but_never_shared() {
         let root = tempfile::tempdir().unwrap();
         let path = root.path().join("a/b");
         RunFolder::exactly(&path).unwrap();
         let folder = RunFolder::exactly(&path).unwrap();
         fs::write(folder.file("run.json"), "{}").unwrap();
-        let refused = RunFolder::exactly(&path).unwrap_err();
-        assert!(matches!(refused, RecordError::FolderInUse { .. }));
-        assert!(refused.to_string().contains("is not empty"), "{refused}");
+        let error = RunFolder::exactly(&path).unwrap_err();
+        assert!(matches!(error, RecordError::FolderInUse { .. }));
+        assert!(error.to_string().contains("is not empty"), "{error}");
     }
 }

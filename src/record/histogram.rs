@@ -218,12 +218,12 @@ mod tests {
     }
 
     #[test]
-    fn nothing_has_no_quantile() {
+    fn an_empty_histogram_has_no_quantile() {
         assert_eq!(LatencyHistogram::new().quantile_us(0.5), None);
     }
 
     #[test]
-    fn what_lies_above_the_bound_is_kept_as_the_bound_and_counted() {
+    fn values_above_the_bound_are_clamped_and_counted() {
         let mut histogram = LatencyHistogram::new();
         histogram.record_n(BOUND_US + 1, 3);
         assert_eq!((histogram.count(), histogram.out_of_range(), histogram.max_us()), (3, 3, BOUND_US + 1));
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn a_histogram_survives_its_text_and_merges() {
+    fn a_histogram_survives_encoding_and_merges() {
         let mut first = LatencyHistogram::new();
         first.record(1_001);
         first.record(70_003);
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn merging_counts_each_value_where_it_was_counted() {
+    fn merging_keeps_each_value_in_its_bucket() {
         let values = [1, 2_047, 2_048, 70_003, 599_999_999, BOUND_US, BOUND_US + 1];
         let (mut all, mut merged) = (LatencyHistogram::new(), LatencyHistogram::new());
         for (times, value_us) in (1..).zip(values) {
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn values_above_the_bound_of_another_histogram_are_refused() {
+    fn merging_values_above_the_bound_is_rejected() {
         let mut far = Histogram::<u32>::new_with_bounds(1, BOUND_US * 100, SIGNIFICANT_DIGITS).unwrap();
         far.record(BOUND_US * 50).unwrap();
         let other = LatencyHistogram { counts: far, max_us: 0, out_of_range: 0 };
@@ -265,13 +265,13 @@ mod tests {
     }
 
     #[test]
-    fn text_that_is_no_histogram_is_refused() {
+    fn text_that_is_not_a_histogram_is_rejected() {
         assert!(matches!(LatencyHistogram::decode("*", None), Err(HistogramError::Base64(_))));
         assert!(matches!(LatencyHistogram::decode("AAAA", None), Err(HistogramError::Decode(_))));
     }
 
     #[test]
-    fn a_histogram_with_another_bound_is_refused() {
+    fn a_histogram_with_another_bound_is_rejected() {
         let mut bytes = Vec::new();
         let foreign = Histogram::<u32>::new_with_bounds(1, 1_000_000, SIGNIFICANT_DIGITS).unwrap();
         V2DeflateSerializer::new().serialize(&foreign, &mut bytes).unwrap();

@@ -6,35 +6,35 @@ use tokio::time::{sleep, timeout};
 
 use crate::clock::Moment;
 use crate::record::fact::Fact;
-use crate::record::sink::{FactSink, POLL_EVERY};
+use crate::record::sink::{FactSink, POLL_INTERVAL};
 
 const FACTS_PER_BURST: usize = 512;
 
 /// A writer that is stuck for this long must not keep the run from ending. The sink counts the events that it then drops.
-const WRITER_WITHIN: Duration = Duration::from_secs(10);
+const WRITER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Emits all of them. If the future is dropped while it waits, the rest are emitted at once, and the sink counts those that do not fit.
 pub async fn tell(facts: &FactSink, at: Moment, last: impl IntoIterator<Item = Fact, IntoIter: Send>) {
-    let mut rest = Rest { facts, at, events: last.into_iter().fuse() };
+    let mut rest = Remaining { facts, at, events: last.into_iter().fuse() };
     while rest.emit(FACTS_PER_BURST) == FACTS_PER_BURST {
         // Always pauses, so that other groups' records are sent on time.
-        sleep(POLL_EVERY).await;
-        if timeout(WRITER_WITHIN, facts.until_backlog_within(16)).await.is_err() {
+        sleep(POLL_INTERVAL).await;
+        if timeout(WRITER_TIMEOUT, facts.until_backlog_within(16)).await.is_err() {
             break;
         }
     }
 }
 
-struct Rest<'a, I: Iterator<Item = Fact>> {
+struct Remaining<'a, I: Iterator<Item = Fact>> {
     facts: &'a FactSink,
     at: Moment,
     events: I,
 }
 
-impl<I: Iterator<Item = Fact>> Rest<'_, I> {
-    fn emit(&mut self, most: usize) -> usize {
+impl<I: Iterator<Item = Fact>> Remaining<'_, I> {
+    fn emit(&mut self, limit: usize) -> usize {
         let mut count = 0;
-        for fact in self.events.by_ref().take(most) {
+        for fact in self.events.by_ref().take(limit) {
             self.facts.emit(self.at, fact);
             count += 1;
         }
@@ -42,7 +42,7 @@ impl<I: Iterator<Item = Fact>> Rest<'_, I> {
     }
 }
 
-impl<I: Iterator<Item = Fact>> Drop for Rest<'_, I> {
+impl<I: Iterator<Item = Fact>> Drop for Remaining<'_, I> {
     fn drop(&mut self) {
         if !std::thread::panicking() {
             self.emit(usize::MAX);
@@ -58,7 +58,7 @@ mod tests {
     const CAPACITY: usize = 2 * FACTS_PER_BURST;
     const ALL: usize = 5 * CAPACITY;
 
-    async fn tell_all(facts: FactSink) {
+    async fn emit_all(facts: FactSink) {
         tell(&facts, Moment(1), std::iter::repeat_with(|| Fact::RunEnded { interrupted: None }).take(ALL)).await;
     }
 
@@ -70,24 +70,24 @@ mod tests {
             while let Some(event) = source.next().await {
                 assert!(matches!(event.fact, Fact::RunEnded { .. }), "{event:?}");
                 seen += 1;
-                sleep(POLL_EVERY).await;
+                sleep(POLL_INTERVAL).await;
             }
             seen
         };
-        assert_eq!(tokio::join!(tell_all(facts), writer).1, ALL);
+        assert_eq!(tokio::join!(emit_all(facts), writer).1, ALL);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_stuck_writer_loses_events_and_they_are_counted() {
         let (facts, mut source) = sink::channel(Moment(0), 0, CAPACITY);
-        tell_all(facts).await;
+        emit_all(facts).await;
         assert_eq!(source.try_next().unwrap().fact, Fact::FactsLost { count: (ALL - CAPACITY) as u64 });
     }
 
     #[tokio::test(start_paused = true)]
     async fn events_that_an_interruption_cuts_off_are_counted() {
         let (facts, mut source) = sink::channel(Moment(0), 0, CAPACITY);
-        assert!(timeout(WRITER_WITHIN / 2, tell_all(facts)).await.is_err());
+        assert!(timeout(WRITER_TIMEOUT / 2, emit_all(facts)).await.is_err());
         assert_eq!(source.try_next().unwrap().fact, Fact::FactsLost { count: (ALL - CAPACITY) as u64 });
     }
 }

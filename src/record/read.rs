@@ -13,13 +13,13 @@ use crate::record::files::{FACTS, FACTS_GZIP};
 
 /// The decompressed text of a run's events.
 #[derive(Debug)]
-pub(super) enum Text {
+pub(super) enum EventText {
     Plain(File),
     /// The decoder can store an `io::Error`, which would cost [`FactReader`] its released auto traits.
     Gzip(Box<AssertUnwindSafe<MultiGzDecoder<File>>>),
 }
 
-impl Read for Text {
+impl Read for EventText {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         match self {
             Self::Plain(file) => file.read(buffer),
@@ -29,18 +29,21 @@ impl Read for Text {
 }
 
 /// Opens `facts.jsonl`, or `facts.jsonl.gz` if only that exists.
-pub(super) fn open_events(folder: &Path) -> Result<(PathBuf, BufReader<Text>)> {
+pub(super) fn open_events(folder: &Path) -> Result<(PathBuf, BufReader<EventText>)> {
     let gzip = !folder.join(FACTS).exists() && folder.join(FACTS_GZIP).exists();
     let path = folder.join(if gzip { FACTS_GZIP } else { FACTS });
     let file = File::open(&path).map_err(RecordError::io("open", &path))?;
-    Ok((path, BufReader::new(if gzip { Text::Gzip(Box::new(AssertUnwindSafe(MultiGzDecoder::new(file)))) } else { Text::Plain(file) })))
+    Ok((
+        path,
+        BufReader::new(if gzip { EventText::Gzip(Box::new(AssertUnwindSafe(MultiGzDecoder::new(file)))) } else { EventText::Plain(file) }),
+    ))
 }
 
 /// Iterates over the events of a run, in the order in which they were written.
 #[derive(Debug)]
 pub struct FactReader {
     path: PathBuf,
-    lines: BufReader<Text>,
+    lines: BufReader<EventText>,
     line: usize,
     cut: bool,
 }
@@ -110,7 +113,7 @@ mod tests {
     const _: fn(FactReader) -> Box<dyn std::panic::UnwindSafe + std::panic::RefUnwindSafe> = |reader| Box::new(reader);
 
     #[test]
-    fn whole_lines_are_read_and_a_cut_last_one_is_left() {
+    fn complete_lines_are_read_and_a_truncated_last_one_is_skipped() {
         let (facts, cut) = read(&format!("{LINE}\n{LINE}\n{}", &LINE[..20]));
         assert_eq!((facts.len(), cut), (2, true));
         let (facts, cut) = read(&format!("{LINE}\n"));

@@ -15,7 +15,7 @@ use crate::record::fact::{Fact, Stamped};
 /// Channel capacity, sized for a fault that makes thousands of producers emit events at once.
 pub const CAPACITY: usize = 65_536;
 
-pub(super) const POLL_EVERY: Duration = Duration::from_millis(2);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// The sending end of the event channel. Cheap to clone; emitting never blocks.
 #[derive(Clone, Debug)]
@@ -81,7 +81,7 @@ impl FactSink {
     /// Waits until at most one in `share` of the channel's slots is in use, or the reader is gone.
     pub(super) async fn until_backlog_within(&self, share: usize) {
         while self.tx.max_capacity() - self.tx.capacity() > self.tx.max_capacity() / share && !self.tx.is_closed() {
-            tokio::time::sleep(POLL_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -145,13 +145,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_full_stream_counts_what_it_drops_and_says_so_once() {
+    async fn a_full_stream_counts_dropped_events_and_reports_them_once() {
         let (sink, mut source) = channel(Moment(0), 0, 2);
         for time_us in 0..5 {
             sink.emit_us(time_us, phase());
         }
-        let told = source.next().await.unwrap();
-        assert_eq!((told.time_us, told.fact), (4, Fact::FactsLost { count: 3 }));
+        let event = source.next().await.unwrap();
+        assert_eq!((event.time_us, event.fact), (4, Fact::FactsLost { count: 3 }));
         assert_eq!(source.next().await.unwrap().time_us, 0);
         assert_eq!(source.next().await.unwrap().time_us, 1);
         drop(sink);

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::analyze::apps::model::{App, Dated};
+use crate::analyze::apps::model::{App, Timed};
 use crate::record::error::Result;
 use crate::record::files::{cell, replace_table};
 
@@ -25,7 +25,7 @@ pub(super) fn write(folder: &Path, apps: &[App]) -> Result<()> {
     replace_table(&folder.join("app-seconds.csv"), SECONDS, seconds)?;
     if apps.iter().any(|app| !app.progress.is_empty()) {
         let progress = apps.iter().flat_map(|app| {
-            app.progress.iter().map(|Dated { at_ms, what }| {
+            app.progress.iter().map(|Timed { at_ms, what }| {
                 [app.name.clone(), at_ms.to_string(), cell(what.input), what.done.to_string(), cell(what.unread), cell(what.committed_lag)]
             })
         });

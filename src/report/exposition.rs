@@ -20,7 +20,7 @@ pub const MEDIA_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 /// Renders all metrics. Every line ends with a newline.
 #[must_use]
 pub fn text(meters: &Meters, live: &[LiveGroup]) -> String {
-    let mut page = Page::default();
+    let mut page = MetricsPage::default();
     families::run(&mut page, meters);
     families::records(&mut page, live);
     families::clients(&mut page, meters, live);
@@ -33,16 +33,16 @@ pub fn text(meters: &Meters, live: &[LiveGroup]) -> String {
 /// Renders one extra counter, for a value that only the metrics server knows.
 #[must_use]
 pub fn counter(name: &str, help: &str, value: u64) -> String {
-    let mut page = Page::default();
+    let mut page = MetricsPage::default();
     page.single(name, MetricType::COUNTER, help, Some(value as f64));
     page.0
 }
 
 /// The text under construction.
 #[derive(Debug, Default)]
-struct Page(String);
+struct MetricsPage(String);
 
-impl Page {
+impl MetricsPage {
     fn family(&mut self, name: &str, kind: MetricType, help: &str, samples: impl IntoIterator<Item = Metric>) {
         let mut family = MetricFamily::default();
         family.set_name(name.to_owned());
@@ -84,7 +84,7 @@ fn sample(labels: &[(&str, &str)], value: f64) -> Metric {
 }
 
 /// A histogram in seconds.
-fn histogram(labels: &[(&str, &str)], classes: &Classes) -> Metric {
+fn histogram(labels: &[(&str, &str)], buckets: &Classes) -> Metric {
     let bucket = |(bound_us, count)| {
         let mut bucket = Bucket::default();
         bucket.set_upper_bound(seconds(bound_us));
@@ -92,9 +92,9 @@ fn histogram(labels: &[(&str, &str)], classes: &Classes) -> Metric {
         bucket
     };
     let (mut metric, mut histogram) = (labelled(labels), Histogram::default());
-    histogram.set_bucket(classes.up_to().map(bucket).collect());
-    histogram.set_sample_sum(seconds(classes.sum_us));
-    histogram.set_sample_count(classes.count());
+    histogram.set_bucket(buckets.up_to().map(bucket).collect());
+    histogram.set_sample_sum(seconds(buckets.sum_us));
+    histogram.set_sample_count(buckets.count());
     metric.set_histogram(histogram);
     metric
 }

@@ -57,8 +57,8 @@ fn rebalances(history: &History) -> Rows {
 fn pauses(history: &History) -> Rows {
     let rows = history.pauses.iter().map(|(source, one)| {
         let parts: Vec<String> = one.breakdown.iter().map(|part| format!("{}={}", part.cause.code(), part.duration_ms)).collect();
-        let place = row![cell(source.step), one.partition.topic, one.partition.partition];
-        [place, row![millis(one.during.start), length_ms(&one.during), one.resumed, one.cause.code(), parts.join(" ")]].concat()
+        let prefix = row![cell(source.step), one.partition.topic, one.partition.partition];
+        [prefix, row![millis(one.during.start), length_ms(&one.during), one.resumed, one.cause.code(), parts.join(" ")]].concat()
     });
     rows.collect()
 }
@@ -72,8 +72,8 @@ fn owners(history: &History) -> Rows {
 
 fn anomalies(history: &History) -> Rows {
     let rows = history.anomalies.iter().flatten().map(|(source, one)| {
-        let place = row![cell(source.step), code(one.kind), one.partition.topic, one.partition.partition];
-        [place, row![one.first_offset, one.last_offset, one.records, millis(one.at_us)]].concat()
+        let prefix = row![cell(source.step), code(one.kind), one.partition.topic, one.partition.partition];
+        [prefix, row![one.first_offset, one.last_offset, one.records, millis(one.at_us)]].concat()
     });
     rows.collect()
 }

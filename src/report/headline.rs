@@ -25,14 +25,14 @@ pub(crate) struct Headline {
     /// The basis of the verdict, such as `3 of 3 expectations`.
     pub(crate) qualifier: String,
     /// The rows of each application. They come before the other rows.
-    pub(crate) apps: Vec<Vec<Row>>,
-    pub(crate) rows: Vec<Row>,
+    pub(crate) apps: Vec<Vec<HeadlineRow>>,
+    pub(crate) rows: Vec<HeadlineRow>,
     /// The verdict's reasons that are not already in an application's rows.
     pub(crate) reasons: Vec<String>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Row {
+pub(crate) struct HeadlineRow {
     pub(crate) label: &'static str,
     pub(crate) text: String,
     pub(crate) is_alarming: bool,
@@ -58,7 +58,7 @@ impl Headline {
         let has_partial_counts = diagnosis.workers.iter().any(|worker| worker.state != State::Finished);
         let text = summary::records(findings) + if has_partial_counts { "; the audit covers only the workers that finished" } else { "" };
         let label = if diagnosis.has_feeder { "Feeder" } else { "Records" };
-        let records = (!summary::has_only_apps(findings)).then_some(Row { label, text, is_alarming });
+        let records = (!summary::has_only_apps(findings)).then_some(HeadlineRow { label, text, is_alarming });
         let rows = [
             groups(&diagnosis.consumer_groups),
             transactions(diagnosis),
@@ -66,7 +66,7 @@ impl Headline {
             throughput(findings, diagnosis),
             Some(metadata(findings, diagnosis)),
             consumers(findings, diagnosis),
-            workers::sentence(&diagnosis.workers).map(|text| Row { label: "Workers", text, is_alarming: has_partial_counts }),
+            workers::sentence(&diagnosis.workers).map(|text| HeadlineRow { label: "Workers", text, is_alarming: has_partial_counts }),
         ];
         let (processes, observed): (Vec<&App>, Vec<&App>) = diagnosis.apps.iter().partition(|app| app.is_process());
         let is_given = |reason: &&String| processes.iter().flat_map(|app| &app.work).any(|work| work.reasons.contains(reason));
@@ -85,11 +85,14 @@ fn share_passed(verdicts: Vec<Verdict>, noun: &str) -> Option<String> {
 }
 
 /// A check or helper that did not pass appears among the reasons instead.
-fn effects(diagnosis: &Diagnosis) -> impl Iterator<Item = Row> {
-    let flows =
-        diagnosis.flows.iter().map(|flow| Row { label: "Flow", text: flows::sentence(flow), is_alarming: flow.verdict != Verdict::Pass });
+fn effects(diagnosis: &Diagnosis) -> impl Iterator<Item = HeadlineRow> {
+    let flows = diagnosis.flows.iter().map(|flow| HeadlineRow {
+        label: "Flow",
+        text: flows::sentence(flow),
+        is_alarming: flow.verdict != Verdict::Pass,
+    });
     let passed = diagnosis.commands.iter().filter(|command| command.verdict == Verdict::Pass);
-    flows.chain(passed.map(|command| Row { label: "Command", text: command.summary.clone(), is_alarming: false }))
+    flows.chain(passed.map(|command| HeadlineRow { label: "Command", text: command.summary.clone(), is_alarming: false }))
 }
 
 /// A loss that no expectation covers leaves the verdict at PASS, so it is shown next to the verdict.
@@ -99,66 +102,70 @@ fn unexpected(diagnosis: &Diagnosis, harm: Harm) -> Option<String> {
     (records > 0).then(|| format!("; {} {}", counted(records as usize, "record"), harm.word()))
 }
 
-fn app(app: &App) -> Vec<Row> {
-    let alarm = |label, text| Row { label, text, is_alarming: true };
-    let remark = |label, text| Row { label, text, is_alarming: false };
+fn app(app: &App) -> Vec<HeadlineRow> {
+    let alarm = |label, text| HeadlineRow { label, text, is_alarming: true };
+    let note = |label, text| HeadlineRow { label, text, is_alarming: false };
     let (text, is_damaged) = apps::sentence(app);
     let has_failed = app.work.as_ref().is_some_and(|work| work.verdict != Verdict::Pass);
-    let mut rows = vec![Row { label: "Application", text, is_alarming: is_damaged || has_failed }];
+    let mut rows = vec![HeadlineRow { label: "Application", text, is_alarming: is_damaged || has_failed }];
     let reasons = app.work.iter().flat_map(|work| work.reasons.iter().zip(&work.reason_codes)).filter(|(_, code)| **code != "client_bug");
     rows.extend(reasons.clone().take(LINES_MAX).map(|(reason, _)| alarm("Reason", reason.clone())));
     rows.extend(
         reasons.count().checked_sub(LINES_MAX).filter(|more| *more > 0).map(|more| alarm("Reason", format!("{more} more in run.json"))),
     );
     if let Some(stall) = app.stalls().iter().max_by_key(|stall| stall.duration_ms) {
-        rows.extend((!stall.evidence.is_empty()).then(|| remark("Evidence", stall.evidence.join("; "))));
+        rows.extend((!stall.evidence.is_empty()).then(|| note("Evidence", stall.evidence.join("; "))));
         let last = &stall.last_output[stall.last_output.len().saturating_sub(LINES_MAX)..];
-        rows.extend(stall.logged_error.iter().filter(|line| !last.contains(line)).map(|line| remark("Logged", line.trim().to_owned())));
-        rows.extend((!last.is_empty()).then(|| remark("Last output", last.iter().map(|line| line.trim()).collect::<Vec<_>>().join(" | "))));
+        rows.extend(stall.logged_error.iter().filter(|line| !last.contains(line)).map(|line| note("Logged", line.trim().to_owned())));
+        rows.extend((!last.is_empty()).then(|| note("Last output", last.iter().map(|line| line.trim()).collect::<Vec<_>>().join(" | "))));
     }
     let fired = |rule: &RuleResult| format!("`{}` fired {}: {}", rule.name, counted(rule.fired as usize, "time"), rule.description);
-    rows.extend(app.rules.iter().take(LINES_MAX).map(|rule| remark("Rule", fired(rule))));
+    rows.extend(app.rules.iter().take(LINES_MAX).map(|rule| note("Rule", fired(rule))));
     rows.extend(
-        app.rules.len().checked_sub(LINES_MAX).filter(|more| *more > 0).map(|more| remark("Rule", format!("{more} more in run.json"))),
+        app.rules.len().checked_sub(LINES_MAX).filter(|more| *more > 0).map(|more| note("Rule", format!("{more} more in run.json"))),
     );
-    rows.extend(apps::lag(app).map(|text| remark("Lag", text)));
-    rows.extend(apps::resumed(app).map(|text| remark("Offsets", text)));
+    rows.extend(apps::lag(app).map(|text| note("Lag", text)));
+    rows.extend(apps::resumed(app).map(|text| note("Offsets", text)));
     rows.extend(bugs(app));
     rows
 }
 
-fn bugs(app: &App) -> impl Iterator<Item = Row> {
-    app.bugs.iter().map(|bug| Row { label: "Client bug", text: bug.evidence.clone(), is_alarming: true })
+fn bugs(app: &App) -> impl Iterator<Item = HeadlineRow> {
+    app.bugs.iter().map(|bug| HeadlineRow { label: "Client bug", text: bug.evidence.clone(), is_alarming: true })
 }
 
-fn stuck(diagnosis: &Diagnosis) -> Option<Row> {
+fn stuck(diagnosis: &Diagnosis) -> Option<HeadlineRow> {
     let incident = diagnosis.by_severity().into_iter().find(|incident| incident.is_partial)?;
     let (partition, time) = (incident.partition.as_ref()?, span_ms(incident.longest_outage_ms));
     let text = format!("a batch for {partition} was retried for {time} while later ones passed ({})", incident.cause.code());
-    Some(Row { label: "Stuck", text, is_alarming: true })
+    Some(HeadlineRow { label: "Stuck", text, is_alarming: true })
 }
 
 /// Reports a record that was delayed for any reason, even if its client reports no retries.
-fn slowest(findings: &Findings, diagnosis: &Diagnosis) -> Option<Row> {
+fn slowest(findings: &Findings, diagnosis: &Diagnosis) -> Option<HeadlineRow> {
     let longest_us = |group: &GroupFinding| {
         let windows = [&group.latency.baseline, &group.latency.after];
         windows.into_iter().flat_map(|window| [window.response, window.response_bad]).flatten().map(|times| times.max_us).max()
     };
     let (waited_us, group) = findings.groups.iter().filter_map(|group| Some((longest_us(group)?, &group.name))).max()?;
-    let whole = diagnosis.incidents.iter().filter_map(|incident| incident.overlap.as_ref()).map(|overlap| overlap.outage_ms);
+    let overlapping = diagnosis.incidents.iter().filter_map(|incident| incident.overlap.as_ref()).map(|overlap| overlap.outage_ms);
     let outage_ms = diagnosis
         .incidents
         .iter()
         .filter(|incident| !incident.is_of_group())
         .map(|incident| incident.longest_outage_ms)
-        .chain(whole)
+        .chain(overlapping)
         .max()
         .unwrap_or(0);
     let text = format!("a record of `{group}` waited {} while others were acknowledged", span_us(waited_us));
-    (waited_us / 1_000 > (2 * outage_ms + SLOWEST_MARGIN_MS).unsigned_abs()).then_some(Row { label: "Slowest", text, is_alarming: true })
+    (waited_us / 1_000 > (2 * outage_ms + SLOWEST_MARGIN_MS).unsigned_abs()).then_some(HeadlineRow {
+        label: "Slowest",
+        text,
+        is_alarming: true,
+    })
 }
 
-fn throughput(findings: &Findings, diagnosis: &Diagnosis) -> Option<Row> {
+fn throughput(findings: &Findings, diagnosis: &Diagnosis) -> Option<HeadlineRow> {
     let traffic = &diagnosis.traffic;
     let rate = traffic.records_per_second?;
     let mut text = if rate < 10.0 { format!("{rate:.1} records/s") } else { format!("{} records/s", grouped(rate.round() as u64)) };
@@ -172,10 +179,10 @@ fn throughput(findings: &Findings, diagnosis: &Diagnosis) -> Option<Row> {
             .map(|all| format!("; latency p50 {}, p99 {}, max {}", span_us(all.p50_us), span_us(all.p99_us), span_us(all.max_us))),
     };
     text.extend(latency);
-    Some(Row { label: "Throughput", text, is_alarming: false })
+    Some(HeadlineRow { label: "Throughput", text, is_alarming: false })
 }
 
-fn metadata(findings: &Findings, diagnosis: &Diagnosis) -> Row {
+fn metadata(findings: &Findings, diagnosis: &Diagnosis) -> HeadlineRow {
     let total: Option<u64> = findings.groups.iter().map(|group| group.metadata_requests.total).sum();
     let mut text = total.map_or_else(
         || "request count unknown".to_owned(),
@@ -186,10 +193,10 @@ fn metadata(findings: &Findings, diagnosis: &Diagnosis) -> Row {
         let (sent, received) = findings.requesters.iter().fold((0, 0), |sum, group| (sum.0 + group.sent, sum.1 + group.response_bytes));
         text += &format!("; requesters sent {} more and received {}", grouped(sent), bytes(received));
     }
-    Row { label: "Metadata", text, is_alarming: false }
+    HeadlineRow { label: "Metadata", text, is_alarming: false }
 }
 
-fn consumers(findings: &Findings, diagnosis: &Diagnosis) -> Option<Row> {
+fn consumers(findings: &Findings, diagnosis: &Diagnosis) -> Option<HeadlineRow> {
     let readers = findings.consumers.iter().filter(|reader| diagnosis.consumer_groups.iter().all(|group| group.name != reader.name));
     let all = Some(readers.collect::<Vec<_>>()).filter(|all| !all.is_empty())?;
     let mut text = format!("{} records read", grouped(all.iter().map(|consumer| consumer.records).sum()));
@@ -197,11 +204,11 @@ fn consumers(findings: &Findings, diagnosis: &Diagnosis) -> Option<Row> {
     text.extend(worst_us.map(|p99_us| format!(", end-to-end p99 {}", span_us(p99_us))));
     let truncations: u64 = all.iter().filter_map(|consumer| consumer.errors.get("LOG_TRUNCATION")).sum();
     text.extend((truncations > 0).then(|| format!("; log truncations after reading: {}", grouped(truncations))));
-    Some(Row { label: "Consumers", text, is_alarming: truncations > 0 })
+    Some(HeadlineRow { label: "Consumers", text, is_alarming: truncations > 0 })
 }
 
 /// Skipped and reprocessed records always appear; the rarer findings only when there are some.
-fn groups(all: &[ConsumerGroup]) -> Option<Row> {
+fn groups(all: &[ConsumerGroup]) -> Option<HeadlineRow> {
     let sum =
         |of: fn(&ConsumerGroup) -> Option<u64>| all.iter().filter(|group| !group.is_app).filter_map(of).reduce(|sum, count| sum + count);
     let mut text = format!("{} processed", grouped(sum(|group| Some(group.totals.processed))?));
@@ -222,10 +229,14 @@ fn groups(all: &[ConsumerGroup]) -> Option<Row> {
     }
     let unaudited: Vec<&str> = all.iter().filter(|group| group.not_audited.is_some()).map(|group| group.name.as_str()).collect();
     text.extend((!unaudited.is_empty()).then(|| format!("; skipped and reprocessed unknown for {} (not audited)", unaudited.join(", "))));
-    Some(Row { label: "Groups", text, is_alarming: findings.iter().any(|&(count, .., is_alarming)| is_alarming && count > Some(0)) })
+    Some(HeadlineRow {
+        label: "Groups",
+        text,
+        is_alarming: findings.iter().any(|&(count, .., is_alarming)| is_alarming && count > Some(0)),
+    })
 }
 
-fn transactions(diagnosis: &Diagnosis) -> Option<Row> {
+fn transactions(diagnosis: &Diagnosis) -> Option<HeadlineRow> {
     let sum = |of: fn(&TransactionCounts) -> Option<u64>| diagnosis.transactions.values().filter_map(of).reduce(|sum, count| sum + count);
     let (committed, aborted) = (sum(|counts| Some(counts.committed))?, sum(|counts| Some(counts.aborted))?);
     let mut text = format!("{} transactions committed, {} aborted", grouped(committed), grouped(aborted));
@@ -236,5 +247,5 @@ fn transactions(diagnosis: &Diagnosis) -> Option<Row> {
     text.extend(not_atomic.map(|count| format!(", {} not atomic", grouped(count))));
     let blocked_ms = diagnosis.consumer_groups.iter().map(|group| group.totals.longest_blocked_ms).max().filter(|ms| *ms > 0);
     text.extend(blocked_ms.map(|ms| format!("; readers blocked for up to {}", span_ms(ms))));
-    Some(Row { label: "Atomicity", text, is_alarming: not_atomic > Some(0) })
+    Some(HeadlineRow { label: "Atomicity", text, is_alarming: not_atomic > Some(0) })
 }

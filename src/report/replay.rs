@@ -62,14 +62,14 @@ impl Replay {
     /// # Errors
     /// If there are none, their format is newer, or a line before the last is damaged.
     pub fn read(folder: &Path) -> Result<Self, ReplayError> {
-        let no_facts = |source| match source {
+        let no_events = |source| match source {
             RecordError::Format { .. } => ReplayError::Format(source),
             _ => ReplayError::NoFacts { folder: folder.to_path_buf(), source },
         };
-        let mut facts = FactReader::open(folder).map_err(no_facts)?;
+        let mut events = FactReader::open(folder).map_err(no_events)?;
         let (mut analysis, mut budget, mut layers) = (Analysis::new(), RowBudget::default(), LayerRows::default());
-        for stamped in facts.by_ref() {
-            let stamped = stamped.map_err(no_facts)?;
+        for stamped in events.by_ref() {
+            let stamped = stamped.map_err(no_events)?;
             if let Fact::MetadataRequest { group, .. } = &stamped.fact {
                 budget.admits(group, stamped.time_us);
             }
@@ -77,7 +77,7 @@ impl Replay {
             analysis.fold(&stamped);
         }
         let mut findings = analysis.finish();
-        if facts.was_cut() {
+        if events.was_cut() {
             findings.warnings.push(format!("the last line of {FACTS} is cut off: chaos was killed or the disk was full"));
         }
         let left_out = LeftOut { metadata_rows_left_out: budget.left_out(), layer_rows_left_out: layers.left_out() };
@@ -119,8 +119,8 @@ impl Replay {
     }
 
     pub(crate) fn view(&self, view: View, has_page: bool, colour: bool) -> String {
-        let place = Place { folder: &self.folder, has_page };
-        Summary { run: self.run(), findings: &self.findings, diagnosis: self.analysis.diagnosis(), place, view }.render(colour)
+        let location = Place { folder: &self.folder, has_page };
+        Summary { run: self.run(), findings: &self.findings, diagnosis: self.analysis.diagnosis(), location, view }.render(colour)
     }
 
     /// Writes the run's page and `incidents.csv` into its folder, and returns the page's path.
@@ -153,17 +153,17 @@ impl Replay {
 
 /// Writes a sample run's directory. Unless `is_complete`, the run is killed before its end.
 #[cfg(test)]
-pub(crate) fn sample_run(folder: &Path, whole: bool) {
+pub(crate) fn sample_run(folder: &Path, is_complete: bool) {
     use crate::record::sample::{Pair, Sample};
     let stream = Sample::new(&[("steady", 1)]).pairs("steady", 1, 2).load("steady", -2, 20).step(1, "kill", "2", 10_000).gap(
         Pair("steady", 0, 0),
         10_000,
         Some(19_000),
     );
-    let stream = if whole { stream.end(20_000) } else { stream };
+    let stream = if is_complete { stream.end(20_000) } else { stream };
     let folder = crate::record::folder::RunFolder::exactly(folder).unwrap();
     let mut results = crate::report::results::Results::create(folder).unwrap();
-    stream.facts.iter().for_each(|fact| results.write(fact).unwrap());
+    stream.facts.iter().for_each(|event| results.write(event).unwrap());
     results.finish().unwrap();
 }
 
@@ -176,7 +176,7 @@ mod tests {
     use crate::record::files::RUN;
 
     #[test]
-    fn the_facts_alone_give_what_run_json_holds() {
+    fn the_events_alone_reproduce_run_json() {
         let root = tempfile::tempdir().unwrap();
         sample_run(root.path(), true);
         let json = Replay::read(root.path()).unwrap().json().unwrap();
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn the_facts_alone_give_the_same_page() {
+    fn the_events_alone_reproduce_the_page() {
         let root = tempfile::tempdir().unwrap();
         sample_run(root.path(), true);
         let path = root.path().join(REPORT);
@@ -195,12 +195,12 @@ mod tests {
     }
 
     #[test]
-    fn a_run_whose_last_line_is_cut_is_still_told() {
+    fn a_run_with_a_truncated_last_line_is_still_reported() {
         let root = tempfile::tempdir().unwrap();
         sample_run(root.path(), true);
         let path = root.path().join(FACTS);
-        let facts = fs::read_to_string(&path).unwrap();
-        fs::write(&path, &facts[..facts.len() - 9]).unwrap();
+        let events = fs::read_to_string(&path).unwrap();
+        fs::write(&path, &events[..events.len() - 9]).unwrap();
         let replay = Replay::read(root.path()).unwrap();
         assert_eq!(replay.findings().verdict, Verdict::Interrupted);
         let text = replay.text(false, false);
@@ -208,19 +208,19 @@ mod tests {
     }
 
     #[test]
-    fn facts_without_their_run_are_told_as_text_but_not_as_json() {
+    fn events_without_run_started_give_text_but_no_json() {
         let root = tempfile::tempdir().unwrap();
         sample_run(root.path(), true);
         let path = root.path().join(FACTS);
-        let facts = fs::read_to_string(&path).unwrap();
-        fs::write(&path, facts.split_once('\n').unwrap().1).unwrap();
+        let events = fs::read_to_string(&path).unwrap();
+        fs::write(&path, events.split_once('\n').unwrap().1).unwrap();
         let replay = Replay::read(root.path()).unwrap();
         assert!(replay.text(false, false).starts_with("(unnamed run)  "));
         assert!(matches!(replay.json(), Err(ReplayError::NoRun { .. })));
     }
 
     #[test]
-    fn a_folder_without_facts_is_an_error_that_names_it() {
+    fn a_directory_without_events_is_an_error_that_names_it() {
         let root = tempfile::tempdir().unwrap();
         let error = Replay::read(root.path()).unwrap_err().to_string();
         assert!(error.contains("is not the folder of a run: cannot open"), "{error}");

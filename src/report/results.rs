@@ -26,7 +26,7 @@ pub struct Results {
     files: Files,
     analysis: Analysis,
     /// The number of outages when `recovery.csv` was last written.
-    stretches: usize,
+    outage_count: usize,
 }
 
 impl Results {
@@ -41,7 +41,7 @@ impl Results {
     pub(crate) fn with_compression(folder: RunFolder, gzip_events: bool) -> Result<Self> {
         let files = Files::with_compression(&folder, gzip_events)?;
         write_recovery(&folder.file(RECOVERY), &[])?;
-        Ok(Self { folder, files, analysis: Analysis::new(), stretches: 0 })
+        Ok(Self { folder, files, analysis: Analysis::new(), outage_count: 0 })
     }
 
     /// Records an event. The first one writes `run.json` with the verdict INTERRUPTED, so that the file is correct if the process dies
@@ -63,9 +63,9 @@ impl Results {
     /// # Errors
     /// If a file cannot be written.
     pub fn tick(&mut self) -> Result<()> {
-        let stretches = self.analysis.stretches();
-        if stretches != self.stretches && stretches <= LIVE_ROWS_MAX {
-            self.stretches = stretches;
+        let outage_count = self.analysis.stretches();
+        if outage_count != self.outage_count && outage_count <= LIVE_ROWS_MAX {
+            self.outage_count = outage_count;
             write_recovery(&self.folder.file(RECOVERY), &self.analysis.recovery_rows(false))?;
         }
         self.files.tick()
@@ -127,20 +127,20 @@ pub(super) fn page_of(analysis: &Analysis, findings: &Findings) -> std::result::
 }
 
 /// Outages of one group at one step, and the time that they span.
-struct Series {
+struct OutageSeries {
     from_us: i64,
     until_us: i64,
     outages: LatencyHistogram,
 }
 
 /// By tag: `GROUP/outage/step-N`.
-fn outage_series(rows: &[RecoveryRow]) -> BTreeMap<String, Series> {
+fn outage_series(rows: &[RecoveryRow]) -> BTreeMap<String, OutageSeries> {
     let mut all = BTreeMap::new();
     for row in rows {
         let (Some(step), Some(from_us), Ok(outage_us)) = (row.step, row.first_due_us, u64::try_from(row.outage_us)) else { continue };
         let tag = format!("{}/outage/step-{:04}", row.group, step.0);
         let until_us = from_us + row.outage_us;
-        let series = all.entry(tag).or_insert_with(|| Series { from_us, until_us, outages: LatencyHistogram::new() });
+        let series = all.entry(tag).or_insert_with(|| OutageSeries { from_us, until_us, outages: LatencyHistogram::new() });
         series.from_us = series.from_us.min(from_us);
         series.until_us = series.until_us.max(until_us);
         series.outages.record(outage_us);
@@ -175,11 +175,11 @@ mod tests {
             .end(30_000)
     }
 
-    fn write(path: &Path, facts: &[Stamped]) -> Results {
+    fn write(path: &Path, events: &[Stamped]) -> Results {
         let mut results = Results::create(RunFolder::exactly(path).unwrap()).unwrap();
-        for fact in facts {
-            results.write(fact).unwrap();
-            if matches!(fact.fact, Fact::Second(_)) {
+        for event in events {
+            results.write(event).unwrap();
+            if matches!(event.fact, Fact::Second(_)) {
                 results.tick().unwrap();
             }
         }
@@ -192,13 +192,13 @@ mod tests {
     }
 
     #[test]
-    fn replaying_the_facts_gives_the_same_bytes_in_every_file() {
+    fn replaying_the_events_gives_the_same_bytes_in_every_file() {
         let root = tempfile::tempdir().unwrap();
         let (first, second) = (root.path().join("first"), root.path().join("second"));
         let (_, _, findings) = write(&first, &sample().facts).finish().unwrap();
-        let facts: Vec<Stamped> = FactReader::open(&first).unwrap().map(Result::unwrap).collect();
-        let (_, _, again) = write(&second, &facts).finish().unwrap();
-        assert_eq!(findings, again);
+        let events: Vec<Stamped> = FactReader::open(&first).unwrap().map(Result::unwrap).collect();
+        let (_, _, replayed) = write(&second, &events).finish().unwrap();
+        assert_eq!(findings, replayed);
         let names: Vec<String> = texts(&first).into_keys().collect();
         assert_eq!(
             names,
@@ -221,11 +221,11 @@ mod tests {
     }
 
     #[test]
-    fn run_json_names_the_layer_that_held_a_step_up() {
+    fn run_json_names_the_layer_that_delayed_a_step() {
         let root = tempfile::tempdir().unwrap();
-        write(root.path(), &crate::record::sample::scenes::killed().probes(0, 2, 5, 1_000, 0).end(40_000).facts).finish().unwrap();
+        write(root.path(), &crate::record::sample::scenarios::killed().probes(0, 2, 5, 1_000, 0).end(40_000).facts).finish().unwrap();
         let run: serde_json::Value = serde_json::from_str(&texts(root.path())[RUN]).unwrap();
-        let held = serde_json::json!({
+        let delay = serde_json::json!({
             "layer": "detected",
             "node": 2,
             "group": null,
@@ -238,7 +238,7 @@ mod tests {
         });
         let table = [
             ("/layers/0/step", serde_json::json!(1)),
-            ("/layers/0/held", held),
+            ("/layers/0/held", delay),
             ("/layers/0/waterfall/stages/0/layer", serde_json::json!("detected")),
             ("/layers/0/waterfall/stages/2/not_before_ms", serde_json::json!(19_002)),
             (
@@ -253,10 +253,10 @@ mod tests {
     }
 
     #[test]
-    fn a_killed_run_leaves_valid_files_and_says_so() {
+    fn a_killed_run_leaves_valid_files_marked_interrupted() {
         let root = tempfile::tempdir().unwrap();
-        let facts = sample().facts;
-        drop(write(root.path(), &facts[..facts.len() - 2]));
+        let events = sample().facts;
+        drop(write(root.path(), &events[..events.len() - 2]));
         let texts = texts(root.path());
         let run: serde_json::Value = serde_json::from_str(&texts[RUN]).unwrap();
         assert_eq!((run["verdict"].as_str(), run["ended_at"].is_null()), (Some("INTERRUPTED"), true));

@@ -8,7 +8,7 @@ use super::html::{self, Content};
 use super::summary::{self, Paragraphs, Summary};
 use super::text::style::Style;
 use super::text::table::{self, Titled};
-use super::text::{Page, apps, audit, consumer_groups, consumers, flows, groups, head, layers, requesters, steps, storm, workers};
+use super::text::{TextPage, apps, audit, consumer_groups, consumers, flows, groups, head, layers, requesters, steps, storm, workers};
 use crate::analyze::findings::Findings;
 use crate::analyze::incident::model::Diagnosis;
 
@@ -16,20 +16,20 @@ use crate::analyze::incident::model::Diagnosis;
 type Chapter = &'static str;
 
 /// A table with its HTML ID.
-type Named = (&'static str, Titled);
+type TableWithId = (&'static str, Titled);
 
 /// The variant decides which formats show a section. An empty section is omitted.
 pub(super) enum Section {
     /// In `--details` and HTML, where it has this ID.
     Table(Chapter, &'static str, fn(&Findings, &Diagnosis) -> Titled),
     /// In `--details` and HTML.
-    Tables(Chapter, fn(&Findings, &Diagnosis) -> Vec<Named>),
+    Tables(Chapter, fn(&Findings, &Diagnosis) -> Vec<TableWithId>),
     /// In the one-screen summary and Markdown.
     SummaryTable(fn(&Diagnosis) -> table::Table),
     /// In the one-screen summary and Markdown, with a renderer for each.
     Prose(fn(Summary<'_>, Style) -> Paragraphs, fn(Summary<'_>) -> Paragraphs),
     /// Only in `--details`.
-    Text(fn(&mut Page, &Findings)),
+    Text(fn(&mut TextPage, &Findings)),
     /// Only in HTML.
     Html(Chapter, fn(Input<'_>) -> Markup),
     /// Only in HTML: the chart's name in the scripts, its caption, the file that has its data, and whether there is any.
@@ -56,7 +56,7 @@ pub(super) const SECTIONS: &[Section] = &[
     Html("expectations", |run| html::summary::verdict(run.content.findings)),
     Text(|page, findings| page.table(&steps::steps(findings, |_| true))),
     Html("steps", |run| html::steps::section(run.content)),
-    Tables("steps", |findings, _| steps::outside(findings)),
+    Tables("steps", |findings, _| steps::unattributed_stalls(findings)),
     Text(layers::layers),
     Html("layers", |run| html::layers::section(run.content)),
     Chart("timeline", "in-flight", "Records in flight and stalled pairs", "seconds.csv", html::overview::has_load),

@@ -5,7 +5,7 @@ use crate::analyze::incident::damage::model::Damage;
 use crate::analyze::incident::model::{Advice, Cause, Diagnosis, Incident};
 use crate::analyze::storm;
 use crate::analyze::summary::{notes, overlaps};
-use crate::digits::{capital, grouped};
+use crate::digits::{capitalize, grouped};
 use crate::record::fact::RunStarted;
 use crate::report::headline::Headline;
 use crate::report::html::REPORT;
@@ -42,7 +42,7 @@ pub(crate) struct Summary<'a> {
     pub(crate) run: Option<&'a RunStarted>,
     pub(crate) findings: &'a Findings,
     pub(crate) diagnosis: &'a Diagnosis,
-    pub(crate) place: Place<'a>,
+    pub(crate) location: Place<'a>,
     pub(crate) view: View,
 }
 
@@ -90,7 +90,7 @@ impl Summary<'_> {
     fn notes(self) -> Vec<String> {
         let mut notes = notes(self.findings, self.diagnosis);
         if self.view == View::Details || !self.findings.requesters.is_empty() {
-            notes.extend(storm::words::sentences(self.findings));
+            notes.extend(storm::text::sentences(self.findings));
         }
         self.limited(notes)
     }
@@ -112,8 +112,8 @@ impl Summary<'_> {
         let mut incidents = self.diagnosis.by_severity();
         // This cause only repeats that of the writers.
         incidents.sort_by_key(|incident| incident.cause == Cause::NoReadableRecords && !incident.has_skips());
-        let room = self.limit(CAUSES_MAX) - self.damage().len();
-        incidents.into_iter().filter(|incident| causes.insert(incident.cause)).take(room).collect()
+        let available = self.limit(CAUSES_MAX) - self.damage().len();
+        incidents.into_iter().filter(|incident| causes.insert(incident.cause)).take(available).collect()
     }
 
     /// The damage to show. On one screen it takes precedence over outages.
@@ -135,7 +135,7 @@ impl Summary<'_> {
         let warnings = self.limited(text::head::all_warnings(self.findings));
         let mut end: Vec<String> =
             warnings.iter().flat_map(|warning| labelled("Warning", warning)).map(|line| style.warning(&line)).collect();
-        let Place { folder, has_page } = self.place;
+        let Place { folder, has_page } = self.location;
         let (label, path) = if has_page { ("Report", folder.join(REPORT)) } else { ("Files", folder.to_path_buf()) };
         end.push(format!("{label:LABEL_WIDTH$}{}", path.display()));
         end.extend((self.view == View::Screen).then(|| style.faint("For all tables, run `chaos report --details` on that directory.")));
@@ -154,8 +154,8 @@ pub(super) fn opening_text(summary: Summary<'_>, style: Style) -> Paragraphs {
 }
 
 pub(super) fn incidents_text(summary: Summary<'_>, style: Style) -> Paragraphs {
-    let (listed, remarks) = summary.listed();
-    let mut paragraphs = vec![[text_lines(table(&listed), style), prose(&remarks)].concat()];
+    let (listed, footnotes) = summary.listed();
+    let mut paragraphs = vec![[text_lines(table(&listed), style), prose(&footnotes)].concat()];
     for incident in summary.explained() {
         paragraphs.push(summary.explanation_text(&format!("Incident {}", incident.incident), &incident.explanation, &incident.advice));
     }
@@ -163,7 +163,7 @@ pub(super) fn incidents_text(summary: Summary<'_>, style: Style) -> Paragraphs {
 }
 
 pub(super) fn damage_text(summary: Summary<'_>, _: Style) -> Paragraphs {
-    let text = |damage: &Damage| summary.explanation_text(&capital(damage.kind.word()), &damage.explanation, &damage.advice);
+    let text = |damage: &Damage| summary.explanation_text(&capitalize(damage.kind.word()), &damage.explanation, &damage.advice);
     let mut paragraphs: Paragraphs = summary.damage().iter().map(text).collect();
     let more = summary.diagnosis.damage.len() - paragraphs.len();
     paragraphs.last_mut().into_iter().filter(|_| more > 0).for_each(|last| last.push(format!("{more} more with --details.")));
@@ -171,7 +171,7 @@ pub(super) fn damage_text(summary: Summary<'_>, _: Style) -> Paragraphs {
 }
 
 pub(super) fn damage_markdown(summary: Summary<'_>) -> Paragraphs {
-    let text = |damage: &Damage| explanation_markdown(&capital(damage.kind.word()), &damage.explanation, &damage.advice);
+    let text = |damage: &Damage| explanation_markdown(&capitalize(damage.kind.word()), &damage.explanation, &damage.advice);
     summary.diagnosis.damage.iter().flat_map(text).collect()
 }
 
@@ -187,10 +187,10 @@ pub(super) fn opening_markdown(summary: Summary<'_>) -> Paragraphs {
 }
 
 pub(super) fn incidents_markdown(summary: Summary<'_>) -> Paragraphs {
-    let (listed, remarks) = summary.listed();
+    let (listed, footnotes) = summary.listed();
     let mut table = Table::new(&INCIDENT_COLUMNS);
     listed.iter().for_each(|incident| table.row(cells(incident, usize::MAX)));
-    let mut paragraphs = vec![markdown_lines(&table), remarks.iter().map(|remark| escape(remark)).collect()];
+    let mut paragraphs = vec![markdown_lines(&table), footnotes.iter().map(|footnote| escape(footnote)).collect()];
     for incident in summary.explained() {
         paragraphs.extend(explanation_markdown(&format!("Incident {}", incident.incident), &incident.explanation, &incident.advice));
     }
@@ -252,13 +252,13 @@ fn command_lines(command: &str) -> Vec<String> {
 fn table(incidents: &[&Incident]) -> Table {
     let titles = INCIDENT_COLUMNS;
     let width = |at: usize| incidents.iter().map(|incident| cells(incident, 0)[at].chars().count()).fold(titles[at].len(), usize::max) + 2;
-    let room = WIDTH.saturating_sub(width(0) + width(1) + width(2));
+    let available = WIDTH.saturating_sub(width(0) + width(1) + width(2));
     let mut table = Table::new(&titles);
     for incident in incidents {
-        let mut row = cells(incident, room);
+        let mut row = cells(incident, available);
         for term in std::mem::take(&mut row[3]).split(" + ") {
             let term = if row[3].is_empty() { term.to_owned() } else { format!(" + {term}") };
-            if !row[3].is_empty() && row[3].len() + term.len() > room {
+            if !row[3].is_empty() && row[3].len() + term.len() > available {
                 table.row(std::mem::take(&mut row));
             }
             row[3] += &term;
@@ -268,33 +268,33 @@ fn table(incidents: &[&Incident]) -> Table {
     table
 }
 
-fn cells(incident: &Incident, room: usize) -> [String; 4] {
+fn cells(incident: &Incident, available: usize) -> [String; 4] {
     let longest = match incident.longest_outage_ms {
         0 => "-".to_owned(),
         ms => format!("{}{}", if incident.never_recovered > 0 { "> " } else { "" }, moment_ms(ms)),
     };
     let stalled = format!("{}/{}", grouped(incident.stalled_pairs), grouped(incident.total_pairs));
-    [format!("{} {}", incident.incident, fitted(&incident.name, NAME_WIDTH)), stalled, longest, causes(incident, room)]
+    [format!("{} {}", incident.incident, fitted(&incident.name, NAME_WIDTH)), stalled, longest, causes(incident, available)]
 }
 
 /// `controller election 3.8 s + session timeout 9.1 s + other 1.4 s`. Minor causes are named only while there is room.
-fn causes(incident: &Incident, room: usize) -> String {
-    let (tenths, whole_ms) = (|ms: i64| (ms + 50) / 100, incident.longest_outage_ms);
+fn causes(incident: &Incident, available: usize) -> String {
+    let (tenths, total_ms) = (|ms: i64| (ms + 50) / 100, incident.longest_outage_ms);
     let mut parts = incident.by_cause();
-    parts.retain(|(cause, ms)| *cause == incident.cause || (20 * ms >= whole_ms && *ms >= 100));
-    if parts.is_empty() || 50 * (whole_ms - parts[0].1) < whole_ms {
+    parts.retain(|(cause, ms)| *cause == incident.cause || (20 * ms >= total_ms && *ms >= 100));
+    if parts.is_empty() || 50 * (total_ms - parts[0].1) < total_ms {
         return incident.cause.label().to_owned();
     }
     loop {
         let mut terms: Vec<(&str, i64)> = parts.iter().map(|(cause, ms)| (cause.label(), tenths(*ms))).collect();
-        terms.push(("other", tenths(whole_ms) - terms.iter().map(|(_, tenths)| tenths).sum::<i64>()));
+        terms.push(("other", tenths(total_ms) - terms.iter().map(|(_, tenths)| tenths).sum::<i64>()));
         let terms = terms
             .iter()
-            .filter(|(_, part)| 100 * part > tenths(whole_ms))
+            .filter(|(_, part)| 100 * part > tenths(total_ms))
             .map(|(label, tenths)| format!("{label} {}", moment_ms(100 * tenths)));
         let text = terms.collect::<Vec<_>>().join(" + ");
-        let minor = (0..parts.len()).filter(|at| parts[*at].0 != incident.cause && 5 * parts[*at].1 < whole_ms);
-        match minor.min_by_key(|at| parts[*at].1).filter(|_| text.len() > room) {
+        let minor = (0..parts.len()).filter(|at| parts[*at].0 != incident.cause && 5 * parts[*at].1 < total_ms);
+        match minor.min_by_key(|at| parts[*at].1).filter(|_| text.len() > available) {
             Some(smallest) => _ = parts.remove(smallest),
             None => return text,
         }

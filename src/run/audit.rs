@@ -20,10 +20,10 @@ use crate::record::sink::FactSink;
 use crate::ui::Screen;
 
 /// How often the progress line is updated.
-const TELL_EVERY: Duration = Duration::from_secs(1);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Reads all topics and emits the results. If it is cancelled while reading, it emits nothing.
-pub(super) async fn audit(plan: &Scenario, cluster: &dyn Cluster, ledger: &Ledger, clock: &Clock, screen: &Screen, told: &FactSink) {
+pub(super) async fn audit(plan: &Scenario, cluster: &dyn Cluster, ledger: &Ledger, clock: &Clock, screen: &Screen, sink: &FactSink) {
     ledger.claims().deleted = flatten(&plan.steps).iter().filter_map(|step| step.operation.subject.deleted_topic().cloned()).collect();
     let index = Arc::new(ledger.take());
     let job = reader::Job {
@@ -38,7 +38,7 @@ pub(super) async fn audit(plan: &Scenario, cluster: &dyn Cluster, ledger: &Ledge
     let reading = {
         let reading = reader::read(&job, &index, &progress);
         tokio::pin!(reading);
-        let mut tick = tokio::time::interval(TELL_EVERY);
+        let mut tick = tokio::time::interval(PROGRESS_INTERVAL);
         loop {
             tokio::select! {
                 reading = &mut reading => break reading,
@@ -53,7 +53,7 @@ pub(super) async fn audit(plan: &Scenario, cluster: &dyn Cluster, ledger: &Ledge
         refused: ledger.refused(),
         unidentified: unidentified.map(|group| group.name.clone()).collect(),
     };
-    last::tell(told, clock.now(), facts::of(reading, &index, circumstances)).await;
+    last::tell(sink, clock.now(), facts::of(reading, &index, circumstances)).await;
 }
 
 fn stage(index: &Index, progress: &reader::Progress) -> String {

@@ -19,9 +19,9 @@ use futures_util::FutureExt;
 use futures_util::future::try_join_all;
 
 use super::intake::{Intake, Taken};
-use super::logs::{LOGS, Logs, SERVED_BEFORE};
-use super::metrics::Endpoint;
-use super::phases::Phases;
+use super::logs::{LOGS, LogCollector, REUSED_CLUSTER_NOTE};
+use super::metrics::MetricsEndpoint;
+use super::phases::PhaseMachine;
 use super::requests::REQUESTS;
 use super::stop::{Stop, StopCause};
 use super::supervisor::Supervisor;
@@ -33,7 +33,7 @@ use crate::clock::{Clock, Moment};
 use crate::cluster::runtime::{Deployment, Runtime};
 use crate::cluster::{self, ClusterError, Progress, RunId, UpOptions};
 use crate::digits::counted;
-use crate::engine::workload::{Setting, Workload};
+use crate::engine::workload::{SetupContext, Workload};
 use crate::kafka::admin::Admin;
 use crate::load::content::Contents;
 use crate::record::course::{EndCause, RunEvent};
@@ -62,7 +62,7 @@ pub struct Ended {
 }
 
 /// Where a run gets its cluster.
-pub(super) enum Source<'a> {
+pub(super) enum ClusterSource<'a> {
     /// The run starts or attaches to a cluster, and tears it down.
     Runtime(&'a dyn Runtime),
     /// The run resets this cluster, unless it has a namespace there; the caller tears it down.
@@ -79,7 +79,7 @@ pub(crate) fn results_folder(out: Option<&std::path::Path>, name: &str, clock: &
 
 /// Runs a plan on the cluster of `source`.
 pub(super) async fn run_on(
-    source: Source<'_>,
+    source: ClusterSource<'_>,
     id: RunId,
     options: &RunOptions<'_>,
     screen: &Screen,
@@ -90,8 +90,8 @@ pub(super) async fn run_on(
     let mut warnings = options.warnings.clone();
     let workloads = started::workloads(&options.plan, &mut warnings)?;
     capabilities::check(&options.plan, |capability| match &source {
-        Source::Runtime(runtime) => runtime.supports(&options.plan.cluster, capability),
-        Source::Lent(cluster) => cluster.supports(capability),
+        ClusterSource::Runtime(runtime) => runtime.supports(&options.plan.cluster, capability),
+        ClusterSource::Lent(cluster) => cluster.supports(capability),
     })?;
     workloads.iter().try_for_each(|workload| workload.check_ports())?;
     if !options.plan.contents.is_empty() {
@@ -104,7 +104,7 @@ pub(super) async fn run_on(
         screen.note(Tone::Warning, warning);
     }
     // Bind the port first, so that a conflict is reported before anything starts.
-    let metrics = options.metrics.map(Endpoint::start).transpose()?;
+    let metrics = options.metrics.map(MetricsEndpoint::start).transpose()?;
     if let Some(endpoint) = &metrics {
         let address = endpoint.address();
         screen.note(Tone::Plain, &format!("metrics are at http://{address}/metrics"));
@@ -119,14 +119,14 @@ pub(super) async fn run_on(
     let run =
         Run { source, options, screen, clock, stop, workloads, contents, fleet, warnings, metrics, folder, id, is_existing, is_healed };
     tracing::info!(run = %run.id, folder = %run.folder.path().display(), "run started");
-    let outcome = run.carry_out().await;
+    let outcome = run.execute().await;
     if outcome.is_err() {
         // `remove_dir` removes only an empty directory, so results are never lost.
         let _ = std::fs::remove_dir(run.folder.path());
     }
-    if let Some(refused) = run.metrics.as_ref().map(Endpoint::refused).filter(|refused| *refused > 0) {
+    if let Some(rejected) = run.metrics.as_ref().map(MetricsEndpoint::rejected).filter(|rejected| *rejected > 0) {
         screen
-            .note(Tone::Warning, &format!("{refused} metrics requests were rejected as malformed, too slow or over the connection limit"));
+            .note(Tone::Warning, &format!("{rejected} metrics requests were rejected as malformed, too slow or over the connection limit"));
     }
     screen.clear();
     outcome
@@ -146,7 +146,7 @@ pub(super) fn up_options(screen: &Screen, clock: &Clock) -> UpOptions {
 }
 
 struct Run<'a> {
-    source: Source<'a>,
+    source: ClusterSource<'a>,
     options: &'a RunOptions<'a>,
     screen: &'a Screen,
     clock: &'a Clock,
@@ -156,7 +156,7 @@ struct Run<'a> {
     fleet: Option<Fleet>,
     warnings: Vec<String>,
     /// The Prometheus endpoint, if requested.
-    metrics: Option<Endpoint>,
+    metrics: Option<MetricsEndpoint>,
     folder: RunFolder,
     id: RunId,
     /// Whether chaos did not start the cluster, in this run or another.
@@ -165,9 +165,9 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    async fn carry_out(&self) -> Result<Ended, RunError> {
+    async fn execute(&self) -> Result<Ended, RunError> {
         let Some(cluster) = self.unless_stopped(self.cluster()).await else {
-            let measured = self.nothing_measured(None).await;
+            let measured = self.empty_results(None).await;
             return self.ended(measured, None);
         };
         let cluster = cluster?;
@@ -178,11 +178,11 @@ impl Run<'_> {
         let is_panic = matches!(self.stop.cause(), Some(StopCause::Panic(_)));
         let is_failure = is_panic || measured.as_ref().map_or(true, Taken::is_failure);
         if (is_failure || self.options.request_log) && !self.stop.is_hurried() && !self.is_existing && !self.is_shared() {
-            Logs { options: self.options, screen: self.screen, clock: self.clock, stop: self.stop, folder: &self.folder }
+            LogCollector { options: self.options, screen: self.screen, clock: self.clock, stop: self.stop, folder: &self.folder }
                 .save(&*cluster)
                 .await;
         }
-        if matches!(self.source, Source::Lent(_)) {
+        if matches!(self.source, ClusterSource::Lent(_)) {
             return self.ended(measured, left_workers);
         }
         if let Some(id) = cluster.kept_as() {
@@ -198,7 +198,7 @@ impl Run<'_> {
 
     /// Whether other runs may be using the cluster, each in its own namespace.
     fn is_shared(&self) -> bool {
-        matches!(self.source, Source::Lent(_)) && self.options.plan.namespace.is_some()
+        matches!(self.source, ClusterSource::Lent(_)) && self.options.plan.namespace.is_some()
     }
 
     /// The run's final result. Signals are checked only now, so that one received during teardown also counts.
@@ -208,9 +208,9 @@ impl Run<'_> {
             _ => measured,
         };
         match measured {
-            Ok(taken) => {
+            Ok(results) => {
                 let interrupted = self.stop.cause().and_then(StopCause::signal);
-                Ok(Ended { taken, interrupted, left_behind, is_healed: self.is_healed.load(Ordering::Relaxed) })
+                Ok(Ended { taken: results, interrupted, left_behind, is_healed: self.is_healed.load(Ordering::Relaxed) })
             }
             Err(error) => {
                 // Only one error can be returned, so the other is printed.
@@ -231,9 +231,9 @@ impl Run<'_> {
         up.logs_on_failure = Some(self.folder.file(LOGS));
         let spec = &self.options.plan.cluster;
         let runtime = match &self.source {
-            Source::Runtime(runtime) => runtime,
-            Source::Lent(cluster) if self.is_shared() => return Ok(Arc::clone(cluster)),
-            Source::Lent(cluster) => {
+            ClusterSource::Runtime(runtime) => runtime,
+            ClusterSource::Lent(cluster) if self.is_shared() => return Ok(Arc::clone(cluster)),
+            ClusterSource::Lent(cluster) => {
                 self.screen.stage("resetting the cluster");
                 cluster.reset(spec, &up).await?;
                 return Ok(Arc::clone(cluster));
@@ -242,7 +242,7 @@ impl Run<'_> {
         if self.options.reuse {
             if let Some(cluster) = runtime.attach(spec, &up).await? {
                 if self.options.request_log {
-                    self.screen.note(Tone::Warning, &format!("{REQUESTS} will not be written: {SERVED_BEFORE}"));
+                    self.screen.note(Tone::Warning, &format!("{REQUESTS} will not be written: {REUSED_CLUSTER_NOTE}"));
                 }
                 return Ok(cluster);
             }
@@ -256,11 +256,11 @@ impl Run<'_> {
     async fn measure(&self, cluster: &Arc<dyn Deployment>) -> Result<Taken, RunError> {
         let warnings = match self.unless_stopped(self.prepare(&**cluster)).await {
             Some(prepared) => prepared?,
-            None => return self.nothing_measured(Some(&**cluster)).await,
+            None => return self.empty_results(Some(&**cluster)).await,
         };
         let load_start = self.clock.now() + if self.fleet.is_some() { Fleet::LEAD } else { LOAD_LEAD };
         let plan = &self.options.plan;
-        let phases = Phases::start(plan.phases, !plan.steps.is_empty() || plan.watch.is_some(), load_start);
+        let phases = PhaseMachine::start(plan.phases, !plan.steps.is_empty() || plan.watch.is_some(), load_start);
         let (facts, intake) = self.open(phases.steady_at(), Some(&**cluster), &warnings)?;
         let ledger = Arc::new(Ledger::new(if plan.audit.is_on { RECORDS_MAX } else { 0 }));
         let loaded = self.load(cluster, load_start, phases, &ledger, facts.clone()).await;
@@ -270,9 +270,9 @@ impl Run<'_> {
         }
         self.close(&facts, loaded.as_ref().err());
         drop(facts);
-        let taken = intake.finish().await?;
+        let results = intake.finish().await?;
         loaded?;
-        Ok(taken)
+        Ok(results)
     }
 
     /// Creates the topics and prepares the workloads, before the start time of the load is fixed. Returns all warnings so far.
@@ -286,10 +286,10 @@ impl Run<'_> {
         }
         self.screen.stage("creating topics");
         let admin = Admin::new(cluster::bootstrap(cluster.nodes()), cluster.access().clients.named("chaos-admin"), self.clock.clone());
-        if matches!(self.source, Source::Lent(_)) {
+        if matches!(self.source, ClusterSource::Lent(_)) {
             topics::delete_all(&admin, cluster.nodes(), &plan.prefix()).await?;
         } else if self.options.reuse {
-            topics::delete_left_over(&admin, cluster.nodes(), plan).await?;
+            topics::delete_leftovers(&admin, cluster.nodes(), plan).await?;
         }
         topics::create(&admin, cluster.nodes(), &plan.topics).await?;
         let mut found = cluster.warnings();
@@ -304,7 +304,7 @@ impl Run<'_> {
             relay.set_consumers(plan.consumers.iter().map(|consumer| consumer.name.clone()));
         }
         let members = self.fleet.as_ref().map(Fleet::members);
-        let setting = Setting { workers: members.as_ref(), ..self.setting(cluster) };
+        let setting = SetupContext { workers: members.as_ref(), ..self.setting(cluster) };
         for workload in &self.workloads {
             workload.set_up(setting).await?;
         }
@@ -312,8 +312,8 @@ impl Run<'_> {
         Ok([&self.warnings[..], &found].concat())
     }
 
-    fn setting<'a>(&'a self, cluster: &'a dyn Deployment) -> Setting<'a> {
-        Setting { cluster, clock: self.clock, run: &self.id, folder: self.folder.path(), workers: None }
+    fn setting<'a>(&'a self, cluster: &'a dyn Deployment) -> SetupContext<'a> {
+        SetupContext { cluster, clock: self.clock, run: &self.id, folder: self.folder.path(), workers: None }
     }
 
     async fn verify(&self, cluster: &dyn Deployment, facts: &FactSink) {
@@ -343,7 +343,7 @@ impl Run<'_> {
     /// Opens the event channel, starts its reader and emits the first events.
     fn open(&self, steady: Moment, cluster: Option<&dyn Deployment>, warnings: &[String]) -> Result<(FactSink, Intake), RunError> {
         let (facts, source) = sink::channel(steady, 0, sink::CAPACITY);
-        let page = self.metrics.as_ref().map(Endpoint::page);
+        let page = self.metrics.as_ref().map(MetricsEndpoint::page);
         let scenario = &self.options.plan;
         let results = Results::with_compression(self.folder.clone(), scenario.gzip_events)?;
         let supervisor = Supervisor::new(scenario, self.clock.clone());
@@ -368,7 +368,7 @@ impl Run<'_> {
     }
 
     /// The end of a run that was stopped before its load began.
-    async fn nothing_measured(&self, cluster: Option<&dyn Deployment>) -> Result<Taken, RunError> {
+    async fn empty_results(&self, cluster: Option<&dyn Deployment>) -> Result<Taken, RunError> {
         let (facts, intake) = self.open(self.clock.now(), cluster, &self.warnings)?;
         self.close(&facts, None);
         drop(facts);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{RunError, registry};
 use crate::engine::{EngineError, contents};
 use crate::ids::ProducerIndex;
-use crate::load::content::{Content, Contents, Files, SAMPLE_UNIX_MS, Writer};
+use crate::load::content::{Content, Contents, PlanFiles, SAMPLE_UNIX_MS, Writer};
 use crate::model::template::Template;
 use crate::plan::Scenario;
 
@@ -27,7 +27,7 @@ pub(super) async fn resolved(plan: &Scenario) -> Result<Contents, RunError> {
 
 /// Whether the file has placeholders, and is short enough for a template.
 pub(crate) fn is_template_file(path: &str) -> bool {
-    Files::default().text(path).is_ok_and(|text| Template::is_in(&text))
+    PlanFiles::default().text(path).is_ok_and(|text| Template::is_in(&text))
 }
 
 /// The first records of a group's first producer, before any Avro encoding.

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::conductor::{Source, run_on};
+use super::conductor::{ClusterSource, run_on};
 use super::{Ended, Permissions, RunError, RunOptions, Stop, capabilities, scope};
 use crate::clock::Clock;
-use crate::cluster::existing::{self, Endpoint, ExistingRuntime, Needs, Preflight, Survey, Use};
+use crate::cluster::existing::{self, ApiUse, ClusterEndpoint, ClusterNeeds, ExistingRuntime, Preflight, Survey};
 use crate::cluster::runtime::{self, Capability};
 use crate::cluster::{ClusterError, RunId, kubernetes};
 use crate::engine::workload;
@@ -20,12 +20,12 @@ use crate::ui::Screen;
 /// The cluster of `--bootstrap`.
 #[derive(Debug)]
 pub(crate) struct Existing {
-    pub(crate) endpoint: Endpoint,
+    pub(crate) endpoint: ClusterEndpoint,
     pub(crate) survey: Survey,
     /// The settings added to every plan for this cluster.
     pub(crate) additions: Additions,
     /// Where the plan's `[pods]` are.
-    pub(crate) kubernetes: kubernetes::Target,
+    pub(crate) kubernetes: kubernetes::KubeTarget,
 }
 
 /// Runs a plan on the existing cluster, or else on one that it starts.
@@ -33,26 +33,26 @@ pub(crate) async fn run_at(options: &RunOptions<'_>, screen: &Screen, clock: &Cl
     check(options.site.existing, options.permissions, &options.plan)?;
     let id = RunId::fresh(clock);
     let Some(existing) = options.site.existing else {
-        let source = options.lent.clone().map_or(Source::Runtime(runtime::DEFAULT), Source::Lent);
+        let source = options.lent.clone().map_or(ClusterSource::Runtime(runtime::DEFAULT), ClusterSource::Lent);
         return run_on(source, id, options, screen, clock, stop).await;
     };
     let (plan, runtime) = existing.runtime(&options.plan, &id)?;
     let mut warnings = options.warnings.clone();
     let addresses = [existing.endpoint.bootstrap.clone(), existing.survey.listeners()].concat();
     warnings.extend(existing::unfinished(&runtime.journals, Some((&existing.survey.cluster_id, &addresses)))?);
-    run_on(Source::Runtime(&runtime), id, &RunOptions { plan, warnings, ..options.clone() }, screen, clock, stop).await
+    run_on(ClusterSource::Runtime(&runtime), id, &RunOptions { plan, warnings, ..options.clone() }, screen, clock, stop).await
 }
 
 /// What a plan needs of the brokers' APIs.
-fn uses(plan: &Scenario) -> BTreeSet<Use> {
-    let of_steps = flatten(&plan.steps).into_iter().filter_map(|step| Use::of_step(step.operation.kind.name));
+fn uses(plan: &Scenario) -> BTreeSet<ApiUse> {
+    let of_steps = flatten(&plan.steps).into_iter().filter_map(|step| ApiUse::of_step(step.operation.kind.name));
     let of_clients = [
-        (Use::Topics, !scope::topics(plan).is_empty()),
-        (Use::Idempotence, plan.producers.iter().any(ProducerSpec::is_idempotent)),
-        (Use::Transactions, !plan.transactions.is_empty()),
-        (Use::Groups, !plan.groups.is_empty()),
-        (Use::ConsumerProtocol, plan.groups.iter().any(GroupSpec::uses_consumer_protocol)),
-        (Use::Apps, !plan.apps.is_empty()),
+        (ApiUse::Topics, !scope::topics(plan).is_empty()),
+        (ApiUse::Idempotence, plan.producers.iter().any(ProducerSpec::is_idempotent)),
+        (ApiUse::Transactions, !plan.transactions.is_empty()),
+        (ApiUse::Groups, !plan.groups.is_empty()),
+        (ApiUse::ConsumerProtocol, plan.groups.iter().any(GroupSpec::uses_consumer_protocol)),
+        (ApiUse::Apps, !plan.apps.is_empty()),
     ];
     of_steps.chain(of_clients.into_iter().filter_map(|(purpose, is_used)| is_used.then_some(purpose))).collect()
 }
@@ -90,7 +90,7 @@ impl Existing {
             return Err(ClusterError::misuse("the plan's topics cannot be given the run's prefix; remove its [existing] table".to_owned()));
         }
         let deletes_topic = flatten(&plan.steps).iter().any(|step| ["delete-topic", "recreate-topic"].contains(&step.operation.kind.name));
-        let needs = Needs {
+        let needs = ClusterNeeds {
             faults: self.faults(&plan),
             topics,
             keeps_topics: !plan.topics.is_empty() && !deletes_topic,
@@ -189,7 +189,8 @@ mod tests {
         let (cluster_id, brokers, controllers) = (survey.cluster_id.clone(), survey.broker_ids(), survey.voters.clone());
         let additions =
             Additions { cluster: ExistingSpec { cluster_id, brokers, controllers, ..Default::default() }, ..Default::default() };
-        let endpoint = Endpoint { bootstrap: Vec::new(), controllers: Vec::new(), security: Default::default(), clock: Clock::real() };
+        let endpoint =
+            ClusterEndpoint { bootstrap: Vec::new(), controllers: Vec::new(), security: Default::default(), clock: Clock::real() };
         Existing { endpoint, survey, additions, kubernetes: Default::default() }
     }
 

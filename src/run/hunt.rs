@@ -129,7 +129,7 @@ impl Hunt<'_> {
         let log = String::from_utf8_lossy(&std::fs::read(folder.join("apps/app-0.log")).unwrap_or_default()).into_owned();
         let fed = Vec::from_iter(self.base.plan.producers.iter().flat_map(|group| &group.topics).map(TopicName::as_str));
         let outcome = Outcome::of(trial, &ended.taken.findings, ended.taken.diagnosis(), &log, &namespace, &fed);
-        if !outcome.is_remarkable() && !trial.is_clean_run() {
+        if !outcome.is_worth_keeping() && !trial.is_clean_run() {
             let _ = std::fs::remove_dir_all(&folder);
         }
         tokio::select! {

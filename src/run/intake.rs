@@ -33,7 +33,7 @@ use crate::ui::Screen;
 use crate::ui::colour::Tone;
 
 /// How often the screen is drawn.
-const DRAW_EVERY: Duration = Duration::from_millis(250);
+const DRAW_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Draws between two flushes of the files: one second.
 const DRAWS_PER_FLUSH: u32 = 4;
@@ -64,9 +64,10 @@ impl Taken {
 
     pub(crate) fn view(&self, view: View, colours: bool) -> String {
         // A run has an HTML report if its first event was recorded.
-        let has_page = self.analysis.run().is_some();
-        let place = Place { folder: self.folder.path(), has_page };
-        Summary { run: self.analysis.run(), findings: &self.findings, diagnosis: self.analysis.diagnosis(), place, view }.render(colours)
+        let has_report = self.analysis.run().is_some();
+        let place = Place { folder: self.folder.path(), has_page: has_report };
+        Summary { run: self.analysis.run(), findings: &self.findings, diagnosis: self.analysis.diagnosis(), location: place, view }
+            .render(colours)
     }
 
     pub(crate) fn diagnosis(&self) -> &Diagnosis {
@@ -107,7 +108,7 @@ impl Intake {
         let (tx, outcome) = oneshot::channel();
         let metrics = page.map(|page| (page, Meters::default(), GroupPage::default()));
         let (narrator, live) = Default::default();
-        let reader = Reader { results, source, screen, stop, narrator, live, supervisor, metrics, failure: None };
+        let reader = EventReader { results, source, screen, stop, narrator, live, supervisor, metrics, failure: None };
         // This runtime only drives timers and the event channel.
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().map_err(RunError::Thread)?;
         let until = ended.clone();
@@ -134,7 +135,7 @@ impl Intake {
 
 /// The thread's state.
 #[derive(Debug)]
-struct Reader {
+struct EventReader {
     results: Results,
     source: FactSource,
     screen: Screen,
@@ -148,9 +149,9 @@ struct Reader {
     failure: Option<RecordError>,
 }
 
-impl Reader {
+impl EventReader {
     async fn read(mut self, ended: CancellationToken) -> Result<Taken, RecordError> {
-        let mut draw = interval(DRAW_EVERY);
+        let mut draw = interval(DRAW_INTERVAL);
         draw.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut draws = 0;
         loop {
@@ -167,13 +168,13 @@ impl Reader {
                     }
                 }
                 fact = self.source.next() => match fact {
-                    Some(fact) => self.take(&fact),
+                    Some(fact) => self.handle(&fact),
                     None => break,
                 },
             }
         }
         while let Some(fact) = self.source.try_next() {
-            self.take(&fact);
+            self.handle(&fact);
         }
         self.set_page();
         if let Some(failure) = self.failure {
@@ -183,7 +184,7 @@ impl Reader {
         Ok(Taken { folder, findings, analysis })
     }
 
-    fn take(&mut self, fact: &Stamped) {
+    fn handle(&mut self, fact: &Stamped) {
         tracing::trace!(?fact);
         self.attempt(|results| results.write(fact));
         let recovered = self.live.fold(fact);
@@ -195,7 +196,7 @@ impl Reader {
         for (tone, line) in line.into_iter().chain(recovery) {
             self.screen.note(tone, &line);
         }
-        self.supervisor.fold(fact).iter().for_each(|detected| self.take(detected));
+        self.supervisor.fold(fact).iter().for_each(|detected| self.handle(detected));
     }
 
     fn abort_if_due(&mut self) {

@@ -6,14 +6,14 @@ use crate::cluster::runtime::Deployment;
 use crate::cluster::{Access, Node};
 use crate::ids::{BrokerId, HostPort};
 use crate::plan::Scenario;
-use crate::probe::{Extras, ProbeConfig, ProbedNode, Prober};
+use crate::probe::{ProbeConfig, ProbeExtras, ProbedNode, Prober};
 use crate::record::sink::FactSink;
 
 /// Starts probing all metadata layers of a cluster.
 ///
 /// # Errors
 /// If the probe thread cannot be started.
-pub(super) fn look(cluster: &dyn Deployment, plan: &Scenario, clock: &Clock, facts: FactSink) -> Result<Prober, RunError> {
+pub(super) fn start_prober(cluster: &dyn Deployment, plan: &Scenario, clock: &Clock, facts: FactSink) -> Result<Prober, RunError> {
     let probed = |node: &Node| ProbedNode {
         id: node.id,
         client_listener: node.client_listener.clone(),
@@ -26,7 +26,7 @@ pub(super) fn look(cluster: &dyn Deployment, plan: &Scenario, clock: &Clock, fac
         controller_listener: Some(listener.clone()),
     };
     let nodes = cluster.nodes().iter().map(probed).chain(cluster.other_controllers().iter().zip(1..).map(unknown)).collect();
-    let config = ProbeConfig { nodes, topics: super::scope::followed(plan).0, clients, controllers, facts };
-    let extras = Extras { zookeeper: cluster.zookeeper(), adopted_prefix: (!plan.apps.is_empty()).then(|| plan.prefix()) };
+    let config = ProbeConfig { nodes, topics: super::scope::traced(plan).0, clients, controllers, facts };
+    let extras = ProbeExtras { zookeeper: cluster.zookeeper(), adopted_prefix: (!plan.apps.is_empty()).then(|| plan.prefix()) };
     Prober::start_with(config, extras, clock).map_err(RunError::Thread)
 }

@@ -10,13 +10,13 @@ use crate::ui::Screen;
 use crate::ui::colour::Tone;
 
 /// Why requests cannot be counted on a reused cluster.
-pub(super) const SERVED_BEFORE: &str = "the broker logs include requests from earlier runs; run without --reuse to count requests";
+pub(super) const REUSED_CLUSTER_NOTE: &str = "the broker logs include requests from earlier runs; run without --reuse to count requests";
 
 /// Folder of the brokers' logs, in the run's folder.
 pub(super) const LOGS: &str = "logs";
 
 #[derive(Debug)]
-pub(super) struct Logs<'a> {
+pub(super) struct LogCollector<'a> {
     pub(super) options: &'a RunOptions<'a>,
     pub(super) screen: &'a Screen,
     pub(super) clock: &'a Clock,
@@ -24,11 +24,11 @@ pub(super) struct Logs<'a> {
     pub(super) folder: &'a RunFolder,
 }
 
-impl Logs<'_> {
+impl LogCollector<'_> {
     pub(super) async fn save(&self, cluster: &dyn Deployment) {
         let folder = self.folder.file(LOGS);
         self.screen.stage("saving broker logs");
-        let enough = async {
+        let cancelled = async {
             // If the run was not already stopping, the first stop request cancels the collection.
             if self.stop.cause().is_some() { self.stop.hurried().await } else { self.stop.requested().await }
         };
@@ -43,7 +43,7 @@ impl Logs<'_> {
             Ok(saved)
         };
         tokio::select! {
-            () = enough => {}
+            () = cancelled => {}
             saved = collect => match saved {
                 Ok(SavedLogs { logs, failed }) => {
                     failed.iter().for_each(|error| self.screen.note(Tone::Warning, &format!("a node's log could not be saved: {error}")));
@@ -63,13 +63,13 @@ impl Logs<'_> {
             return;
         }
         let written = logs.map(|logs| requests::write(&self.folder.file(REQUESTS), logs)).transpose();
-        let remark = match written {
+        let reason = match written {
             Ok(Some(true)) => return,
             Ok(None) => "a node's log is missing".to_owned(),
-            Ok(Some(false)) if cluster.is_attached() => SERVED_BEFORE.to_owned(),
+            Ok(Some(false)) if cluster.is_attached() => REUSED_CLUSTER_NOTE.to_owned(),
             Ok(Some(false)) => "a node's log has lost its beginning or contains no requests, so they cannot be counted".to_owned(),
             Err(error) => error.to_string(),
         };
-        self.screen.note(Tone::Warning, &format!("{REQUESTS} was not written: {remark}"));
+        self.screen.note(Tone::Warning, &format!("{REQUESTS} was not written: {reason}"));
     }
 }

@@ -11,7 +11,7 @@ use crate::record::workers::WorkerEvent;
 use crate::ui::colour::Tone;
 
 /// A recovered group may stall repeatedly while the cluster settles. Further recoveries are shown only after stalls at least this long.
-const AGAIN_MIN_US: i64 = 1_000_000;
+const REPEATED_STALL_MIN_US: i64 = 1_000_000;
 
 /// Keeps the state from earlier events that later lines refer to.
 #[derive(Debug, Default)]
@@ -104,7 +104,7 @@ impl Narrator {
         let what = &self.steps.get(step)?.what;
         let after = seconds(recovered.since_request_us?);
         let is_again = self.recovered_from.insert(recovered.group.clone(), *step) == Some(*step);
-        if is_again && recovered.longest_us < AGAIN_MIN_US {
+        if is_again && recovered.longest_us < REPEATED_STALL_MIN_US {
             return None;
         }
         let again = if is_again { " again" } else { "" };
@@ -144,7 +144,7 @@ fn seconds(span_us: i64) -> String {
 mod tests {
     use super::*;
 
-    fn told(narrator: &mut Narrator, time_ms: i64, fact: Fact) -> Option<String> {
+    fn line_of(narrator: &mut Narrator, time_ms: i64, fact: Fact) -> Option<String> {
         narrator.line(&Stamped { time_us: time_ms * 1_000, worker: 0, fact }).map(|(_, line)| line.trim_start().to_owned())
     }
 
@@ -161,29 +161,29 @@ mod tests {
     }
 
     #[test]
-    fn a_step_is_told_from_request_to_observation() {
+    fn a_step_is_reported_from_request_to_observation() {
         let narrator = &mut Narrator::default();
         let step = StepNumber(1);
-        assert_eq!(told(narrator, 10_000, kill(1, "2", 2, true)).unwrap(), "10.0 s  step 1: kill node 2 (active controller) requested");
-        assert_eq!(told(narrator, 10_210, Fact::StepAcknowledged { step }).unwrap(), "10.2 s  step 1: kill node 2 done in 0.2 s");
+        assert_eq!(line_of(narrator, 10_000, kill(1, "2", 2, true)).unwrap(), "10.0 s  step 1: kill node 2 (active controller) requested");
+        assert_eq!(line_of(narrator, 10_210, Fact::StepAcknowledged { step }).unwrap(), "10.2 s  step 1: kill node 2 done in 0.2 s");
         let observed = Fact::StepObserved { step, detail: "exited with 137".into() };
-        assert_eq!(told(narrator, 10_510, observed).unwrap(), "10.5 s  step 1: observed 0.3 s later: exited with 137");
+        assert_eq!(line_of(narrator, 10_510, observed).unwrap(), "10.5 s  step 1: observed 0.3 s later: exited with 137");
         let done = Fact::StepFinished { step, outcome: StepOutcome::Done, detail: String::new() };
-        assert_eq!(told(narrator, 10_510, done), None);
+        assert_eq!(line_of(narrator, 10_510, done), None);
     }
 
     #[test]
-    fn a_step_that_changed_nothing_is_told() {
+    fn a_step_that_changed_nothing_is_reported() {
         let narrator = &mut Narrator::default();
-        told(narrator, 0, kill(4, "2", 2, false));
+        line_of(narrator, 0, kill(4, "2", 2, false));
         let finished = Fact::StepFinished { step: StepNumber(4), outcome: StepOutcome::NoOp, detail: "it has ended already".into() };
-        assert_eq!(told(narrator, 20, finished).unwrap(), "0.0 s  step 4: kill node 2 changed nothing: it has ended already");
+        assert_eq!(line_of(narrator, 20, finished).unwrap(), "0.0 s  step 4: kill node 2 changed nothing: it has ended already");
     }
 
     #[test]
     fn a_recovery_names_the_step_that_it_is_from() {
         let narrator = &mut Narrator::default();
-        told(narrator, 10_000, kill(1, "leader-of(orders/0)", 2, false));
+        line_of(narrator, 10_000, kill(1, "leader-of(orders/0)", 2, false));
         let mut recovered = Recovered {
             group: "steady".into(),
             step: Some((StepNumber(1), "kill".into())),

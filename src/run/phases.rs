@@ -17,11 +17,11 @@ const DRAIN_AND_CLOSE_MAX: Duration = Duration::from_secs(15);
 const END_LEAD: Duration = Duration::from_millis(100);
 
 /// How often a run in its grace period checks whether it can end.
-const RECHECK_EVERY: Duration = Duration::from_millis(250);
+const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The inputs of the state machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Input {
+pub(super) enum PhaseInput {
     /// Time has passed.
     Tick,
     /// The last step is over.
@@ -34,7 +34,7 @@ pub(super) enum Input {
 
 /// A run's current phase and its deadlines.
 #[derive(Clone, Debug)]
-pub(super) struct Phases {
+pub(super) struct PhaseMachine {
     steady_at: Moment,
     steps_at: Moment,
     recovery: Duration,
@@ -48,7 +48,7 @@ pub(super) struct Phases {
     held_until: Option<Moment>,
 }
 
-impl Phases {
+impl PhaseMachine {
     /// A run whose load begins at `load_start`. A zero-length warm-up is skipped.
     #[must_use]
     pub(super) fn start(plan: model::Phases, has_steps: bool, load_start: Moment) -> Self {
@@ -89,7 +89,7 @@ impl Phases {
     }
 
     pub(super) fn extend(&mut self, now: Moment) {
-        self.held_until = Some(now + RECHECK_EVERY);
+        self.held_until = Some(now + RECHECK_INTERVAL);
     }
 
     pub(super) fn release(&mut self, now: Moment) {
@@ -131,18 +131,18 @@ impl Phases {
         }
     }
 
-    /// Applies an input and returns the phase that it starts, if any. A call advances at most one phase, so repeat it with [`Input::Tick`]
+    /// Applies an input and returns the phase that it starts, if any. A call advances at most one phase, so repeat it with [`PhaseInput::Tick`]
     /// until it returns `None`.
-    pub(super) fn on(&mut self, input: Input, now: Moment) -> Option<Phase> {
+    pub(super) fn on(&mut self, input: PhaseInput, now: Moment) -> Option<Phase> {
         let due = self.until.is_some_and(|until| now >= until);
         let (phase, until) = match (self.phase, input) {
             (Phase::End, _) => return None,
-            (_, Input::Stop) | (Phase::Drain, Input::Settled) => (Phase::End, None),
+            (_, PhaseInput::Stop) | (Phase::Drain, PhaseInput::Settled) => (Phase::End, None),
             (Phase::Warmup, _) if due => (Phase::Steady, Some(self.steps_at)),
             (Phase::Steady, _) if due && self.has_steps => (Phase::Steps, None),
             // Measured from the planned time, so that a busy machine does not lengthen the run.
             (Phase::Steady, _) if due => (Phase::Recovery, Some(self.steps_at + self.recovery)),
-            (Phase::Steps, Input::StepsOver) => (Phase::Recovery, Some(now + self.recovery.max(END_LEAD))),
+            (Phase::Steps, PhaseInput::StepsOver) => (Phase::Recovery, Some(now + self.recovery.max(END_LEAD))),
             (Phase::Recovery, _) if due && self.held_until.is_none() => (Phase::Drain, Some(now + DRAIN_AND_CLOSE_MAX + self.longer_drain)),
             (Phase::Drain, _) if due => (Phase::End, None),
             _ => return None,
@@ -162,19 +162,19 @@ mod tests {
         Duration::from_secs(count)
     }
 
-    fn phases(warmup: u64, steady: u64, recovery: u64, has_steps: bool) -> (Clock, Phases) {
+    fn phases(warmup: u64, steady: u64, recovery: u64, has_steps: bool) -> (Clock, PhaseMachine) {
         let clock = Clock::manual();
         let plan = model::Phases { warmup: seconds(warmup), steady: seconds(steady), recovery: seconds(recovery) };
-        let phases = Phases::start(plan, has_steps, clock.now());
+        let phases = PhaseMachine::start(plan, has_steps, clock.now());
         (clock, phases)
     }
 
     /// Ticks once a second for `count` seconds. Returns the phases that began, each with its second.
-    fn tick(clock: &Clock, phases: &mut Phases, count: u64) -> Vec<(u64, Phase)> {
+    fn tick(clock: &Clock, phases: &mut PhaseMachine, count: u64) -> Vec<(u64, Phase)> {
         let mut begun = Vec::new();
         for second in 1..=count {
             clock.advance(seconds(1));
-            while let Some(phase) = phases.on(Input::Tick, clock.now()) {
+            while let Some(phase) = phases.on(PhaseInput::Tick, clock.now()) {
                 begun.push((second, phase));
             }
         }
@@ -187,11 +187,11 @@ mod tests {
         assert_eq!(phases.phase(), Phase::Warmup);
         assert_eq!(tick(&clock, &mut phases, 100), [(5, Phase::Steady), (15, Phase::Steps)]);
         assert_eq!(phases.until(), None);
-        assert_eq!(phases.on(Input::StepsOver, clock.now()), Some(Phase::Recovery));
+        assert_eq!(phases.on(PhaseInput::StepsOver, clock.now()), Some(Phase::Recovery));
         assert_eq!(tick(&clock, &mut phases, 29), []);
         assert_eq!(tick(&clock, &mut phases, 1), [(1, Phase::Drain)]);
-        assert_eq!(phases.on(Input::Settled, clock.now()), Some(Phase::End));
-        assert_eq!(phases.on(Input::Stop, clock.now()), None, "a run ends once");
+        assert_eq!(phases.on(PhaseInput::Settled, clock.now()), Some(Phase::End));
+        assert_eq!(phases.on(PhaseInput::Stop, clock.now()), None, "a run ends once");
     }
 
     #[test]
@@ -210,7 +210,7 @@ mod tests {
         let (clock, mut with) = phases(0, 8, 0, true);
         tick(&clock, &mut with, 9);
         assert_eq!(with.load_end(), None);
-        with.on(Input::StepsOver, clock.now());
+        with.on(PhaseInput::StepsOver, clock.now());
         assert_eq!(with.load_end(), Some(clock.now() + END_LEAD));
     }
 
@@ -225,7 +225,7 @@ mod tests {
         assert_eq!(tick(&clock, &mut phases, 9), []);
         assert_eq!(phases.undecided(clock.now()).map(|ending| (ending.steps_ended, ending.planned)), Some((planned - seconds(5), planned)));
         phases.extend(clock.now());
-        assert_eq!(phases.next_at(), Some(clock.now() + RECHECK_EVERY));
+        assert_eq!(phases.next_at(), Some(clock.now() + RECHECK_INTERVAL));
         phases.release(clock.now());
         assert_eq!(phases.load_end(), Some(clock.now() + END_LEAD));
         assert_eq!(tick(&clock, &mut phases, 1), [(1, Phase::Drain)]);
@@ -252,15 +252,15 @@ mod tests {
             let (clock, mut phases) = phases(5, 10, 30, true);
             tick(&clock, &mut phases, second);
             assert_eq!(phases.phase(), phase);
-            assert_eq!(phases.on(Input::Stop, clock.now()), Some(Phase::End), "{phase:?}");
+            assert_eq!(phases.on(PhaseInput::Stop, clock.now()), Some(Phase::End), "{phase:?}");
         }
     }
 
     #[test]
     fn inputs_of_another_phase_change_nothing() {
         let (clock, mut phases) = phases(5, 10, 30, true);
-        assert_eq!(phases.on(Input::StepsOver, clock.now()), None);
-        assert_eq!(phases.on(Input::Settled, clock.now()), None);
+        assert_eq!(phases.on(PhaseInput::StepsOver, clock.now()), None);
+        assert_eq!(phases.on(PhaseInput::Settled, clock.now()), None);
         assert_eq!(phases.phase(), Phase::Warmup);
     }
 }

@@ -15,7 +15,7 @@ use crate::model::RegistrySpec;
 /// The environment variable with `USER:PASSWORD`. Its name is fixed, or a plan could send any variable to a server of its choice.
 const USER_INFO: &str = "CHAOS_REGISTRY_USER_INFO";
 
-const WITHIN: Duration = Duration::from_secs(15);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Looks the schema up first, so that an existing one is never registered again.
 pub(super) async fn schema_id(registry: &RegistrySpec, schema: &str) -> Result<u32, String> {
@@ -49,7 +49,7 @@ async fn post(registry: &RegistrySpec, ending: &str, schema: &str) -> Result<(St
         request = request.header(AUTHORIZATION, format!("Basic {}", BASE64.encode(user_info)));
     }
     let (tls, request) = (system_tls(&url)?, request.body(Full::from(json!({ "schema": schema }).to_string())));
-    let response = tokio::time::timeout(WITHIN, exchange(&url, tls.as_ref(), request)).await;
-    let (status, body) = response.map_err(|_| format!("did not respond within {} s", WITHIN.as_secs()))??;
+    let response = tokio::time::timeout(REQUEST_TIMEOUT, exchange(&url, tls.as_ref(), request)).await;
+    let (status, body) = response.map_err(|_| format!("did not respond within {} s", REQUEST_TIMEOUT.as_secs()))??;
     Ok((status, serde_json::from_slice(&body).unwrap_or_default()))
 }

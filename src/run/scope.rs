@@ -13,7 +13,7 @@ const WATCHED_MAX: u32 = 1_000;
 const PROBED_MAX: u32 = 64;
 /// Maximum number of partitions traced through the controller and brokers. During a change, each broker lists all of them up to 100 times a
 /// second.
-const FOLLOWED_MAX: u32 = 2_000;
+const TRACED_MAX: u32 = 2_000;
 
 /// The topics to watch, within the limits, and a warning about any omissions. They are in plan order, with topics created by steps last.
 pub(super) fn watched(plan: &Scenario) -> (Vec<WatchedTopic>, Option<String>) {
@@ -39,23 +39,23 @@ pub(super) fn watched(plan: &Scenario) -> (Vec<WatchedTopic>, Option<String>) {
     (watched, (!is_all).then_some(warning))
 }
 
-/// The topics to trace through all layers, in the same order and within `FOLLOWED_MAX`, and a warning about any omissions.
-pub(super) fn followed(plan: &Scenario) -> (Vec<TopicName>, Option<String>) {
+/// The topics to trace through all layers, in the same order and within `TRACED_MAX`, and a warning about any omissions.
+pub(super) fn traced(plan: &Scenario) -> (Vec<TopicName>, Option<String>) {
     let sizes = sizes(plan);
-    let (mut followed, mut left) = (Vec::new(), FOLLOWED_MAX);
+    let (mut traced, mut left) = (Vec::new(), TRACED_MAX);
     for (name, partitions) in &sizes {
         if *partitions <= left {
             left -= partitions;
-            followed.push(name.clone());
+            traced.push(name.clone());
         }
     }
-    let left_out: Vec<&(TopicName, u32)> = sizes.iter().filter(|(name, _)| !followed.contains(name)).collect();
+    let left_out: Vec<&(TopicName, u32)> = sizes.iter().filter(|(name, _)| !traced.contains(name)).collect();
     let warning = left_out.first().map(|(first, _)| {
         let partitions: u64 = left_out.iter().map(|(_, partitions)| u64::from(*partitions)).sum();
         let count = left_out.len();
         format!("layers: {count} of {} topics ({partitions} partitions) are not traced, starting with {first}", sizes.len())
     });
-    (followed, warning)
+    (traced, warning)
 }
 
 /// Every topic that the plan names.
@@ -127,16 +127,16 @@ mod tests {
         assert_eq!(scope(&[("a", 6), ("b", 1)], grow), (vec![("a".to_owned(), 12), ("b".to_owned(), 3)], None));
     }
 
-    fn followed_of(topics: &[(&str, u32)], group: &str) -> (Vec<String>, Option<String>) {
-        let (followed, warning) = followed(&plan_of(topics, "", group));
-        (followed.iter().map(ToString::to_string).collect(), warning)
+    fn traced_of(topics: &[(&str, u32)], group: &str) -> (Vec<String>, Option<String>) {
+        let (traced, warning) = traced(&plan_of(topics, "", group));
+        (traced.iter().map(ToString::to_string).collect(), warning)
     }
 
     /// Topics with partition counts, the group's topics, the traced topics, and the warning.
     type Row<'a> = (&'a [(&'a str, u32)], &'a str, &'a [&'a str], Option<&'a str>);
 
     #[test]
-    fn topics_that_fit_are_followed_and_the_rest_is_told() {
+    fn topics_that_fit_are_traced_and_the_rest_is_reported() {
         let rows: [Row<'_>; 4] = [
             (&[("a", 6), ("b", 1)], "topics = [\"a\"]", &["a", "b"], None),
             (&[("a", 6)], "topics = [\"typo\"]\nmissing = [\"typo\"]", &["a", "typo"], None),
@@ -149,13 +149,13 @@ mod tests {
             (&[("a", 10_000)], "topics = [\"a\"]", &[], Some("layers: 1 of 1 topics (10000 partitions) are not traced, starting with a")),
         ];
         for (topics, group, expected, warning) in rows {
-            let (names, told) = followed_of(topics, group);
-            assert_eq!((names.iter().map(String::as_str).collect::<Vec<_>>(), told.as_deref()), (expected.to_vec(), warning));
+            let (names, reported) = traced_of(topics, group);
+            assert_eq!((names.iter().map(String::as_str).collect::<Vec<_>>(), reported.as_deref()), (expected.to_vec(), warning));
         }
     }
 
     #[test]
-    fn what_the_bounds_leave_out_is_told() {
+    fn omitted_topics_and_partitions_are_reported() {
         let (watched, warning) = scope(&[("a", 60), ("b", 6), ("c", 990), ("d", 3)], "");
         assert_eq!(watched, [("a".to_owned(), 60), ("b".to_owned(), 4), ("d".to_owned(), 0)]);
         assert_eq!(

@@ -19,15 +19,15 @@ pub(super) fn workloads<'a>(plan: &'a Scenario, warnings: &mut Vec<String>) -> R
         warnings.extend(workload.check()?);
         workloads.push(workload);
     }
-    warnings.extend(scope::watched(plan).1.into_iter().chain(scope::followed(plan).1));
+    warnings.extend(scope::watched(plan).1.into_iter().chain(scope::traced(plan).1));
     Ok(workloads)
 }
 
 /// The warnings of a run of this plan: properties without effect in an engine, and topics beyond those that are probed.
 pub(crate) fn warnings(plan: &Scenario) -> Result<Vec<String>, RunError> {
-    let mut remarks = Vec::new();
-    workloads(plan, &mut remarks)?;
-    Ok(remarks)
+    let mut messages = Vec::new();
+    workloads(plan, &mut messages)?;
+    Ok(messages)
 }
 
 /// The content of the run's first event.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use crate::clock::Moment;
-use crate::fault::{NumberedStep, Observer, Outcome, ResolvedNode};
+use crate::fault::{NumberedStep, Outcome, ResolvedNode, StepObserver};
 use crate::ids::StepNumber;
 use crate::probe::StepNudge;
 use crate::record::course::{Effect, RunEvent};
@@ -13,14 +13,14 @@ use crate::record::sink::FactSink;
 
 /// Emits the events of steps, and tracks which steps are unfinished.
 #[derive(Debug)]
-pub(super) struct StepFacts {
+pub(super) struct StepRecorder {
     sink: FactSink,
     /// Makes the probes poll faster from the request of each step that may change something.
     nudge: Option<StepNudge>,
     open: Mutex<BTreeSet<StepNumber>>,
 }
 
-impl StepFacts {
+impl StepRecorder {
     pub(super) fn new(sink: FactSink, nudge: Option<StepNudge>) -> Self {
         Self { sink, nudge, open: Mutex::default() }
     }
@@ -39,7 +39,7 @@ impl StepFacts {
     }
 }
 
-impl Observer for StepFacts {
+impl StepObserver for StepRecorder {
     fn requested(&self, step: &NumberedStep, nodes: Vec<ResolvedNode>, at: Moment) {
         let operation = &step.operation;
         let effect = operation.effect();
@@ -110,7 +110,7 @@ mod tests {
     #[test]
     fn a_step_is_declared_before_its_request_and_cancelled_by_the_end_of_the_run() {
         let (sink, mut source) = sink::channel(Moment(1_000_000), 0, 16);
-        let facts = StepFacts::new(sink, None);
+        let facts = StepRecorder::new(sink, None);
         let node = ResolvedNode { id: BrokerId(2), was_controller: Some(true), led: None };
         let at = Moment(1_500_000);
         facts.requested(&stop_of(&Target::Controller, 1), vec![node], at);

@@ -47,14 +47,14 @@ impl fmt::Display for StopCause {
 
 /// A shared handle for requesting and awaiting a stop.
 #[derive(Clone, Debug, Default)]
-pub struct Stop(Arc<Shared>);
+pub struct Stop(Arc<StopState>);
 
 #[derive(Debug, Default)]
-struct Shared {
+struct StopState {
     /// Set once, by the first request.
     cause: OnceLock<(StopCause, EndCause)>,
     /// Set once the panic hook is in place.
-    catches: OnceLock<()>,
+    has_panic_hook: OnceLock<()>,
     stop: CancellationToken,
     hurry: CancellationToken,
     /// If set, receives the next signal, which then does not stop the run.
@@ -144,7 +144,7 @@ impl Stop {
     /// Turns every panic in the process into a stop request, so that a run never continues without one of its tasks. The previous hook is
     /// still called. Idempotent.
     pub fn catch_panics(&self) {
-        if self.0.catches.set(()).is_err() {
+        if self.0.has_panic_hook.set(()).is_err() {
             return;
         }
         let stop = self.clone();
@@ -157,16 +157,16 @@ impl Stop {
 
     /// A handle that installs no panic hook. The hook is process-wide, so the owner of several runs installs it.
     pub(super) fn without_panic_hook() -> Self {
-        Self(Arc::new(Shared { catches: ().into(), ..Shared::default() }))
+        Self(Arc::new(StopState { has_panic_hook: ().into(), ..StopState::default() }))
     }
 
     fn panicked(&self, info: &PanicHookInfo<'_>) {
         let payload = info.payload();
-        let said = payload.downcast_ref::<&str>().copied().or_else(|| payload.downcast_ref::<String>().map(String::as_str));
-        let said = said.unwrap_or("panic without a message");
-        let place = info.location().map(|location| format!(" ({}:{})", location.file(), location.line())).unwrap_or_default();
+        let message = payload.downcast_ref::<&str>().copied().or_else(|| payload.downcast_ref::<String>().map(String::as_str));
+        let message = message.unwrap_or("panic without a message");
+        let location_text = info.location().map(|location| format!(" ({}:{})", location.file(), location.line())).unwrap_or_default();
         // A panic never hurries, so that it cannot cut an orderly shutdown short.
-        if self.0.cause.set((StopCause::Panic(format!("{said}{place}")), EndCause::Error)).is_ok() {
+        if self.0.cause.set((StopCause::Panic(format!("{message}{location_text}")), EndCause::Error)).is_ok() {
             self.0.stop.cancel();
         }
     }

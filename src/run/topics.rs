@@ -22,10 +22,10 @@ use crate::record::course::{Subject, TopicChange};
 use crate::step::new_topic;
 
 /// Longest wait until the brokers agree.
-const AGREED_WITHIN: Duration = Duration::from_secs(60);
+const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The interval between polls.
-const ROUND: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Creates the plan's topics and waits until every broker shows them with leaders and full ISRs, and the leaders serve them.
 ///
@@ -49,7 +49,7 @@ pub(super) async fn create(admin: &Admin, nodes: &[Node], topics: &[TopicSpec]) 
 ///
 /// # Errors
 /// A topic could not be deleted, or a broker still shows it.
-pub(super) async fn delete_left_over(admin: &Admin, nodes: &[Node], plan: &Scenario) -> Result<(), RunError> {
+pub(super) async fn delete_leftovers(admin: &Admin, nodes: &[Node], plan: &Scenario) -> Result<(), RunError> {
     let mut names: Vec<TopicName> = plan.topics.iter().map(|topic| topic.name.clone()).collect();
     names.extend(created_by(&plan.steps));
     // Brokers auto-create the topics that producers request, if the plan allows it.
@@ -64,7 +64,7 @@ pub(super) async fn delete_left_over(admin: &Admin, nodes: &[Node], plan: &Scena
 /// Deletes every topic with this prefix that is not one of Kafka's own.
 ///
 /// # Errors
-/// As [`delete_left_over`].
+/// As [`delete_leftovers`].
 pub(super) async fn delete_all(admin: &Admin, nodes: &[Node], prefix: &str) -> Result<(), RunError> {
     let view = admin.metadata(None).await.map_err(RunError::Topics)?;
     let names: Vec<TopicName> = view
@@ -109,15 +109,15 @@ fn listeners(nodes: &[Node]) -> Vec<(BrokerId, &HostPort)> {
 /// Polls until `problem` returns `None`.
 async fn until_none(problem: impl AsyncFn() -> Option<String>) -> Result<(), RunError> {
     let mut last = "no broker has responded".to_owned();
-    let looks = async {
+    let polls = async {
         while let Some(problem) = problem().await {
             last = problem;
-            tokio::time::sleep(ROUND).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
-    match tokio::time::timeout(AGREED_WITHIN, looks).await {
+    match tokio::time::timeout(PROPAGATION_TIMEOUT, polls).await {
         Ok(()) => Ok(()),
-        Err(_) => Err(RunError::TopicsNotAgreed { within: AGREED_WITHIN, problem: last }),
+        Err(_) => Err(RunError::TopicsNotAgreed { within: PROPAGATION_TIMEOUT, problem: last }),
     }
 }
 
@@ -128,8 +128,8 @@ async fn in_views(
     names: &[TopicName],
     problem: impl Fn(&ClusterView) -> Option<String>,
 ) -> Option<String> {
-    let answers = join_all(listeners.iter().map(|(_, listener)| admin.metadata_of(listener, Some(names)))).await;
-    listeners.iter().zip(answers).find_map(|((broker, _), answer)| match answer {
+    let responses = join_all(listeners.iter().map(|(_, listener)| admin.metadata_of(listener, Some(names)))).await;
+    listeners.iter().zip(responses).find_map(|((broker, _), response)| match response {
         Ok(view) => problem(&view).map(|what| format!("broker {broker}: {what}")),
         Err(error) => Some(format!("broker {broker}: {error}")),
     })
@@ -152,11 +152,11 @@ async fn unserved(admin: &Admin, listeners: &[(BrokerId, &HostPort)], topics: &[
     let partitions = topics.iter().flat_map(|spec| {
         (0..spec.partitions).map(|index| TopicPartition { topic: spec.name.clone(), partition: PartitionIndex(index.cast_signed()) })
     });
-    let asked: Vec<_> = partitions.map(|partition| (partition, None)).collect();
-    let answers = join_all(listeners.iter().map(|(_, listener)| admin.ends_of(listener, End::HighWatermark, &asked))).await;
+    let requested: Vec<_> = partitions.map(|partition| (partition, None)).collect();
+    let responses = join_all(listeners.iter().map(|(_, listener)| admin.ends_of(listener, End::HighWatermark, &requested))).await;
     // The partitions of a broker that does not respond count as unserved.
-    let served: BTreeSet<TopicPartition> = answers.into_iter().flatten().flat_map(BTreeMap::into_keys).collect();
-    let unserved = asked.iter().find(|(partition, _)| !served.contains(partition));
+    let served: BTreeSet<TopicPartition> = responses.into_iter().flatten().flat_map(BTreeMap::into_keys).collect();
+    let unserved = requested.iter().find(|(partition, _)| !served.contains(partition));
     unserved.map(|(partition, _)| format!("{partition} has no available leader"))
 }
 
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_topic_is_made_when_its_leaders_serve_it() {
+    async fn creation_waits_until_the_leaders_serve_the_topic() {
         let (state, broker) = one_broker().await;
         let node = crate::cluster::fixtures::node(1, Some(broker.host_port()));
         let serving = Arc::clone(&state);

@@ -16,7 +16,7 @@ static KEYS: Table = arguments(
     &[
         key("revoke", OPERATION, Optional, "revoke = \"write\"", "Operation to deny."),
         key("grant", OPERATION, Optional, "grant = \"write\"", "Operation to allow again."),
-        Key { need: Optional, ..TOPIC },
+        Key { presence: Optional, ..TOPIC },
         key("group", NAME, Optional, "group = \"billing\"", "Consumer group, which has only the operation `read`."),
         key("for", Kind::Duration, Optional, "for = \"10s\"", "Duration of the revocation. Default: until a step grants the permission."),
     ],
@@ -27,8 +27,8 @@ pub(super) static KIND: Definition =
     define(&KEYS, Effect::Fault(NodeEffect::Unchanged), read, "acl = { revoke = \"write\", topic = \"orders\", for = \"10s\" }");
 
 /// Bounds the undo, and the wait for a broker that has just started.
-const RETRY_FOR: Duration = Duration::from_secs(15);
-const RETRY_EVERY: Duration = Duration::from_millis(50);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(15);
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let (revokes, lasts) = (arguments.has("revoke"), super::link::duration(arguments, scene));
@@ -79,23 +79,25 @@ fn change(permission: &str, deny: &Acl, revokes: bool) -> Operation {
     let (verb, state) = if revokes { ("revoke", "revoked") } else { ("grant", "granted") };
     let work = Work::Call(Call::new(perform, (deny.clone(), revokes)));
     let operation = Operation::new(KIND.kind(), format!("{verb} {permission}"), work);
-    operation.on(permission).details(state).repairs_if(!revokes).takes(Length::admin_change()).needs(Capability::Acls)
+    operation.on(permission).details(state).repairs_if(!revokes).takes(StepDuration::admin_change()).needs(Capability::Acls)
 }
 
 fn temporary(revoke: Operation, lasts: Duration, grant: Operation) -> Operation {
     let summary = format!("{} for {}", revoke.summary, show_duration(lasts));
     let work = Work::temporary(revoke.clone(), lasts, grant);
-    Operation { summary, work, ..revoke }.details(format!("(for {})", text::duration(lasts))).takes(Length::both(Estimate::exactly(lasts)))
+    Operation { summary, work, ..revoke }
+        .details(format!("(for {})", text::duration(lasts)))
+        .takes(StepDuration::both(Estimate::exactly(lasts)))
 }
 
 /// The step is acknowledged only once every broker enforces the change, so that the next `acl` step starts from a known state.
 async fn perform(step: Attempt, (mut deny, revokes): (Acl, bool)) -> Confirmed {
-    let Hands { admin, guards, members, .. } = &step.hands;
+    let Injector { admin, guards, members, .. } = &step.injector;
     if let Some(id) = members.groups.get(&deny.name).filter(|_| deny.resource == AclResource::Group).and_then(|group| group.id()) {
         deny.name = id;
     }
-    let query = || Look::after(states(&step.watch, &deny), async |states| Look::Seen(states));
-    let (_, before) = step.watch.until(RETRY_EVERY, RETRY_FOR, query).await.map_err(Outcome::Failed)?;
+    let query = || PollResult::after(states(&step.poller, &deny), async |states| PollResult::Met(states));
+    let (_, before) = step.poller.until(RETRY_BACKOFF, RETRY_TIMEOUT, query).await.map_err(Outcome::Failed)?;
     if before.iter().all(|(_, state)| state.exists == revokes) {
         return Err(Outcome::NoOp(format!("the permission is {} revoked", if revokes { "already" } else { "not" })));
     }
@@ -108,12 +110,14 @@ async fn perform(step: Attempt, (mut deny, revokes): (Acl, bool)) -> Confirmed {
         admin.delete_acl(&deny).await?;
         guards.release(&undo(&deny));
     }
-    let look = async |states: Vec<(BrokerId, AclState)>| match states.iter().find(|(_, state)| state.exists != revokes) {
-        Some((broker, _)) => Look::NotYet(format!("broker {broker} has not applied the change")),
-        None => Look::Seen(format!("all {} running brokers {} {}", states.len(), if revokes { "deny" } else { "allow" }, deny.principal)),
+    let check = async |states: Vec<(BrokerId, AclState)>| match states.iter().find(|(_, state)| state.exists != revokes) {
+        Some((broker, _)) => PollResult::NotYet(format!("broker {broker} has not applied the change")),
+        None => {
+            PollResult::Met(format!("all {} running brokers {} {}", states.len(), if revokes { "deny" } else { "allow" }, deny.principal))
+        }
     };
-    let confirmed = step.confirm(|| Look::after(states(&step.watch, &deny), look)).await;
-    step.acknowledge(confirmed.as_ref().map_or_else(|_| step.hands.clock.now(), |(at, _)| *at)).await;
+    let confirmed = step.confirm(|| PollResult::after(states(&step.poller, &deny), check)).await;
+    step.acknowledge(confirmed.as_ref().map_or_else(|_| step.injector.clock.now(), |(at, _)| *at)).await;
     confirmed
 }
 
@@ -124,10 +128,10 @@ fn to_create(deny: &Acl, is_restricted: bool) -> Vec<Acl> {
 }
 
 /// The ACL's state on every running broker; never empty.
-async fn states(watch: &Watch, acl: &Acl) -> Result<Vec<(BrokerId, AclState)>, String> {
+async fn states(poller: &Poller, acl: &Acl) -> Result<Vec<(BrokerId, AclState)>, String> {
     let mut states = Vec::new();
-    for (broker, listener) in watch.running_brokers().await.map_err(|error| error.to_string())? {
-        states.push((broker, watch.probe.acl_state(listener, acl).await.map_err(|error| format!("broker {broker}: {error}"))?));
+    for (broker, listener) in poller.running_brokers().await.map_err(|error| error.to_string())? {
+        states.push((broker, poller.probe.acl_state(listener, acl).await.map_err(|error| format!("broker {broker}: {error}"))?));
     }
     if states.is_empty() { Err("no broker is running".to_owned()) } else { Ok(states) }
 }
@@ -140,13 +144,13 @@ fn undo(acl: &Acl) -> Undo {
 
 async fn delete(cluster: &dyn Cluster, clock: &Clock, acl: Acl) -> Result<(), AdminError> {
     let brokers = crate::cluster::bootstrap(cluster.nodes());
-    let admin = Admin::new(brokers.clone(), cluster.access().clients.named(ADMIN_CLIENT_ID), clock.clone()).with_patience(RETRY_FOR);
+    let admin = Admin::new(brokers.clone(), cluster.access().clients.named(ADMIN_CLIENT_ID), clock.clone()).with_patience(RETRY_TIMEOUT);
     admin.delete_acl(&acl).await?;
     // Brokers apply the deletion a moment later. One that does not respond cannot be audited either.
-    let give_up_at = clock.now() + RETRY_FOR;
+    let deadline = clock.now() + RETRY_TIMEOUT;
     for broker in &brokers {
-        while clock.now() < give_up_at && admin.acl_state(broker, &acl).await.is_ok_and(|state| state.exists) {
-            tokio::time::sleep(RETRY_EVERY).await;
+        while clock.now() < deadline && admin.acl_state(broker, &acl).await.is_ok_and(|state| state.exists) {
+            tokio::time::sleep(RETRY_BACKOFF).await;
         }
     }
     Ok(())

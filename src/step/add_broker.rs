@@ -20,10 +20,10 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 }
 
 /// Adds `count` brokers to the scene, unless that exceeds the node limit.
-pub(super) fn join(count: usize, place: Range<usize>, scene: &mut Scene<'_>) -> Option<()> {
+pub(super) fn join(count: usize, span: Range<usize>, scene: &mut Scene<'_>) -> Option<()> {
     if scene.nodes.count() + count > NODES_MAX {
         let message = format!("this step exceeds the limit of {NODES_MAX} nodes per cluster");
-        scene.report(Problem::error(place, message).hint(scene.describe_nodes()));
+        scene.report(Problem::error(span, message).hint(scene.describe_nodes()));
         return None;
     }
     for _ in 0..count {
@@ -34,7 +34,7 @@ pub(super) fn join(count: usize, place: Range<usize>, scene: &mut Scene<'_>) -> 
 
 pub(crate) fn operation() -> Operation {
     let call = |node| Call::new(perform, node).public(Primitive::Node { act: NodeAct::Add, node });
-    Operation::new(KIND.kind(), "", Work::Join(call)).needs(Capability::AddBroker).takes(Length::start()).public(Action::AddBroker)
+    Operation::new(KIND.kind(), "", Work::Join(call)).needs(Capability::AddBroker).takes(StepDuration::start()).public(Action::AddBroker)
 }
 
 pub(super) fn check_state(node: BrokerId, state: NodeState) -> Result<(), Outcome> {
@@ -42,14 +42,14 @@ pub(super) fn check_state(node: BrokerId, state: NodeState) -> Result<(), Outcom
 }
 
 async fn perform(step: Attempt, node: BrokerId) -> Confirmed {
-    check_state(node, step.hands.answer(step.cluster().state(node)).await?)?;
-    step.inject(step.hands.answer(step.cluster().start(node))).await?;
+    check_state(node, step.injector.call_runtime(step.cluster().state(node)).await?)?;
+    step.inject(step.injector.call_runtime(step.cluster().start(node))).await?;
     // Metadata lists only brokers that are registered and not fenced.
     let joined = |_: &[BrokerId], view: &ClusterView| if view.lists(node) { Ok(()) } else { Err(format!("does not list broker {node}")) };
-    let look = async |state| match state {
-        NodeState::Running => step.watch.look_at_views(Some(&[]), joined).await,
+    let check = async |state| match state {
+        NodeState::Running => step.poller.poll_metadata(Some(&[]), joined).await,
         NodeState::Exited { code } => process::exited(code),
-        _ => node::still(state),
+        _ => node::not_yet(state),
     };
-    step.confirm_state(node, look).await
+    step.confirm_state(node, check).await
 }

@@ -1,6 +1,6 @@
 //! `add-partitions`: grows a topic.
 
-use super::create_topic::is_shown;
+use super::create_topic::check_created;
 use super::prelude::*;
 
 static KEYS: Table = arguments(
@@ -37,6 +37,6 @@ pub(crate) fn operation(topic: TopicName, to: u32) -> Operation {
 }
 
 async fn perform(step: Attempt, (topic, to): (TopicName, u32)) -> Confirmed {
-    step.change(step.hands.admin.create_partitions(&topic, to), ErrorCode::INVALID_PARTITIONS).await?;
-    step.confirm(|| step.watch.look_at_topic(&topic, |view| is_shown(&topic, to, view))).await
+    step.change(step.injector.admin.create_partitions(&topic, to), ErrorCode::INVALID_PARTITIONS).await?;
+    step.confirm(|| step.poller.poll_topic(&topic, |view| check_created(&topic, to, view))).await
 }

@@ -49,8 +49,8 @@ pub(crate) fn operation(topic: TopicSpec) -> Operation {
 }
 
 async fn perform(step: Attempt, topic: TopicSpec) -> Confirmed {
-    step.change(step.hands.admin.create_topics(&[new_topic(&topic)]), ErrorCode::TOPIC_ALREADY_EXISTS).await?;
-    step.confirm(|| step.watch.look_at_topic(&topic.name, |view| is_shown(&topic.name, topic.partitions, view))).await
+    step.change(step.injector.admin.create_topics(&[new_topic(&topic)]), ErrorCode::TOPIC_ALREADY_EXISTS).await?;
+    step.confirm(|| step.poller.poll_topic(&topic.name, |view| check_created(&topic.name, topic.partitions, view))).await
 }
 
 pub(crate) fn new_topic(topic: &TopicSpec) -> NewTopic {
@@ -61,7 +61,7 @@ pub(crate) fn new_topic(topic: &TopicSpec) -> NewTopic {
     NewTopic { name: topic.name.clone(), placement, config: topic.config.clone() }
 }
 
-pub(super) fn is_shown(name: &TopicName, partitions: u32, view: &ClusterView) -> Result<(), String> {
+pub(super) fn check_created(name: &TopicName, partitions: u32, view: &ClusterView) -> Result<(), String> {
     let topic = view.topic(name).ok_or_else(|| format!("does not show topic {name}"))?;
     // More partitions are acceptable: a later step may have added some.
     if topic.partitions.len() < partitions as usize {

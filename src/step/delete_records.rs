@@ -16,8 +16,8 @@ static KEYS: Table = arguments("`delete-records`", "delete-records", "Deletes a 
 pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, read, "delete-records = { topic = \"orders\" }");
 
 /// Retries outlast a leader election, and a dead follower that is not fenced yet.
-const RETRY_FOR: Duration = Duration::from_secs(30);
-const RETRY_EVERY: Duration = Duration::from_millis(100);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
+const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 /// How long a leader waits for its followers; below the admin client's timeout.
 const TIMEOUT_MS: i32 = 4_000;
 
@@ -35,20 +35,21 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 async fn perform(step: Attempt, (topic, partition, before): (TopicName, Option<PartitionIndex>, Option<i64>)) -> Confirmed {
     step.request();
     let list = |end| offsets(&step, &topic, partition, end);
-    let both = || Look::after(try_join(list(End::Start), list(End::HighWatermark)), async |both| Look::Seen(both));
-    let (_, (starts, ends)) = step.watch.until(RETRY_EVERY, RETRY_FOR, both).await.map_err(Outcome::Failed)?;
+    let both = || PollResult::after(try_join(list(End::Start), list(End::HighWatermark)), async |both| PollResult::Met(both));
+    let (_, (starts, ends)) = step.poller.until(RETRY_BACKOFF, RETRY_TIMEOUT, both).await.map_err(Outcome::Failed)?;
     let wanted = new_starts(&starts, ends, before)?;
-    let id = step.hands.topic(&topic).await?.0.id.ok_or_else(|| Outcome::Failed(format!("the brokers report no id for topic {topic}")))?;
+    let id =
+        step.injector.topic(&topic).await?.0.id.ok_or_else(|| Outcome::Failed(format!("the brokers report no id for topic {topic}")))?;
     // Recorded before the request, which may take effect even if it fails.
-    wanted.iter().for_each(|(partition, offset)| step.hands.ledger.deleting(id, partition.partition, *offset));
-    let attempt = || delete(&step, &topic, partition, &wanted).unwrap_or_else(Look::NotYet);
-    step.inject(step.watch.until(RETRY_EVERY, RETRY_FOR, attempt).map_err(Outcome::Failed)).await?;
+    wanted.iter().for_each(|(partition, offset)| step.injector.ledger.record_deletion(id, partition.partition, *offset));
+    let attempt = || delete(&step, &topic, partition, &wanted).unwrap_or_else(PollResult::NotYet);
+    step.inject(step.poller.until(RETRY_BACKOFF, RETRY_TIMEOUT, attempt).map_err(Outcome::Failed)).await?;
     let count: i64 = wanted.iter().map(|(partition, offset)| offset - starts[partition]).sum();
-    let look = async |now: Offsets| match wanted.iter().find(|(partition, offset)| now.get(partition) < Some(offset)) {
-        Some((partition, offset)) => Look::NotYet(format!("the log start offset of {partition} is still below {offset}")),
-        None => Look::Seen(format!("log start offsets advanced by {count} in {} of {} partitions", wanted.len(), starts.len())),
+    let check = async |now: Offsets| match wanted.iter().find(|(partition, offset)| now.get(partition) < Some(offset)) {
+        Some((partition, offset)) => PollResult::NotYet(format!("the log start offset of {partition} is still below {offset}")),
+        None => PollResult::Met(format!("log start offsets advanced by {count} in {} of {} partitions", wanted.len(), starts.len())),
     };
-    step.confirm(|| Look::after(list(End::Start), look)).await
+    step.confirm(|| PollResult::after(list(End::Start), check)).await
 }
 
 /// The new log start offset of each partition that has records to delete.
@@ -68,7 +69,7 @@ fn new_starts(starts: &Offsets, ends: Offsets, before: Option<i64>) -> Result<Of
 
 /// The selected partitions, by the listener of their leader.
 async fn leaders(step: &Attempt, topic: &TopicName, only: Option<PartitionIndex>) -> Result<HashMap<HostPort, Vec<InEpoch>>, String> {
-    let (view, _) = step.hands.topic(topic).await.map_err(|outcome| outcome.reason().to_owned())?;
+    let (view, _) = step.injector.topic(topic).await.map_err(|outcome| outcome.reason().to_owned())?;
     let mut leaders: HashMap<_, Vec<_>> = HashMap::new();
     for shown in view.partitions.iter().filter(|shown| only.is_none_or(|only| only == shown.partition)) {
         let partition = TopicPartition { topic: topic.clone(), partition: shown.partition };
@@ -82,7 +83,7 @@ async fn leaders(step: &Attempt, topic: &TopicName, only: Option<PartitionIndex>
 async fn offsets(step: &Attempt, topic: &TopicName, only: Option<PartitionIndex>, end: End) -> Result<Offsets, String> {
     let mut offsets = Offsets::new();
     for (leader, partitions) in leaders(step, topic, only).await? {
-        offsets.extend(step.watch.probe.ends_of(&leader, end, &partitions).await.map_err(|error| error.to_string())?);
+        offsets.extend(step.poller.probe.ends_of(&leader, end, &partitions).await.map_err(|error| error.to_string())?);
         if let Some((partition, _)) = partitions.iter().find(|(partition, _)| !offsets.contains_key(partition)) {
             return Err(format!("the leader of {partition} reports no offset"));
         }
@@ -91,21 +92,21 @@ async fn offsets(step: &Attempt, topic: &TopicName, only: Option<PartitionIndex>
 }
 
 /// Sends one request to each leader. The offsets are explicit, so a retry deletes nothing more.
-async fn delete(step: &Attempt, topic: &TopicName, only: Option<PartitionIndex>, wanted: &Offsets) -> Result<Look<()>, String> {
+async fn delete(step: &Attempt, topic: &TopicName, only: Option<PartitionIndex>, wanted: &Offsets) -> Result<PollResult<()>, String> {
     for (leader, partitions) in leaders(step, topic, only).await? {
         let partitions = partitions.iter().filter_map(|(partition, _)| {
             Some(DeleteRecordsPartition::default().with_partition_index(partition.partition.0).with_offset(*wanted.get(partition)?))
         });
         let entry = DeleteRecordsTopic::default().with_name(StrBytes::from(topic.to_string()).into()).with_partitions(partitions.collect());
         let request = DeleteRecordsRequest::default().with_topics(vec![entry]).with_timeout_ms(TIMEOUT_MS);
-        let response = step.hands.admin.ask(&leader, &request).await.map_err(|error| error.to_string())?;
+        let response = step.injector.admin.send(&leader, &request).await.map_err(|error| error.to_string())?;
         let mut results = response.topics.iter().flat_map(|topic| &topic.partitions);
         if let Some((index, code)) = results.find_map(|result| Some((result.partition_index, ErrorCode::from_wire(result.error_code)?))) {
             let why = format!("DeleteRecords failed for {topic}/{index}: {code}");
-            return Ok(if code.is_retriable() { Look::NotYet(why) } else { Look::Never(why) });
+            return Ok(if code.is_retriable() { PollResult::NotYet(why) } else { PollResult::Never(why) });
         }
     }
-    Ok(Look::Seen(()))
+    Ok(PollResult::Met(()))
 }
 
 #[cfg(test)]

@@ -22,8 +22,8 @@ pub(crate) fn operation(topic: TopicName) -> Operation {
 }
 
 async fn perform(step: Attempt, topic: TopicName) -> Confirmed {
-    let delete = step.hands.admin.delete_topic(&topic).map_ok(|id| step.hands.is_gone(&topic, id));
+    let delete = step.injector.admin.delete_topic(&topic).map_ok(|id| step.injector.record_deleted(&topic, id));
     step.change(delete, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION).await?;
     let is_gone = |view: &ClusterView| if view.topic(&topic).is_none() { Ok(()) } else { Err(format!("still shows topic {topic}")) };
-    step.confirm(|| step.watch.look_at_topic(&topic, is_gone)).await
+    step.confirm(|| step.poller.poll_topic(&topic, is_gone)).await
 }

@@ -54,13 +54,18 @@ pub(crate) fn operation(topic: TopicName, partition: Option<PartitionIndex>, ele
 }
 
 async fn perform(step: Attempt, (topic, partition, election): (TopicName, Option<PartitionIndex>, Election)) -> Confirmed {
-    let before = step.inject(elect(&step.hands, &topic, partition, election)).await?;
-    step.confirm(|| step.watch.look_at_topic(&topic, |view| are_elected(&topic, &before, view))).await
+    let before = step.inject(elect(&step.injector, &topic, partition, election)).await?;
+    step.confirm(|| step.poller.poll_topic(&topic, |view| check_elected(&topic, &before, view))).await
 }
 
 /// Elects leaders of one partition of a topic, or of all.
-async fn elect(hands: &Hands, name: &TopicName, partition: Option<PartitionIndex>, election: Election) -> Result<Vec<Before>, Outcome> {
-    let (topic, _) = hands.topic(name).await?;
+async fn elect(
+    injector: &Injector,
+    name: &TopicName,
+    partition: Option<PartitionIndex>,
+    election: Election,
+) -> Result<Vec<Before>, Outcome> {
+    let (topic, _) = injector.topic(name).await?;
     let mut before: Vec<Before> = topic.partitions.iter().map(|view| (view.partition, view.leader_epoch)).collect();
     if let Some(wanted) = partition {
         before.retain(|(partition, _)| *partition == wanted);
@@ -68,18 +73,18 @@ async fn elect(hands: &Hands, name: &TopicName, partition: Option<PartitionIndex
         before.extend(before.is_empty().then_some((wanted, None)));
     }
     let partitions: Vec<PartitionIndex> = before.iter().map(|(partition, _)| *partition).collect();
-    let (kind, is_so) = match election {
+    let (kind, state) = match election {
         Election::Preferred => (admin::Election::Preferred, "has its preferred leader"),
         Election::Unclean => (admin::Election::Unclean, "has a leader"),
     };
-    let elected = hands.admin.elect_leaders(kind, name, &partitions).await?;
+    let elected = injector.admin.elect_leaders(kind, name, &partitions).await?;
     if elected.is_empty() {
-        return Err(Outcome::NoOp(format!("every selected partition already {is_so}")));
+        return Err(Outcome::NoOp(format!("every selected partition already {state}")));
     }
     Ok(before.into_iter().filter(|(partition, _)| elected.contains(partition)).collect())
 }
 
-fn are_elected(name: &TopicName, before: &[Before], view: &ClusterView) -> Result<(), String> {
+fn check_elected(name: &TopicName, before: &[Before], view: &ClusterView) -> Result<(), String> {
     let topic = view.topic(name).ok_or_else(|| format!("does not show topic {name}"))?;
     for (partition, epoch) in before {
         let shown = topic
@@ -104,7 +109,7 @@ mod tests {
     use crate::fault::inject::tests::partition;
 
     #[test]
-    fn an_election_shows_by_a_risen_epoch_whoever_leads_by_then() {
+    fn a_higher_leader_epoch_confirms_an_election() {
         let rows = [
             (Some(3), partition(0, &[1, 2], Some(1), 4), ""),
             (Some(3), partition(0, &[1, 2], Some(2), 5), ""),
@@ -117,7 +122,7 @@ mod tests {
         for (before, shown, why) in rows {
             let view = ClusterView { topics: vec![TopicView::orders(vec![shown])], ..ClusterView::default() };
             let before = [(PartitionIndex(0), before.map(LeaderEpoch))];
-            assert_eq!(are_elected(&"orders".into(), &before, &view).err().unwrap_or_default(), why);
+            assert_eq!(check_elected(&"orders".into(), &before, &view).err().unwrap_or_default(), why);
         }
     }
 }

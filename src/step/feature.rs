@@ -17,8 +17,8 @@ static KEYS: Table = arguments(
 pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, read, "feature = { name = \"metadata.version\" }");
 
 /// A node that has just started may not respond yet.
-const RETRY_FOR: Duration = Duration::from_secs(30);
-const RETRY_EVERY: Duration = Duration::from_millis(100);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
+const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let level = arguments.integer("level").and_then(|level| i16::try_from(level).ok());
@@ -30,22 +30,22 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 
 async fn perform(step: Attempt, (name, level): (String, Option<i16>)) -> Confirmed {
     step.request();
-    let query = || Look::after(of_running_nodes(&step.watch), async |nodes| Look::Seen(nodes));
-    let (_, nodes) = step.watch.until(RETRY_EVERY, RETRY_FOR, query).await.map_err(Outcome::Failed)?;
+    let query = || PollResult::after(of_running_nodes(&step.poller), async |nodes| PollResult::Met(nodes));
+    let (_, nodes) = step.poller.until(RETRY_BACKOFF, RETRY_TIMEOUT, query).await.map_err(Outcome::Failed)?;
     let (from, to) = change(&name, level, &nodes)?;
-    step.inject(step.hands.admin.update_feature(&name, to, to < from).err_into()).await?;
-    let look = async |nodes: Vec<(BrokerId, Features)>| match nodes.iter().find(|(_, features)| features.level(&name) != to) {
-        Some((node, features)) => Look::NotYet(format!("node {node} reports level {}", features.level(&name))),
-        None => Look::Seen(format!("{name} changed from {from} to {to} on all {} running nodes", nodes.len())),
+    step.inject(step.injector.admin.update_feature(&name, to, to < from).err_into()).await?;
+    let check = async |nodes: Vec<(BrokerId, Features)>| match nodes.iter().find(|(_, features)| features.level(&name) != to) {
+        Some((node, features)) => PollResult::NotYet(format!("node {node} reports level {}", features.level(&name))),
+        None => PollResult::Met(format!("{name} changed from {from} to {to} on all {} running nodes", nodes.len())),
     };
-    step.confirm(|| Look::after(of_running_nodes(&step.watch), look)).await
+    step.confirm(|| PollResult::after(of_running_nodes(&step.poller), check)).await
 }
 
 /// The features of every running node; never empty.
-async fn of_running_nodes(watch: &Watch) -> Result<Vec<(BrokerId, Features)>, String> {
+async fn of_running_nodes(poller: &Poller) -> Result<Vec<(BrokerId, Features)>, String> {
     let mut nodes = Vec::new();
-    for node in watch.running().await.map_err(|error| error.to_string())? {
-        nodes.push((node.id, watch.features_of(node.id).await?));
+    for node in poller.running().await.map_err(|error| error.to_string())? {
+        nodes.push((node.id, poller.features_of(node.id).await?));
     }
     if nodes.is_empty() { Err("no node is running".to_owned()) } else { Ok(nodes) }
 }

@@ -44,7 +44,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         scene.nodes.forget_all();
         return None;
     }
-    node::read(arguments, Change::Limit(change), scene).map(|target| operation(&target, change))
+    node::read(arguments, NodeChange::Limit(change), scene).map(|target| operation(&target, change))
 }
 
 pub(crate) fn operation(target: &Target, change: LimitChange) -> Operation {
@@ -57,14 +57,14 @@ pub(crate) fn operation(target: &Target, change: LimitChange) -> Operation {
 async fn perform(step: Attempt, (node, change): (BrokerId, LimitChange)) -> Confirmed {
     let cluster = step.cluster();
     let wanted = |now: Limits| now.after(change, cluster.usual_limits());
-    let now = step.hands.answer(cluster.limits(node)).await?;
+    let now = step.injector.call_runtime(cluster.limits(node)).await?;
     if wanted(now) == now {
         return Err(Outcome::NoOp(format!("node {node} already has these limits: {now}")));
     }
     // Never released: an earlier limit may still be in force, and the undo is harmless if none is.
     let undo = Undo::new(&Heal::Limits(node), move |cluster, _| cluster.limit(node, cluster.usual_limits()).err_into().boxed());
-    step.hands.guards.hold(undo);
-    step.inject(step.hands.answer(cluster.limit(node, wanted(now)))).await?;
-    let look = async |now| (if wanted(now) == now { Look::Seen } else { Look::NotYet })(format!("container limits: {now}"));
-    step.confirm(|| Look::after(cluster.limits(node), look)).await
+    step.injector.guards.hold(undo);
+    step.inject(step.injector.call_runtime(cluster.limit(node, wanted(now)))).await?;
+    let check = async |now| (if wanted(now) == now { PollResult::Met } else { PollResult::NotYet })(format!("container limits: {now}"));
+    step.confirm(|| PollResult::after(cluster.limits(node), check)).await
 }

@@ -57,7 +57,7 @@ fn named(arguments: &Fields<'_>, acts: &[Act], scene: &mut Scene<'_>) -> Option<
     Some(member)
 }
 
-pub(super) fn apply(Member { group, index }: &Member, act: Act, place: &Range<usize>, scene: &mut Scene<'_>) {
+pub(super) fn apply(Member { group, index }: &Member, act: Act, span: &Range<usize>, scene: &mut Scene<'_>) {
     scene.members.killed.extend((act == Act::Kill).then(|| group.clone()));
     let Some(state) = scene.members.groups.get_mut(group).and_then(|states| states.get_mut(*index as usize)) else { return };
     let (found, hint) = match (act, std::mem::replace(state, kind_of(act).effect.on_nodes())) {
@@ -67,7 +67,7 @@ pub(super) fn apply(Member { group, index }: &Member, act: Act, place: &Range<us
         (_, NodeEffect::Paused) => ("paused", "unpause it in an earlier step"),
         _ => ("already running", "remove the step; a step that has no effect fails the run"),
     };
-    scene.report(Problem::error(place.clone(), format!("member `{group}/{index}` is {found} at this step")).hint(hint));
+    scene.report(Problem::error(span.clone(), format!("member `{group}/{index}` is {found} at this step")).hint(hint));
 }
 
 fn operation(member: &Member, act: Act) -> Operation {
@@ -76,7 +76,7 @@ fn operation(member: &Member, act: Act) -> Operation {
     let grace = if let Act::Stop(grace) = act { grace } else { Duration::ZERO };
     let arguments = if grace.is_zero() { target.clone() } else { format!("{target}, grace {}", show_duration(grace)) };
     let subject = Subject::Members { group: member.group.clone(), member: Some(member.index) };
-    Operation::new(kind_of(act), arguments, work).about(subject).on(target).takes(Length::background(Duration::from_secs(1), grace))
+    Operation::new(kind_of(act), arguments, work).about(subject).on(target).takes(StepDuration::background(Duration::from_secs(1), grace))
 }
 
 pub(super) fn read_restart(arguments: &Fields<'_>, how: Down, down: Duration, scene: &mut Scene<'_>) -> Option<Operation> {
@@ -86,7 +86,7 @@ pub(super) fn read_restart(arguments: &Fields<'_>, how: Down, down: Duration, sc
     let work = Work::temporary(fault, down, operation(&member, Act::Start));
     let restart =
         restarting(Operation::new(super::restart::KIND.kind(), format!("{target}: {how}, {} down", show_duration(down)), work), how, down);
-    Some(Operation { needs: None, subject, ..restart }.on(target).takes(Length::both(Estimate::exactly(down))))
+    Some(Operation { needs: None, subject, ..restart }.on(target).takes(StepDuration::both(Estimate::exactly(down))))
 }
 
 pub(super) fn read_rolling(
@@ -113,13 +113,13 @@ pub(super) fn read_rolling(
     let summary = format!("group {}: {how}, {} down{after}", name.value, show_duration(down));
     let rolling =
         restarting(Operation::new(super::rolling::KIND.kind(), summary, Work::Parts(Arc::new(move |_| parts.clone()))), how, down);
-    let length = Length::both((Estimate::exactly(down) + waited).times(count));
+    let length = StepDuration::both((Estimate::exactly(down) + waited).times(count));
     let subject = Subject::Members { group: name.value.to_owned(), member: None };
     Some(Operation { needs: None, subject, ..rolling }.on(format!("group {}", name.value)).takes(length))
 }
 
 pub(super) fn group_of(step: &Attempt, name: &str) -> Result<Arc<dyn Members>, Outcome> {
-    step.hands.members.groups.get(name).cloned().ok_or_else(|| Outcome::Failed(format!("`{name}` is not running")))
+    step.injector.members.groups.get(name).cloned().ok_or_else(|| Outcome::Failed(format!("`{name}` is not running")))
 }
 
 /// The operating system confirms a signal; a member's first event confirms its start. Only a start is acknowledged before it is confirmed.
@@ -132,14 +132,14 @@ pub(super) async fn perform(step: Attempt, (group, members, act): (String, Vec<u
     step.request();
     let sent: Vec<_> = members.iter().map(|member| Arc::clone(&group).act(*member, act)).collect::<Result<_, _>>().map_err(outcome)?;
     let within = step.confirm_within + if let Act::Stop(grace) = act { grace } else { Duration::ZERO };
-    let late = |_| Outcome::NotObserved(format!("the member's state did not change within {within:?}"));
-    let confirmed = tokio::time::timeout(within, join_all(sent)).map_err(late);
+    let timed_out = |_| Outcome::NotObserved(format!("the member's state did not change within {within:?}"));
+    let confirmed = tokio::time::timeout(within, join_all(sent)).map_err(timed_out);
     let details = if act == Act::Start {
-        step.acknowledge(step.hands.clock.now()).await;
+        step.acknowledge(step.injector.clock.now()).await;
         confirmed.await?
     } else {
         step.inject(confirmed).await?
     };
     let details: BTreeSet<String> = details.into_iter().collect::<Result<_, _>>().map_err(outcome)?;
-    Ok((step.hands.clock.now(), Vec::from_iter(details).join(", ")))
+    Ok((step.injector.clock.now(), Vec::from_iter(details).join(", ")))
 }

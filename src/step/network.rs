@@ -15,15 +15,15 @@ pub(super) static CONNECT: Definition =
         .about("Reconnects a node at its previous address.");
 
 fn read_disconnect(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    read(arguments, Change::Disconnect, scene).as_ref().map(disconnect)
+    read(arguments, NodeChange::Disconnect, scene).as_ref().map(disconnect)
 }
 
 fn read_connect(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    read(arguments, Change::Connect, scene).as_ref().map(connect)
+    read(arguments, NodeChange::Connect, scene).as_ref().map(connect)
 }
 
 /// Reads the target. These steps need the run's own network, not the host's.
-fn read(arguments: &Fields<'_>, change: Change, scene: &mut Scene<'_>) -> Option<Target> {
+fn read(arguments: &Fields<'_>, change: NodeChange, scene: &mut Scene<'_>) -> Option<Target> {
     if scene.network == NetworkMode::Host {
         let message = "nodes cannot be disconnected from the host network";
         scene.report(Problem::error(arguments.span.clone(), message).hint("set `network = \"bridge\"` in [cluster]"));
@@ -47,9 +47,9 @@ pub(crate) fn connect(target: &Target) -> Operation {
 
 async fn perform(step: Attempt, (node, connects): (BrokerId, bool)) -> Confirmed {
     let cluster = step.cluster();
-    let place = |is_connected| if is_connected { "connected" } else { "disconnected" };
-    if step.hands.answer(cluster.is_connected(node)).await? == connects {
-        return Err(Outcome::NoOp(format!("node {node} is already {}", place(connects))));
+    let state_name = |is_connected| if is_connected { "connected" } else { "disconnected" };
+    if step.injector.call_runtime(cluster.is_connected(node)).await? == connects {
+        return Err(Outcome::NoOp(format!("node {node} is already {}", state_name(connects))));
     }
     let undo = Undo::new(&Heal::Connect(node), move |cluster, _| cluster.connect(node).err_into().boxed());
     if connects {
@@ -57,12 +57,13 @@ async fn perform(step: Attempt, (node, connects): (BrokerId, bool)) -> Confirmed
     } else {
         step.fault(cluster.disconnect(node), Duration::ZERO, undo).await?;
     }
-    let seen = |is_connected| format!("the container is {}", place(is_connected));
-    let serves = async |state| if state == NodeState::Running { step.watch.serves(node, state).await } else { Look::Seen(seen(true)) };
-    let look = async |is_connected| match (connects, is_connected) {
-        (false, false) => step.watch.is_silent(node, seen(false)).await,
-        (true, true) => Look::after(cluster.state(node), serves).await,
-        _ => Look::NotYet(seen(is_connected)),
+    let describe = |is_connected| format!("the container is {}", state_name(is_connected));
+    let serves =
+        async |state| if state == NodeState::Running { step.poller.serves(node, state).await } else { PollResult::Met(describe(true)) };
+    let check = async |is_connected| match (connects, is_connected) {
+        (false, false) => step.poller.poll_unresponsive(node, describe(false)).await,
+        (true, true) => PollResult::after(cluster.state(node), serves).await,
+        _ => PollResult::NotYet(describe(is_connected)),
     };
-    step.confirm(|| Look::after(cluster.is_connected(node), look)).await
+    step.confirm(|| PollResult::after(cluster.is_connected(node), check)).await
 }

@@ -4,7 +4,7 @@ use futures_util::future::BoxFuture;
 
 use super::prelude::*;
 use crate::cluster::ClusterError;
-use crate::fault::operation::Shared;
+use crate::fault::operation::ThreadSafe;
 use crate::kafka::admin::{Features, RpcError};
 use crate::kafka::zookeeper;
 
@@ -17,38 +17,38 @@ pub(super) const NODE: Key = key("node", NODE_ID, Optional, "node = 4", "Node ID
 pub(super) const ONE_TARGET: &[OneOf] = &[OneOf { keys: &["broker", "node"], required: true }];
 
 /// Confirms a fault on a node whose process cannot be observed.
-pub(super) const SILENT: &str = "its listener does not respond";
+pub(super) const UNRESPONSIVE: &str = "its listener does not respond";
 
 /// Reads the target of a node action, and checks that the action has an effect and that the quorum survives it.
-pub(super) fn read(arguments: &Fields<'_>, change: Change, scene: &mut Scene<'_>) -> Option<Target> {
+pub(super) fn read(arguments: &Fields<'_>, change: NodeChange, scene: &mut Scene<'_>) -> Option<Target> {
     let Some(target) = targets::read(arguments, scene) else {
         scene.nodes.forget_all();
         return None;
     };
-    let place = arguments.span_of(if arguments.has("node") { "node" } else { "broker" });
-    if change.is_undoing() && !target.is_fixed() {
+    let span = arguments.span_of(if arguments.has("node") { "node" } else { "broker" });
+    if change.is_repair() && !target.is_fixed() {
         let message = "this step cannot target a role, because roles select only available nodes";
-        let instead = if change == Change::Connect { "" } else { "; use `restart` to stop and start a node by role" };
-        scene.report(Problem::error(place, message).hint(format!("use a node ID or \"all\"{instead}")));
+        let instead = if change == NodeChange::Connect { "" } else { "; use `restart` to stop and start a node by role" };
+        scene.report(Problem::error(span, message).hint(format!("use a node ID or \"all\"{instead}")));
         return None;
     }
-    let line = scene.line(&place);
-    if let Some(refusal) = scene.nodes.apply(change, &target, line) {
-        scene.report(Problem::error(place.clone(), refusal.message).hint(refusal.hint));
+    let line = scene.line(&span);
+    if let Some(no_effect) = scene.nodes.apply(change, &target, line) {
+        scene.report(Problem::error(span.clone(), no_effect.message).hint(no_effect.hint));
     }
-    if matches!(change, Change::TakeDown | Change::Pause | Change::Restart | Change::Disconnect) {
-        warn_of_lost_quorum(&scene.nodes.named(&target), place, scene);
+    if matches!(change, NodeChange::TakeDown | NodeChange::Pause | NodeChange::Restart | NodeChange::Disconnect) {
+        warn_of_lost_quorum(&scene.nodes.named(&target), span, scene);
     }
     Some(target)
 }
 
-pub(super) fn warn_of_lost_quorum(also: &[BrokerId], place: Range<usize>, scene: &Scene<'_>) {
+pub(super) fn warn_of_lost_quorum(also: &[BrokerId], span: Range<usize>, scene: &Scene<'_>) {
     if let Some((lost, total)) = scene.nodes.lost_quorum(also) {
         let names: Vec<String> = lost.iter().map(ToString::to_string).collect();
         if scene.nodes.uses_zookeeper {
             let message =
                 format!("with {} of {total} servers down or cut off (nodes {}), ZooKeeper has no majority", lost.len(), names.join(", "));
-            return scene.report(Problem::warning(place, message).hint("no leader can be elected until ZooKeeper recovers"));
+            return scene.report(Problem::warning(span, message).hint("no leader can be elected until ZooKeeper recovers"));
         }
         let message = format!(
             "with {} of {total} controllers down or cut off (nodes {}), the metadata quorum has no majority",
@@ -57,7 +57,7 @@ pub(super) fn warn_of_lost_quorum(also: &[BrokerId], place: Range<usize>, scene:
         );
         let hint = "no leader can be elected until the quorum recovers; \
                     to affect only brokers, use dedicated controllers: `brokers = 3`, `controllers = 1`";
-        scene.report(Problem::warning(place, message).hint(hint));
+        scene.report(Problem::warning(span, message).hint(hint));
     }
 }
 
@@ -91,7 +91,7 @@ pub(super) fn listed<'p>(
 }
 
 /// An operation that makes one call for each node of the target; `more` ends its summary.
-pub(super) fn each(kind: StepKind, target: &Target, more: &str, call: impl Fn(BrokerId) -> Call + Shared) -> Operation {
+pub(super) fn each(kind: StepKind, target: &Target, more: &str, call: impl Fn(BrokerId) -> Call + ThreadSafe) -> Operation {
     Operation::new(kind, format!("{target}{more}"), Work::EachNode(target.clone(), Arc::new(call))).on(text::target(target))
 }
 
@@ -105,47 +105,55 @@ type NodeCall<'a> = BoxFuture<'a, Result<(), ClusterError>>;
 impl Attempt {
     /// Ends the step unless the node's process is in this state.
     pub(super) async fn require(&self, node: BrokerId, required: NodeEffect) -> Result<(), Outcome> {
-        check_state(required, node, self.hands.answer(self.cluster().state(node)).await?)
+        check_state(required, node, self.injector.call_runtime(self.cluster().state(node)).await?)
     }
 
     /// Ends the step unless the node runs and the cluster can spare it. The step is requested only after this wait.
     pub(super) async fn admit(&self, node: BrokerId, action: NodeAction) -> Result<(), Outcome> {
         self.require(node, NodeEffect::Running).await?;
-        let Some(deployment) = &self.hands.deployment else { return Ok(()) };
+        let Some(deployment) = &self.injector.deployment else { return Ok(()) };
         deployment.admit_fault(node, action).await.map_err(|error| Outcome::Failed(error.to_string()))
     }
 
     /// Whether a repaired node in this state is back in service.
-    pub(super) async fn is_back(&self, node: BrokerId, state: NodeState) -> Look<String> {
+    pub(super) async fn poll_recovered(&self, node: BrokerId, state: NodeState) -> PollResult<String> {
         let serves = match state {
             NodeState::Exited { code } => super::process::exited(code),
-            _ => self.watch.serves(node, state).await,
+            _ => self.poller.serves(node, state).await,
         };
-        let Some(deployment) = &self.hands.deployment else { return serves };
+        let Some(deployment) = &self.injector.deployment else { return serves };
         match serves {
-            Look::Seen(seen) => Look::after(deployment.confirm_repair(node), async |()| Look::Seen(seen)).await,
-            Look::NotYet(why) => Look::after(deployment.repeat_repair(node), async |_| Look::NotYet(why)).await,
-            Look::Never(why) => {
-                Look::after(deployment.repeat_repair(node), async |repeats| if repeats { Look::NotYet(why) } else { Look::Never(why) })
-                    .await
+            PollResult::Met(detail) => PollResult::after(deployment.confirm_repair(node), async |()| PollResult::Met(detail)).await,
+            PollResult::NotYet(why) => PollResult::after(deployment.repeat_repair(node), async |_| PollResult::NotYet(why)).await,
+            PollResult::Never(why) => {
+                PollResult::after(
+                    deployment.repeat_repair(node),
+                    async |repeats| if repeats { PollResult::NotYet(why) } else { PollResult::Never(why) },
+                )
+                .await
             }
         }
     }
 
     /// Injects a fault. Its undo is dropped if the call fails, but not if it times out: then it may still take effect.
     pub(super) async fn fault(&self, call: NodeCall<'_>, grace: Duration, undo: Undo) -> Result<(), Outcome> {
-        self.hands.guards.hold(undo.clone());
-        self.inject(self.hands.answer_after(grace, call.inspect_err(|_| self.hands.guards.release(&undo)))).await
+        self.injector.guards.hold(undo.clone());
+        self.inject(self.injector.call_with_grace(grace, call.inspect_err(|_| self.injector.guards.release(&undo)))).await
     }
 
     /// Repairs a fault and drops its undo.
     pub(super) async fn repair(&self, call: NodeCall<'_>, undo: Undo) -> Result<(), Outcome> {
-        self.inject(self.hands.answer_after(self.cluster().restart_time(), call.inspect_ok(|()| self.hands.guards.release(&undo)))).await
+        self.inject(self.injector.call_with_grace(self.cluster().restart_time(), call.inspect_ok(|()| self.injector.guards.release(&undo))))
+            .await
     }
 
     /// Confirms a step by the node's state.
-    pub(super) async fn confirm_state<L: Future<Output = Look<String>>>(&self, node: BrokerId, look: impl Fn(NodeState) -> L) -> Confirmed {
-        self.confirm(|| Look::after(self.cluster().state(node), &look)).await
+    pub(super) async fn confirm_state<L: Future<Output = PollResult<String>>>(
+        &self,
+        node: BrokerId,
+        check: impl Fn(NodeState) -> L,
+    ) -> Confirmed {
+        self.confirm(|| PollResult::after(self.cluster().state(node), &check)).await
     }
 }
 
@@ -170,30 +178,30 @@ fn is_from_running_node(error: &AdminError) -> bool {
 }
 
 /// The node is not yet in the expected state.
-pub(super) fn still(state: NodeState) -> Look<String> {
-    Look::NotYet(format!("the container state is {state:?}"))
+pub(super) fn not_yet(state: NodeState) -> PollResult<String> {
+    PollResult::NotYet(format!("the container state is {state:?}"))
 }
 
-impl Watch {
+impl Poller {
     /// Confirms that the listener of a node that is down, paused or disconnected does not respond.
-    pub(super) async fn is_silent(&self, node: BrokerId, detail: String) -> Look<String> {
-        let Some((listener, probe)) = self.listener_of(node) else { return Look::Seen(detail) };
+    pub(super) async fn poll_unresponsive(&self, node: BrokerId, detail: String) -> PollResult<String> {
+        let Some((listener, probe)) = self.listener_of(node) else { return PollResult::Met(detail) };
         let responds = match self.cluster.zookeeper().contains(&listener) {
             true => zookeeper::status(&listener).await.is_ok(),
             false => probe.api_versions(&listener).await.err().is_none_or(|error| is_from_running_node(&error)),
         };
-        if responds { Look::NotYet(format!("{listener} still responds")) } else { Look::Seen(detail) }
+        if responds { PollResult::NotYet(format!("{listener} still responds")) } else { PollResult::Met(detail) }
     }
 
     /// Whether a node in this state is back in service.
-    pub(super) async fn serves(&self, node: BrokerId, state: NodeState) -> Look<String> {
+    pub(super) async fn serves(&self, node: BrokerId, state: NodeState) -> PollResult<String> {
         match (state, self.listener_of(node)) {
             (NodeState::Running, Some((listener, probe))) => {
-                Look::after(self.responds(&listener, probe), |()| async { Look::Seen(format!("{listener} responds")) }).await
+                PollResult::after(self.responds(&listener, probe), |()| async { PollResult::Met(format!("{listener} responds")) }).await
             }
-            (NodeState::Running, None) => Look::Seen("the container is running".to_owned()),
-            (NodeState::Disconnected, _) => Look::Seen("the container is running but disconnected".to_owned()),
-            _ => still(state),
+            (NodeState::Running, None) => PollResult::Met("the container is running".to_owned()),
+            (NodeState::Disconnected, _) => PollResult::Met("the container is running but disconnected".to_owned()),
+            _ => not_yet(state),
         }
     }
 
@@ -224,7 +232,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_act_that_would_change_nothing_is_a_no_op() {
+    fn an_action_that_would_change_nothing_is_a_no_op() {
         let rows = [
             (NodeEffect::Running, [true, false, false]),
             (NodeEffect::Exited, [false, false, true]),

@@ -18,14 +18,14 @@ fn read_pause(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation
     if arguments.has("member") {
         return member::read(arguments, Act::Pause, scene);
     }
-    node::read(arguments, Change::Pause, scene).as_ref().map(pause)
+    node::read(arguments, NodeChange::Pause, scene).as_ref().map(pause)
 }
 
 fn read_unpause(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     if arguments.has("member") {
         return member::read(arguments, Act::Unpause, scene);
     }
-    node::read(arguments, Change::Unpause, scene).as_ref().map(unpause)
+    node::read(arguments, NodeChange::Unpause, scene).as_ref().map(unpause)
 }
 
 pub(crate) fn pause(target: &Target) -> Operation {
@@ -41,18 +41,18 @@ pub(crate) fn unpause(target: &Target) -> Operation {
 async fn inject(step: Attempt, node: BrokerId) -> Confirmed {
     step.admit(node, NodeAction::Pause).await?;
     step.fault(step.cluster().pause(node), Duration::ZERO, undo(node)).await?;
-    let look = async |state| match state {
-        NodeState::Paused if step.cluster().observes_process(node) => Look::Seen("the container is paused".to_owned()),
-        NodeState::Paused => step.watch.is_silent(node, node::SILENT.to_owned()).await,
-        _ => node::still(state),
+    let check = async |state| match state {
+        NodeState::Paused if step.cluster().observes_process(node) => PollResult::Met("the container is paused".to_owned()),
+        NodeState::Paused => step.poller.poll_unresponsive(node, node::UNRESPONSIVE.to_owned()).await,
+        _ => node::not_yet(state),
     };
-    step.confirm_state(node, look).await
+    step.confirm_state(node, check).await
 }
 
 async fn repair(step: Attempt, node: BrokerId) -> Confirmed {
     step.require(node, NodeEffect::Paused).await?;
     step.repair(step.cluster().unpause(node), undo(node)).await?;
-    step.confirm_state(node, |state| step.is_back(node, state)).await
+    step.confirm_state(node, |state| step.poll_recovered(node, state)).await
 }
 
 /// The undo also runs before teardown, because a paused process does not react to `stop`.

@@ -4,61 +4,62 @@ use super::node::{self, BROKER};
 use super::prelude::*;
 use super::process::{confirm_down, undo};
 use crate::cluster::ClusterError;
-use crate::cluster::runtime::Cut;
+use crate::cluster::runtime::Truncation;
 use crate::digits::{bytes, counted};
 
 static KEYS: Table = arguments(
     "`power-loss`",
     "power-loss",
     "Kills a broker, and cuts from its partition logs everything that Kafka has not recorded as flushed.",
-    &[Key { need: Required, ..BROKER }],
+    &[Key { presence: Required, ..BROKER }],
     &[],
 );
 
 pub(super) static KIND: Definition = define(&KEYS, Effect::Fault(NodeEffect::Exited), read, "power-loss = { broker = 2 }");
 
 /// Estimated run time of the helper container that truncates the logs.
-const CUTTING: Duration = Duration::from_secs(1);
+const TRUNCATION_TIME: Duration = Duration::from_secs(1);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     // The grammar has reported this key: a dedicated controller has no partition logs.
     if arguments.has("node") {
         return None;
     }
-    node::read(arguments, Change::TakeDown, scene).as_ref().map(operation)
+    node::read(arguments, NodeChange::TakeDown, scene).as_ref().map(operation)
 }
 
 pub(super) fn operation(target: &Target) -> Operation {
     node::each(KIND.kind(), target, "", |node| Call::new(inject, node))
         .needs(Capability::PowerLoss)
-        .takes(Length::both(Estimate::exactly(CUTTING)))
+        .takes(StepDuration::both(Estimate::exactly(TRUNCATION_TIME)))
 }
 
 async fn inject(step: Attempt, node: BrokerId) -> Confirmed {
     let unsupported = || Outcome::Failed(ClusterError::Unsupported(Capability::PowerLoss.to_string()).to_string());
-    let deployment = step.hands.deployment.as_ref().ok_or_else(unsupported)?;
+    let deployment = step.injector.deployment.as_ref().ok_or_else(unsupported)?;
     step.admit(node, NodeAction::Kill).await?;
     let flushed = always_flushed(&step, node).await?;
-    let mut cut = Cut::default();
+    let mut truncation = Truncation::default();
     let fault = async {
         step.cluster().kill(node).await?;
         while step.cluster().state(node).await? == NodeState::Running {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
-        deployment.cut_unflushed(node, &flushed).await.map(|found| cut = found)
+        deployment.truncate_unflushed(node, &flushed).await.map(|found| truncation = found)
     };
     // The node is down even if its logs cannot be cut, so the undo stays.
-    step.hands.guards.hold(undo(node));
-    step.inject(step.hands.answer(fault)).await?;
+    step.injector.guards.hold(undo(node));
+    step.inject(step.injector.call_runtime(fault)).await?;
     let (at, detail) = confirm_down(&step, node).await?;
-    Ok((at, format!("{detail}; cut {} from {}", bytes(cut.bytes), counted(cut.partitions, "partition log"))))
+    Ok((at, format!("{detail}; cut {} from {}", bytes(truncation.bytes), counted(truncation.partitions, "partition log"))))
 }
 
 /// The topics that are flushed before every acknowledgement. Kafka records their recovery point only once a minute.
 async fn always_flushed(step: &Attempt, node: BrokerId) -> Result<BTreeSet<TopicName>, Outcome> {
     let listener = step.cluster().nodes().iter().find(|known| known.id == node).and_then(|known| known.client_listener.clone());
     let listener = listener.ok_or_else(|| Outcome::Failed(format!("node {node} is not a broker")))?;
-    let admin = Admin::new(vec![listener], step.cluster().access().clients.named(crate::fault::ADMIN_CLIENT_ID), step.hands.clock.clone());
+    let admin =
+        Admin::new(vec![listener], step.cluster().access().clients.named(crate::fault::ADMIN_CLIENT_ID), step.injector.clock.clone());
     let topics = Vec::from_iter(admin.metadata(None).await?.topics.into_iter().map(|topic| topic.name));
     let values = admin.property_of_topics(&topics, "flush.messages").await?;
     Ok(values.into_iter().filter(|(_, value)| value.as_deref() == Ok("1")).map(|(topic, _)| topic).collect())

@@ -39,7 +39,7 @@ fn read_stop(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation>
 
 /// A pod does not stay down, so its fault is a restart.
 fn read_fault(arguments: &Fields<'_>, how: Option<Down>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let target = node::read(arguments, if scene.has_pods { Change::Restart } else { Change::TakeDown }, scene)?;
+    let target = node::read(arguments, if scene.has_pods { NodeChange::Restart } else { NodeChange::TakeDown }, scene)?;
     Some(if scene.has_pods { super::restart::operation(&target, how?, Duration::ZERO) } else { take_down(&target, how?) })
 }
 
@@ -52,7 +52,7 @@ fn read_start(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation
         scene.report(problem.hint("remove this step; `kill` and `stop` wait for the pod's return"));
         return None;
     }
-    node::read(arguments, Change::Start, scene).as_ref().map(start)
+    node::read(arguments, NodeChange::Start, scene).as_ref().map(start)
 }
 
 pub(crate) fn take_down(target: &Target, how: Down) -> Operation {
@@ -65,7 +65,7 @@ pub(crate) fn take_down(target: &Target, how: Down) -> Operation {
     node::each(STOP.kind(), target, &format!(", grace {}", show_duration(grace)), call)
         .needs(Capability::Restart)
         .details(format!("(grace {})", text::duration(grace)))
-        .takes(Length::both(Estimate::between(SHUTDOWN, grace)))
+        .takes(StepDuration::both(Estimate::between(SHUTDOWN, grace)))
         .public(target.released().map(|target| Action::Stop { target, grace }))
 }
 
@@ -73,7 +73,7 @@ pub(crate) fn start(target: &Target) -> Operation {
     let call = |node| Call::new(repair, node).public(Primitive::Node { act: NodeAct::Start, node });
     node::each(START.kind(), target, "", call)
         .needs(Capability::Restart)
-        .takes(Length::start())
+        .takes(StepDuration::start())
         .public(target.released().map(|target| Action::Start { target }))
 }
 
@@ -87,21 +87,23 @@ async fn inject(step: Attempt, (node, how): (BrokerId, Down)) -> Confirmed {
 }
 
 pub(super) async fn confirm_down(step: &Attempt, node: BrokerId) -> Confirmed {
-    let look = async |state| match state {
-        NodeState::Exited { .. } if !step.cluster().observes_process(node) => step.watch.is_silent(node, node::SILENT.to_owned()).await,
-        NodeState::Exited { code } => step.watch.is_silent(node, format!("exit code {code}")).await,
-        NodeState::Absent => step.watch.is_silent(node, "the container no longer exists".to_owned()).await,
-        _ => node::still(state),
+    let check = async |state| match state {
+        NodeState::Exited { .. } if !step.cluster().observes_process(node) => {
+            step.poller.poll_unresponsive(node, node::UNRESPONSIVE.to_owned()).await
+        }
+        NodeState::Exited { code } => step.poller.poll_unresponsive(node, format!("exit code {code}")).await,
+        NodeState::Absent => step.poller.poll_unresponsive(node, "the container no longer exists".to_owned()).await,
+        _ => node::not_yet(state),
     };
-    step.confirm_state(node, look).await
+    step.confirm_state(node, check).await
 }
 
 async fn repair(step: Attempt, node: BrokerId) -> Confirmed {
-    start_as(&step, node, None, async |seen| Look::Seen(seen)).await
+    start_as(&step, node, None, async |detail| PollResult::Met(detail)).await
 }
 
 /// Starts a node that is down, or its replacement. Once it serves, `also` continues the confirmation.
-pub(super) async fn start_as<L: Future<Output = Look<String>>>(
+pub(super) async fn start_as<L: Future<Output = PollResult<String>>>(
     step: &Attempt,
     node: BrokerId,
     replacement: Option<&Replacement>,
@@ -115,16 +117,16 @@ pub(super) async fn start_as<L: Future<Output = Look<String>>>(
         step.cluster().start(node).await
     };
     step.repair(start.boxed(), undo(node)).await?;
-    let look = async |state| match step.is_back(node, state).await {
-        Look::Seen(seen) => also(seen).await,
+    let check = async |state| match step.poll_recovered(node, state).await {
+        PollResult::Met(detail) => also(detail).await,
         other => other,
     };
-    step.confirm_state(node, look).await
+    step.confirm_state(node, check).await
 }
 
 /// Fails the confirmation, because the node exited during startup.
-pub(super) fn exited(code: i64) -> Look<String> {
-    Look::Never(format!("the process exited during startup (exit code {code})"))
+pub(super) fn exited(code: i64) -> PollResult<String> {
+    PollResult::Never(format!("the process exited during startup (exit code {code})"))
 }
 
 pub(super) fn undo(node: BrokerId) -> Undo {

@@ -1,7 +1,7 @@
 //! `poison` and `resend`: records that a step writes, confirmed by the leader's acknowledgement.
 
 use super::prelude::*;
-use crate::kafka::admin::{Batches, Led, NO_TOPIC_ID};
+use crate::kafka::admin::{LedPartition, MarkedBatches, NO_TOPIC_ID};
 
 const KINDS: Kind = Kind::Choice { words: &["malformed", "empty", "tombstone", "oversized"] };
 static POISON_KEYS: Table = arguments(
@@ -41,8 +41,8 @@ pub(super) static RESEND: Definition = define(&RESEND_KEYS, Effect::AdminChange,
 const MALFORMED: &[u8] = b"{\"poison\":\xff";
 
 /// Retries outlast a leader election.
-const RETRY_FOR: Duration = Duration::from_secs(30);
-const RETRY_EVERY: Duration = Duration::from_millis(100);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
+const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Debug)]
 enum Records {
@@ -82,9 +82,9 @@ fn operation(kind: &Definition, topic: &TopicName, partition: Option<PartitionIn
 
 async fn perform(step: Attempt, (topic, only, records): (TopicName, Option<PartitionIndex>, Records)) -> Confirmed {
     step.request();
-    let view = step.hands.topic(&topic).await?.0;
+    let view = step.injector.topic(&topic).await?.0;
     let partitions = view.partitions.iter().map(|view| view.partition).filter(|index| only.is_none_or(|only| only == *index));
-    let (mut count, mut places) = (0, Vec::new());
+    let (mut count, mut positions) = (0, Vec::new());
     for partition in Vec::from_iter(partitions.map(|partition| TopicPartition { topic: topic.clone(), partition })) {
         let batches = batches(&step, &partition, &records).await?;
         count += batches.records;
@@ -93,22 +93,22 @@ async fn perform(step: Attempt, (topic, only, records): (TopicName, Option<Parti
             let may_retry =
                 |error: &AdminError| matches!(error.code(), Some(ErrorCode::NOT_LEADER_OR_FOLLOWER | ErrorCode::NOT_ENOUGH_REPLICAS));
             let offset = on_leader(&step, &partition, may_retry, |led| {
-                let (admin, batch) = (&step.hands.admin, &batch);
+                let (admin, batch) = (&step.injector.admin, &batch);
                 async move { admin.produce(&led, batch).await }
             });
-            places.push(format!("{partition}@{}", offset.await?));
+            positions.push(format!("{partition}@{}", offset.await?));
         }
     }
     if count == 0 {
         return Err(Outcome::NoOp("there are no records to send again".to_owned()));
     }
-    step.acknowledge(step.hands.clock.now()).await;
-    let evidence = format!("{} acknowledged, from {}", crate::digits::counted(count as usize, "record"), places[0]);
-    step.confirm(|| async { Look::Seen(evidence.clone()) }).await
+    step.acknowledge(step.injector.clock.now()).await;
+    let evidence = format!("{} acknowledged, from {}", crate::digits::counted(count as usize, "record"), positions[0]);
+    step.confirm(|| async { PollResult::Met(evidence.clone()) }).await
 }
 
-async fn batches(step: &Attempt, partition: &TopicPartition, records: &Records) -> Result<Batches, Outcome> {
-    let admin = &step.hands.admin;
+async fn batches(step: &Attempt, partition: &TopicPartition, records: &Records) -> Result<MarkedBatches, Outcome> {
+    let admin = &step.injector.admin;
     match records {
         Records::Poison(value) => Ok(admin.poison(value.as_deref())),
         Records::Oversized(bytes) => Ok(admin.poison(Some(format!("{{\"poison\":\"{}\"}}", "x".repeat(bytes - 13)).as_bytes()))),
@@ -121,22 +121,22 @@ async fn on_leader<T, F: Future<Output = Result<T, AdminError>>>(
     step: &Attempt,
     partition: &TopicPartition,
     may_retry: fn(&AdminError) -> bool,
-    request: impl Fn(Led) -> F,
+    request: impl Fn(LedPartition) -> F,
 ) -> Result<T, Outcome> {
     let attempt = || async {
-        let Some(led) = leader(step, partition).await else { return Look::NotYet(format!("{partition} has no leader")) };
+        let Some(led) = leader(step, partition).await else { return PollResult::NotYet(format!("{partition} has no leader")) };
         match request(led).await {
-            Ok(done) => Look::Seen(done),
-            Err(error) if may_retry(&error) => Look::NotYet(format!("{partition}: {error}")),
-            Err(error) => Look::Never(format!("{partition}: {error}")),
+            Ok(done) => PollResult::Met(done),
+            Err(error) if may_retry(&error) => PollResult::NotYet(format!("{partition}: {error}")),
+            Err(error) => PollResult::Never(format!("{partition}: {error}")),
         }
     };
-    Ok(step.watch.until(RETRY_EVERY, RETRY_FOR, attempt).await.map_err(Outcome::Failed)?.1)
+    Ok(step.poller.until(RETRY_BACKOFF, RETRY_TIMEOUT, attempt).await.map_err(Outcome::Failed)?.1)
 }
 
-async fn leader(step: &Attempt, partition: &TopicPartition) -> Option<Led> {
-    let view = step.hands.topic(&partition.topic).await.ok()?.0;
+async fn leader(step: &Attempt, partition: &TopicPartition) -> Option<LedPartition> {
+    let view = step.injector.topic(&partition.topic).await.ok()?.0;
     let id = view.partition(partition.partition)?.leader?;
     let leader = step.cluster().nodes().iter().find(|node| node.id == id)?.client_listener.clone()?;
-    Some(Led { partition: partition.clone(), topic_id: view.id.unwrap_or(NO_TOPIC_ID), leader })
+    Some(LedPartition { partition: partition.clone(), topic_id: view.id.unwrap_or(NO_TOPIC_ID), leader })
 }

@@ -77,7 +77,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     Some(
         Operation { summary, work, ..once }
             .details(format!("(for {})", text::duration(lasts)))
-            .takes(Length::both(Estimate::exactly(lasts))),
+            .takes(StepDuration::both(Estimate::exactly(lasts))),
     )
 }
 
@@ -112,7 +112,7 @@ fn check_keys(fault: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
         "new-addresses" | "none" => (&[], &[]),
         _ => (&[], &["share", "for"]),
     };
-    let mut is_right = true;
+    let mut is_valid = true;
     for key in ["api", "error", "delay", "share", "for"] {
         if required.contains(&key) && !arguments.has(key) {
             let example = KEYS.key(key).map_or("", |key| key.example);
@@ -121,13 +121,13 @@ fn check_keys(fault: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
                     .hint(format!("for example `{example}`"))
                     .absent(),
             );
-            is_right = false;
+            is_valid = false;
         } else if arguments.has(key) && !required.contains(&key) && !optional.contains(&key) {
             scene.report(Problem::error(arguments.key_span(key), format!("`{key}` does not apply to `{fault}`")).hint("remove this key"));
-            is_right = false;
+            is_valid = false;
         }
     }
-    is_right
+    is_valid
 }
 
 pub(crate) fn api(arguments: &Fields<'_>, for_errors: bool, scene: &Scene<'_>) -> Option<i16> {
@@ -158,7 +158,7 @@ pub(crate) fn error(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<ErrorCo
 }
 
 async fn perform(step: Attempt, (group, injection): (Option<String>, Option<Rule>)) -> Confirmed {
-    let proxies = step.hands.members.proxies.iter().filter(|(name, _)| group.as_ref().is_none_or(|group| group == *name));
+    let proxies = step.injector.members.proxies.iter().filter(|(name, _)| group.as_ref().is_none_or(|group| group == *name));
     step.request();
     let former: Vec<_> =
         proxies.map(|(_, proxy)| proxy.inject(injection)).collect::<Result<_, _>>().map_err(|error| Outcome::Failed(error.to_string()))?;
@@ -169,6 +169,6 @@ async fn perform(step: Attempt, (group, injection): (Option<String>, Option<Rule
         (None, Some(0)) => return Err(Outcome::NoOp("the fault applied to no request".to_owned())),
         (None, Some(hits)) => format!("the proxy applied the fault to {hits} requests"),
     };
-    step.acknowledge(step.hands.clock.now()).await;
-    Ok((step.hands.clock.now(), detail))
+    step.acknowledge(step.injector.clock.now()).await;
+    Ok((step.injector.clock.now(), detail))
 }

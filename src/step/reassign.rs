@@ -91,26 +91,26 @@ pub(crate) fn operation(topic: TopicName, to: Reassignment, within: Duration) ->
     operation
         .about(Subject::of_topic(&topic, TopicChange::Partitions))
         .details(format!("({to})"))
-        .takes(Length::background(MOVE, within))
+        .takes(StepDuration::background(MOVE, within))
         .public(Action::Reassign { topic, to, within })
 }
 
 async fn perform(mut step: Attempt, (topic, to, within): (TopicName, Reassignment, Duration)) -> Confirmed {
     step.confirm_within = within;
-    let moving = step.inject(reassign(&step.hands, &topic, &to)).await?;
-    step.confirm(|| look_at_moving(&step.watch, &topic, &moving)).await
+    let moving = step.inject(reassign(&step.injector, &topic, &to)).await?;
+    step.confirm(|| poll_reassignment(&step.poller, &topic, &moving)).await
 }
 
 /// Moves partitions of a topic.
-async fn reassign(hands: &Hands, name: &TopicName, to: &Reassignment) -> Result<Vec<Replicas>, Outcome> {
-    let moving = hands.to_do(|| async {
-        let (topic, brokers) = hands.topic(name).await?;
+async fn reassign(injector: &Injector, name: &TopicName, to: &Reassignment) -> Result<Vec<Replicas>, Outcome> {
+    let moving = injector.poll_until_some(|| async {
+        let (topic, brokers) = injector.topic(name).await?;
         let mut moving = wanted(to, &topic, &brokers).map_err(Outcome::Failed)?;
         moving.retain(|wanted| topic.partitions.iter().any(|view| is_elsewhere(view, wanted)));
         Ok(Some(moving).filter(|moving| !moving.is_empty()))
     });
     let moving = moving.await?.ok_or_else(|| Outcome::NoOp("every selected partition already has the requested replicas".to_owned()))?;
-    hands.admin.reassign(name, &moving).await?;
+    injector.admin.reassign(name, &moving).await?;
     Ok(moving)
 }
 
@@ -143,26 +143,28 @@ fn wanted(to: &Reassignment, topic: &TopicView, brokers: &[BrokerId]) -> Result<
     }
 }
 
-async fn look_at_moving(watch: &Watch, topic: &TopicName, moving: &[Replicas]) -> Look<String> {
-    let seen = match watch.look_at_topic(topic, |view| are_there(topic, moving, view)).await {
-        Look::Seen(seen) => seen,
+async fn poll_reassignment(poller: &Poller, topic: &TopicName, moving: &[Replicas]) -> PollResult<String> {
+    let detail = match poller.poll_topic(topic, |view| check_replicas(topic, moving, view)).await {
+        PollResult::Met(detail) => detail,
         other => return other,
     };
     let partitions: Vec<PartitionIndex> = moving.iter().map(|(partition, _)| *partition).collect();
-    let brokers = watch.running_brokers().await.unwrap_or_default();
+    let brokers = poller.running_brokers().await.unwrap_or_default();
     let mut why = "no broker is running".to_owned();
     // In ZooKeeper mode, only the controller responds without an error.
     for (_, broker) in brokers {
-        match watch.probe.reassigning(broker, topic, &partitions).await {
-            Ok(ongoing) if ongoing.is_empty() => return Look::Seen(seen),
-            Ok(ongoing) => return Look::NotYet(format!("the controller is still reassigning {} partitions of {topic}", ongoing.len())),
+        match poller.probe.reassigning(broker, topic, &partitions).await {
+            Ok(ongoing) if ongoing.is_empty() => return PollResult::Met(detail),
+            Ok(ongoing) => {
+                return PollResult::NotYet(format!("the controller is still reassigning {} partitions of {topic}", ongoing.len()));
+            }
             Err(error) => why = error.to_string(),
         }
     }
-    Look::NotYet(why)
+    PollResult::NotYet(why)
 }
 
-fn are_there(name: &TopicName, moving: &[Replicas], view: &ClusterView) -> Result<(), String> {
+fn check_replicas(name: &TopicName, moving: &[Replicas], view: &ClusterView) -> Result<(), String> {
     let topic = view.topic(name).ok_or_else(|| format!("does not show topic {name}"))?;
     for (partition, replicas) in moving {
         let shown = topic.partition(*partition).map(|shown| &shown.replicas[..]).unwrap_or_default();
@@ -199,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn a_partition_has_moved_when_its_replicas_are_those_and_in_that_order() {
+    fn a_reassignment_is_complete_when_the_replicas_match_in_order() {
         let moving = [(PartitionIndex(0), ids(&[2, 1]))];
         for (replicas, why) in [
             (&[2, 1][..], ""),
@@ -207,7 +209,7 @@ mod tests {
             (&[2, 1, 3], "shows orders/0 on [2, 1, 3] instead of [2, 1]"),
         ] {
             let view = ClusterView { topics: vec![TopicView::orders(vec![partition(0, replicas, Some(1), 0)])], ..ClusterView::default() };
-            assert_eq!(are_there(&"orders".into(), &moving, &view).err().unwrap_or_default(), why);
+            assert_eq!(check_replicas(&"orders".into(), &moving, &view).err().unwrap_or_default(), why);
         }
     }
 }

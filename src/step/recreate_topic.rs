@@ -29,9 +29,9 @@ pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, read, "r
 /// The error returned while the old topic is still being deleted.
 const EXISTS: ErrorCode = ErrorCode::TOPIC_ALREADY_EXISTS;
 /// Timeout for that deletion.
-const GONE_WITHIN: Duration = Duration::from_secs(30);
+const DELETION_TIMEOUT: Duration = Duration::from_secs(30);
 /// The interval between attempts to create the new topic.
-const RETRY_AFTER: Duration = Duration::from_millis(100);
+const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let topic = arguments.text("topic")?;
@@ -55,47 +55,47 @@ pub(crate) fn operation(topic: TopicName, shape: Reshape) -> Operation {
 
 /// Confirmed when all running brokers show the same new topic id.
 async fn perform(step: Attempt, (name, shape): (TopicName, Reshape)) -> Confirmed {
-    let (gone, partitions) = step.inject(step.hands.recreate(&name, &shape)).await?;
-    let look = || async {
+    let (deleted_ids, partitions) = step.inject(step.injector.recreate(&name, &shape)).await?;
+    let check = || async {
         let mut first = None;
-        let seen = step.watch.look_at_topic(&name, |view| is_another(&name, &gone, partitions, &mut first, view)).await;
-        match (seen, first) {
-            (Look::Seen(seen), Some(now)) => Look::Seen(format!("{}, {seen}", ids(&gone, now))),
-            (seen, _) => seen,
+        let result = step.poller.poll_topic(&name, |view| check_recreated(&name, &deleted_ids, partitions, &mut first, view)).await;
+        match (result, first) {
+            (PollResult::Met(result), Some(now)) => PollResult::Met(format!("{}, {result}", ids(&deleted_ids, now))),
+            (result, _) => result,
         }
     };
-    step.confirm(look).await
+    step.confirm(check).await
 }
 
-impl Hands {
+impl Injector {
     /// Deletes and recreates a topic, and returns once the controller has accepted the new one.
     async fn recreate(&self, name: &TopicName, shape: &Reshape) -> Result<(Vec<TopicId>, u32), Outcome> {
         let (before, _) = self.topic(name).await?;
         let config = match &shape.config {
             Some(config) => config.clone(),
-            None => self.own_config(name).await?,
+            None => self.config_overrides(name).await?,
         };
         let new = NewTopic { name: name.clone(), placement: placement(&before, shape), config };
         let deleted = self.admin.delete_topic(name).await?.or(before.id);
-        let gone = self.is_gone(name, deleted);
-        self.make_again(&new).await?;
+        let deleted_ids = self.record_deleted(name, deleted);
+        self.create_with_retries(&new).await?;
         let partitions = match &new.placement {
             Placement::Counted { partitions, .. } => *partitions,
             Placement::Assigned(rows) => u32::try_from(rows.len()).unwrap_or(u32::MAX),
         };
-        Ok((gone, partitions))
+        Ok((deleted_ids, partitions))
     }
 
     /// The topic's config overrides, once all responding brokers agree on them. A broker that lags behind could bring back a removed
     /// override.
-    async fn own_config(&self, name: &TopicName) -> Result<BTreeMap<String, String>, Outcome> {
+    async fn config_overrides(&self, name: &TopicName) -> Result<BTreeMap<String, String>, Outcome> {
         let resource = ConfigResource::Topic(name.clone());
-        let agreed = self.to_do(|| async {
+        let agreed = self.poll_until_some(|| async {
             let brokers = self.running_brokers().await?;
-            let answers = join_all(brokers.iter().map(|(_, listener)| self.admin.configs_of(listener, &resource, None))).await;
-            let mut told: Vec<BTreeMap<String, String>> = answers.into_iter().flatten().map(own).collect();
-            told.dedup();
-            Ok(told.pop().filter(|_| told.is_empty()))
+            let responses = join_all(brokers.iter().map(|(_, listener)| self.admin.configs_of(listener, &resource, None))).await;
+            let mut reported: Vec<BTreeMap<String, String>> = responses.into_iter().flatten().map(overrides).collect();
+            reported.dedup();
+            Ok(reported.pop().filter(|_| reported.is_empty()))
         });
         let why = || {
             format!("the brokers disagree on the configuration of topic {name}, or none responds; wait until they agree, or set `config`")
@@ -103,12 +103,12 @@ impl Hands {
         agreed.await?.ok_or_else(|| Outcome::Failed(why()))
     }
 
-    async fn make_again(&self, new: &NewTopic) -> Result<(), Outcome> {
-        let give_up_at = self.clock.now() + GONE_WITHIN;
+    async fn create_with_retries(&self, new: &NewTopic) -> Result<(), Outcome> {
+        let deadline = self.clock.now() + DELETION_TIMEOUT;
         loop {
             match self.admin.create_topics(std::slice::from_ref(new)).await {
                 Ok(()) => return Ok(()),
-                Err(error) if error.code() == Some(EXISTS) && self.clock.now() < give_up_at => tokio::time::sleep(RETRY_AFTER).await,
+                Err(error) if error.code() == Some(EXISTS) && self.clock.now() < deadline => tokio::time::sleep(RETRY_BACKOFF).await,
                 Err(error) => return Err(Outcome::Failed(format!("the topic was deleted but could not be recreated: {error}"))),
             }
         }
@@ -116,7 +116,7 @@ impl Hands {
 }
 
 /// Keeps only the topic's overrides.
-fn own(configs: BTreeMap<String, ConfigValue>) -> BTreeMap<String, String> {
+fn overrides(configs: BTreeMap<String, ConfigValue>) -> BTreeMap<String, String> {
     configs.into_iter().filter(|(_, config)| config.is_own).filter_map(|(key, config)| Some((key, config.value?))).collect()
 }
 
@@ -135,15 +135,21 @@ fn placement(before: &TopicView, shape: &Reshape) -> Placement {
     }
 }
 
-fn ids(gone: &[TopicId], now: TopicId) -> String {
-    gone.last().map_or_else(|| format!("topic id {}", now.0), |before| format!("topic id {} -> {}", before.0, now.0))
+fn ids(deleted_ids: &[TopicId], now: TopicId) -> String {
+    deleted_ids.last().map_or_else(|| format!("topic id {}", now.0), |before| format!("topic id {} -> {}", before.0, now.0))
 }
 
 /// Checks that a broker shows the topic with a new ID, and with the same ID as the `first` broker queried.
-fn is_another(name: &TopicName, gone: &[TopicId], partitions: u32, first: &mut Option<TopicId>, view: &ClusterView) -> Result<(), String> {
+fn check_recreated(
+    name: &TopicName,
+    deleted_ids: &[TopicId],
+    partitions: u32,
+    first: &mut Option<TopicId>,
+    view: &ClusterView,
+) -> Result<(), String> {
     let topic = view.topic(name).ok_or_else(|| format!("does not show topic {name}"))?;
     let now = topic.id.ok_or_else(|| format!("does not report the ID of topic {name}"))?;
-    if gone.contains(&now) {
+    if deleted_ids.contains(&now) {
         return Err(format!("still shows topic {name} with the old ID {}", now.0));
     }
     if *first.get_or_insert(now) != now {
@@ -169,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_said_is_as_it_was() {
+    fn omitted_settings_keep_their_values() {
         let before = orders(1, &[&[1, 2], &[2, 1]]);
         let rows = |rows: &[&[i32]]| rows.iter().map(|row| row.iter().copied().map(BrokerId).collect()).collect::<Vec<Vec<_>>>();
         let counted = |partitions, replication_factor| Placement::Counted { partitions, replication_factor };
@@ -189,21 +195,21 @@ mod tests {
     }
 
     #[test]
-    fn another_topic_has_another_id_on_every_broker() {
-        let gone = [1, 9].map(|id| TopicId(uuid::Uuid::from_u128(id)));
+    fn a_recreated_topic_has_the_same_new_id_on_every_broker() {
+        let deleted_ids = [1, 9].map(|id| TopicId(uuid::Uuid::from_u128(id)));
         let mut first = None;
-        let mut seen = |topic: TopicView| {
+        let mut is_recreated = |topic: TopicView| {
             let view = ClusterView { topics: vec![topic], ..ClusterView::default() };
-            is_another(&"orders".into(), &gone, 2, &mut first, &view).is_ok()
+            check_recreated(&"orders".into(), &deleted_ids, 2, &mut first, &view).is_ok()
         };
         let two: &[&[i32]] = &[&[1], &[2]];
-        assert!(!seen(orders(1, two)), "an old one");
-        assert!(!seen(orders(9, two)), "the old one");
-        assert!(!seen(orders(0, two)), "nobody knows");
-        assert!(seen(orders(2, two)));
-        assert!(!seen(orders(3, two)), "not the same as the broker before");
-        assert!(!seen(orders(2, &[&[1]])), "a partition is missing");
-        assert!(!seen(orders(2, &[&[1], &[]])), "a partition has no leader");
-        assert!(seen(orders(2, &[&[1], &[2], &[3]])));
+        assert!(!is_recreated(orders(1, two)), "an old one");
+        assert!(!is_recreated(orders(9, two)), "the old one");
+        assert!(!is_recreated(orders(0, two)), "nobody knows");
+        assert!(is_recreated(orders(2, two)));
+        assert!(!is_recreated(orders(3, two)), "not the same as the broker before");
+        assert!(!is_recreated(orders(2, &[&[1]])), "a partition is missing");
+        assert!(!is_recreated(orders(2, &[&[1], &[]])), "a partition has no leader");
+        assert!(is_recreated(orders(2, &[&[1], &[2], &[3]])));
     }
 }

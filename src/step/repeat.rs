@@ -61,8 +61,8 @@ pub(crate) fn operation(times: u32, steps: Vec<Timed>) -> Operation {
         .details(format!("{times} times"));
     // Times are relative to the start of each iteration, so all iterations are equally long.
     let length = Arc::new(move |brokers| {
-        let Length { acknowledged, observed } = lay_out(&steps, Estimate::default(), brokers).length;
-        Length { acknowledged: acknowledged.times(times), observed: acknowledged.times(times.saturating_sub(1)) + observed }
+        let StepDuration { acknowledged, observed } = lay_out(&steps, Estimate::default(), brokers).length;
+        StepDuration { acknowledged: acknowledged.times(times), observed: acknowledged.times(times.saturating_sub(1)) + observed }
     });
     Operation { length, ..operation }
 }

@@ -3,7 +3,7 @@
 use super::node::{self, BROKER};
 use super::prelude::*;
 use super::process::{GRACE, start_as, take_down};
-use super::restart::{DOWN, HOW, down_by, restarting};
+use super::restart::{DOWN, HOW, restarting, shutdown_method};
 use crate::cluster::Replacement;
 
 const DISK: Kind = Kind::Choice { words: &["empty", "same"] };
@@ -13,7 +13,7 @@ static KEYS: Table = arguments(
     "replace",
     "Replaces a broker by one with the same ID, and an empty disk or a new address. This is not undone.",
     &[
-        Key { need: Required, about: "Target broker. A role is resolved when the step runs.", ..BROKER },
+        Key { presence: Required, about: "Target broker. A role is resolved when the step runs.", ..BROKER },
         key("disk", DISK, Default("empty"), "disk = \"same\"", "Whether the replacement starts without data."),
         key("address", ADDRESS, Default("same"), "address = \"new\"", "Whether the replacement advertises new listeners."),
         key("how", HOW, Default("kill"), "how = \"stop\"", "Shutdown method."),
@@ -26,15 +26,15 @@ static KEYS: Table = arguments(
 pub(super) static KIND: Definition = define(&KEYS, Effect::Group, read, "replace = { broker = 2, address = \"new\" }");
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let (how, down) = (down_by("how", arguments, scene), arguments.duration("down"));
+    let (how, down) = (shutdown_method("how", arguments, scene), arguments.duration("down"));
     let (disk, address) = (arguments.choice("disk"), arguments.choice("address"));
     // The grammar has reported this key: only brokers can be replaced.
     if arguments.has("node") {
         return None;
     }
-    let target = node::read(arguments, Change::Restart, scene)?;
+    let target = node::read(arguments, NodeChange::Restart, scene)?;
     let replacement = Replacement { release: None, has_empty_disk: disk? == "empty", has_new_address: address? == "new" };
-    if let Some(problem) = obstacle(&replacement, arguments, scene) {
+    if let Some(problem) = unsupported(&replacement, arguments, scene) {
         scene.report(problem);
         return None;
     }
@@ -49,7 +49,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     Some(operation(&target, replacement, how?, down?))
 }
 
-fn obstacle(replacement: &Replacement, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Problem> {
+fn unsupported(replacement: &Replacement, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Problem> {
     let (message, hint) = if !replacement.has_new_address {
         (!replacement.has_empty_disk)
             .then_some(("the replacement has the same disk and address", "use `restart`, or `address = \"new\"`"))?
@@ -80,17 +80,17 @@ fn operation(target: &Target, replacement: Replacement, how: Down, down: Duratio
 async fn perform(step: Attempt, (node, replacement): (BrokerId, Replacement)) -> Confirmed {
     let advertised = || step.cluster().relay().and_then(|relay| relay.listener(node));
     let old = advertised().filter(|_| replacement.has_new_address);
-    let has_moved = async |seen| {
-        let Some((old, new)) = old.as_ref().zip(advertised()) else { return Look::Seen(seen) };
-        if step.watch.probe.api_versions(old).await.is_ok() {
-            return Look::NotYet(format!("the old address {old} still responds"));
+    let has_moved = async |detail| {
+        let Some((old, new)) = old.as_ref().zip(advertised()) else { return PollResult::Met(detail) };
+        if step.poller.probe.api_versions(old).await.is_ok() {
+            return PollResult::NotYet(format!("the old address {old} still responds"));
         }
         let lists = |_: &[BrokerId], view: &ClusterView| {
             let is_listed = view.brokers.iter().any(|broker| broker.id == node && broker.listener == new);
             if is_listed { Ok(()) } else { Err(format!("does not list broker {node} at {new}")) }
         };
-        match step.watch.look_at_views(Some(&[]), lists).await {
-            Look::Seen(seen) => Look::Seen(format!("moved from {old} to {new}, {seen}")),
+        match step.poller.poll_metadata(Some(&[]), lists).await {
+            PollResult::Met(detail) => PollResult::Met(format!("moved from {old} to {new}, {detail}")),
             other => other,
         }
     };

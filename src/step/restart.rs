@@ -6,7 +6,7 @@ use super::member::{self, MEMBER, NODE_OR_MEMBER};
 use super::node::{self, BROKER, NODE};
 use super::prelude::*;
 use super::process::{GRACE, start, take_down};
-use crate::fault::operation::Shared;
+use crate::fault::operation::ThreadSafe;
 
 pub(super) const DOWN: Key = key("down", Kind::Duration, Default("4s"), "down = \"4s\"", "How long it stays down.");
 /// The shutdown method.
@@ -32,7 +32,7 @@ static KEYS: Table = arguments(
 pub(super) static KIND: Definition = define(&KEYS, Effect::Group, read, "restart = { broker = 2, down = \"4s\" }");
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let how = down_by("how", arguments, scene);
+    let how = shutdown_method("how", arguments, scene);
     let loses_power = arguments.choice("how") == Some(POWER_LOSS);
     if loses_power && !arguments.has("broker") {
         scene.report(Problem::error(arguments.span_of("how"), "only a broker can lose power").hint("use `how = \"kill\"`"));
@@ -42,7 +42,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         return member::read_restart(arguments, how?, arguments.duration("down")?, scene);
     }
     let down = downtime(arguments, scene);
-    let target = node::read(arguments, Change::Restart, scene)?;
+    let target = node::read(arguments, NodeChange::Restart, scene)?;
     if target == Target::All {
         warn_if_all_restart(arguments.span_of("broker"), scene);
     }
@@ -60,7 +60,7 @@ pub(super) fn downtime(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Dura
 }
 
 /// Reads the shutdown method: `kill`, or `stop` with its grace period.
-pub(super) fn down_by(key: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Down> {
+pub(super) fn shutdown_method(key: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<Down> {
     let (how, grace) = (arguments.choice(key), arguments.duration("grace"));
     if let Some(how) = how.filter(|how| *how != "stop" && arguments.has("grace")) {
         let problem = Problem::error(arguments.key_span("grace"), format!("`grace` applies to \"stop\", not to \"{how}\""));
@@ -73,11 +73,11 @@ pub(super) fn down_by(key: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> O
 }
 
 /// Warns that restarting all combined nodes at once loses the quorum temporarily.
-fn warn_if_all_restart(place: Range<usize>, scene: &Scene<'_>) {
+fn warn_if_all_restart(span: Range<usize>, scene: &Scene<'_>) {
     let combined = scene.layout.filter(|layout| layout.brokers() == layout.controllers() && layout.nodes().len() > 1);
     if combined.is_some() {
         let message = "restarting all nodes at once makes the metadata quorum unavailable";
-        scene.report(Problem::warning(place, message).hint("use `rolling` to restart one node at a time"));
+        scene.report(Problem::warning(span, message).hint("use `rolling` to restart one node at a time"));
     }
 }
 
@@ -89,7 +89,7 @@ pub(crate) fn operation(target: &Target, how: Down, down: Duration) -> Operation
     }))
 }
 
-fn by_fault(target: &Target, fault: impl Fn(&Target) -> Operation + Shared, how: impl Display, down: Duration) -> Operation {
+fn by_fault(target: &Target, fault: impl Fn(&Target) -> Operation + ThreadSafe, how: impl Display, down: Duration) -> Operation {
     let (role, sample) = (target.clone(), fault(&Target::All));
     let then = Arc::new(move |nodes: Vec<BrokerId>| {
         let target = node::pinned(&role, &nodes);
@@ -110,5 +110,5 @@ fn with_parts(operation: Operation, fault: &Operation, down: Duration) -> Operat
     let acknowledged = (fault.length)(1).acknowledged + Estimate::exactly(down);
     Operation { parts: vec![fault.kind, super::process::START.kind()], needs: fault.needs, ..operation }
         .details(format!("({}, down {})", fault.action(), text::duration(down)))
-        .takes(Length { acknowledged, observed: acknowledged + Length::start().observed })
+        .takes(StepDuration { acknowledged, observed: acknowledged + StepDuration::start().observed })
 }

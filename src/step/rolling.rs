@@ -3,7 +3,7 @@
 use super::node::{listed_brokers, warn_of_lost_quorum};
 use super::prelude::*;
 use super::process::{GRACE, start, take_down};
-use super::restart::{DOWN, HOW, down_by, downtime, restarting};
+use super::restart::{DOWN, HOW, downtime, restarting, shutdown_method};
 use super::wait::{self, CONDITION, WITHIN};
 
 static KEYS: Table = arguments(
@@ -29,7 +29,7 @@ const ISR_AFTER_KILL: Duration = Duration::from_secs(10);
 pub(super) const ISR_AFTER_STOP: Duration = Duration::from_secs(4);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let how = down_by("restart", arguments, scene);
+    let how = shutdown_method("restart", arguments, scene);
     let (down, within) =
         (if arguments.has("group") { arguments.duration("down") } else { downtime(arguments, scene) }, arguments.duration("within"));
     let then = wait::condition("then", arguments, scene);
@@ -48,18 +48,18 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 }
 
 /// Applies a rolling restart to the scene. Each broker must be running before its turn.
-pub(super) fn roll(brokers: &[BrokerId], place: Range<usize>, scene: &mut Scene<'_>) {
-    let line = scene.line(&place);
+pub(super) fn roll(brokers: &[BrokerId], span: Range<usize>, scene: &mut Scene<'_>) {
+    let line = scene.line(&span);
     let mut risky = None;
     for broker in brokers {
         risky = risky.or_else(|| scene.nodes.lost_quorum(&[*broker]).map(|_| *broker));
-        if let Some(refusal) = scene.nodes.apply(Change::Restart, &Target::Node(*broker), line) {
-            scene.report(Problem::error(place, refusal.message).hint(refusal.hint));
+        if let Some(no_effect) = scene.nodes.apply(NodeChange::Restart, &Target::Node(*broker), line) {
+            scene.report(Problem::error(span, no_effect.message).hint(no_effect.hint));
             return;
         }
     }
     if let Some(risky) = risky {
-        warn_of_lost_quorum(&[risky], place, scene);
+        warn_of_lost_quorum(&[risky], span, scene);
     }
 }
 
@@ -84,18 +84,18 @@ pub(crate) fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then:
         (if listed.is_empty() { &all } else { &listed }).iter().zip(1..).flat_map(round).collect()
     });
     let target = if brokers.is_empty() { "all".to_owned() } else { text::nodes(&brokers) };
-    let whom = if brokers.is_empty() { "all brokers".to_owned() } else { format!("brokers {target}") };
+    let subject = if brokers.is_empty() { "all brokers".to_owned() } else { format!("brokers {target}") };
     let after = then.as_ref().map_or_else(String::new, |until| format!(", then {}", wait::describe(until, within)));
-    let summary = format!("{whom}: {how}, {} down{after}", show_duration(down));
+    let summary = format!("{subject}: {how}, {} down{after}", show_duration(down));
     let operation = restarting(Operation::new(KIND.kind(), summary, Work::Parts(parts)), how, down);
 
-    let (listed, outage, startup) = (brokers.len(), (operation.length)(1).acknowledged, Length::start().observed);
+    let (listed, outage, startup) = (brokers.len(), (operation.length)(1).acknowledged, StepDuration::start().observed);
     let isr = if how == Down::Kill { ISR_AFTER_KILL } else { ISR_AFTER_STOP };
     let waited = then.as_ref().map_or_else(Estimate::default, |until| wait::estimate(until, startup.expected + isr, longest_wait));
     let length = Arc::new(move |all| {
         let count = u32::try_from(if listed == 0 { all } else { listed }).unwrap_or(u32::MAX);
         let acknowledged = (outage + waited).times(count);
-        Length { acknowledged, observed: acknowledged.max(outage.times(count) + startup) }
+        StepDuration { acknowledged, observed: acknowledged.max(outage.times(count) + startup) }
     });
     let public = then.map_or(Some(None), |until| until.released().map(Some));
     Operation { length, ..operation }.on(target).public(public.map(|then| Action::Rolling { brokers, how, down, then, within }))

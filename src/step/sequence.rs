@@ -8,7 +8,7 @@ use crate::fault::operation::{Operation, Timed};
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::{At, Fields};
 use crate::grammar::words;
-use crate::model::{Estimate, Length, Usage};
+use crate::model::{Estimate, StepDuration, Usage};
 use crate::step::KINDS;
 
 /// Reads the steps of the plan, or of a `repeat`.
@@ -60,14 +60,14 @@ fn usage(text: &At<&str>, scene: &Scene<'_>) -> Option<Usage> {
 }
 
 /// The estimated start time of each step, and their total length.
-pub(crate) struct Course {
+pub(crate) struct StepTimes {
     pub(crate) fired: Vec<Estimate>,
-    pub(crate) length: Length,
+    pub(crate) length: StepDuration,
 }
 
 /// Schedules steps from `origin`. A step never starts before the previous one is acknowledged.
-pub(crate) fn lay_out(steps: &[Timed], origin: Estimate, brokers: usize) -> Course {
-    let mut length = Length::both(origin);
+pub(crate) fn lay_out(steps: &[Timed], origin: Estimate, brokers: usize) -> StepTimes {
+    let mut length = StepDuration::both(origin);
     let mut fired = Vec::with_capacity(steps.len());
     for step in steps {
         let at = length.acknowledged.max(origin + Estimate::exactly(step.at));
@@ -76,5 +76,5 @@ pub(crate) fn lay_out(steps: &[Timed], origin: Estimate, brokers: usize) -> Cour
         length.acknowledged = at + step_length.acknowledged;
         length.observed = length.observed.max(at + step_length.observed);
     }
-    Course { fired, length }
+    StepTimes { fired, length }
 }

@@ -88,7 +88,7 @@ fn operation(
     (then, within): (&Condition, Duration),
 ) -> Operation {
     let (mut parts, mut total) = (Vec::new(), Estimate::default());
-    let (stop, startup) = (take_down(&Target::All, how), Length::start().observed);
+    let (stop, startup) = (take_down(&Target::All, how), StepDuration::start().observed);
     for (&(node, is_broker), round) in nodes.iter().zip(1..) {
         // ISRs say nothing about a dedicated controller.
         let until = if is_broker { then } else { &Condition::CaughtUp };
@@ -102,7 +102,7 @@ fn operation(
     let target = text::nodes(&nodes.iter().map(|(node, _)| *node).collect::<Vec<_>>());
     let summary = format!("nodes {target} to {release}: {how}, {} down, then {}", show_duration(down), wait::describe(then, within));
     let operation = Operation::new(KIND.kind(), summary, Work::Parts(Arc::new(move |_| parts.clone())));
-    restarting(operation.details(format!("to {release}")), how, down).on(target).needs(Capability::Upgrade).takes(Length::both(total))
+    restarting(operation.details(format!("to {release}")), how, down).on(target).needs(Capability::Upgrade).takes(StepDuration::both(total))
 }
 
 fn start(node: BrokerId, release: Release) -> Operation {
@@ -113,10 +113,10 @@ fn start(node: BrokerId, release: Release) -> Operation {
 
 async fn perform(step: Attempt, (node, release): (BrokerId, Release)) -> Confirmed {
     let replacement = Replacement { release: Some(release.clone()), ..Replacement::default() };
-    let runs_release = async |_| match step.watch.features_of(node).await.map(|features| features.check_release(&release.kafka)) {
-        Ok(Ok(seen)) => Look::Seen(format!("node {node} {seen}")),
-        Ok(Err(why)) => Look::Never(format!("node {node} {why}")),
-        Err(why) => Look::NotYet(why),
+    let runs_release = async |_| match step.poller.features_of(node).await.map(|features| features.check_release(&release.kafka)) {
+        Ok(Ok(detail)) => PollResult::Met(format!("node {node} {detail}")),
+        Ok(Err(why)) => PollResult::Never(format!("node {node} {why}")),
+        Err(why) => PollResult::NotYet(why),
     };
     start_as(&step, node, Some(&replacement), runs_release).await
 }

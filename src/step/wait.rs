@@ -41,7 +41,7 @@ const EXPECTED: Duration = Duration::from_secs(5);
 
 /// The poll interval. It is longer than for confirming a step, because a wait may last a minute and each poll fetches all metadata from
 /// every broker.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let mut within = arguments.duration("within");
@@ -110,7 +110,7 @@ pub(crate) fn operation(until: &Condition, within: Duration) -> Operation {
     let call = Call::new(perform, (until.clone(), within)).public(until.released().map(|until| Primitive::Wait { until, within }));
     Operation::new(KIND.kind(), format!("{word}{}", describe(until, within)), Work::Call(call))
         .details(details)
-        .takes(Length::both(estimate(until, EXPECTED, within)))
+        .takes(StepDuration::both(estimate(until, EXPECTED, within)))
         .public(until.released().map(|until| Action::Wait { until, within }))
 }
 
@@ -125,64 +125,64 @@ pub(super) fn estimate(until: &Condition, expected: Duration, within: Duration) 
 /// A wait is acknowledged and confirmed at the same moment: when its condition holds.
 async fn perform(step: Attempt, (until, within): (Condition, Duration)) -> Confirmed {
     step.request();
-    let held = holds(&step, &until, within).await;
+    let held = wait_for(&step, &until, within).await;
     let (at, detail) = held.map_err(|why| Outcome::Failed(format!("the condition was not met within {within:?}: {why}")))?;
     step.acknowledge(at).await;
     Ok((at, detail))
 }
 
 /// Waits until a condition holds, and returns the time and the evidence. On timeout, the error describes the unmet part.
-async fn holds(Attempt { watch, hands, .. }: &Attempt, condition: &Condition, within: Duration) -> Result<(Moment, String), String> {
-    let since = hands.clock.now();
+async fn wait_for(Attempt { poller, injector, .. }: &Attempt, condition: &Condition, within: Duration) -> Result<(Moment, String), String> {
+    let since = injector.clock.now();
     match condition {
-        Condition::IsrFull => watch.until(LOOK_EVERY, within, || watch.look_at_views(None, isr_full)).await,
+        Condition::IsrFull => poller.until(POLL_INTERVAL, within, || poller.poll_metadata(None, isr_full)).await,
         Condition::LeaderOf { partition, is } => {
             let topics = [partition.topic.clone()];
-            watch.until(LOOK_EVERY, within, || watch.look_at_views(Some(&topics), |_, view| leads(partition, *is, view))).await
+            poller.until(POLL_INTERVAL, within, || poller.poll_metadata(Some(&topics), |_, view| leads(partition, *is, view))).await
         }
-        Condition::CaughtUp => watch.caught_up(within).await,
+        Condition::CaughtUp => poller.caught_up(within).await,
         Condition::Elapsed(span) => {
-            tokio::time::sleep_until(hands.clock.instant_of(since + *span)).await;
-            Ok((hands.clock.now(), String::new()))
+            tokio::time::sleep_until(injector.clock.instant_of(since + *span)).await;
+            Ok((injector.clock.now(), String::new()))
         }
         Condition::ClientsRecovered | Condition::AppsRecovered(_) | Condition::GroupsStable => {
             let check = || {
-                hands.members.stable_since(since)?;
+                injector.members.stable_since(since)?;
                 match condition {
                     Condition::GroupsStable => Ok("all groups are stable".to_owned()),
-                    Condition::AppsRecovered(apps) => hands.ledger.service.unstalled_since(since, apps),
-                    _ => hands.ledger.service.served_since(since),
+                    Condition::AppsRecovered(apps) => injector.ledger.service.unstalled_since(since, apps),
+                    _ => injector.ledger.service.served_since(since),
                 }
             };
-            watch.until(LOOK_EVERY, within, || async { check().map_or_else(Look::NotYet, Look::Seen) }).await
+            poller.until(POLL_INTERVAL, within, || async { check().map_or_else(PollResult::NotYet, PollResult::Met) }).await
         }
     }
 }
 
-impl Watch {
+impl Poller {
     /// Waits until every running node has fetched the metadata log up to the high watermark of the first poll. The goal is fixed because
     /// the log grows continuously, and the nodes would never all reach a moving one.
     async fn caught_up(&self, within: Duration) -> Result<(Moment, String), String> {
-        let give_up_at = self.clock.now() + within;
-        let (asked_at, goal) = self
-            .until(LOOK_EVERY, within, || async {
-                match self.look_at_quorum().await {
-                    Ok((_, quorum)) => Look::Seen(quorum.high_watermark),
-                    Err(why) => Look::NotYet(why),
+        let deadline = self.clock.now() + within;
+        let (polled_at, goal) = self
+            .until(POLL_INTERVAL, within, || async {
+                match self.poll_quorum().await {
+                    Ok((_, quorum)) => PollResult::Met(quorum.high_watermark),
+                    Err(why) => PollResult::NotYet(why),
                 }
             })
             .await?;
-        self.until(LOOK_EVERY, give_up_at.since(asked_at), || async {
-            match self.look_at_quorum().await.and_then(|(running, quorum)| have_read(goal, &running, &quorum)) {
-                Ok(()) => Look::Seen(format!("all running nodes have fetched the metadata log up to offset {goal}")),
-                Err(why) => Look::NotYet(why),
+        self.until(POLL_INTERVAL, deadline.since(polled_at), || async {
+            match self.poll_quorum().await.and_then(|(running, quorum)| check_fetched(goal, &running, &quorum)) {
+                Ok(()) => PollResult::Met(format!("all running nodes have fetched the metadata log up to offset {goal}")),
+                Err(why) => PollResult::NotYet(why),
             }
         })
         .await
     }
 
     /// Ids of all running nodes, and the quorum.
-    async fn look_at_quorum(&self) -> Result<(Vec<BrokerId>, QuorumView), String> {
+    async fn poll_quorum(&self) -> Result<(Vec<BrokerId>, QuorumView), String> {
         let running = self.running().await.map_err(|error| error.to_string())?;
         let brokers: Vec<_> = running.iter().filter_map(|node| Some((node.id, node.client_listener.as_ref()?))).collect();
         let quorum = self.any_quorum(&brokers).await.ok_or("no running broker can reach the active controller")?;
@@ -225,7 +225,7 @@ fn leads(partition: &TopicPartition, is: Option<BrokerId>, view: &ClusterView) -
     }
 }
 
-fn have_read(goal: i64, running: &[BrokerId], quorum: &QuorumView) -> Result<(), String> {
+fn check_fetched(goal: i64, running: &[BrokerId], quorum: &QuorumView) -> Result<(), String> {
     for id in running {
         let replica = quorum.replicas().find(|replica| replica.id == *id);
         match replica.and_then(|replica| replica.log_end_offset) {
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn leader_of_takes_anyone_or_the_one_named() {
+    fn leader_of_accepts_any_leader_or_the_named_one() {
         let orders = |partition| TopicPartition { topic: "orders".into(), partition: PartitionIndex(partition) };
         let rows = [
             (orders(0), None, view(&[], &[2], false), ""),
@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn caught_up_asks_only_for_nodes_that_run() {
+    fn caught_up_checks_only_running_nodes() {
         let replica = |id, offset| ReplicaView { id: BrokerId(id), log_end_offset: offset, last_fetch_ms: None, last_caught_up_ms: None };
         let quorum = QuorumView {
             leader: BrokerId(1),
@@ -295,9 +295,9 @@ mod tests {
             voters: vec![replica(1, Some(60)), replica(2, Some(10))],
             observers: vec![replica(4, Some(50)), replica(5, None)],
         };
-        assert_eq!(have_read(50, &ids(&[1, 4]), &quorum), Ok(()));
-        assert_eq!(have_read(50, &ids(&[1, 2]), &quorum), Err("node 2 has fetched the metadata log up to offset 10 of 50".to_owned()));
-        assert_eq!(have_read(50, &ids(&[5]), &quorum), Err("the active controller reports no offset for node 5".to_owned()));
-        assert_eq!(have_read(50, &ids(&[6]), &quorum), Err("the active controller reports no offset for node 6".to_owned()));
+        assert_eq!(check_fetched(50, &ids(&[1, 4]), &quorum), Ok(()));
+        assert_eq!(check_fetched(50, &ids(&[1, 2]), &quorum), Err("node 2 has fetched the metadata log up to offset 10 of 50".to_owned()));
+        assert_eq!(check_fetched(50, &ids(&[5]), &quorum), Err("the active controller reports no offset for node 5".to_owned()));
+        assert_eq!(check_fetched(50, &ids(&[6]), &quorum), Err("the active controller reports no offset for node 6".to_owned()));
     }
 }

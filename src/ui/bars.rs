@@ -6,7 +6,7 @@ use std::time::Duration;
 use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use super::colour::{Painter, Tone};
-use super::{Draw, figures};
+use super::{Draw, metrics};
 use crate::analyze::live::LiveGroup;
 use crate::clock::{Clock, Moment};
 
@@ -43,8 +43,8 @@ impl Bars {
 
     fn draw_phase(&self) {
         let Some(phase) = &self.phase else { return };
-        let passed = self.clock.now().since(phase.began);
-        self.top.set_message(phase_text(phase.name, passed, phase.length, self.painter));
+        let elapsed = self.clock.now().since(phase.began);
+        self.top.set_message(phase_text(phase.name, elapsed, phase.length, self.painter));
     }
 }
 
@@ -54,14 +54,14 @@ fn message_line() -> ProgressBar {
 }
 
 /// The phase's line: a bar with the time left, or the elapsed time if the phase has no planned length.
-fn phase_text(name: &str, passed: Duration, length: Option<Duration>, painter: Painter) -> String {
-    let Some(length) = length else { return format!("{name:<9} {} s", passed.as_secs()) };
+fn phase_text(name: &str, elapsed: Duration, length: Option<Duration>, painter: Painter) -> String {
+    let Some(length) = length else { return format!("{name:<9} {} s", elapsed.as_secs()) };
     let filled = if length.is_zero() {
         BAR_WIDTH
     } else {
-        (passed.as_millis() as u64 * BAR_WIDTH / (length.as_millis() as u64).max(1)).min(BAR_WIDTH)
+        (elapsed.as_millis() as u64 * BAR_WIDTH / (length.as_millis() as u64).max(1)).min(BAR_WIDTH)
     };
-    let left = length.saturating_sub(passed).as_millis().div_ceil(1_000);
+    let left = length.saturating_sub(elapsed).as_millis().div_ceil(1_000);
     let done = painter.paint(Tone::Good, &"=".repeat(filled as usize));
     let open = painter.paint(Tone::Faint, &"-".repeat((BAR_WIDTH - filled) as usize));
     format!("{name:<9} [{done}{open}] {left} s left")
@@ -87,7 +87,7 @@ impl Draw for Bars {
         self.draw_phase();
         for group in groups {
             let line = self.groups.entry(group.name.clone()).or_insert_with(|| self.multi.add(message_line()));
-            line.set_message(format!("{:<9} {}", group.name, figures::text(group, self.painter)));
+            line.set_message(format!("{:<9} {}", group.name, metrics::text(group, self.painter)));
         }
     }
 
@@ -112,8 +112,8 @@ mod tests {
             (10_000, "steady    [==============================] 0 s left"),
             (12_000, "steady    [==============================] 0 s left"),
         ];
-        for (passed_ms, text) in rows {
-            assert_eq!(phase_text("steady", Duration::from_millis(passed_ms), length, painter), text);
+        for (elapsed_ms, text) in rows {
+            assert_eq!(phase_text("steady", Duration::from_millis(elapsed_ms), length, painter), text);
         }
         assert_eq!(phase_text("steps", Duration::from_millis(3_900), None, painter), "steps     3 s");
     }

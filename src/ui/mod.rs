@@ -5,7 +5,7 @@
 
 mod bars;
 pub mod colour;
-mod figures;
+mod metrics;
 mod plain;
 
 use std::collections::BTreeSet;
@@ -31,8 +31,8 @@ pub enum Style {
 impl Style {
     /// Chooses the style for an output. `can_redraw` is true for a terminal that supports redrawing.
     #[must_use]
-    pub fn suiting(is_quiet: bool, is_drawn: bool) -> Self {
-        match (is_quiet, is_drawn) {
+    pub fn suiting(is_quiet: bool, can_redraw: bool) -> Self {
+        match (is_quiet, can_redraw) {
             (true, _) => Self::Quiet,
             (false, true) => Self::Bars,
             (false, false) => Self::Lines,
@@ -55,7 +55,7 @@ trait Draw: Debug + Send {
 }
 
 /// Maximum number of warnings remembered for deduplication.
-const TOLD_MAX: usize = 1_000;
+const SHOWN_WARNINGS_MAX: usize = 1_000;
 
 /// A handle on the screen; cheap to clone.
 #[derive(Clone, Debug)]
@@ -65,7 +65,7 @@ pub struct Screen {
     /// Whether this handle belongs to one part of a larger job, such as one run of a comparison.
     is_part: bool,
     /// Warnings that parts have already shown.
-    told: Arc<Mutex<BTreeSet<String>>>,
+    shown_warnings: Arc<Mutex<BTreeSet<String>>>,
 }
 
 impl Screen {
@@ -76,9 +76,9 @@ impl Screen {
         let draw: Box<dyn Draw> = match style {
             Style::Bars => Box::new(bars::Bars::new(painter, clock)),
             Style::Lines => Box::new(plain::Plain::new(painter, clock, std::io::stderr())),
-            Style::Quiet => Box::new(Nothing),
+            Style::Quiet => Box::new(NullDraw),
         };
-        Self { drawn: Arc::new(Mutex::new(draw)), style, is_part: false, told: Arc::default() }
+        Self { drawn: Arc::new(Mutex::new(draw)), style, is_part: false, shown_warnings: Arc::default() }
     }
 
     /// A handle on the same screen for one part of a larger job. It shows bars and live metrics (if the style has bars), failures and
@@ -104,7 +104,7 @@ impl Screen {
 
     /// Prints a permanent line.
     pub fn note(&self, tone: Tone, text: &str) {
-        if !self.is_part || self.is_news(tone, text) {
+        if !self.is_part || self.should_show(tone, text) {
             self.draw().note(tone, text);
         }
     }
@@ -131,13 +131,17 @@ impl Screen {
         !self.is_part || self.style == Style::Bars
     }
 
-    fn is_news(&self, tone: Tone, text: &str) -> bool {
+    fn should_show(&self, tone: Tone, text: &str) -> bool {
         match tone {
             Tone::Bad => true,
             Tone::Warning => {
-                let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut shown_warnings = self.shown_warnings.lock().unwrap_or_else(PoisonError::into_inner);
                 // Beyond the limit, a warning may be repeated.
-                if told.len() >= TOLD_MAX { !told.contains(text) } else { told.insert(text.to_owned()) }
+                if shown_warnings.len() >= SHOWN_WARNINGS_MAX {
+                    !shown_warnings.contains(text)
+                } else {
+                    shown_warnings.insert(text.to_owned())
+                }
             }
             Tone::Plain | Tone::Good | Tone::Step | Tone::Faint => false,
         }
@@ -145,9 +149,9 @@ impl Screen {
 }
 
 #[derive(Debug)]
-struct Nothing;
+struct NullDraw;
 
-impl Draw for Nothing {
+impl Draw for NullDraw {
     fn stage(&mut self, _: &str) {}
     fn phase(&mut self, _: &'static str, _: Option<Duration>) {}
     fn note(&mut self, _: Tone, _: &str) {}
@@ -161,9 +165,9 @@ mod tests {
 
     /// Records the drawing calls.
     #[derive(Clone, Debug, Default)]
-    struct Kept(Arc<Mutex<Vec<String>>>);
+    struct Recorder(Arc<Mutex<Vec<String>>>);
 
-    impl Draw for Kept {
+    impl Draw for Recorder {
         fn stage(&mut self, text: &str) {
             self.0.lock().unwrap().push(format!("stage {text}"));
         }
@@ -181,36 +185,44 @@ mod tests {
 
     /// The output of two parts and their parent screen in this style.
     fn drawn(style: Style) -> Vec<String> {
-        let kept = Kept::default();
-        let whole = Screen { drawn: Arc::new(Mutex::new(Box::new(kept.clone()))), style, is_part: false, told: Arc::default() };
-        for part in [whole.of_a_part(), whole.of_a_part()] {
+        let recorder = Recorder::default();
+        let parent =
+            Screen { drawn: Arc::new(Mutex::new(Box::new(recorder.clone()))), style, is_part: false, shown_warnings: Arc::default() };
+        for part in [parent.of_a_part(), parent.of_a_part()] {
             part.stage("creating topics");
             part.phase("steady", None);
             part.groups(&[]);
             part.note(Tone::Step, "step 1 requested");
             part.note(Tone::Warning, "a setting without effect");
             part.note(Tone::Bad, "failed");
-            whole.note(Tone::Plain, "a run is over");
+            parent.note(Tone::Plain, "a run is over");
         }
-        kept.0.lock().unwrap().clone()
+        recorder.0.lock().unwrap().clone()
     }
 
     #[test]
-    fn beyond_so_many_a_warning_may_be_said_again() {
-        let kept = Kept::default();
-        let whole =
-            Screen { drawn: Arc::new(Mutex::new(Box::new(kept.clone()))), style: Style::Lines, is_part: false, told: Arc::default() };
-        let part = whole.of_a_part();
+    fn a_warning_may_repeat_beyond_the_limit() {
+        let recorder = Recorder::default();
+        let parent = Screen {
+            drawn: Arc::new(Mutex::new(Box::new(recorder.clone()))),
+            style: Style::Lines,
+            is_part: false,
+            shown_warnings: Arc::default(),
+        };
+        let part = parent.of_a_part();
         for _ in 0..2 {
-            (0..=TOLD_MAX).for_each(|number| part.note(Tone::Warning, &format!("warning {number}")));
+            (0..=SHOWN_WARNINGS_MAX).for_each(|number| part.note(Tone::Warning, &format!("warning {number}")));
         }
-        let drawn = kept.0.lock().unwrap().clone();
-        assert_eq!(drawn.len(), TOLD_MAX + 2);
-        assert_eq!(drawn[TOLD_MAX..], [format!("note warning {TOLD_MAX}"), format!("note warning {TOLD_MAX}")]);
+        let drawn = recorder.0.lock().unwrap().clone();
+        assert_eq!(drawn.len(), SHOWN_WARNINGS_MAX + 2);
+        assert_eq!(
+            drawn[SHOWN_WARNINGS_MAX..],
+            [format!("note warning {SHOWN_WARNINGS_MAX}"), format!("note warning {SHOWN_WARNINGS_MAX}")]
+        );
     }
 
     #[test]
-    fn parts_leave_only_what_is_wrong_and_say_a_warning_once() {
+    fn parts_print_only_failures_and_each_warning_once() {
         let first = ["note a setting without effect", "note failed", "note a run is over"];
         let second = ["note failed", "note a run is over"];
         assert_eq!(drawn(Style::Lines), [&first[..], &second[..]].concat());

@@ -5,12 +5,12 @@ use std::io::Write;
 use std::time::Duration;
 
 use super::colour::{Painter, Tone};
-use super::{Draw, figures};
+use super::{Draw, metrics};
 use crate::analyze::live::LiveGroup;
 use crate::clock::{Clock, Moment};
 
 /// Minimum interval between metrics lines.
-const FIGURES_EVERY: Duration = Duration::from_secs(5);
+const METRICS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Writes lines to `out`. Write errors are ignored, because progress is not part of the run's result.
 #[derive(Debug)]
@@ -18,13 +18,13 @@ pub(super) struct Plain<W> {
     painter: Painter,
     clock: Clock,
     out: W,
-    figures_due: Moment,
+    metrics_due: Moment,
 }
 
 impl<W: Write + Debug + Send> Plain<W> {
     pub(super) fn new(painter: Painter, clock: Clock, out: W) -> Self {
-        let figures_due = clock.now();
-        Self { painter, clock, out, figures_due }
+        let metrics_due = clock.now();
+        Self { painter, clock, out, metrics_due }
     }
 
     fn line(&mut self, tone: Tone, text: &str) {
@@ -52,12 +52,12 @@ impl<W: Write + Debug + Send> Draw for Plain<W> {
 
     fn groups(&mut self, groups: &[LiveGroup]) {
         let now = self.clock.now();
-        if now < self.figures_due {
+        if now < self.metrics_due {
             return;
         }
-        self.figures_due = now + FIGURES_EVERY;
+        self.metrics_due = now + METRICS_INTERVAL;
         for group in groups {
-            let text = format!("  {}: {}", group.name, figures::text(group, self.painter));
+            let text = format!("  {}: {}", group.name, metrics::text(group, self.painter));
             self.line(Tone::Plain, &text);
         }
     }
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn figures_come_at_most_every_few_seconds_and_notes_always() {
+    fn metrics_lines_are_rate_limited_and_notes_are_not() {
         let clock = Clock::manual();
         let mut plain = Plain::new(Painter { enabled: false }, clock.clone(), Vec::new());
         let mut group = LiveGroup::default();

@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde::{Deserialize, Serialize};
 
 use crate::engine::contents;
-use crate::load::content::{Contents, Files};
+use crate::load::content::{Contents, PlanFiles};
 use crate::model::ContentSpec;
 use crate::plan::Scenario;
 
@@ -34,7 +34,7 @@ impl Delivery {
     /// Blocks while it reads the files.
     pub(super) fn load(self, plan: &Scenario) -> Result<Contents, String> {
         let decoded = |(path, text): (String, Arc<str>)| Ok((path, BASE64.decode(&*text).map_err(|error| error.to_string())?.into()));
-        let files = Files { directory: self.directory, copies: self.copies.into_iter().map(decoded).collect::<Result<_, String>>()? };
+        let files = PlanFiles { directory: self.directory, copies: self.copies.into_iter().map(decoded).collect::<Result<_, String>>()? };
         let mut loaded = Contents::new();
         for (group, mut content) in contents::load(plan, &files).map_err(|error| error.to_string())? {
             content.schema_id = *self.schema_ids.get(&group).ok_or("a schema ID is missing")?;

@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 
 use super::contents::Delivery;
 use super::job::Job;
-use super::link::{Link, Stage};
+use super::link::{WorkerLink, WorkerStage};
 use super::local::Processes;
 use super::protocol::{Assignment, Command, LoadCommand};
 use super::{Platform, Workers};
@@ -18,7 +18,7 @@ use crate::audit::Ledger;
 use crate::clock::{Clock, Moment};
 use crate::cluster::runtime::Deployment;
 use crate::cluster::{ClusterError, RunId};
-use crate::engine::share::{Division, Kind, Share};
+use crate::engine::share::{ClientKind, Division, Share};
 use crate::engine::workload::{Starting, Workload};
 use crate::engine::{EngineContext, GroupHandle};
 use crate::ids::{BrokerId, HostPort, ProducerIndex};
@@ -32,7 +32,7 @@ use crate::record::workers::WorkerEvent;
 /// Dropping it closes the streams, which ends the workers.
 #[derive(Debug)]
 pub(crate) struct Fleet {
-    links: Links,
+    links: WorkerLinks,
     coordinator: Share,
     undivided: Vec<String>,
     platform: Arc<dyn Platform>,
@@ -41,7 +41,7 @@ pub(crate) struct Fleet {
 }
 
 #[derive(Clone, Debug)]
-struct Links(Arc<[Arc<Link>]>);
+struct WorkerLinks(Arc<[Arc<WorkerLink>]>);
 
 impl Fleet {
     /// Time for the start command to reach the workers, and for them to create their clients' tasks.
@@ -59,7 +59,9 @@ impl Fleet {
     }
 
     pub(super) fn on(platform: Arc<dyn Platform>, Division { coordinator, workers, undivided }: Division, clock: &Clock) -> Self {
-        let links = Links(workers.into_iter().zip(1..).map(|(share, worker)| Arc::new(Link::new(worker, share, clock.clone()))).collect());
+        let links = WorkerLinks(
+            workers.into_iter().zip(1..).map(|(share, worker)| Arc::new(WorkerLink::new(worker, share, clock.clone()))).collect(),
+        );
         Self { links, coordinator, undivided, platform, contents: Delivery::default(), tasks: Mutex::default() }
     }
 
@@ -102,14 +104,14 @@ impl Fleet {
         };
         let ready = self.links.0.iter().map(async |link| {
             let failed = |reason| Err(ClusterError::unusable(format!("{} failed: {reason}", link.title())));
-            link.reached(Stage::Ready).await.map_or(Ok(()), failed)
+            link.reached(WorkerStage::Ready).await.map_or(Ok(()), failed)
         });
         tokio::try_join!(self.platform.start(&credentials, &connected), try_join_all(ready)).map(drop)
     }
 
     /// Waits until every worker has delivered its results or is lost.
     pub(crate) async fn delivered(&self) {
-        join_all(self.links.0.iter().map(|link| link.reached(Stage::Done))).await;
+        join_all(self.links.0.iter().map(|link| link.reached(WorkerStage::Done))).await;
     }
 
     /// Closes the streams, and marks the producers and groups of lost workers as unknown for the audit.
@@ -117,12 +119,12 @@ impl Fleet {
         let mut tasks = std::mem::take(&mut *self.tasks.lock().unwrap_or_else(PoisonError::into_inner));
         tasks.shutdown().await;
         for link in self.links.0.iter() {
-            if *link.stage.borrow() == Stage::Done {
+            if *link.stage.borrow() == WorkerStage::Done {
                 link.emit(WorkerEvent::Finished);
                 continue;
             }
-            for (group, producers) in link.share.groups(Kind::Producers) {
-                producers.for_each(|producer| ledger.enter_unknown(group, ProducerIndex(producer)));
+            for (group, producers) in link.share.groups(ClientKind::Producers) {
+                producers.for_each(|producer| ledger.add_unknown(group, ProducerIndex(producer)));
             }
             let mut claims = ledger.claims();
             for group in claims.groups.iter_mut().filter(|group| link.share.divided(&group.name).is_some()) {
@@ -154,18 +156,18 @@ impl Workload for Fleet {
     }
 }
 
-impl GroupHandle for Links {
+impl GroupHandle for WorkerLinks {
     fn stop_sending(&self, end: Moment) {
         self.0.iter().for_each(|link| link.send(Command::Load(LoadCommand::StopSending(link.offset().remote(end)))));
     }
 
     fn finish(self: Box<Self>, drain: Duration) -> BoxFuture<'static, ()> {
         self.0.iter().for_each(|link| link.send(Command::Load(LoadCommand::Finish(drain))));
-        Box::pin(async move { _ = join_all(self.0.iter().map(|link| link.reached(Stage::Drained))).await })
+        Box::pin(async move { _ = join_all(self.0.iter().map(|link| link.reached(WorkerStage::Drained))).await })
     }
 }
 
-impl Remote for Links {
+impl Remote for WorkerLinks {
     fn runs(&self, group: &str) -> bool {
         self.0.iter().any(|link| link.share.divided(group).is_some())
     }

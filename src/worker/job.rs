@@ -9,7 +9,7 @@ use futures_util::future::{BoxFuture, try_join_all};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::manifests::{self, JobSettings, PORT, RULES, START_WITHIN};
+use super::manifests::{self, JobSettings, PORT, RULES, START_TIMEOUT};
 use super::pod_status::{PodStatus, status_of, worker_of};
 use super::protocol::{Connection, OpenError};
 use super::{Connected, Platform, last_line};
@@ -21,16 +21,16 @@ use crate::kafka::net::security::ClientFiles;
 use crate::plan::Scenario;
 
 /// The kubelet repeats a failed pull after 10, 20 and 40 s.
-const PULLED_WITHIN: Duration = Duration::from_secs(90);
+const PULL_TIMEOUT: Duration = Duration::from_secs(90);
 
-const POLL_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A running pod accepts a connection within this time.
-const ACCEPT_WITHIN: Duration = Duration::from_secs(20);
+const ACCEPT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The kubelet reports the exit of a container within a few seconds.
-const EXPLAIN_WITHIN: Duration = Duration::from_secs(3);
-const REMOVED_WITHIN: Duration = Duration::from_secs(30);
+const EXIT_STATUS_TIMEOUT: Duration = Duration::from_secs(3);
+const REMOVE_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Debug)]
 pub(super) struct Job {
@@ -73,7 +73,7 @@ impl Job {
                 match status_of(pod) {
                     PodStatus::Running if waiting.remove(&worker) => running.push((worker, name_of(pod))),
                     PodStatus::Failed(why) if waiting.contains(&worker) => return Err(failed(why)),
-                    PodStatus::PullFailed(why) if elapsed >= *pull_failed_after.entry(worker).or_insert(elapsed) + PULLED_WITHIN => {
+                    PodStatus::PullFailed(why) if elapsed >= *pull_failed_after.entry(worker).or_insert(elapsed) + PULL_TIMEOUT => {
                         return Err(failed(why));
                     }
                     PodStatus::Unschedulable(why) if elapsed >= self.settings.schedule_within => {
@@ -91,11 +91,11 @@ impl Job {
             if pods.len() < self.count as usize {
                 self.check_events(kube).await?;
             }
-            if elapsed >= self.settings.schedule_within + START_WITHIN {
+            if elapsed >= self.settings.schedule_within + START_TIMEOUT {
                 let hint = format!("see `kubectl get events -n {}`", kube.namespace);
                 return Err(ClusterError::unusable(format!("worker {first} has not started after {} s; {hint}", elapsed.as_secs())));
             }
-            sleep(POLL_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -112,7 +112,7 @@ impl Job {
 
     /// The process may not be listening yet.
     async fn connect(&self, kube: &Kube, worker: u32, pod: &str) -> Result<Connection, ClusterError> {
-        let give_up_at = self.clock.now() + ACCEPT_WITHIN;
+        let deadline = self.clock.now() + ACCEPT_TIMEOUT;
         let why = loop {
             let error = match kube.forward(pod, PORT).await {
                 Ok(stream) => match Connection::open(format!("pod {pod}"), Box::new(stream)).await {
@@ -125,10 +125,10 @@ impl Job {
             if let Some(why) = self.failure(kube, worker).await {
                 break why;
             }
-            if self.clock.now() >= give_up_at {
+            if self.clock.now() >= deadline {
                 break error;
             }
-            sleep(POLL_EVERY / 2).await;
+            sleep(POLL_INTERVAL / 2).await;
         };
         Err(ClusterError::unusable(format!("cannot use the worker pod {pod}: {why}")))
     }
@@ -157,23 +157,23 @@ impl Platform for Job {
                 if let Some(why) = self.failure(self.kube.get()?, worker).await {
                     return Some(why);
                 }
-                sleep(POLL_EVERY).await;
+                sleep(POLL_INTERVAL).await;
             }
         };
-        Box::pin(async { tokio::time::timeout(EXPLAIN_WITHIN, polls).await.ok()? })
+        Box::pin(async { tokio::time::timeout(EXIT_STATUS_TIMEOUT, polls).await.ok()? })
     }
 
     fn remove(&self) -> Operation<'_, ()> {
         Box::pin(async {
             let (Some(kube), name) = (self.kube.get(), manifests::name(&self.run)) else { return Ok(()) };
-            let give_up_at = self.clock.now() + REMOVED_WITHIN;
+            let deadline = self.clock.now() + REMOVE_TIMEOUT;
             let removal = async {
                 kube.delete("jobs", &name, &json!({ "propagationPolicy": "Background" })).await?;
                 while !self.pods(kube).await?.is_empty() {
-                    if self.clock.now() >= give_up_at {
-                        return Err(ClusterError::unusable(format!("worker pods remain after {} s", REMOVED_WITHIN.as_secs())));
+                    if self.clock.now() >= deadline {
+                        return Err(ClusterError::unusable(format!("worker pods remain after {} s", REMOVE_TIMEOUT.as_secs())));
                     }
-                    sleep(POLL_EVERY).await;
+                    sleep(POLL_INTERVAL).await;
                 }
                 Ok(())
             };

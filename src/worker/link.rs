@@ -11,24 +11,24 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use super::Platform;
 use super::members::Pipes;
-use super::offset::{Offset, Sample};
-use super::protocol::{self, Command, Connection, Report};
+use super::offset::{ClockOffset, ClockSample};
+use super::protocol::{self, Command, Connection, WorkerReport};
 use crate::audit::Ledger;
 use crate::audit::service::GroupService;
 use crate::clock::{Clock, Moment};
-use crate::engine::share::{Kind, Share};
+use crate::engine::share::{ClientKind, Share};
 use crate::record::fact::Fact;
 use crate::record::sink::FactSink;
 use crate::record::workers::{WorkerEvent, WorkerFact};
 
 /// The ping interval before the load starts. Afterwards, only every tenth ping is sent.
-const PING_EVERY: Duration = Duration::from_millis(100);
+const PING_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A worker is ready after this many pings.
 const SAMPLES_MIN: usize = 5;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Stage {
+pub(super) enum WorkerStage {
     Starting,
     Ready,
     Drained,
@@ -37,25 +37,25 @@ pub(super) enum Stage {
 }
 
 #[derive(Debug)]
-pub(super) struct Link {
+pub(super) struct WorkerLink {
     pub(super) worker: u32,
     pub(super) share: Share,
-    pub(super) stage: watch::Sender<Stage>,
+    pub(super) stage: watch::Sender<WorkerStage>,
     pub(super) pipes: Pipes,
     name: OnceLock<String>,
     clock: Clock,
     commands: mpsc::UnboundedSender<Command>,
     unsent: Mutex<Option<mpsc::UnboundedReceiver<Command>>>,
-    offset: Mutex<Offset>,
+    offset: Mutex<ClockOffset>,
     /// Set when the load starts.
     results: OnceLock<(FactSink, Arc<Ledger>)>,
 }
 
-impl Link {
+impl WorkerLink {
     /// Commands wait until the worker is connected.
     pub(super) fn new(worker: u32, share: Share, clock: Clock) -> Self {
         let ((commands, unsent), (pipes, name, offset, results)) = (mpsc::unbounded_channel(), Default::default());
-        let (stage, unsent) = (watch::Sender::new(Stage::Starting), Mutex::new(Some(unsent)));
+        let (stage, unsent) = (watch::Sender::new(WorkerStage::Starting), Mutex::new(Some(unsent)));
         Self { worker, share, stage, pipes, name, clock, commands, unsent, offset, results }
     }
 
@@ -69,24 +69,26 @@ impl Link {
         let _ = self.commands.send(command);
     }
 
-    pub(super) fn offset(&self) -> MutexGuard<'_, Offset> {
+    pub(super) fn offset(&self) -> MutexGuard<'_, ClockOffset> {
         self.offset.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Waits for a stage or a later one, and returns the reason if the worker is lost.
-    pub(super) async fn reached(&self, wanted: Stage) -> Option<String> {
+    pub(super) async fn reached(&self, wanted: WorkerStage) -> Option<String> {
         let _ = self.stage.subscribe().wait_for(|stage| *stage >= wanted).await;
         self.loss()
     }
 
     pub(super) fn loss(&self) -> Option<String> {
-        if let Stage::Lost(reason) = &*self.stage.borrow() { Some(reason.clone()) } else { None }
+        if let WorkerStage::Lost(reason) = &*self.stage.borrow() { Some(reason.clone()) } else { None }
     }
 
     /// Connects the worker to the run's results.
     pub(super) fn begin(&self, facts: &FactSink, ledger: &Arc<Ledger>) {
         self.results.get_or_init(|| (facts.of_worker(self.worker), Arc::clone(ledger)));
-        self.share.groups(Kind::Producers).for_each(|(group, _)| ledger.service.report_of(self.worker, group, GroupService::default()));
+        self.share
+            .groups(ClientKind::Producers)
+            .for_each(|(group, _)| ledger.service.report_of(self.worker, group, GroupService::default()));
         let [producers, requesters, members] = self.share.counts();
         let (name, system_clock_offset_us) = (self.name.get().cloned().unwrap_or_default(), self.offset().fix().system_offset_us);
         self.emit(WorkerEvent::Started { name, producers, requesters, members, system_clock_offset_us });
@@ -116,13 +118,13 @@ impl Link {
         let explained = platform.explain(self.worker).await;
         let reason = explained.map_or_else(|| error.to_string(), |explained| format!("{error}; {explained}"));
         self.pipes.close(&format!("{} was lost", self.title()));
-        self.results.get().into_iter().for_each(|(_, ledger)| ledger.service.forget(self.worker));
+        self.results.get().into_iter().for_each(|(_, ledger)| ledger.service.remove_worker(self.worker));
         self.emit(WorkerEvent::Lost { reason: reason.clone() });
-        self.stage.send_replace(Stage::Lost(reason));
+        self.stage.send_replace(WorkerStage::Lost(reason));
     }
 
     async fn write(&self, writer: &mut (dyn AsyncWrite + Send + Unpin), mut commands: mpsc::UnboundedReceiver<Command>) -> io::Result<()> {
-        let (mut ticks, mut count, mut buffer) = (interval(PING_EVERY), 0_u64, Vec::new());
+        let (mut ticks, mut count, mut buffer) = (interval(PING_INTERVAL), 0_u64, Vec::new());
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let command = tokio::select! {
@@ -145,39 +147,39 @@ impl Link {
         loop {
             let results = || self.results.get().ok_or_else(|| io::Error::other("it sent results before the load began"));
             match protocol::receive(reader, &mut line).await? {
-                Report::Pong { ping, clock, unix_us } => {
+                WorkerReport::Pong { ping, clock, unix_us } => {
                     let now = self.clock.now();
-                    self.offset().add(Sample::new(Moment(ping), (clock, unix_us), (now, self.clock.unix_us_of(now))));
+                    self.offset().add(ClockSample::new(Moment(ping), (clock, unix_us), (now, self.clock.unix_us_of(now))));
                     if is_prepared && self.offset().samples() >= SAMPLES_MIN {
-                        self.advance(Stage::Ready);
+                        self.advance(WorkerStage::Ready);
                     }
                 }
-                Report::Ready => is_prepared = true,
-                Report::Failed(reason) => return Err(io::Error::other(reason)),
-                Report::Event(event) => results()?.0.forward(event).await,
-                Report::Service { group, at, is_idle, stalled_pairs, overdue, sent_after } => {
+                WorkerReport::Ready => is_prepared = true,
+                WorkerReport::Failed(reason) => return Err(io::Error::other(reason)),
+                WorkerReport::Event(event) => results()?.0.forward(event).await,
+                WorkerReport::Service { group, at, is_idle, stalled_pairs, overdue, sent_after } => {
                     let [at, sent_after] = [at, sent_after].map(|time| time.map(|time| self.offset().local(time)));
                     results()?.1.service.report_of(self.worker, &group, GroupService { at, is_idle, stalled_pairs, overdue, sent_after });
                 }
-                Report::Drained => self.advance(Stage::Drained),
-                Report::Producer(producer) => {
+                WorkerReport::Drained => self.advance(WorkerStage::Drained),
+                WorkerReport::Producer(producer) => {
                     let (mut entry, ledger) = (producer.into_entry()?, &results()?.1);
                     if !ledger.admit(entry.pairs.iter().map(|pair| pair.outcomes.len()).sum()) {
                         entry.pairs.clear();
                     }
                     ledger.enter(entry);
                 }
-                Report::Done { refused, transactions } => {
+                WorkerReport::Done { refused, transactions } => {
                     results()?.1.refuse(refused);
                     results()?.1.claims().transactions.merge(transactions);
-                    self.advance(Stage::Done);
+                    self.advance(WorkerStage::Done);
                 }
-                Report::Member(id, report) => self.pipes.deliver(id, report),
+                WorkerReport::Member(id, report) => self.pipes.deliver(id, report),
             }
         }
     }
 
-    fn advance(&self, next: Stage) {
+    fn advance(&self, next: WorkerStage) {
         if *self.stage.borrow() < next {
             self.stage.send_replace(next);
         }

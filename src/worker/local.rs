@@ -20,7 +20,7 @@ use crate::kafka::net::security::ClientFiles;
 use crate::member::launch::own_program;
 
 /// A worker exits as soon as its stream is closed, unless it hangs.
-const EXIT_WITHIN: Duration = Duration::from_secs(1);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Each worker's process, and the file with its standard error.
 #[derive(Debug)]
@@ -73,7 +73,7 @@ impl Platform for Processes {
         Box::pin(async move {
             let mut process = self.0[worker as usize - 1].lock().await;
             let (child, errors) = process.as_mut()?;
-            let Ok(status) = timeout(EXIT_WITHIN, child.wait()).await else {
+            let Ok(status) = timeout(EXIT_TIMEOUT, child.wait()).await else {
                 let _ = child.kill().await;
                 return Some("the process did not exit, and was killed".to_owned());
             };

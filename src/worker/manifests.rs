@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::cluster::kubernetes::{self, Rule, STREAM_VERBS, Target};
+use crate::cluster::kubernetes::{self, KubeTarget, RbacRule, STREAM_VERBS};
 use crate::plan::Scenario;
 
 /// The argument of a worker in a pod.
@@ -16,7 +16,7 @@ pub(super) const CREDENTIALS_FILE: &str = "/var/run/secrets/chaos/credentials.js
 const RUN_LABEL: &str = "io.kafka-chaos.run";
 
 /// After a pod is scheduled, this covers pulling its image.
-pub(super) const START_WITHIN: Duration = Duration::from_secs(300);
+pub(super) const START_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Kubernetes removes a finished Job after this delay, which lets the coordinator read why a pod failed.
 const KEPT_SECONDS: u32 = 10;
@@ -26,7 +26,7 @@ const NO_EVICTION: [(&str, &str); 2] =
     [("karpenter.sh/do-not-disrupt", "true"), ("cluster-autoscaler.kubernetes.io/safe-to-evict", "false")];
 
 /// Events explain why a Job creates no pods.
-pub(super) const RULES: [Rule; 5] = [
+pub(super) const RULES: [RbacRule; 5] = [
     ("batch", "jobs", &["create", "delete"]),
     ("", "secrets", &["create"]),
     ("", "pods", &["list"]),
@@ -37,7 +37,7 @@ pub(super) const RULES: [Rule; 5] = [
 /// The command line's settings for the Job.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct JobSettings {
-    pub(crate) target: Target,
+    pub(crate) target: KubeTarget,
     pub(crate) image: String,
     pub(crate) pull_secrets: Vec<String>,
     pub(crate) cpu: String,
@@ -117,7 +117,7 @@ impl JobSettings {
             "volumes": [{ "name": "credentials", "secret": { "secretName": name(run) } }],
         });
         // The deadline ends pods that never start once the coordinator is gone. A running worker detects a lost coordinator itself.
-        let deadline = plan.timeline().end_at.most.saturating_add(self.schedule_within + START_WITHIN + Duration::from_secs(3_600));
+        let deadline = plan.timeline().end_at.most.saturating_add(self.schedule_within + START_TIMEOUT + Duration::from_secs(3_600));
         let own = self.annotations.iter().map(|(key, value)| (key.as_str(), value.as_str()));
         let annotations: BTreeMap<&str, &str> = NO_EVICTION.into_iter().chain(own).collect();
         let spec = json!({

@@ -10,30 +10,30 @@ use futures_util::StreamExt;
 use rustix::process::Signal;
 use tokio::sync::{mpsc, oneshot};
 
-use super::protocol::{MemberReport, Report};
+use super::protocol::{MemberReport, WorkerReport};
 use crate::cluster::guest::GuestOutput;
 use crate::member::launch::{Launcher, Process, SIGNAL_CONFIRMED};
 use crate::member::protocol::Settings;
 
 /// The coordinator's ends of one worker's member processes.
 #[derive(Debug, Default)]
-pub(super) struct Pipes(Mutex<State>);
+pub(super) struct Pipes(Mutex<PipeState>);
 
 #[derive(Debug, Default)]
-struct State {
-    open: BTreeMap<u64, (mpsc::UnboundedSender<Piece>, oneshot::Sender<Option<i64>>)>,
+struct PipeState {
+    open: BTreeMap<u64, (mpsc::UnboundedSender<Chunk>, oneshot::Sender<Option<i64>>)>,
     next_id: u64,
     /// Once set, the reason why no more members can be launched.
     closed: Option<String>,
 }
 
-type Piece = io::Result<GuestOutput>;
+type Chunk = io::Result<GuestOutput>;
 
 /// A process's ID on its stream, its output and its exit code.
-type Pipe = (u64, mpsc::UnboundedReceiver<Piece>, oneshot::Receiver<Option<i64>>);
+type Pipe = (u64, mpsc::UnboundedReceiver<Chunk>, oneshot::Receiver<Option<i64>>);
 
 impl Pipes {
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, PipeState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -50,13 +50,13 @@ impl Pipes {
     pub(super) fn deliver(&self, id: u64, report: MemberReport) {
         let decoded = |text| BASE64_STANDARD.decode(text).map(Into::into).map_err(io::Error::other);
         let (mut state, is_last) = (self.state(), matches!(report, MemberReport::Failed(_)));
-        let piece = match report {
+        let chunk = match report {
             MemberReport::Out(text) => decoded(text).map(GuestOutput::Out),
             MemberReport::Err(text) => decoded(text).map(GuestOutput::Err),
             MemberReport::Failed(reason) => Err(io::Error::other(reason)),
             MemberReport::Exited(code) => return state.open.remove(&id).into_iter().for_each(|(_, exit)| _ = exit.send(code)),
         };
-        let _ = state.open.get(&id).map(|(output, _)| output.send(piece));
+        let _ = state.open.get(&id).map(|(output, _)| output.send(chunk));
         if is_last {
             state.open.remove(&id);
         }
@@ -75,26 +75,27 @@ pub(super) async fn relay(
     member: u32,
     settings: Box<Settings>,
     signals: mpsc::UnboundedReceiver<Signal>,
-    to: mpsc::Sender<Report>,
+    to: mpsc::Sender<WorkerReport>,
 ) {
     let last = match Launcher::local().launch(&settings, member, 0).await {
         Ok(process) => follow(process, signals, &to, id).await,
         Err(error) => Err(error),
     };
     // The worker exits when the coordinator stops listening.
-    let _ = to.send(Report::Member(id, last.map_or_else(|error| MemberReport::Failed(error.to_string()), MemberReport::Exited))).await;
+    let _ =
+        to.send(WorkerReport::Member(id, last.map_or_else(|error| MemberReport::Failed(error.to_string()), MemberReport::Exited))).await;
 }
 
 async fn follow(
     mut process: Process,
     mut signals: mpsc::UnboundedReceiver<Signal>,
-    to: &mpsc::Sender<Report>,
+    to: &mpsc::Sender<WorkerReport>,
     id: u64,
 ) -> io::Result<Option<i64>> {
     let mut awaits_signal = false;
     loop {
         let report = tokio::select! {
-            piece = process.output.next() => match piece.transpose()? {
+            chunk = process.output.next() => match chunk.transpose()? {
                 Some(GuestOutput::Out(bytes)) => MemberReport::Out(BASE64_STANDARD.encode(bytes)),
                 Some(GuestOutput::Err(bytes)) => MemberReport::Err(BASE64_STANDARD.encode(bytes)),
                 None => return Ok(process.exit_code().await),
@@ -112,6 +113,6 @@ async fn follow(
                 MemberReport::Err(BASE64_STANDARD.encode([SIGNAL_CONFIRMED, b"\n"].concat()))
             }
         };
-        to.send(Report::Member(id, report)).await.map_err(|_| io::ErrorKind::BrokenPipe)?;
+        to.send(WorkerReport::Member(id, report)).await.map_err(|_| io::ErrorKind::BrokenPipe)?;
     }
 }

@@ -10,7 +10,7 @@ use crate::clock::Moment;
 const SAMPLES_KEPT: usize = 32;
 
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Sample {
+pub(super) struct ClockSample {
     /// The worker's clock minus the coordinator's.
     offset_us: i64,
     error_us: u64,
@@ -18,7 +18,7 @@ pub(super) struct Sample {
     pub(super) system_offset_us: i64,
 }
 
-impl Sample {
+impl ClockSample {
     /// Each reading is a pair of the monotonic clock and Unix time in microseconds.
     pub(super) fn new(sent: Moment, remote: (u64, i64), received: (Moment, i64)) -> Self {
         let half_us = received.0.0.saturating_sub(sent.0).div_ceil(2);
@@ -28,14 +28,14 @@ impl Sample {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Offset {
-    recent: VecDeque<Sample>,
-    fixed: Option<Sample>,
+pub(super) struct ClockOffset {
+    recent: VecDeque<ClockSample>,
+    fixed: Option<ClockSample>,
     drift_us: u64,
 }
 
-impl Offset {
-    pub(super) fn add(&mut self, sample: Sample) {
+impl ClockOffset {
+    pub(super) fn add(&mut self, sample: ClockSample) {
         if let Some(fixed) = self.fixed {
             let proven_us = sample.offset_us.abs_diff(fixed.offset_us).saturating_sub(sample.error_us + fixed.error_us);
             self.drift_us = self.drift_us.max(proven_us);
@@ -49,7 +49,7 @@ impl Offset {
     }
 
     /// The sample in use. The first call chooses it.
-    pub(super) fn fix(&mut self) -> Sample {
+    pub(super) fn fix(&mut self) -> ClockSample {
         *self.fixed.get_or_insert_with(|| self.recent.iter().copied().min_by_key(|sample| sample.error_us).unwrap_or_default())
     }
 
@@ -75,14 +75,14 @@ mod tests {
     use super::*;
 
     /// A ping at `at` to a worker whose clocks are ahead by `ahead`.
-    fn ping(at: u64, there: u64, back: u64, ahead: u64) -> Sample {
+    fn ping(at: u64, there: u64, back: u64, ahead: u64) -> ClockSample {
         let (remote, received) = (at + there + ahead, at + there + back);
-        Sample::new(Moment(at), (remote, remote.cast_signed()), (Moment(received), received.cast_signed()))
+        ClockSample::new(Moment(at), (remote, remote.cast_signed()), (Moment(received), received.cast_signed()))
     }
 
     #[test]
     fn the_fastest_ping_sets_the_offset_and_its_error_covers_the_truth() {
-        let mut offset = Offset::default();
+        let mut offset = ClockOffset::default();
         for (there, back) in [(9_000, 100), (100, 300), (200, 70_000)] {
             offset.add(ping(1_000_000, there, back, 5_000_000));
         }
@@ -92,7 +92,7 @@ mod tests {
 
     #[test]
     fn drift_adds_to_the_error_and_a_slow_ping_does_not() {
-        let mut offset = Offset::default();
+        let mut offset = ClockOffset::default();
         offset.add(ping(0, 100, 100, 0));
         offset.fix();
         offset.add(ping(1_000_000, 100, 900_000, 0));

@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::manifests::{CREDENTIALS_FILE, IN_POD, PORT};
 use super::members;
-use super::protocol::{self, Assignment, Command, GREETING, LoadCommand, Producer, Report, Stream};
+use super::protocol::{self, Assignment, Command, GREETING, LoadCommand, ProducerReport, Stream, WorkerReport};
 use crate::audit::Ledger;
 use crate::audit::ledger::RECORDS_MAX;
 use crate::audit::service::GroupService;
@@ -36,16 +36,16 @@ use crate::record::fact::{Fact, Stamped};
 use crate::record::sink::{self, FactSource};
 
 /// The coordinator connects as soon as a pod runs.
-const CONNECT_WITHIN: Duration = Duration::from_secs(30);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Capacity of the queue of events waiting for the stream.
 const EVENTS_MAX: usize = 1 << 20;
 const REPORTS_MAX: usize = 1_024;
 
-const BROKER_WITHIN: Duration = Duration::from_secs(8);
+const BROKER_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// `placement` is the argument from the coordinator: the worker's number, or `IN_POD`.
-pub(crate) async fn run(place: &str) -> io::Result<()> {
+pub(crate) async fn run(placement: &str) -> io::Result<()> {
     // Exit on any panic. Otherwise the producers of a panicked task would stop unnoticed.
     let hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
@@ -55,7 +55,7 @@ pub(crate) async fn run(place: &str) -> io::Result<()> {
     // The first process of a container has no default action for signals.
     let mut terminate = signal(SignalKind::terminate())?;
     let work = async {
-        if place != IN_POD {
+        if placement != IN_POD {
             let stream = std::os::unix::net::UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
             stream.local_addr().map_err(|_| io::Error::other("this command is started by `chaos run --workers`"))?;
             stream.set_nonblocking(true)?;
@@ -64,7 +64,7 @@ pub(crate) async fn run(place: &str) -> io::Result<()> {
         let unreadable = |_| io::Error::other(format!("{CREDENTIALS_FILE} cannot be read"));
         let credentials = serde_json::from_slice(&std::fs::read(CREDENTIALS_FILE).unwrap_or_default()).map_err(unreadable)?;
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, PORT)).await?;
-        let (stream, _) = timeout(CONNECT_WITHIN, listener.accept()).await.map_err(|_| io::Error::other("no coordinator connected"))??;
+        let (stream, _) = timeout(CONNECT_TIMEOUT, listener.accept()).await.map_err(|_| io::Error::other("no coordinator connected"))??;
         drop(listener);
         stream.set_nodelay(true)?;
         serve(Box::new(stream), Some(credentials), Clock::real()).await
@@ -80,8 +80,8 @@ struct Worker {
     credentials: Option<ClientFiles>,
     access: OnceLock<Access>,
     /// Has priority over `results`, so that a backlog of events delays neither pings nor members.
-    urgent: mpsc::Sender<Report>,
-    results: mpsc::Sender<Report>,
+    urgent: mpsc::Sender<WorkerReport>,
+    results: mpsc::Sender<WorkerReport>,
 }
 
 /// Returns when the stream ends. That is an error unless the worker has sent its last report.
@@ -92,7 +92,7 @@ pub(super) async fn serve(stream: Box<dyn Stream>, credentials: Option<ClientFil
         (Worker { clock, credentials, access: OnceLock::new(), urgent, results }, mpsc::unbounded_channel());
     let (mut reader, is_over) = (BufReader::new(reader), OnceLock::new());
     let load = async {
-        let last = worker.load(load_commands).await.unwrap_or_else(Report::Failed);
+        let last = worker.load(load_commands).await.unwrap_or_else(WorkerReport::Failed);
         is_over.get_or_init(|| ());
         let _ = worker.results.send(last).await;
         // The coordinator closes the stream once it has everything. Members may run until then.
@@ -108,8 +108,8 @@ pub(super) async fn serve(stream: Box<dyn Stream>, credentials: Option<ClientFil
 
 async fn write(
     writer: &mut (dyn AsyncWrite + Send + Unpin),
-    mut urgent: mpsc::Receiver<Report>,
-    mut results: mpsc::Receiver<Report>,
+    mut urgent: mpsc::Receiver<WorkerReport>,
+    mut results: mpsc::Receiver<WorkerReport>,
 ) -> io::Result<Infallible> {
     let mut buffer = format!("{GREETING}\n").into_bytes();
     loop {
@@ -135,7 +135,7 @@ impl Worker {
             match protocol::receive(reader, &mut line).await? {
                 Command::Ping(ping) => {
                     let now = self.clock.now();
-                    let _ = self.urgent.send(Report::Pong { ping, clock: now.0, unix_us: self.clock.unix_us_of(now) }).await;
+                    let _ = self.urgent.send(WorkerReport::Pong { ping, clock: now.0, unix_us: self.clock.unix_us_of(now) }).await;
                 }
                 Command::Load(command) => _ = load.send(command),
                 Command::Launch { id, member, mut settings } => {
@@ -154,7 +154,7 @@ impl Worker {
     }
 
     /// Executes the load commands and returns the last report.
-    async fn load(&self, mut commands: mpsc::UnboundedReceiver<LoadCommand>) -> Result<Report, String> {
+    async fn load(&self, mut commands: mpsc::UnboundedReceiver<LoadCommand>) -> Result<WorkerReport, String> {
         let unexpected = || "a command arrived out of order".to_owned();
         let Some(LoadCommand::Prepare(assignment)) = commands.recv().await else { return Err(unexpected()) };
         let Assignment { worker, plan, seed, share, contents, brokers, credentials } = *assignment;
@@ -169,13 +169,13 @@ impl Worker {
             brokers.into_iter().map(|(id, listener, joins_later)| Node { joins_later, ..Node::broker(id, listener) }).collect();
         let clients = engine::remote::Clients::of(&plan, &share, &nodes, access).map_err(|error| error.to_string())?;
         let (admin, brokers) = (Admin::new(Vec::new(), security.named("chaos-worker"), self.clock.clone()), load_listeners(&nodes));
-        let admin = admin.with_call_timeout(BROKER_WITHIN);
+        let admin = admin.with_call_timeout(BROKER_TIMEOUT);
         let reach = brokers.iter().map(async |(id, listener)| {
             admin.api_versions(listener).await.map_err(|error| format!("it cannot reach broker {id} at its advertised listener: {error}"))
         });
         try_join_all(reach).await?;
         drop(admin);
-        let _ = self.urgent.send(Report::Ready).await;
+        let _ = self.urgent.send(WorkerReport::Ready).await;
 
         let Some(LoadCommand::Start { load_start, steady }) = commands.recv().await else { return Err(unexpected()) };
         let (facts, events) = sink::channel(Moment(steady), worker, EVENTS_MAX);
@@ -206,16 +206,16 @@ impl Worker {
             };
             join_all(handles.into_iter().map(|handle| handle.finish(drain))).await;
             watch.finish().await;
-            let _ = self.urgent.send(Report::Drained).await;
+            let _ = self.urgent.send(WorkerReport::Drained).await;
             closed.cancel();
             Ok(())
         };
         tokio::try_join!(drive, self.forward(events, &ledger, &closed))?;
         for entry in ledger.take_producers() {
-            let _ = self.results.send(Report::Producer(Producer::of(entry))).await;
+            let _ = self.results.send(WorkerReport::Producer(ProducerReport::of(entry))).await;
         }
         let transactions = std::mem::take(&mut ledger.claims().transactions);
-        Ok(Report::Done { refused: ledger.refused(), transactions })
+        Ok(WorkerReport::Done { refused: ledger.refused(), transactions })
     }
 
     /// Returns after the last event of the closed clients.
@@ -224,9 +224,9 @@ impl Worker {
             if let Stamped { fact: Fact::Second(second), .. } = &event {
                 let GroupService { at, is_idle, stalled_pairs, overdue, sent_after } = ledger.service.of(&second.group);
                 let (group, at, sent_after) = (second.group.clone(), at.map(|at| at.0), sent_after.map(|at| at.0));
-                let _ = self.urgent.send(Report::Service { group, at, is_idle, stalled_pairs, overdue, sent_after }).await;
+                let _ = self.urgent.send(WorkerReport::Service { group, at, is_idle, stalled_pairs, overdue, sent_after }).await;
             }
-            self.results.send(Report::Event(event)).await.map_err(|error| error.to_string())?;
+            self.results.send(WorkerReport::Event(event)).await.map_err(|error| error.to_string())?;
         }
         Ok(())
     }

@@ -70,7 +70,7 @@ pub(super) struct Assignment {
 
 /// From a worker.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) enum Report {
+pub(super) enum WorkerReport {
     Pong {
         ping: u64,
         clock: u64,
@@ -90,7 +90,7 @@ pub(super) enum Report {
     },
     /// The worker's clients are closed. Events and outcomes may still follow.
     Drained,
-    Producer(Producer),
+    Producer(ProducerReport),
     Done {
         refused: u64,
         transactions: Transactions,
@@ -109,7 +109,7 @@ pub(super) enum MemberReport {
 
 /// A producer's ledger entry.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Producer {
+pub(super) struct ProducerReport {
     group: String,
     index: ProducerIndex,
     sent: u64,
@@ -117,7 +117,7 @@ pub(super) struct Producer {
     pairs: Vec<(TopicName, PartitionIndex, [String; 3])>,
 }
 
-impl Producer {
+impl ProducerReport {
     pub(super) fn of(ProducerEntry { group, producer, sent, pairs }: ProducerEntry) -> Self {
         let encoded = |PairOutcomes { topic, partition, outcomes }| {
             (topic, partition, [&outcomes.acknowledged, outcomes.failed(), outcomes.indeterminate()].map(Sequences::encode))
@@ -172,9 +172,9 @@ async fn read_line(reader: &mut (dyn AsyncBufRead + Send + Unpin), line: &mut Ve
     while line.last() != Some(&b'\n') {
         let silent = |_| io::Error::other(format!("no message for {} s", SILENCE_MAX.as_secs()));
         let bytes = timeout(SILENCE_MAX, reader.fill_buf()).await.map_err(silent)??;
-        let piece = bytes.split_inclusive(|byte| *byte == b'\n').next().ok_or_else(|| io::Error::other("the connection was closed"))?;
-        line.extend_from_slice(piece);
-        let length = piece.len();
+        let chunk = bytes.split_inclusive(|byte| *byte == b'\n').next().ok_or_else(|| io::Error::other("the connection was closed"))?;
+        line.extend_from_slice(chunk);
+        let length = chunk.len();
         reader.consume(length);
     }
     Ok(())

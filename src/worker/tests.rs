@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::io::{AsyncWriteExt, duplex};
 
 use super::program::serve;
-use super::protocol::{Connection, OpenError, Producer, SILENCE_MAX};
+use super::protocol::{Connection, OpenError, ProducerReport, SILENCE_MAX};
 use crate::audit::ledger::{Outcomes, PairOutcomes, ProducerEntry};
 use crate::clock::Clock;
 use crate::engine::share::Division;
@@ -22,8 +22,8 @@ fn outcomes_survive_the_stream() {
     };
     let entry =
         ProducerEntry { group: "g".to_owned(), producer: ProducerIndex(7), sent: 9, pairs: vec![pair(0, &[]), pair(-1, &[u32::MAX])] };
-    let line = serde_json::to_string(&Producer::of(entry.clone())).unwrap();
-    assert_eq!(serde_json::from_str::<Producer>(&line).unwrap().into_entry().unwrap(), entry);
+    let line = serde_json::to_string(&ProducerReport::of(entry.clone())).unwrap();
+    assert_eq!(serde_json::from_str::<ProducerReport>(&line).unwrap().into_entry().unwrap(), entry);
 }
 
 #[test]

@@ -19,7 +19,7 @@ use tokio::io::DuplexStream;
 
 use super::fake_broker::{Call, Reply, messages, prefixed, serve};
 use super::samples::{api_versions, metadata};
-use super::{alone, peak_bytes_of};
+use super::{lock_allocator, peak_bytes_of};
 
 /// Memory that a client may use in addition to its buffers, whatever its brokers send.
 const BYTES_MAX: usize = 8 * 1024 * 1024;
@@ -28,11 +28,11 @@ const BYTES_MAX: usize = 8 * 1024 * 1024;
 #[derive(Clone, Debug)]
 struct HostileConnector {
     random: Arc<Mutex<ChaCha8Rng>>,
-    honesty: f64,
+    valid_ratio: f64,
     /// The highest Produce version that the broker supports.
     produce_max: i16,
     /// Requests that no producer should send.
-    absurd: Arc<Mutex<Vec<String>>>,
+    invalid_requests: Arc<Mutex<Vec<String>>>,
 }
 
 impl Connector for HostileConnector {
@@ -44,9 +44,9 @@ impl Connector for HostileConnector {
         async move {
             let (client, broker) = tokio::io::duplex(64 * 1024);
             tokio::spawn(async move {
-                let absurd = Arc::clone(&this.absurd);
+                let invalid_requests = Arc::clone(&this.invalid_requests);
                 let served = serve(broker, move |call: Call| this.reply(&call, &mut random)).await;
-                absurd.lock().unwrap().extend(served.err());
+                invalid_requests.lock().unwrap().extend(served.err());
             });
             Ok(client)
         }
@@ -55,19 +55,19 @@ impl Connector for HostileConnector {
 
 impl HostileConnector {
     fn reply(&self, call: &Call, random: &mut ChaCha8Rng) -> Reply {
-        let honest = match self.honest_reply(call) {
-            Ok(honest) => honest,
+        let valid = match self.valid_reply(call) {
+            Ok(valid) => valid,
             Err(why) => {
-                self.absurd.lock().unwrap().push(why);
+                self.invalid_requests.lock().unwrap().push(why);
                 return Reply::close();
             }
         };
-        let reply = if random.random_bool(self.honesty) { honest } else { Reply::raw(spoilt(&honest.frame(), random)) };
+        let reply = if random.random_bool(self.valid_ratio) { valid } else { Reply::raw(corrupt(&valid.frame(), random)) };
         let reply = reply.after(Duration::from_millis(1));
         if random.random_ratio(1, 20) { reply.then_close() } else { reply }
     }
 
-    fn honest_reply(&self, call: &Call) -> Result<Reply, String> {
+    fn valid_reply(&self, call: &Call) -> Result<Reply, String> {
         match call.api {
             ApiKey::ApiVersions => Ok(call.reply(&api_versions(self.produce_max))),
             ApiKey::Metadata => Ok(call.reply(&metadata(3))),
@@ -79,8 +79,8 @@ impl HostileConnector {
 }
 
 /// Corrupts a valid response frame.
-fn spoilt(honest: &[u8], random: &mut ChaCha8Rng) -> Bytes {
-    let mut frame = honest.to_vec();
+fn corrupt(valid: &[u8], random: &mut ChaCha8Rng) -> Bytes {
+    let mut frame = valid.to_vec();
     match random.random_range(0..5) {
         // The correct correlation ID, followed by random bytes.
         0 => {
@@ -118,7 +118,7 @@ impl ClientObserver for Outcomes {
 
 /// Sends for a few virtual seconds, closes the producer, and asserts exactly one outcome per accepted record. Returns the numbers of
 /// accepted and acknowledged records.
-async fn live_among_enemies(seed: u64, honesty: f64) -> (usize, usize) {
+async fn run_against_hostile_brokers(seed: u64, valid_ratio: f64) -> (usize, usize) {
     let random = Arc::new(Mutex::new(ChaCha8Rng::seed_from_u64(seed)));
     let outcomes = Arc::new(Outcomes::default());
     let observer = Arc::clone(&outcomes) as Arc<dyn ClientObserver>;
@@ -129,45 +129,45 @@ async fn live_among_enemies(seed: u64, honesty: f64) -> (usize, usize) {
     let clock = Clock::real();
     // Version 12 identifies topics by name, version 13 by ID.
     let produce_max = if seed.is_multiple_of(2) { 12 } else { 13 };
-    let absurd = Arc::new(Mutex::new(Vec::new()));
-    let connector = HostileConnector { random, honesty, produce_max, absurd: Arc::clone(&absurd) };
+    let invalid_requests = Arc::new(Mutex::new(Vec::new()));
+    let connector = HostileConnector { random, valid_ratio, produce_max, invalid_requests: Arc::clone(&invalid_requests) };
     let producer = Producer::start_with(connector, config, bootstrap, "victim", clock.clone(), seed, observer);
     let topic = TopicName::from("orders");
-    let mut taken = Vec::new();
+    let mut accepted = Vec::new();
     for mark in 0..60 {
         let partition = (mark % 3 == 0).then_some(PartitionIndex(1));
         let record = Record { topic: &topic, partition, key: None, value: b"value", timestamp_ms: 0, mark, number: mark };
         if producer.send(&record).await.is_ok() {
-            taken.push(mark);
+            accepted.push(mark);
         }
         tokio::time::sleep(Duration::from_millis(40)).await;
     }
     let closing = clock.now();
     producer.close(Duration::from_secs(3)).await;
     assert!(clock.now().since(closing) <= Duration::from_millis(3_001), "seed {seed}: a close of {:?}", clock.now().since(closing));
-    assert_eq!(*absurd.lock().unwrap(), Vec::<String>::new(), "seed {seed}");
-    let mut told = outcomes.0.lock().unwrap().clone();
-    told.sort_unstable();
-    let marks: Vec<u64> = told.iter().map(|(mark, _)| *mark).collect();
-    assert_eq!(marks, taken, "seed {seed}: one outcome for each record that was taken");
-    (taken.len(), told.iter().filter(|(_, is_ok)| *is_ok).count())
+    assert_eq!(*invalid_requests.lock().unwrap(), Vec::<String>::new(), "seed {seed}");
+    let mut reported = outcomes.0.lock().unwrap().clone();
+    reported.sort_unstable();
+    let marks: Vec<u64> = reported.iter().map(|(mark, _)| *mark).collect();
+    assert_eq!(marks, accepted, "seed {seed}: one outcome for each record that was taken");
+    (accepted.len(), reported.iter().filter(|(_, is_ok)| *is_ok).count())
 }
 
 #[test]
 fn a_producer_survives_hostile_brokers_and_gives_every_record_one_outcome() {
-    let _alone = alone();
-    let (mut all_taken, mut all_ok) = (0, [0; 4]);
+    let _lock = lock_allocator();
+    let (mut all_accepted, mut all_ok) = (0, [0; 4]);
     for seed in 0..40 {
         let kind = usize::try_from(seed / 2 % 4).unwrap();
-        let honesty = [0.0, 0.3, 0.7, 0.9][kind];
+        let valid_ratio = [0.0, 0.3, 0.7, 0.9][kind];
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         let peak = peak_bytes_of(|| {
-            let (taken, ok) = runtime.block_on(live_among_enemies(seed, honesty));
-            all_taken += taken;
+            let (accepted, ok) = runtime.block_on(run_against_hostile_brokers(seed, valid_ratio));
+            all_accepted += accepted;
             all_ok[kind] += ok;
         });
         assert!(peak <= BYTES_MAX, "seed {seed}: {peak} bytes");
     }
-    assert!(all_taken > 300, "only {all_taken} records were taken: the brokers are too hostile to test much");
+    assert!(all_accepted > 300, "only {all_accepted} records were taken: the brokers are too hostile to test much");
     assert!(all_ok[0] == 0 && all_ok[3] > 100, "acknowledged by rising honesty: {all_ok:?}");
 }

@@ -5,25 +5,25 @@ use kafka_chaos::kafka::wire::frame::{FRAME_BYTES_MAX, FrameReader};
 use proptest::prelude::*;
 
 use super::samples::{self, Sample, metadata};
-use super::{alone, peak_bytes_of};
+use super::{lock_allocator, peak_bytes_of};
 
 /// Memory limit for decoding: a factor per frame byte (the codec's structs are larger than their wire form), plus a constant.
 const BYTES_PER_BYTE_MAX: usize = 48;
-const BYTES_BESIDES_MAX: usize = 64 * 1024;
+const BYTES_OVERHEAD_MAX: usize = 64 * 1024;
 
 /// Decodes the frame and checks peak memory against the frame's size.
 fn decode_within_bounds(sample: &Sample, frame: Vec<u8>) -> bool {
-    let most = frame.len() * BYTES_PER_BYTE_MAX + BYTES_BESIDES_MAX;
+    let limit = frame.len() * BYTES_PER_BYTE_MAX + BYTES_OVERHEAD_MAX;
     let frame = Bytes::from(frame);
-    let mut is_read = false;
-    let peak = peak_bytes_of(|| is_read = sample.reads(frame.clone()));
-    assert!(peak <= most, "{}: {peak} bytes for a frame of {}: {frame:?}", sample.what, frame.len());
-    is_read
+    let mut is_decoded = false;
+    let peak = peak_bytes_of(|| is_decoded = sample.decodes(frame.clone()));
+    assert!(peak <= limit, "{}: {peak} bytes for a frame of {}: {frame:?}", sample.what, frame.len());
+    is_decoded
 }
 
 #[test]
-fn no_count_at_any_place_makes_room_for_what_is_not_there() {
-    let _alone = alone();
+fn no_corrupt_count_causes_a_large_allocation() {
+    let _lock = lock_allocator();
     // Huge counts as 32-bit and 16-bit lengths, as the largest varint, and as an overlong varint.
     let counts: [&[u8]; 6] =
         [&[0x7f, 0xff, 0xff, 0xff], &[0x00, 0x0f, 0xff, 0xff], &[0xff; 4], &[0x7f, 0xff], &[0xff, 0xff, 0xff, 0xff, 0x0f], &[0xff; 10]];
@@ -44,8 +44,8 @@ fn no_count_at_any_place_makes_room_for_what_is_not_there() {
 }
 
 #[test]
-fn a_large_honest_answer_takes_memory_in_proportion() {
-    let _alone = alone();
+fn a_large_valid_response_uses_proportional_memory() {
+    let _lock = lock_allocator();
     let sample = samples::all().into_iter().find(|sample| sample.what.ends_with("MetadataRequest version 13")).unwrap();
     let frame = samples::frame_of::<kafka_protocol::messages::MetadataRequest>(7, 13, &metadata(20_000));
     assert!(decode_within_bounds(&sample, frame.to_vec()));
@@ -56,8 +56,8 @@ const CASES: u32 = 400;
 // The property tests also hold the lock while generating values, because allocations are counted process-wide.
 
 #[test]
-fn random_bytes_are_refused_or_read_within_bounds() {
-    let _alone = alone();
+fn random_bytes_are_rejected_or_decoded_within_bounds() {
+    let _lock = lock_allocator();
     let samples = samples::all();
     proptest!(ProptestConfig::with_cases(CASES), |(bytes in prop::collection::vec(any::<u8>(), 0..300))| {
         for sample in &samples {
@@ -67,8 +67,8 @@ fn random_bytes_are_refused_or_read_within_bounds() {
 }
 
 #[test]
-fn spoilt_answers_are_refused_or_read_within_bounds() {
-    let _alone = alone();
+fn corrupt_responses_are_rejected_or_decoded_within_bounds() {
+    let _lock = lock_allocator();
     let samples = samples::all();
     let index = any::<prop::sample::Index>;
     let changes = prop::collection::vec((index(), any::<u8>()), 1..12);
@@ -88,7 +88,7 @@ fn spoilt_answers_are_refused_or_read_within_bounds() {
 
 #[test]
 fn the_frame_reader_keeps_no_more_than_it_was_given() {
-    let _alone = alone();
+    let _lock = lock_allocator();
     let byte = prop_oneof![Just(0_u8), Just(0xff), any::<u8>()];
     let pieces = prop::collection::vec(prop::collection::vec(byte, 0..40), 0..30);
     proptest!(ProptestConfig::with_cases(CASES), |(pieces in pieces)| {
@@ -96,7 +96,7 @@ fn the_frame_reader_keeps_no_more_than_it_was_given() {
         let mut framed = 0;
         let peak = peak_bytes_of(|| framed = read_all(&pieces));
         prop_assert!(framed <= given);
-        prop_assert!(peak <= 3 * given + BYTES_BESIDES_MAX, "{peak} bytes for {given}");
+        prop_assert!(peak <= 3 * given + BYTES_OVERHEAD_MAX, "{peak} bytes for {given}");
     });
 }
 
@@ -118,8 +118,8 @@ fn read_all(pieces: &[Vec<u8>]) -> usize {
 }
 
 #[test]
-fn an_announced_length_takes_no_memory_before_its_bytes_come() {
-    let _alone = alone();
+fn a_length_prefix_allocates_nothing_before_its_bytes_arrive() {
+    let _lock = lock_allocator();
     let peak = peak_bytes_of(|| {
         let mut reader = FrameReader::default();
         reader.push(&i32::try_from(FRAME_BYTES_MAX).unwrap().to_be_bytes());
@@ -128,5 +128,5 @@ fn an_announced_length_takes_no_memory_before_its_bytes_come() {
         reader.push(&i32::try_from(FRAME_BYTES_MAX + 1).unwrap().to_be_bytes());
         assert!(reader.next_frame().is_err());
     });
-    assert!(peak < BYTES_BESIDES_MAX, "{peak} bytes");
+    assert!(peak < BYTES_OVERHEAD_MAX, "{peak} bytes");
 }

@@ -6,11 +6,11 @@ use kafka_chaos::kafka::raft::record::{ControlRecord, MetadataRecord};
 use kafka_chaos::kafka::wire::log::next_batch;
 use proptest::prelude::*;
 
-use super::{alone, peak_bytes_of};
+use super::{lock_allocator, peak_bytes_of};
 
 /// Memory limit for reading: a factor per log byte, plus a constant.
 const BYTES_PER_BYTE_MAX: usize = 48;
-const BYTES_BESIDES_MAX: usize = 64 * 1024;
+const BYTES_OVERHEAD_MAX: usize = 64 * 1024;
 /// Size of the batch header, position of the checksum, and start of the range that it covers.
 const HEADER_BYTES: usize = 61;
 const CHECKSUM_AT: usize = 17;
@@ -88,24 +88,24 @@ fn read(mut log: Bytes) -> usize {
         for record in batch.records().map_while(Result::ok) {
             let value = record.value.unwrap_or_default();
             let _ = ControlRecord::decode(record.key.unwrap_or_default(), value);
-            let Ok(said) = MetadataRecord::decode(value) else { continue };
-            replayed += usize::from(image.replay(&said).is_ok());
+            let Ok(decoded) = MetadataRecord::decode(value) else { continue };
+            replayed += usize::from(image.replay(&decoded).is_ok());
         }
     }
     replayed
 }
 
 fn read_within_bounds(log: &Bytes) -> usize {
-    let most = log.len() * BYTES_PER_BYTE_MAX + BYTES_BESIDES_MAX;
+    let limit = log.len() * BYTES_PER_BYTE_MAX + BYTES_OVERHEAD_MAX;
     let mut replayed = 0;
     let peak = peak_bytes_of(|| replayed = read(log.clone()));
-    assert!(peak <= most, "{peak} bytes for a log of {}: {log:?}", log.len());
+    assert!(peak <= limit, "{peak} bytes for a log of {}: {log:?}", log.len());
     replayed
 }
 
 #[test]
-fn no_count_in_the_log_makes_room_for_what_is_not_there() {
-    let _alone = alone();
+fn no_corrupt_count_in_the_log_causes_a_large_allocation() {
+    let _lock = lock_allocator();
     assert_eq!(read_within_bounds(&batches()), values().len(), "the sample is well-formed");
     let counts: [&[u8]; 5] = [&[0x7f, 0xff, 0xff, 0xff], &[0x00, 0x0f, 0xff, 0xff], &[0xff, 0xff, 0xff, 0xff, 0x0f], &[0xff; 10], &[0]];
     let whole = batches();
@@ -123,8 +123,8 @@ fn no_count_in_the_log_makes_room_for_what_is_not_there() {
 }
 
 #[test]
-fn spoilt_logs_are_refused_or_read_within_bounds() {
-    let _alone = alone();
+fn corrupt_logs_are_rejected_or_read_within_bounds() {
+    let _lock = lock_allocator();
     let index = any::<prop::sample::Index>;
     let changes = prop::collection::vec((index(), any::<u8>()), 1..12);
     proptest!(ProptestConfig::with_cases(400), |(changes in changes, has_checksum in any::<bool>())| {
@@ -138,8 +138,8 @@ fn spoilt_logs_are_refused_or_read_within_bounds() {
 }
 
 #[test]
-fn a_long_honest_log_takes_memory_in_proportion() {
-    let _alone = alone();
+fn a_long_valid_log_uses_proportional_memory() {
+    let _lock = lock_allocator();
     let log = batches().to_vec().repeat(2_000);
     assert_eq!(read_within_bounds(&log.into()), 2_000 * values().len());
 }

@@ -21,7 +21,7 @@ static ALLOCATIONS: PeakAlloc = PeakAlloc;
 /// One measurement at a time.
 static MEASURING: Mutex<()> = Mutex::new(());
 
-fn alone() -> MutexGuard<'static, ()> {
+fn lock_allocator() -> MutexGuard<'static, ()> {
     MEASURING.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

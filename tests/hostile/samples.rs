@@ -61,7 +61,7 @@ pub(crate) struct Sample {
 
 impl Sample {
     /// Whether `frame` decodes as this kind of response.
-    pub(crate) fn reads(&self, frame: Bytes) -> bool {
+    pub(crate) fn decodes(&self, frame: Bytes) -> bool {
         (self.decode)(frame, self.version)
     }
 }

@@ -31,7 +31,7 @@ fn cause(app: &Value) -> &Value {
 }
 
 #[test]
-fn applications_that_stop_for_good_hang_with_their_own_cause_and_their_fixed_twins_pass() {
+fn stalled_applications_hang_with_their_own_cause_and_their_fixed_twins_pass() {
     // The recording, the broken application, its cause, a part of its evidence, and its healthy twin.
     for (recording, name, expected, evidence, twin) in [
         ("dead-consumer", "app", "application_stalled", "OffsetCommit REBALANCE_IN_PROGRESS", None),
@@ -112,12 +112,12 @@ fn changed(recording: &str, change: impl Fn(&str) -> String) -> Value {
     serde_json::from_slice(&chaos(&["report", "--json"]).arg(folder.path()).output().unwrap().stdout).unwrap()
 }
 
-fn as_strict(facts: &str) -> String {
-    facts.replacen(r#""plan_text":""#, r#""plan_text":"checks = \"strict\"\n"#, 1)
+fn as_strict(events: &str) -> String {
+    events.replacen(r#""plan_text":""#, r#""plan_text":"checks = \"strict\"\n"#, 1)
 }
 
-fn without(facts: &str, mark: &str) -> String {
-    facts.split_inclusive('\n').filter(|line| !line.contains(mark)).collect()
+fn without(events: &str, mark: &str) -> String {
+    events.split_inclusive('\n').filter(|line| !line.contains(mark)).collect()
 }
 
 /// The verdict and reason codes that a recording would have under a strict plan.
@@ -151,19 +151,19 @@ fn the_application_comes_before_its_feeder() {
 
 #[test]
 fn a_strict_run_without_an_audit_is_unknown() {
-    let run = changed("aborted-transactions", |facts| as_strict(&without(facts, r#""event":"audit""#)));
+    let run = changed("aborted-transactions", |events| as_strict(&without(events, r#""event":"audit""#)));
     assert_eq!(json!([run["verdict"], app(&run, "streams")["reason_codes"]]), json!(["UNKNOWN", ["not_audited"]]));
 }
 
 #[test]
 fn an_exit_is_not_cleared_by_a_leader_that_does_not_respond() {
     let unknown = |line: &str| match serde_json::from_str::<Value>(line).unwrap() {
-        mut fact if fact["event"] == "progress" => {
-            fact["unread"] = Value::Null;
-            format!("{fact}\n")
+        mut event if event["event"] == "progress" => {
+            event["unread"] = Value::Null;
+            format!("{event}\n")
         }
         _ => format!("{line}\n"),
     };
-    let run = changed("exits-with-0", |facts| facts.lines().map(unknown).collect());
+    let run = changed("exits-with-0", |events| events.lines().map(unknown).collect());
     assert_eq!(json!([app(&run, "bad")["reason_codes"], app(&run, "fixed")["verdict"]]), json!([["app_input_unknown"], "PASS"]));
 }

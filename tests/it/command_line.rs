@@ -3,7 +3,7 @@
 use crate::program::{chaos, text};
 
 #[test]
-fn a_junit_file_in_the_folder_of_the_results_is_refused_before_anything_is_written() {
+fn a_junit_file_inside_the_results_folder_is_rejected_before_anything_is_written() {
     let folder = tempfile::tempdir().unwrap();
     let out = folder.path().join("out");
     for path in [out.clone(), folder.path().join("other").join("..").join("out")] {
@@ -43,7 +43,7 @@ fn every_command_has_help_with_examples() {
 }
 
 #[test]
-fn wrong_arguments_end_with_2() {
+fn invalid_arguments_exit_with_2() {
     for arguments in [&["run"][..], &["run", "x.toml", "--no-such"], &["no-such"], &[], &["run", "no-such-plan.toml"]] {
         let output = chaos(arguments).output().unwrap();
         assert_eq!(output.status.code(), Some(2), "{arguments:?}: {}", text(&output));
@@ -56,10 +56,10 @@ fn a_plan_with_three_mistakes_shows_all_three() {
     let plan = folder.path().join("three.toml");
     std::fs::write(&plan, THREE_MISTAKES).unwrap();
     let output = chaos(&["run", plan.to_str().unwrap()]).output().unwrap();
-    let said = text(&output);
-    assert_eq!(output.status.code(), Some(2), "{said}");
+    let printed = text(&output);
+    assert_eq!(output.status.code(), Some(2), "{printed}");
     for part in ["durtion", "orderz", "5 parsecs"] {
-        assert!(said.contains(part), "`{part}` is not in:\n{said}");
+        assert!(printed.contains(part), "`{part}` is not in:\n{printed}");
     }
 }
 
@@ -72,22 +72,22 @@ fn a_dry_run_needs_no_engine_and_writes_nothing() {
         chaos(&arguments).env("DOCKER_HOST", "unix:///no/such.sock").output().unwrap()
     };
     let output = dry(&["plans/metadata-storm.toml"]);
-    let said = text(&output);
-    assert!(output.status.success() && said.contains("Timeline") && said.contains("records/s"), "{said}");
+    let printed = text(&output);
+    assert!(output.status.success() && printed.contains("Timeline") && printed.contains("records/s"), "{printed}");
     let output = dry(&["--json", "--seed", "9", "plans/metadata-storm.toml"]);
     let value: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!((output.status.code(), &value["seed"], value["load"].as_array().map(Vec::len)), (Some(0), &9.into(), Some(1)));
     let broken = folder.path().join("three.toml");
     std::fs::write(&broken, THREE_MISTAKES).unwrap();
     let output = dry(&[broken.to_str().unwrap()]);
-    let said = text(&output);
-    assert_eq!(output.status.code(), Some(2), "{said}");
-    assert!(["durtion", "orderz", "5 parsecs"].iter().all(|part| said.contains(part)), "{said}");
+    let printed = text(&output);
+    assert_eq!(output.status.code(), Some(2), "{printed}");
+    assert!(["durtion", "orderz", "5 parsecs"].iter().all(|part| printed.contains(part)), "{printed}");
     assert!(!out.exists(), "a dry run has made its folder");
 }
 
 #[test]
-fn metrics_need_a_port_that_is_free_and_say_who_can_read_them() {
+fn metrics_need_a_free_port_and_warn_about_a_public_address() {
     let folder = tempfile::tempdir().unwrap();
     let out = folder.path().join("out");
     let run = |metrics: &str| {
@@ -97,15 +97,15 @@ fn metrics_need_a_port_that_is_free_and_say_who_can_read_them() {
     };
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port();
-    let (code, said) = run(&format!("--metrics={port}"));
+    let (code, printed) = run(&format!("--metrics={port}"));
     let expected = format!("error: cannot serve metrics at 127.0.0.1:{port}: ");
-    assert!(code == Some(3) && said.contains(&expected) && !said.contains("starting"), "{said}");
-    let (code, said) = run("--metrics=0.0.0.0:0");
-    assert!(code == Some(3) && said.contains("has no authentication") && said.contains("no/such.sock"), "{said}");
-    let (_, said) = run("--metrics=0");
-    assert!(said.contains("metrics are at http://127.0.0.1:") && !said.contains("authentication"), "{said}");
-    let (code, said) = run("--metrics=localhost");
-    assert!(code == Some(2) && said.contains("write --metrics=PORT"), "{said}");
+    assert!(code == Some(3) && printed.contains(&expected) && !printed.contains("starting"), "{printed}");
+    let (code, printed) = run("--metrics=0.0.0.0:0");
+    assert!(code == Some(3) && printed.contains("has no authentication") && printed.contains("no/such.sock"), "{printed}");
+    let (_, printed) = run("--metrics=0");
+    assert!(printed.contains("metrics are at http://127.0.0.1:") && !printed.contains("authentication"), "{printed}");
+    let (code, printed) = run("--metrics=localhost");
+    assert!(code == Some(2) && printed.contains("write --metrics=PORT"), "{printed}");
     assert!(!out.exists(), "an empty folder was left");
     // A bare `--metrics` must not consume the plan as its address.
     let output = chaos(&["run", "--dry-run", "--metrics", "plans/broker-kill.toml"]).output().unwrap();
@@ -118,27 +118,27 @@ fn a_step_for_a_node_that_does_not_exist_is_a_bad_plan() {
     let plan = folder.path().join("node-9.toml");
     std::fs::write(&plan, NODE_9_OF_3).unwrap();
     let output = chaos(&["run", plan.to_str().unwrap()]).output().unwrap();
-    let said = text(&output);
-    assert_eq!(output.status.code(), Some(2), "{said}");
-    assert!(said.contains('9') && said.contains("node-9.toml"), "{said}");
+    let printed = text(&output);
+    assert_eq!(output.status.code(), Some(2), "{printed}");
+    assert!(printed.contains('9') && printed.contains("node-9.toml"), "{printed}");
 }
 
 #[test]
-fn without_an_engine_a_run_says_so_and_leaves_no_folder() {
+fn without_a_container_engine_a_run_fails_and_leaves_no_folder() {
     let folder = tempfile::tempdir().unwrap();
     let out = folder.path().join("out");
     let output = chaos(&["run", "plans/broker-kill.toml", "--out", out.to_str().unwrap()])
         .env("DOCKER_HOST", format!("unix://{}/no-such.sock", folder.path().display()))
         .output()
         .unwrap();
-    let said = text(&output);
-    assert_eq!(output.status.code(), Some(3), "{said}");
-    assert!(said.contains("no-such.sock") && said.contains("engine"), "{said}");
+    let printed = text(&output);
+    assert_eq!(output.status.code(), Some(3), "{printed}");
+    assert!(printed.contains("no-such.sock") && printed.contains("engine"), "{printed}");
     assert!(!out.exists(), "an empty folder was left");
 }
 
 #[test]
-fn an_output_folder_that_holds_something_is_refused() {
+fn a_non_empty_output_folder_is_rejected() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("precious"), "data").unwrap();
     let output = chaos(&["run", "plans/broker-kill.toml", "--out", folder.path().to_str().unwrap()]).output().unwrap();
@@ -147,7 +147,7 @@ fn an_output_folder_that_holds_something_is_refused() {
 }
 
 #[test]
-fn nobody_needs_to_read_what_a_command_says() {
+fn a_closed_output_pipe_does_not_change_the_exit_code() {
     // A pipe without a reader, as `| head -1` leaves it.
     let unread = || std::io::pipe().unwrap().1;
     let rows: [(&[&str], i32); 7] = [

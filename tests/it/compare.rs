@@ -29,16 +29,16 @@ steady = "3s"
 recovery = "1s"
 "#;
 
-fn written(folder: &Path, text: &str) -> PathBuf {
+fn write_plan(folder: &Path, text: &str) -> PathBuf {
     let plan = folder.join("tiny.toml");
     std::fs::write(&plan, text).unwrap();
     plan
 }
 
 #[test]
-fn wrong_arguments_end_with_2_and_say_what_is_wrong() {
+fn invalid_arguments_exit_with_2_and_name_the_problem() {
     let folder = tempfile::tempdir().unwrap();
-    let plan = written(folder.path(), TINY);
+    let plan = write_plan(folder.path(), TINY);
     let (plan, empty) = (plan.to_str().unwrap(), folder.path().to_str().unwrap());
     let cell = format!("before={empty}");
     let cell = cell.as_str();
@@ -67,33 +67,33 @@ fn wrong_arguments_end_with_2_and_say_what_is_wrong() {
     for (arguments, expected) in rows {
         let arguments: Vec<&str> = ["compare"].iter().chain(arguments).copied().collect();
         let output = chaos(&arguments).output().unwrap();
-        let said = text(&output);
+        let printed = text(&output);
         // As in `chaos report`, an unreadable folder is an environment error.
         let code = if expected == "is not the folder of a run" { 3 } else { 2 };
-        assert_eq!((output.status.code(), said.contains(expected)), (Some(code), true), "{arguments:?} without {expected:?}: {said}");
+        assert_eq!((output.status.code(), printed.contains(expected)), (Some(code), true), "{arguments:?} without {expected:?}: {printed}");
     }
 }
 
 #[test]
-fn a_dry_run_tells_cells_order_and_time_and_starts_nothing() {
+fn a_dry_run_prints_variants_order_and_time_and_starts_nothing() {
     let folder = tempfile::tempdir().unwrap();
-    let plan = written(folder.path(), TINY);
+    let plan = write_plan(folder.path(), TINY);
     let vary = ["--vary", "producers.*.config.\"linger.ms\"=0,5ms", "--along", "phases.recovery=1s,2s"];
     let mut arguments = vec!["compare", plan.to_str().unwrap(), "--repeat", "3", "--seed", "5", "--dry-run"];
     arguments.extend(vary);
     let output = chaos(&arguments).current_dir(folder.path()).env("DOCKER_HOST", "unix:///no-such.sock").output().unwrap();
-    let said = text(&output);
-    assert_eq!(output.status.code(), Some(0), "{said}");
+    let printed = text(&output);
+    assert_eq!(output.status.code(), Some(0), "{printed}");
     for part in ["2 variants x 3 runs and 2 controls = 8 runs", "producers.*.config.\"linger.ms\" = 5ms, phases.recovery = 2s", "round 3"] {
-        assert!(said.contains(part), "{part} is not in:\n{said}");
+        assert!(printed.contains(part), "{part} is not in:\n{printed}");
     }
     assert!(!folder.path().join("results").exists());
 }
 
 #[test]
-fn a_version_from_the_environment_gives_way_to_one_that_varies_and_to_runs_that_are_there() {
+fn a_varied_version_and_existing_runs_override_the_version_from_the_environment() {
     let folder = tempfile::tempdir().unwrap();
-    let plan = written(folder.path(), TINY);
+    let plan = write_plan(folder.path(), TINY);
     let with_env = |arguments: &[&str]| chaos(arguments).env("CHAOS_KAFKA", "3.9.2").output().unwrap();
     let output = with_env(&["compare", plan.to_str().unwrap(), "--dry-run", "--vary", "cluster.kafka=4.0.2,4.3.0"]);
     assert!(output.status.success() && !text(&output).contains("3.9.2"), "{}", text(&output));
@@ -104,15 +104,15 @@ fn a_version_from_the_environment_gives_way_to_one_that_varies_and_to_runs_that_
 }
 
 #[test]
-fn without_an_engine_a_comparison_says_so_and_leaves_no_folder() {
+fn without_a_container_engine_a_comparison_fails_and_leaves_no_folder() {
     let folder = tempfile::tempdir().unwrap();
-    let (plan, out) = (written(folder.path(), TINY), folder.path().join("out"));
+    let (plan, out) = (write_plan(folder.path(), TINY), folder.path().join("out"));
     let output = chaos(&["compare", plan.to_str().unwrap(), "--vary", "seed=1,2", "--out", out.to_str().unwrap()])
         .env("DOCKER_HOST", format!("unix://{}/no-such.sock", folder.path().display()))
         .output()
         .unwrap();
-    let said = text(&output);
-    assert_eq!(output.status.code(), Some(3), "{said}");
-    assert!(said.contains("run 1 of 14 (1, control) could not be completed") && said.contains("no-such.sock"), "{said}");
+    let printed = text(&output);
+    assert_eq!(output.status.code(), Some(3), "{printed}");
+    assert!(printed.contains("run 1 of 14 (1, control) could not be completed") && printed.contains("no-such.sock"), "{printed}");
     assert!(!out.exists(), "a folder was left");
 }

@@ -45,7 +45,7 @@ fn each_cause_leads_the_report_with_its_incident_and_advice() {
 }
 
 #[test]
-fn a_loss_stands_beside_pass_unless_an_expectation_covers_it() {
+fn a_loss_is_shown_beside_pass_unless_an_expectation_covers_it() {
     let (folder, run) = replayed("damage/topic-deleted");
     let expected = format!("topic-deleted  PASS (the plan has no expectations; {} records lost", run["audit"]["totals"]["lost"]);
     assert!(summary(&folder, &[]).starts_with(&expected), "{}", summary(&folder, &[]));

@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 
 use crate::program::{chaos, text};
 
-fn run(words: &str) -> (Option<i32>, String) {
-    let output = chaos(&words.split(' ').collect::<Vec<_>>()).env_remove("CHAOS_WORKER_IMAGE").output().unwrap();
+fn run(arguments: &str) -> (Option<i32>, String) {
+    let output = chaos(&arguments.split(' ').collect::<Vec<_>>()).env_remove("CHAOS_WORKER_IMAGE").output().unwrap();
     (output.status.code(), text(&output))
 }
 
@@ -30,7 +30,7 @@ fn a_dry_run_prints_the_shares_the_role_and_the_job() {
 
 #[test]
 fn mistakes_are_rejected_before_anything_starts() {
-    for (words, expected) in [
+    for (arguments, expected) in [
         ("run fleet --workers 0", "0 is not in 1..=1000"),
         ("run fleet --workers 301", "use at most 300"),
         ("run fleet --workers 2 --on kubernetes --worker-image i", "requires --bootstrap"),
@@ -45,8 +45,8 @@ fn mistakes_are_rejected_before_anything_starts() {
         ("forecast plans --clients 10", "is not the folder of a run"),
         ("forecast plans --clients 10 --max-age 0", "expected milliseconds"),
     ] {
-        let (code, output) = run(words);
-        assert!(code == Some(2) && output.contains(expected), "{words}: {code:?} {output}");
+        let (code, output) = run(arguments);
+        assert!(code == Some(2) && output.contains(expected), "{arguments}: {code:?} {output}");
     }
 }
 

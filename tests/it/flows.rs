@@ -98,7 +98,7 @@ fn a_taken_port_is_an_error_before_a_cluster_starts() {
 }
 
 #[test]
-fn the_suite_tells_a_template_from_records_and_builds_the_flows() {
+fn the_suite_distinguishes_templates_from_records_and_builds_the_flows() {
     let arguments = "suite --dry-run --feed a=in/t.json --feed b=in/r.jsonl --flow a:out:dead --flow b --sink cat --listen 9092 -- true";
     let (code, output) = outcome(&Vec::from_iter(arguments.split(' ')), "");
     let plan: toml::Table = output.parse().unwrap_or_else(|_| panic!("{code:?}: {output}"));
@@ -110,7 +110,7 @@ fn the_suite_tells_a_template_from_records_and_builds_the_flows() {
 }
 
 /// Runs a plan against a schema registry that sends these responses. Returns the requested paths and the command's output.
-fn ask_registry(more_keys: &str, more: &[&str], responses: &'static [(u16, &str)]) -> (Vec<String>, String) {
+fn run_with_registry(more_keys: &str, more: &[&str], responses: &'static [(u16, &str)]) -> (Vec<String>, String) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}/base/", listener.local_addr().unwrap());
     let serve = move |(status, body): &(u16, &str)| {
@@ -134,12 +134,12 @@ fn ask_registry(more_keys: &str, more: &[&str], responses: &'static [(u16, &str)
 fn a_schema_is_registered_only_on_request() {
     const LOOKUP: &str = "/base/subjects/orders-value";
     const REGISTER: &str = ", register = 'if-missing'";
-    let (asked, output) = ask_registry("", &[], &[(404, "{}")]);
-    assert!(asked == [LOOKUP] && output.contains("does not have this schema under the subject \"orders-value\""), "{output}");
-    assert!(ask_registry(REGISTER, &[], &[]).1.contains("registers a schema; review it with --dry-run, then add --allow-exec"));
-    let (asked, output) = ask_registry(REGISTER, &["--allow-exec"], &[(404, "{}"), (200, r#"{"id":4}"#)]);
-    assert!(asked == [LOOKUP.to_owned(), format!("{LOOKUP}/versions")] && output.contains("container engine"), "{output}");
-    assert!(ask_registry(REGISTER, &["--allow-exec"], &[(200, r#"{"id":4}"#)]).1.contains("container engine"));
+    let (requested, output) = run_with_registry("", &[], &[(404, "{}")]);
+    assert!(requested == [LOOKUP] && output.contains("does not have this schema under the subject \"orders-value\""), "{output}");
+    assert!(run_with_registry(REGISTER, &[], &[]).1.contains("registers a schema; review it with --dry-run, then add --allow-exec"));
+    let (requested, output) = run_with_registry(REGISTER, &["--allow-exec"], &[(404, "{}"), (200, r#"{"id":4}"#)]);
+    assert!(requested == [LOOKUP.to_owned(), format!("{LOOKUP}/versions")] && output.contains("container engine"), "{output}");
+    assert!(run_with_registry(REGISTER, &["--allow-exec"], &[(200, r#"{"id":4}"#)]).1.contains("container engine"));
 }
 
 /// The recording replayed a file that no longer exists, whose IDs look like markup and formulas.

@@ -51,12 +51,12 @@ fn one(rest: &mut &[String], allowed: &[&str]) -> Option<bool> {
 /// The host's target triple.
 fn host() -> String {
     let output = Command::new("rustc").arg("-vV").output().unwrap();
-    let said = String::from_utf8(output.stdout).unwrap();
-    said.lines().find_map(|line| line.strip_prefix("host: ")).unwrap().to_owned()
+    let printed = String::from_utf8(output.stdout).unwrap();
+    printed.lines().find_map(|line| line.strip_prefix("host: ")).unwrap().to_owned()
 }
 
 #[test]
-fn expressions_are_read_as_spdx_means_them() {
+fn expressions_follow_spdx_precedence() {
     let rows = [
         ("MIT", true),
         ("MIT OR GPL-3.0-only", true),
@@ -76,7 +76,7 @@ fn expressions_are_read_as_spdx_means_them() {
 }
 
 #[test]
-fn all_that_the_program_is_made_of_may_be_given_away() {
+fn every_dependency_has_an_allowed_licence() {
     // Dependencies of other platforms and features are not downloaded, so they cannot be queried offline.
     let features: Vec<&str> = [("librdkafka", cfg!(feature = "librdkafka")), ("zstd", cfg!(feature = "zstd"))]
         .into_iter()
@@ -92,12 +92,12 @@ fn all_that_the_program_is_made_of_may_be_given_away() {
     let used: BTreeSet<&str> = nodes.iter().map(|node| node["id"].as_str().unwrap()).collect();
     let packages = metadata["packages"].as_array().unwrap();
     assert!(packages.len() > 100, "only {} packages: the list is broken", packages.len());
-    let mut refused = Vec::new();
+    let mut rejected = Vec::new();
     for package in packages.iter().filter(|package| used.contains(package["id"].as_str().unwrap())) {
         let licence = package["license"].as_str().unwrap_or_default();
         if !is_allowed(licence, &ALLOWED) {
-            refused.push(format!("{} {}: {licence}", package["name"], package["version"]));
+            rejected.push(format!("{} {}: {licence}", package["name"], package["version"]));
         }
     }
-    assert!(refused.is_empty(), "licences that tests/it/licences.rs does not allow:\n{}", refused.join("\n"));
+    assert!(rejected.is_empty(), "licences that tests/it/licences.rs does not allow:\n{}", rejected.join("\n"));
 }

@@ -91,7 +91,7 @@ const INVENTORY: &str = "
 const VIEWS: &str =
     "return [...document.querySelectorAll('.canvas[data-from-ms]')].map((chart) => [+chart.dataset.fromMs, +chart.dataset.toMs]);";
 
-const FIGURES: [&str; 12] = [
+const CHARTS: [&str; 12] = [
     "records",
     "in-flight",
     "metadata-requests",
@@ -107,18 +107,18 @@ const FIGURES: [&str; 12] = [
 ];
 
 #[test]
-fn every_figure_is_drawn_and_nothing_is_asked_for_or_complained_about() {
+fn every_chart_is_drawn_without_requests_or_console_errors() {
     let Some(mut browser) = opened(ORDINARY, 1280) else { return };
-    let figures = browser.run(INVENTORY);
-    let names: Vec<_> = figures.as_array().unwrap().iter().map(|figure| figure["name"].as_str().unwrap().to_owned()).collect();
-    for name in FIGURES {
+    let charts = browser.run(INVENTORY);
+    let names: Vec<_> = charts.as_array().unwrap().iter().map(|chart| chart["name"].as_str().unwrap().to_owned()).collect();
+    for name in CHARTS {
         assert!(names.contains(&name.to_owned()), "no figure {name} among {names:?}");
     }
-    for figure in figures.as_array().unwrap() {
-        assert_eq!(figure["failed"], false, "{figure}");
-        assert_eq!(figure["drawn"], figure["canvases"], "a canvas is blank: {figure}");
-        assert!(figure["canvases"].as_u64() > Some(0) || figure["shapes"].as_u64() > Some(4), "nothing is drawn: {figure}");
-        assert!(figure["height"].as_u64() > Some(100), "{figure}");
+    for chart in charts.as_array().unwrap() {
+        assert_eq!(chart["failed"], false, "{chart}");
+        assert_eq!(chart["drawn"], chart["canvases"], "a canvas is blank: {chart}");
+        assert!(chart["canvases"].as_u64() > Some(0) || chart["shapes"].as_u64() > Some(4), "nothing is drawn: {chart}");
+        assert!(chart["height"].as_u64() > Some(100), "{chart}");
     }
     assert_eq!(browser.complaints(), [""; 0]);
 }
@@ -147,14 +147,14 @@ fn a_drag_zooms_every_chart_over_time_and_escape_or_a_double_click_shows_all() {
 
 /// Drags from a quarter to three quarters of the first chart's width.
 fn drag_over_records(browser: &mut Browser) {
-    let place = browser.run(
+    let bounds = browser.run(
         "const over = document.querySelector('#fig-records .u-over');
          over.scrollIntoView({ block: 'center', behavior: 'instant' });
          await new Promise(requestAnimationFrame);
          const box = over.getBoundingClientRect();
          return [box.left, box.top + box.height / 2, box.width];",
     );
-    let [left, y, width] = [0, 1, 2].map(|at| place[at].as_f64().unwrap());
+    let [left, y, width] = [0, 1, 2].map(|at| bounds[at].as_f64().unwrap());
     browser.drag((left + width / 4.0, y), (left + width * 3.0 / 4.0, y));
     browser.run("await new Promise(requestAnimationFrame);");
 }
@@ -162,9 +162,9 @@ fn drag_over_records(browser: &mut Browser) {
 #[test]
 fn the_legends_buttons_hide_a_series_and_show_it_again() {
     let Some(mut browser) = opened(ORDINARY, 1280) else { return };
-    for figure in ["records", "metadata-requests", "latency", "percentiles"] {
+    for chart in ["records", "metadata-requests", "latency", "percentiles"] {
         let toggle = format!(
-            "const figure = document.querySelector('#fig-{figure}');
+            "const figure = document.querySelector('#fig-{chart}');
              const button = figure.querySelector('button.series[aria-pressed=\"true\"]:last-of-type, button.series[aria-pressed=\"true\"]');
              const canvas = figure.querySelector('canvas');
              const look = async () => {{ await new Promise(requestAnimationFrame); return [button.getAttribute('aria-pressed'), canvas.toDataURL()]; }};
@@ -175,24 +175,24 @@ fn the_legends_buttons_hide_a_series_and_show_it_again() {
              const after = await look();
              return [before[0], hidden[0], after[0], before[1] === hidden[1], before[1] === after[1]];"
         );
-        assert_eq!(browser.run(&toggle), json!(["true", "false", "true", false, true]), "{figure}");
+        assert_eq!(browser.run(&toggle), json!(["true", "false", "true", false, true]), "{chart}");
     }
     assert_eq!(browser.complaints(), [""; 0]);
 }
 
 #[test]
-fn the_keyboard_moves_the_cursor_says_what_is_there_and_zooms() {
+fn the_keyboard_moves_the_cursor_announces_values_and_zooms() {
     let Some(mut browser) = opened(ORDINARY, 1280) else { return };
     let all = browser.run(VIEWS);
-    let said = |browser: &mut Browser| {
+    let status = |browser: &mut Browser| {
         browser.run("return document.querySelector('[role=\"status\"]')?.textContent ?? '';").as_str().unwrap().to_owned()
     };
     browser.run("document.querySelector('#fig-records .canvas').focus();");
     browser.press("ArrowRight");
-    let first = said(&mut browser);
+    let first = status(&mut browser);
     assert!(first.contains("-10.0 s") && first.contains("warm-up") && first.contains("acknowledged "), "{first}");
     browser.press("ArrowRight");
-    assert_ne!(said(&mut browser), first);
+    assert_ne!(status(&mut browser), first);
     browser.press("+");
     let zoomed = browser.run(VIEWS);
     assert!(zoomed.as_array().unwrap().iter().all(|view| view == &zoomed[0] && view != &all[0]), "{zoomed}");
@@ -203,22 +203,22 @@ fn the_keyboard_moves_the_cursor_says_what_is_there_and_zooms() {
 
     browser.run("document.querySelector('#fig-replicas .canvas').focus();");
     browser.press("ArrowDown");
-    assert!(said(&mut browser).contains("orders/"), "{}", said(&mut browser));
+    assert!(status(&mut browser).contains("orders/"), "{}", status(&mut browser));
     browser.run("document.querySelector('#fig-percentiles .canvas').focus();");
     browser.press("ArrowRight");
-    assert!(said(&mut browser).contains(" %"), "{}", said(&mut browser));
+    assert!(status(&mut browser).contains(" %"), "{}", status(&mut browser));
     // The longest curve ends at its maximum, so no record took longer.
     (0..80).for_each(|_| browser.press("ArrowRight"));
-    assert!(said(&mut browser).contains("(maximum of ") && !said(&mut browser).contains("took longer"), "{}", said(&mut browser));
+    assert!(status(&mut browser).contains("(maximum of ") && !status(&mut browser).contains("took longer"), "{}", status(&mut browser));
     // The first producer finishes five seconds before the run ends.
     browser.run("document.querySelector('#fig-caches .canvas').focus();");
     browser.press("End");
-    assert!(said(&mut browser).ends_with("steady 0 orders: unknown after 55.0 s"), "{}", said(&mut browser));
+    assert!(status(&mut browser).ends_with("steady 0 orders: unknown after 55.0 s"), "{}", status(&mut browser));
     browser.run("document.querySelector('#fig-outages canvas').focus();");
     browser.press("ArrowRight");
-    assert!(said(&mut browser).contains("steady 0, orders/"), "{}", said(&mut browser));
+    assert!(status(&mut browser).contains("steady 0, orders/"), "{}", status(&mut browser));
     (1..ORDINARY.partitions).for_each(|_| browser.press("ArrowRight"));
-    assert_eq!(said(&mut browser), "steady 0, orders/5: never used");
+    assert_eq!(status(&mut browser), "steady 0, orders/5: never used");
     assert_eq!(browser.complaints(), [""; 0]);
 }
 
@@ -250,7 +250,7 @@ fn the_page_of_a_big_run_is_drawn() {
     browser.resize(1280);
     browser.open(&page.path());
     draw_all(&mut browser);
-    let failed = browser.run(INVENTORY).as_array().unwrap().iter().filter(|figure| figure["failed"] == true).count();
+    let failed = browser.run(INVENTORY).as_array().unwrap().iter().filter(|chart| chart["failed"] == true).count();
     assert_eq!(failed, 0);
     assert_eq!(browser.complaints(), [""; 0]);
 }

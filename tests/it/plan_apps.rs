@@ -93,7 +93,7 @@ fn shown(plan: &str) -> (Option<i32>, String) {
 }
 
 #[test]
-fn a_mistake_in_a_rule_is_named_with_its_place() {
+fn a_mistake_in_a_rule_is_named_with_its_location() {
     let rule = |keys: &str| format!("{HEAD}{APP}[[rule]]\n{}\n", keys.replace(", ", "\n"));
     let rows = [
         ("api = 'Produce', action = 'reset', phase = 'steady', times = 3", 0, "the connection is reset at one Produce, up to 3 times"),
@@ -109,9 +109,9 @@ fn a_mistake_in_a_rule_is_named_with_its_place() {
         ("api = 'Produce', action = 'reset', app = 'b'", 2, "`b` is not an application"),
         ("api = 'Produce', action = 'reset', nth = 0", 2, "nth"),
     ];
-    for (keys, code, words) in rows {
+    for (keys, code, expected) in rows {
         let (exit, output) = shown(&rule(keys));
-        assert!(exit == Some(code) && output.contains(words) && (code == 0 || output.contains("p.toml:")), "{keys}: {output}");
+        assert!(exit == Some(code) && output.contains(expected) && (code == 0 || output.contains("p.toml:")), "{keys}: {output}");
     }
 }
 
@@ -134,11 +134,11 @@ fn a_hunt_rejects_bad_options_before_it_creates_anything() {
         (&["--out", "out", "--", "no-such-program"], 2, "check PATH"),
         (&["--out", "out", "--", "true"], 3, "none.sock"),
     ];
-    for (arguments, code, words) in rows {
+    for (arguments, code, expected) in rows {
         let folder = tempfile::tempdir().unwrap();
         let engine = format!("unix://{}", folder.path().join("none.sock").display());
         let output = chaos(&["hunt"]).args(arguments).current_dir(folder.path()).env("DOCKER_HOST", engine).output().unwrap();
-        assert!(output.status.code() == Some(code) && text(&output).contains(words), "{arguments:?}: {}", text(&output));
+        assert!(output.status.code() == Some(code) && text(&output).contains(expected), "{arguments:?}: {}", text(&output));
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0, "{arguments:?}");
     }
 }

@@ -67,7 +67,7 @@ pub(crate) fn problems(text: &str) -> Problems {
 }
 
 /// Applies each replacement to `BASE` and renders the diagnostics. Each case must have exactly one problem, without follow-on errors.
-pub(crate) fn spoiled(cases: &[(&str, &str)]) -> String {
+pub(crate) fn diagnostics_of(cases: &[(&str, &str)]) -> String {
     let mut report = String::new();
     for (from, to) in cases {
         let text = BASE.replacen(from, to, 1);
@@ -117,7 +117,7 @@ fn broken_structure_is_reported_alone() {
 
 #[test]
 fn whole_plan() {
-    insta::assert_snapshot!(spoiled(&[
+    insta::assert_snapshot!(diagnostics_of(&[
         ("name = \"base\"\n", ""),
         ("name = \"base\"", "name = \"my/plan\""),
         ("name = \"base\"", "name = 3"),
@@ -134,7 +134,7 @@ fn whole_plan() {
 
 #[test]
 fn cluster() {
-    insta::assert_snapshot!(spoiled(&[
+    insta::assert_snapshot!(diagnostics_of(&[
         ("kafka = \"4.3.0\"", "kafka = \"4\""),
         ("kafka = \"4.3.0\"", "kafka = \"3.8.1\""),
         ("kafka = \"4.3.0\"", "kafka = 4.3"),
@@ -154,7 +154,7 @@ fn cluster() {
 
 #[test]
 fn topics() {
-    insta::assert_snapshot!(spoiled(&[
+    insta::assert_snapshot!(diagnostics_of(&[
         ("name = \"audit\"\ncount = 3", "name = \"orders\""),
         ("partitions = 6\n", ""),
         ("replication = 3\n", ""),
@@ -174,7 +174,7 @@ fn topics() {
 
 #[test]
 fn producers() {
-    insta::assert_snapshot!(spoiled(&[
+    insta::assert_snapshot!(diagnostics_of(&[
         ("topics = [\"orders\"]", "topics = [\"order\"]"),
         ("topics = [\"orders\"]", "topics = [\"audit\", \"audit-1\"]"),
         ("topics = [\"orders\"]", "topics = [\"oders\"]\nmissing = [\"oders\", \"order\"]"),
@@ -206,7 +206,7 @@ fn producers() {
 
 #[test]
 fn targets() {
-    insta::assert_snapshot!(spoiled(&[
+    insta::assert_snapshot!(diagnostics_of(&[
         (KILL, "kill = { broker = 9 }\n[[step]]\nat = \"1s\"\nkill = { broker = 2 }"),
         (KILL, "pause = { node = 9 }\n[[step]]\nat = \"1s\"\nkill = { broker = 2 }"),
         (KILL, "pause = { broker = \"2\" }\n[[step]]\nat = \"1s\"\nkill = { broker = 2 }"),
@@ -222,7 +222,7 @@ fn targets() {
 
 #[test]
 fn steps() {
-    insta::assert_snapshot!(spoiled(&[
+    insta::assert_snapshot!(diagnostics_of(&[
         ("at = \"20s\"\n", ""),
         (ROLLING, ""),
         (ROLLING, "roling = { restart = \"kill\" }"),
@@ -253,7 +253,7 @@ fn steps() {
 
 #[test]
 fn links_between_nodes() {
-    insta::assert_snapshot!(spoiled(&[
+    insta::assert_snapshot!(diagnostics_of(&[
         (ROLLING, "link = { from = 2, to = 9, fault = \"black-hole\" }"),
         (ROLLING, "link = { from = 2, to = 2, fault = \"black-hole\" }"),
         (ROLLING, "link = { from = 2, fault = \"black-hole\" }"),
@@ -292,9 +292,9 @@ fn requesters() {
         of("name = \"storm\"\nrate = \"5/s\"\nlist = \"none\"\ntopics = [\"orders\"]"),
     ];
     let cases: Vec<(&str, &str)> = cases.iter().map(|case| ("[phases]", case.as_str())).collect();
-    insta::assert_snapshot!(spoiled(&cases));
-    let sound = of("name = \"storm\"\ncount = 20\nrate = \"30/min\"\nlist = [\"audit\", \"orders\"]");
-    let text = BASE.replacen("[phases]", &sound, 1).replacen(
+    insta::assert_snapshot!(diagnostics_of(&cases));
+    let valid = of("name = \"storm\"\ncount = 20\nrate = \"30/min\"\nlist = [\"audit\", \"orders\"]");
+    let text = BASE.replacen("[phases]", &valid, 1).replacen(
         ROLLING,
         "link = { from = \"clients\", to = 2, group = \"storm\", fault = \"reset\" }",
         1,
@@ -330,10 +330,10 @@ fn links_from_clients() {
         "link = { from = 2, to = 3, fault = \"black-hole\", group = \"steady\" }".to_owned(),
     ];
     let cases: Vec<(&str, &str)> = cases.iter().map(|case| (ROLLING, case.as_str())).collect();
-    insta::assert_snapshot!(spoiled(&cases));
-    let sound =
+    insta::assert_snapshot!(diagnostics_of(&cases));
+    let valid =
         then("to = \"all\", group = \"steady\", delay = \"50ms\", jitter = \"50ms\", rate = \"1 MB/s\"", "to = \"all\", fault = \"none\"");
-    let plan = plan::parse("plan.toml", &BASE.replacen(ROLLING, &sound, 1)).unwrap().plan;
+    let plan = plan::parse("plan.toml", &BASE.replacen(ROLLING, &valid, 1)).unwrap().plan;
     assert_eq!(plan.cluster.links, LinkNeeds { nodes: false, clients: true });
     assert_eq!(plan.steps[2].action.to_string(), "link from clients of steady to all brokers: delay 50ms, jitter 50ms, rate 1000000 B/s");
 }
@@ -366,7 +366,7 @@ fn a_lost_quorum_is_a_warning_and_not_with_dedicated_controllers() {
 }
 
 #[test]
-fn a_plan_becomes_what_it_says() {
+fn a_valid_plan_is_parsed_into_the_model() {
     let plan = plan::parse("plan.toml", BASE).unwrap().plan;
     let topics: Vec<&str> = plan.topics.iter().map(|topic| topic.name.as_str()).collect();
     assert_eq!(topics, ["orders", "audit-0", "audit-1", "audit-2"]);
@@ -438,7 +438,7 @@ fn the_outage_threshold_is_at_least_the_shortest_recorded_gap() {
 
 #[test]
 fn the_outage_threshold_can_be_varied() {
-    let cells = plan::vary::cells("plan.toml", BASE, &[plan::vary::Change::Vary("outage-threshold=200ms,2s".into())]).unwrap();
-    let stored = [0, 1].map(|index| toml::from_str::<toml::Table>(&cells[index].checked.plan.source.text).unwrap());
+    let variants = plan::vary::cells("plan.toml", BASE, &[plan::vary::Change::Vary("outage-threshold=200ms,2s".into())]).unwrap();
+    let stored = [0, 1].map(|index| toml::from_str::<toml::Table>(&variants[index].checked.plan.source.text).unwrap());
     assert_eq!(stored.each_ref().map(|plan| plan["outage-threshold"].as_str()), [Some("200ms"), Some("2s")]);
 }

@@ -20,29 +20,29 @@ fn chaos_plan(arguments: &[&str]) -> (u8, String) {
     (code, String::from_utf8(out).unwrap())
 }
 
-fn written(folder: &Path, name: &str, text: &str) -> PathBuf {
+fn write_file(folder: &Path, name: &str, text: &str) -> PathBuf {
     let file = folder.join(name);
     std::fs::write(&file, text).unwrap();
     file
 }
 
-const SOUND: &str = "name = \"sound\"\n[[topic]]\nname = \"orders\"\npartitions = 1\nreplication = 1\n[[producers]]\nname = \"lone\"\ntopics = [\"orders\"]\nrate = \"max\"\n";
+const VALID: &str = "name = \"sound\"\n[[topic]]\nname = \"orders\"\npartitions = 1\nreplication = 1\n[[producers]]\nname = \"lone\"\ntopics = [\"orders\"]\nrate = \"max\"\n";
 
 #[test]
-fn check_ends_with_2_if_any_plan_has_a_problem() {
+fn check_exits_with_2_if_any_plan_has_an_error() {
     let folder = tempfile::tempdir().unwrap();
-    let sound = written(folder.path(), "sound.toml", SOUND);
-    let broken = written(folder.path(), "broken.toml", &SOUND.replace("rate", "rte"));
-    let warned = written(folder.path(), "warned.toml", &format!("{SOUND}config = {{ \"metrics.num.samples\" = 3 }}\n"));
+    let valid = write_file(folder.path(), "sound.toml", VALID);
+    let broken = write_file(folder.path(), "broken.toml", &VALID.replace("rate", "rte"));
+    let warned = write_file(folder.path(), "warned.toml", &format!("{VALID}config = {{ \"metrics.num.samples\" = 3 }}\n"));
     let absent = folder.path().join("absent.toml");
     let path = |file: &Path| file.to_str().unwrap().to_owned();
 
-    let (code, out) = chaos_plan(&["check", &path(&sound)]);
-    assert_eq!((code, out), (0, format!("{}: ok\n", path(&sound))));
+    let (code, out) = chaos_plan(&["check", &path(&valid)]);
+    assert_eq!((code, out), (0, format!("{}: ok\n", path(&valid))));
     let (code, out) = chaos_plan(&["check", &path(&warned)]);
     assert_eq!(code, 0);
     assert!(out.starts_with("warning: ") && out.ends_with("warned.toml: ok, 1 warning\n"), "{out}");
-    let (code, out) = chaos_plan(&["check", &path(&broken), &path(&sound)]);
+    let (code, out) = chaos_plan(&["check", &path(&broken), &path(&valid)]);
     assert_eq!(code, 2);
     assert!(out.contains("broken.toml: 1 error\n") && out.ends_with("sound.toml: ok\n"), "{out}");
     let (code, out) = chaos_plan(&["check", &path(&absent)]);
@@ -51,25 +51,25 @@ fn check_ends_with_2_if_any_plan_has_a_problem() {
 }
 
 #[test]
-fn plans_beyond_any_use_are_refused_in_words() {
+fn oversized_plans_are_rejected_with_a_message() {
     let folder = tempfile::tempdir().unwrap();
     let many = |name: &str| format!("\n[[topic]]\nname = \"{name}\"\ncount = 10000\npartitions = 1\nreplication = 1\n");
     let rows = [
-        (format!("{SOUND}# {}", "x".repeat(1 << 20)), "the limit is 1048576"),
-        (format!("{SOUND}{}{}", many("a"), many("b")), "a plan can create at most 20000 topics"),
-        (SOUND.replace("[[topic]]", "[cluster]\nnodes = 101\n[[topic]]"), "nodes"),
+        (format!("{VALID}# {}", "x".repeat(1 << 20)), "the limit is 1048576"),
+        (format!("{VALID}{}{}", many("a"), many("b")), "a plan can create at most 20000 topics"),
+        (VALID.replace("[[topic]]", "[cluster]\nnodes = 101\n[[topic]]"), "nodes"),
     ];
-    for (text, words) in rows {
-        let plan = written(folder.path(), "large.toml", &text);
+    for (text, expected) in rows {
+        let plan = write_file(folder.path(), "large.toml", &text);
         let (code, out) = chaos_plan(&["check", plan.to_str().unwrap()]);
-        assert!(code == 2 && out.contains(words), "{words}: {}", &out[..out.len().min(2_000)]);
+        assert!(code == 2 && out.contains(expected), "{expected}: {}", &out[..out.len().min(2_000)]);
     }
 }
 
 #[test]
 fn show_of_a_broken_plan_says_why() {
     let folder = tempfile::tempdir().unwrap();
-    let broken = written(folder.path(), "broken.toml", "name = 3\n");
+    let broken = write_file(folder.path(), "broken.toml", "name = 3\n");
     let (code, out) = chaos_plan(&["show", broken.to_str().unwrap()]);
     assert_eq!(code, 2);
     assert!(out.contains("`name` must be a name in quotes"), "{out}");
@@ -78,7 +78,7 @@ fn show_of_a_broken_plan_says_why() {
 #[test]
 fn show_has_the_warnings_too() {
     let folder = tempfile::tempdir().unwrap();
-    let warned = written(folder.path(), "warned.toml", &format!("{SOUND}config = {{ \"metrics.num.samples\" = 3 }}\n"));
+    let warned = write_file(folder.path(), "warned.toml", &format!("{VALID}config = {{ \"metrics.num.samples\" = 3 }}\n"));
     let file = warned.to_str().unwrap();
     let (code, out) = chaos_plan(&["show", file]);
     assert!(code == 0 && out.contains("warning: the native producer ignores `metrics.num.samples`: it records events"), "{out}");
@@ -88,12 +88,12 @@ fn show_has_the_warnings_too() {
 }
 
 #[test]
-fn list_has_each_plan_with_what_it_shows() {
+fn list_shows_each_plan_with_its_description() {
     let folder = tempfile::tempdir().unwrap();
     assert!(chaos_plan(&["list", "--dir", folder.path().to_str().unwrap()]).1.starts_with("no plans in "));
-    written(folder.path(), "b.toml", &format!("about = \"What b shows.\"\n{SOUND}"));
-    written(folder.path(), "a.toml", "");
-    written(folder.path(), "a.json", "");
+    write_file(folder.path(), "b.toml", &format!("about = \"What b shows.\"\n{VALID}"));
+    write_file(folder.path(), "a.toml", "");
+    write_file(folder.path(), "a.json", "");
     let (code, out) = chaos_plan(&["list", "--dir", folder.path().to_str().unwrap()]);
     assert!(out.contains("invalid plan") && out.contains("What b shows."), "{out}");
     let starts = |name: &str| out.lines().any(|line| line.starts_with(folder.path().join(name).to_str().unwrap()));
@@ -114,11 +114,11 @@ fn program_in(folder: &Path, arguments: &[&str]) -> (Option<i32>, String, String
 }
 
 #[test]
-fn a_new_plan_is_sound_and_named() {
+fn a_new_plan_is_valid_and_named() {
     for template in template::ALL {
         let folder = tempfile::tempdir().unwrap();
-        let (code, said, _) = program_in(folder.path(), &["plan", "new", "mine", "--from", template.name]);
-        assert_eq!((code, said.lines().next()), (Some(0), Some("Created mine.toml. Next steps:")), "{said}");
+        let (code, message, _) = program_in(folder.path(), &["plan", "new", "mine", "--from", template.name]);
+        assert_eq!((code, message.lines().next()), (Some(0), Some("Created mine.toml. Next steps:")), "{message}");
         let file = folder.path().join("mine.toml");
         assert_eq!(chaos_plan(&["check", file.to_str().unwrap()]), (0, format!("{}: ok\n", file.display())));
         assert_eq!(plan::load(&file).unwrap().plan.name, "mine");
@@ -128,12 +128,12 @@ fn a_new_plan_is_sound_and_named() {
 #[test]
 fn a_new_plan_may_come_from_a_plan_and_names_the_schema_beside_it() {
     let folder = tempfile::tempdir().unwrap();
-    let old = format!("{}{SOUND}# the end\n", template::SCHEMA_LINE);
-    written(folder.path(), "old.toml", &old);
+    let old = format!("{}{VALID}# the end\n", template::SCHEMA_LINE);
+    write_file(folder.path(), "old.toml", &old);
     assert_eq!(program_in(folder.path(), &["plan", "new", "mine", "--from", "old.toml"]).0, Some(0));
-    let new = SOUND.replace("\"sound\"", "\"mine\"") + "# the end\n";
+    let new = VALID.replace("\"sound\"", "\"mine\"") + "# the end\n";
     assert_eq!(std::fs::read_to_string(folder.path().join("mine.toml")).unwrap(), new);
-    written(folder.path(), "plan.schema.json", "{}");
+    write_file(folder.path(), "plan.schema.json", "{}");
     assert_eq!(program_in(folder.path(), &["plan", "new", "beside", "--from", "mine.toml", "--out", "./beside.toml"]).0, Some(0));
     assert!(std::fs::read_to_string(folder.path().join("beside.toml")).unwrap().starts_with(template::SCHEMA_LINE));
     let (code, printed, _) = program_in(folder.path(), &["plan", "new", "mine", "--from", "old.toml", "--out", "-"]);
@@ -143,16 +143,16 @@ fn a_new_plan_may_come_from_a_plan_and_names_the_schema_beside_it() {
 #[test]
 fn a_new_plan_is_never_written_over_a_file() {
     let folder = tempfile::tempdir().unwrap();
-    let file = written(folder.path(), "kill.toml", "precious");
-    let (code, _, said) = program_in(folder.path(), &["plan", "new"]);
-    assert!(code == Some(2) && said.contains("kill.toml already exists"), "{said}");
+    let file = write_file(folder.path(), "kill.toml", "precious");
+    let (code, _, message) = program_in(folder.path(), &["plan", "new"]);
+    assert!(code == Some(2) && message.contains("kill.toml already exists"), "{message}");
     assert_eq!(std::fs::read_to_string(file).unwrap(), "precious");
 }
 
 #[test]
-fn a_new_plan_that_cannot_be_says_why_and_leaves_nothing() {
+fn a_failed_plan_new_gives_the_reason_and_leaves_nothing() {
     let folder = tempfile::tempdir().unwrap();
-    written(folder.path(), "broken.toml", "name = 3\n");
+    write_file(folder.path(), "broken.toml", "name = 3\n");
     let rows: [(&[&str], &str); 5] = [
         (&["my plan"], "try `my-plan`"),
         (&["plans/mine"], "use --out to choose a directory"),
@@ -161,8 +161,8 @@ fn a_new_plan_that_cannot_be_says_why_and_leaves_nothing() {
         (&["mine", "--out", "no/such/mine.toml"], "directory no/such does not exist"),
     ];
     for (arguments, expected) in rows {
-        let (code, _, said) = program_in(folder.path(), &[&["plan", "new"], arguments].concat());
-        assert!(code == Some(2) && said.contains(expected), "{arguments:?}: {said}");
+        let (code, _, message) = program_in(folder.path(), &[&["plan", "new"], arguments].concat());
+        assert!(code == Some(2) && message.contains(expected), "{arguments:?}: {message}");
     }
     assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1);
 }

@@ -65,8 +65,8 @@ fn the_stored_plan_needs_no_file_and_holds_no_secret() {
     let more = "security.protocol=SASL_SSL\nKAFKA_SSL_KEY_PASSWORD=made-up\nconfig.providers=https://me:made-up@host\n";
     let checked = load(PLAN, [PRODUCER, more].concat()).unwrap();
     let changes = [Change::Vary("producers.p.config.acks=1,all".to_owned())];
-    let cells = vary::cells("plan.toml", &checked.plan.source.text, &changes).unwrap();
-    let manifest = Manifest::new(Design { plan: &checked.plan, changes: &changes, repeats: 2, seed: None }, &cells);
+    let variants = vary::cells("plan.toml", &checked.plan.source.text, &changes).unwrap();
+    let manifest = Manifest::new(Design { plan: &checked.plan, changes: &changes, repeats: 2, seed: None }, &variants);
     let everything = format!("{checked:?} {} {manifest:?}", checked.warnings);
     assert!(!everything.contains("made-up") && !everything.contains("example.com"), "{everything}");
     assert!(everything.contains("`security.protocol` is ignored: the cluster uses PLAINTEXT"), "{everything}");
@@ -122,8 +122,8 @@ fn files_can_be_varied_and_a_copied_plan_reads_them_again() {
     let folder = folder(PLAN, "acks=1");
     fs::write(folder.path().join("b.properties"), "acks=2").unwrap();
     let compare = "compare plan.toml --dry-run --vary producers.p.config-file=conf/a.properties,b.properties";
-    let (code, said) = run(&folder, compare);
-    assert!(code == Some(2) && said.contains("b.properties:1:1") && said.contains("`acks` must be one of"), "{said}");
+    let (code, printed) = run(&folder, compare);
+    assert!(code == Some(2) && printed.contains("b.properties:1:1") && printed.contains("`acks` must be one of"), "{printed}");
     fs::write(folder.path().join("b.properties"), "acks=0").unwrap();
     assert_eq!(run(&folder, compare).0, Some(0));
     assert_eq!(run(&folder, "plan new copy --from plan.toml --out -").1, PLAN.replacen("files", "copy", 1));
@@ -134,9 +134,9 @@ fn set_overrides_keys_of_the_plan() {
     let folder = folder(PLAN, PRODUCER);
     fs::write(folder.path().join("b.properties"), "acks=2").unwrap();
     let set = |arguments: &str| run(&folder, &format!("run plan.toml --dry-run --set {arguments}"));
-    let (code, said) = set("seed=4 --set seed=5 --seed 6 --set cluster.kafka=4.0 --kafka 3.9.2 --set name=a,b");
-    assert!(code == Some(0) && said.contains("a,b: dry run") && said.contains("plan.toml, seed 5, Kafka 4.0.2"), "{said}");
-    assert!(said.contains("note: conf/a.properties:2:1: `bootstrap.servers` is ignored"), "{said}");
+    let (code, printed) = set("seed=4 --set seed=5 --seed 6 --set cluster.kafka=4.0 --kafka 3.9.2 --set name=a,b");
+    assert!(code == Some(0) && printed.contains("a,b: dry run") && printed.contains("plan.toml, seed 5, Kafka 4.0.2"), "{printed}");
+    assert!(printed.contains("note: conf/a.properties:2:1: `bootstrap.servers` is ignored"), "{printed}");
     for (arguments, expected) in [
         ("seed", "--set 'seed': missing `=`"),
         ("producers.q.count=2", "`producers` has no entry `q`"),
@@ -144,7 +144,7 @@ fn set_overrides_keys_of_the_plan() {
         ("producers.p.config-file=b.properties", "b.properties:1:1"),
         ("cluster.config.delegation.token.secret.key=made-up", "a secret cannot be set on the command line"),
     ] {
-        let (code, said) = set(arguments);
-        assert!(code == Some(2) && said.contains(expected) && !said.contains("made-up"), "{arguments}: {said}");
+        let (code, printed) = set(arguments);
+        assert!(code == Some(2) && printed.contains(expected) && !printed.contains("made-up"), "{arguments}: {printed}");
     }
 }

@@ -13,7 +13,7 @@ fn examples(page: &str) -> Vec<String> {
 }
 
 #[test]
-fn the_examples_are_sound() {
+fn the_examples_are_valid() {
     let examples = examples(&page());
     let whole = &examples[0];
     assert!(plan::parse("plan.toml", whole).is_ok_and(|checked| checked.warnings.is_empty()));
@@ -29,7 +29,7 @@ fn the_examples_are_sound() {
 
 /// The actions in the page's table, each put into the plan.
 #[test]
-fn the_actions_are_sound() {
+fn the_actions_are_valid() {
     let page = page();
     let whole = &examples(&page)[0];
     let start = whole.find("rolling =").unwrap();
@@ -59,7 +59,7 @@ fn the_actions_are_sound() {
 }
 
 #[test]
-fn the_engines_page_holds_librdkafkas_table() {
+fn the_clients_page_has_the_librdkafka_table() {
     let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/clients.md")).unwrap();
     let lines: Vec<&str> = page.lines().collect();
     let rows_after = |head: &str| -> Vec<&str> {

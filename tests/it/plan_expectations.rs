@@ -2,11 +2,11 @@
 
 use kafka_chaos::plan;
 
-use crate::plan_check::{BASE, KILL, ROLLING, problems, spoiled};
+use crate::plan_check::{BASE, KILL, ROLLING, diagnostics_of, problems};
 
 #[test]
 fn expectations() {
-    insta::assert_snapshot!(spoiled(&[
+    insta::assert_snapshot!(diagnostics_of(&[
         ("metric = \"records.failed\"", "metric = \"record.failed\""),
         ("metric = \"records.failed\"", "metric = \"records.failed\"\ngroup = \"stedy\""),
         ("is = \"== 0\"", "is = \"0\""),
@@ -44,19 +44,19 @@ fn windows_of_expectations() {
         "metric = \"requesters.sent\"\ngroup = \"steady\"".to_owned(),
     ];
     let cases: Vec<(&str, &str)> = cases.iter().map(|case| ("metric = \"records.failed\"", case.as_str())).collect();
-    insta::assert_snapshot!(spoiled(&cases));
+    insta::assert_snapshot!(diagnostics_of(&cases));
 }
 
 #[test]
-fn a_plan_without_steps_has_no_figures_of_steps() {
+fn a_plan_without_steps_has_no_step_metrics() {
     let (plan, _) = BASE.split_once("[[step]]").unwrap();
     let of = |lines: &str| problems(&format!("{plan}[[expect]]\nmetric = {lines}\nis = \"== 0\"\n")).to_string();
-    for (lines, says) in [
+    for (lines, expected) in [
         ("\"outage.max\"", "add a `[[step]]`, or set `window = \"run\"`"),
         ("\"layer.route.max\"", "help: add a `[[step]]`"),
         ("\"records.failed\"\nwindow = \"steps\"", "the plan has no step that changes the cluster"),
     ] {
-        assert!(of(lines).contains(says), "{lines}: {}", of(lines));
+        assert!(of(lines).contains(expected), "{lines}: {}", of(lines));
     }
     assert_eq!(of("\"outage.max\"\nwindow = \"run\""), "");
     assert_eq!(of("\"outage.hang\""), "");

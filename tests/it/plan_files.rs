@@ -28,7 +28,7 @@ fn shipped() -> Vec<PathBuf> {
 }
 
 #[test]
-fn shipped_plans_are_sound_say_what_they_show_and_end_in_time() {
+fn shipped_plans_are_valid_described_and_short_enough() {
     for file in shipped() {
         let checked = plan::load(&file).unwrap_or_else(|error| panic!("{}", error.render(false)));
         let plan = checked.plan;
@@ -72,7 +72,7 @@ fn shipped_plans_validate_against_the_schema() {
 
 /// The schema and `check` both reject the mistakes that a schema can express.
 #[test]
-fn the_schema_refuses_what_check_refuses() {
+fn the_schema_rejects_what_check_rejects() {
     let validator = jsonschema::validator_for(&schema::schema()).unwrap();
     let base = std::fs::read_to_string(folder().join("broker-kill.toml")).unwrap();
     let edits = [

@@ -30,7 +30,7 @@ fn assert_warns(text: &str, expected: &str) {
 }
 
 #[test]
-fn a_rack_stands_for_its_brokers() {
+fn a_rack_resolves_to_its_brokers() {
     let (racks, kill) = ("brokers = 3\ncontrollers = 1\nracks = ['a', 'b']", "kill = { broker = 'rack(a)' }");
     let link = |fault| format!("link = {{ from = 'clients', to = 'rack(b)', fault = '{fault}' }}");
     let checked = valid(&text(racks, &[kill, "start = { broker = 'rack(a)' }", &link("reset"), &link("none")]));
@@ -105,7 +105,7 @@ fn assert_needs_permission(plan: &str) {
 }
 
 #[test]
-fn an_own_image_runs_only_with_permission() {
+fn a_custom_image_runs_only_with_permission() {
     assert_needs_permission(&text("image = 'own/kafka:1'", &[]));
     assert_rejected(&text("image = '-x y'", &[]), "is not a valid image name");
     assert_rejected(&text("config = { 'chaos:image' = 'own/kafka:1' }", &[]), "`chaos:image` is not a broker property");

@@ -135,8 +135,8 @@ fn a_varied_property_replaces_every_spelling() {
     ] {
         for name in ["linger.ms", "queue.buffering.max.ms"] {
             let change = Change::Vary(format!("producers.*.config.{name}=7"));
-            let cells = vary::cells("plan.toml", &BASE.replace("config = { acks = \"all\" }", config), &[change]).unwrap();
-            let Checked { plan, warnings } = &cells[0].checked;
+            let variants = vary::cells("plan.toml", &BASE.replace("config = { acks = \"all\" }", config), &[change]).unwrap();
+            let Checked { plan, warnings } = &variants[0].checked;
             assert_eq!((joined(&plan.producers[0].config).as_str(), warnings.is_empty()), ("acks=1 linger.ms=7", true), "{config}");
         }
     }

@@ -52,7 +52,7 @@ fn commands_mask_a_rejected_secret() {
 
 #[test]
 fn a_secret_cannot_be_varied() {
-    let cells = |argument: &str| vary::cells("plan.toml", BASE, &[Change::Vary(argument.to_owned())]);
+    let variants = |argument: &str| vary::cells("plan.toml", BASE, &[Change::Vary(argument.to_owned())]);
     for argument in [
         "producers.*.config.\"ssl.key.password\"=made-up-1,made-up-2",
         "producers.*.config.\"ssl.key.password=made-up",
@@ -60,7 +60,7 @@ fn a_secret_cannot_be_varied() {
         "cluster.config={ 'sasl.jaas.config' = 'made-up' },{}",
         "cluster.security.password=made-up,",
     ] {
-        assert_masked(&cells(argument).unwrap_err().render(false));
+        assert_masked(&variants(argument).unwrap_err().render(false));
     }
     let plan = BASE.replace("\"steady\"", "\"password-resets\"") + "\n[cluster.security]\nprotocol = 'SASL_SSL'\nmechanism = 'PLAIN'";
     for argument in

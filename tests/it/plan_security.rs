@@ -3,7 +3,7 @@
 use kafka_chaos::plan;
 use kafka_chaos::plan::model::PasswordSource;
 
-use crate::plan_check::{BASE, KILL, problems, spoiled};
+use crate::plan_check::{BASE, KILL, diagnostics_of, problems};
 
 /// `BASE` with these lines in `[cluster.security]`.
 fn secured(lines: &str) -> String {
@@ -28,28 +28,28 @@ fn security() {
     ];
     let cases: Vec<(&str, String)> = cases.iter().map(|lines| ("[[topic]]", format!("[cluster.security]\n{lines}\n\n[[topic]]"))).collect();
     let cases: Vec<(&str, &str)> = cases.iter().map(|(from, to)| (*from, to.as_str())).collect();
-    insta::assert_snapshot!(spoiled(&cases));
+    insta::assert_snapshot!(diagnostics_of(&cases));
 }
 
 #[test]
-fn what_cannot_be_had_with_security_is_an_error() {
+fn client_link_faults_with_tls_are_an_error() {
     let tls = secured("protocol = \"SSL\"");
     assert!(problems(&tls).is_empty(), "{}", problems(&tls));
     let by = |engine: &str| problems(&tls.replacen("rate =", &format!("engine = \"{engine}\"\nrate ="), 1)).to_string();
     assert_eq!(by("librdkafka"), "");
     assert_eq!(by("java"), "");
-    let hurt = |text: &str| text.replacen(KILL, "link = { from = \"clients\", to = 2, fault = \"reset\", for = \"2s\" }", 1);
-    let said = problems(&hurt(&tls)).to_string();
-    assert!(said.contains("client link faults are not supported with TLS"), "{said}");
-    let said = problems(&hurt(&secured("protocol = \"SASL_PLAINTEXT\"\nmechanism = \"PLAIN\""))).to_string();
-    assert!(!said.contains("with TLS"), "{said}");
+    let with_link_fault = |text: &str| text.replacen(KILL, "link = { from = \"clients\", to = 2, fault = \"reset\", for = \"2s\" }", 1);
+    let message = problems(&with_link_fault(&tls)).to_string();
+    assert!(message.contains("client link faults are not supported with TLS"), "{message}");
+    let message = problems(&with_link_fault(&secured("protocol = \"SASL_PLAINTEXT\"\nmechanism = \"PLAIN\""))).to_string();
+    assert!(!message.contains("with TLS"), "{message}");
 }
 
 #[test]
-fn sessions_that_end_are_a_warning() {
+fn expiring_sasl_sessions_are_a_warning() {
     let session = |text: &str| text.replacen("\"broker.session.timeout.ms\" = 9000", "\"connections.max.reauth.ms\" = 9000", 1);
-    let said = problems(&session(&secured("protocol = \"SASL_PLAINTEXT\"\nmechanism = \"PLAIN\""))).to_string();
-    assert!(said.starts_with("warning: with `connections.max.reauth.ms`, brokers close producer connections"), "{said}");
+    let message = problems(&session(&secured("protocol = \"SASL_PLAINTEXT\"\nmechanism = \"PLAIN\""))).to_string();
+    assert!(message.starts_with("warning: with `connections.max.reauth.ms`, brokers close producer connections"), "{message}");
     assert_eq!(problems(&session(BASE)).to_string(), "");
 }
 
@@ -57,16 +57,16 @@ fn sessions_that_end_are_a_warning() {
 fn no_property_of_a_plan_holds_a_secret() {
     for name in ["ssl.keystore.key", "ssl.truststore.password", "listener.name.client.plain.sasl.jaas.config"] {
         let text = BASE.replacen("\"broker.session.timeout.ms\" = 9000", &format!("\"{name}\" = \"x\""), 1);
-        let said = problems(&text).to_string();
-        assert!(said.contains(&format!("`{name}` is a secret and cannot be set in a plan")), "{said}");
+        let message = problems(&text).to_string();
+        assert!(message.contains(&format!("`{name}` is a secret and cannot be set in a plan")), "{message}");
     }
     let text = BASE.replacen("acks = \"all\"", "\"sasl.jaas.config\" = \"x\"", 1);
-    let said = problems(&text).to_string();
-    assert!(said.contains("secrets are not allowed in plans"), "{said}");
+    let message = problems(&text).to_string();
+    assert!(message.contains("secrets are not allowed in plans"), "{message}");
 }
 
 #[test]
-fn a_plan_says_where_the_password_is_not_what() {
+fn a_plan_names_the_source_of_the_password() {
     let of = |lines: &str| plan::parse("plan.toml", &secured(lines)).unwrap().plan.cluster.security.unwrap();
     let login = "protocol = \"SASL_SSL\"\nmechanism = \"SCRAM-SHA-256\"";
     let rows = [

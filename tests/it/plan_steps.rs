@@ -4,13 +4,13 @@ use kafka_chaos::ids::BrokerId;
 use kafka_chaos::plan;
 use kafka_chaos::plan::model::{Action, Step};
 
-use crate::plan_check::{BASE, ROLLING, problems, spoiled};
+use crate::plan_check::{BASE, ROLLING, diagnostics_of, problems};
 
-/// Like [`spoiled`], but replaces the last step of `BASE`. Several actions become consecutive steps.
+/// Like [`diagnostics_of`], but replaces the last step of `BASE`. Several actions become consecutive steps.
 fn instead(actions: &[&[&str]]) -> String {
     let texts: Vec<String> = actions.iter().map(|actions| actions.join("\n[[step]]\nat = \"30s\"\n")).collect();
     let cases: Vec<_> = texts.iter().map(|text| (ROLLING, text.as_str())).collect();
-    spoiled(&cases)
+    diagnostics_of(&cases)
 }
 
 #[test]
@@ -22,8 +22,8 @@ fn add_broker() {
         &["add-broker = { id = 7 }"],
         &["repeat = { times = 98, steps = [{ at = \"0s\", add-broker = {} }] }"],
     ]));
-    let sound = ["repeat = { times = 3, steps = [{ at = \"0s\", add-broker = {} }] }", "kill = { broker = 6 }"];
-    let text = BASE.replacen(ROLLING, &sound.join("\n[[step]]\nat = \"30s\"\n"), 1);
+    let valid = ["repeat = { times = 3, steps = [{ at = \"0s\", add-broker = {} }] }", "kill = { broker = 6 }"];
+    let text = BASE.replacen(ROLLING, &valid.join("\n[[step]]\nat = \"30s\"\n"), 1);
     let plan = plan::parse("plan.toml", &text).unwrap().plan;
     assert_eq!(plan.cluster.joiners(), [4, 5, 6].map(BrokerId));
 }

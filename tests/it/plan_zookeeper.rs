@@ -18,10 +18,10 @@ fn messages(cluster: &str, steps: &[&str]) -> Vec<String> {
 #[test]
 fn zookeeper_servers_are_numbered_after_the_brokers() {
     let rows = [("", 3, 1, "brokers 1 to 3 and ZooKeeper server 4"), ("brokers = 2\ncontrollers = 3", 2, 3, "ZooKeeper servers 3 to 5")];
-    for (nodes, brokers, controllers, words) in rows {
+    for (nodes, brokers, controllers, expected) in rows {
         let plan = plan::parse("p.toml", &text(&format!("kafka = '3.9'\n{nodes}"), &[])).unwrap().plan;
         assert_eq!(plan.cluster.layout, Layout::Dedicated { brokers, controllers });
-        assert!(show::text(&plan).contains(words), "{}", show::text(&plan));
+        assert!(show::text(&plan).contains(expected), "{}", show::text(&plan));
     }
 }
 
@@ -66,7 +66,7 @@ fn properties_without_effect_are_reported() {
 fn the_shipped_comparison_has_a_variant_for_each_mode() {
     let text = include_str!("../../plans/zookeeper-failover.toml");
     let change = text.lines().find_map(|line| line.split_once(" --vary ")).unwrap().1;
-    let cells = vary::cells("p.toml", text, &[Change::Vary(change.to_owned())]).unwrap();
-    let layouts: Vec<_> = cells.iter().map(|cell| (cell.name.as_str(), cell.checked.plan.cluster.layout)).collect();
+    let variants = vary::cells("p.toml", text, &[Change::Vary(change.to_owned())]).unwrap();
+    let layouts: Vec<_> = variants.iter().map(|variant| (variant.name.as_str(), variant.checked.plan.cluster.layout)).collect();
     assert_eq!(layouts, [("zookeeper", Layout::Dedicated { brokers: 3, controllers: 1 }), ("kraft", Layout::Combined { nodes: 3 })]);
 }

@@ -17,7 +17,7 @@ fn sample(value: Value) -> String {
 }
 
 #[test]
-fn what_the_plan_calls_honoured_has_an_effect_and_nothing_else_has() {
+fn only_honoured_properties_have_an_effect() {
     for setting in settings() {
         let value = sample(setting.value);
         // With idempotence off, the other properties do not constrain each other.

@@ -70,19 +70,19 @@ fn assert_stored(what: &str, stored: &Path, found: impl AsRef<[u8]>) {
 ///
 /// A field whose path ends with an entry of `unpinned` need only exist. Integers are exact. Fractions agree to eight digits, because
 /// their last bits depend on the math library.
-fn assert_keeps(path: &str, stored: &Value, found: &Value, unpinned: &[&str]) {
+fn assert_superset(path: &str, stored: &Value, found: &Value, unpinned: &[&str]) {
     match (stored, found) {
         _ if unpinned.iter().any(|end| path.ends_with(&format!("/{end}"))) => {}
         (Value::Object(stored), Value::Object(found)) => {
             for (key, value) in stored {
                 let path = format!("{path}/{key}");
-                assert_keeps(&path, value, found.get(key).unwrap_or_else(|| panic!("{path} is missing")), unpinned);
+                assert_superset(&path, value, found.get(key).unwrap_or_else(|| panic!("{path} is missing")), unpinned);
             }
         }
         (Value::Array(stored), Value::Array(found)) => {
             assert_eq!(found.len(), stored.len(), "length of {path}");
             for (index, (stored, found)) in stored.iter().zip(found).enumerate() {
-                assert_keeps(&format!("{path}/{index}"), stored, found, unpinned);
+                assert_superset(&format!("{path}/{index}"), stored, found, unpinned);
             }
         }
         _ if stored.is_f64() && found.is_f64() => {

@@ -13,7 +13,7 @@ fn stdout(output: &Output) -> String {
 }
 
 /// Runs a program with `text` on its standard input; `None` if it is not installed.
-fn given(program: &str, arguments: &[&str], text: &str) -> Option<Output> {
+fn run_with_input(program: &str, arguments: &[&str], text: &str) -> Option<Output> {
     let mut command = Command::new(program);
     command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command
@@ -43,7 +43,7 @@ fn each_shells_script_completes_every_command() {
         for command in commands_of(&[]).iter().chain(&commands_of(&["plan"])) {
             assert!(script.contains(command.as_str()), "{shell} does not know {command}");
         }
-        if let Some(parsed) = check.and_then(|program| given(program, &["-n"], &script)) {
+        if let Some(parsed) = check.and_then(|program| run_with_input(program, &["-n"], &script)) {
             assert!(parsed.status.success(), "{shell}: {}", String::from_utf8_lossy(&parsed.stderr));
         }
     }
@@ -54,8 +54,8 @@ fn each_shells_script_completes_every_command() {
 #[test]
 fn bash_completes_a_command() {
     let script = stdout(&chaos(&["completions", "bash"]).output().unwrap());
-    let ask = "\nCOMP_WORDS=(chaos pl); COMP_CWORD=1; _chaos chaos pl chaos; printf '%s\\n' \"${COMPREPLY[@]}\"\n";
-    let Some(offered) = given("bash", &[], &(script + ask)) else { return };
+    let query = "\nCOMP_WORDS=(chaos pl); COMP_CWORD=1; _chaos chaos pl chaos; printf '%s\\n' \"${COMPREPLY[@]}\"\n";
+    let Some(offered) = run_with_input("bash", &[], &(script + query)) else { return };
     assert_eq!(stdout(&offered), "plan\n", "{}", String::from_utf8_lossy(&offered.stderr));
 }
 
@@ -63,7 +63,7 @@ fn bash_completes_a_command() {
 fn every_command_has_a_manual_page_that_renders() {
     let folder = tempfile::tempdir().unwrap();
     let into = folder.path().join("man1");
-    let said = stdout(&chaos(&["man", "--out", into.to_str().unwrap()]).output().unwrap());
+    let printed = stdout(&chaos(&["man", "--out", into.to_str().unwrap()]).output().unwrap());
     let mut expected = BTreeSet::from(["chaos.1".to_owned()]);
     for command in commands_of(&[]) {
         expected.extend(commands_of(&[&command]).iter().map(|below| format!("chaos-{command}-{below}.1")));
@@ -72,33 +72,33 @@ fn every_command_has_a_manual_page_that_renders() {
     let pages: BTreeSet<String> =
         std::fs::read_dir(&into).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
     assert_eq!(pages, expected);
-    assert!(said.starts_with(&format!("wrote {} pages to ", pages.len())), "{said}");
+    assert!(printed.starts_with(&format!("wrote {} pages to ", pages.len())), "{printed}");
     for page in &pages {
-        renders(&into, page);
+        assert_renders(&into, page);
     }
 }
 
 /// Asserts that a page has the standard sections and that `man` renders it without warnings.
-fn renders(folder: &Path, page: &str) {
+fn assert_renders(folder: &Path, page: &str) {
     let text = std::fs::read_to_string(folder.join(page)).unwrap();
     for part in [".TH ", ".SH NAME", ".SH SYNOPSIS", ".SH OPTIONS"] {
         assert!(text.contains(part), "{page} lacks {part}");
     }
-    let Some(read) = given("man", &["--warnings", "-l", "-"], &text) else { return };
+    let Some(read) = run_with_input("man", &["--warnings", "-l", "-"], &text) else { return };
     let shown = String::from_utf8_lossy(&read.stdout);
     let name = page.trim_end_matches(".1");
     assert!(read.status.success() && read.stderr.is_empty() && shown.contains(name), "{page}: {}", String::from_utf8_lossy(&read.stderr));
 }
 
 #[test]
-fn a_page_can_be_had_alone_and_one_that_is_not_there_is_said() {
+fn one_page_can_be_printed_and_an_unknown_one_is_an_error() {
     let page = stdout(&chaos(&["man", "plan", "check"]).output().unwrap());
     assert!(page.contains(".TH chaos-plan-check 1"), "{page}");
     let wrong = chaos(&["man", "plan", "chck"]).output().unwrap();
-    let said = String::from_utf8_lossy(&wrong.stderr).into_owned();
+    let printed = String::from_utf8_lossy(&wrong.stderr).into_owned();
     assert_eq!(
-        (wrong.status.code(), said.contains("`chaos plan` has no command `chck`: expected one of check")),
+        (wrong.status.code(), printed.contains("`chaos plan` has no command `chck`: expected one of check")),
         (Some(2), true),
-        "{said}"
+        "{printed}"
     );
 }

@@ -155,13 +155,13 @@ const ALLOWED_IN_KAFKA: [(&str, &[&str]); 11] = [
 
 #[test]
 fn modules_import_only_what_the_table_allows() {
-    let mut offences = Vec::new();
+    let mut violations = Vec::new();
     let files = sources();
     assert!(files.len() > 20, "only {} files found: the walk is broken", files.len());
     for (file, text) in &files {
-        offences.extend(check(file, text));
+        violations.extend(check(file, text));
     }
-    assert!(offences.is_empty(), "imports that docs/architecture.md does not allow:\n{}", offences.join("\n"));
+    assert!(violations.is_empty(), "imports that docs/architecture.md does not allow:\n{}", violations.join("\n"));
 }
 
 /// With the test above, this rejects every cycle outside `compat`.
@@ -184,15 +184,15 @@ fn upward_edges(table: &[(&str, &[&str])]) -> Vec<String> {
 #[test]
 fn only_compat_knows_the_released_encodings_and_entry_points() {
     let sources = sources();
-    let mut offences = Vec::new();
+    let mut violations = Vec::new();
     for (file, text) in sources.iter().filter(|(file, _)| !file.starts_with("compat") && !is_test(file)) {
         let product = without_re_exports(without_tests(text));
         let code: Vec<&str> = product.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
         let released = ["plan::model", "plan::parse", "plan::load", "plan::Checked", "vary::Cell", "vary::cells", "run::Request"];
         let found = ENCODINGS.iter().chain(&released).filter(|name| code.iter().any(|line| line.contains(**name)));
-        offences.extend(found.map(|name| format!("{}: {name}", file.display())));
+        violations.extend(found.map(|name| format!("{}: {name}", file.display())));
     }
-    assert_eq!(offences, Vec::<String>::new());
+    assert_eq!(violations, Vec::<String>::new());
 }
 
 /// The names directly below `used::` that the non-test code of a top-level module refers to, in imports or expressions.
@@ -285,13 +285,13 @@ fn the_checker_sees_bad_edges() {
         let found = check(Path::new(file), text);
         assert_eq!(found.len(), expected.len(), "{file}: {text}: {found:?}");
         for path in expected {
-            assert!(found.iter().any(|offence| offence.contains(path)), "{file}: {path} not named in {found:?}");
+            assert!(found.iter().any(|violation| violation.contains(path)), "{file}: {path} not named in {found:?}");
         }
     }
 }
 
 #[test]
-fn an_unknown_module_is_an_offence() {
+fn an_unknown_module_is_a_violation() {
     let found = check(Path::new("sideways/mod.rs"), "use crate::ids::BrokerId;");
     assert_eq!(found.len(), 1, "{found:?}");
 }
@@ -326,11 +326,11 @@ fn check(file: &Path, text: &str) -> Vec<String> {
     let product = paths_of(&code_of(&without_re_exports(if is_test(file) { "" } else { without_tests(text) })), false);
     let is_exempt = |path: &String| is_below(path, "compat") && !product.contains(path);
     let code = code_of(text);
-    let mut offences = Vec::new();
+    let mut violations = Vec::new();
     let depth = parts.iter().filter(|part| *part != "mod").count();
     let supers = longest_super_chain(&code);
     if supers > 1 && supers >= depth {
-        offences.push(format!("{}: super::super:: leaves the module: write crate::...", file.display()));
+        violations.push(format!("{}: super::super:: leaves the module: write crate::...", file.display()));
     }
     let at_top = depth == 1;
     for path in paths_of(&code, at_top).into_iter().filter(|path| !is_exempt(path)) {
@@ -340,13 +340,13 @@ fn check(file: &Path, text: &str) -> Vec<String> {
             let inside_allowed = ALLOWED_IN_KAFKA.iter().find(|(name, _)| *name == inside).map(|(_, allowed)| *allowed);
             let target = rest.split("::").next().unwrap_or("");
             if target != inside && !inside_allowed.is_some_and(|allowed| allowed.contains(&target)) {
-                offences.push(format!("{}: {inside} uses {path}", file.display()));
+                violations.push(format!("{}: {inside} uses {path}", file.display()));
             }
         } else if first != module && !COMMON.contains(&first) && !allowed.iter().any(|entry| is_below(&path, entry)) {
-            offences.push(format!("{}: {module} uses {path}", file.display()));
+            violations.push(format!("{}: {module} uses {path}", file.display()));
         }
     }
-    offences
+    violations
 }
 
 /// Length of the longest `super::super::...` in the code.

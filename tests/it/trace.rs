@@ -7,21 +7,21 @@ use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
-use self::misbehaving::{MANNERS, start};
+use self::misbehaving::{BEHAVIOURS, start};
 use crate::program::{chaos, signal, text};
 
 #[test]
-fn trace_says_how_a_broker_misbehaves() {
-    for (name, manner, words) in MANNERS {
-        let output = chaos(&["trace", "--json", "--bootstrap", &format!("127.0.0.1:{}", start(manner))]).output().unwrap();
-        let said = String::from_utf8_lossy(&output.stdout).into_owned();
-        assert_eq!(output.status.code(), Some(3), "{name}: {said}");
-        assert!(said.contains(words), "{name}: no `{words}` in {said}");
+fn trace_reports_how_a_broker_misbehaves() {
+    for (name, behaviour, expected) in BEHAVIOURS {
+        let output = chaos(&["trace", "--json", "--bootstrap", &format!("127.0.0.1:{}", start(behaviour))]).output().unwrap();
+        let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+        assert_eq!(output.status.code(), Some(3), "{name}: {printed}");
+        assert!(printed.contains(expected), "{name}: no `{expected}` in {printed}");
     }
 }
 
 #[test]
-fn where_nobody_is_it_says_so() {
+fn unreachable_addresses_are_reported() {
     let output = chaos(&["trace", "--bootstrap", "127.0.0.1:1,[::1]:1"]).output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
     assert_eq!(output.status.code(), Some(3), "{text}");
@@ -30,7 +30,7 @@ fn where_nobody_is_it_says_so() {
 
 /// Simulates a stalled reader, such as a pager or a terminal after Ctrl-S.
 #[test]
-fn a_watch_that_nobody_reads_from_ends_with_a_signal_all_the_same() {
+fn a_watch_with_blocked_output_still_exits_on_a_signal() {
     for name in ["INT", "TERM"] {
         let (_reader, mut full) = UnixStream::pair().unwrap();
         full.set_nonblocking(true).unwrap();
@@ -69,23 +69,23 @@ fn its_arguments_are_checked() {
 }
 
 #[test]
-fn what_a_file_of_properties_has_wrong_is_told_without_its_secrets() {
+fn an_invalid_properties_file_is_reported_without_its_secrets() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("client.properties");
     std::fs::write(&path, "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config=pencil\n").unwrap();
     let output = chaos(&["trace", "--bootstrap", "a:1", "--command-config", path.to_str().unwrap()]).output().unwrap();
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!(output.status.code(), Some(2), "{said}");
+    let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert_eq!(output.status.code(), Some(2), "{printed}");
     assert!(
-        said.contains("client.properties: invalid client configuration") && said.contains("`sasl.jaas.config` must have the form"),
-        "{said}"
+        printed.contains("client.properties: invalid client configuration") && printed.contains("`sasl.jaas.config` must have the form"),
+        "{printed}"
     );
-    assert!(!said.contains("pencil"), "{said}");
+    assert!(!printed.contains("pencil"), "{printed}");
 }
 
 #[test]
 fn the_timeout_scales_the_wait_for_a_broker() {
-    let output = chaos(&["trace", "--timeout", "1s", "--bootstrap", &format!("127.0.0.1:{}", start(MANNERS[3].1))]).output().unwrap();
+    let output = chaos(&["trace", "--timeout", "1s", "--bootstrap", &format!("127.0.0.1:{}", start(BEHAVIOURS[3].1))]).output().unwrap();
     assert!(text(&output).contains("no response within 0.4 s"), "{}", text(&output));
 }
 

@@ -11,8 +11,8 @@ use kafka_chaos::cluster::{image, inventory};
 
 use crate::cluster::assert_nothing_left;
 use crate::plans::{one_node, steps};
-use crate::program::{Running, chaos, left_of, run_command, text};
-use crate::results::{facts, run_json};
+use crate::program::{Running, chaos, leftovers, run_command, text};
+use crate::results::{events, run_json};
 use crate::support::{self, KAFKA};
 
 async fn fate(run: &str) -> Fate {
@@ -39,9 +39,9 @@ fn succeeded(arguments: &[&str]) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_killed_chaos_leaves_is_valid_and_only_that_is_cleaned() {
+async fn a_killed_run_leaves_valid_files_and_clean_removes_only_its_leftovers() {
     let _turn = support::alone().await;
-    let stranger = Stranger::start().await;
+    let unrelated = UnrelatedContainer::start().await;
     let first = abandon_a_start().await;
 
     let folder = tempfile::tempdir().unwrap();
@@ -54,40 +54,40 @@ async fn what_a_killed_chaos_leaves_is_valid_and_only_that_is_cleaned() {
     let member = crate::groups::members(&running, "librdkafka/0").remove(0);
     assert_nothing_left(&first).await;
     let run = run_json(&out);
-    let (living, objects) = (run["run_id"].as_str().unwrap(), left_of(&run));
+    let (active, objects) = (run["run_id"].as_str().unwrap(), leftovers(&run));
 
     let orphan = abandon_a_start().await;
     let dry = succeeded(&["clean", "--dry-run"]);
     assert!(dry.contains(&format!("{orphan}: orphaned")) && dry.contains("would remove"), "{dry}");
-    assert_eq!((fate(&orphan).await, fate(living).await), (Fate::Leftover, Fate::InUse));
+    assert_eq!((fate(&orphan).await, fate(active).await), (Fate::Leftover, Fate::InUse));
     let cleaned = succeeded(&["clean"]);
     assert!(cleaned.contains(&format!("{living}: in use; skipped")), "{cleaned}");
     assert_nothing_left(&orphan).await;
 
-    support::until("two seconds are recorded", || facts(&out, &["generator"]).len() >= 2).await;
+    support::until("two seconds are recorded", || events(&out, &["generator"]).len() >= 2).await;
     running.signal("KILL");
     let results = running.results(&out);
     assert_eq!(results.run["verdict"], "INTERRUPTED");
     // Paused members end too. Until it is reaped, a dead process has an empty command line.
     support::until("the librdkafka member ends", || std::fs::read(format!("/proc/{member}/cmdline")).unwrap_or_default().is_empty()).await;
     let (java, cluster): (Vec<_>, Vec<_>) = objects.into_iter().partition(|name| name.contains("-clients-java"));
-    support::until("the Java member ends", || !left_of(&run).contains(&java[0])).await;
-    assert_eq!(left_of(&run), cluster, "a killed process cannot remove its cluster");
-    assert_eq!(results.facts(&["run_started", "run_ended"]).len(), 1, "every complete line is valid, and the end is missing");
+    support::until("the Java member ends", || !leftovers(&run).contains(&java[0])).await;
+    assert_eq!(leftovers(&run), cluster, "a killed process cannot remove its cluster");
+    assert_eq!(results.events(&["run_started", "run_ended"]).len(), 1, "every complete line is valid, and the end is missing");
     assert_eq!(chaos(&["report", out.to_str().unwrap()]).output().unwrap().status.code(), Some(130));
     assert!(results.text("report.html").contains("verdict-interrupted\">INTERRUPTED</p>"));
     succeeded(&["clean"]);
-    assert_nothing_left(living).await;
-    assert!(stranger.is_there().await, "a container without our label was touched");
+    assert_nothing_left(active).await;
+    assert!(unrelated.exists().await, "a container without our label was touched");
 }
 
 /// A container that does not belong to chaos.
-struct Stranger {
+struct UnrelatedContainer {
     docker: Docker,
     name: String,
 }
 
-impl Stranger {
+impl UnrelatedContainer {
     async fn start() -> Self {
         let docker = Docker::connect_with_defaults().unwrap().negotiate_version().await.unwrap();
         let name = format!("stranger-{}", std::process::id());
@@ -99,12 +99,12 @@ impl Stranger {
         Self { docker, name }
     }
 
-    async fn is_there(&self) -> bool {
+    async fn exists(&self) -> bool {
         self.docker.inspect_container(&self.name, None::<InspectContainerOptions>).await.is_ok()
     }
 }
 
-impl Drop for Stranger {
+impl Drop for UnrelatedContainer {
     fn drop(&mut self) {
         let _ = std::process::Command::new("docker").args(["rm", "--force", "--volumes", &self.name]).output();
     }

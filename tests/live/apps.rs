@@ -5,7 +5,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::program::{chaos, left_of, run_text, run_text_once, text};
+use crate::program::{chaos, leftovers, run_text, run_text_once, text};
 use crate::repeats;
 use crate::results::Results;
 use crate::support::{self, KAFKA};
@@ -27,16 +27,16 @@ fn image() -> String {
 }
 
 /// Analyses the run again, with the proxy's events in place of those that the group recorded itself.
-fn by_wire_alone(results: &Results, group: &str) -> Value {
+fn from_proxy_events(results: &Results, group: &str) -> Value {
     let folder = tempfile::tempdir().unwrap();
     let unwrapped = |line: &str| {
-        let mut fact: Value = serde_json::from_str(line).unwrap();
-        if fact["app"] == group && fact["event"] == "observed" {
-            let (time_us, mut observed) = (fact["time_us"].take(), fact["observed"].take());
+        let mut event: Value = serde_json::from_str(line).unwrap();
+        if event["app"] == group && event["event"] == "observed" {
+            let (time_us, mut observed) = (event["time_us"].take(), event["observed"].take());
             (observed["time_us"], observed["worker"]) = (time_us, json!(0));
             return Some(format!("{observed}\n"));
         }
-        (fact["group"] != group).then(|| format!("{line}\n"))
+        (event["group"] != group).then(|| format!("{line}\n"))
     };
     std::fs::write(folder.path().join("facts.jsonl"), results.text("facts.jsonl").lines().filter_map(unwrapped).collect::<String>())
         .unwrap();
@@ -66,7 +66,7 @@ async fn protocol_faults_apply_on_a_secured_broker_and_failed_applications_are_n
 const FAULT_CODES: [&str; 3] = ["app_crashed", "app_never_connected", "app_never_connected"];
 
 fn with_faults_checked(results: Results) -> Results {
-    crate::descriptions::assert_irrelevant(&results);
+    crate::descriptions::assert_ignored(&results);
     let run = &results.run;
     let codes = run["reason_codes"].as_array().unwrap().iter().map(|code| code.as_str().unwrap());
     assert!(codes.filter(|code| !repeats::is_lateness(code)).eq(FAULT_CODES), "{}", run["reasons"]);
@@ -83,7 +83,7 @@ fn with_faults_checked(results: Results) -> Results {
         "a lost acknowledgement duplicates only without idempotence"
     );
     assert!(plain["errors"]["Produce NOT_LEADER_OR_FOLLOWER"].is_number() && app(run, "readers")["failed_commits"].as_u64() > Some(0));
-    assert!(results.facts(&["rebootstrapped"]).iter().any(|fact| fact["group"] == "idempotent"));
+    assert!(results.events(&["rebootstrapped"]).iter().any(|event| event["group"] == "idempotent"));
     ["idempotent", "plain"]
         .into_iter()
         .for_each(|name| assert_eq!(app(run, name)["acknowledged"], results.group(name)["totals"]["ok"], "{name}"));
@@ -104,16 +104,18 @@ mod full {
             assert_eq!(impact(run, name, "kill")["cause"], "session_timeout", "{name}");
         }
         assert_eq!(app(run, "native")["metadata_requests"], results.group("native")["metadata_requests"]["total"]);
-        let wire = outages(results.facts(&["app"]).into_iter().map(|mut fact| fact["observed"].take()));
-        let own = outages(results.facts(&["gap"]).into_iter());
+        let wire = outages(results.events(&["app"]).into_iter().map(|mut event| event["observed"].take()));
+        let own = outages(results.events(&["gap"]).into_iter());
         // The agreement depends on the machine's load, so it is printed but not asserted.
         support::progress(&format!("outages in ms by the wire {wire:?}, by the producer {own:?}"));
         assert_eq!(Vec::from_iter(wire.keys()), Vec::from_iter(own.keys()));
-        let replayed = by_wire_alone(&results, "native");
+        let replayed = from_proxy_events(&results, "native");
         for field in ["cause", "stalled_pairs"] {
             assert_eq!(impact(&replayed, "native", "kill")[field], impact(run, "native", "kill")[field], "{field}");
         }
-        assert!(results.facts(&["route_changed"]).iter().any(|fact| fact["group"] == "foreign" && fact["from"] == 2 && fact["to"] == 1));
+        assert!(
+            results.events(&["route_changed"]).iter().any(|event| event["group"] == "foreign" && event["from"] == 2 && event["to"] == 1)
+        );
 
         let (producer, consumer) = (app(run, "producer"), app(run, "consumer"));
         assert_eq!(json!([producer["clients"][0]["software"], producer["clients"][0]["version"]]), json!(["apache-kafka-java", KAFKA]));
@@ -128,6 +130,6 @@ mod full {
         }
         // Kafka's verifiable producer does not retry.
         assert_eq!(producer["failed"], results.text("apps/producer-0.log").matches("producer_send_error").count());
-        assert_eq!(left_of(run), Vec::<String>::new());
+        assert_eq!(leftovers(run), Vec::<String>::new());
     }
 }

@@ -11,7 +11,7 @@ use kafka_protocol::messages::{ApiKey, DeleteRecordsRequest, DeleteRecordsRespon
 use kafka_protocol::protocol::{Decodable, Encodable};
 use serde_json::Value;
 
-use crate::program::{Kept, Running, run_command};
+use crate::program::{KeptCluster, Running, run_command};
 use crate::results::{Results, run_json};
 use crate::support;
 
@@ -73,7 +73,7 @@ async fn an_audit_agrees_with_kafkas_own_consumer_and_finds_what_was_deleted() {
     running.wait_for("recovery");
     let started = run_json(&out);
     let run_id = started["run_id"].as_str().unwrap().to_owned();
-    let kept = Kept(run_id.clone());
+    let kept = KeptCluster(run_id.clone());
     let node = format!("chaos-{run_id}-1");
     support::until("the records are deleted", || delete_records(&kept)).await;
     let results = running.results(&out);
@@ -82,17 +82,17 @@ async fn an_audit_agrees_with_kafkas_own_consumer_and_finds_what_was_deleted() {
     assert_eq!(unmet.map(|expected| expected["text"].as_str().unwrap()).collect::<Vec<_>>(), ["records.lost == 0"]);
     let read = consumed(&node, results.run["totals"]["ok"].as_i64().unwrap() - DELETED);
     drop(kept);
-    agree(&results, &read);
-    a_consumer_read_everything_soon(&results);
-    lost_are_those_that_nobody_reads(&results, &read);
+    assert_counts_agree(&results, &read);
+    assert_consumer_kept_up(&results);
+    assert_lost_are_unreadable(&results, &read);
     let audit = &results.run["audit"];
     assert_eq!(audit["lost"].as_array().unwrap().len(), 1, "{audit}");
-    let place = &audit["lost"][0];
-    assert_eq!((place["partition"].as_i64(), place["records"].as_i64()), (Some(0), Some(DELETED)), "{place}");
-    let words = format!("removed by retention or DeleteRecords; the log starts at offset {DELETED}");
-    assert_eq!(place["in_words"], words);
-    let told = results.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(told.contains(&format!("{DELETED} acknowledged records were lost, in orders/0: {words}.")), "{told}");
+    let loss = &audit["lost"][0];
+    assert_eq!((loss["partition"].as_i64(), loss["records"].as_i64()), (Some(0), Some(DELETED)), "{place}");
+    let explanation = format!("removed by retention or DeleteRecords; the log starts at offset {DELETED}");
+    assert_eq!(loss["in_words"], explanation);
+    let summary = results.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(summary.contains(&format!("{DELETED} acknowledged records were lost, in orders/0: {words}.")), "{told}");
 }
 
 pub(crate) fn tool(node: &str, class: &str, arguments: &str) -> Output {
@@ -104,7 +104,7 @@ pub(crate) fn tool(node: &str, class: &str, arguments: &str) -> Output {
 
 /// Deletes records without the run's knowledge, as an operator would; `false` while the log is too short. A plain request, because
 /// Kafka's tool may take longer to start than the run lasts.
-fn delete_records(cluster: &Kept) -> bool {
+fn delete_records(cluster: &KeptCluster) -> bool {
     let partition = DeleteRecordsPartition::default().with_offset(DELETED);
     let topic = DeleteRecordsTopic::default().with_name(TopicName("orders".into())).with_partitions(vec![partition]);
     let mut request = Vec::new();
@@ -123,7 +123,7 @@ fn delete_records(cluster: &Kept) -> bool {
 
 /// Asserts that the audit is complete: every sent record has one outcome, every acknowledged record is accounted for, and every partition
 /// was read.
-pub(crate) fn everything_was_read(results: &Results) {
+pub(crate) fn assert_complete(results: &Results) {
     let audited = &results.run["audit"];
     let (totals, counts) = (&results.run["totals"], &audited["totals"]);
     assert_eq!((&audited["sent"], &audited["refused"], &audited["corrupt"]), (&audited["outcomes"], &0.into(), &0.into()), "{audited}");
@@ -134,8 +134,8 @@ pub(crate) fn everything_was_read(results: &Results) {
 }
 
 /// Asserts that the audit is complete and that no acknowledged record is lost.
-pub(crate) fn nothing_is_lost(results: &Results) {
-    everything_was_read(results);
+pub(crate) fn assert_nothing_lost(results: &Results) {
+    assert_complete(results);
     assert_eq!(results.run["audit"]["totals"]["lost"], 0, "{}", results.run["audit"]);
 }
 
@@ -192,7 +192,7 @@ fn pair_of(row: &BTreeMap<String, String>) -> Pair {
 }
 
 /// Asserts that the audit's counts for every pair and partition match the console consumer's.
-fn agree(results: &Results, read: &Consumed) {
+fn assert_counts_agree(results: &Results, read: &Consumed) {
     let rows = results.rows("audit.csv");
     let pairs: BTreeSet<Pair> = rows.iter().map(pair_of).collect();
     assert_eq!(pairs, read.numbers.keys().copied().collect(), "the same producers on the same partitions");
@@ -207,15 +207,15 @@ fn agree(results: &Results, read: &Consumed) {
     for row in results.rows("audit-partitions.csv") {
         let offsets = &read.offsets[&row["partition"].parse().unwrap()];
         let (first, last) = (offsets.iter().min().unwrap(), offsets.iter().max().unwrap());
-        let told = ["log_start_offset", "end_offset", "records", "missing_offsets", "foreign", "corrupt", "unread"];
+        let columns = ["log_start_offset", "end_offset", "records", "missing_offsets", "foreign", "corrupt", "unread"];
         let expected =
             [first.to_string(), (last + 1).to_string(), offsets.len().to_string(), "0".into(), "0".into(), "0".into(), String::new()];
-        assert_eq!(told.map(|column| row[column].clone()), expected, "{row:?}");
+        assert_eq!(columns.map(|column| row[column].clone()), expected, "{row:?}");
     }
 }
 
 /// The plan's consumer kept up throughout, so it read the records before they were deleted.
-fn a_consumer_read_everything_soon(results: &Results) {
+fn assert_consumer_kept_up(results: &Results) {
     let consumer = &results.run["consumers"][0];
     assert_eq!((consumer["records"].as_u64(), consumer["undated"].as_u64()), (results.run["totals"]["ok"].as_u64(), Some(0)), "{consumer}");
     assert_eq!(consumer["behind_at_end"], 0, "{consumer}");
@@ -228,7 +228,7 @@ fn a_consumer_read_everything_soon(results: &Results) {
 }
 
 /// All records were acknowledged, and exactly those that the console consumer cannot read are reported as lost.
-fn lost_are_those_that_nobody_reads(results: &Results, read: &Consumed) {
+fn assert_lost_are_unreadable(results: &Results, read: &Consumed) {
     let totals = &results.run["totals"];
     assert_eq!((&totals["sent"], &totals["failed"], &totals["indeterminate"]), (&totals["ok"], &0.into(), &0.into()));
     let mut by_producer: BTreeMap<(u32, u32), BTreeSet<u64>> = BTreeMap::new();

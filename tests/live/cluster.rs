@@ -26,7 +26,7 @@ pub(crate) async fn down(cluster: &DockerCluster) {
 }
 
 /// Waits until a node has exited, and returns its exit code.
-pub(crate) async fn ended(cluster: &DockerCluster, node: BrokerId) -> i64 {
+pub(crate) async fn wait_for_exit(cluster: &DockerCluster, node: BrokerId) -> i64 {
     for _ in 0..600 {
         if let NodeState::Exited { code } = cluster.state(node).await.unwrap() {
             return code;

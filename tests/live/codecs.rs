@@ -66,7 +66,7 @@ fn dumped(container: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_broker_takes_every_codec_and_kafkas_own_tool_reads_it() {
+async fn a_broker_accepts_every_codec_and_kafka_dump_log_reads_it() {
     let _turn = support::turn(1).await;
     let cluster = DockerCluster::up(&cluster_spec(KAFKA, Layout::Combined { nodes: 1 }), &run_id("codecs"), &up_options()).await.unwrap();
     let admin = Admin::new(cluster.bootstrap(), "codecs-admin", Clock::real());

@@ -21,16 +21,16 @@ async fn a_comparison_is_interrupted_killed_resumed_and_told_again() {
     running.wait_for("run 3 of 6");
     running.signal("INT");
     let (status, _) = running.end();
-    assert_eq!(status.code(), Some(130), "{}", running.said);
-    assert!(running.said.contains("stopped after 2 of 6 runs; resume with: chaos compare --resume"), "{}", running.said);
+    assert_eq!(status.code(), Some(130), "{}", running.stderr);
+    assert!(running.stderr.contains("stopped after 2 of 6 runs; resume with: chaos compare --resume"), "{}", running.stderr);
     assert_eq!(containers_of(running.pid()), [""; 0]);
-    let first = facts_of(Path::new(out));
+    let first = events_of(Path::new(out));
 
     // Repeating the command resumes the comparison. A kill then leaves its containers behind.
     let mut running = Running::start(&arguments);
     running.wait_for("run 3 of 6 (");
     running.wait_for("run 4 of 6");
-    until_begun(&Path::new(out).join("runs"), "004-").await;
+    until_started(&Path::new(out).join("runs"), "004-").await;
     let killed = running.pid();
     assert!(!containers_of(killed).is_empty());
     running.signal("KILL");
@@ -38,21 +38,24 @@ async fn a_comparison_is_interrupted_killed_resumed_and_told_again() {
 
     let mut running = Running::start(&["compare", "--resume", out]);
     let (status, table) = running.end();
-    assert_eq!(status.code(), Some(0), "{}", running.said);
+    assert_eq!(status.code(), Some(0), "{}", running.stderr);
     for run in ["run 4 of 6", "run 5 of 6", "run 6 of 6"] {
-        assert!(running.said.contains(run), "{run} is not in:\n{}", running.said);
+        assert!(running.stderr.contains(run), "{run} is not in:\n{}", running.stderr);
     }
-    assert!(!running.said.contains("run 2 of 6"), "{}", running.said);
+    assert!(!running.stderr.contains("run 2 of 6"), "{}", running.stderr);
     assert_eq!((containers_of(killed), containers_of(running.pid())), (Vec::new(), Vec::new()));
-    let all = facts_of(Path::new(out));
+    let all = events_of(Path::new(out));
     assert_eq!(all.len(), 6);
-    assert!(first.iter().filter(|(run, _)| run.as_str() < "003").all(|(run, facts)| all[run] == *facts), "finished runs stay as they are");
+    assert!(
+        first.iter().filter(|(run, _)| run.as_str() < "003").all(|(run, events)| all[run] == *events),
+        "finished runs stay as they are"
+    );
     assert_eq!(std::fs::read_dir(Path::new(out).join("set-aside")).unwrap().count(), 2);
-    for (run, facts) in &all {
+    for (run, events) in &all {
         // The topics are recreated for each run, so nothing carries over from the previous one.
-        assert!(facts.lines().next().unwrap().contains("\"plan_text\"") && !facts.contains("\"interrupted\":\""), "{run}");
+        assert!(events.lines().next().unwrap().contains("\"plan_text\"") && !events.contains("\"interrupted\":\""), "{run}");
     }
-    assert_told(Path::new(out), &repeat_late_runs(out, table));
+    assert_results(Path::new(out), &repeat_late_runs(out, table));
 }
 
 /// Returns the last summary. `--again` discards every run that is UNKNOWN, so each run must have passed or be repeatable.
@@ -70,14 +73,14 @@ fn repeat_late_runs(out: &str, mut table: String) -> String {
         }
         let mut running = Running::start(&["compare", "--resume", out, "--again"]);
         let (status, summary) = running.end();
-        assert_eq!(status.code(), Some(0), "{}", running.said);
+        assert_eq!(status.code(), Some(0), "{}", running.stderr);
         table = summary;
     }
     table
 }
 
 /// Waits until the run whose folder name begins with `start` has written its `run.json`.
-async fn until_begun(runs: &Path, start: &str) {
+async fn until_started(runs: &Path, start: &str) {
     let has_begun = || {
         let mut entries = std::fs::read_dir(runs).unwrap().map(|entry| entry.unwrap());
         entries.any(|entry| entry.file_name().to_string_lossy().starts_with(start) && entry.path().join("run.json").exists())
@@ -86,7 +89,7 @@ async fn until_begun(runs: &Path, start: &str) {
 }
 
 /// Checks the result files, and that `chaos compare` reproduces the table from the folder alone.
-fn assert_told(out: &Path, table: &str) {
+fn assert_results(out: &Path, table: &str) {
     let again = chaos(&["compare", out.to_str().unwrap()]).output().unwrap();
     assert_eq!(again.status.code(), Some(0), "{}", text(&again));
     let shown = String::from_utf8_lossy(&again.stdout);
@@ -102,7 +105,7 @@ fn assert_told(out: &Path, table: &str) {
 }
 
 /// The events of each run, by folder name.
-fn facts_of(out: &Path) -> BTreeMap<String, String> {
+fn events_of(out: &Path) -> BTreeMap<String, String> {
     let runs = std::fs::read_dir(out.join("runs")).unwrap().map(Result::unwrap);
     runs.map(|run| (run.file_name().into_string().unwrap(), std::fs::read_to_string(run.path().join("facts.jsonl")).unwrap())).collect()
 }

@@ -1,7 +1,7 @@
 //! `delete-records` and `clients-recovered` on a real broker.
 
 use crate::plans::steps;
-use crate::program::{left_of, run_text_once};
+use crate::program::{leftovers, run_text_once};
 use crate::results::Results;
 use crate::{repeats, support};
 
@@ -52,6 +52,6 @@ fn checked(results: Results) -> Results {
     assert!(results.text("report.html").contains("acknowledged records were deleted by the plan"));
     let reader = &results.run["consumers"][0];
     assert_eq!(reader["errors"]["1"], 1, "one OFFSET_OUT_OF_RANGE: {reader}");
-    assert_eq!(left_of(&results.run), [""; 0]);
+    assert_eq!(leftovers(&results.run), [""; 0]);
     results
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use crate::plans::{QUICK_JIT, shipped, with_broker_defaults};
 use crate::priority::Priority;
-use crate::program::{chaos, left_of, run_at, text};
+use crate::program::{chaos, leftovers, run_at, text};
 use crate::results::{Results, number};
 use crate::{audit, kill, repeats, support};
 
@@ -21,7 +21,7 @@ async fn the_demo_passes_and_every_kill_stalls_all_pairs_until_the_broker_is_fen
     let results = repeats::until_on_time(&[], |_| run_at(Priority::Ordinary, &plan, &[]));
     results.assert_passed();
     results.assert_all_acknowledged("steady");
-    audit::nothing_is_lost(&results);
+    audit::assert_nothing_lost(&results);
     let audited = &results.run["audit"]["totals"];
     assert_eq!((&audited["duplicated"], &audited["out_of_order"]), (&0.into(), &0.into()), "the producers are idempotent: {audited}");
     let kills = results.rows_with("steps.csv", "action", "kill");
@@ -40,13 +40,13 @@ async fn the_demo_passes_and_every_kill_stalls_all_pairs_until_the_broker_is_fen
         let until_ms = kills.get(at + 1).map_or(f64::INFINITY, |next| number(next, "requested_ms"));
         assert_stalled_pairs_match_gaps(&results, number(incident, "stalled_pairs"), number(&kills[at], "requested_ms"), until_ms);
     }
-    assert_eq!(left_of(&results.run), [""; 0]);
+    assert_eq!(leftovers(&results.run), [""; 0]);
 }
 
 /// An incident counts the pairs with a gap above the outage threshold. On a fast machine these are all pairs, but the threshold follows
 /// the baseline latency. `run.json` rounds it to milliseconds, so a gap within 1 ms of it may count or not.
 fn assert_stalled_pairs_match_gaps(results: &Results, reported: f64, from_ms: f64, until_ms: f64) {
-    let gaps = results.facts(&["gap"]);
+    let gaps = results.events(&["gap"]);
     let pairs_above = |threshold_ms: f64| {
         let outages = gaps.iter().filter(|gap| {
             let [due_ms, ok_ms] = ["first_due_us", "first_ok_us"].map(|field| gap[field].as_f64().unwrap() / 1e3);

@@ -8,20 +8,20 @@ use crate::results::Results;
 const LABELS: [&str; 5] = ["name", "target", "detail", "explanation", "in_words"];
 
 /// Replays the run with "x" for every description of a step.
-pub(crate) fn assert_irrelevant(results: &Results) {
-    let facts = std::fs::read_to_string(results.folder.join("facts.jsonl")).unwrap();
+pub(crate) fn assert_ignored(results: &Results) {
+    let events = std::fs::read_to_string(results.folder.join("facts.jsonl")).unwrap();
     let blank = |line: &str| {
         if !line.contains(r#""fact":"step_"#) {
             return format!("{line}\n");
         }
-        let mut fact: Value = serde_json::from_str(line).unwrap();
-        for (_, text) in fact.as_object_mut().unwrap().iter_mut().filter(|(field, _)| LABELS.contains(&field.as_str())) {
+        let mut event: Value = serde_json::from_str(line).unwrap();
+        for (_, text) in event.as_object_mut().unwrap().iter_mut().filter(|(field, _)| LABELS.contains(&field.as_str())) {
             *text = "x".into();
         }
         format!("{fact}\n")
     };
     let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("facts.jsonl"), facts.lines().map(blank).collect::<String>()).unwrap();
+    std::fs::write(folder.path().join("facts.jsonl"), events.lines().map(blank).collect::<String>()).unwrap();
     let output = std::process::Command::new(env!("CARGO_BIN_EXE_chaos")).args(["report", "--json"]).arg(folder.path()).output().unwrap();
     let replayed: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {output:?}"));
     assert_eq!(replayed["steps"][0]["target"], "x");

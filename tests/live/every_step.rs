@@ -2,7 +2,7 @@
 //! does with Kafka's own tool.
 
 use crate::plans::steps;
-use crate::program::{Kept, left_of, run_text};
+use crate::program::{KeptCluster, leftovers, run_text};
 use crate::support;
 
 /// The plan up to its steps.
@@ -120,12 +120,12 @@ const STEPS: &[(&str, &str)] = &[
 const CONTROLLER: i32 = 4;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_step_is_done_and_seen() {
+async fn every_step_completes_and_is_observed() {
     // A step adds the fifth node.
     let _turn = support::turn(5).await;
     let results = run_text(&format!("{HEAD}\n{}", steps(STEPS.iter().map(|(action, _)| *action))), &["--keep"]);
-    let kept = Kept(results.run["run_id"].as_str().unwrap().to_owned());
-    crate::descriptions::assert_irrelevant(&results);
+    let kept = KeptCluster(results.run["run_id"].as_str().unwrap().to_owned());
+    crate::descriptions::assert_ignored(&results);
     let (parts, rows): (Vec<_>, Vec<_>) = results.rows("steps.csv").into_iter().partition(|row| !row["parent"].is_empty());
     for part in &parts {
         assert_eq!(part["outcome"], "done", "{part:?}");
@@ -145,7 +145,7 @@ async fn every_step_is_done_and_seen() {
     }
     assert_eq!(rows.len(), STEPS.len(), "{rows:?}");
     let (bootstrap, controller) = (kept.listener(1, "9094/tcp"), kept.listener(CONTROLLER, "9093/tcp"));
-    crate::tail::assert_as_dumped(bootstrap, controller, &format!("chaos-{}-{CONTROLLER}", kept.0)).await;
+    crate::tail::assert_matches_dump(bootstrap, controller, &format!("chaos-{}-{CONTROLLER}", kept.0)).await;
     drop(kept);
-    assert_eq!(left_of(&results.run), [""; 0]);
+    assert_eq!(leftovers(&results.run), [""; 0]);
 }

@@ -28,7 +28,7 @@ pub(crate) fn incidents(results: &Results) -> Vec<(&str, &str)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_exit_leaves_the_cluster_as_it_was() {
+async fn every_exit_leaves_the_cluster_unchanged() {
     let _turn = support::turn(2).await;
     let project = Project::start(1).await;
     let before = support::eventually(async || project.state().await, |state| state.len() == 2).await;
@@ -99,12 +99,12 @@ fn clients_use_only_prefixed_names(project: &Project) {
     assert!(results.rows("steps.csv").iter().all(|step| step["outcome"] == "done"), "{}", results.stdout);
     ["steady", "atomic"].into_iter().for_each(|group| results.assert_all_acknowledged(group));
     let topic = format!("chaos-{}-orders", results.run["run_id"].as_str().unwrap());
-    assert!(results.facts(&["audit_partition"]).iter().map(|fact| &fact["topic"]).eq([&topic; 3].map(String::as_str)));
+    assert!(results.events(&["audit_partition"]).iter().map(|event| &event["topic"]).eq([&topic; 3].map(String::as_str)));
     assert_eq!((&results.run["audit"]["totals"]["lost"], results.run["versions"].get("kafka")), (&0.into(), None));
     assert!(
         incidents(&results).iter().any(|(name, cause)| name.starts_with("link") && *cause == "unreachable_leader"),
         "{}",
         results.stdout
     );
-    assert!(!results.facts(&["node_fetched"]).is_empty());
+    assert!(!results.events(&["node_fetched"]).is_empty());
 }

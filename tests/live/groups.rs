@@ -5,7 +5,7 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use crate::plans::one_node;
-use crate::program::{Kept, Running, left_of, run_command, run_text, run_text_once, text};
+use crate::program::{KeptCluster, Running, leftovers, run_command, run_text, run_text_once, text};
 use crate::repeats;
 use crate::results::{Results, number};
 use crate::support;
@@ -40,7 +40,7 @@ pub(crate) fn members(running: &Running, pattern: &str) -> Vec<String> {
 /// Runs [`PROTOCOLS`] or a variant of it.
 pub(crate) fn check_protocols(plan: &str) {
     let results = run_text(plan, &["--keep"]);
-    let kept = Kept(results.run["run_id"].as_str().unwrap().to_owned());
+    let kept = KeptCluster(results.run["run_id"].as_str().unwrap().to_owned());
     results.assert_passed();
     let broker = format!("chaos-{}-1", kept.0);
     let log = docker(&["logs", "--until", &closing_time(&results), &broker]);
@@ -62,7 +62,7 @@ pub(crate) fn check_protocols(plan: &str) {
 
 /// Stopping the members at the end causes rebalances that are not counted.
 fn closing_time(results: &Results) -> String {
-    let closing = results.facts(&["consumer_group"]).into_iter().find(|fact| fact["event"] == "closing").unwrap();
+    let closing = results.events(&["consumer_group"]).into_iter().find(|event| event["event"] == "closing").unwrap();
     let steady: jiff::Timestamp = results.run["steady_at"].as_str().unwrap().parse().unwrap();
     (steady + jiff::SignedDuration::from_micros(closing["time_us"].as_i64().unwrap())).to_string()
 }
@@ -99,7 +99,7 @@ async fn transactions_of_both_engines_are_atomic_and_exactly_once() {
 }
 
 fn with_transactions_checked(results: Results) -> Results {
-    crate::descriptions::assert_irrelevant(&results);
+    crate::descriptions::assert_ignored(&results);
     let (run, processed) = (&results.run, |group| count(group, "processed") - count(group, "reprocessed") + count(group, "unread"));
     for name in ["librdkafka-writer", "java-writer"] {
         let counts = &run["transactions"][name];
@@ -116,7 +116,7 @@ fn with_transactions_checked(results: Results) -> Results {
     }
     assert!(count(group(run, "reader"), "processed") > 0 && count(group(run, "reader"), "longest_blocked_ms") > 0);
     assert_eq!((&run["audit"]["totals"]["found"], &run["audit"]["foreign"]), (&run["totals"]["ok"], &json!(0)), "copies are not counted");
-    assert_eq!(left_of(run), [""; 0]);
+    assert_eq!(leftovers(run), [""; 0]);
     results
 }
 

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use crate::program::{Kept, Running, left_of, run_command};
+use crate::program::{KeptCluster, Running, leftovers, run_command};
 use crate::results::{Results, has_written, requests_in_logs, run_json};
 use crate::support;
 
@@ -65,24 +65,24 @@ mod full {
     use super::*;
 
     #[tokio::test]
-    async fn a_chaos_that_is_killed_takes_its_jvm_along_also_beside_a_kept_cluster() {
+    async fn killing_chaos_stops_its_jvm_even_with_a_kept_cluster() {
         let _turn = support::turn(2).await;
         let folder = tempfile::tempdir().unwrap();
         let (mut command, out) = run_command(folder.path(), &plan("rate = \"max\""));
         let mut running = Running::of(command.arg("--keep"));
         running.wait_for("steady: ");
         let run = run_json(&out);
-        let kept = Kept(run["run_id"].as_str().unwrap().to_owned());
+        let kept = KeptCluster(run["run_id"].as_str().unwrap().to_owned());
         let clients = format!("chaos-{}-clients-java", kept.0);
-        assert!(left_of(&run).contains(&clients));
+        assert!(leftovers(&run).contains(&clients));
         running.signal("KILL");
         running.end();
-        support::until("the clients' container is gone", || !left_of(&run).contains(&clients)).await;
-        assert!(!left_of(&run).is_empty(), "the cluster is kept");
+        support::until("the clients' container is gone", || !leftovers(&run).contains(&clients)).await;
+        assert!(!leftovers(&run).is_empty(), "the cluster is kept");
     }
 
     #[tokio::test]
-    async fn no_container_of_it_outlives_an_interruption_or_its_own_death() {
+    async fn no_container_remains_after_an_interruption_or_a_jvm_kill() {
         let _turn = support::turn(2).await;
         let closed = "count = 2\nclosed = { wait = \"2s\", every = \"50ms\" }\n";
         // At this rate a record is almost always due.
@@ -94,7 +94,7 @@ mod full {
             running.wait_for("steady: ");
             let run = run_json(&out);
             let clients = format!("chaos-{}-clients-java", run["run_id"].as_str().unwrap());
-            assert!(left_of(&run).contains(&clients), "{:?}", left_of(&run));
+            assert!(leftovers(&run).contains(&clients), "{:?}", leftovers(&run));
             if code == 3 {
                 assert!(Command::new("docker").args(["kill", &clients]).status().unwrap().success());
             } else {
@@ -102,9 +102,9 @@ mod full {
                 running.signal("INT");
             }
             let (status, _) = running.end();
-            assert_eq!(status.code(), Some(code), "{ends}: {}", running.said);
-            assert_eq!(running.said.contains("the Java driver exited with code 137"), code == 3, "{}", running.said);
-            assert_eq!(left_of(&run), [""; 0], "{ends}");
+            assert_eq!(status.code(), Some(code), "{ends}: {}", running.stderr);
+            assert_eq!(running.stderr.contains("the Java driver exited with code 137"), code == 3, "{}", running.stderr);
+            assert_eq!(leftovers(&run), [""; 0], "{ends}");
             if code == 130 {
                 let run = run_json(&out);
                 let count = |name: &str| run["totals"][name].as_u64().unwrap();

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::program::{chaos, left_of, run_text};
+use crate::program::{chaos, leftovers, run_text};
 use crate::results::{Results, Row, number, requests_in_logs, time_ms};
 use crate::{audit, java, layers, librdkafka, support};
 
@@ -101,12 +101,12 @@ async fn a_kill_is_measured_and_every_count_agrees() {
 
     results.assert_passed();
     assert!(std::fs::read_to_string(&junit).unwrap().contains("failures=\"0\""));
-    audit::nothing_is_lost(&results);
+    audit::assert_nothing_lost(&results);
     // 20 records per second from the start of the warm-up to the drain, to within one second.
     let due = results.group("steady")["totals"]["due"].as_f64().unwrap();
     assert!((due - 0.02 * (5e3 + results.phase_ms("drain"))).abs() <= 20.0, "{due}");
 
-    layers::assert_a_kill_is_followed(&results, 2, 3);
+    layers::assert_kill_is_traced(&results, 2, 3);
     // Requests to a dying node are cut off on every connection that it still accepts.
     layers::assert_probes_are_counted(&results, 20);
     assert_eq!(nodes_down(&results), BTreeSet::from(["2".to_owned()]), "brokers.csv");
@@ -126,16 +126,16 @@ async fn a_kill_is_measured_and_every_count_agrees() {
 
     let ours = results.group("steady")["metadata_requests"]["total"].as_u64().unwrap();
     let brokers = requests_in_logs(&results, "steady").values().sum::<u64>();
-    let is_cut_off = |fact: &&Value| matches!(fact["outcome"].as_str(), Some("disconnected" | "timed_out" | "unanswered"));
-    let cut_off = results.facts(&["metadata_request"]).iter().filter(|fact| fact["group"] == "steady").filter(is_cut_off).count() as u64;
-    let unlogged = 4 * ANSWERED_UNLOGGED_MAX;
+    let is_cut_off = |event: &&Value| matches!(event["outcome"].as_str(), Some("disconnected" | "timed_out" | "unanswered"));
+    let cut_off = results.events(&["metadata_request"]).iter().filter(|event| event["group"] == "steady").filter(is_cut_off).count() as u64;
+    let unlogged = 4 * UNLOGGED_RESPONSES_MAX;
     assert!(brokers <= ours && ours <= brokers + cut_off + unlogged, "brokers {brokers}, ours {ours}, of which {cut_off} cut off");
     assert_storm(&results, ours);
     java::assert_counted(&results);
     librdkafka::assert_counted(&results, 3, 1);
 
     assert!(results.stdout.contains("kill"), "{}", results.stdout);
-    assert_eq!(left_of(&results.run), [""; 0]);
+    assert_eq!(leftovers(&results.run), [""; 0]);
 
     let drawn = results.text("report.html");
     let reported = chaos(&["report", results.folder.to_str().unwrap()]).output().unwrap();
@@ -148,15 +148,15 @@ async fn a_kill_is_measured_and_every_count_agrees() {
 /// machine's speed.
 pub(crate) fn assert_stalled_until_fenced(results: &Results, kill: &Row, group: &str, pairs: usize) {
     let (node, killed_ms) = (number(kill, "resolved_node"), number(kill, "requested_ms"));
-    let log = results.facts(&["controller_image", "controller_record"]);
-    let (before, after) = log.split_at(log.partition_point(|fact| time_ms(fact) < killed_ms));
-    let fenced = after.iter().find(|fact| fact["broker"] == node && fact["is_fenced"] == true).unwrap();
+    let log = results.events(&["controller_image", "controller_record"]);
+    let (before, after) = log.split_at(log.partition_point(|event| time_ms(event) < killed_ms));
+    let fenced = after.iter().find(|event| event["broker"] == node && event["is_fenced"] == true).unwrap();
     let fenced_ms = fenced["controller_time_us"].as_f64().unwrap() / 1e3;
     let starts = results.rows_with("steps.csv", "action", "start");
     let started_ms = starts.iter().map(|start| number(start, "requested_ms")).find(|at_ms| *at_ms > killed_ms).unwrap();
     let states: Vec<&Value> = before[0]["partitions"].as_array().unwrap().iter().chain(before).collect();
 
-    let mut gaps = results.facts(&["gap"]);
+    let mut gaps = results.events(&["gap"]);
     gaps.retain(|gap| {
         let was_leader = states.iter().rfind(|state| state["partition"] == gap["partition"]).is_some_and(|state| state["leader"] == node);
         let at_us = Some(1e3 * if was_leader { fenced_ms } else { fenced_ms.min(started_ms) });
@@ -175,7 +175,7 @@ pub(crate) fn assert_longest_outage_is_within_latency(results: &Results, group: 
 
 /// Responses per client that a killed broker may have sent but not logged. Its network thread logs a response in the same loop iteration
 /// that sends it (`Processor.processCompletedSends`), before it reads the client's next request.
-const ANSWERED_UNLOGGED_MAX: u64 = 1;
+const UNLOGGED_RESPONSES_MAX: u64 = 1;
 
 /// Asserts that requester counts match the brokers' logs, except for cut-off or unlogged requests, and that the run's windows add up to its
 /// totals. `ours` is the producers' total.
@@ -195,7 +195,7 @@ fn assert_storm(results: &Results, ours: u64) {
         let group = results.run["requesters"].as_array().unwrap().iter().find(|group| group["name"] == name).unwrap();
         let count = |key: &str| group[key].as_u64().unwrap();
         let brokers = requests_in_logs(results, name).values().sum::<u64>();
-        let (sent, failed, unlogged) = (count("sent"), count("failed"), count("requesters") * ANSWERED_UNLOGGED_MAX);
+        let (sent, failed, unlogged) = (count("sent"), count("failed"), count("requesters") * UNLOGGED_RESPONSES_MAX);
         assert_eq!((sent, count("ok")), (count("due"), sent - failed), "{group}");
         assert!(
             brokers <= sent && sent <= brokers + failed + unlogged,

@@ -11,7 +11,7 @@ use crate::program::{Running, chaos, text};
 use crate::repeats;
 use crate::results::{Results, number};
 use crate::support::{progress, run_id, until};
-use crate::workers::{OTHER_CLIENTS, WAIT, assert_second_is_lost, assert_whole, identities};
+use crate::workers::{OTHER_CLIENTS, WAIT, assert_all_finished, assert_second_is_lost, identities};
 
 const PROPERTIES: &str =
     "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config=m required username=app password=pencil;\n";
@@ -61,15 +61,15 @@ impl Namespace {
         this
     }
 
-    fn kubectl(&self, words: &str, input: &str) -> String {
-        let output = self.try_kubectl(words, input);
+    fn kubectl(&self, arguments: &str, input: &str) -> String {
+        let output = self.try_kubectl(arguments, input);
         assert!(output.status.success(), "kubectl {words}: {}", text(&output));
         String::from_utf8(output.stdout).unwrap()
     }
 
-    fn try_kubectl(&self, words: &str, input: &str) -> Output {
+    fn try_kubectl(&self, arguments: &str, input: &str) -> Output {
         let mut command = Command::new("kubectl");
-        command.args(["--context", &self.context, "--namespace", &self.name]).args(words.split(' '));
+        command.args(["--context", &self.context, "--namespace", &self.name]).args(arguments.split(' '));
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
         child.wait_with_output().unwrap()
@@ -83,9 +83,9 @@ impl Namespace {
         format!("--bootstrap {}:{}9090 --command-config client.properties", self.node_ip, self.ports)
     }
 
-    fn chaos(&self, words: &str) -> Command {
-        let words = format!("{words} {} --context {} --namespace {}", self.cluster_options(), self.context, self.name);
-        let mut command = chaos(&words.split(' ').collect::<Vec<_>>());
+    fn chaos(&self, arguments: &str) -> Command {
+        let arguments = format!("{words} {} --context {} --namespace {}", self.cluster_options(), self.context, self.name);
+        let mut command = chaos(&arguments.split(' ').collect::<Vec<_>>());
         command.current_dir(self.folder.path()).env("XDG_STATE_HOME", self.folder.path());
         command
     }
@@ -135,7 +135,7 @@ async fn workers_and_brokers_in_pods() {
     workers_and_coordinators_can_be_lost(&namespace).await;
     the_coordinator_runs_in_a_pod_with_the_printed_role(&namespace);
     namespace.kubectl(&format!("label namespace {} pod-security.kubernetes.io/enforce-", namespace.name), "");
-    pods_of_another_cluster_are_refused(&namespace, &Namespace::create("2").await);
+    pods_of_another_cluster_are_rejected(&namespace, &Namespace::create("2").await);
     brokers_are_restarted(&namespace);
     namespace.assert_nothing_is_left().await;
 }
@@ -159,12 +159,12 @@ fn obstacles_are_named(namespace: &Namespace) {
 fn records_and_times_do_not_depend_on_the_pods(namespace: &Namespace) {
     let all = plan(3, OTHER_CLIENTS);
     let (one, four) = (namespace.run("one", &all, &namespace.pods(1, "chaos")), namespace.run("four", &all, &namespace.pods(4, "chaos")));
-    assert_whole(&one, 1);
-    assert_whole(&four, 4);
+    assert_all_finished(&one, 1);
+    assert_all_finished(&four, 4);
     assert_eq!(identities(&one), identities(&four));
 
     let skewed = namespace.run("skewed", &plan(3, "[[consumers]]\nname = 'reader'\ntopics = ['orders']\n"), &namespace.pods(2, "skewed"));
-    assert_whole(&skewed, 2);
+    assert_all_finished(&skewed, 2);
     let offset_s = |at: usize| (skewed.run["workers"][at]["system_clock_offset_us"].as_f64().unwrap() / 1e6).round();
     assert_eq!(offset_s(1) - offset_s(0), 5.0);
     // The reader is in the coordinator. It would see a shifted worker's records 5 s late, or before they were due.
@@ -212,9 +212,10 @@ fn the_coordinator_runs_in_a_pod_with_the_printed_role(namespace: &Namespace) {
     // The private cluster has no kube-proxy to route the API server's Service.
     let own_server = format!("KUBERNETES_SERVICE_HOST={} KUBERNETES_SERVICE_PORT=6443 ", namespace.node_ip);
     let (server, cluster) = (if namespace.context == "private" { &own_server } else { "" }, namespace.cluster_options());
-    let words = format!("exec chaos -- env {server}chaos run quiet.toml {cluster} --workers 2 --on kubernetes --worker-cpu 200m --json");
+    let arguments =
+        format!("exec chaos -- env {server}chaos run quiet.toml {cluster} --workers 2 --on kubernetes --worker-cpu 200m --json");
     let attempt = |attempt| {
-        let output = namespace.try_kubectl(&words, "");
+        let output = namespace.try_kubectl(&arguments, "");
         let run: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", text(&output)));
         (!repeats::must_repeat(&run, &[], attempt)).then_some(run)
     };
@@ -224,7 +225,7 @@ fn the_coordinator_runs_in_a_pod_with_the_printed_role(namespace: &Namespace) {
 }
 
 /// Both clusters have the same cluster ID, node IDs and pod names.
-fn pods_of_another_cluster_are_refused(own: &Namespace, other: &Namespace) {
+fn pods_of_another_cluster_are_rejected(own: &Namespace, other: &Namespace) {
     let containers = || other.kubectl("get pods -l app=kafka -o jsonpath={.items[*].status.containerStatuses[0].containerID}", "");
     let before = containers();
     own.write("kill.toml", &plan(3, "[[step]]\nat = '0s'\nkill = { broker = 1 }\n"));
@@ -252,7 +253,7 @@ fn brokers_are_restarted(namespace: &Namespace) {
     // Each run kills another pod, because Kubernetes delays the second restart of a container.
     for (count, broker) in [(1, 1), (4, 2)] {
         let killed = namespace.run(&format!("kill-{broker}"), &kill(broker), &faults(count));
-        assert_whole(&killed, count as usize);
+        assert_all_finished(&killed, count as usize);
         assert_eq!(incidents(&killed), [(&*format!("kill broker {broker}"), "session_timeout")], "{}", killed.stdout);
         let exit_code = "jsonpath={.status.containerStatuses[0].lastState.terminated.exitCode}";
         assert_eq!(namespace.kubectl(&format!("get pod kafka-{broker} -o {exit_code}"), ""), "137");
@@ -264,11 +265,11 @@ fn brokers_are_restarted(namespace: &Namespace) {
     let before = uids();
     let rolling = "rolling = { restart = 'stop', down = '4s', then = 'clients-recovered' }";
     let rolled = namespace.run("rolled", &with_step(rolling), &(faults(2) + " --set step.*.rolling.down=0s"));
-    assert_whole(&rolled, 2);
+    assert_all_finished(&rolled, 2);
     assert!(incidents(&rolled).iter().map(|(name, _)| *name).eq(["stop broker 0", "stop broker 1", "stop broker 2"]), "{}", rolled.stdout);
     assert!(uids().split(' ').all(|uid| !before.contains(uid)));
 
     let deleted = namespace.run("kill-0", &kill(0), &faults(1));
-    assert_whole(&deleted, 1);
+    assert_all_finished(&deleted, 1);
     assert!(deleted.run["warnings"].to_string().contains("shareProcessNamespace"), "{}", deleted.stdout);
 }

@@ -17,39 +17,39 @@ fn leadership(part: &Value) -> ((String, i64), (Option<i64>, i64)) {
 
 /// One of three nodes was killed and restarted. Asserts that every change is traced from the metadata log to the serving leaders, and that
 /// all layers agree at the end.
-pub(crate) fn assert_a_kill_is_followed(results: &Results, killed: i64, partitions: usize) {
-    let records = results.facts(&["controller_image", "controller_record", "controller_committed", "controller_truncated"]);
+pub(crate) fn assert_kill_is_traced(results: &Results, killed: i64, partitions: usize) {
+    let records = results.events(&["controller_image", "controller_record", "controller_committed", "controller_truncated"]);
     assert_eq!(records[0]["fact"], "controller_image", "the log is told as a whole first");
     let (log, last_offset) = replayed(&records);
     assert_eq!(log.len(), partitions);
-    let of_killed = records.iter().filter(|fact| fact["broker"] == killed);
-    let changes: BTreeSet<&str> = of_killed.map(|fact| fact["change"].as_str().unwrap()).collect();
+    let of_killed = records.iter().filter(|event| event["broker"] == killed);
+    let changes: BTreeSet<&str> = of_killed.map(|event| event["change"].as_str().unwrap()).collect();
     assert!(changes.contains("broker_registered") && changes.contains("broker_changed"), "it came back and was unfenced: {changes:?}");
 
-    let fetched = results.facts(&["node_fetched"]);
+    let fetched = results.events(&["node_fetched"]);
     for node in 1..=3 {
-        let end = fetched.iter().filter(|fact| fact["node"] == node).filter_map(|fact| fact["log_end_offset"].as_i64()).max();
+        let end = fetched.iter().filter(|event| event["node"] == node).filter_map(|event| event["log_end_offset"].as_i64()).max();
         assert!(end > Some(last_offset), "node {node} has fetched up to {end:?}, the last record is at {last_offset}");
     }
 
-    let shown = results.facts(&["broker_shows"]);
-    assert!(shown.iter().any(|fact| fact["node"] == killed && fact["shows"]["shows"] == "nothing"), "node {killed} was down");
+    let shown = results.events(&["broker_shows"]);
+    assert!(shown.iter().any(|event| event["node"] == killed && event["shows"]["shows"] == "nothing"), "node {killed} was down");
     for broker in 1..=3 {
-        let parts = shown.iter().filter(|fact| fact["node"] == broker && fact["shows"]["shows"] == "partition");
-        let last: Leaderships = parts.map(|fact| leadership(&fact["shows"])).collect();
+        let parts = shown.iter().filter(|event| event["node"] == broker && event["shows"]["shows"] == "partition");
+        let last: Leaderships = parts.map(|event| leadership(&event["shows"])).collect();
         assert_eq!(last, log, "broker {broker} shows at last what the controller's log holds");
     }
 
-    let served = results.facts(&["servable"]);
+    let served = results.events(&["servable"]);
     for (partition, (leader, epoch)) in &log {
-        let mut of_leader = served.iter().filter(|fact| fact["node"].as_i64() == *leader && fact["leader_epoch"] == *epoch);
-        let last = of_leader.rfind(|fact| fact["topic"] == partition.0 && fact["partition"] == partition.1);
+        let mut of_leader = served.iter().filter(|event| event["node"].as_i64() == *leader && event["leader_epoch"] == *epoch);
+        let last = of_leader.rfind(|event| event["topic"] == partition.0 && event["partition"] == partition.1);
         let last = last.unwrap_or_else(|| panic!("{partition:?} is not known to be served by {leader:?} in {epoch}"));
         assert!(last["error"].is_null() && last["high_watermark"].as_i64() >= Some(0), "{last}");
     }
 
-    for fact in records.iter().chain(&fetched).chain(&shown).chain(&served) {
-        let (seen, not_before) = (fact["time_us"].as_i64(), fact["not_before_us"].as_i64());
+    for event in records.iter().chain(&fetched).chain(&shown).chain(&served) {
+        let (seen, not_before) = (event["time_us"].as_i64(), event["not_before_us"].as_i64());
         assert!(not_before <= seen, "the old state was seen before the new one: {fact}");
     }
 }
@@ -58,22 +58,22 @@ pub(crate) fn assert_a_kill_is_followed(results: &Results, killed: i64, partitio
 /// are in order and eventually committed.
 fn replayed(records: &[Value]) -> (Leaderships, i64) {
     let (mut log, mut last_offset, mut high_watermark) = (Leaderships::new(), -1, 0);
-    for fact in records {
-        let offset = fact["offset"].as_i64();
-        match fact["fact"].as_str().unwrap() {
+    for event in records {
+        let offset = event["offset"].as_i64();
+        match event["fact"].as_str().unwrap() {
             "controller_image" => {
-                log = fact["partitions"].as_array().unwrap().iter().map(leadership).collect();
+                log = event["partitions"].as_array().unwrap().iter().map(leadership).collect();
                 last_offset = offset.unwrap();
             }
             "controller_record" => {
                 assert!(offset >= Some(last_offset), "out of order after {last_offset}: {fact}");
                 last_offset = offset.unwrap();
-                if matches!(fact["change"].as_str(), Some("partition_made" | "partition_changed")) {
-                    log.extend([leadership(fact)]);
+                if matches!(event["change"].as_str(), Some("partition_made" | "partition_changed")) {
+                    log.extend([leadership(event)]);
                 }
             }
-            "controller_committed" => high_watermark = high_watermark.max(fact["high_watermark"].as_i64().unwrap()),
-            _ => last_offset = fact["end_offset"].as_i64().unwrap() - 1,
+            "controller_committed" => high_watermark = high_watermark.max(event["high_watermark"].as_i64().unwrap()),
+            _ => last_offset = event["end_offset"].as_i64().unwrap() - 1,
         }
     }
     assert!(high_watermark > last_offset, "committed up to {high_watermark}, told up to {last_offset}");

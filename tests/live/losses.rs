@@ -104,7 +104,7 @@ phases = { warmup = "1s", steady = "2s", recovery = "0s" }
 
 /// The number of records that a group lost. Asserts that `lost.csv` agrees.
 fn lost(results: &Results, group: &str) -> f64 {
-    audit::everything_was_read(results);
+    audit::assert_complete(results);
     let groups = results.run["audit"]["groups"].as_array().unwrap();
     let listed = results.rows_with("lost.csv", "group", group).iter().map(|row| number(row, "records")).sum();
     assert_eq!(groups.iter().find(|audited| audited["name"] == group).unwrap()["lost"], listed);
@@ -112,10 +112,10 @@ fn lost(results: &Results, group: &str) -> f64 {
 }
 
 /// The audit's entries for a topic's lost records.
-fn places<'a>(results: &'a Results, topic: &str) -> Vec<&'a Value> {
-    let places: Vec<_> = results.run["audit"]["lost"].as_array().unwrap().iter().filter(|place| place["topic"] == topic).collect();
-    assert!(!places.is_empty(), "nothing of {topic} is lost");
-    places
+fn losses<'a>(results: &'a Results, topic: &str) -> Vec<&'a Value> {
+    let losses: Vec<_> = results.run["audit"]["lost"].as_array().unwrap().iter().filter(|loss| loss["topic"] == topic).collect();
+    assert!(!losses.is_empty(), "nothing of {topic} is lost");
+    losses
 }
 
 /// Asserts that a group lost the records acknowledged between the follower's removal and the leader's kill. The lower bound counts the
@@ -137,8 +137,8 @@ fn assert_lost_since(results: &Results, group: &str, action: &str) {
 pub(crate) fn assert_lost_with_acks_1(results: &Results) {
     assert_lost_since(results, "hasty", "pause");
     assert_eq!(lost(results, "patient"), 0.0);
-    for place in places(results, "hasty") {
-        assert_eq!((&place["leader"], &place["is_unclean"]), (&2.into(), &false.into()), "{place}");
+    for loss in losses(results, "hasty") {
+        assert_eq!((&loss["leader"], &loss["is_unclean"]), (&2.into(), &false.into()), "{place}");
     }
 }
 
@@ -146,19 +146,19 @@ pub(crate) fn assert_lost_with_acks_1(results: &Results) {
 pub(crate) fn assert_lost_in_an_unclean_election(results: &Results, leader: i32) {
     assert_lost_since(results, "unclean", "stop");
     assert_eq!(lost(results, "clean"), 0.0);
-    for place in places(results, "unclean") {
-        assert_eq!((&place["leader"], &place["is_unclean"]), (&leader.into(), &true.into()), "{place}");
-        assert!(place["in_words"].as_str().unwrap().contains("although it was not in sync"), "{place}");
+    for loss in losses(results, "unclean") {
+        assert_eq!((&loss["leader"], &loss["is_unclean"]), (&leader.into(), &true.into()), "{place}");
+        assert!(loss["in_words"].as_str().unwrap().contains("although it was not in sync"), "{place}");
     }
 }
 
 /// Nothing is lost. Broker 2's replica leaves the ISR at once, but records stall for `replica.lag.time.max.ms` and at most until
 /// the request that is waiting then times out.
 pub(crate) fn assert_stalled_by_a_full_disk(results: &Results, lag_max_ms: f64, request_timeout_ms: f64) {
-    audit::nothing_is_lost(results);
+    audit::assert_nothing_lost(results);
     results.assert_all_acknowledged("steady");
-    let records = results.facts(&["controller_record"]);
-    assert!(records.iter().any(|fact| fact["isr"].as_array().is_some_and(|isr| !isr.contains(&2.into()))), "no ISR shrinks");
+    let records = results.events(&["controller_record"]);
+    assert!(records.iter().any(|event| event["isr"].as_array().is_some_and(|isr| !isr.contains(&2.into()))), "no ISR shrinks");
     let longest = results.run["outside_steps"][0]["outage_ms"]["max"].as_f64().unwrap();
     assert!((lag_max_ms - 1e3..lag_max_ms + request_timeout_ms + 1e3).contains(&longest), "{longest} ms");
 }
@@ -179,7 +179,7 @@ mod full {
         let results = run_text(&format!("{DISK_RESTART}{steps}"), &[]);
         results.assert_passed();
         results.assert_all_acknowledged("steady");
-        audit::nothing_is_lost(&results);
+        audit::assert_nothing_lost(&results);
     }
 
     #[tokio::test]

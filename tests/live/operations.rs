@@ -1,7 +1,7 @@
 //! ACLs, bootstrap lists, an upgrade and ZooKeeper mode, each on one broker. `full` has the larger clusters.
 
 use crate::plans::{one_node, steps};
-use crate::program::{left_of, run_text, run_text_once};
+use crate::program::{leftovers, run_text, run_text_once};
 use crate::results::Results;
 use crate::{audit, repeats, support};
 
@@ -82,8 +82,8 @@ async fn an_upgraded_node_keeps_its_records() {
     assert_eq!(details(&results, "start"), ["node 1 supports metadata.version up to 30"]);
     assert!(details(&results, "feature")[0].starts_with("metadata.version changed from 21 to 30"), "{}", results.stdout);
     results.assert_all_acknowledged("lone");
-    audit::nothing_is_lost(&results);
-    assert_eq!(left_of(&results.run), [""; 0]);
+    audit::assert_nothing_lost(&results);
+    assert_eq!(leftovers(&results.run), [""; 0]);
 }
 
 #[tokio::test]
@@ -96,11 +96,11 @@ async fn changes_in_zookeeper_mode_are_read_from_the_znodes() {
     ];
     let results = run_text(&on_kafka_3_9("metadata = 'zookeeper'\nbrokers = 1\ncontrollers = 1", &actions), &[]);
     results.assert_passed();
-    let records = results.facts(&["controller_record"]);
+    let records = results.events(&["controller_record"]);
     for change in ["config", "partition_made"] {
         assert!(records.iter().any(|record| record["change"] == change), "no {change} in {records:#?}");
     }
     results.assert_all_acknowledged("lone");
-    audit::nothing_is_lost(&results);
-    assert_eq!(left_of(&results.run), [""; 0]);
+    audit::assert_nothing_lost(&results);
+    assert_eq!(leftovers(&results.run), [""; 0]);
 }

@@ -16,7 +16,7 @@ use crate::results::Results;
 use crate::{plans, repeats};
 
 /// Maximum lifetime of a child, even if it keeps printing.
-const LIFE_MAX: Duration = Duration::from_secs(400);
+const LIFETIME_MAX: Duration = Duration::from_secs(400);
 /// Time between SIGTERM and SIGKILL for the child of a failed test.
 const GRACE: Duration = Duration::from_secs(60);
 
@@ -36,7 +36,7 @@ pub(crate) struct Running {
     priority: Priority,
     stdout: String,
     /// Its standard error so far.
-    pub(crate) said: String,
+    pub(crate) stderr: String,
 }
 
 fn forward(stream: Stream, pipe: impl Read + Send + 'static, tx: Sender<(Stream, String)>) {
@@ -58,11 +58,11 @@ impl Running {
         Self {
             child,
             lines,
-            deadline: clock.now() + LIFE_MAX,
+            deadline: clock.now() + LIFETIME_MAX,
             clock,
             priority: Priority::Raised,
             stdout: String::new(),
-            said: String::new(),
+            stderr: String::new(),
         }
     }
 
@@ -82,7 +82,7 @@ impl Running {
         }
         match stream {
             Stream::Out => self.stdout.extend([&line, "\n"]),
-            Stream::Error => self.said.extend([&line, "\n"]),
+            Stream::Error => self.stderr.extend([&line, "\n"]),
         }
         Ok(Some(line))
     }
@@ -117,7 +117,7 @@ impl Running {
     /// Waits for the end of a run that writes to `out`.
     pub(crate) fn results(&mut self, out: &Path) -> Results {
         let (status, stdout) = self.end();
-        Results::of(out, status.code(), stdout, self.said.clone())
+        Results::of(out, status.code(), stdout, self.stderr.clone())
     }
 }
 
@@ -136,16 +136,16 @@ impl Drop for Running {
 
 /// The cluster of a run with `--keep`. It is removed on drop.
 #[derive(Debug)]
-pub(crate) struct Kept(pub(crate) String);
+pub(crate) struct KeptCluster(pub(crate) String);
 
-impl Drop for Kept {
+impl Drop for KeptCluster {
     fn drop(&mut self) {
         let is_down = chaos(&["cluster", "down", &self.0]).status().is_ok_and(|status| status.success());
         assert!(is_down || std::thread::panicking(), "the cluster {} is still there", self.0);
     }
 }
 
-impl Kept {
+impl KeptCluster {
     /// The host address at which a node's container port is published.
     pub(crate) fn listener(&self, node: i32, port: &str) -> HostPort {
         let anchor = format!("chaos-{}-{node}-anchor", self.0);
@@ -199,21 +199,21 @@ pub(crate) fn run_at(priority: Priority, plan: &Path, more: &[&str]) -> Results 
 }
 
 /// Containers and networks that carry a run's label.
-pub(crate) fn left_of(run: &Value) -> Vec<String> {
-    left_of_by(&|| Command::new("docker"), run)
+pub(crate) fn leftovers(run: &Value) -> Vec<String> {
+    leftovers_by(&|| Command::new("docker"), run)
 }
 
 /// The same for another container engine.
-pub(crate) fn left_of_at(host: &str, run: &Value) -> Vec<String> {
+pub(crate) fn leftovers_at(host: &str, run: &Value) -> Vec<String> {
     let docker = || {
         let mut docker = Command::new("docker");
         docker.args(["--host", host]);
         docker
     };
-    left_of_by(&docker, run)
+    leftovers_by(&docker, run)
 }
 
-fn left_of_by(docker: &dyn Fn() -> Command, run: &Value) -> Vec<String> {
+fn leftovers_by(docker: &dyn Fn() -> Command, run: &Value) -> Vec<String> {
     let label = format!("label=io.kafka-chaos.run={}", run["run_id"].as_str().unwrap());
     let list = |arguments: &[&str]| {
         let output = docker().args(arguments).output().unwrap();

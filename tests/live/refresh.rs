@@ -48,7 +48,7 @@ async fn refreshes_follow_max_age_and_growth_is_seen_at_the_next_one() {
     let _turn = support::turn(1).await;
     let results = run_text(&[PLAN, librdkafka::GROUP].concat(), &["--request-log"]);
     results.assert_passed();
-    audit::nothing_is_lost(&results);
+    audit::assert_nothing_lost(&results);
     for group in ["quick", "slow", "c"] {
         results.assert_all_acknowledged(group);
     }
@@ -60,7 +60,7 @@ async fn refreshes_follow_max_age_and_growth_is_seen_at_the_next_one() {
 
 /// The events of one kind from one producer.
 fn of_producer(results: &Results, kind: &str, group: &str, producer: u32) -> Vec<Value> {
-    results.facts(&[kind]).into_iter().filter(|fact| fact["group"] == group && fact["producer"] == producer).collect()
+    results.events(&[kind]).into_iter().filter(|event| event["group"] == group && event["producer"] == producer).collect()
 }
 
 /// When a Metadata request was sent. Its event carries the time of the response.
@@ -104,7 +104,7 @@ pub(crate) fn assert_refreshes(results: &Results, max_age_ms: f64) {
 pub(crate) fn assert_growth(results: &Results) {
     let step = results.step("add-partitions");
     for producer in 0..3 {
-        let grown = |group| of_producer(results, "partition_count", group, producer).into_iter().find(|fact| fact["to"] == 6);
+        let grown = |group| of_producer(results, "partition_count", group, producer).into_iter().find(|event| event["to"] == 6);
         let requests = of_producer(results, "metadata_request", "quick", producer);
         let next = requests.iter().find(|request| sent_ms(request) > number(&step, "observed_ms")).unwrap();
         let seen = grown("quick").unwrap();

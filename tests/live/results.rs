@@ -15,8 +15,8 @@ pub(crate) fn number(row: &Row, column: &str) -> f64 {
 }
 
 /// An event's time in milliseconds, on the same axis as the CSV files.
-pub(crate) fn time_ms(fact: &Value) -> f64 {
-    fact["time_us"].as_f64().unwrap() / 1e3
+pub(crate) fn time_ms(event: &Value) -> f64 {
+    event["time_us"].as_f64().unwrap() / 1e3
 }
 
 /// The `run.json` of a run, which may still be in progress.
@@ -26,11 +26,11 @@ pub(crate) fn run_json(folder: &Path) -> Value {
 }
 
 /// The events of these kinds that a run has written so far, in order.
-pub(crate) fn facts(folder: &Path, kinds: &[&str]) -> Vec<Value> {
+pub(crate) fn events(folder: &Path, kinds: &[&str]) -> Vec<Value> {
     let text = std::fs::read_to_string(folder.join("facts.jsonl")).unwrap();
     let lines = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
-    let facts = lines.map(|line| serde_json::from_str::<Value>(line).unwrap());
-    facts.filter(|fact| kinds.contains(&fact["fact"].as_str().unwrap())).collect()
+    let events = lines.map(|line| serde_json::from_str::<Value>(line).unwrap());
+    events.filter(|event| kinds.contains(&event["fact"].as_str().unwrap())).collect()
 }
 
 /// Whether a file of a run in progress contains this text yet.
@@ -48,14 +48,14 @@ pub(crate) struct Results {
     /// The summary.
     pub(crate) stdout: String,
     /// The progress output.
-    pub(crate) said: String,
+    pub(crate) stderr: String,
     owned: Option<TempDir>,
 }
 
 impl Results {
     /// Loads the results in `folder`.
-    pub(crate) fn of(folder: &Path, code: Option<i32>, stdout: String, said: String) -> Self {
-        Self { run: run_json(folder), folder: folder.to_path_buf(), code, stdout, said, owned: None }
+    pub(crate) fn of(folder: &Path, code: Option<i32>, stdout: String, stderr: String) -> Self {
+        Self { run: run_json(folder), folder: folder.to_path_buf(), code, stdout, stderr, owned: None }
     }
 
     /// Removes `folder` when the results are dropped, unless the test fails.
@@ -81,13 +81,13 @@ impl Results {
     }
 
     /// The events of these kinds, in order.
-    pub(crate) fn facts(&self, kinds: &[&str]) -> Vec<Value> {
-        facts(&self.folder, kinds)
+    pub(crate) fn events(&self, kinds: &[&str]) -> Vec<Value> {
+        events(&self.folder, kinds)
     }
 
     /// When a phase began.
     pub(crate) fn phase_ms(&self, phase: &str) -> f64 {
-        time_ms(self.facts(&["phase_started"]).iter().find(|fact| fact["phase"] == phase).unwrap())
+        time_ms(self.events(&["phase_started"]).iter().find(|event| event["phase"] == phase).unwrap())
     }
 
     /// A group of `run.json`.

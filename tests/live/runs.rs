@@ -1,7 +1,7 @@
 //! Runs on one node: signals, kept clusters and client link faults.
 
 use crate::plans::{one_node, steps};
-use crate::program::{Kept, Running, chaos, left_of, run_command, run_text};
+use crate::program::{KeptCluster, Running, chaos, leftovers, run_command, run_text};
 use crate::results::{Results, number};
 use crate::support;
 
@@ -15,14 +15,14 @@ pub(crate) fn interrupt_at(phase: &str, signals: &[&str]) {
         running.signal(signal);
     }
     let results = running.results(&out);
-    assert_eq!((results.code, left_of(&results.run)), (Some(130), vec![]), "{phase}");
+    assert_eq!((results.code, leftovers(&results.run)), (Some(130), vec![]), "{phase}");
     // A run that completed before the signal keeps its verdict.
     assert_eq!(results.run["verdict"] == "INTERRUPTED", phase != "removing the cluster", "{phase}: {}", results.run["verdict"]);
 }
 
 /// The other phases are in `full::signals`.
 #[tokio::test]
-async fn a_signal_removes_everything_and_ends_with_130() {
+async fn a_signal_removes_everything_and_exits_with_130() {
     let _turn = support::turn(1).await;
     interrupt_at("starting", &["INT"]);
     interrupt_at("waiting", &["TERM"]);
@@ -75,28 +75,28 @@ async fn a_kept_cluster_is_used_again_with_fresh_topics() {
     // A unique heap size, so that no cluster kept by another test or by the developer matches.
     let plan = awkward_properties().replace("nodes = 1", "nodes = 1\nheap = \"383 MiB\"");
     let first = run_text(&plan, &["--keep", "--request-log"]);
-    let kept = Kept(first.run["run_id"].as_str().unwrap().to_owned());
+    let kept = KeptCluster(first.run["run_id"].as_str().unwrap().to_owned());
     assert_logged(&first);
-    assert!(!left_of(&first.run).is_empty(), "it was to be kept");
+    assert!(!leftovers(&first.run).is_empty(), "it was to be kept");
     let second = run_text(&plan, &["--reuse", "--request-log"]);
     second.assert_passed();
     assert!(!second.folder.join("requests.csv").exists(), "it would count the first run's requests too");
     assert!(
-        second.said.contains("requests.csv will not be written: the broker logs include requests from earlier runs"),
+        second.stderr.contains("requests.csv will not be written: the broker logs include requests from earlier runs"),
         "{}",
-        second.said
+        second.stderr
     );
     assert_eq!(first.run["totals"], second.run["totals"]);
-    assert!(second.said.contains("using the kept cluster"), "{}", second.said);
+    assert!(second.stderr.contains("using the kept cluster"), "{}", second.stderr);
     drop(kept);
-    assert_eq!(left_of(&first.run), [""; 0]);
+    assert_eq!(leftovers(&first.run), [""; 0]);
 }
 
 #[tokio::test]
-async fn an_image_that_nobody_has_is_the_environments_fault() {
+async fn an_unavailable_image_is_an_environment_error() {
     let _turn = support::turn(1).await;
     let output = chaos(&["run", "plans/broker-kill.toml", "--kafka", "99.0.0"]).output().unwrap();
-    let said = String::from_utf8_lossy(&output.stderr);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(3), "{said}");
-    assert!(said.contains("chaos setup --kafka 99.0.0"), "{said}");
+    assert!(stderr.contains("chaos setup --kafka 99.0.0"), "{said}");
 }

@@ -1,19 +1,19 @@
 //! Runs and `chaos trace` on secured listeners: valid clients connect, rejected clients get a clear error, and no secret leaks.
 
 mod acl;
-mod nowhere;
-pub(crate) mod refusals;
+pub(crate) mod auth_failures;
+mod secret_leaks;
 pub(crate) mod secured;
 
 use kafka_chaos::run::Stop;
 
-use self::secured::Secured;
+use self::secured::SecuredCluster;
 use crate::{priority, repeats, support};
 
 /// Starts a secured cluster on which a run must pass and `chaos trace` must succeed. `log_is_read`: controllers accept the clients'
 /// credentials, so that `chaos trace` can read the metadata log.
-async fn run_and_trace(security: &str, config: &str, log_is_read: bool) -> Secured {
-    let secured = Secured::up("secured", security, config).await;
+async fn run_and_trace(security: &str, config: &str, log_is_read: bool) -> SecuredCluster {
+    let secured = SecuredCluster::up("secured", security, config).await;
     priority::raise_generator(std::process::id());
     priority::raise_cluster(&secured.cluster);
     let mut attempt = 1;
@@ -45,12 +45,15 @@ async fn run_and_trace(security: &str, config: &str, log_is_read: bool) -> Secur
 #[tokio::test(flavor = "multi_thread")]
 async fn mutual_tls() {
     let _turn = support::turn(1).await;
-    refusals::of_certificates(&run_and_trace("protocol = \"SSL\"", "", true).await).await;
+    auth_failures::assert_certificate_errors(&run_and_trace("protocol = \"SSL\"", "", true).await).await;
 }
 
 /// SCRAM over TLS, with the right password and a wrong one.
 pub(crate) async fn scram(mechanism: &str) {
-    refusals::of_either(&run_and_trace(&format!("protocol = \"SASL_SSL\"\nmechanism = \"{mechanism}\""), "", false).await).await;
+    auth_failures::assert_sasl_ssl_errors(
+        &run_and_trace(&format!("protocol = \"SASL_SSL\"\nmechanism = \"{mechanism}\""), "", false).await,
+    )
+    .await;
 }
 
 mod full {
@@ -67,7 +70,7 @@ mod full {
     async fn sasl_plain_with_acls() {
         let _turn = support::turn(1).await;
         let secured = run_and_trace("protocol = \"SASL_PLAINTEXT\"\nmechanism = \"PLAIN\"\nuser = \"load\"", acl::AUTHORIZER, true).await;
-        refusals::of_passwords(&secured).await;
-        acl::a_right_that_is_taken_away_in_mid_run_ends_in_clear_errors(&secured).await;
+        auth_failures::assert_password_errors(&secured).await;
+        acl::an_acl_denial_during_a_run_gives_clear_errors(&secured).await;
     }
 }

@@ -157,13 +157,13 @@ pub(crate) fn run_id(test: &str) -> RunId {
 }
 
 /// The high watermark of each partition that a leader serves.
-pub(crate) async fn ends(cluster: &DockerCluster, topic: &TopicName, partitions: u32) -> BTreeMap<TopicPartition, i64> {
+pub(crate) async fn high_watermarks(cluster: &DockerCluster, topic: &TopicName, partitions: u32) -> BTreeMap<TopicPartition, i64> {
     let admin = Admin::new(cluster.bootstrap(), "test-admin", Clock::real());
     let any_epoch = |index| (TopicPartition { topic: topic.clone(), partition: PartitionIndex(index) }, None::<LeaderEpoch>);
-    let asked: Vec<_> = (0..partitions.cast_signed()).map(any_epoch).collect();
+    let requested: Vec<_> = (0..partitions.cast_signed()).map(any_epoch).collect();
     let mut ends = BTreeMap::new();
     for broker in cluster.bootstrap() {
-        ends.extend(admin.ends_of(&broker, End::HighWatermark, &asked).await.unwrap());
+        ends.extend(admin.ends_of(&broker, End::HighWatermark, &requested).await.unwrap());
     }
     ends
 }
@@ -171,7 +171,7 @@ pub(crate) async fn ends(cluster: &DockerCluster, topic: &TopicName, partitions:
 /// Waits until leaders serve a new topic. Before that, one may reject a first batch and accept the second (KAFKA-15591).
 pub(crate) async fn until_served(cluster: &DockerCluster, topic: &TopicName, partitions: u32) {
     let polls = async {
-        while ends(cluster, topic, partitions).await.len() < partitions as usize {
+        while high_watermarks(cluster, topic, partitions).await.len() < partitions as usize {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };

@@ -35,7 +35,7 @@ fn controllers_of(cluster: &DockerCluster) -> Vec<HostPort> {
     cluster.nodes().iter().filter_map(|node| node.controller_listener.map(HostPort::from)).collect()
 }
 
-async fn make_topic(admin: &Admin, name: &str, partitions: u32, replication_factor: u16, config: &[(&str, &str)]) {
+async fn create_topic(admin: &Admin, name: &str, partitions: u32, replication_factor: u16, config: &[(&str, &str)]) {
     let placement = Placement::Counted { partitions, replication_factor };
     let config: BTreeMap<_, _> = config.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
     admin.create_topics(&[NewTopic { name: name.into(), placement, config }]).await.unwrap();
@@ -75,21 +75,21 @@ fn assert_all_kinds(compared: &BTreeMap<String, usize>, kafka: &str) {
 
 /// Reads the whole log of a cluster that a run has changed, and compares it with `kafka-dump-log.sh` in this container. Then follows new
 /// records.
-pub(crate) async fn assert_as_dumped(bootstrap: HostPort, controller: HostPort, container: &str) {
+pub(crate) async fn assert_matches_dump(bootstrap: HostPort, controller: HostPort, container: &str) {
     let (clock, traffic) = (Clock::real(), Traffic::default());
     let dumped = dump::dumped(container);
     let (first, last) = (*dumped.first_key_value().unwrap().0, *dumped.last_key_value().unwrap().0);
     let (seen, tail) = Seen::start(vec![controller], &clock, &traffic, true);
     seen.until_offset(last).await;
-    let told: Vec<TailRecord> = committed(&seen).into_iter().take_while(|record| record.offset <= last).collect();
-    assert_eq!((told[0].offset, told.last().unwrap().offset), (first, last), "the whole log");
-    let compared = dump::assert_equal(&told, &dumped);
-    eprintln!("{} records compared: {compared:?}", told.len());
+    let reported: Vec<TailRecord> = committed(&seen).into_iter().take_while(|record| record.offset <= last).collect();
+    assert_eq!((reported[0].offset, reported.last().unwrap().offset), (first, last), "the whole log");
+    let compared = dump::assert_equal(&reported, &dumped);
+    eprintln!("{} records compared: {compared:?}", reported.len());
     assert_all_kinds(&compared, KAFKA);
     let admin = Admin::new(vec![bootstrap], "chaos-test", clock.clone());
     assert_each_is_reported(&seen, &admin, &clock).await;
     tail.stop().await;
-    seen.assert_sound();
+    seen.assert_no_violations();
 }
 
 /// Compares the log with `kafka-dump-log.sh` across a controller failover and a controlled shutdown.
@@ -98,8 +98,8 @@ pub(crate) async fn follow_a_failover(kafka: &str) {
     crate::priority::raise_cluster(&cluster);
     let (clock, traffic, admin) = (Clock::real(), Traffic::default(), admin_of(&cluster));
     let (seen, tail) = Seen::start(controllers_of(&cluster), &clock, &traffic, true);
-    make_topic(&admin, "orders", 3, 3, &[("min.insync.replicas", "2")]).await;
-    make_topic(&admin, "other", 2, 2, &[]).await;
+    create_topic(&admin, "orders", 3, 3, &[("min.insync.replicas", "2")]).await;
+    create_topic(&admin, "other", 2, 2, &[]).await;
     seen.until("two topics", |image| image.topics().len() == 2).await;
 
     let first = admin.describe_quorum().await.unwrap().leader;
@@ -118,22 +118,22 @@ pub(crate) async fn follow_a_failover(kafka: &str) {
     admin.delete_topics(&["other".into()]).await.unwrap();
     seen.until("one topic is left", |image| image.topics().len() == 1).await;
 
-    let told = committed(&seen);
-    assert_eq!(told[0].offset, 0, "the log has its beginning");
-    let compared = dump::assert_equal(&told, &dump::dumped(&cluster.run_id().container_name(second)));
-    eprintln!("{} records compared: {compared:?}", told.len());
+    let reported = committed(&seen);
+    assert_eq!(reported[0].offset, 0, "the log has its beginning");
+    let compared = dump::assert_equal(&reported, &dump::dumped(&cluster.run_id().container_name(second)));
+    eprintln!("{} records compared: {compared:?}", reported.len());
     assert_all_kinds(&compared, kafka);
     let followed: Vec<_> = seen.followed().into_iter().map(|(_, node, _)| node).collect();
     assert_eq!(followed[..3], [Some(first), None, Some(second)], "{:?}", seen.followed());
     eprintln!("truncated: {:?}, cost: {:?}, skipped: {:?}", seen.truncated(), traffic.take(), tail.skipped());
-    assert_as_metadata(&seen.image(), &admin).await;
+    assert_matches_metadata(&seen.image(), &admin).await;
     tail.stop().await;
-    seen.assert_sound();
+    seen.assert_no_violations();
     cluster.down().await.unwrap();
 }
 
 /// Waits until a broker's Metadata response matches the image's partitions. The broker's cache lags behind the log.
-async fn assert_as_metadata(image: &Image, admin: &Admin) {
+async fn assert_matches_metadata(image: &Image, admin: &Admin) {
     let ours = image.topics().iter().flat_map(|(id, topic)| topic.partitions.iter().map(move |(index, of)| (id, topic, index, of)));
     let mut ours: Vec<_> = ours
         .map(|(id, topic, index, of)| {
@@ -173,26 +173,26 @@ pub(crate) async fn read_a_snapshot(kafka: &str) {
     let (clock, admin) = (Clock::real(), admin_of(&cluster));
     let (whole, first_tail) = Seen::start(controllers_of(&cluster), &clock, &Traffic::default(), true);
     assert_each_is_reported(&whole, &admin, &clock).await;
-    let made = whole.image().topics().len();
+    let topic_count = whole.image().topics().len();
     let follow = async || {
         let (seen, tail) = Seen::start(controllers_of(&cluster), &clock, &Traffic::default(), false);
-        seen.until("all topics", |image| image.topics().len() == made).await;
+        seen.until("all topics", |image| image.topics().len() == topic_count).await;
         (seen, tail)
     };
     // The controller writes snapshots in the background.
     let (late, late_tail) = support::eventually(follow, |(seen, _)| seen.images()[0].0 == ImageReason::Snapshot).await;
     eprintln!("from the beginning: {:?}; later: {:?}", whole.images(), late.images());
     assert_eq!(late.images()[0].0, ImageReason::Snapshot);
-    make_topic(&admin, "one-more", 1, 1, &[]).await;
+    create_topic(&admin, "one-more", 1, 1, &[]).await;
     let has_one_more =
         |image: &Image| image.topic(&"one-more".into()).is_some_and(|(_, topic)| topic.partitions.contains_key(&PartitionIndex(0)));
     whole.until("one more topic", has_one_more).await;
     late.until("one more topic", has_one_more).await;
     assert_eq!(whole.image(), late.image());
-    assert_as_metadata(&late.image(), &admin).await;
+    assert_matches_metadata(&late.image(), &admin).await;
     for (tail, seen) in [(first_tail, whole), (late_tail, late)] {
         tail.stop().await;
-        seen.assert_sound();
+        seen.assert_no_violations();
     }
     cluster.down().await.unwrap();
 }
@@ -201,7 +201,7 @@ mod full {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn the_tail_tells_what_kafkas_own_tool_prints_whoever_leads() {
+    async fn the_tailer_matches_kafka_dump_log_across_a_controller_failover() {
         let _turn = support::turn(3).await;
         follow_a_failover(KAFKA).await;
     }

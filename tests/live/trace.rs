@@ -15,38 +15,38 @@ use crate::program::{Running, chaos, text};
 use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};
 
 /// Topics per CreateTopics request.
-const AT_ONCE: usize = 250;
+const TOPICS_PER_REQUEST: usize = 250;
 
 /// The exit code and JSON output of `chaos trace`.
-struct Answer {
+struct TraceOutput {
     code: Option<i32>,
-    picture: Value,
+    json: Value,
 }
 
-impl Answer {
+impl TraceOutput {
     fn causes(&self) -> Vec<&str> {
-        self.picture["findings"].as_array().unwrap().iter().map(|finding| finding["cause"].as_str().unwrap()).collect()
+        self.json["findings"].as_array().unwrap().iter().map(|finding| finding["cause"].as_str().unwrap()).collect()
     }
 
     fn sentence(&self) -> &str {
-        self.picture["sentence"].as_str().unwrap()
+        self.json["sentence"].as_str().unwrap()
     }
 
     /// Asserts the exit code, the first cause and a part of the summary sentence.
-    fn expect(&self, what: &str, code: i32, cause: &str, words: &str) {
+    fn expect(&self, what: &str, code: i32, cause: &str, expected: &str) {
         eprintln!("  {what}: exit {:?}: {}", self.code, self.sentence());
-        eprintln!("    next: {}", self.picture["next"].as_str().unwrap());
-        assert_eq!(self.code, Some(code), "{what}: {:#}", self.picture);
-        assert_eq!(self.causes().first().copied().unwrap_or(""), cause, "{what}: {:#}", self.picture["findings"]);
-        assert!(self.sentence().contains(words), "{what}: {}", self.sentence());
+        eprintln!("    next: {}", self.json["next"].as_str().unwrap());
+        assert_eq!(self.code, Some(code), "{what}: {:#}", self.json);
+        assert_eq!(self.causes().first().copied().unwrap_or(""), cause, "{what}: {:#}", self.json["findings"]);
+        assert!(self.sentence().contains(expected), "{what}: {}", self.sentence());
     }
 }
 
-fn trace(arguments: &[&str]) -> Answer {
+fn trace(arguments: &[&str]) -> TraceOutput {
     let output = chaos(&["trace", "--json"]).args(arguments).output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
-    let picture = serde_json::from_str(&text).unwrap_or_else(|error| panic!("{error}: {text}{}", String::from_utf8_lossy(&output.stderr)));
-    Answer { code: output.status.code(), picture }
+    let json = serde_json::from_str(&text).unwrap_or_else(|error| panic!("{error}: {text}{}", String::from_utf8_lossy(&output.stderr)));
+    TraceOutput { code: output.status.code(), json }
 }
 
 fn joined<T: ToString>(addresses: &[T]) -> String {
@@ -54,11 +54,11 @@ fn joined<T: ToString>(addresses: &[T]) -> String {
 }
 
 /// Polls until the first finding has this cause, because the cluster needs time to reach the state.
-async fn until(arguments: &[&str], cause: &str) -> Answer {
+async fn until(arguments: &[&str], cause: &str) -> TraceOutput {
     for _ in 0..40 {
-        let answer = trace(arguments);
-        if answer.causes().first() == Some(&cause) {
-            return answer;
+        let traced = trace(arguments);
+        if traced.causes().first() == Some(&cause) {
+            return traced;
         }
         tokio::time::sleep(Duration::from_millis(500)).await;
     }
@@ -68,13 +68,13 @@ async fn until(arguments: &[&str], cause: &str) -> Answer {
 /// Waits until the cluster is healthy, which takes a while with a thousand topics.
 async fn settled(arguments: &[&str]) {
     for _ in 0..60 {
-        let answer = trace(arguments);
-        if answer.code == Some(0) {
+        let traced = trace(arguments);
+        if traced.code == Some(0) {
             return;
         }
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
-    panic!("the cluster has not become well: {:#}", trace(arguments).picture["findings"]);
+    panic!("the cluster has not become well: {:#}", trace(arguments).json["findings"]);
 }
 
 /// Creates single-replica topics spread over the nodes, and `orders` with a replica on each.
@@ -87,7 +87,7 @@ async fn fill(bootstrap: Vec<HostPort>, count: usize) {
     };
     let mut topics: Vec<NewTopic> = (1..count).map(|index| on(&format!("topic-{index}"), &[[1], [2], [3]][index % 3])).collect();
     topics.push(on("orders", &[3, 1, 2]));
-    for some in topics.chunks(AT_ONCE) {
+    for some in topics.chunks(TOPICS_PER_REQUEST) {
         admin.create_topics(some).await.unwrap();
     }
 }
@@ -114,7 +114,7 @@ pub(crate) async fn diagnose(topics: usize) {
     documented_commands_succeed(&bootstrap, &controllers);
 
     // Spare the active controller, so that there is no election to wait for.
-    let active = trace(&["--bootstrap", &bootstrap]).picture["quorum"]["leader"].as_i64().unwrap();
+    let active = trace(&["--bootstrap", &bootstrap]).json["quorum"]["leader"].as_i64().unwrap();
     let [other, killed] = [[2, 3], [1, 3], [1, 2]][usize::try_from(active).unwrap() - 1];
     a_broker_hangs(&cluster, &bootstrap, other, topics).await;
 
@@ -125,7 +125,7 @@ pub(crate) async fn diagnose(topics: usize) {
     cluster.kill(BrokerId(killed)).await.unwrap();
     let stuck = until(&["--bootstrap", &bootstrap, "--controller", &controllers], "no_active_controller").await;
     stuck.expect("no majority", 1, "no_active_controller", "There is no active controller");
-    assert_eq!(stuck.picture["quorum"], Value::Null, "nobody could tell");
+    assert_eq!(stuck.json["quorum"], Value::Null, "nobody could tell");
     cluster.down().await.unwrap();
 }
 
@@ -139,9 +139,9 @@ async fn a_broker_hangs(cluster: &DockerCluster, bootstrap: &str, paused: i32, t
     until(&all, "undetected").await.expect("a paused broker", 1, "undetected", &format!("Broker {paused} is not responding (timed out"));
 
     let fenced = until(&all, "no_leader_all_replicas_down").await;
-    let words = "have no leader: all replicas are down";
-    fenced.expect("it is fenced", 1, "no_leader_all_replicas_down", words);
-    assert_eq!(fenced.picture["findings"][0]["partition_count"], (topics - 1) / 3);
+    let expected = "have no leader: all replicas are down";
+    fenced.expect("it is fenced", 1, "no_leader_all_replicas_down", expected);
+    assert_eq!(fenced.json["findings"][0]["partition_count"], (topics - 1) / 3);
     let one = until(&["--bootstrap", bootstrap, "--topic", "orders"], "down").await;
     one.expect("it is fenced, by a topic that has other replicas", 1, "down", &format!("Broker {paused} is down"));
     assert!(one.causes().contains(&"out_of_sync"), "{:?}", one.causes());
@@ -156,21 +156,20 @@ async fn a_broker_hangs(cluster: &DockerCluster, bootstrap: &str, paused: i32, t
 async fn healthy(bootstrap: &str, controllers: &str, topics: usize) {
     let all = ["--bootstrap", bootstrap, "--controller", controllers];
     // Brokers apply the new topics after the controller has acknowledged them.
-    let is_applied = |answer: &Answer| {
-        answer.code == Some(0) && answer.picture["partitions_seen"] == topics && answer.picture["partitions_notable"] == 0
-    };
+    let is_applied =
+        |traced: &TraceOutput| traced.code == Some(0) && traced.json["partitions_seen"] == topics && traced.json["partitions_notable"] == 0;
     support::eventually(async || trace(&all), is_applied).await;
-    let answer = trace(&all);
+    let traced = trace(&all);
     let count = kafka_chaos::digits::grouped(topics as u64);
-    answer.expect("healthy", 0, "", &format!("{count} partitions in {count} topics"));
-    assert_eq!((answer.picture["partitions_seen"].as_u64(), answer.picture["partitions_notable"].as_u64()), (Some(topics as u64), Some(0)));
-    let active = answer.picture["controllers"].as_array().unwrap().iter().filter(|controller| controller["active"] == true);
-    assert_eq!(active.count(), 1, "{:#}", answer.picture["controllers"]);
+    traced.expect("healthy", 0, "", &format!("{count} partitions in {count} topics"));
+    assert_eq!((traced.json["partitions_seen"].as_u64(), traced.json["partitions_notable"].as_u64()), (Some(topics as u64), Some(0)));
+    let active = traced.json["controllers"].as_array().unwrap().iter().filter(|controller| controller["active"] == true);
+    assert_eq!(active.count(), 1, "{:#}", traced.json["controllers"]);
 
     let one = trace(&["--bootstrap", bootstrap, "--topic", "orders"]);
     one.expect("one topic", 0, "", "1 partition in 1 topic");
-    assert_eq!(one.picture["partitions"][0]["versions"].as_array().unwrap().len(), 1);
-    assert_eq!(one.picture["partitions"][0]["elr"], serde_json::json!([]), "asked for, and nobody is");
+    assert_eq!(one.json["partitions"][0]["versions"].as_array().unwrap().len(), 1);
+    assert_eq!(one.json["partitions"][0]["elr"], serde_json::json!([]), "asked for, and nobody is");
     let missing = trace(&["--bootstrap", bootstrap, "--topic", "ordrs"]);
     missing.expect("a topic that does not exist", 1, "unknown_topic", "Topic `ordrs` was not found");
     let beyond = trace(&["--bootstrap", bootstrap, "--topic", "orders", "--partition", "9"]);
@@ -178,7 +177,7 @@ async fn healthy(bootstrap: &str, controllers: &str, topics: usize) {
     let first = controllers.split(',').next().unwrap();
     let wrong = trace(&["--bootstrap", first]);
     wrong.expect("a controller's listener as bootstrap", 3, "nobody_answers", "does not respond as a broker");
-    assert!(wrong.picture["next"].as_str().unwrap().contains("--controller"), "{:#}", wrong.picture);
+    assert!(wrong.json["next"].as_str().unwrap().contains("--controller"), "{:#}", wrong.json);
 }
 
 /// Ends a watch with Ctrl-C and checks its output.
@@ -188,14 +187,14 @@ fn watched(watching: &mut Running, paused: i32) {
     assert_eq!(status.code(), Some(130), "{stdout}");
     let lines: Vec<Value> = stdout.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     assert_eq!(lines[0]["kind"], "picture", "{stdout}");
-    let told: Vec<&str> = lines.iter().filter_map(|line| line["text"].as_str()).collect();
+    let texts: Vec<&str> = lines.iter().filter_map(|line| line["text"].as_str()).collect();
     for part in [
         format!("node {paused}: responds yes -> timed out"),
         format!("node {paused}: fenced no -> yes"),
         format!("now: Broker {paused} is not responding"),
         "now: Metadata is consistent".to_owned(),
     ] {
-        assert!(told.iter().any(|text| text.contains(&part)), "no `{part}` in {told:#?}");
+        assert!(texts.iter().any(|text| text.contains(&part)), "no `{part}` in {told:#?}");
     }
 }
 

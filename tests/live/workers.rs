@@ -38,7 +38,7 @@ pub(crate) fn identities(results: &Results) -> Vec<String> {
 }
 
 /// The run passed, every worker finished, and their rows add up to a clean audit.
-pub(crate) fn assert_whole(results: &Results, count: usize) {
+pub(crate) fn assert_all_finished(results: &Results, count: usize) {
     results.assert_passed();
     assert_eq!(results.run["expectations"][0]["met"], true, "{}", results.stdout);
     results.assert_all_acknowledged("native");
@@ -84,7 +84,7 @@ async fn workers_send_the_same_records_and_a_lost_one_is_named() {
     let project = Project::start(1).await;
     ["alone", "divided"].into_iter().for_each(|name| project.write(&format!("{name}.toml"), &plan(1, OTHER_CLIENTS)));
     let (alone, divided) = (run(&project, "alone", ""), run(&project, "divided", " --workers 3"));
-    assert_whole(&divided, 3);
+    assert_all_finished(&divided, 3);
     divided.assert_all_acknowledged("shared");
     assert_eq!((identities(&divided), &divided.run["requesters"][0]["due"]), (identities(&alone), &alone.run["requesters"][0]["due"]));
     let group = &divided.run["consumer_groups"][0];
@@ -123,7 +123,7 @@ mod full {
             "[[producers]]\nname = 'atomic'\nengine = 'librdkafka'\ncount = 2\ntopics = ['orders']\nrate = '5/s'\ntransaction = {}\n";
         project.write("members.toml", &plan(1, &[OTHER_CLIENTS, atomic, &steps].concat()));
         let results = run(&project, "members", " --workers 2");
-        assert_whole(&results, 2);
+        assert_all_finished(&results, 2);
         let (group, transactions) = (&results.run["consumer_groups"][0], &results.run["transactions"]["atomic"]);
         assert!(group["skipped"] == 0 && transactions["committed"] != 0 && transactions["not_atomic"] == 0, "{group} {transactions}");
 

@@ -13,7 +13,7 @@ const FILE: &str = "about.json";
 
 /// The benchmark environment. A text that cannot be determined is `unknown`, never empty.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct About {
+pub(crate) struct Environment {
     /// The command that runs all benchmarks.
     pub(crate) command: String,
     pub(crate) began_at: String,
@@ -26,7 +26,7 @@ pub(crate) struct About {
     pub(crate) memory_bytes: Option<u64>,
 }
 
-impl About {
+impl Environment {
     /// Describes this machine at the current time.
     pub(crate) fn now(command: &str) -> anyhow::Result<Self> {
         let clock = Clock::real();

@@ -77,13 +77,13 @@ fn draw_bar(svg: &mut String, bar: &Bar, top: f64, scaled: impl Fn(f64) -> f64) 
 
 /// Returns the length of the bar for `value`.
 fn scaled(panel: &Panel, value: f64) -> f64 {
-    let room = WIDTH - LABEL_WIDTH - VALUE_WIDTH;
+    let available_width = WIDTH - LABEL_WIDTH - VALUE_WIDTH;
     let greatest = panel.bars.iter().map(|bar| bar.spread.max).fold(f64::MIN_POSITIVE, f64::max);
     if !panel.is_logarithmic {
-        return room * value / greatest;
+        return available_width * value / greatest;
     }
-    let least = panel.bars.iter().map(|bar| bar.spread.min).filter(|value| *value > 0.0).fold(greatest, f64::min) / 10.0;
-    room * (value.max(least) / least).ln() / (greatest / least).ln()
+    let smallest = panel.bars.iter().map(|bar| bar.spread.min).filter(|value| *value > 0.0).fold(greatest, f64::min) / 10.0;
+    available_width * (value.max(smallest) / smallest).ln() / (greatest / smallest).ln()
 }
 
 #[cfg(test)]
@@ -95,8 +95,8 @@ mod tests {
         let spread = Spread { min: 5.0, median: 10.0, max: 20.0, count: 3 };
         let bar = Bar { label: "a < b".to_owned(), spread, text: "10".to_owned(), is_ours: true };
         let svg = draw("one \"bar\"", &[Panel { title: "P".to_owned(), bars: vec![bar], is_logarithmic: false }]);
-        let room = WIDTH - LABEL_WIDTH - VALUE_WIDTH;
-        let [min, median, max] = [0.25, 0.5, 1.0].map(|part| LABEL_WIDTH + room * part);
+        let available_width = WIDTH - LABEL_WIDTH - VALUE_WIDTH;
+        let [min, median, max] = [0.25, 0.5, 1.0].map(|part| LABEL_WIDTH + available_width * part);
         for line in [
             format!(r#"<path d="M{min:.1} 42.0H{median:.1}M{min:.1} 38.0V46.0" stroke="{ON_BAR}""#),
             format!(r#"<path d="M{median:.1} 42.0H{max:.1}M{max:.1} 38.0V46.0" stroke="{TEXT}""#),

@@ -13,9 +13,9 @@ use kafka_chaos::kafka::admin::{Admin, NewTopic, PartitionView, Placement};
 pub(crate) const PARTITIONS: u32 = 6;
 pub(crate) const REPLICATION_FACTOR: u16 = 3;
 /// The timeout for every broker to report a new topic with full ISRs.
-const KNOWN_WITHIN: Duration = Duration::from_secs(60);
+const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(60);
 /// The interval between metadata polls.
-const ROUND: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A running cluster, which is removed on drop.
 #[derive(Debug)]
@@ -23,7 +23,7 @@ pub(crate) struct BenchCluster {
     docker: DockerCluster,
     admin: Admin,
     clock: Clock,
-    topics_made: u32,
+    topics_created: u32,
 }
 
 impl BenchCluster {
@@ -37,7 +37,7 @@ impl BenchCluster {
         let options = UpOptions::new(clock.clone(), Arc::new(|_| {}));
         let docker = DockerCluster::up(&plan.cluster, &RunId::fresh(&clock), &options).await.context("cannot start the cluster")?;
         let admin = Admin::new(docker.bootstrap(), "bench-admin", clock.clone());
-        Ok(Self { docker, admin, clock, topics_made: 0 })
+        Ok(Self { docker, admin, clock, topics_created: 0 })
     }
 
     /// Returns the listeners, comma-separated.
@@ -56,17 +56,17 @@ impl BenchCluster {
 
     /// Creates an empty topic and waits until every broker reports it.
     pub(crate) async fn fresh_topic(&mut self) -> anyhow::Result<TopicName> {
-        self.topics_made += 1;
-        let name = TopicName::from(format!("bench-{}", self.topics_made).as_str());
+        self.topics_created += 1;
+        let name = TopicName::from(format!("bench-{}", self.topics_created).as_str());
         let placement = Placement::Counted { partitions: PARTITIONS, replication_factor: REPLICATION_FACTOR };
         // By default, a deleted topic's segments stay on disk for a minute.
         let config = [("min.insync.replicas", "2"), ("file.delete.delay.ms", "1000")];
         let config: BTreeMap<_, _> = config.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         self.admin.create_topics(&[NewTopic { name: name.clone(), placement, config }]).await?;
-        let give_up_at = self.clock.now() + KNOWN_WITHIN;
+        let deadline = self.clock.now() + PROPAGATION_TIMEOUT;
         while !self.is_known_everywhere(&name).await {
-            ensure!(self.clock.now() < give_up_at, "topic {name} did not reach every broker within {} s", KNOWN_WITHIN.as_secs());
-            tokio::time::sleep(ROUND).await;
+            ensure!(self.clock.now() < deadline, "topic {name} did not reach every broker within {} s", PROPAGATION_TIMEOUT.as_secs());
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(name)
     }

@@ -13,7 +13,7 @@ use std::process::Stdio;
 use anyhow::{Context, ensure};
 use tokio::process::Command;
 
-use crate::measured::{Latency, Measured};
+use crate::measured::{Latency, Measurement};
 use crate::subject::{Job, Subject};
 
 const HEAP: &str = "-Xmx512M";
@@ -50,7 +50,7 @@ times
 "#;
 
 /// Runs it.
-pub(crate) async fn run(job: Job<'_>) -> anyhow::Result<Measured> {
+pub(crate) async fn run(job: Job<'_>) -> anyhow::Result<Measurement> {
     let label = format!("io.kafka-chaos.run={}", job.destination.run_id);
     let mut command = Command::new("docker");
     command.args(["run", "--rm", "--network", "host", "--label", &label]);
@@ -77,7 +77,7 @@ pub(crate) async fn run(job: Job<'_>) -> anyhow::Result<Measured> {
 }
 
 /// The figures in the output.
-fn read(text: &str, version: &str) -> Option<Measured> {
+fn read(text: &str, version: &str) -> Option<Measurement> {
     let summary = text.lines().rfind(|line| line.contains("ms 99th"))?;
     let before = |unit: &str| -> Option<f64> {
         let (head, _) = summary.split_once(unit)?;
@@ -87,7 +87,7 @@ fn read(text: &str, version: &str) -> Option<Measured> {
     let rate = before("records/sec")?;
     let number = |name: &str| text.lines().find_map(|line| line.strip_prefix(name))?.trim().parse::<u64>().ok();
     let us = |ms: f64| (ms * 1e3) as u64;
-    Some(Measured {
+    Some(Measurement {
         subject: "java".to_owned(),
         version: version.to_owned(),
         records: records as u64,
@@ -129,7 +129,7 @@ threads 21
 ";
 
     #[test]
-    fn the_record_is_one_line_of_so_many_bytes() {
+    fn the_record_is_one_line_of_the_given_size() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("record");
         for bytes in [8_usize, 100, 10_000] {
@@ -142,7 +142,7 @@ threads 21
     }
 
     #[test]
-    fn figures_are_found_in_the_summary_and_the_shells_account() {
+    fn metrics_are_parsed_from_the_summary_and_the_shell_output() {
         let measured = read(OUTPUT, "4.3.0").unwrap();
         assert_eq!((measured.records, measured.memory_bytes_max, measured.threads), (200_000, Some(187_532 * 1_024), Some(21)));
         assert!((measured.seconds - 200_000.0 / 57_126.535_276).abs() < 1e-6);
@@ -151,9 +151,9 @@ threads 21
     }
 
     #[test]
-    fn what_is_missing_is_unknown_and_a_missing_summary_an_error() {
-        let without_account: String = OUTPUT.lines().take(2).map(|line| format!("{line}\n")).collect();
-        let measured = read(&without_account, "4.3.0").unwrap();
+    fn missing_values_are_unknown_and_a_missing_summary_is_an_error() {
+        let without_usage: String = OUTPUT.lines().take(2).map(|line| format!("{line}\n")).collect();
+        let measured = read(&without_usage, "4.3.0").unwrap();
         assert_eq!((measured.memory_bytes_max, measured.threads, measured.cpu_seconds), (None, None, None));
         assert_eq!(read("org.apache.kafka.common.errors.TimeoutException\n0m0.1s 0m0.1s\n", "4.3.0"), None);
     }

@@ -17,11 +17,11 @@ use rdkafka::message::DeliveryResult;
 use rdkafka::producer::{BaseProducer, BaseRecord, ProducerContext};
 use rdkafka::types::RDKafkaErrorCode;
 
-use crate::load::{LoadArgs, RECORDS_PER_LOOK, number};
-use crate::measured::{Latency, Measured, own_threads};
+use crate::load::{LoadArgs, RECORDS_PER_BURST, write_sequence};
+use crate::measured::{Latency, Measurement, own_threads};
 
 /// The timeout for the first acknowledgement, and for the last.
-const PATIENCE: Duration = Duration::from_secs(60);
+const ACK_TIMEOUT: Duration = Duration::from_secs(60);
 /// The sleep between polls while the queue is full or after the last send. The queue holds 100 times what is sent in this interval.
 const REPORTS_WAIT: Duration = Duration::from_millis(1);
 
@@ -62,7 +62,7 @@ impl ProducerContext for Observer {
     }
 }
 
-pub(crate) fn run(load: &LoadArgs) -> anyhow::Result<Measured> {
+pub(crate) fn run(load: &LoadArgs) -> anyhow::Result<Measurement> {
     let clock = Clock::real();
     let mut config = ClientConfig::new();
     config.set("bootstrap.servers", &load.bootstrap).set("client.id", "bench-librdkafka");
@@ -73,7 +73,7 @@ pub(crate) fn run(load: &LoadArgs) -> anyhow::Result<Measured> {
         config.create_with_context(Observer { clock: clock.clone() }).context("librdkafka rejected its configuration")?;
     let mut value = load.value();
     send(&producer, &clock, load, &mut value, 0, 1)?;
-    first_acknowledged(&producer, &clock)?;
+    await_first_ack(&producer, &clock)?;
 
     let started = clock.now();
     let mut sent = 0;
@@ -82,7 +82,7 @@ pub(crate) fn run(load: &LoadArgs) -> anyhow::Result<Measured> {
             wait_and_poll(&producer);
             continue;
         }
-        let burst = RECORDS_PER_LOOK.min(load.records - sent);
+        let burst = RECORDS_PER_BURST.min(load.records - sent);
         send(&producer, &clock, load, &mut value, sent, burst)?;
         poll(&producer);
         sent += burst;
@@ -93,7 +93,7 @@ pub(crate) fn run(load: &LoadArgs) -> anyhow::Result<Measured> {
     drop(producer);
 
     let (_, version) = rdkafka::util::get_rdkafka_version();
-    let measured = REPORTS.with_borrow(|reports| Measured {
+    let measured = REPORTS.with_borrow(|reports| Measurement {
         subject: "librdkafka".to_owned(),
         version,
         records: reports.ok,
@@ -101,7 +101,7 @@ pub(crate) fn run(load: &LoadArgs) -> anyhow::Result<Measured> {
         seconds,
         threads,
         latency_us: Latency::of(&reports.latencies),
-        ..Measured::default()
+        ..Measurement::default()
     });
     Ok(measured.with_own_usage())
 }
@@ -110,7 +110,7 @@ pub(crate) fn run(load: &LoadArgs) -> anyhow::Result<Measured> {
 fn send(producer: &BaseProducer<Observer>, clock: &Clock, load: &LoadArgs, value: &mut [u8], first: u64, count: u64) -> anyhow::Result<()> {
     let now_us = usize::try_from(clock.now().0)?;
     for sequence in first..first + count {
-        number(value, sequence);
+        write_sequence(value, sequence);
         let mut record = BaseRecord::<(), [u8], usize>::with_opaque_to(&load.topic, now_us).payload(value);
         loop {
             match producer.send(record) {
@@ -147,10 +147,10 @@ fn reported() -> (u64, u64) {
     REPORTS.with_borrow(|reports| (reports.ok, reports.failed))
 }
 
-fn first_acknowledged(producer: &BaseProducer<Observer>, clock: &Clock) -> anyhow::Result<()> {
-    let give_up_at = clock.now() + PATIENCE;
+fn await_first_ack(producer: &BaseProducer<Observer>, clock: &Clock) -> anyhow::Result<()> {
+    let deadline = clock.now() + ACK_TIMEOUT;
     while reported() == (0, 0) {
-        ensure!(clock.now() < give_up_at, "no acknowledgement within {} s: is the cluster up?", PATIENCE.as_secs());
+        ensure!(clock.now() < deadline, "no acknowledgement within {} s: is the cluster up?", ACK_TIMEOUT.as_secs());
         wait_and_poll(producer);
     }
     ensure!(reported().1 == 0, "the first record was not acknowledged");
@@ -160,13 +160,18 @@ fn first_acknowledged(producer: &BaseProducer<Observer>, clock: &Clock) -> anyho
 
 /// Waits for the last report without flushing, so that the last batch lingers like the others.
 fn finish(producer: &BaseProducer<Observer>, clock: &Clock, records: u64) -> anyhow::Result<()> {
-    let give_up_at = clock.now() + PATIENCE;
+    let deadline = clock.now() + ACK_TIMEOUT;
     loop {
         wait_and_poll(producer);
         let (ok, failed) = reported();
         if ok + failed == records {
             return Ok(());
         }
-        ensure!(clock.now() < give_up_at, "{} of {records} records have no outcome within {} s", records - ok - failed, PATIENCE.as_secs());
+        ensure!(
+            clock.now() < deadline,
+            "{} of {records} records have no outcome within {} s",
+            records - ok - failed,
+            ACK_TIMEOUT.as_secs()
+        );
     }
 }

@@ -43,10 +43,10 @@ use std::path::PathBuf;
 use clap::{Parser, Subcommand};
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::about::About;
+use crate::about::Environment;
 use crate::load::LoadArgs;
 use crate::many::ManyArgs;
-use crate::measured::Measured;
+use crate::measured::Measurement;
 use crate::micro::MicroArgs;
 use crate::paired::PairedArgs;
 use crate::scale::ScaleArgs;
@@ -105,17 +105,17 @@ enum Command {
 
 fn main() -> anyhow::Result<()> {
     match Args::parse().command {
-        Command::About { command, out } => About::now(&command)?.write(&out),
+        Command::About { command, out } => Environment::now(&command)?.write(&out),
         Command::Micro(args) => micro::run(&args),
-        Command::Many(args) => conduct(async { many::run(&args, &mut std::io::stdout()).await }),
-        Command::Scale(args) => conduct(async { scale::run(&args, &mut std::io::stdout()).await }),
-        Command::Sink(args) => conduct(async { sink::run(&args, &mut std::io::stdout()).await }),
-        Command::SinkServer => conduct(async { sink::server::run(&mut std::io::stdout()).await }),
+        Command::Many(args) => run_until_signal(async { many::run(&args, &mut std::io::stdout()).await }),
+        Command::Scale(args) => run_until_signal(async { scale::run(&args, &mut std::io::stdout()).await }),
+        Command::Sink(args) => run_until_signal(async { sink::run(&args, &mut std::io::stdout()).await }),
+        Command::SinkServer => run_until_signal(async { sink::server::run(&mut std::io::stdout()).await }),
         Command::Generator(args) => print(&sink::generator::run(&args)?),
         Command::Floor(args) => print(&sink::floor::run(&args)?),
         Command::Worker { number } => replay::serve(number),
         Command::Page { out } => page::write(&out),
-        Command::Paired(args) => conduct(async { paired::run(&args, &mut std::io::stdout()).await }),
+        Command::Paired(args) => run_until_signal(async { paired::run(&args, &mut std::io::stdout()).await }),
         Command::Native(load) => print(&native::run(&load)?),
         #[cfg(feature = "librdkafka")]
         Command::Librdkafka(load) => print(&librdkafka::run(&load)?),
@@ -123,7 +123,7 @@ fn main() -> anyhow::Result<()> {
 }
 
 /// Until the work is done or somebody interrupts it; what it started is removed in any case.
-fn conduct(work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
+fn run_until_signal(work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
         let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
         tokio::select! {
@@ -134,7 +134,7 @@ fn conduct(work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()>
     })
 }
 
-fn print(measured: &Measured) -> anyhow::Result<()> {
+fn print(measured: &Measurement) -> anyhow::Result<()> {
     writeln!(std::io::stdout(), "{}", serde_json::to_string(measured)?)?;
     Ok(())
 }
@@ -144,7 +144,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_command_line_of_the_documentation_is_taken() {
+    fn every_documented_command_line_is_accepted() {
         let text = include_str!("../../docs/measurements.md");
         let of = |command: &str, name: &str| -> Vec<Vec<String>> {
             documented::flags(text, name).into_iter().map(|words| [vec![command.to_owned()], words].concat()).collect()

@@ -10,7 +10,7 @@ use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::plan_run::{Ended, program, write_rows};
+use crate::plan_run::{FinishedRun, program, write_rows};
 
 pub(crate) const FILE: &str = "many.csv";
 
@@ -84,7 +84,7 @@ pub(crate) async fn run(args: &ManyArgs, out: &mut impl Write) -> anyhow::Result
         if let Some(released) = args.released.as_ref().filter(|_| Some(case) == largest) {
             row.released_cpu_percent = measure(released, case, args).await?.cpu_percent;
         }
-        row.memory_bytes_per_producer = base_of(&rows, &row).and_then(|base| row.above(base));
+        row.memory_bytes_per_producer = base_of(&rows, &row).and_then(|base| row.memory_per_producer_above(base));
         writeln!(
             out,
             "{:<10} {:>5} producers  {} KiB each  {} threads  {} % of a core  p99 lateness {} ms",
@@ -113,8 +113,8 @@ fn text(value: Option<f64>) -> String {
 }
 
 async fn measure(chaos: &Path, case: &Case, args: &ManyArgs) -> anyhow::Result<Row> {
-    let ended = Ended::run(Command::new(chaos), &plan_of(case, args), &[]).await;
-    Ok(Row::new(case, &ended.with_context(|| format!("{} producers of {}", case.producers, case.engine))?.json))
+    let finished = FinishedRun::run(Command::new(chaos), &plan_of(case, args), &[]).await;
+    Ok(Row::new(case, &finished.with_context(|| format!("{} producers of {}", case.producers, case.engine))?.json))
 }
 
 /// The topic has one replica. With three, the brokers would saturate a small machine at a few thousand requests per second, and lateness
@@ -173,7 +173,7 @@ impl Row {
         }
     }
 
-    fn above(&self, base: &Self) -> Option<f64> {
+    fn memory_per_producer_above(&self, base: &Self) -> Option<f64> {
         let more = self.producers.checked_sub(base.producers).filter(|more| *more > 0)?;
         Some((self.memory_bytes_max? as f64 - base.memory_bytes_max? as f64) / f64::from(more))
     }
@@ -184,7 +184,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_plan_is_one_that_chaos_takes() {
+    fn every_plan_is_valid() {
         let args = ManyArgs { cases: Vec::new(), seconds: 60, chaos: None, released: None, kafka: "4.3.0".to_owned(), out: PathBuf::new() };
         for case in ["native:1", "native:4000"] {
             let text = plan_of(&case.parse().unwrap(), &args);
@@ -200,8 +200,8 @@ mod tests {
             Row::new(&case, &serde_json::json!({"generator": {"rss_bytes_max": bytes}}))
         };
         let base = run(1, 10_000);
-        assert_eq!(run(101, 60_000).above(&base), Some(500.0));
-        assert_eq!(base.above(&base), None);
+        assert_eq!(run(101, 60_000).memory_per_producer_above(&base), Some(500.0));
+        assert_eq!(base.memory_per_producer_above(&base), None);
         let other = Row { engine: "librdkafka".to_owned(), ..run(500, 60_000) };
         let own = Row { engine: "librdkafka".to_owned(), ..run(1, 20_000) };
         assert_eq!(base_of(std::slice::from_ref(&base), &other), Some(&base));

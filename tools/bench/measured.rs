@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 /// One subject, one run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Measured {
+pub(crate) struct Measurement {
     /// Who.
     pub(crate) subject: String,
     /// Its version.
@@ -47,7 +47,7 @@ impl Latency {
     }
 }
 
-impl Measured {
+impl Measurement {
     /// Adds what the operating system says of this process. To be called when its work is done.
     pub(crate) fn with_own_usage(mut self) -> Self {
         self.cpu_seconds = Some(own_cpu_seconds());

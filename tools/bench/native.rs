@@ -14,16 +14,16 @@ use kafka_chaos::kafka::core::config::ProducerConfig;
 use kafka_chaos::kafka::net::producer::{Producer, Record, TrySendError};
 use kafka_chaos::record::sink;
 
-use crate::load::{LoadArgs, RECORDS_PER_LOOK, number};
-use crate::measured::{Latency, Measured, own_threads};
+use crate::load::{LoadArgs, RECORDS_PER_BURST, write_sequence};
+use crate::measured::{Latency, Measurement, own_threads};
 
 /// Longest wait for the first acknowledgement, and for the last.
-const PATIENCE: Duration = Duration::from_secs(60);
+const ACK_TIMEOUT: Duration = Duration::from_secs(60);
 /// Facts that may wait; nobody reads them here.
-const FACTS_MAX: usize = 1_024;
+const EVENTS_MAX: usize = 1_024;
 
 /// Sends the load and measures it.
-pub(crate) fn run(load: &LoadArgs) -> anyhow::Result<Measured> {
+pub(crate) fn run(load: &LoadArgs) -> anyhow::Result<Measurement> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let load = load.clone();
     // In a task, as the engine's senders are: the main thread is not a worker.
@@ -32,10 +32,10 @@ pub(crate) fn run(load: &LoadArgs) -> anyhow::Result<Measured> {
     Ok(measured.with_own_usage())
 }
 
-async fn measure(load: LoadArgs) -> anyhow::Result<Measured> {
+async fn measure(load: LoadArgs) -> anyhow::Result<Measurement> {
     let clock = Clock::real();
-    let (facts, _source) = sink::channel(clock.now(), 0, FACTS_MAX);
-    let group = Arc::new(GroupRecorder::native(&group_of(&load)?, facts, Arc::new(Ledger::new(RECORDS_MAX))));
+    let (events, _source) = sink::channel(clock.now(), 0, EVENTS_MAX);
+    let group = Arc::new(GroupRecorder::native(&group_of(&load)?, events, Arc::new(Ledger::new(RECORDS_MAX))));
     let recorder = Arc::new(ClientRecorder::new(Arc::clone(&group), ProducerIndex(0), 1, clock.now()));
     let config = ProducerConfig::from_properties(&load.properties())?;
     let producer = Producer::start(config, bootstrap(&load.bootstrap)?, "bench-native", clock.clone(), 1, recorder);
@@ -43,25 +43,25 @@ async fn measure(load: LoadArgs) -> anyhow::Result<Measured> {
     let value = load.value();
     let mut sender = Sender { producer: &producer, clock: &clock, topic: &topic, value, wall_ms: wall_ms(&clock), origin: clock.now() };
     sender.send_some(0, 1, clock.now()).await?;
-    first_acknowledged(&group, &clock).await?;
+    await_first_ack(&group, &clock).await?;
 
     let started = clock.now();
     sender.send_all(&load).await?;
     let threads = own_threads();
-    producer.close(PATIENCE).await;
+    producer.close(ACK_TIMEOUT).await;
     let seconds = clock.now().since(started).as_secs_f64();
 
-    let told = group.take_second(0);
-    let latency_us = told.histogram("service_ok")?.as_ref().and_then(Latency::of);
-    Ok(Measured {
+    let metrics = group.take_second(0);
+    let latency_us = metrics.histogram("service_ok")?.as_ref().and_then(Latency::of);
+    Ok(Measurement {
         subject: "native".to_owned(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
-        records: told.counts.ok,
-        failed: told.counts.failed + told.counts.indeterminate,
+        records: metrics.counts.ok,
+        failed: metrics.counts.failed + metrics.counts.indeterminate,
         seconds,
         threads,
         latency_us,
-        ..Measured::default()
+        ..Measurement::default()
     })
 }
 
@@ -88,15 +88,15 @@ fn wall_ms(clock: &Clock) -> i64 {
 }
 
 /// Until then the client connects and learns of the topic: that is not what is measured.
-async fn first_acknowledged(group: &GroupRecorder, clock: &Clock) -> anyhow::Result<()> {
-    let give_up_at = clock.now() + PATIENCE;
+async fn await_first_ack(group: &GroupRecorder, clock: &Clock) -> anyhow::Result<()> {
+    let deadline = clock.now() + ACK_TIMEOUT;
     loop {
         let counts = group.take_second(-1).counts;
         ensure!(counts.failed + counts.indeterminate == 0, "the first record was not acknowledged");
         if counts.ok > 0 {
             return Ok(());
         }
-        ensure!(clock.now() < give_up_at, "no acknowledgement within {} s: is the cluster up?", PATIENCE.as_secs());
+        ensure!(clock.now() < deadline, "no acknowledgement within {} s: is the cluster up?", ACK_TIMEOUT.as_secs());
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
 }
@@ -116,7 +116,7 @@ impl Sender<'_> {
         let (records, started, mut sent) = (load.records, self.clock.now(), 0);
         let mut bursts = 0_usize;
         while sent < records {
-            let burst = RECORDS_PER_LOOK.min(records - sent);
+            let burst = RECORDS_PER_BURST.min(records - sent);
             let now = self.clock.now();
             if let Some(wait) = load.wait(sent, now.since(started)) {
                 tokio::time::sleep(wait).await;
@@ -135,7 +135,7 @@ impl Sender<'_> {
     async fn send_some(&mut self, first: u64, count: u64, now: Moment) -> anyhow::Result<()> {
         let timestamp_ms = self.wall_ms + now.micros_from(self.origin) / 1_000;
         for sequence in first..first + count {
-            number(&mut self.value, sequence);
+            write_sequence(&mut self.value, sequence);
             let mark = mark::pack(0, now);
             let record = Record { topic: self.topic, partition: None, key: None, value: &self.value, timestamp_ms, mark, number: sequence };
             match self.producer.try_send(now, &record) {

@@ -10,14 +10,14 @@ use clap::Args;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::BenchCluster;
-use crate::measured::Measured;
+use crate::measured::Measurement;
 use crate::stats::Spread;
 use crate::subject::{self, Destination, Job, Setting, Subject};
 
 /// The file of the runs.
 pub(crate) const FILE: &str = "producers.csv";
 /// A short run has so many times fewer records, if nothing else is asked for.
-const SHORT_PART: u64 = 4;
+const SHORT_RUN_DIVISOR: u64 = 4;
 
 /// What to run.
 #[derive(Args, Clone, Debug)]
@@ -52,7 +52,7 @@ pub(crate) struct PairedArgs {
 impl PairedArgs {
     /// Records of the short runs; 0: there are none.
     fn short_records(&self) -> u64 {
-        self.short_records.unwrap_or(self.records / SHORT_PART)
+        self.short_records.unwrap_or(self.records / SHORT_RUN_DIVISOR)
     }
 
     /// Whether that can be done.
@@ -91,7 +91,7 @@ pub(crate) struct Row {
 }
 
 impl Row {
-    fn new(setting: Setting, round: u32, place: usize, measured: Measured, short: Option<&Measured>) -> Self {
+    fn new(setting: Setting, round: u32, place: usize, measured: Measurement, short: Option<&Measurement>) -> Self {
         Self {
             setting: setting.name().to_owned(),
             round,
@@ -99,7 +99,7 @@ impl Row {
             records_per_second: measured.records as f64 / measured.seconds,
             cpu_seconds_per_million: measured.cpu_seconds.map(|seconds| seconds * 1e6 / measured.records as f64),
             short_records: short.map(|short| short.records),
-            further_cpu_seconds_per_million: short.and_then(|short| further(&measured, short)),
+            further_cpu_seconds_per_million: short.and_then(|short| marginal_cpu(&measured, short)),
             subject: measured.subject,
             version: measured.version,
             records: measured.records,
@@ -114,7 +114,7 @@ impl Row {
 }
 
 /// CPU seconds per million records of what one run has more than another; `None`: unknown, or it has not more.
-fn further(long: &Measured, short: &Measured) -> Option<f64> {
+fn marginal_cpu(long: &Measurement, short: &Measurement) -> Option<f64> {
     let records = long.records.checked_sub(short.records).filter(|records| *records > 0)?;
     Some((long.cpu_seconds? - short.cpu_seconds?) * 1e6 / records as f64)
 }
@@ -160,7 +160,7 @@ async fn measure(
     (setting, rate): (Setting, Option<u64>),
     subject: Subject,
     records: u64,
-) -> anyhow::Result<Measured> {
+) -> anyhow::Result<Measurement> {
     let topic = cluster.fresh_topic().await?;
     let destination = Destination { bootstrap: &cluster.bootstrap(), image: cluster.image(), run_id: cluster.run_id(), core: None };
     let job = Job { destination, topic: topic.as_str(), records, record_bytes: args.record_bytes, setting, rate };
@@ -215,10 +215,10 @@ fn show_ratios(rows: &[Row], setting: Setting, other: Subject, out: &mut impl Wr
 }
 
 /// A figure of ours over another's, round by round.
-pub(crate) fn ratios(rows: &[Row], setting: Setting, other: Subject, figure: impl Fn(&Row) -> Option<f64>) -> Option<Spread> {
+pub(crate) fn ratios(rows: &[Row], setting: Setting, other: Subject, metric: impl Fn(&Row) -> Option<f64>) -> Option<Spread> {
     let find = |subject: Subject, round: u32| {
         let row = rows.iter().find(|row| row.setting == setting.name() && row.subject == subject.name() && row.round == round)?;
-        figure(row)
+        metric(row)
     };
     let rounds = rows.iter().map(|row| row.round).max().unwrap_or(0);
     Spread::of((1..=rounds).filter_map(|round| Some(find(Subject::Native, round)? / find(other, round)?)))
@@ -238,8 +238,12 @@ mod tests {
     use super::*;
 
     fn row(round: u32, subject: Subject, records_per_second: f64) -> Row {
-        let measured =
-            Measured { subject: subject.name().to_owned(), records: 1_000, seconds: 1_000.0 / records_per_second, ..Measured::default() };
+        let measured = Measurement {
+            subject: subject.name().to_owned(),
+            records: 1_000,
+            seconds: 1_000.0 / records_per_second,
+            ..Measurement::default()
+        };
         Row::new(Setting::Same, round, 0, measured, None)
     }
 
@@ -291,11 +295,11 @@ mod tests {
     }
 
     #[test]
-    fn a_further_record_costs_what_a_longer_run_needs_more() {
-        let run = |records, cpu_seconds| Measured { records, cpu_seconds, seconds: 1.0, ..Measured::default() };
-        let further = |long, short: &Measured| Row::new(Setting::Same, 1, 0, long, Some(short)).further_cpu_seconds_per_million;
-        assert_eq!(further(run(2_000_000, Some(8.0)), &run(500_000, Some(5.0))), Some(2.0));
-        assert_eq!(further(run(2_000_000, None), &run(500_000, Some(5.0))), None);
-        assert_eq!(further(run(5, Some(1.0)), &run(5, Some(1.0))), None);
+    fn marginal_cpu_subtracts_the_short_run() {
+        let run = |records, cpu_seconds| Measurement { records, cpu_seconds, seconds: 1.0, ..Measurement::default() };
+        let marginal_cpu = |long, short: &Measurement| Row::new(Setting::Same, 1, 0, long, Some(short)).further_cpu_seconds_per_million;
+        assert_eq!(marginal_cpu(run(2_000_000, Some(8.0)), &run(500_000, Some(5.0))), Some(2.0));
+        assert_eq!(marginal_cpu(run(2_000_000, None), &run(500_000, Some(5.0))), None);
+        assert_eq!(marginal_cpu(run(5, Some(1.0)), &run(5, Some(1.0))), None);
     }
 }

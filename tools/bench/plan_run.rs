@@ -11,13 +11,13 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::measured::status_number;
-use crate::run::{LOOK_EVERY, Run};
+use crate::run::{POLL_INTERVAL, Run};
 
 /// The exit codes of PASS, FAIL and UNKNOWN. A late generator is a valid result here.
-const ENDED_WITH_RESULTS: [i32; 3] = [0, 1, 4];
+const EXIT_CODES_WITH_RESULTS: [i32; 3] = [0, 1, 4];
 
 /// A finished run. Dropping it removes its files.
-pub(crate) struct Ended {
+pub(crate) struct FinishedRun {
     folder: TempDir,
     /// The contents of `run.json`.
     pub(crate) json: Value,
@@ -45,7 +45,7 @@ fn cpu_ticks(stat: &str) -> Option<u64> {
     Stat::from_read(stat.as_bytes()).ok().map(|stat| stat.utime + stat.stime)
 }
 
-impl Ended {
+impl FinishedRun {
     /// `command` must start `chaos`, either directly or through a program that execs it.
     pub(crate) async fn run(mut command: Command, plan: &str, flags: &[&str]) -> anyhow::Result<Self> {
         let folder = tempfile::tempdir()?;
@@ -60,10 +60,10 @@ impl Ended {
             usage.sample(run.id());
             match run.status()? {
                 Some(status) => break status,
-                None => tokio::time::sleep(LOOK_EVERY).await,
+                None => tokio::time::sleep(POLL_INTERVAL).await,
             }
         };
-        let has_results = status.code().is_some_and(|code| ENDED_WITH_RESULTS.contains(&code));
+        let has_results = status.code().is_some_and(|code| EXIT_CODES_WITH_RESULTS.contains(&code));
         ensure!(has_results, "chaos run ended with {status}:\n{}", fs::read_to_string(log).unwrap_or_default());
         Ok(Self { json: serde_json::from_str(&fs::read_to_string(results.join("run.json"))?)?, folder, usage })
     }

@@ -19,25 +19,25 @@ use tempfile::TempDir;
 const GREETING: &str = concat!("chaos ", env!("CARGO_PKG_VERSION"), " (worker protocol 1)\n");
 
 /// The environment variables that pass the recording's directory and the cores that the coordinator does not use.
-const TAPE: &str = "BENCH_TAPE";
-const CORES: &str = "BENCH_CORES";
+const RECORDING_VAR: &str = "BENCH_TAPE";
+const CORES_VAR: &str = "BENCH_CORES";
 const EVENTS: &str = "events";
 
 /// Events are sent in batches, so that 100 stand-ins leave CPU time for the brokers.
 const SEND_EVERY: Duration = Duration::from_millis(20);
 
 /// A recording with one line per event: its time, its producer or `-`, and its JSON without the producer, the worker and the opening brace.
-pub(crate) struct Tape(TempDir);
+pub(crate) struct Recording(TempDir);
 
-impl Tape {
+impl Recording {
     /// Extracts the events of worker 1 from a run's `facts.jsonl`.
-    pub(crate) fn of(facts: &Path) -> anyhow::Result<Self> {
+    pub(crate) fn of(events_file: &Path) -> anyhow::Result<Self> {
         let folder = tempfile::tempdir()?;
-        let mut tape = BufWriter::new(File::create(folder.path().join(EVENTS))?);
-        for line in BufReader::new(File::open(facts)?).lines() {
-            tape_line(&line?)?.map_or(Ok(()), |line| writeln!(tape, "{line}"))?;
+        let mut recording = BufWriter::new(File::create(folder.path().join(EVENTS))?);
+        for line in BufReader::new(File::open(events_file)?).lines() {
+            recording_line(&line?)?.map_or(Ok(()), |line| writeln!(recording, "{line}"))?;
         }
-        tape.flush()?;
+        recording.flush()?;
         Ok(Self(folder))
     }
 
@@ -47,7 +47,7 @@ impl Tape {
         ensure!(cores > 1, "the replay needs two cores");
         let mut command = Command::new("taskset");
         command.args(["-c", "0"]).env("CHAOS_MEMBER_PROGRAM", std::env::current_exe()?);
-        command.env(TAPE, self.0.path()).env(CORES, format!("1-{}", cores - 1));
+        command.env(RECORDING_VAR, self.0.path()).env(CORES_VAR, format!("1-{}", cores - 1));
         Ok(command)
     }
 
@@ -57,7 +57,7 @@ impl Tape {
     }
 }
 
-fn tape_line(line: &str) -> anyhow::Result<Option<String>> {
+fn recording_line(line: &str) -> anyhow::Result<Option<String>> {
     let mut event: serde_json::Map<String, Value> = serde_json::from_str(line)?;
     // The coordinator emits the `worker` events itself.
     if event.remove("worker") != Some(json!(1)) || event["fact"] == "worker" {
@@ -81,9 +81,11 @@ struct Worker {
 
 /// Serves the coordinator on standard input until it closes the stream.
 pub(crate) fn serve(worker: u32) -> anyhow::Result<()> {
-    let folder = PathBuf::from(std::env::var_os(TAPE).context("this command is started by `bench scale`")?);
-    let moved =
-        Command::new("taskset").args(["-cp", &std::env::var(CORES)?, &std::process::id().to_string()]).stdout(Stdio::null()).status()?;
+    let folder = PathBuf::from(std::env::var_os(RECORDING_VAR).context("this command is started by `bench scale`")?);
+    let moved = Command::new("taskset")
+        .args(["-cp", &std::env::var(CORES_VAR)?, &std::process::id().to_string()])
+        .stdout(Stdio::null())
+        .status()?;
     ensure!(moved.success(), "taskset failed");
     let stream = UnixStream::from(std::io::stdin().as_fd().try_clone_to_owned()?);
     let (commands, this) = (BufReader::new(stream.try_clone()?), Worker { clock: Clock::real(), stream: Mutex::new(stream) });
@@ -150,8 +152,8 @@ impl Worker {
 #[test]
 fn an_event_is_replayed_with_another_worker_and_producer() {
     let event = |worker, producer| json!({"time_us": -5, "worker": worker, "fact": "first_ack", "group": "a b", "producer": producer});
-    let line = tape_line(&event(1, 7).to_string()).unwrap().unwrap();
+    let line = recording_line(&event(1, 7).to_string()).unwrap().unwrap();
     let (time_us, text) = message(&line, 3, 2_000).unwrap();
     assert_eq!((time_us, serde_json::from_str::<Value>(&text).unwrap()), (-5, json!({"Event": event(3, 2_007)})));
-    assert_eq!(tape_line(&event(0, 7).to_string()).unwrap(), None);
+    assert_eq!(recording_line(&event(0, 7).to_string()).unwrap(), None);
 }

@@ -9,8 +9,8 @@ use anyhow::{Context, ensure};
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
 
-use crate::plan_run::{Ended, program, write_rows};
-use crate::replay::Tape;
+use crate::plan_run::{FinishedRun, program, write_rows};
+use crate::replay::Recording;
 
 pub(crate) const FILE: &str = "scale.csv";
 
@@ -78,34 +78,40 @@ pub(crate) async fn run(args: &ScaleArgs, out: &mut impl Write) -> anyhow::Resul
 
 async fn measure(case: Case, chaos: &Path, kafka: &str) -> anyhow::Result<Row> {
     let flags = ["--kafka", kafka, "--set", "event-compression=gzip"];
-    let (ended, stream_delay_max_us) = match case {
-        Case::Replay => replay(chaos, kafka, &flags).await.map(|(ended, delay)| (ended, Some(delay)))?,
-        _ => (Ended::run(Command::new(chaos), &plan_of(case), &flags).await?, None),
+    let (finished, stream_delay_max_us) = match case {
+        Case::Replay => replay(chaos, kafka, &flags).await.map(|(finished, delay)| (finished, Some(delay)))?,
+        _ => (FinishedRun::run(Command::new(chaos), &plan_of(case), &flags).await?, None),
     };
-    ensure!(ended.number("/facts_lost") == Some(0), "events were dropped: {}", ended.json["reasons"]);
+    ensure!(finished.number("/facts_lost") == Some(0), "events were dropped: {}", finished.json["reasons"]);
     Ok(Row {
         case,
-        records_ok: ended.number("/totals/ok"),
-        cpu_seconds: ended.usage.cpu_seconds,
-        memory_bytes_max: ended.usage.memory_bytes_max,
-        event_bytes: fs::metadata(ended.file("facts.jsonl.gz"))?.len(),
+        records_ok: finished.number("/totals/ok"),
+        cpu_seconds: finished.usage.cpu_seconds,
+        memory_bytes_max: finished.usage.memory_bytes_max,
+        event_bytes: fs::metadata(finished.file("facts.jsonl.gz"))?.len(),
         stream_delay_max_us,
     })
 }
 
 /// Records one real worker and replays it as many workers. The audit is off because the replayed records are not in Kafka.
-async fn replay(chaos: &Path, kafka: &str, flags: &[&str]) -> anyhow::Result<(Ended, u64)> {
+async fn replay(chaos: &Path, kafka: &str, flags: &[&str]) -> anyhow::Result<(FinishedRun, u64)> {
     let count = |workers: u64| format!("producers.*.count={}", workers * PRODUCERS_PER_WORKER);
     let recorded =
-        Ended::run(Command::new(chaos), &plan_of(Case::Replay), &["--kafka", kafka, "--set", &count(1), "--workers", "1"]).await?;
-    let tape = Tape::of(&recorded.file("facts.jsonl"))?;
-    let mut on_one_core = tape.coordinator()?;
+        FinishedRun::run(Command::new(chaos), &plan_of(Case::Replay), &["--kafka", kafka, "--set", &count(1), "--workers", "1"]).await?;
+    let recording = Recording::of(&recorded.file("facts.jsonl"))?;
+    let mut on_one_core = recording.coordinator()?;
     on_one_core.arg(chaos);
     let (count, workers) = (count(WORKERS), WORKERS.to_string());
-    let ended = Ended::run(on_one_core, &plan_of(Case::Replay), &[flags, &["--set", &count, "--workers", &workers]].concat()).await?;
+    let finished =
+        FinishedRun::run(on_one_core, &plan_of(Case::Replay), &[flags, &["--set", &count, "--workers", &workers]].concat()).await?;
     let expected = recorded.number("/totals/ok").map(|records| records * WORKERS);
-    ensure!(ended.number("/totals/ok") == expected, "expected {expected:?} records: {} {}", ended.json["totals"], ended.json["reasons"]);
-    Ok((ended, tape.delay_max_us(WORKERS)?))
+    ensure!(
+        finished.number("/totals/ok") == expected,
+        "expected {expected:?} records: {} {}",
+        finished.json["totals"],
+        finished.json["reasons"]
+    );
+    Ok((finished, recording.delay_max_us(WORKERS)?))
 }
 
 fn plan_of(case: Case) -> String {

@@ -9,7 +9,7 @@ use clap::ValueEnum;
 use tokio::process::Command;
 
 use crate::java;
-use crate::measured::Measured;
+use crate::measured::Measurement;
 
 const FRANZ_GO: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/out/franz-go-bench");
 
@@ -140,7 +140,7 @@ pub(crate) struct Job<'a> {
 }
 
 /// Runs a subject in a process of its own.
-pub(crate) async fn measure(subject: Subject, job: Job<'_>) -> anyhow::Result<Measured> {
+pub(crate) async fn measure(subject: Subject, job: Job<'_>) -> anyhow::Result<Measurement> {
     let measured = match subject {
         Subject::Native | Subject::Librdkafka | Subject::FranzGo => run_process(subject, job).await?,
         Subject::Java => java::run(job).await?,
@@ -150,7 +150,7 @@ pub(crate) async fn measure(subject: Subject, job: Job<'_>) -> anyhow::Result<Me
     Ok(measured)
 }
 
-async fn run_process(subject: Subject, job: Job<'_>) -> anyhow::Result<Measured> {
+async fn run_process(subject: Subject, job: Job<'_>) -> anyhow::Result<Measurement> {
     if subject == Subject::Librdkafka && !cfg!(feature = "librdkafka") {
         bail!("this program was built without librdkafka: build it with --features librdkafka");
     }
@@ -177,7 +177,7 @@ pub(crate) fn command_on(core: Option<u32>, program: impl AsRef<OsStr>) -> Comma
 }
 
 /// Runs a process that prints its measurement.
-pub(crate) async fn results_of(name: &str, mut command: Command) -> anyhow::Result<Measured> {
+pub(crate) async fn results_of(name: &str, mut command: Command) -> anyhow::Result<Measurement> {
     let output = command.stdout(Stdio::piped()).spawn()?.wait_with_output().await?;
     ensure!(output.status.success(), "{name} ended with {}", output.status);
     serde_json::from_slice(&output.stdout).with_context(|| format!("{name} printed no results"))
@@ -190,7 +190,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ours_takes_every_property_that_it_is_given() {
+    fn the_native_producer_accepts_every_property() {
         for setting in Setting::ALL {
             let split = |text: String| text.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned()));
             let properties = setting.properties(Subject::Native).filter_map(split).collect();

@@ -5,7 +5,7 @@ use clap::Parser;
 use crate::{Arguments, documented};
 
 #[test]
-fn every_command_line_of_the_documentation_is_taken() {
+fn every_documented_command_line_is_accepted() {
     let text = include_str!("../../docs/measurements.md");
     let (flags, commands) = (documented::flags(text, "CONFORMANCE_FLAGS"), documented::commands(text, "--example conformance -- "));
     assert!(!flags.is_empty() && !commands.is_empty(), "the documentation shows none any more");

@@ -18,8 +18,8 @@ const MEASURED: [&str; 6] = ["src", "clients", "images", "plans", "Cargo.toml", 
 /// # Errors
 /// The program cannot be read, or is older than one of its sources.
 pub(crate) fn name(program: &Path) -> anyhow::Result<String> {
-    let made_at = modified_at(program).with_context(|| format!("cannot read {}: run cargo build --release", program.display()))?;
-    if let Some(newer) = newer_source(made_at) {
+    let built_at = modified_at(program).with_context(|| format!("cannot read {}: run cargo build --release", program.display()))?;
+    if let Some(newer) = newer_source(built_at) {
         bail!("{} is older than {}: run cargo build --release", program.display(), newer.display());
     }
     let (kind, digest) = match contents() {
@@ -36,10 +36,10 @@ fn modified_at(path: &Path) -> std::io::Result<SystemTime> {
 
 /// A source file that was modified after `than`.
 fn newer_source(than: SystemTime) -> Option<PathBuf> {
-    let mut left: Vec<PathBuf> = ["src", "Cargo.toml", "Cargo.lock"].map(PathBuf::from).to_vec();
-    while let Some(path) = left.pop() {
+    let mut pending: Vec<PathBuf> = ["src", "Cargo.toml", "Cargo.lock"].map(PathBuf::from).to_vec();
+    while let Some(path) = pending.pop() {
         if path.is_dir() {
-            left.extend(fs::read_dir(&path).into_iter().flatten().filter_map(|entry| Some(entry.ok()?.path())));
+            pending.extend(fs::read_dir(&path).into_iter().flatten().filter_map(|entry| Some(entry.ok()?.path())));
         } else if modified_at(&path).is_ok_and(|at| at > than) {
             return Some(path);
         }
@@ -63,14 +63,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn contents_are_those_of_every_measured_path() {
+    fn contents_cover_every_measured_path() {
         if let Some(contents) = contents() {
             assert_eq!(contents.lines().count(), MEASURED.len());
         }
     }
 
     #[test]
-    fn a_program_that_is_not_there_is_an_error() {
+    fn a_missing_or_stale_program_is_an_error() {
         assert!(name(Path::new("no/such/program")).is_err());
         let program = tempfile::NamedTempFile::new().unwrap();
         assert!(name(program.path()).unwrap().starts_with(env!("CARGO_PKG_VERSION")));

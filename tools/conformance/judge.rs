@@ -7,9 +7,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::rows::{FigureRow, Measured, Metric, RunRow, Store, cell_of};
+use crate::rows::{Metric, MetricRow, MetricValue, RunRow, Store, run_key_of};
 use crate::stats::Spread;
-use crate::variant::{CONTROL, OURS, REFERENCE};
+use crate::variant::{CONTROL, NATIVE, REFERENCE};
 
 /// Metrics on which the native producer is compared with Java's.
 const JUDGED: [Metric; 7] = [
@@ -28,7 +28,7 @@ const SHOWN: [Metric; 1] = [Metric::FirstUse];
 pub(crate) const PAIRS_MIN: usize = 3;
 /// How many times the tolerance the p95 of the native-Java differences may be. With 1, identical clients would fail more than half of all
 /// comparisons: with three native producers among nine, one of the two extremes is usually native.
-pub(crate) const FAR_MAX: f64 = 2.0;
+pub(crate) const P95_FACTOR_MAX: f64 = 2.0;
 
 /// Allowance for floating-point rounding when shares are compared.
 const SHARE_ROUNDING: f64 = 1e-9;
@@ -52,7 +52,7 @@ pub(crate) enum Verdict {
 
 /// The key of a comparison.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Subject {
+pub(crate) struct ComparisonKey {
     /// The plan's name.
     pub(crate) plan: String,
     /// Kafka's version.
@@ -66,7 +66,7 @@ pub(crate) struct Subject {
 
 /// The number of one client's producers with each kind of value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Said {
+pub(crate) struct ValueCounts {
     /// Producers with a numeric value.
     pub(crate) numbers: usize,
     /// Producers for which the event never occurred.
@@ -78,29 +78,29 @@ pub(crate) struct Said {
 /// The measurements and the verdict for one subject.
 #[derive(Clone, Debug)]
 pub(crate) struct Comparison {
-    pub(crate) subject: Subject,
+    pub(crate) subject: ComparisonKey,
     /// By client, over all producers and runs, with `never` as infinity. A client without a known value is absent.
     pub(crate) clients: BTreeMap<String, Spread>,
     /// By client, over all runs.
-    pub(crate) said: BTreeMap<String, Said>,
+    pub(crate) value_counts: BTreeMap<String, ValueCounts>,
     /// Native minus Java, over all pairs of numbers from the same run.
     pub(crate) ours: Option<Spread>,
     /// The 95th percentile of their absolute differences; `None` with too few pairs.
-    pub(crate) far: Option<f64>,
+    pub(crate) p95_difference: Option<f64>,
     /// The second Java group minus the first, likewise.
     pub(crate) control: Option<Spread>,
     /// The 95th percentile of the absolute differences between Java producers; `None` with too few pairs.
-    pub(crate) spread: Option<f64>,
+    pub(crate) tolerance: Option<f64>,
     pub(crate) verdict: Verdict,
 }
 
 /// Compares all subjects of the usable runs, in subject order.
 pub(crate) fn compare(store: &Store) -> Vec<Comparison> {
-    let usable: BTreeSet<_> = store.used().map(RunRow::cell).collect();
-    let mut subjects: BTreeMap<Subject, Vec<&FigureRow>> = BTreeMap::new();
+    let usable: BTreeSet<_> = store.used().map(RunRow::run_key).collect();
+    let mut subjects: BTreeMap<ComparisonKey, Vec<&MetricRow>> = BTreeMap::new();
     let is_compared = |metric| JUDGED.contains(metric) || SHOWN.contains(metric);
-    for row in store.figures.iter().filter(|row| is_compared(&row.metric) && usable.contains(&cell_of(row))) {
-        let subject = Subject {
+    for row in store.metrics.iter().filter(|row| is_compared(&row.metric) && usable.contains(&run_key_of(row))) {
+        let subject = ComparisonKey {
             plan: row.plan.clone(),
             kafka: row.kafka.clone(),
             group: row.group.clone(),
@@ -112,14 +112,14 @@ pub(crate) fn compare(store: &Store) -> Vec<Comparison> {
     subjects.into_iter().map(|(subject, rows)| comparison(subject, &rows)).collect()
 }
 
-fn comparison(subject: Subject, rows: &[&FigureRow]) -> Comparison {
+fn comparison(subject: ComparisonKey, rows: &[&MetricRow]) -> Comparison {
     let mut by_client: BTreeMap<String, Vec<f64>> = BTreeMap::new();
-    let mut said: BTreeMap<String, Said> = BTreeMap::new();
+    let mut value_counts: BTreeMap<String, ValueCounts> = BTreeMap::new();
     let mut by_run: BTreeMap<u32, BTreeMap<&str, Vec<f64>>> = BTreeMap::new();
     for row in rows {
-        let shown = row.values.0.iter().filter_map(|value| if *value == Measured::Never { Some(f64::INFINITY) } else { number(value) });
+        let shown = row.values.0.iter().filter_map(|value| if *value == MetricValue::Never { Some(f64::INFINITY) } else { number(value) });
         by_client.entry(row.client.clone()).or_default().extend(shown);
-        row.values.0.iter().for_each(|value| said.entry(row.client.clone()).or_default().count(*value));
+        row.values.0.iter().for_each(|value| value_counts.entry(row.client.clone()).or_default().count(*value));
         let numbers = row.values.0.iter().filter_map(number);
         by_run.entry(row.repeat).or_default().entry(row.client.as_str()).or_default().extend(numbers);
     }
@@ -127,48 +127,54 @@ fn comparison(subject: Subject, rows: &[&FigureRow]) -> Comparison {
     for clients in by_run.values() {
         let of = |client: &str| clients.get(client).map_or(&[][..], Vec::as_slice);
         let java = [of(REFERENCE), of(CONTROL)].concat();
-        ours.extend(differences(of(OURS), &java));
+        ours.extend(differences(of(NATIVE), &java));
         control.extend(differences(of(CONTROL), of(REFERENCE)));
-        for (place, value) in java.iter().enumerate() {
-            pairs.extend(java[place + 1..].iter().map(|other| (value - other).abs()));
+        for (index, value) in java.iter().enumerate() {
+            pairs.extend(java[index + 1..].iter().map(|other| (value - other).abs()));
         }
     }
     let clients = by_client.into_iter().filter_map(|(client, values)| Some((client, Spread::of(values)?))).collect();
-    let far = most_of(ours.iter().map(|difference| difference.abs()).collect());
-    let spread = most_of(pairs).map(|spread| spread.max(least_spread(subject.metric)));
+    let p95_difference = p95(ours.iter().map(|difference| difference.abs()).collect());
+    let tolerance = p95(pairs).map(|tolerance| tolerance.max(min_tolerance(subject.metric)));
     let (ours, control) = (Spread::of(ours), Spread::of(control));
-    let verdict = if JUDGED.contains(&subject.metric) { verdict(&said, ours, far, spread) } else { Verdict::NotJudged };
-    Comparison { subject, clients, said, ours, far, control, spread, verdict }
+    let verdict =
+        if JUDGED.contains(&subject.metric) { verdict(&value_counts, ours, p95_difference, tolerance) } else { Verdict::NotJudged };
+    Comparison { subject, clients, value_counts, ours, p95_difference, control, tolerance, verdict }
 }
 
 /// The minimum tolerance: a periodic request can fit into the same interval once more or once less.
-fn least_spread(metric: Metric) -> f64 {
+fn min_tolerance(metric: Metric) -> f64 {
     if metric == Metric::MetadataRequests { 1.0 } else { 0.0 }
 }
 
-fn verdict(said: &BTreeMap<String, Said>, ours: Option<Spread>, far: Option<f64>, spread: Option<f64>) -> Verdict {
-    let of = |client: &str| said.get(client).copied().unwrap_or_default();
-    let nevers = of_nevers(of(OURS), of(REFERENCE), of(CONTROL));
+fn verdict(
+    value_counts: &BTreeMap<String, ValueCounts>,
+    ours: Option<Spread>,
+    p95_difference: Option<f64>,
+    tolerance: Option<f64>,
+) -> Verdict {
+    let of = |client: &str| value_counts.get(client).copied().unwrap_or_default();
+    let nevers = of_nevers(of(NATIVE), of(REFERENCE), of(CONTROL));
     if nevers != Verdict::Within {
         return nevers;
     }
-    if [OURS, REFERENCE, CONTROL].map(of).iter().all(|said| said.numbers == 0 && said.nevers > 0) {
+    if [NATIVE, REFERENCE, CONTROL].map(of).iter().all(|value_counts| value_counts.numbers == 0 && value_counts.nevers > 0) {
         return Verdict::Within;
     }
-    of_numbers(ours, far, spread)
+    of_numbers(ours, p95_difference, tolerance)
 }
 
 /// Judges the numeric values. A non-finite input gives `Unknown`, never `Within`.
-fn of_numbers(ours: Option<Spread>, far: Option<f64>, spread: Option<f64>) -> Verdict {
-    let (Some(ours), Some(far), Some(spread)) = (ours, far, spread) else { return Verdict::Unknown };
-    if ![ours.median, far, spread].into_iter().all(f64::is_finite) {
+fn of_numbers(ours: Option<Spread>, p95_difference: Option<f64>, tolerance: Option<f64>) -> Verdict {
+    let (Some(ours), Some(p95_difference), Some(tolerance)) = (ours, p95_difference, tolerance) else { return Verdict::Unknown };
+    if ![ours.median, p95_difference, tolerance].into_iter().all(f64::is_finite) {
         return Verdict::Unknown;
     }
-    if ours.median < -spread {
+    if ours.median < -tolerance {
         Verdict::Below
-    } else if ours.median > spread {
+    } else if ours.median > tolerance {
         Verdict::Above
-    } else if far > spread * FAR_MAX {
+    } else if p95_difference > tolerance * P95_FACTOR_MAX {
         Verdict::Scattered
     } else {
         Verdict::Within
@@ -176,7 +182,7 @@ fn of_numbers(ours: Option<Spread>, far: Option<f64>, spread: Option<f64>) -> Ve
 }
 
 /// The native and Java shares of `never` may differ by as much as those of the two Java groups do.
-fn of_nevers(ours: Said, java: Said, control: Said) -> Verdict {
+fn of_nevers(ours: ValueCounts, java: ValueCounts, control: ValueCounts) -> Verdict {
     if ours.nevers + java.nevers + control.nevers == 0 {
         return Verdict::Within;
     }
@@ -185,22 +191,22 @@ fn of_nevers(ours: Said, java: Said, control: Said) -> Verdict {
     }
     let (Some(own), Some(both)) = (ours.share(), java.and(control).share()) else { return Verdict::Unknown };
     let (Some(one), Some(other)) = (java.share(), control.share()) else { return Verdict::Unknown };
-    let spread = (one - other).abs() + SHARE_ROUNDING;
-    if own < both - spread {
+    let tolerance = (one - other).abs() + SHARE_ROUNDING;
+    if own < both - tolerance {
         Verdict::Below
-    } else if own > both + spread {
+    } else if own > both + tolerance {
         Verdict::Above
     } else {
         Verdict::Within
     }
 }
 
-impl Said {
-    fn count(&mut self, value: Measured) {
+impl ValueCounts {
+    fn count(&mut self, value: MetricValue) {
         match value {
-            Measured::Number(_) => self.numbers += 1,
-            Measured::Never => self.nevers += 1,
-            Measured::Unknown => self.unknown += 1,
+            MetricValue::Number(_) => self.numbers += 1,
+            MetricValue::Never => self.nevers += 1,
+            MetricValue::Unknown => self.unknown += 1,
         }
     }
 
@@ -221,7 +227,7 @@ impl Said {
 }
 
 /// The 95th percentile by nearest rank, which is the maximum for fewer than 20 values; `None` with too few values.
-fn most_of(mut values: Vec<f64>) -> Option<f64> {
+fn p95(mut values: Vec<f64>) -> Option<f64> {
     values.sort_by(f64::total_cmp);
     let rank = (values.len() * 95).div_ceil(100);
     if values.len() < PAIRS_MIN { None } else { values.get(rank - 1).copied() }
@@ -232,16 +238,16 @@ fn differences(values: &[f64], from: &[f64]) -> Vec<f64> {
     values.iter().flat_map(|value| from.iter().map(move |other| value - other)).collect()
 }
 
-fn number(value: &Measured) -> Option<f64> {
+fn number(value: &MetricValue) -> Option<f64> {
     match value {
-        Measured::Number(number) => Some(*number),
-        Measured::Never | Measured::Unknown => None,
+        MetricValue::Number(number) => Some(*number),
+        MetricValue::Never | MetricValue::Unknown => None,
     }
 }
 
 /// The brokers' and the client's count of one producer's Metadata requests in one run.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Counts {
+pub(crate) struct RequestCounts {
     /// The plan's name.
     pub(crate) plan: String,
     /// Kafka's version.
@@ -267,12 +273,12 @@ pub(crate) struct Counts {
 /// Each producer's counts in each usable run. They are compared per producer, because errors could cancel out in a sum.
 ///
 /// The counts agree if they are equal or, in a run that takes nodes down, if brokers <= own <= brokers + cut off.
-pub(crate) fn counts(store: &Store) -> Vec<Counts> {
+pub(crate) fn counts(store: &Store) -> Vec<RequestCounts> {
     store.used().flat_map(|run| counts_of(store, run)).collect()
 }
 
-fn counts_of(store: &Store, run: &RunRow) -> Vec<Counts> {
-    let rows: Vec<&FigureRow> = store.figures.iter().filter(|row| cell_of(row) == run.cell()).collect();
+fn counts_of(store: &Store, run: &RunRow) -> Vec<RequestCounts> {
+    let rows: Vec<&MetricRow> = store.metrics.iter().filter(|row| run_key_of(row) == run.run_key()).collect();
     let mut all = Vec::new();
     for row in rows.iter().filter(|row| row.metric == Metric::MetadataRequests) {
         let of = |metric, producer: usize| {
@@ -288,7 +294,7 @@ fn counts_of(store: &Store, run: &RunRow) -> Vec<Counts> {
                 _ => None,
             };
             let (plan, kafka, client, group) = (run.plan.clone(), run.kafka.clone(), row.client.clone(), row.group.clone());
-            all.push(Counts { plan, kafka, repeat: run.repeat, client, group, producer, brokers, own, cut_off, agree });
+            all.push(RequestCounts { plan, kafka, repeat: run.repeat, client, group, producer, brokers, own, cut_off, agree });
         }
     }
     all

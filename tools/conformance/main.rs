@@ -13,9 +13,9 @@ mod build;
 #[cfg(test)]
 #[path = "../documented.rs"]
 mod documented;
-mod figures;
 mod judge;
 mod measure;
+mod metrics;
 mod page;
 mod rows;
 #[path = "../run.rs"]
@@ -38,10 +38,10 @@ use kafka_chaos::engine::registry;
 use kafka_chaos::plan::model::{EngineKind, ProducerGroup};
 use kafka_chaos::plan::units::show_duration;
 
-use crate::measure::{AROUND_THE_LOAD, Bench};
-use crate::page::{Found, Note};
-use crate::rows::{Cell, Store};
-use crate::stop::Stop;
+use crate::measure::{RUN_OVERHEAD, Runner};
+use crate::page::{Note, Report};
+use crate::rows::{RunKey, Store};
+use crate::stop::StopFlag;
 use crate::variant::{CLIENTS, Client, Variant};
 
 /// Four clients, two of them JVMs, share the machine with the brokers and are equally late. The comparison covers counts and outages of at
@@ -102,7 +102,7 @@ fn main() -> anyhow::Result<()> {
         measure_missing(&arguments, &mut store)?;
     }
     if !arguments.dry_run {
-        write_pages(&arguments.out, &store, &asked(&arguments)?)?;
+        write_pages(&arguments.out, &store, &requested(&arguments)?)?;
     }
     Ok(())
 }
@@ -114,28 +114,28 @@ fn measure_missing(arguments: &Arguments, store: &mut Store) -> anyhow::Result<(
     let build = build::name(&arguments.chaos)?;
     let commit = source::commit().unwrap_or_else(|| "unknown".to_owned());
     let named: Vec<(String, &Variant)> = variants.iter().map(|variant| (variant.plan.clone(), variant)).collect();
-    let missing: Vec<(Cell, &Variant)> = cells(arguments, &named)
+    let missing: Vec<(RunKey, &Variant)> = run_keys(arguments, &named)
         .into_iter()
-        .filter(|(cell, _)| !store.runs.iter().any(|run| run.cell() == *cell && run.build == build))
+        .filter(|(run_key, _)| !store.runs.iter().any(|run| run.run_key() == *run_key && run.build == build))
         .collect();
-    let left = |from: usize| missing[from..].iter().map(|(_, variant)| variant.load + AROUND_THE_LOAD).sum::<Duration>();
-    say(&format!("{} runs to go, about {}", missing.len(), show_duration(minutes(left(0)))));
+    let left = |from: usize| missing[from..].iter().map(|(_, variant)| variant.load + RUN_OVERHEAD).sum::<Duration>();
+    progress(&format!("{} runs to go, about {}", missing.len(), show_duration(minutes(left(0)))));
     for line in variants.iter().flat_map(|variant| variant.left_out.iter().map(move |line| format!("{}: {line}", variant.plan))) {
-        say(&line);
+        progress(&line);
     }
     let clock = Clock::real();
-    let bench = Bench { program: &arguments.chaos, work: &arguments.work, clock: &clock, stop: Stop::on_signals()? };
-    for (index, (cell, variant)) in missing.iter().enumerate().filter(|_| !arguments.dry_run) {
-        let place = format!("{}/{} {} on Kafka {}, run {}", index + 1, missing.len(), cell.plan, cell.kafka, cell.repeat);
-        say(&format!("{place}; about {} to go", show_duration(minutes(left(index)))));
+    let bench = Runner { program: &arguments.chaos, work: &arguments.work, clock: &clock, stop: StopFlag::on_signals()? };
+    for (index, (run_key, variant)) in missing.iter().enumerate().filter(|_| !arguments.dry_run) {
+        let label = format!("{}/{} {} on Kafka {}, run {}", index + 1, missing.len(), run_key.plan, run_key.kafka, run_key.repeat);
+        progress(&format!("{label}; about {} to go", show_duration(minutes(left(index)))));
         for attempt in 1..=ATTEMPTS {
-            let (folder, run) = bench.run(cell, variant)?;
-            let row = figures::run_row(cell, &run, variant, (&build, &commit), attempt);
-            let unused = row.unused(store.late_ms_max);
-            say(&format!("{place}: {}{}", row.verdict, unused.as_ref().map_or(String::new(), |why| format!(", not used: {why}"))));
-            store.put(row, figures::figures(cell, &folder, variant)?);
+            let (folder, run) = bench.run(run_key, variant)?;
+            let row = metrics::run_row(run_key, &run, variant, (&build, &commit), attempt);
+            let exclusion = row.exclusion_reason(store.late_ms_max);
+            progress(&format!("{label}: {}{}", row.verdict, exclusion.as_ref().map_or(String::new(), |why| format!(", not used: {why}"))));
+            store.put(row, metrics::metric_rows(run_key, &folder, variant)?);
             store.write(&arguments.out)?;
-            if unused.is_none() {
+            if exclusion.is_none() {
                 break;
             }
         }
@@ -144,7 +144,7 @@ fn measure_missing(arguments: &Arguments, store: &mut Store) -> anyhow::Result<(
 }
 
 /// Every run that the arguments request.
-fn asked(arguments: &Arguments) -> anyhow::Result<Vec<Cell>> {
+fn requested(arguments: &Arguments) -> anyhow::Result<Vec<RunKey>> {
     let name = |plan: &PathBuf| -> anyhow::Result<String> {
         let text = fs::read_to_string(plan).with_context(|| format!("cannot read {}", plan.display()))?;
         let table: toml::Table = text.parse().with_context(|| format!("{} is not valid TOML", plan.display()))?;
@@ -153,20 +153,20 @@ fn asked(arguments: &Arguments) -> anyhow::Result<Vec<Cell>> {
     };
     let names = arguments.plans.iter().map(name).collect::<anyhow::Result<Vec<String>>>()?;
     let named: Vec<(String, ())> = names.into_iter().map(|name| (name, ())).collect();
-    Ok(cells(arguments, &named).into_iter().map(|(cell, ())| cell).collect())
+    Ok(run_keys(arguments, &named).into_iter().map(|(run_key, ())| run_key).collect())
 }
 
 /// Every combination of version, repetition and plan. Versions vary slowest, so that an early stop leaves complete versions.
-fn cells<T: Copy>(arguments: &Arguments, plans: &[(String, T)]) -> Vec<(Cell, T)> {
-    let mut cells = Vec::new();
+fn run_keys<T: Copy>(arguments: &Arguments, plans: &[(String, T)]) -> Vec<(RunKey, T)> {
+    let mut run_keys = Vec::new();
     for kafka in &arguments.kafka {
         for repeat in 1..=arguments.repeat {
             for (plan, of) in plans {
-                cells.push((Cell { plan: plan.clone(), kafka: kafka.clone(), repeat }, *of));
+                run_keys.push((RunKey { plan: plan.clone(), kafka: kafka.clone(), repeat }, *of));
             }
         }
     }
-    cells
+    run_keys
 }
 
 fn clients(names: &[String]) -> anyhow::Result<Vec<Client>> {
@@ -184,24 +184,24 @@ fn clients(names: &[String]) -> anyhow::Result<Vec<Client>> {
 
 fn variant(plan: &Path, clients: &[Client]) -> anyhow::Result<Variant> {
     let text = fs::read_to_string(plan).with_context(|| format!("cannot read {}", plan.display()))?;
-    variant::derive(&text, clients, &refusal).with_context(|| format!("{}: no variant", plan.display()))
+    variant::derive(&text, clients, &rejection).with_context(|| format!("{}: no variant", plan.display()))
 }
 
 /// Why the group's engine rejects it, if it does.
-fn refusal(group: &ProducerGroup) -> Option<String> {
+fn rejection(group: &ProducerGroup) -> Option<String> {
     let engine = registry::engine(group.engine).map_err(|error| error.to_string());
     engine.and_then(|engine| engine.check(group).map_err(|error| error.to_string())).err()
 }
 
-fn write_pages(folder: &Path, store: &Store, asked: &[Cell]) -> anyhow::Result<()> {
+fn write_pages(folder: &Path, store: &Store, requested: &[RunKey]) -> anyhow::Result<()> {
     let comparisons = judge::compare(store);
     let counts = judge::counts(store);
     let notes = notes(&folder.join("notes.csv"))?;
-    let found = Found { store, asked, comparisons: &comparisons, counts: &counts, notes: &notes };
-    for (name, text) in [("README.md", found.summary()), ("details.md", found.details())] {
+    let report = Report { store, requested, comparisons: &comparisons, counts: &counts, notes: &notes };
+    for (name, text) in [("README.md", report.summary()), ("details.md", report.details())] {
         let path = folder.join(name);
         fs::write(&path, text).with_context(|| format!("cannot write {}", path.display()))?;
-        say(&format!("{} is written", path.display()));
+        progress(&format!("{} is written", path.display()));
     }
     Ok(())
 }
@@ -219,6 +219,6 @@ fn minutes(time: Duration) -> Duration {
 }
 
 #[allow(clippy::print_stderr, reason = "this is a program, and progress is all that it prints")]
-fn say(line: &str) {
+fn progress(line: &str) {
     eprintln!("conformance: {line}");
 }

@@ -8,16 +8,16 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use kafka_chaos::clock::Clock;
 
-use crate::figures::{RunFile, run_file};
-use crate::rows::Cell;
-use crate::run::{LOOK_EVERY, Run};
-use crate::stop::Stop;
+use crate::metrics::{RunFile, run_file};
+use crate::rows::RunKey;
+use crate::run::{POLL_INTERVAL, Run};
+use crate::stop::StopFlag;
 use crate::variant::Variant;
 
 /// The time to start and stop the cluster and to read the brokers' logs.
-pub(crate) const AROUND_THE_LOAD: Duration = Duration::from_secs(35);
+pub(crate) const RUN_OVERHEAD: Duration = Duration::from_secs(35);
 /// How much longer than expected a run may take before it is interrupted. Its waits have their own timeouts.
-const PATIENCE: Duration = Duration::from_secs(240);
+const TIMEOUT_MARGIN: Duration = Duration::from_secs(240);
 /// Maximum attempts at a run that ends without results, which a busy machine can cause.
 const ATTEMPTS: u32 = 2;
 /// Exit codes of runs that have results: PASS, FAIL or HANG, UNKNOWN.
@@ -28,74 +28,74 @@ const STOPPED: &str = "stopped; completed runs are saved, and the same command r
 
 /// The program and directory that runs use.
 #[derive(Debug)]
-pub(crate) struct Bench<'a> {
+pub(crate) struct Runner<'a> {
     /// The `chaos` executable.
     pub(crate) program: &'a Path,
     /// Folder of all runs.
     pub(crate) work: &'a Path,
     pub(crate) clock: &'a Clock,
     /// Set by SIGINT or SIGTERM.
-    pub(crate) stop: Stop,
+    pub(crate) stop: StopFlag,
 }
 
-impl Bench<'_> {
+impl Runner<'_> {
     /// Executes a run, and returns its results folder and `run.json`.
     ///
     /// # Errors
     /// Every attempt failed. The error includes the end of the last one's output.
-    pub(crate) fn run(&self, cell: &Cell, variant: &Variant) -> anyhow::Result<(PathBuf, RunFile)> {
+    pub(crate) fn run(&self, key: &RunKey, variant: &Variant) -> anyhow::Result<(PathBuf, RunFile)> {
         let mut problem = String::new();
         for _ in 0..ATTEMPTS {
-            if self.stop.is_asked() {
+            if self.stop.is_requested() {
                 bail!(STOPPED);
             }
-            match self.attempt(cell, variant) {
+            match self.attempt(key, variant) {
                 Ok(done) => return Ok(done),
-                Err(error) if self.stop.is_asked() => return Err(error),
+                Err(error) if self.stop.is_requested() => return Err(error),
                 Err(error) => problem = format!("{error:#}"),
             }
         }
-        bail!("{} on Kafka {} failed {ATTEMPTS} times: {problem}", cell.plan, cell.kafka)
+        bail!("{} on Kafka {} failed {ATTEMPTS} times: {problem}", key.plan, key.kafka)
     }
 
-    fn attempt(&self, cell: &Cell, variant: &Variant) -> anyhow::Result<(PathBuf, RunFile)> {
-        let folder = self.work.join(&cell.kafka).join(&cell.plan).join(cell.repeat.to_string());
+    fn attempt(&self, key: &RunKey, variant: &Variant) -> anyhow::Result<(PathBuf, RunFile)> {
+        let folder = self.work.join(&key.kafka).join(&key.plan).join(key.repeat.to_string());
         if folder.exists() {
             fs::remove_dir_all(&folder).with_context(|| format!("cannot remove {}", folder.display()))?;
         }
         fs::create_dir_all(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
-        let (plan, out, said) = (folder.join("plan.toml"), folder.join("run"), folder.join("progress.txt"));
+        let (plan, out, progress_file) = (folder.join("plan.toml"), folder.join("run"), folder.join("progress.txt"));
         fs::write(&plan, &variant.text)?;
         let mut command = Command::new(self.program);
-        command.arg("run").arg(&plan).arg("--out").arg(&out).args(["--kafka", &cell.kafka, "--request-log"]).env("NO_COLOR", "1");
-        command.stdout(File::create(folder.join("summary.txt"))?).stderr(File::create(&said)?);
+        command.arg("run").arg(&plan).arg("--out").arg(&out).args(["--kafka", &key.kafka, "--request-log"]).env("NO_COLOR", "1");
+        command.stdout(File::create(folder.join("summary.txt"))?).stderr(File::create(&progress_file)?);
         let mut run = Run::start(&mut command).with_context(|| format!("cannot run {}", self.program.display()))?;
-        let status = self.wait(&mut run, variant.load + AROUND_THE_LOAD + PATIENCE)?;
+        let status = self.wait(&mut run, variant.load + RUN_OVERHEAD + TIMEOUT_MARGIN)?;
         let has_results = status.code().is_some_and(|code| WITH_RESULTS.contains(&code));
         if !has_results {
-            bail!("{status}: {}", last_lines(&said));
+            bail!("{status}: {}", last_lines(&progress_file));
         }
         // The brokers' logs take tens of megabytes, and requests.csv has all that is needed from them.
         if out.join("requests.csv").exists() {
             fs::remove_dir_all(out.join("logs"))?;
         } else {
-            bail!("the brokers' requests were not counted: {}", last_lines(&said));
+            bail!("the brokers' requests were not counted: {}", last_lines(&progress_file));
         }
         let run = run_file(&out)?;
         Ok((out, run))
     }
 
     /// Waits for the run to exit. On a timeout or a stop request it is interrupted, so that it removes its cluster.
-    fn wait(&self, run: &mut Run, within: Duration) -> anyhow::Result<ExitStatus> {
-        let until = self.clock.now() + within;
-        while self.clock.now() < until && !self.stop.is_asked() {
+    fn wait(&self, run: &mut Run, timeout: Duration) -> anyhow::Result<ExitStatus> {
+        let deadline = self.clock.now() + timeout;
+        while self.clock.now() < deadline && !self.stop.is_requested() {
             if let Some(status) = run.status()? {
                 return Ok(status);
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
         let ended = self.end(run)?;
-        if self.stop.is_asked() {
+        if self.stop.is_requested() {
             bail!(STOPPED);
         }
         Ok(ended)
@@ -128,26 +128,26 @@ mod tests {
     use super::*;
     use crate::run::tests::shell;
 
-    fn bench<'a>(clock: &'a Clock, stop: &Stop) -> Bench<'a> {
-        Bench { program: Path::new("true"), work: Path::new("."), clock, stop: stop.clone() }
+    fn runner<'a>(clock: &'a Clock, stop: &StopFlag) -> Runner<'a> {
+        Runner { program: Path::new("true"), work: Path::new("."), clock, stop: stop.clone() }
     }
 
     #[test]
-    fn a_run_that_is_not_wanted_any_more_is_ended() {
-        let (clock, stop) = (Clock::real(), Stop::default());
-        stop.ask();
+    fn a_stop_request_ends_the_run() {
+        let (clock, stop) = (Clock::real(), StopFlag::default());
+        stop.request();
         let mut endless = shell("-", "while :; do sleep 0.1; done");
-        let error = bench(&clock, &stop).wait(&mut endless, Duration::from_secs(60)).unwrap_err().to_string();
+        let error = runner(&clock, &stop).wait(&mut endless, Duration::from_secs(60)).unwrap_err().to_string();
         assert!(error.starts_with("stopped"), "{error}");
         assert!(endless.status().unwrap().is_some());
     }
 
     #[test]
-    fn a_run_that_ends_by_itself_is_not_touched_and_one_that_takes_too_long_is_interrupted() {
-        let (clock, stop) = (Clock::real(), Stop::default());
-        let bench = bench(&clock, &stop);
-        assert_eq!(bench.wait(&mut shell("-", "exit 4"), Duration::from_secs(60)).unwrap().code(), Some(4));
+    fn only_a_run_that_times_out_is_interrupted() {
+        let (clock, stop) = (Clock::real(), StopFlag::default());
+        let runner = runner(&clock, &stop);
+        assert_eq!(runner.wait(&mut shell("-", "exit 4"), Duration::from_secs(60)).unwrap().code(), Some(4));
         let mut slow = shell("exit 7", "while :; do sleep 0.1; done");
-        assert_eq!(bench.wait(&mut slow, Duration::from_millis(1)).unwrap().code(), Some(7));
+        assert_eq!(runner.wait(&mut slow, Duration::from_millis(1)).unwrap().code(), Some(7));
     }
 }

@@ -7,10 +7,10 @@ use serde::Deserialize;
 use serde::de::value::{Error, StrDeserializer};
 use serde::de::{Deserializer, Error as _};
 
-use crate::judge::{Comparison, Counts, FAR_MAX, PAIRS_MIN, Said, Verdict};
-use crate::rows::{Cell, Metric, RunRow, Store};
+use crate::judge::{Comparison, P95_FACTOR_MAX, PAIRS_MIN, RequestCounts, ValueCounts, Verdict};
+use crate::rows::{Metric, RunKey, RunRow, Store};
 use crate::stats::Spread;
-use crate::variant::{CLIENTS, CONTROL, OURS, REFERENCE};
+use crate::variant::{CLIENTS, CONTROL, NATIVE, REFERENCE};
 
 /// An explanation from `notes.csv`. It is shown where one of its metrics is outside the tolerance for its plan. A note without metrics
 /// applies to the whole plan and appears in the overview.
@@ -35,16 +35,16 @@ const LINES_MAX: usize = 30;
 
 /// The input of the pages.
 #[derive(Debug)]
-pub(crate) struct Found<'a> {
+pub(crate) struct Report<'a> {
     pub(crate) store: &'a Store,
     /// The requested runs, whether or not the tables have them.
-    pub(crate) asked: &'a [Cell],
+    pub(crate) requested: &'a [RunKey],
     pub(crate) comparisons: &'a [Comparison],
-    pub(crate) counts: &'a [Counts],
+    pub(crate) counts: &'a [RequestCounts],
     pub(crate) notes: &'a [Note],
 }
 
-impl Found<'_> {
+impl Report<'_> {
     /// `README.md`.
     pub(crate) fn summary(&self) -> String {
         let mut page =
@@ -70,7 +70,7 @@ impl Found<'_> {
         page += &self.clients_table(|comparison| matches!(comparison.subject.metric, Metric::FirstUse | Metric::FirstUseAfterRefresh));
         page += "\n## Client and broker counts of Metadata requests\n\n";
         page += "The counts must be equal unless a node goes down. In that case, broker ≤ client ≤ broker + interrupted requests.\n\n";
-        page += &self.identities();
+        page += &self.count_agreement();
         page += &self.remarks();
         page
     }
@@ -104,7 +104,7 @@ impl Found<'_> {
         let within = count(|verdict| verdict == Verdict::Within);
         let idle =
             self.comparisons.iter().filter(|comparison| comparison.verdict == Verdict::Within && !is_ever_above_zero(comparison)).count();
-        let of_ours = self.counts.iter().filter(|counts| counts.client == OURS);
+        let of_ours = self.counts.iter().filter(|counts| counts.client == NATIVE);
         let (good, bad) = of_ours.fold((0, 0), |(good, bad), counts| match counts.agree {
             Some(true) => (good + 1, bad),
             _ => (good, bad + 1),
@@ -119,9 +119,9 @@ impl Found<'_> {
 
     /// Lists the requested runs that are missing, and the runs of older builds.
     fn missing(&self) -> String {
-        let mut lines: Vec<String> = self.store.missing(self.asked).into_iter().map(place).collect();
+        let mut lines: Vec<String> = self.store.missing(self.requested).into_iter().map(run_label).collect();
         let old = self.store.runs.iter().filter(|run| Some(run.build.as_str()) != self.store.newest_build());
-        lines.extend(old.map(|run| format!("{}: excluded, measured only with the older build {}", place(&run.cell()), run.build)));
+        lines.extend(old.map(|run| format!("{}: excluded, measured only with the older build {}", run_label(&run.run_key()), run.build)));
         if lines.is_empty() {
             return String::new();
         }
@@ -160,7 +160,7 @@ impl Found<'_> {
         let cells: BTreeSet<(&str, &str)> = self.store.runs.iter().map(|run| (run.plan.as_str(), run.kafka.as_str())).collect();
         for (plan, kafka) in cells {
             let runs: Vec<&RunRow> = self.store.runs.iter().filter(|run| run.plan == plan && run.kafka == kafka).collect();
-            let used = runs.iter().filter(|run| self.store.unused(run).is_none()).count();
+            let used = runs.iter().filter(|run| self.store.exclusion_reason(run).is_none()).count();
             let attempts: u32 = runs.iter().map(|run| run.attempts).sum();
             let _ = write!(page, "| {plan} | {kafka} | {used} of {attempts} |");
             for (_, metrics) in COLUMNS {
@@ -196,7 +196,7 @@ impl Found<'_> {
     }
 
     fn agreement(&self, plan: &str, kafka: &str) -> String {
-        let ours = self.counts.iter().filter(|counts| counts.plan == plan && counts.kafka == kafka && counts.client == OURS);
+        let ours = self.counts.iter().filter(|counts| counts.plan == plan && counts.kafka == kafka && counts.client == NATIVE);
         let agree: Vec<Option<bool>> = ours.map(|counts| counts.agree).collect();
         match agree.iter().filter(|agree| **agree != Some(true)).count() {
             _ if agree.is_empty() => "unknown".to_owned(),
@@ -230,12 +230,12 @@ impl Found<'_> {
                 subject.plan,
                 subject.kafka,
                 subject.group,
-                what(comparison),
-                client(OURS),
+                metric_label(comparison),
+                client(NATIVE),
                 client(REFERENCE),
                 range(comparison.ours),
-                bound(comparison.far),
-                bound(comparison.spread),
+                bound(comparison.p95_difference),
+                bound(comparison.tolerance),
                 verdict(comparison),
                 self.why(comparison),
             );
@@ -259,33 +259,33 @@ impl Found<'_> {
         }
         for comparison in rows {
             let subject = &comparison.subject;
-            let _ = write!(page, "| {} | {} | {} | {} |", subject.plan, subject.group, subject.kafka, what(comparison));
+            let _ = write!(page, "| {} | {} | {} | {} |", subject.plan, subject.group, subject.kafka, metric_label(comparison));
             CLIENTS.iter().for_each(|client| page.push_str(&format!(" {} |", range(comparison.clients.get(client.name).copied()))));
             page.push('\n');
         }
         page
     }
 
-    fn identities(&self) -> String {
+    fn count_agreement(&self) -> String {
         let mut page = String::from("| client | producers | agree | disagree | unknown |\n|---|---:|---:|---:|---:|\n");
         let mut clients: BTreeMap<&str, [u32; 3]> = BTreeMap::new();
         for counts in self.counts {
-            let place = match counts.agree {
+            let column_index = match counts.agree {
                 Some(true) => 0,
                 Some(false) => 1,
                 None => 2,
             };
-            clients.entry(&counts.client).or_default()[place] += 1;
+            clients.entry(&counts.client).or_default()[column_index] += 1;
         }
         for (client, [agree, not, unknown]) in clients {
             let _ = writeln!(page, "| {client} | {} | {agree} | {not} | {unknown} |", agree + not + unknown);
         }
         let bad = self.counts.iter().filter(|counts| counts.agree == Some(false));
-        let told = |count: Option<f64>| count.map_or("unknown".to_owned(), |count| count.to_string());
+        let format_count = |count: Option<f64>| count.map_or("unknown".to_owned(), |count| count.to_string());
         let lines: Vec<String> = bad
             .map(|counts| {
-                let Counts { plan, kafka, repeat, client, group, producer, brokers, .. } = counts;
-                let (own, cut_off) = (told(counts.own), told(counts.cut_off));
+                let RequestCounts { plan, kafka, repeat, client, group, producer, brokers, .. } = counts;
+                let (own, cut_off) = (format_count(counts.own), format_count(counts.cut_off));
                 format!(
                     "{plan} on {kafka}, run {repeat}, {group}: producer {producer} of {client} counts {own}, of which {cut_off} cut off; brokers \
                      {brokers}"
@@ -298,11 +298,11 @@ impl Found<'_> {
     fn remarks(&self) -> String {
         let mut lines = BTreeSet::new();
         for run in &self.store.runs {
-            let place = place(&run.cell());
-            if let Some(why) = self.store.unused(run) {
-                lines.insert(format!("* {place} is not used: {why}"));
+            let label = run_label(&run.run_key());
+            if let Some(why) = self.store.exclusion_reason(run) {
+                lines.insert(format!("* {label} is not used: {why}"));
             } else if run.verdict != "PASS" {
-                lines.insert(format!("* {place}: {}: {}", run.verdict, run.reasons));
+                lines.insert(format!("* {label}: {}: {}", run.verdict, run.reasons));
             }
             if !run.left_out.is_empty() {
                 lines.insert(format!("* {}: {}", run.plan, run.left_out));
@@ -322,13 +322,13 @@ fn detail(comparison: &Comparison) -> String {
         "| {} | {} | {} | {} |{clients} {} | {} | {} | {} | {} | {} |\n",
         subject.kafka,
         subject.group,
-        subject.metric.words(),
+        subject.metric.label(),
         subject.step,
         had_a_value(comparison),
         range(comparison.ours),
         range(comparison.control),
-        bound(comparison.far),
-        bound(comparison.spread),
+        bound(comparison.p95_difference),
+        bound(comparison.tolerance),
         verdict(comparison),
     )
 }
@@ -346,12 +346,12 @@ fn verdict(comparison: &Comparison) -> &'static str {
 
 /// How many producers had a value: native, then both Java groups.
 fn had_a_value(comparison: &Comparison) -> String {
-    let of = |client: &str| comparison.said.get(client).copied().unwrap_or_default();
-    let text = |said: Said| {
+    let of = |client: &str| comparison.value_counts.get(client).copied().unwrap_or_default();
+    let text = |said: ValueCounts| {
         let nevers = if said.nevers == 0 { String::new() } else { format!(", {} never", said.nevers) };
         format!("{} of {}{nevers}", said.known(), said.known() + said.unknown)
     };
-    format!("{}; {}", text(of(OURS)), text(of(REFERENCE).and(of(CONTROL))))
+    format!("{}; {}", text(of(NATIVE)), text(of(REFERENCE).and(of(CONTROL))))
 }
 
 /// Describes how the verdicts are decided.
@@ -359,13 +359,13 @@ fn rule() -> String {
     format!(
         "The *tolerance* is the 95th percentile of differences between Java producers in the same run, or the maximum with fewer\n\
          than 20 pairs. A metric is *within* if the median native–Java difference is within the tolerance and the 95th percentile\n\
-         (*p95*) is at most {FAR_MAX} times the tolerance. It is *scattered* if only the percentile is too high. The share of producers\n\
+         (*p95*) is at most {P95_FACTOR_MAX} times the tolerance. It is *scattered* if only the percentile is too high. The share of producers\n\
          for which an event never occurred may differ only as much as between the two Java groups. With fewer than {PAIRS_MIN} pairs\n\
          on either side, the result is *unknown*. A dash means not applicable. The notes are model-written.\n\n"
     )
 }
 
-fn place(cell: &Cell) -> String {
+fn run_label(cell: &RunKey) -> String {
     format!("{} on {}, run {}", cell.plan, cell.kafka, cell.repeat)
 }
 
@@ -377,9 +377,9 @@ fn list(lines: &[String]) -> String {
     text
 }
 
-fn what(comparison: &Comparison) -> String {
+fn metric_label(comparison: &Comparison) -> String {
     let subject = &comparison.subject;
-    if subject.step.is_empty() { subject.metric.words().to_owned() } else { format!("{}: {}", subject.step, subject.metric.words()) }
+    if subject.step.is_empty() { subject.metric.label().to_owned() } else { format!("{}: {}", subject.step, subject.metric.label()) }
 }
 
 fn is_ever_above_zero(comparison: &Comparison) -> bool {

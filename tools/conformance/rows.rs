@@ -13,7 +13,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// Identifies a run by plan, Kafka version and repetition.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(crate) struct Cell {
+pub(crate) struct RunKey {
     /// The plan's name.
     pub(crate) plan: String,
     /// Kafka's version.
@@ -58,12 +58,12 @@ pub(crate) struct RunRow {
 }
 
 impl RunRow {
-    pub(crate) fn cell(&self) -> Cell {
-        Cell { plan: self.plan.clone(), kafka: self.kafka.clone(), repeat: self.repeat }
+    pub(crate) fn run_key(&self) -> RunKey {
+        RunKey { plan: self.plan.clone(), kafka: self.kafka.clone(), repeat: self.repeat }
     }
 
     /// Why the run is excluded; `None` if it is used.
-    pub(crate) fn unused(&self, late_ms_max: u64) -> Option<String> {
+    pub(crate) fn exclusion_reason(&self, late_ms_max: u64) -> Option<String> {
         if !self.distrust.is_empty() {
             return Some(self.distrust.clone());
         }
@@ -76,7 +76,7 @@ impl RunRow {
 
 /// One metric of one group in one run: a value per producer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct FigureRow {
+pub(crate) struct MetricRow {
     /// The plan's name.
     pub(crate) plan: String,
     /// Kafka's version.
@@ -122,7 +122,7 @@ pub(crate) enum Metric {
 
 impl Metric {
     /// The metric's label in tables.
-    pub(crate) fn words(self) -> &'static str {
+    pub(crate) fn label(self) -> &'static str {
         match self {
             Self::MetadataRequests => "Metadata requests",
             Self::MetadataRequestsOwn => "Metadata requests, own count",
@@ -140,7 +140,7 @@ impl Metric {
 
 /// One producer's value of a metric.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Measured {
+pub(crate) enum MetricValue {
     Number(f64),
     /// The event did not occur before the run ended.
     Never,
@@ -150,13 +150,13 @@ pub(crate) enum Measured {
 
 /// The text is not a finite number, `never` or `unknown`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct NoNumber;
+pub(crate) struct InvalidValue;
 
 /// A value per producer.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Values(pub(crate) Vec<Measured>);
+pub(crate) struct Values(pub(crate) Vec<MetricValue>);
 
-impl fmt::Display for Measured {
+impl fmt::Display for MetricValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Number(number) => write!(f, "{number}"),
@@ -166,13 +166,13 @@ impl fmt::Display for Measured {
     }
 }
 
-impl FromStr for Measured {
-    type Err = NoNumber;
+impl FromStr for MetricValue {
+    type Err = InvalidValue;
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         match text {
             "never" => Ok(Self::Never),
             "unknown" => Ok(Self::Unknown),
-            number => Ok(Self::Number(number.parse().ok().filter(|number: &f64| number.is_finite()).ok_or(NoNumber)?)),
+            number => Ok(Self::Number(number.parse().ok().filter(|number: &f64| number.is_finite()).ok_or(InvalidValue)?)),
         }
     }
 }
@@ -197,7 +197,7 @@ pub(crate) struct Store {
     /// Runs are repeated or excluded if the generator's baseline p99 lateness exceeds this many milliseconds.
     pub(crate) late_ms_max: u64,
     pub(crate) runs: Vec<RunRow>,
-    pub(crate) figures: Vec<FigureRow>,
+    pub(crate) metrics: Vec<MetricRow>,
 }
 
 impl Store {
@@ -206,24 +206,24 @@ impl Store {
     /// # Errors
     /// A table cannot be read, or `figures.csv` refers to a run that `runs.csv` lacks.
     pub(crate) fn read(folder: &Path, late_ms_max: u64) -> anyhow::Result<Self> {
-        let store = Self { late_ms_max, runs: read_table(&runs_file(folder))?, figures: read_table(&figures_file(folder))? };
-        let cells: BTreeSet<Cell> = store.runs.iter().map(RunRow::cell).collect();
-        let stray = store.figures.iter().find(|row| !cells.contains(&cell_of(row)));
+        let store = Self { late_ms_max, runs: read_table(&runs_file(folder))?, metrics: read_table(&metrics_file(folder))? };
+        let keys: BTreeSet<RunKey> = store.runs.iter().map(RunRow::run_key).collect();
+        let stray = store.metrics.iter().find(|row| !keys.contains(&run_key_of(row)));
         anyhow::ensure!(stray.is_none(), "figures.csv refers to a run that is missing from runs.csv: {stray:?}");
         Ok(store)
     }
 
     /// The reliable runs of the newest build.
     pub(crate) fn used(&self) -> impl Iterator<Item = &RunRow> {
-        self.runs.iter().filter(|run| self.unused(run).is_none())
+        self.runs.iter().filter(|run| self.exclusion_reason(run).is_none())
     }
 
     /// Why a run is excluded; `None` if it is used.
-    pub(crate) fn unused(&self, run: &RunRow) -> Option<String> {
+    pub(crate) fn exclusion_reason(&self, run: &RunRow) -> Option<String> {
         if Some(run.build.as_str()) != self.newest_build() {
             return Some(format!("it was measured with an older build, {}", run.build));
         }
-        run.unused(self.late_ms_max)
+        run.exclusion_reason(self.late_ms_max)
     }
 
     /// The build of the latest run. All times have the same UTC format, so they sort as text.
@@ -232,20 +232,20 @@ impl Store {
     }
 
     /// The requested runs that the tables lack.
-    pub(crate) fn missing<'a>(&self, asked: &'a [Cell]) -> Vec<&'a Cell> {
-        let measured: BTreeSet<Cell> = self.runs.iter().map(RunRow::cell).collect();
-        asked.iter().filter(|cell| !measured.contains(*cell)).collect()
+    pub(crate) fn missing<'a>(&self, requested: &'a [RunKey]) -> Vec<&'a RunKey> {
+        let measured: BTreeSet<RunKey> = self.runs.iter().map(RunRow::run_key).collect();
+        requested.iter().filter(|run_key| !measured.contains(*run_key)).collect()
     }
 
     /// Adds a run, replacing any with the same key, and keeps the rows sorted.
-    pub(crate) fn put(&mut self, run: RunRow, figures: Vec<FigureRow>) {
-        let cell = run.cell();
-        self.runs.retain(|row| row.cell() != cell);
-        self.figures.retain(|row| cell_of(row) != cell);
+    pub(crate) fn put(&mut self, run: RunRow, metrics: Vec<MetricRow>) {
+        let run_key = run.run_key();
+        self.runs.retain(|row| row.run_key() != run_key);
+        self.metrics.retain(|row| run_key_of(row) != run_key);
         self.runs.push(run);
-        self.figures.extend(figures);
-        self.runs.sort_by_key(RunRow::cell);
-        self.figures.sort_by_key(cell_of);
+        self.metrics.extend(metrics);
+        self.runs.sort_by_key(RunRow::run_key);
+        self.metrics.sort_by_key(run_key_of);
     }
 
     /// Writes both tables.
@@ -254,20 +254,20 @@ impl Store {
     /// If one cannot be written.
     pub(crate) fn write(&self, folder: &Path) -> anyhow::Result<()> {
         write_table(&runs_file(folder), &self.runs)?;
-        write_table(&figures_file(folder), &self.figures)
+        write_table(&metrics_file(folder), &self.metrics)
     }
 }
 
 /// The run that a row belongs to.
-pub(crate) fn cell_of(row: &FigureRow) -> Cell {
-    Cell { plan: row.plan.clone(), kafka: row.kafka.clone(), repeat: row.repeat }
+pub(crate) fn run_key_of(row: &MetricRow) -> RunKey {
+    RunKey { plan: row.plan.clone(), kafka: row.kafka.clone(), repeat: row.repeat }
 }
 
 fn runs_file(folder: &Path) -> PathBuf {
     folder.join("runs.csv")
 }
 
-fn figures_file(folder: &Path) -> PathBuf {
+fn metrics_file(folder: &Path) -> PathBuf {
     folder.join("figures.csv")
 }
 

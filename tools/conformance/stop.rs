@@ -8,9 +8,9 @@ use tokio::signal::unix::{SignalKind, signal};
 
 /// Once set, the flag stays set.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Stop(Arc<AtomicBool>);
+pub(crate) struct StopFlag(Arc<AtomicBool>);
 
-impl Stop {
+impl StopFlag {
     /// A flag that the next SIGINT or SIGTERM sets.
     ///
     /// # Errors
@@ -23,7 +23,7 @@ impl Stop {
             let listen = |kind| signal(kind).context("cannot listen to signals");
             (listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?)
         };
-        let asked = stop.clone();
+        let flag = stop.clone();
         std::thread::spawn(move || {
             runtime.block_on(async {
                 tokio::select! {
@@ -31,16 +31,16 @@ impl Stop {
                     _ = terminate.recv() => {}
                 }
             });
-            asked.ask();
+            flag.request();
         });
         Ok(stop)
     }
 
-    pub(crate) fn ask(&self) {
+    pub(crate) fn request(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
 
-    pub(crate) fn is_asked(&self) -> bool {
+    pub(crate) fn is_requested(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
 }

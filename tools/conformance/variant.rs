@@ -20,7 +20,7 @@ pub(crate) struct Client {
 }
 
 /// The native producer.
-pub(crate) const OURS: &str = "native";
+pub(crate) const NATIVE: &str = "native";
 /// The client that it is compared with.
 pub(crate) const REFERENCE: &str = "java";
 /// A second instance of the reference, to measure its own variation.
@@ -28,14 +28,14 @@ pub(crate) const CONTROL: &str = "java-b";
 
 /// All clients, in the order of tables.
 pub(crate) const CLIENTS: [Client; 4] = [
-    Client { name: OURS, engine: "native" },
+    Client { name: NATIVE, engine: "native" },
     Client { name: "librdkafka", engine: "librdkafka" },
     Client { name: REFERENCE, engine: "java" },
     Client { name: CONTROL, engine: "java" },
 ];
 
 /// Metrics that only the native producer reports. Expecting them of other clients would make every verdict UNKNOWN.
-const OURS_ONLY: [&str; 3] = ["metadata-requests.by-age.per-producer", "partitions.cached.min", "partitions.cached.max"];
+const NATIVE_ONLY: [&str; 3] = ["metadata-requests.by-age.per-producer", "partitions.cached.min", "partitions.cached.max"];
 
 /// A group of a variant.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,13 +72,13 @@ pub(crate) struct Variant {
 }
 
 /// Returns why a client cannot run a group, or `None` if it can.
-pub(crate) type Refusal<'a> = &'a dyn Fn(&ProducerGroup) -> Option<String>;
+pub(crate) type RejectionCheck<'a> = &'a dyn Fn(&ProducerGroup) -> Option<String>;
 
 /// Derives the variant of a plan for these clients.
 ///
 /// # Errors
 /// The plan is invalid, or no client can run one of its groups.
-pub(crate) fn derive(text: &str, clients: &[Client], refusal: Refusal<'_>) -> anyhow::Result<Variant> {
+pub(crate) fn derive(text: &str, clients: &[Client], rejection: RejectionCheck<'_>) -> anyhow::Result<Variant> {
     let mut plan: Table = text.parse().context("the plan is not valid TOML")?;
     let name = plan.get("name").and_then(Value::as_str).context("the plan has no name")?.to_owned();
     let originals = tables(&plan, "producers");
@@ -92,7 +92,7 @@ pub(crate) fn derive(text: &str, clients: &[Client], refusal: Refusal<'_>) -> an
         let each = count.div_ceil(clients.len());
         for client in clients {
             let clone = clone_of(original, *client, of, each)?;
-            if let Some(why) = refused(&plan, &clone, refusal)? {
+            if let Some(why) = rejection_reason(&plan, &clone, rejection)? {
                 left_out.push(format!("{} cannot run `{of}`: {why}", client.name));
                 continue;
             }
@@ -108,7 +108,7 @@ pub(crate) fn derive(text: &str, clients: &[Client], refusal: Refusal<'_>) -> an
     plan.insert("expect".to_owned(), Value::Array(expectations));
     let text = toml::to_string(&plan)?;
     let checked = plan::parse("the derived plan", &text)?.plan;
-    let takes_nodes_down = tables(&plan, "step").iter().any(takes_a_node_away);
+    let takes_nodes_down = tables(&plan, "step").iter().any(takes_a_node_down);
     let has_due_times = checked.producers.iter().any(|group| matches!(group.load, Load::Open { .. }));
     let growth = growth(&checked);
     let load = Timeline::of(&checked).end_at.expected;
@@ -124,9 +124,9 @@ fn growth(plan: &Plan) -> Option<(String, u32)> {
 }
 
 /// Reads the TOML, because the public `Action` shows steps that it cannot express as waits.
-fn takes_a_node_away(step: &Table) -> bool {
+fn takes_a_node_down(step: &Table) -> bool {
     match step.get("repeat").and_then(Value::as_table) {
-        Some(repeat) => tables(repeat, "steps").iter().any(takes_a_node_away),
+        Some(repeat) => tables(repeat, "steps").iter().any(takes_a_node_down),
         None => !["add-partitions", "create-topic", "delete-topic", "delete-records", "wait"].iter().any(|key| step.contains_key(*key)),
     }
 }
@@ -149,12 +149,12 @@ fn clone_of(original: &Table, client: Client, of: &str, count: usize) -> anyhow:
 }
 
 /// Why a client rejects a group. It is checked in a plan without other groups.
-fn refused(plan: &Table, clone: &Table, refusal: Refusal<'_>) -> anyhow::Result<Option<String>> {
+fn rejection_reason(plan: &Table, clone: &Table, rejection: RejectionCheck<'_>) -> anyhow::Result<Option<String>> {
     let mut alone = plan.clone();
     alone.insert("producers".to_owned(), Value::Array(vec![Value::Table(clone.clone())]));
     alone.remove("expect");
     match plan::parse("the derived plan", &toml::to_string(&alone)?) {
-        Ok(checked) => Ok(checked.plan.producers.first().and_then(refusal)),
+        Ok(checked) => Ok(checked.plan.producers.first().and_then(rejection)),
         Err(problems) => Ok(Some(problems.lines().join("; "))),
     }
 }
@@ -163,12 +163,12 @@ fn refused(plan: &Table, clone: &Table, refusal: Refusal<'_>) -> anyhow::Result<
 fn expectations(plan: &Table, groups: &[VariantGroup]) -> Vec<Value> {
     let mut all = Vec::new();
     for expectation in tables(plan, "expect") {
-        let ours_only = expectation.get("metric").and_then(Value::as_str).is_some_and(|metric| OURS_ONLY.contains(&metric));
+        let native_only = expectation.get("metric").and_then(Value::as_str).is_some_and(|metric| NATIVE_ONLY.contains(&metric));
         let Some(of) = expectation.get("group").and_then(Value::as_str) else {
             all.push(Value::Table(expectation));
             continue;
         };
-        for group in groups.iter().filter(|group| group.of == of && (!ours_only || group.client == OURS)) {
+        for group in groups.iter().filter(|group| group.of == of && (!native_only || group.client == NATIVE)) {
             let mut clone = expectation.clone();
             clone.insert("group".to_owned(), group.name.clone().into());
             all.push(Value::Table(clone));
@@ -205,14 +205,14 @@ mod tests {
             assert_eq!((&derived.cluster, &derived.topics, derived.phases), (&original.cluster, &original.topics, original.phases));
             assert_eq!(tables(&variant.text.parse().unwrap(), "step"), tables(&text.parse().unwrap(), "step"));
             assert_eq!(derived.steps.len(), original.steps.len());
-            for (clone, told) in derived.producers.iter().zip(&variant.groups) {
-                let source = original.producers.iter().find(|group| group.name == told.of).unwrap();
-                assert_eq!(clone.name, format!("{}-{}", told.client, told.of));
+            for (clone, described) in derived.producers.iter().zip(&variant.groups) {
+                let source = original.producers.iter().find(|group| group.name == described.of).unwrap();
+                assert_eq!(clone.name, format!("{}-{}", described.client, described.of));
                 assert_eq!(
                     (clone.load, clone.record, clone.active, &clone.config),
                     (source.load, source.record, source.active, &source.config)
                 );
-                assert_eq!(clone.count as usize, told.count);
+                assert_eq!(clone.count as usize, described.count);
             }
             let producers = |plan: &Plan| plan.producers.iter().map(|group| group.count).sum::<u32>();
             let (before, now) = (producers(&original), producers(&derived));
@@ -247,12 +247,12 @@ is = "== 1"
 "#;
 
     #[test]
-    fn expectations_of_a_group_follow_its_clones_where_clients_can_be_asked() {
+    fn expectations_are_copied_to_clones_that_report_the_metric() {
         let variant = derive(PLAN, &CLIENTS, &|_| None).unwrap();
         let plan = plan::parse("derived", &variant.text).unwrap().plan;
         let groups = |metric: &str| {
-            let told = plan.expectations.iter().map(ToString::to_string).filter(|text| text.starts_with(metric));
-            told.collect::<Vec<_>>()
+            let matching = plan.expectations.iter().map(ToString::to_string).filter(|text| text.starts_with(metric));
+            matching.collect::<Vec<_>>()
         };
         assert_eq!(groups("records.failed").len(), CLIENTS.len());
         assert_eq!(groups("partitions.cached.min").len(), 1);
@@ -260,9 +260,9 @@ is = "== 1"
     }
 
     #[test]
-    fn a_client_that_refuses_is_left_out_with_its_reason() {
-        let refusal = |group: &ProducerGroup| (group.engine.name() == "librdkafka").then(|| "no such key".to_owned());
-        let variant = derive(PLAN, &CLIENTS, &refusal).unwrap();
+    fn a_client_that_rejects_a_group_is_left_out_with_its_reason() {
+        let rejection = |group: &ProducerGroup| (group.engine.name() == "librdkafka").then(|| "no such key".to_owned());
+        let variant = derive(PLAN, &CLIENTS, &rejection).unwrap();
         assert_eq!(variant.left_out, ["librdkafka cannot run `steady`: no such key"]);
         assert_eq!(variant.groups.len(), 3);
         assert!(!variant.text.contains("librdkafka"));
@@ -270,7 +270,7 @@ is = "== 1"
     }
 
     #[test]
-    fn the_growth_of_a_topic_counts_from_what_the_plan_gives_it() {
+    fn growth_starts_from_the_planned_partition_count() {
         let growth = |text: &str| derive(text, &CLIENTS, &|_| None).unwrap().growth;
         assert_eq!(growth(PLAN), None);
         assert_eq!(
@@ -280,7 +280,7 @@ is = "== 1"
     }
 
     #[test]
-    fn only_steps_on_nodes_take_nodes_away() {
+    fn only_node_steps_take_nodes_down() {
         let with = |step: &str| {
             let text = format!("{PLAN}[[step]]\nat = '0s'\n{step}\n");
             derive(&text, &CLIENTS, &|_| None).unwrap().takes_nodes_down

@@ -41,7 +41,7 @@ pub(crate) struct Point {
 
 /// A chart's title, description and axis labels.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Words<'a> {
+pub(crate) struct Labels<'a> {
     pub(crate) title: &'a str,
     /// Alternative text for screen readers.
     pub(crate) description: &'a str,
@@ -94,26 +94,26 @@ fn ticks(least: f64, greatest: f64) -> Vec<f64> {
 }
 
 /// Renders the chart; `None` if there are no points.
-pub(crate) fn draw(words: Words<'_>, series: &[Series]) -> Option<String> {
+pub(crate) fn draw(labels: Labels<'_>, series: &[Series]) -> Option<String> {
     let points = || series.iter().flat_map(|series| &series.points);
     let x = Axis::around(points().map(|point| point.x), LEFT, WIDTH - RIGHT)?;
     let y = Axis::around(points().flat_map(|point| [point.median, point.max]), HEIGHT - BOTTOM, TOP)?;
     let mut svg = String::new();
     // Writing to a string cannot fail.
-    let _ = writeln!(svg, "{}", begin(WIDTH, HEIGHT, words.description));
-    let _ = writeln!(svg, r#"<text x="0" y="18" font-size="14" font-weight="600">{}</text>"#, escaped(words.title));
-    axes(&mut svg, words, x, y);
-    for (number, (series, look)) in series.iter().zip(SERIES.iter().cycle()).enumerate() {
-        legend(&mut svg, number, series, *look);
+    let _ = writeln!(svg, "{}", begin(WIDTH, HEIGHT, labels.description));
+    let _ = writeln!(svg, r#"<text x="0" y="18" font-size="14" font-weight="600">{}</text>"#, escaped(labels.title));
+    axes(&mut svg, labels, x, y);
+    for (number, (series, style)) in series.iter().zip(SERIES.iter().cycle()).enumerate() {
+        legend(&mut svg, number, series, *style);
         for point in &series.points {
-            draw_point(&mut svg, point, *look, x, y);
+            draw_point(&mut svg, point, *style, x, y);
         }
     }
     svg.push_str("</svg>\n");
     Some(svg)
 }
 
-fn axes(svg: &mut String, words: Words<'_>, x: Axis, y: Axis) {
+fn axes(svg: &mut String, labels: Labels<'_>, x: Axis, y: Axis) {
     for tick in ticks(x.least, x.greatest) {
         let at = x.at(tick);
         let _ = writeln!(svg, r#"<path d="M{at:.1} {TOP}V{:.1}" stroke="{GRID}"/>"#, HEIGHT - BOTTOM);
@@ -124,25 +124,25 @@ fn axes(svg: &mut String, words: Words<'_>, x: Axis, y: Axis) {
         let _ = writeln!(svg, r#"<path d="M{LEFT} {at:.1}H{:.1}" stroke="{GRID}"/>"#, WIDTH - RIGHT);
         let _ = writeln!(svg, r#"<text x="{:.1}" y="{:.1}" text-anchor="end">{tick}</text>"#, LEFT - 8.0, at + 4.5);
     }
-    let _ = writeln!(svg, r#"<text x="{:.1}" y="{:.1}" text-anchor="end">{}</text>"#, WIDTH - RIGHT, HEIGHT - 10.0, escaped(words.x));
-    let _ = writeln!(svg, r#"<text x="0" y="{:.1}">{}</text>"#, TOP - 14.0, escaped(words.y));
+    let _ = writeln!(svg, r#"<text x="{:.1}" y="{:.1}" text-anchor="end">{}</text>"#, WIDTH - RIGHT, HEIGHT - 10.0, escaped(labels.x));
+    let _ = writeln!(svg, r#"<text x="0" y="{:.1}">{}</text>"#, TOP - 14.0, escaped(labels.y));
 }
 
-fn legend(svg: &mut String, number: usize, series: &Series, look: (&str, Shape)) {
+fn legend(svg: &mut String, number: usize, series: &Series, style: (&str, Shape)) {
     let right = WIDTH - RIGHT - 190.0 * number as f64;
-    mark(svg, look, right, TOP - 18.0);
+    mark(svg, style, right, TOP - 18.0);
     let _ = writeln!(svg, r#"<text x="{:.1}" y="{:.1}" text-anchor="end">{}</text>"#, right - 10.0, TOP - 13.5, escaped(&series.name));
 }
 
-fn draw_point(svg: &mut String, point: &Point, look: (&str, Shape), x: Axis, y: Axis) {
+fn draw_point(svg: &mut String, point: &Point, style: (&str, Shape), x: Axis, y: Axis) {
     let (at, median, max) = (x.at(point.x), y.at(point.median), y.at(point.max));
     let (from, to) = (at - 4.0, at + 4.0);
     let _ = writeln!(
         svg,
         r#"<path d="M{at:.1} {median:.1}V{max:.1}M{from:.1} {max:.1}H{to:.1}" stroke="{}" stroke-width="1.5" fill="none"/>"#,
-        look.0
+        style.0
     );
-    mark(svg, look, at, median);
+    mark(svg, style, at, median);
     if !point.label.is_empty() {
         let _ = writeln!(svg, r#"<text x="{:.1}" y="{:.1}">{}</text>"#, at + 8.0, max + 4.5, escaped(&point.label));
     }
@@ -163,13 +163,13 @@ fn mark(svg: &mut String, (colour, shape): (&str, Shape), x: f64, y: f64) {
 mod tests {
     use super::*;
 
-    const WORDS: Words<'_> = Words { title: "a < b", description: "\"so\"", x: "x", y: "y" };
+    const LABELS: Labels<'_> = Labels { title: "a < b", description: "\"so\"", x: "x", y: "y" };
 
     #[test]
-    fn a_point_is_where_its_values_say_and_its_stroke_ends_at_the_worst_case() {
+    fn a_point_is_at_its_median_and_its_whisker_ends_at_the_maximum() {
         let point = Point { label: "2 s".to_owned(), x: 100.0, median: 1.0, max: 2.0 };
         let far = Point { label: String::new(), x: 10.0, median: 10.0, max: 30.0 };
-        let svg = draw(WORDS, &[Series { name: "seen".to_owned(), points: vec![point, far] }]).unwrap();
+        let svg = draw(LABELS, &[Series { name: "seen".to_owned(), points: vec![point, far] }]).unwrap();
         // Axes from 10 to 200 and from 1 to 50.
         let x = LEFT + (WIDTH - RIGHT - LEFT) * 10.0_f64.ln() / 20.0_f64.ln();
         let y = HEIGHT - BOTTOM + (TOP - HEIGHT + BOTTOM) * 2.0_f64.ln() / 50.0_f64.ln();
@@ -181,8 +181,8 @@ mod tests {
     }
 
     #[test]
-    fn ticks_are_one_two_five_and_there_is_no_picture_of_nothing() {
+    fn ticks_are_one_two_five_and_no_data_gives_no_chart() {
         assert_eq!(ticks(0.9, 21.0), [1.0, 2.0, 5.0, 10.0, 20.0]);
-        assert!(draw(WORDS, &[]).is_none());
+        assert!(draw(LABELS, &[]).is_none());
     }
 }

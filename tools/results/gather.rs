@@ -26,12 +26,12 @@ pub(crate) struct Run {
     pub(crate) plan: Plan,
     pub(crate) findings: Findings,
     /// One entry per producer.
-    pub(crate) lives: Vec<Life>,
+    pub(crate) lifetimes: Vec<Lifetime>,
 }
 
 /// One producer's lifetime and Metadata requests.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Life {
+pub(crate) struct Lifetime {
     /// Its group.
     pub(crate) group: String,
     /// From its construction to its end.
@@ -56,8 +56,8 @@ impl Run {
     }
 
     /// The producers of a group.
-    pub(crate) fn lives_of(&self, group: &str) -> impl Iterator<Item = &Life> {
-        self.lives.iter().filter(move |life| life.group == group)
+    pub(crate) fn lifetimes_of(&self, group: &str) -> impl Iterator<Item = &Lifetime> {
+        self.lifetimes.iter().filter(move |lifetime| lifetime.group == group)
     }
 }
 
@@ -83,29 +83,30 @@ pub(crate) fn runs(comparison: &Path) -> anyhow::Result<Vec<Run>> {
         run(&folder)
             .with_context(|| format!("cannot use the run {}: chaos compare --resume {} --again", folder.display(), comparison.display()))
     };
-    in_figures(&manifest).map(of_entry).collect()
+    without_controls(&manifest).map(of_entry).collect()
 }
 
 /// The runs without the controls.
-fn in_figures(manifest: &Manifest) -> impl Iterator<Item = &RunEntry> {
+fn without_controls(manifest: &Manifest) -> impl Iterator<Item = &RunEntry> {
     manifest.runs.iter().filter(|run| run.role != Role::Control)
 }
 
 fn run(folder: &Path) -> anyhow::Result<Run> {
     let mut analysis = Analysis::new();
-    let mut made_us: BTreeMap<(String, u32), i64> = BTreeMap::new();
-    let mut lives = Vec::new();
+    let mut created_us: BTreeMap<(String, u32), i64> = BTreeMap::new();
+    let mut lifetimes = Vec::new();
     for stamped in FactReader::open(folder)? {
         let stamped = stamped?;
         match &stamped.fact {
             Fact::FirstAck { group, producer, ack_us, .. } => {
-                made_us.insert((group.clone(), producer.0), stamped.time_us - i64::try_from(*ack_us)?);
+                created_us.insert((group.clone(), producer.0), stamped.time_us - i64::try_from(*ack_us)?);
             }
             Fact::ProducerTotals { group, producer, metadata_requests: Some(requests), .. } => {
-                let made_us = made_us.get(&(group.clone(), producer.0)).with_context(|| format!("{group}-{} got nothing", producer.0))?;
-                lives.push(Life {
+                let created_us =
+                    created_us.get(&(group.clone(), producer.0)).with_context(|| format!("{group}-{} got nothing", producer.0))?;
+                lifetimes.push(Lifetime {
                     group: group.clone(),
-                    length: Duration::from_micros(u64::try_from(stamped.time_us - made_us)?),
+                    length: Duration::from_micros(u64::try_from(stamped.time_us - created_us)?),
                     requests: requests.values().sum(),
                     by_age: requests.get("age").copied().unwrap_or(0),
                 });
@@ -124,7 +125,7 @@ fn run(folder: &Path) -> anyhow::Result<Run> {
     let started = analysis.run().context("its first event is missing")?.clone();
     let plan = plan::parse(&started.plan_path, &started.plan_text)?.plan;
     let name = folder.file_name().map_or_else(String::new, |name| name.to_string_lossy().into_owned());
-    Ok(Run { name, started, plan, findings, lives })
+    Ok(Run { name, started, plan, findings, lifetimes })
 }
 
 #[cfg(test)]
@@ -142,14 +143,14 @@ mod tests {
     }
 
     #[test]
-    fn controls_are_in_no_figure() {
+    fn controls_are_excluded() {
         let manifest = manifest();
-        assert_eq!((manifest.runs.len(), in_figures(&manifest).count()), (8, 6));
-        assert!(in_figures(&manifest).all(|run| !run.folder.ends_with("control")));
+        assert_eq!((manifest.runs.len(), without_controls(&manifest).count()), (8, 6));
+        assert!(without_controls(&manifest).all(|run| !run.folder.ends_with("control")));
     }
 
     #[test]
-    fn a_comparison_that_is_not_whole_is_refused() {
+    fn an_incomplete_comparison_is_rejected() {
         let folder = tempfile::tempdir().unwrap();
         assert!(runs(folder.path()).unwrap_err().to_string().contains("is not a comparison directory"));
         manifest().write(folder.path()).unwrap();

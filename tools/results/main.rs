@@ -7,11 +7,11 @@
 mod browser;
 mod curve;
 mod gather;
-mod kept;
 mod max_age;
 mod page;
-mod picture;
+mod published;
 mod roll;
+mod screenshot;
 #[path = "../stats.rs"]
 mod stats;
 #[path = "../svg.rs"]
@@ -68,6 +68,6 @@ fn main() -> anyhow::Result<()> {
     match Args::parse().command {
         Command::MaxAge { growth, pause, out } => max_age::write(&growth, &pause, &out),
         Command::RollingRestart { compared, out } => roll::write(&compared, &out),
-        Command::Picture { page, out } => picture::write(&page, &out),
+        Command::Picture { page, out } => screenshot::write(&page, &out),
     }
 }

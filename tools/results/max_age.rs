@@ -8,8 +8,8 @@ use std::time::Duration;
 use anyhow::Context as _;
 use serde::Serialize;
 
-use crate::gather::{self, Life, Run};
-use crate::{kept, page, table};
+use crate::gather::{self, Lifetime, Run};
+use crate::{page, published, table};
 
 /// The Java producer's defaults.
 const AGE_DEFAULT_MS: u64 = 300_000;
@@ -58,7 +58,7 @@ pub(crate) struct PauseRow {
 
 impl PauseRow {
     /// Whether the leader was paused for longer than the bound.
-    pub(crate) fn tries_bound(&self) -> bool {
+    pub(crate) fn tests_bound(&self) -> bool {
         self.frozen_ms > self.bound_ms
     }
 }
@@ -110,8 +110,8 @@ pub(crate) fn write(growth: &Path, pause: &Path, out: &Path) -> anyhow::Result<(
         all.requests.extend(request_rows(run)?);
     }
     fs::create_dir_all(out).with_context(|| format!("cannot create {}", out.display()))?;
-    kept::write(of_growth, &out.join(page::max_age::GROWTH_COMPARED))?;
-    kept::write(of_pause, &out.join(page::max_age::PAUSE_COMPARED))?;
+    published::write(of_growth, &out.join(page::max_age::GROWTH_COMPARED))?;
+    published::write(of_pause, &out.join(page::max_age::PAUSE_COMPARED))?;
     table::write(&out.join("growth.csv"), &all.growth)?;
     table::write(&out.join("pause.csv"), &all.pause)?;
     table::write(&out.join("requests.csv"), &all.requests)?;
@@ -132,15 +132,15 @@ fn growth_row(run: &Run) -> anyhow::Result<GrowthRow> {
         seen_median_ms: seen.median,
         seen_max_ms: seen.max,
         bound_ms: i64::try_from(age_ms)? + SEEN_SLACK_MS,
-        requests_per_second_per_1000_clients: requests_per_second(run.lives_of(&growth.group)),
+        requests_per_second_per_1000_clients: requests_per_second(run.lifetimes_of(&growth.group)),
     })
 }
 
 fn pause_rows(run: &Run) -> anyhow::Result<Vec<PauseRow>> {
     let of = |action: &str| run.findings.steps.iter().find(|step| step.action == action);
     let step = of("pause").with_context(|| format!("{}: no broker was paused", run.name))?;
-    let thawed = of("unpause").with_context(|| format!("{}: the paused broker was never resumed", run.name))?;
-    let frozen_ms = thawed.requested_ms - step.requested_ms;
+    let resumed = of("unpause").with_context(|| format!("{}: the paused broker was never resumed", run.name))?;
+    let frozen_ms = resumed.requested_ms - step.requested_ms;
     let row = |outage: &kafka_chaos::analyze::findings::OutageFigures| {
         let spread = outage.outage_ms.with_context(|| format!("{}: `{}` had no pairs in use", run.name, outage.group))?;
         let age_ms = run.property_ms(&outage.group, AGE, AGE_DEFAULT_MS)?;
@@ -158,7 +158,7 @@ fn pause_rows(run: &Run) -> anyhow::Result<Vec<PauseRow>> {
             outage_max_ms: spread.max,
             bound_ms: i64::try_from(age_ms + timeout_ms)?,
             frozen_ms,
-            requests_per_second_per_1000_clients: requests_per_second(run.lives_of(&outage.group)),
+            requests_per_second_per_1000_clients: requests_per_second(run.lifetimes_of(&outage.group)),
         })
     };
     step.outages.iter().map(row).collect()
@@ -166,9 +166,9 @@ fn pause_rows(run: &Run) -> anyhow::Result<Vec<PauseRow>> {
 
 /// One row per group.
 fn request_rows(run: &Run) -> anyhow::Result<Vec<RequestRow>> {
-    let mut groups: BTreeMap<&str, Vec<&Life>> = BTreeMap::new();
-    run.lives.iter().for_each(|life| groups.entry(&life.group).or_default().push(life));
-    let row = |(group, lives): (&str, Vec<&Life>)| {
+    let mut groups: BTreeMap<&str, Vec<&Lifetime>> = BTreeMap::new();
+    run.lifetimes.iter().for_each(|lifetime| groups.entry(&lifetime.group).or_default().push(lifetime));
+    let row = |(group, lifetimes): (&str, Vec<&Lifetime>)| {
         let age_ms = run.property_ms(group, AGE, AGE_DEFAULT_MS)?;
         let millis = |length: Option<Duration>| u64::try_from(length.unwrap_or_default().as_millis());
         Ok(RequestRow {
@@ -177,29 +177,29 @@ fn request_rows(run: &Run) -> anyhow::Result<Vec<RequestRow>> {
             is_disturbed: run.findings.steps.iter().any(|step| step.action == "pause"),
             group: group.to_owned(),
             age_ms,
-            producers: lives.len(),
-            life_min_ms: millis(lives.iter().map(|life| life.length).min())?,
-            life_max_ms: millis(lives.iter().map(|life| life.length).max())?,
-            by_age_min: lives.iter().map(|life| life.by_age).min().unwrap_or(0),
-            by_age_max: lives.iter().map(|life| life.by_age).max().unwrap_or(0),
-            astray: lives.iter().filter(|life| is_astray(life, age_ms)).count(),
+            producers: lifetimes.len(),
+            life_min_ms: millis(lifetimes.iter().map(|lifetime| lifetime.length).min())?,
+            life_max_ms: millis(lifetimes.iter().map(|lifetime| lifetime.length).max())?,
+            by_age_min: lifetimes.iter().map(|lifetime| lifetime.by_age).min().unwrap_or(0),
+            by_age_max: lifetimes.iter().map(|lifetime| lifetime.by_age).max().unwrap_or(0),
+            astray: lifetimes.iter().filter(|lifetime| is_out_of_range(lifetime, age_ms)).count(),
         })
     };
     groups.into_iter().map(row).collect()
 }
 
 /// Whether a producer's periodic refreshes differ from its lifetime divided by the age by more than `REQUESTS_SLACK`.
-fn is_astray(life: &Life, age_ms: u64) -> bool {
-    let ages = life.length.as_millis() / u128::from(age_ms.max(1));
-    u128::from(life.by_age).abs_diff(ages) > u128::from(REQUESTS_SLACK)
+fn is_out_of_range(lifetime: &Lifetime, age_ms: u64) -> bool {
+    let ages = lifetime.length.as_millis() / u128::from(age_ms.max(1));
+    u128::from(lifetime.by_age).abs_diff(ages) > u128::from(REQUESTS_SLACK)
 }
 
 /// Metadata requests for any reason, per second, scaled to 1,000 clients.
-fn requests_per_second<'a>(lives: impl Iterator<Item = &'a Life>) -> f64 {
+fn requests_per_second<'a>(lifetimes: impl Iterator<Item = &'a Lifetime>) -> f64 {
     let (mut requests, mut seconds) = (0.0, 0.0);
-    for life in lives {
-        requests += life.requests as f64;
-        seconds += life.length.as_secs_f64();
+    for lifetime in lifetimes {
+        requests += lifetime.requests as f64;
+        seconds += lifetime.length.as_secs_f64();
     }
     if seconds > 0.0 { (requests / seconds * 1e6).round() / 1e3 } else { 0.0 }
 }
@@ -208,19 +208,19 @@ fn requests_per_second<'a>(lives: impl Iterator<Item = &'a Life>) -> f64 {
 mod tests {
     use super::*;
 
-    fn life(seconds: u64, requests: u64, by_age: u64) -> Life {
-        Life { group: "g".to_owned(), length: Duration::from_secs(seconds), requests, by_age }
+    fn lifetime(seconds: u64, requests: u64, by_age: u64) -> Lifetime {
+        Lifetime { group: "g".to_owned(), length: Duration::from_secs(seconds), requests, by_age }
     }
 
     #[test]
-    fn a_producer_is_astray_two_requests_from_its_ages() {
-        let astray: Vec<bool> = (0..=6).map(|by_age| is_astray(&life(31, 0, by_age), 10_000)).collect();
+    fn a_producer_two_refreshes_off_is_out_of_range() {
+        let astray: Vec<bool> = (0..=6).map(|by_age| is_out_of_range(&lifetime(31, 0, by_age), 10_000)).collect();
         assert_eq!(astray, [true, true, false, false, false, true, true]);
     }
 
     #[test]
-    fn a_rate_is_over_all_lives_together() {
-        let rate = requests_per_second([life(10, 3, 2), life(30, 5, 4)].iter());
+    fn the_rate_is_over_the_sum_of_lifetimes() {
+        let rate = requests_per_second([lifetime(10, 3, 2), lifetime(30, 5, 4)].iter());
         assert!((rate - 200.0).abs() < 1e-9, "{rate}");
         assert!(requests_per_second(std::iter::empty()).abs() < 1e-9);
     }

@@ -25,7 +25,7 @@ pub(crate) struct Claim {
 }
 
 impl Claim {
-    fn is_kept(&self) -> bool {
+    fn is_upheld(&self) -> bool {
         self.of > 0 && self.holds == self.of
     }
 }
@@ -44,10 +44,10 @@ pub(crate) fn claims_table(claims: &[Claim]) -> String {
 ///
 /// # Errors
 /// A claim has a counterexample, or no cases at all.
-pub(crate) fn hold_to(claims: &[Claim]) -> anyhow::Result<()> {
+pub(crate) fn check_claims(claims: &[Claim]) -> anyhow::Result<()> {
     let broken: Vec<String> = claims
         .iter()
-        .filter(|claim| !claim.is_kept())
+        .filter(|claim| !claim.is_upheld())
         .map(|claim| format!("{} ({} of {}; {})", claim.text, claim.holds, claim.of, claim.worst))
         .collect();
     if !broken.is_empty() {
@@ -105,15 +105,15 @@ mod tests {
     }
 
     #[test]
-    fn a_page_is_held_to_what_it_claims_and_nothing_speaks_for_no_run() {
-        assert!(hold_to(&[claim(5, 5)]).is_ok());
-        let broken = hold_to(&[claim(5, 5), claim(4, 5), claim(0, 0)]).unwrap_err().to_string();
+    fn a_claim_fails_with_a_counterexample_or_without_cases() {
+        assert!(check_claims(&[claim(5, 5)]).is_ok());
+        let broken = check_claims(&[claim(5, 5), claim(4, 5), claim(0, 0)]).unwrap_err().to_string();
         assert_eq!(broken, "the results contradict the report's claims: it holds (4 of 5; 9 s); it holds (0 of 0; 9 s)");
         assert!(claims_table(&[claim(4, 5)]).ends_with("| it holds | 4 of 5 | 9 s |\n"));
     }
 
     #[test]
-    fn figures_have_as_many_digits_as_count() {
+    fn values_are_formatted_with_significant_digits() {
         assert_eq!([age(2000), age(1500)], ["2 s", "1500 ms"]);
         assert_eq!([seconds(-95.0), seconds(351.0), seconds(9_760.0)], ["-0.10 s", "0.35 s", "9.8 s"]);
         assert_eq!([rate(3.336), rate(503.2)], ["3.34", "503"]);

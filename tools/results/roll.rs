@@ -13,13 +13,13 @@ use kafka_chaos::report::html::REPORT;
 use serde::{Deserialize, Serialize};
 
 use crate::gather::{self, Run};
-use crate::{kept, page, table};
+use crate::{page, published, table};
 
 const AGE: &str = "metadata.max.age.ms";
 /// The file with the comparison's conclusions.
 const COMPARISON: &str = "compare.json";
 /// The comparison's tables, which are copied unchanged.
-const KEPT: [&str; 2] = ["compare.csv", "differences.csv"];
+const COPIED: [&str; 2] = ["compare.csv", "differences.csv"];
 
 /// One run.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -56,20 +56,20 @@ struct Wait {
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct Comparison {
     pub(crate) summary: Vec<String>,
-    pub(crate) figures: Vec<Figure>,
+    pub(crate) figures: Vec<ComparedMetric>,
 }
 
 /// A compared metric.
 #[derive(Clone, Debug, Deserialize)]
-pub(crate) struct Figure {
-    pub(crate) name: Name,
+pub(crate) struct ComparedMetric {
+    pub(crate) name: MetricName,
     /// Aliases of the metric.
     #[serde(default)]
-    pub(crate) also: Vec<Name>,
+    pub(crate) also: Vec<MetricName>,
     pub(crate) differences: Vec<Difference>,
 }
 
-impl Figure {
+impl ComparedMetric {
     /// Whether `metric` is its name or an alias.
     pub(crate) fn is_of(&self, metric: &str) -> bool {
         std::iter::once(&self.name).chain(&self.also).any(|name| name.metric == metric)
@@ -77,7 +77,7 @@ impl Figure {
 }
 
 #[derive(Clone, Debug, Deserialize)]
-pub(crate) struct Name {
+pub(crate) struct MetricName {
     pub(crate) metric: String,
 }
 
@@ -106,12 +106,12 @@ pub(crate) fn write(compared: &Path, out: &Path) -> anyhow::Result<()> {
     let comparison: Comparison = serde_json::from_str(&text).with_context(|| format!("{} is not a comparison", path.display()))?;
     fs::create_dir_all(out).with_context(|| format!("cannot create {}", out.display()))?;
     table::write(&out.join("runs.csv"), &rows)?;
-    for name in KEPT {
+    for name in COPIED {
         fs::copy(compared.join(name), out.join(name)).with_context(|| format!("cannot copy {name} from {}", compared.display()))?;
     }
-    kept::write(compared, &out.join(COMPARE))?;
+    published::write(compared, &out.join(COMPARE))?;
     if let Some(first) = rows.first() {
-        kept::report(compared, &first.run, &out.join(REPORT))?;
+        published::report(compared, &first.run, &out.join(REPORT))?;
     }
     page::roll::write(&rows, &comparison, &about, out)
 }
@@ -134,7 +134,7 @@ fn row(run: &Run) -> anyhow::Result<RollRow> {
         outage_median_ms: longest.median,
         outage_max_ms: longest.max,
         failed_or_unknown: run.findings.totals.failed + run.findings.totals.indeterminate,
-        metadata_requests: run.lives_of(&outage.group).map(|life| life.requests).sum(),
+        metadata_requests: run.lifetimes_of(&outage.group).map(|lifetime| lifetime.requests).sum(),
         kills: waits.len(),
         waited_ms: waits.iter().map(|wait| wait.all_ms).sum(),
         detected_ms: waits.iter().map(|wait| wait.detected_ms).sum(),
@@ -148,13 +148,13 @@ fn waits_after_kills(findings: &Findings) -> Vec<Wait> {
     let of_kills = findings.layers.iter().filter(|layers| is_kill(layers.step));
     let segments = of_kills.filter_map(|layers| Some(&layers.waterfall.as_ref()?.segments)).filter(|segments| !segments.is_empty());
     let wait = |segments: &Vec<SegmentFinding>| {
-        let charged_ms = |layer: Option<Layer>| {
+        let attributed_ms = |layer: Option<Layer>| {
             segments.iter().filter(|segment| layer.is_none_or(|layer| layer == segment.layer)).map(|segment| segment.for_ms).sum()
         };
         Wait {
-            all_ms: charged_ms(None),
-            detected_ms: charged_ms(Some(Layer::Detected)),
-            client_cache_ms: charged_ms(Some(Layer::ClientCache)),
+            all_ms: attributed_ms(None),
+            detected_ms: attributed_ms(Some(Layer::Detected)),
+            client_cache_ms: attributed_ms(Some(Layer::ClientCache)),
         }
     };
     segments.map(wait).collect()

@@ -46,18 +46,18 @@ fn main() -> anyhow::Result<()> {
     let chaos = std::path::absolute(&args.chaos)?;
     anyhow::ensure!(chaos.exists(), "{} does not exist: build it, or name it with --chaos", chaos.display());
     let setting = Setting { chaos: &chaos, kafka: &args.kafka, rounds: args.rounds, seed: args.seed, work };
-    let outcomes = rounds::carry_out(&setting, &mut |outcome| say(&outcome.line()))?;
+    let outcomes = rounds::carry_out(&setting, &mut |outcome| print_line(&outcome.line()))?;
     let failed = outcomes.iter().filter(|outcome| !outcome.problems.is_empty()).count();
-    say(&format!("{} rounds with seed {}, {failed} with problems", outcomes.len(), args.seed));
+    print_line(&format!("{} rounds with seed {}, {failed} with problems", outcomes.len(), args.seed));
     if let Some(out) = &args.out {
         page::write(out, &page::About { seed: args.seed, kafka: &args.kafka }, &outcomes)?;
-        say(&format!("wrote {}", out.join("README.md").display()));
+        print_line(&format!("wrote {}", out.join("README.md").display()));
     }
     anyhow::ensure!(failed == 0, "{failed} of {} rounds failed; reproduce with --seed {}", outcomes.len(), args.seed);
     Ok(())
 }
 
 /// Prints to standard output, ignoring a closed pipe.
-fn say(text: &str) {
+fn print_line(text: &str) {
     let _ = writeln!(std::io::stdout(), "{text}");
 }

@@ -48,15 +48,15 @@ fn page(about: &About<'_>, outcomes: &[Outcome]) -> String {
          ## By fault\n\n| fault | rounds | survived | exit codes | verdicts |\n|---|---|---|---|---|\n",
         about.kafka, about.seed
     );
-    let mut blows: BTreeMap<&str, Vec<&Outcome>> = BTreeMap::new();
+    let mut faults: BTreeMap<&str, Vec<&Outcome>> = BTreeMap::new();
     for outcome in outcomes {
-        blows.entry(outcome.blow).or_default().push(outcome);
+        faults.entry(outcome.blow).or_default().push(outcome);
     }
-    for (blow, of_blow) in blows {
-        let survived = of_blow.iter().filter(|outcome| outcome.problems.is_empty()).count();
-        let (codes, verdicts) = (counted(of_blow.iter().map(|one| &*one.ended)), counted(of_blow.iter().map(|one| &*one.verdict)));
+    for (blow, of_fault) in faults {
+        let survived = of_fault.iter().filter(|outcome| outcome.problems.is_empty()).count();
+        let (codes, verdicts) = (counted(of_fault.iter().map(|one| &*one.ended)), counted(of_fault.iter().map(|one| &*one.verdict)));
         // Writing to a string cannot fail.
-        let _ = writeln!(text, "| {blow} | {} | {survived} | {codes} | {verdicts} |", of_blow.len());
+        let _ = writeln!(text, "| {blow} | {} | {survived} | {codes} | {verdicts} |", of_fault.len());
     }
     text.push_str("\n## Every round\n\n");
     text.push_str(&table(outcomes));
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn the_page_counts_what_was_survived_and_shows_every_round() {
+    fn the_page_counts_passed_rounds_and_shows_every_round() {
         let folder = tempfile::tempdir().unwrap();
         write(folder.path(), &About { seed: 5, kafka: "4.3.0" }, &[outcome(1, None), outcome(2, Some("a | b\nc"))]).unwrap();
         let page = std::fs::read_to_string(folder.path().join("README.md")).unwrap();

@@ -2,10 +2,10 @@
 
 use std::ops::Range;
 
-use super::conduct::{Loop, by_instance};
+use super::behaviour::{RequestLoop, by_instance};
 use super::model::{Bug, BugKind};
 use crate::analyze::incident::model::Cause;
-use crate::analyze::layers::path::{Segment, Why};
+use crate::analyze::layers::path::{OutageSegment, Why};
 use crate::analyze::window::SECOND_US;
 use crate::digits::{counted, grouped};
 use crate::ids::{BrokerId, TopicPartition};
@@ -41,23 +41,23 @@ pub(super) struct Misrouted {
 }
 
 /// A part of an outage.
-pub(super) struct Stall {
+pub(super) struct StallSegment {
     /// `None` for a read outage, which belongs to no single instance.
     pub(super) instance: Option<u32>,
     pub(super) partition: String,
     /// The start of the whole outage.
     pub(super) began_us: i64,
-    pub(super) segment: Segment,
+    pub(super) segment: OutageSegment,
 }
 
-pub(super) struct Evidence<'a> {
+pub(super) struct BugEvidence<'a> {
     pub(super) app: &'a str,
     /// The number of client IDs it uses. A framework such as Kafka Streams has several clients in one process.
     pub(super) clients: u64,
     pub(super) seconds: &'a [AppSecond],
     pub(super) misrouted: &'a [Misrouted],
-    pub(super) stalls: &'a [Stall],
-    pub(super) loops: &'a [Loop],
+    pub(super) stalls: &'a [StallSegment],
+    pub(super) loops: &'a [RequestLoop],
     /// When each step was requested.
     pub(super) steps_us: &'a [i64],
     /// From the first step to the end of the load.
@@ -65,7 +65,7 @@ pub(super) struct Evidence<'a> {
 }
 
 /// The first finding of each kind.
-pub(super) fn of(evidence: &Evidence<'_>) -> Vec<Bug> {
+pub(super) fn of(evidence: &BugEvidence<'_>) -> Vec<Bug> {
     // Skip the first second, which also includes the whole start-up.
     let first = evidence.seconds.first().map(|one| one.second);
     let by_instance = by_instance(evidence.seconds.iter().filter(|one| Some(one.second) != first));
@@ -79,8 +79,8 @@ pub(super) fn of(evidence: &Evidence<'_>) -> Vec<Bug> {
     let checks = [
         Instance::wrong_leader,
         Instance::no_refresh,
-        Instance::storm,
-        Instance::endless,
+        Instance::metadata_storm,
+        Instance::endless_refresh,
         Instance::no_backoff,
         Instance::no_rebootstrap,
         Instance::request_loop,
@@ -122,7 +122,7 @@ pub(super) fn of_event(app: &str, at_us: i64, event: &AppEvent) -> Option<Bug> {
 }
 
 struct Instance<'a> {
-    evidence: &'a Evidence<'a>,
+    evidence: &'a BugEvidence<'a>,
     index: u32,
     name: String,
     seconds: &'a [&'a AppSecond],
@@ -132,7 +132,7 @@ fn bug(bug: BugKind, second: i64, evidence: String) -> Option<Bug> {
     Some(Bug { bug, at_ms: second * 1_000, evidence })
 }
 
-fn is_troubled(second: &AppSecond) -> bool {
+fn has_errors(second: &AppSecond) -> bool {
     !second.counts.errors.is_empty() || second.counts.lost_connections + second.counts.injected_faults > 0
 }
 
@@ -143,12 +143,12 @@ impl<'a> Instance<'a> {
         &self.seconds[start..self.seconds.partition_point(|one| (one.second + 1) * SECOND_US <= until_us).max(start)]
     }
 
-    fn stalls(&self) -> impl Iterator<Item = &'a Stall> {
+    fn stalls(&self) -> impl Iterator<Item = &'a StallSegment> {
         self.evidence.stalls.iter().filter(|stall| stall.instance.is_none_or(|instance| instance == self.index))
     }
 
     /// The longest run of seconds of a stall in which a condition holds.
-    fn longest(&self, stall: &Stall, holds: impl Fn(&AppSecond) -> bool) -> &'a [&'a AppSecond] {
+    fn longest(&self, stall: &StallSegment, holds: impl Fn(&AppSecond) -> bool) -> &'a [&'a AppSecond] {
         self.within(stall.segment.from_us, stall.segment.until_us).split(|one| !holds(one)).max_by_key(|run| run.len()).unwrap_or_default()
     }
 
@@ -169,7 +169,7 @@ impl<'a> Instance<'a> {
             let silent = self.longest(stall, |one| one.counts.metadata_requests == 0 && one.established > 0);
             let second = silent.first().filter(|_| silent.len() >= NO_REFRESH_SECONDS)?.second;
             // A client that saw no error had no reason to refresh.
-            self.within(stall.began_us - 2 * SECOND_US, (second + 1) * SECOND_US).iter().find(|one| is_troubled(one))?;
+            self.within(stall.began_us - 2 * SECOND_US, (second + 1) * SECOND_US).iter().find(|one| has_errors(one))?;
             let text = format!(
                 "{} had errors or lost its connection and {} had a new leader, but it sent no Metadata request for {} s from {second} s on.",
                 self.name,
@@ -187,20 +187,20 @@ impl<'a> Instance<'a> {
         lasting.flatten().copied().max_by_key(|one| count(one)).filter(|peak| count(peak) >= limit)
     }
 
-    fn storm(&self) -> Option<Bug> {
+    fn metadata_storm(&self) -> Option<Bug> {
         let peak = self.flood(|one| one.counts.metadata_requests)?;
         let text =
             format!("{} sent {} Metadata requests in one second, at {} s.", self.name, grouped(peak.counts.metadata_requests), peak.second);
         bug(BugKind::MetadataStorm, peak.second, text)
     }
 
-    fn endless(&self) -> Option<Bug> {
+    fn endless_refresh(&self) -> Option<Bug> {
         let Range { start, end } = self.evidence.faults.clone()?;
         let end = end.div_euclid(SECOND_US) * SECOND_US;
         let (baseline, last) = (self.within(0, start), self.within(end - LAST_SECONDS * SECOND_US, end));
         let requests = |seconds: &[&AppSecond]| seconds.iter().map(|one| one.counts.metadata_requests).sum::<u64>();
         let quiet_from_us = end - QUIET_SECONDS * SECOND_US;
-        let is_quiet = !self.within(quiet_from_us, end).iter().any(|one| is_troubled(one) || one.counts.bootstrap_connections > 0)
+        let is_quiet = !self.within(quiet_from_us, end).iter().any(|one| has_errors(one) || one.counts.bootstrap_connections > 0)
             && self.stalls().all(|stall| stall.segment.until_us < quiet_from_us);
         let is_steady = 2 * last.iter().filter(|one| one.counts.metadata_requests > 0).count() as i64 > LAST_SECONDS;
         let is_raised = requests(last) * baseline.len() as u64 > ABOVE_BASELINE * requests(baseline) * LAST_SECONDS.unsigned_abs();
@@ -227,13 +227,13 @@ impl<'a> Instance<'a> {
     }
 
     fn no_rebootstrap(&self) -> Option<Bug> {
-        let is_clients = |stall: &&Stall| {
+        let is_client_side = |stall: &&StallSegment| {
             matches!(
                 stall.segment.reason.cause,
                 Cause::StaleClientMetadata | Cause::UnreachableLeader | Cause::ProtocolFault | Cause::Unknown
             )
         };
-        self.stalls().filter(is_clients).find_map(|stall| {
+        self.stalls().filter(is_client_side).find_map(|stall| {
             let cut_off = self.longest(stall, |one| one.established + one.counts.responses + one.counts.bootstrap_connections == 0);
             let second = cut_off.first().filter(|_| cut_off.len() >= NO_REBOOTSTRAP_SECONDS)?.second;
             let text = format!(
@@ -247,14 +247,14 @@ impl<'a> Instance<'a> {
 
     /// A client may poll an idle topic quickly, or retry quickly during a fault. The loop is a bug only if it causes the stall.
     fn request_loop(&self) -> Option<Bug> {
-        let is_cause = |found: &&Loop| {
-            let lasts = |stall: &Stall| {
+        let is_cause = |found: &&RequestLoop| {
+            let lasts = |stall: &StallSegment| {
                 stall.segment.clipped(found.during.start, found.during.end).is_some_and(|part| part.for_us() > 2 * SECOND_US)
             };
             self.stalls().any(|stall| stall.segment.reason.cause == Cause::RequestLoop && lasts(stall))
         };
         let own = self.evidence.loops.iter().filter(|found| found.instance == self.index && found.api != "Metadata");
-        let Loop { api, during, requests, .. } = own.filter(is_cause).max_by_key(|found| found.requests)?;
+        let RequestLoop { api, during, requests, .. } = own.filter(is_cause).max_by_key(|found| found.requests)?;
         let [from, length] = [during.start, during.end - during.start].map(|us| us / SECOND_US);
         let text =
             format!("{} sent {} {api} requests in {length} s from {from} s on, and made no progress.", self.name, grouped(*requests));
@@ -266,12 +266,12 @@ impl<'a> Instance<'a> {
             let is_rejected = |key: &String| key.ends_with(" UNKNOWN_MEMBER_ID") || key.ends_with(" FENCED_MEMBER_EPOCH");
             one.counts.requests.contains_key("LeaveGroup") || one.counts.errors.keys().any(is_rejected)
         };
-        let is_excused = |one: &&AppSecond| {
+        let is_explained = |one: &&AppSecond| {
             let has_step = self.evidence.steps_us.iter().any(|step_us| step_us.div_euclid(SECOND_US) == one.second);
             has_step || one.counts.commits + one.counts.lost_connections + one.counts.injected_faults > 0
         };
-        self.seconds.split(is_excused).find_map(|calm| {
-            let mut evictions: Vec<i64> = calm.iter().filter(|one| is_evicted(one)).map(|one| one.second).collect();
+        self.seconds.split(is_explained).find_map(|period| {
+            let mut evictions: Vec<i64> = period.iter().filter(|one| is_evicted(one)).map(|one| one.second).collect();
             evictions.dedup_by(|next, first| *next - *first < 2);
             let (first, last) = evictions.first().zip(evictions.last()).filter(|_| evictions.len() >= EVICTIONS)?;
             let text = format!(
@@ -298,11 +298,11 @@ mod tests {
         seconds.iter_mut().for_each(change);
         let stall = stall.map(|(cause, why)| {
             let (reason, from_us) = (Reason { cause, layer: Layer::ClientCache, node: None, why }, 20 * SECOND_US);
-            let segment = Segment { reason, origin: Origin::at(None, from_us), from_us, until_us: 50 * SECOND_US };
-            Stall { instance: Some(0), partition: "t/0".to_owned(), began_us: from_us, segment }
+            let segment = OutageSegment { reason, origin: Origin::at(None, from_us), from_us, until_us: 50 * SECOND_US };
+            StallSegment { instance: Some(0), partition: "t/0".to_owned(), began_us: from_us, segment }
         });
         let faults = Some(10 * SECOND_US..60 * SECOND_US);
-        of(&Evidence { app: "a", clients: 1, seconds: &seconds, misrouted, stalls: stall.as_slice(), loops: &[], steps_us: &[], faults })
+        of(&BugEvidence { app: "a", clients: 1, seconds: &seconds, misrouted, stalls: stall.as_slice(), loops: &[], steps_us: &[], faults })
             .iter()
             .map(|bug| bug.bug)
             .collect()

@@ -2,20 +2,20 @@
 //!
 //! Their outages are analysed with all others, because they emit the same events as producer groups.
 
+mod behaviour;
 mod bugs;
-mod conduct;
 pub(crate) mod model;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use self::bugs::{Evidence, Misrouted, Stall};
-use self::conduct::Waits;
-use self::model::{App, AppImpact, Bug, Dated, Ended, Offsets, RuleResult, Work};
+use self::behaviour::StallEvidence;
+use self::bugs::{BugEvidence, Misrouted, StallSegment};
+use self::model::{App, AppExit, AppImpact, AppWork, Bug, OffsetSample, RuleResult, Timed};
 use super::Analysis;
 use super::findings::Findings;
 use super::incident::model::{Cause, Incident};
-use super::layers::path::Explainer;
-use super::layers::path::conduct::Conduct;
+use super::layers::path::OutageExplainer;
+use super::layers::path::behaviour::AppBehaviour;
 use super::window::SECOND_US;
 use crate::digits::grouped;
 use crate::ids::{GroupProtocol, TopicName};
@@ -33,9 +33,9 @@ const ACTIVE_WITHIN: i64 = 10;
 pub(crate) struct Apps {
     all: BTreeMap<String, App>,
     misrouted: BTreeMap<String, Vec<Misrouted>>,
-    waits: BTreeMap<String, Waits>,
+    waits: BTreeMap<String, StallEvidence>,
     /// Bugs that a single event proves.
-    slips: BTreeMap<String, Vec<Bug>>,
+    event_bugs: BTreeMap<String, Vec<Bug>>,
     /// Each group's longest stall, as observed on the wire.
     observed_us: BTreeMap<String, i64>,
     drain_us: Option<i64>,
@@ -51,15 +51,15 @@ impl Apps {
         let (app, at_ms) = (self.all.entry(fact.app.clone()).or_default(), millis(*time_us));
         self.entries += u64::from(!matches!(fact.event, AppEvent::Observed { .. }));
         let waits = self.waits.entry(fact.app.clone()).or_default();
-        self.slips.entry(fact.app.clone()).or_default().extend(bugs::of_event(&fact.app, *time_us, &fact.event));
+        self.event_bugs.entry(fact.app.clone()).or_default().extend(bugs::of_event(&fact.app, *time_us, &fact.event));
         match (&fact.event, self.drain_us) {
             (AppEvent::Process { instance, state }, None) => {
                 app.running.insert(*instance);
-                waits.note_state(*time_us, *instance, *state == ProcessState::Running);
+                waits.record_state(*time_us, *instance, *state == ProcessState::Running);
             }
             (AppEvent::Exit(exit), None) => {
                 app.running.remove(&exit.instance);
-                waits.note_state(*time_us, exit.instance, false);
+                waits.record_state(*time_us, exit.instance, false);
             }
             _ => {}
         }
@@ -77,7 +77,7 @@ impl Apps {
         }
         match fact.event.clone() {
             AppEvent::Started { kind, tracks_progress } => {
-                let work = (kind == AppKind::Process).then(Work::default);
+                let work = (kind == AppKind::Process).then(AppWork::default);
                 *app = App { name: fact.app.clone(), kind, work, tracks_progress, ..std::mem::take(app) };
             }
             AppEvent::Audit(audit) if !app.tracks_progress || app.is_verifiable() => app.audit = audit,
@@ -118,16 +118,16 @@ impl Apps {
             AppEvent::Fired(what) => {
                 // A run that is cut short has no final count.
                 app.rules.iter_mut().filter(|one| one.name == what.rule).for_each(|one| one.fired += 1);
-                app.trace.firings.push(Dated { at_ms, what });
+                app.trace.firings.push(Timed { at_ms, what });
             }
             AppEvent::Recovered => app.trace.recoveries_ms.push(at_ms),
             AppEvent::Point(point) => app.trace.points.push(point),
-            AppEvent::Exchange(what) => app.trace.exchanges.push(Dated { at_ms, what }),
+            AppEvent::Exchange(what) => app.trace.exchanges.push(Timed { at_ms, what }),
             AppEvent::Exit(exit) if !exit.is_planned || self.drain_us.is_none() => {
-                app.exits.push(Dated { at_ms, what: Ended { is_crash: exit.is_crash(), exit } });
+                app.exits.push(Timed { at_ms, what: AppExit { is_crash: exit.is_crash(), exit } });
             }
             AppEvent::Input { topic } => _ = app.inputs.insert(topic),
-            AppEvent::Progress(what) => app.progress.push(Dated { at_ms, what }),
+            AppEvent::Progress(what) => app.progress.push(Timed { at_ms, what }),
             AppEvent::Unanswered { api, node, for_us, .. } => waits.unanswered.push((time_us - for_us..*time_us, api, node)),
             AppEvent::CoordinatorLost { node, for_us } => waits.lost_coordinators.push((time_us - for_us..*time_us, node)),
             AppEvent::LongTransaction { for_us } => waits.transactions.push(time_us - for_us..*time_us),
@@ -144,13 +144,13 @@ impl Apps {
                 (app.rebalances, app.longest_rebalance_ms) = (app.rebalances + 1, app.longest_rebalance_ms.max(millis(took_us)));
             }
             AppEvent::Offsets { partition, position, committed } => {
-                app.offsets.entry(partition).or_default().push(Offsets { at_ms, position, committed });
+                app.offsets.entry(partition).or_default().push(OffsetSample { at_ms, position, committed });
             }
             AppEvent::Resumed(what) => {
                 // The reader can catch up before the next sample.
-                let offsets = Offsets { at_ms, position: Some(what.offset), committed: what.committed };
+                let offsets = OffsetSample { at_ms, position: Some(what.offset), committed: what.committed };
                 app.offsets.entry(what.partition.clone()).or_default().push(offsets);
-                app.resumed.push(Dated { at_ms, what });
+                app.resumed.push(Timed { at_ms, what });
             }
             AppEvent::Misrouted { instance, partition, node, leader, known_for_us } => {
                 let (all, known_since_us) = (self.misrouted.entry(fact.app.clone()).or_default(), time_us - known_for_us);
@@ -167,7 +167,7 @@ impl Apps {
         }
     }
 
-    pub(super) fn not_kept(&self) -> u64 {
+    pub(super) fn dropped(&self) -> u64 {
         self.entries.saturating_sub(KEPT_MAX)
     }
 
@@ -189,7 +189,7 @@ impl Apps {
 }
 
 impl Analysis {
-    pub(super) fn apps(&self, explainer: &Explainer<'_>, findings: &Findings, incidents: &[Incident]) -> Vec<App> {
+    pub(super) fn apps(&self, explainer: &OutageExplainer<'_>, findings: &Findings, incidents: &[Incident]) -> Vec<App> {
         let complete = |known: &App| {
             let mut app = known.clone();
             let (stalls, longest_us) = self.stalls_of(&app.name, explainer);
@@ -212,9 +212,9 @@ impl Analysis {
             let faults = self.steps.steps().next().zip(self.apps.drain_us).map(|(first, drain_us)| first.requested_us..drain_us);
             let misrouted = self.apps.misrouted.get(&app.name).map_or(&[][..], Vec::as_slice);
             let steps_us: Vec<i64> = self.steps.steps().map(|step| step.requested_us).collect();
-            let loops = conduct::loops(&app);
+            let loops = behaviour::loops(&app);
             let clients = app.clients.iter().map(|client| &client.client_id).collect::<BTreeSet<_>>().len().max(1) as u64;
-            let evidence = Evidence {
+            let evidence = BugEvidence {
                 app: &app.name,
                 clients,
                 seconds: &app.seconds,
@@ -225,10 +225,10 @@ impl Analysis {
                 faults,
             };
             app.bugs = bugs::of(&evidence);
-            for slip in self.apps.slips.get(&app.name).into_iter().flatten() {
-                app.bugs.extend(app.bugs.iter().all(|known| known.bug != slip.bug).then(|| slip.clone()));
+            for event_bug in self.apps.event_bugs.get(&app.name).into_iter().flatten() {
+                app.bugs.extend(app.bugs.iter().all(|known| known.bug != event_bug.bug).then(|| event_bug.clone()));
             }
-            let hangs = self.apps.waits.get(&app.name).map(|waits| conduct::hangs(&app, waits)).unwrap_or_default();
+            let hangs = self.apps.waits.get(&app.name).map(|waits| behaviour::hangs(&app, waits)).unwrap_or_default();
             if let Some(work) = &mut app.work {
                 work.stalls = hangs;
             }
@@ -238,10 +238,10 @@ impl Analysis {
         self.apps.iter().map(complete).collect()
     }
 
-    pub(super) fn conduct(&self) -> BTreeMap<String, Conduct> {
+    pub(super) fn behaviours(&self) -> BTreeMap<String, AppBehaviour> {
         let of_app = |app: &App| {
             let group = self.consumer_groups().iter().find(|group| group.name == app.name);
-            Some((app.name.clone(), conduct::of(app, self.apps.waits.get(&app.name)?, group)))
+            Some((app.name.clone(), behaviour::of(app, self.apps.waits.get(&app.name)?, group)))
         };
         self.apps.iter().filter(|app| app.tracks_progress).filter_map(of_app).collect()
     }
@@ -253,18 +253,18 @@ impl Analysis {
     }
 
     /// The explained parts of an application's outages, and the length of the longest outage.
-    fn stalls_of(&self, app: &str, explainer: &Explainer<'_>) -> (Vec<Stall>, i64) {
-        let (all, mut stalls, mut longest_us) = (&self.stretches, Vec::new(), 0);
-        for stretch in self.attribution().outages.iter().map(|at| &all.stretches[*at]) {
-            let (group, until_us) = (all.groups.name(stretch.pair.group), stretch.first_ok_us.unwrap_or(self.end_us()));
+    fn stalls_of(&self, app: &str, explainer: &OutageExplainer<'_>) -> (Vec<StallSegment>, i64) {
+        let (all, mut stalls, mut longest_us) = (&self.intervals, Vec::new(), 0);
+        for interval in self.attribution().outages.iter().map(|at| &all.intervals[*at]) {
+            let (group, until_us) = (all.groups.name(interval.pair.group), interval.first_ok_us.unwrap_or(self.end_us()));
             if owner_of(group) != app || until_us < 0 {
                 continue;
             }
-            longest_us = longest_us.max(until_us - stretch.first_due_us);
-            let instance = app_of_reader(group).is_none().then_some(stretch.pair.producer);
-            let partition = format!("{}/{}", all.topics.name(stretch.pair.topic), stretch.pair.partition);
-            let stall = |segment| Stall { instance, partition: partition.clone(), began_us: stretch.first_due_us, segment };
-            stalls.extend(explainer.explain(stretch).into_iter().map(stall));
+            longest_us = longest_us.max(until_us - interval.first_due_us);
+            let instance = app_of_reader(group).is_none().then_some(interval.pair.producer);
+            let partition = format!("{}/{}", all.topics.name(interval.pair.topic), interval.pair.partition);
+            let stall = |segment| StallSegment { instance, partition: partition.clone(), began_us: interval.first_due_us, segment };
+            stalls.extend(explainer.explain(interval).into_iter().map(stall));
         }
         (stalls, longest_us)
     }

@@ -6,14 +6,14 @@ use serde::Serialize;
 
 use crate::analyze::findings::Verdict;
 use crate::analyze::incident::model::Cause;
-use crate::analyze::layers::words::seconds;
+use crate::analyze::layers::text::seconds;
 use crate::digits::counted;
 use crate::ids::{TopicName, TopicPartition};
 use crate::record::apps::{
     AppAudit, AppKind, AppSecond, Capped, Client, Exchange, Exit, Firing, GroupUse, Point, Progress, Resumed, Symptom, WireCounts,
 };
 
-const ASKING_SECONDS: usize = 5;
+const MISSING_TOPIC_SECONDS: usize = 5;
 
 const PARTITIONS_NAMED: usize = 4;
 
@@ -39,8 +39,8 @@ pub(crate) struct App {
     pub(crate) rebalances: u64,
     pub(crate) longest_rebalance_ms: i64,
     /// All exits except those at the end of the run.
-    pub(crate) exits: Vec<Dated<Ended>>,
-    pub(crate) resumed: Vec<Dated<Resumed>>,
+    pub(crate) exits: Vec<Timed<AppExit>>,
+    pub(crate) resumed: Vec<Timed<Resumed>>,
     pub(crate) bugs: Vec<Bug>,
     pub(crate) incidents: Vec<AppImpact>,
     pub(crate) capped_versions: BTreeSet<Capped>,
@@ -49,11 +49,11 @@ pub(crate) struct App {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) rules: Vec<RuleResult>,
     #[serde(skip)]
-    pub(crate) trace: Trace,
+    pub(crate) trace: RuleTrace,
     /// `None` for a group.
     #[serde(flatten)]
-    pub(crate) work: Option<Work>,
-    /// Whether the recording has the events that [`Work`] is derived from.
+    pub(crate) work: Option<AppWork>,
+    /// Whether the recording has the events that [`AppWork`] is derived from.
     #[serde(skip)]
     pub(crate) tracks_progress: bool,
     #[serde(skip)]
@@ -64,7 +64,7 @@ pub(crate) struct App {
     #[serde(skip)]
     pub(crate) inputs: BTreeSet<TopicName>,
     #[serde(skip)]
-    pub(crate) progress: Vec<Dated<Progress>>,
+    pub(crate) progress: Vec<Timed<Progress>>,
     /// The instances that had a process at the end of the load.
     #[serde(skip)]
     pub(crate) running: BTreeSet<u32>,
@@ -76,7 +76,7 @@ pub(crate) struct App {
     #[serde(skip)]
     pub(crate) seconds: Vec<AppSecond>,
     #[serde(skip)]
-    pub(crate) offsets: BTreeMap<TopicPartition, Vec<Offsets>>,
+    pub(crate) offsets: BTreeMap<TopicPartition, Vec<OffsetSample>>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -90,17 +90,17 @@ pub(crate) struct RuleResult {
 
 /// What happened around the firings of rules.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Trace {
-    pub(crate) firings: Vec<Dated<Firing>>,
+pub(crate) struct RuleTrace {
+    pub(crate) firings: Vec<Timed<Firing>>,
     /// When the application recovered after each firing.
     pub(crate) recoveries_ms: Vec<i64>,
     pub(crate) points: Vec<Point>,
-    pub(crate) exchanges: Vec<Dated<Exchange>>,
+    pub(crate) exchanges: Vec<Timed<Exchange>>,
 }
 
 /// Whether an application did its work.
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct Work {
+pub(crate) struct AppWork {
     /// Based on its own checks and expectations, and on the checks that invalidate the whole run.
     pub(crate) verdict: Verdict,
     pub(crate) reasons: Vec<String>,
@@ -114,10 +114,10 @@ pub(crate) struct Work {
     /// How long the run was extended for this application.
     pub(crate) grace_ms: i64,
     pub(crate) group: Option<GroupUse>,
-    pub(crate) stalls: Vec<Hang>,
+    pub(crate) stalls: Vec<AppHang>,
 }
 
-impl Default for Work {
+impl Default for AppWork {
     fn default() -> Self {
         Self {
             verdict: Verdict::Unknown,
@@ -136,7 +136,7 @@ impl Default for Work {
 
 /// A stall that never ended, with its evidence.
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct Hang {
+pub(crate) struct AppHang {
     pub(crate) symptom: Symptom,
     pub(crate) instance: Option<u32>,
     pub(crate) start_ms: i64,
@@ -151,21 +151,21 @@ pub(crate) struct Hang {
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct Dated<T> {
+pub(crate) struct Timed<T> {
     pub(crate) at_ms: i64,
     #[serde(flatten)]
     pub(crate) what: T,
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct Ended {
+pub(crate) struct AppExit {
     #[serde(flatten)]
     pub(crate) exit: Exit,
     pub(crate) is_crash: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Offsets {
+pub(crate) struct OffsetSample {
     pub(crate) at_ms: i64,
     pub(crate) position: Option<i64>,
     pub(crate) committed: Option<i64>,
@@ -229,9 +229,9 @@ impl App {
 
     /// Whether it needs a missing topic: it uses no other, or kept requesting it. A single request may be a check for an optional topic.
     pub(crate) fn lacks_topic(&self) -> bool {
-        let asking = self.seconds.iter().filter(|one| one.counts.errors.contains_key("Metadata UNKNOWN_TOPIC_OR_PARTITION"));
+        let requesting = self.seconds.iter().filter(|one| one.counts.errors.contains_key("Metadata UNKNOWN_TOPIC_OR_PARTITION"));
         let is_unused = self.topics.is_empty() && self.inputs.is_empty();
-        self.missing_topics().next().is_some() && (is_unused || asking.count() >= ASKING_SECONDS)
+        self.missing_topics().next().is_some() && (is_unused || requesting.count() >= MISSING_TOPIC_SECONDS)
     }
 
     pub(crate) fn has_crashed(&self) -> bool {
@@ -239,21 +239,21 @@ impl App {
     }
 
     /// Whether the instance that last handled the stalled work has crashed.
-    pub(crate) fn crash_explains(&self, stall: &Hang) -> bool {
+    pub(crate) fn crash_explains(&self, stall: &AppHang) -> bool {
         self.exits.iter().any(|exit| exit.what.is_crash && stall.instance.is_none_or(|instance| instance == exit.what.exit.instance))
     }
 
-    pub(crate) fn stalls(&self) -> &[Hang] {
+    pub(crate) fn stalls(&self) -> &[AppHang] {
         self.work.as_ref().map_or(&[], |work| &work.stalls)
     }
 
     /// Whether its lag stayed above 2 s of input at the end, and above anything in the first half of the run.
     pub(crate) fn is_falling_behind(&self) -> bool {
-        let lag = |one: &Dated<Progress>| Some(one.what.input?.saturating_sub(one.what.done));
+        let lag = |one: &Timed<Progress>| Some(one.what.input?.saturating_sub(one.what.done));
         let (earlier, later) = self.progress.split_at(self.progress.len() / 2);
-        let least = later.iter().rev().take(LAG_SECONDS).filter_map(lag).min().unwrap_or(0);
+        let min_lag = later.iter().rev().take(LAG_SECONDS).filter_map(lag).min().unwrap_or(0);
         let per_second = later.last().and_then(|last| last.what.input).unwrap_or(0) / self.progress.len().max(1) as u64;
-        self.stalls().is_empty() && least > 2 * per_second.max(1) && Some(least) > earlier.iter().filter_map(lag).max()
+        self.stalls().is_empty() && min_lag > 2 * per_second.max(1) && Some(min_lag) > earlier.iter().filter_map(lag).max()
     }
 
     /// A batch that is sent with `acks=0` can vanish without a trace, so the outages on the wire are only a lower bound.
@@ -288,7 +288,7 @@ impl App {
     }
 }
 
-impl Ended {
+impl AppExit {
     /// `exited with code 1: last line`.
     pub(crate) fn describe(&self, app: &str) -> String {
         let Exit { instance, code, last_output, .. } = &self.exit;
@@ -299,7 +299,7 @@ impl Ended {
     }
 }
 
-impl Hang {
+impl AppHang {
     /// `` `app` stopped committing at 3.0 s and had not resumed 52.1 s later; 2,650 records of orders/0 and orders/1 were waiting ``.
     pub(crate) fn describe(&self, app: &str) -> String {
         let what = match self.symptom {

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use super::lost::key;
+use super::lost::position_key;
 use super::{Audit, Election};
 use crate::ids::{TopicName, TopicPartition};
 use crate::record::audit::{AuditCounts, LostPlace};
 
 /// The records that one group lost at one position in a log.
 #[derive(Clone, Debug)]
-pub(in crate::analyze) struct LostAt<'a> {
+pub(in crate::analyze) struct LossAtPosition<'a> {
     pub(in crate::analyze) group: &'a str,
     pub(in crate::analyze) partition: TopicPartition,
     pub(in crate::analyze) place: LostPlace,
@@ -19,20 +19,21 @@ pub(in crate::analyze) struct LostAt<'a> {
 }
 
 impl Audit {
-    pub(in crate::analyze) fn lost_by_place(&self) -> Vec<LostAt<'_>> {
-        let mut places = BTreeMap::new();
+    pub(in crate::analyze) fn lost_by_position(&self) -> Vec<LossAtPosition<'_>> {
+        let mut positions = BTreeMap::new();
         for lost in &self.lost {
             let partition = TopicPartition { topic: lost.topic.clone(), partition: lost.partition };
-            let new = LostAt { group: &lost.group, partition: partition.clone(), place: lost.place, records: 0, due_us: (None, None) };
-            let at = places.entry((&lost.group, partition, key(lost.place))).or_insert(new);
+            let new =
+                LossAtPosition { group: &lost.group, partition: partition.clone(), place: lost.place, records: 0, due_us: (None, None) };
+            let at = positions.entry((&lost.group, partition, position_key(lost.place))).or_insert(new);
             at.records += lost.records;
             at.due_us = (at.due_us.0.max(lost.due_after_us), at.due_us.1.into_iter().chain(lost.due_before_us).min());
         }
-        places.into_values().collect()
+        positions.into_values().collect()
     }
 
     /// Lost records beyond the ranges that the audit keeps.
-    pub(in crate::analyze) fn lost_without_place(&self) -> u64 {
+    pub(in crate::analyze) fn lost_without_position(&self) -> u64 {
         self.ended.as_ref().map_or(0, |ended| ended.lost_untold)
     }
 

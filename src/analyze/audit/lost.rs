@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::findings::LostFinding;
-use super::words;
+use super::text;
 use crate::ids::{BrokerId, LeaderEpoch, ProducerIndex, StepNumber, TopicName, TopicPartition};
 use crate::record::audit::{LostPlace, LostRecords};
 use crate::record::course::Effect;
@@ -15,7 +15,7 @@ use crate::record::step::StepLedger;
 /// Only a partition's first elections are kept. With more leader changes than this, no single one explains a loss.
 const ELECTIONS_MAX: usize = 1_000;
 /// Only the positions with the most lost records are reported.
-const PLACES_MAX: usize = 50;
+const POSITIONS_MAX: usize = 50;
 
 /// A leader election, as recorded in the metadata log.
 #[derive(Clone, Copy, Debug)]
@@ -45,7 +45,7 @@ impl Elections {
         };
         match &record.change {
             ControllerChange::PartitionMade(state) | ControllerChange::PartitionChanged(state) => {
-                self.enter(stamped.time_us, record.offset, state);
+                self.add_election(stamped.time_us, record.offset, state);
             }
             ControllerChange::TopicRemoved { topic, .. } => {
                 self.deleted.insert(topic.clone(), (record.offset, stamped.time_us));
@@ -60,7 +60,7 @@ impl Elections {
         self.deleted.retain(|_, (offset, _)| *offset < end_offset);
     }
 
-    fn enter(&mut self, at_us: i64, offset: i64, state: &PartitionState) {
+    fn add_election(&mut self, at_us: i64, offset: i64, state: &PartitionState) {
         let Some(leader) = state.leader else { return };
         let key = TopicPartition { topic: state.topic.clone(), partition: state.partition };
         let elections = self.by_partition.entry(key).or_default();
@@ -77,23 +77,23 @@ impl Elections {
 
     /// Groups lost records by position in the log, largest loss first.
     pub(super) fn explain(&self, lost: &[LostRecords], steps: &StepLedger) -> Vec<LostFinding> {
-        let mut places: BTreeMap<(TopicPartition, Key), Vec<&LostRecords>> = BTreeMap::new();
+        let mut positions: BTreeMap<(TopicPartition, PositionKey), Vec<&LostRecords>> = BTreeMap::new();
         for records in lost {
             let partition = TopicPartition { topic: records.topic.clone(), partition: records.partition };
-            places.entry((partition, key(records.place))).or_default().push(records);
+            positions.entry((partition, position_key(records.place))).or_default().push(records);
         }
         let mut findings: Vec<LostFinding> =
-            places.into_iter().map(|((partition, _), together)| self.finding(&partition, &together, steps)).collect();
+            positions.into_iter().map(|((partition, _), ranges)| self.finding(&partition, &ranges, steps)).collect();
         findings.sort_by_key(|finding| std::cmp::Reverse(finding.records));
-        findings.truncate(PLACES_MAX);
+        findings.truncate(POSITIONS_MAX);
         findings
     }
 
-    fn finding(&self, partition: &TopicPartition, together: &[&LostRecords], steps: &StepLedger) -> LostFinding {
-        let place = together[0].place;
-        let producers: BTreeSet<(&str, ProducerIndex)> = together.iter().map(|lost| (lost.group.as_str(), lost.producer)).collect();
+    fn finding(&self, partition: &TopicPartition, ranges: &[&LostRecords], steps: &StepLedger) -> LostFinding {
+        let place = ranges[0].place;
+        let producers: BTreeSet<(&str, ProducerIndex)> = ranges.iter().map(|lost| (lost.group.as_str(), lost.producer)).collect();
         // If one time is unknown, so is the bound.
-        let all = |of: fn(&LostRecords) -> Option<i64>| together.iter().map(|lost| of(lost)).collect::<Option<Vec<i64>>>();
+        let all = |of: fn(&LostRecords) -> Option<i64>| ranges.iter().map(|lost| of(lost)).collect::<Option<Vec<i64>>>();
         let due_after_us = all(|lost| lost.due_after_us).and_then(|times| times.into_iter().min());
         let due_before_us = all(|lost| lost.due_before_us).and_then(|times| times.into_iter().max());
         let (epoch, truncated_at) = match place {
@@ -105,7 +105,7 @@ impl Elections {
         LostFinding {
             topic: partition.topic.to_string(),
             partition: partition.partition.0,
-            records: together.iter().map(|lost| lost.records).sum(),
+            records: ranges.iter().map(|lost| lost.records).sum(),
             producers: producers.len() as u64,
             due_after_ms: due_after_us.map(millis),
             due_before_ms: due_before_us.map(millis),
@@ -115,7 +115,7 @@ impl Elections {
             elected_ms: election.map(|election| millis(election.at_us)),
             is_unclean: election.map(|election| election.is_unclean),
             step: election.and_then(|election| last_step(steps, election.at_us)),
-            in_words: words::place(place, election, is_deleted),
+            in_words: text::loss_position(place, election, is_deleted),
         }
     }
 }
@@ -127,9 +127,9 @@ fn last_step(steps: &StepLedger, at_us: i64) -> Option<u32> {
 }
 
 /// Identifies the position of a loss: its kind, epoch and offset.
-type Key = (u8, i32, i64);
+type PositionKey = (u8, i32, i64);
 
-pub(super) fn key(place: LostPlace) -> Key {
+pub(super) fn position_key(place: LostPlace) -> PositionKey {
     match place {
         LostPlace::LeaderChange { epoch, start_offset, .. } => (0, epoch.0, start_offset),
         LostPlace::BeforeStart { log_start_offset } => (1, 0, log_start_offset),

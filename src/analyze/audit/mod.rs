@@ -8,11 +8,11 @@ pub mod findings;
 mod lost;
 #[cfg(test)]
 mod tests;
-mod words;
+mod text;
 
-pub(super) use evidence::LostAt;
+pub(super) use evidence::LossAtPosition;
 pub(super) use lost::Election;
-pub(crate) use words::{remarks, sentence};
+pub(crate) use text::{remarks, sentence};
 
 use std::collections::BTreeMap;
 

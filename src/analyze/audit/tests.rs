@@ -5,9 +5,9 @@ use crate::ids::LeaderEpoch;
 use crate::record::audit::{AuditCounts, LostPlace};
 use crate::record::fact::Fact;
 use crate::record::sample::Sample;
-use crate::record::sample::layers::Part;
+use crate::record::sample::layers::PartitionSpec;
 
-fn calm() -> Sample {
+fn steady_run() -> Sample {
     Sample::new(&[("steady", 1), ("burst", 1)]).pairs("steady", 1, 2).pairs("burst", 1, 2).load("steady", -2, 20).load("burst", -2, 20)
 }
 
@@ -26,9 +26,9 @@ fn audit(sample: Sample) -> AuditFinding {
 const CHANGE: LostPlace = LostPlace::LeaderChange { epoch_before: Some(LeaderEpoch(0)), epoch: LeaderEpoch(1), start_offset: 780 };
 
 #[test]
-fn counts_are_summed_by_group_and_in_all() {
+fn counts_are_summed_by_group_and_in_total() {
     let sample =
-        calm().audited(21_000, 0, "steady", clean(10)).audited(21_000, 1, "steady", clean(5)).audited(21_000, 1, "burst", clean(7));
+        steady_run().audited(21_000, 0, "steady", clean(10)).audited(21_000, 1, "steady", clean(5)).audited(21_000, 1, "burst", clean(7));
     let found = audit(sample.audit_ended(21_000, |ended| (ended.sent, ended.outcomes) = (22, 22)));
     assert_eq!((found.totals, found.counts(Some("steady")), found.counts(Some("burst"))), (clean(22), clean(15), clean(7)));
     assert_eq!((found.partitions, found.sent, found.outcomes), (2, 22, 22));
@@ -36,10 +36,10 @@ fn counts_are_summed_by_group_and_in_all() {
 }
 
 #[test]
-fn what_is_lost_is_told_with_the_election_that_it_vanished_in() {
-    let sample = calm()
+fn a_loss_is_reported_with_the_election_that_caused_it() {
+    let sample = steady_run()
         .step(1, "kill", "2", 12_000)
-        .record(40, Part(0, 3, 1, &[3]).changed(), 12_500)
+        .record(40, PartitionSpec(0, 3, 1, &[3]).changed(), 12_500)
         .audited(21_000, 0, "steady", AuditCounts { acknowledged: 20, found: 12, lost: 8, ..AuditCounts::default() })
         .lost(21_000, 0, "steady", 5, (11_000, 12_600), CHANGE)
         .lost(21_000, 0, "burst", 2, (10_900, 12_700), CHANGE)
@@ -70,7 +70,7 @@ fn what_is_lost_is_told_with_the_election_that_it_vanished_in() {
 }
 
 #[test]
-fn every_place_reads_as_what_it_is() {
+fn every_loss_position_has_a_description() {
     let rows = [
         (CHANGE, "a new leader was elected (epoch 1) and overwrote records of epoch 0 from offset 780"),
         (LostPlace::BeforeStart { log_start_offset: 9 }, "removed by retention or DeleteRecords; the log starts at offset 9"),
@@ -79,10 +79,10 @@ fn every_place_reads_as_what_it_is() {
         (LostPlace::Nowhere, "the log has no record from their producer"),
         (LostPlace::NoPartition, "the partition no longer exists"),
     ];
-    for (place, words) in rows {
-        let lost = calm().lost(21_000, 0, "steady", 1, (0, 1), place).audit_ended(21_000, |_| {});
-        let said = &audit(lost).lost[0].in_words;
-        assert!(said.contains(words), "{said}");
+    for (place, fragment) in rows {
+        let lost = steady_run().lost(21_000, 0, "steady", 1, (0, 1), place).audit_ended(21_000, |_| {});
+        let description = &audit(lost).lost[0].in_words;
+        assert!(description.contains(fragment), "{description}");
     }
 }
 
@@ -93,8 +93,8 @@ fn expected(sample: Sample, metric: &str) -> (Verdict, String) {
 }
 
 #[test]
-fn none_lost_of_what_could_be_read_is_unknown_not_none() {
-    let whole = || calm().audited(21_000, 0, "steady", clean(10));
+fn no_loss_in_an_incomplete_audit_is_unknown() {
+    let whole = || steady_run().audited(21_000, 0, "steady", clean(10));
     assert_eq!(expected(whole().audit_ended(21_000, |_| {}), "records.lost").0, Verdict::Pass);
     let two = whole().audited(21_000, 1, "steady", AuditCounts { lost: 1, ..clean(3) });
     assert_eq!(expected(two.audit_ended(21_000, |_| {}), "records.lost").0, Verdict::Fail);
@@ -114,29 +114,30 @@ fn none_lost_of_what_could_be_read_is_unknown_not_none() {
 }
 
 #[test]
-fn clients_that_do_not_tell_of_every_record_are_not_trusted() {
-    let sample = calm().audited(21_000, 0, "steady", clean(10)).audit_ended(21_000, |ended| (ended.sent, ended.outcomes) = (12, 10));
+fn missing_record_outcomes_make_the_verdict_unknown() {
+    let sample = steady_run().audited(21_000, 0, "steady", clean(10)).audit_ended(21_000, |ended| (ended.sent, ended.outcomes) = (12, 10));
     let found = findings(sample);
     assert_eq!(found.verdict, Verdict::Unknown);
     assert_eq!(found.reasons, ["clients reported the outcome of 10 records, but 12 were sent"]);
 }
 
 #[test]
-fn beyond_so_many_elections_of_a_partition_a_loss_is_told_without_the_one_that_it_vanished_in() {
+fn a_loss_beyond_the_election_limit_is_reported_without_its_election() {
     let late = LostPlace::LeaderChange { epoch_before: Some(LeaderEpoch(1_200)), epoch: LeaderEpoch(1_201), start_offset: 9 };
-    let elected = |stream: Sample, epoch: i32| stream.record(i64::from(epoch), Part(0, epoch % 3 + 1, epoch, &[3]).changed(), 12_500);
-    let sample = (1..=1_300).fold(calm(), elected).lost(21_000, 0, "steady", 5, (11_000, 12_600), late).audit_ended(21_000, |_| {});
+    let elected =
+        |stream: Sample, epoch: i32| stream.record(i64::from(epoch), PartitionSpec(0, epoch % 3 + 1, epoch, &[3]).changed(), 12_500);
+    let sample = (1..=1_300).fold(steady_run(), elected).lost(21_000, 0, "steady", 5, (11_000, 12_600), late).audit_ended(21_000, |_| {});
     let [lost] = &findings(sample).audit.unwrap().lost[..] else { panic!() };
     assert_eq!((lost.records, lost.leader), (5, None));
 }
 
 #[test]
-fn an_election_that_a_new_controller_does_not_have_is_none() {
+fn a_truncated_election_is_discarded() {
     let lost = |end_offset: i64| {
-        let sample = calm()
-            .record(40, Part(0, 2, 1, &[2]).changed(), 12_400)
+        let sample = steady_run()
+            .record(40, PartitionSpec(0, 2, 1, &[2]).changed(), 12_400)
             .at(12_500, Fact::ControllerTruncated { end_offset, records: 1 })
-            .record(41, Part(0, 3, 1, &[3]).changed(), 12_600)
+            .record(41, PartitionSpec(0, 3, 1, &[3]).changed(), 12_600)
             .lost(21_000, 0, "steady", 5, (11_000, 12_600), CHANGE)
             .audit_ended(21_000, |_| {});
         findings(sample).audit.unwrap().lost[0].leader
@@ -147,7 +148,7 @@ fn an_election_that_a_new_controller_does_not_have_is_none() {
 #[test]
 fn an_indeterminate_record_is_reported_as_absent_only_after_a_complete_audit() {
     let counts = AuditCounts { found: 12, indeterminate: 3, indeterminate_found: 2, ..clean(10) };
-    let read = |counts| calm().audited(21_000, 0, "steady", counts);
+    let read = |counts| steady_run().audited(21_000, 0, "steady", counts);
     let remarks = |sample: Sample| {
         let all = super::remarks(&audit(sample.audit_ended(21_000, |_| {})));
         all.into_iter().filter(|remark| remark.contains("indeterminate")).collect::<Vec<_>>()

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::analyze::compare::model::{CellRuns, RunFigures, Unit};
 use crate::analyze::compare::values::value;
-use crate::analyze::compare::words::named;
+use crate::analyze::compare::words::list_names;
 use crate::analyze::findings::Verdict;
 use crate::digits::listed;
 
@@ -14,13 +14,13 @@ use crate::digits::listed;
 const KAFKA_KEY: &str = "cluster.kafka";
 
 /// Properties that depend on the Kafka version.
-const KAFKA_FACTS: [&str; 2] = ["kafka", "image"];
+const KAFKA_PROPERTIES: [&str; 2] = ["kafka", "image"];
 
 /// The most values of one property that a warning lists.
 const VALUES_MAX: usize = 4;
 
 /// Why a run is excluded from the comparison, if it is.
-pub(super) fn left_out(run: &RunFigures) -> Option<String> {
+pub(super) fn exclusion_reason(run: &RunFigures) -> Option<String> {
     match run.verdict {
         Verdict::Unknown | Verdict::Interrupted => Some(run.verdict.word().to_owned()),
         Verdict::Pass | Verdict::Fail | Verdict::Hang => run.unconfirmed.clone(),
@@ -28,128 +28,129 @@ pub(super) fn left_out(run: &RunFigures) -> Option<String> {
 }
 
 pub(super) fn is_usable(run: &RunFigures) -> bool {
-    left_out(run).is_none()
+    exclusion_reason(run).is_none()
 }
 
 /// All warnings, in a fixed order.
-pub(super) fn warnings(cells: &[CellRuns]) -> Vec<String> {
-    let mut warnings = alerts(cells);
-    warnings.extend(cells.iter().filter(|cell| !cell.is_control).flat_map(runs));
-    warnings.extend(controls(cells));
-    warnings.extend(plans(cells));
-    warnings.extend(facts(cells, "version of", |run| &run.versions));
-    warnings.extend(facts(cells, "machine:", |run| &run.machine));
+pub(super) fn warnings(variants: &[CellRuns]) -> Vec<String> {
+    let mut warnings = alerts(variants);
+    warnings.extend(variants.iter().filter(|variant| !variant.is_control).flat_map(runs));
+    warnings.extend(controls(variants));
+    warnings.extend(plans(variants));
+    warnings.extend(differing_properties(variants, "version of", |run| &run.versions));
+    warnings.extend(differing_properties(variants, "machine:", |run| &run.machine));
     warnings
 }
 
 /// The warnings that reports show before everything else. Empty exactly if no run counted a lost, duplicated or reordered record.
 ///
 /// The findings lack the counts of controls and excluded runs, so reports receive these alerts separately.
-pub(crate) fn alerts(cells: &[CellRuns]) -> Vec<String> {
+pub(crate) fn alerts(variants: &[CellRuns]) -> Vec<String> {
     let kinds = [("records.lost", "lost"), ("records.duplicated", "duplicated"), ("records.out-of-order", "reordered")];
-    kinds.into_iter().filter_map(|(metric, what)| integrity(cells, metric, what)).collect()
+    kinds.into_iter().filter_map(|(metric, what)| integrity(variants, metric, what)).collect()
 }
 
 /// Totals over all runs, including controls and excluded runs: a median would hide a loss in one of them.
-fn integrity(cells: &[CellRuns], metric: &str, what: &str) -> Option<String> {
+fn integrity(variants: &[CellRuns], metric: &str, what: &str) -> Option<String> {
     let count = |run: &RunFigures| run.figures.iter().find(|figure| figure.name.metric == metric && figure.name.group.is_none())?.value;
-    let of_variant = |cell: &CellRuns| {
-        let counts: Vec<f64> = cell.runs.iter().filter_map(count).filter(|count| *count > 0.0).collect();
-        let (total, runs) = (value(Unit::Count, counts.iter().sum()), if cell.is_control { "controls" } else { "runs" });
-        (!counts.is_empty()).then(|| format!("{total} in variant {} ({} of {} {runs})", cell.name, counts.len(), cell.runs.len()))
+    let of_variant = |variant: &CellRuns| {
+        let counts: Vec<f64> = variant.runs.iter().filter_map(count).filter(|count| *count > 0.0).collect();
+        let (total, runs) = (value(Unit::Count, counts.iter().sum()), if variant.is_control { "controls" } else { "runs" });
+        (!counts.is_empty()).then(|| format!("{total} in variant {} ({} of {} {runs})", variant.name, counts.len(), variant.runs.len()))
     };
-    let affected: Vec<String> = cells.iter().filter_map(of_variant).collect();
+    let affected: Vec<String> = variants.iter().filter_map(of_variant).collect();
     (!affected.is_empty()).then(|| format!("Records {what}: {}", affected.join("; ")))
 }
 
-fn runs(cell: &CellRuns) -> Vec<String> {
-    let count = |is_it: &dyn Fn(&RunFigures) -> bool| cell.runs.iter().filter(|run| is_it(run)).count();
+fn runs(variant: &CellRuns) -> Vec<String> {
+    let count = |predicate: &dyn Fn(&RunFigures) -> bool| variant.runs.iter().filter(|run| predicate(run)).count();
     let with = |verdict: Verdict| count(&|run| run.verdict == verdict);
     let used_with = |verdict: Verdict| count(&|run| run.verdict == verdict && is_usable(run));
     let (unknown, interrupted) = (with(Verdict::Unknown), with(Verdict::Interrupted));
-    let left_out = count(&|run| !is_usable(run));
+    let excluded = count(&|run| !is_usable(run));
     let (failed, hanging) = (used_with(Verdict::Fail), used_with(Verdict::Hang));
-    let (all, name) = (cell.runs.len(), &cell.name);
+    let (all, name) = (variant.runs.len(), &variant.name);
     let mut warnings = Vec::new();
-    if left_out > 0 {
-        let unconfirmed = left_out - unknown - interrupted;
-        let why = told(&[(unknown, "UNKNOWN"), (interrupted, "INTERRUPTED"), (unconfirmed, "with an unconfirmed step")]);
-        let names: Vec<&str> = cell.runs.iter().filter(|run| !is_usable(run)).map(|run| run.name.as_str()).collect();
-        warnings.push(format!("{left_out} of {all} runs of {name} are excluded: {why} ({})", named(&names)));
+    if excluded > 0 {
+        let unconfirmed = excluded - unknown - interrupted;
+        let why = list_counts(&[(unknown, "UNKNOWN"), (interrupted, "INTERRUPTED"), (unconfirmed, "with an unconfirmed step")]);
+        let names: Vec<&str> = variant.runs.iter().filter(|run| !is_usable(run)).map(|run| run.name.as_str()).collect();
+        warnings.push(format!("{excluded} of {all} runs of {name} are excluded: {why} ({})", list_names(&names)));
     }
     if failed + hanging > 0 {
-        let why = told(&[(failed, "FAIL"), (hanging, "HANG")]);
+        let why = list_counts(&[(failed, "FAIL"), (hanging, "HANG")]);
         warnings.push(format!("{} of {all} runs of {name} did not pass but are included: {why}", failed + hanging));
     }
     warnings
 }
 
 /// `2 UNKNOWN and 1 INTERRUPTED`, omitting zero counts.
-fn told(counts: &[(usize, &str)]) -> String {
-    let words: Vec<String> = counts.iter().filter(|(count, _)| *count > 0).map(|(count, word)| format!("{count} {word}")).collect();
-    listed(&words.iter().map(String::as_str).collect::<Vec<_>>())
+fn list_counts(counts: &[(usize, &str)]) -> String {
+    let texts: Vec<String> = counts.iter().filter(|(count, _)| *count > 0).map(|(count, label)| format!("{count} {label}")).collect();
+    listed(&texts.iter().map(String::as_str).collect::<Vec<_>>())
 }
 
-fn controls(cells: &[CellRuns]) -> Option<String> {
-    let controls: Vec<&RunFigures> = cells.iter().filter(|cell| cell.is_control).flat_map(|cell| &cell.runs).collect();
-    let left_out = controls.iter().filter(|run| !is_usable(run)).count();
-    (left_out > 0).then(|| format!("{left_out} of {} control runs are unusable, so drift may go undetected", controls.len()))
+fn controls(variants: &[CellRuns]) -> Option<String> {
+    let controls: Vec<&RunFigures> = variants.iter().filter(|variant| variant.is_control).flat_map(|variant| &variant.runs).collect();
+    let excluded = controls.iter().filter(|run| !is_usable(run)).count();
+    (excluded > 0).then(|| format!("{excluded} of {} control runs are unusable, so drift may go undetected", controls.len()))
 }
 
-fn plans(cells: &[CellRuns]) -> Vec<String> {
+fn plans(variants: &[CellRuns]) -> Vec<String> {
     let mut warnings = Vec::new();
-    let common: BTreeSet<Option<&str>> = used(cells).map(|(_, run)| run.common_plan_sha256.as_deref()).collect();
+    let common: BTreeSet<Option<&str>> = used(variants).map(|(_, run)| run.common_plan_sha256.as_deref()).collect();
     if common.len() > 1 {
         warnings.push("the plans differ in more than the varied settings".to_owned());
     }
-    for cell in cells {
-        let of_cell: BTreeSet<&str> = cell.runs.iter().filter(|run| is_usable(run)).map(|run| run.plan_sha256.as_str()).collect();
-        if of_cell.len() > 1 {
-            warnings.push(format!("runs of {} have {} different plans", cell.name, of_cell.len()));
+    for variant in variants {
+        let hashes: BTreeSet<&str> = variant.runs.iter().filter(|run| is_usable(run)).map(|run| run.plan_sha256.as_str()).collect();
+        if hashes.len() > 1 {
+            warnings.push(format!("runs of {} have {} different plans", variant.name, hashes.len()));
         }
     }
-    let all: BTreeSet<&str> = used(cells).map(|(_, run)| run.plan_sha256.as_str()).collect();
-    if common.contains(&None) && all.len() > 1 && cells.iter().all(|cell| cell.settings.is_empty()) {
+    let all: BTreeSet<&str> = used(variants).map(|(_, run)| run.plan_sha256.as_str()).collect();
+    if common.contains(&None) && all.len() > 1 && variants.iter().all(|variant| variant.settings.is_empty()) {
         warnings.push("the plans differ, so any of their settings may explain a difference".to_owned());
     }
     warnings
 }
 
 /// Warns of properties that differ between runs, unless they were varied on purpose.
-fn facts(cells: &[CellRuns], what: &str, of: impl Fn(&RunFigures) -> &BTreeMap<String, String>) -> Vec<String> {
+fn differing_properties(variants: &[CellRuns], what: &str, of: impl Fn(&RunFigures) -> &BTreeMap<String, String>) -> Vec<String> {
     // A key with the same value in all variants is not varied.
     let of_kafka: BTreeSet<&(String, String)> =
-        cells.iter().flat_map(|cell| &cell.settings).filter(|(key, _)| key.starts_with(KAFKA_KEY)).collect();
+        variants.iter().flat_map(|variant| &variant.settings).filter(|(key, _)| key.starts_with(KAFKA_KEY)).collect();
     let is_varied = of_kafka.len() > of_kafka.iter().map(|(key, _)| key).collect::<BTreeSet<_>>().len();
-    let names: BTreeSet<&str> = used(cells).flat_map(|(_, run)| of(run).keys()).map(String::as_str).collect();
+    let names: BTreeSet<&str> = used(variants).flat_map(|(_, run)| of(run).keys()).map(String::as_str).collect();
     let mut warnings = Vec::new();
-    for name in names.into_iter().filter(|name| !(is_varied && KAFKA_FACTS.contains(name))) {
+    for name in names.into_iter().filter(|name| !(is_varied && KAFKA_PROPERTIES.contains(name))) {
         let mut values: Vec<(&str, Vec<&str>)> = Vec::new();
-        for (cell, run) in used(cells) {
+        for (variant, run) in used(variants) {
             // A missing value is not a difference: only runs that use an engine report its version.
             let Some(value) = of(run).get(name).map(String::as_str) else { continue };
             match values.iter_mut().find(|(known, _)| *known == value) {
-                Some((_, names)) if names.contains(&cell) => {}
-                Some((_, names)) => names.push(cell),
-                None => values.push((value, vec![cell])),
+                Some((_, names)) if names.contains(&variant) => {}
+                Some((_, names)) => names.push(variant),
+                None => values.push((value, vec![variant])),
             }
         }
         if values.len() > 1 {
-            warnings.push(format!("runs differ in {what} {name}: {}", in_words(&values)));
+            warnings.push(format!("runs differ in {what} {name}: {}", list_values(&values)));
         }
     }
     warnings
 }
 
-fn in_words(values: &[(&str, Vec<&str>)]) -> String {
-    let mut words: Vec<String> = values.iter().take(VALUES_MAX).map(|(value, cells)| format!("{value} ({})", cells.join(", "))).collect();
+fn list_values(values: &[(&str, Vec<&str>)]) -> String {
+    let mut texts: Vec<String> =
+        values.iter().take(VALUES_MAX).map(|(value, variants)| format!("{value} ({})", variants.join(", "))).collect();
     if values.len() > VALUES_MAX {
-        words.push(format!("and {} more", values.len() - VALUES_MAX));
+        texts.push(format!("and {} more", values.len() - VALUES_MAX));
     }
-    words.join("; ")
+    texts.join("; ")
 }
 
 /// The usable runs, each with its variant's name.
-fn used(cells: &[CellRuns]) -> impl Iterator<Item = (&str, &RunFigures)> {
-    cells.iter().flat_map(|cell| cell.runs.iter().map(move |run| (cell.name.as_str(), run))).filter(|(_, run)| is_usable(run))
+fn used(variants: &[CellRuns]) -> impl Iterator<Item = (&str, &RunFigures)> {
+    variants.iter().flat_map(|variant| variant.runs.iter().map(move |run| (variant.name.as_str(), run))).filter(|(_, run)| is_usable(run))
 }

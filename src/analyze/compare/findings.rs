@@ -42,7 +42,7 @@ pub struct ComparisonFindings {
 
 impl ComparisonFindings {
     /// A metric over all groups, under any of its names.
-    pub(crate) fn figure(&self, metric: &str, window: &str) -> Option<&FigureFinding> {
+    pub(crate) fn metric(&self, metric: &str, window: &str) -> Option<&FigureFinding> {
         self.figures.iter().find(|figure| figure.is_called(|name| name.metric == metric && name.window == window && name.group.is_none()))
     }
 
@@ -154,8 +154,8 @@ pub struct FigureFinding {
 impl FigureFinding {
     /// Whether its name or one of its aliases matches.
     #[must_use]
-    pub fn is_called(&self, is_it: impl Fn(&FigureName) -> bool) -> bool {
-        is_it(&self.name) || self.also.iter().any(is_it)
+    pub fn is_called(&self, predicate: impl Fn(&FigureName) -> bool) -> bool {
+        predicate(&self.name) || self.also.iter().any(predicate)
     }
 }
 

@@ -70,12 +70,12 @@ impl Tolerance {
 
 /// The results of one variant's or application's runs.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Subject {
+pub(crate) struct GateSubject {
     pub(crate) name: String,
     /// Losses, hangs, crashes and client bugs of any run: a key that is the same in every run, and a description.
     pub(crate) problems: BTreeMap<String, String>,
     /// Reasons why the absence of problems proves nothing.
-    pub(crate) doubts: Vec<String>,
+    pub(crate) caveats: Vec<String>,
     /// Each usable run's value, by metric and scope (such as a group or a fault).
     pub(crate) values: BTreeMap<(&'static str, String), Vec<f64>>,
 }
@@ -88,11 +88,11 @@ pub(crate) struct Gate {
 }
 
 impl Gate {
-    pub(crate) fn of(baseline: &[Subject], current: &[Subject], tolerances: &[Tolerance]) -> Self {
+    pub(crate) fn of(baseline: &[GateSubject], current: &[GateSubject], tolerances: &[Tolerance]) -> Self {
         let mut gate = Self::default();
         let missing = baseline.iter().filter(|before| current.iter().all(|now| now.name != before.name));
         gate.unknown.extend(missing.map(|before| format!("{}: it is in the baseline, but was not run", before.name)));
-        let nothing = Subject::default();
+        let nothing = GateSubject::default();
         for now in current {
             let before = baseline.iter().find(|before| before.name == now.name).unwrap_or(&nothing);
             for (key, problem) in &now.problems {
@@ -100,7 +100,7 @@ impl Gate {
                     if before.problems.contains_key(key) { (&mut gate.notes, "known") } else { (&mut gate.regressions, "new") };
                 list.push(format!("{} ({word}): {problem}", now.name));
             }
-            gate.unknown.extend(now.doubts.iter().map(|doubt| format!("{}: {doubt}", now.name)));
+            gate.unknown.extend(now.caveats.iter().map(|caveat| format!("{}: {caveat}", now.name)));
             for ((metric, scope), values) in &now.values {
                 let own: Vec<Tolerance> = tolerances.iter().copied().filter(|one| one.metric.name() == *metric).collect();
                 let stored = before.values.get(&(*metric, scope.clone())).map_or(&[][..], Vec::as_slice);
@@ -168,8 +168,8 @@ mod tests {
 
     use super::*;
 
-    fn subject(metric: &'static str, values: &[f64]) -> Subject {
-        Subject { name: "app".to_owned(), values: [((metric, String::new()), values.to_vec())].into(), ..Subject::default() }
+    fn subject(metric: &'static str, values: &[f64]) -> GateSubject {
+        GateSubject { name: "app".to_owned(), values: [((metric, String::new()), values.to_vec())].into(), ..GateSubject::default() }
     }
 
     fn gate(tolerances: &[&str], before: &[f64], now: &[f64]) -> Gate {
@@ -199,19 +199,22 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_compared_is_no_pass() {
+    fn missing_data_does_not_pass_the_gate() {
         for (before, now) in [(&[1.0, 1.0][..], &[1.0][..]), (&[1.0; 3], &[]), (&[], &[1.0]), (&[], &[])] {
             assert_eq!(gate(&["outage.max=20%"], before, now).verdict(), Verdict::Unknown, "{before:?} {now:?}");
         }
         let healthy = || subject("outage.max", &[]);
         assert_eq!(Gate::of(&[healthy()], &[], &[]).verdict(), Verdict::Unknown);
-        assert_eq!(Gate::of(&[healthy()], &[Subject { doubts: vec!["why".to_owned()], ..healthy() }], &[]).verdict(), Verdict::Unknown);
+        assert_eq!(
+            Gate::of(&[healthy()], &[GateSubject { caveats: vec!["why".to_owned()], ..healthy() }], &[]).verdict(),
+            Verdict::Unknown
+        );
     }
 
     #[test]
     fn only_a_problem_that_the_baseline_lacks_is_a_regression() {
         let with = |keys: &[&str]| {
-            [Subject { problems: keys.iter().map(|key| ((*key).to_owned(), (*key).to_owned())).collect(), ..Subject::default() }]
+            [GateSubject { problems: keys.iter().map(|key| ((*key).to_owned(), (*key).to_owned())).collect(), ..GateSubject::default() }]
         };
         assert_eq!(Gate::of(&with(&["loss", "hang"]), &with(&["loss"]), &[]).verdict(), Verdict::Pass);
         assert_eq!(Gate::of(&with(&["loss"]), &with(&["loss", "hang"]), &[]).verdict(), Verdict::Fail);

@@ -18,20 +18,20 @@
 //! * **Not significant does not mean equal.** Each such result states the difference that would be detected with 95 % power (`student`),
 //!   with a margin for needing both tests to agree (`multiplicity`).
 
-mod alike;
+mod autocorrelation;
 mod checks;
 mod drift;
-mod exchange;
-mod figures;
+mod duplicates;
 pub mod findings;
 pub(crate) mod gate;
+mod metrics;
 pub mod model;
-mod order;
+mod multiplicity;
+mod permutation;
 pub(crate) mod refresh;
 mod sample;
 mod seconds;
 mod student;
-mod together;
 pub mod values;
 mod welch;
 pub mod words;
@@ -39,14 +39,14 @@ pub mod words;
 use std::collections::BTreeMap;
 
 pub(crate) use crate::analyze::compare::checks::alerts;
-use crate::analyze::compare::checks::{is_usable, left_out};
-use crate::analyze::compare::figures::UsedCell;
+use crate::analyze::compare::checks::{exclusion_reason, is_usable};
 use crate::analyze::compare::findings::{
     Basis, CellFinding, CellLatency, ComparisonFindings, DifferenceFinding, FigureFinding, Judgement, LeftOutRun, RunFinding,
 };
+use crate::analyze::compare::metrics::UsableVariant;
 use crate::analyze::compare::model::{CellRuns, FigureName, LatencyPoints, RunFigures};
+use crate::analyze::compare::multiplicity::{can_be_significant, power_penalty};
 use crate::analyze::compare::sample::{float, median};
-use crate::analyze::compare::together::{can_be_shown, cost};
 
 /// The probability that a comparison reports any difference when there is none.
 pub const SIGNIFICANCE: f64 = 0.01;
@@ -75,23 +75,23 @@ impl Default for Options {
 
 /// Compares each variant with the first. Without variants or usable runs, it finds nothing and does not fail.
 #[must_use]
-pub fn compare(cells: &[CellRuns], options: Options) -> ComparisonFindings {
-    let (mut controls, mut used) = (UsedCell { name: "", runs: Vec::new() }, Vec::new());
-    for cell in cells {
-        let mut runs: Vec<&RunFigures> = cell.runs.iter().filter(|run| is_usable(run)).collect();
+pub fn compare(variants: &[CellRuns], options: Options) -> ComparisonFindings {
+    let (mut controls, mut used) = (UsableVariant { name: "", runs: Vec::new() }, Vec::new());
+    for variant in variants {
+        let mut runs: Vec<&RunFigures> = variant.runs.iter().filter(|run| is_usable(run)).collect();
         runs.sort_by_key(|run| run.order);
-        if cell.is_control {
+        if variant.is_control {
             controls.runs.extend(runs);
         } else {
-            used.push(UsedCell { name: &cell.name, runs });
+            used.push(UsableVariant { name: &variant.name, runs });
         }
     }
-    let basis = if used.len() > 1 && used.iter().all(|cell| cell.runs.len() == 1) { Basis::Seconds } else { Basis::Runs };
-    let figures::Asked { mut figures, tests, deals } = figures::figures(&used, basis, options);
-    let findings: Vec<CellFinding> = cells.iter().filter(|cell| !cell.is_control).zip(&used).map(cell_finding).collect();
+    let basis = if used.len() > 1 && used.iter().all(|variant| variant.runs.len() == 1) { Basis::Seconds } else { Basis::Runs };
+    let metrics::TestResults { metrics: mut figures, tests, permutations: deals } = metrics::metrics(&used, basis, options);
+    let findings: Vec<CellFinding> = variants.iter().filter(|variant| !variant.is_control).zip(&used).map(variant_finding).collect();
     let drift = drift::drift(&used, &controls, &mut figures);
     let is_interleaved = is_interleaved(&used);
-    let mut warnings = checks::warnings(cells);
+    let mut warnings = checks::warnings(variants);
     if !is_interleaved && basis == Basis::Runs {
         warnings.push("the variants were not interleaved, so drift of the machine can look like a difference".to_owned());
     }
@@ -103,9 +103,9 @@ pub fn compare(cells: &[CellRuns], options: Options) -> ComparisonFindings {
         significance: SIGNIFICANCE,
         tests,
         deals,
-        runs_suggested: suggested(basis, &figures),
+        runs_suggested: suggested_runs(basis, &figures),
         cells: findings,
-        runs: runs(cells),
+        runs: runs(variants),
         is_interleaved,
         drift,
         figures,
@@ -118,79 +118,80 @@ pub fn compare(cells: &[CellRuns], options: Options) -> ComparisonFindings {
 /// `pairs` pairs of variants.
 #[must_use]
 pub fn runs_needed(tests: f64, pairs: usize) -> usize {
-    let finds = |runs: &usize| can_be_shown(SIGNIFICANCE, [*runs; 2], pairs) && detectable_by(*runs, tests, pairs) <= 2.0;
+    let finds = |runs: &usize| can_be_significant(SIGNIFICANCE, [*runs; 2], pairs) && detectable_by(*runs, tests, pairs) <= 2.0;
     (2..RUNS_MAX).find(finds).unwrap_or(RUNS_MAX)
 }
 
 /// Whether any difference can be significant between two variants with these numbers of runs, when `pairs` pairs are compared.
-pub(crate) fn can_differ(runs: [usize; 2], pairs: usize) -> bool {
-    can_be_shown(SIGNIFICANCE, runs, pairs)
+pub(crate) fn is_testable(runs: [usize; 2], pairs: usize) -> bool {
+    can_be_significant(SIGNIFICANCE, runs, pairs)
 }
 
 /// The fewest runs per variant with which a difference can be significant.
 pub(crate) fn runs_min(pairs: usize) -> usize {
-    together::runs_needed(SIGNIFICANCE, pairs)
+    multiplicity::runs_needed(SIGNIFICANCE, pairs)
 }
 
 /// The difference, in standard deviations, that `runs` runs per variant detect with 95 % power.
 fn detectable_by(runs: usize, tests: f64, pairs: usize) -> f64 {
     let errors = student::detectable(SIGNIFICANCE / tests.max(1.0), 2.0 * (float(runs) - 1.0));
-    cost(SIGNIFICANCE, [runs; 2], pairs) * errors * (2.0 / float(runs)).sqrt()
+    power_penalty(SIGNIFICANCE, [runs; 2], pairs) * errors * (2.0 / float(runs)).sqrt()
 }
 
 /// The suggested runs per variant, counting the tests that were run or would be with more runs.
-fn suggested(basis: Basis, figures: &[FigureFinding]) -> Option<usize> {
-    let is_asked = |difference: &&DifferenceFinding| {
+fn suggested_runs(basis: Basis, figures: &[FigureFinding]) -> Option<usize> {
+    let is_tested = |difference: &&DifferenceFinding| {
         matches!(difference.judgement, Judgement::Difference | Judgement::NoDifferenceShown { .. } | Judgement::TooFewRuns { .. })
     };
-    let asked = |is_main: bool| {
-        let figures = figures.iter().filter(move |figure| figure.is_main == is_main);
-        figures.flat_map(|figure| &figure.differences).filter(is_asked).count()
+    let tested = |is_main: bool| {
+        let figures = figures.iter().filter(move |metric| metric.is_main == is_main);
+        figures.flat_map(|metric| &metric.differences).filter(is_tested).count()
     };
-    let (main, others) = (asked(true), asked(false));
-    let pairs = figures.first().map_or(0, |figure| figure.differences.len());
+    let (main, others) = (tested(true), tested(false));
+    let pairs = figures.first().map_or(0, |metric| metric.differences.len());
     let share = if others > 0 { 2.0 } else { 1.0 };
     (basis == Basis::Runs && main > 0).then(|| runs_needed(share * float(main), pairs))
 }
 
 /// Whether drift would affect every variant as it affects the first.
-fn is_interleaved(used: &[UsedCell<'_>]) -> bool {
+fn is_interleaved(used: &[UsableVariant<'_>]) -> bool {
     let Some((first, others)) = used.split_first() else { return true };
-    others.iter().filter(|cell| !cell.runs.is_empty() && !first.runs.is_empty()).all(|cell| {
-        let weight = |of: &UsedCell<'_>| 1.0 / float(of.runs.len());
-        let mut places: Vec<(u32, usize, f64)> = first.runs.iter().map(|run| (run.order, 0, -weight(first))).collect();
-        places.extend(cell.runs.iter().map(|run| (run.order, 1, weight(cell))));
-        places.sort_by_key(|(order, ..)| *order);
-        let places: Vec<(usize, f64)> = places.into_iter().map(|(_, cell, weight)| (cell, weight)).collect();
-        order::exposure(&places) <= EXPOSURE_MAX
+    others.iter().filter(|variant| !variant.runs.is_empty() && !first.runs.is_empty()).all(|variant| {
+        let weight = |of: &UsableVariant<'_>| 1.0 / float(of.runs.len());
+        let mut positions: Vec<(u32, usize, f64)> = first.runs.iter().map(|run| (run.order, 0, -weight(first))).collect();
+        positions.extend(variant.runs.iter().map(|run| (run.order, 1, weight(variant))));
+        positions.sort_by_key(|(order, ..)| *order);
+        let positions: Vec<(usize, f64)> = positions.into_iter().map(|(_, variant, weight)| (variant, weight)).collect();
+        autocorrelation::exposure(&positions) <= EXPOSURE_MAX
     })
 }
 
-fn cell_finding((cell, used): (&CellRuns, &UsedCell<'_>)) -> CellFinding {
+fn variant_finding((variant, used): (&CellRuns, &UsableVariant<'_>)) -> CellFinding {
     let mut verdicts = BTreeMap::new();
-    cell.runs.iter().for_each(|run| *verdicts.entry(run.verdict.word().to_owned()).or_default() += 1);
-    let unused = |run: &RunFigures| Some(LeftOutRun { name: run.name.clone(), verdict: run.verdict, why: left_out(run)? });
+    variant.runs.iter().for_each(|run| *verdicts.entry(run.verdict.word().to_owned()).or_default() += 1);
+    let unused = |run: &RunFigures| Some(LeftOutRun { name: run.name.clone(), verdict: run.verdict, why: exclusion_reason(run)? });
     CellFinding {
-        name: cell.name.clone(),
-        settings: cell.settings.clone(),
+        name: variant.name.clone(),
+        settings: variant.settings.clone(),
         runs: used.runs.len(),
-        left_out: cell.runs.iter().filter_map(unused).collect(),
+        left_out: variant.runs.iter().filter_map(unused).collect(),
         verdicts,
         latencies: latencies(&used.runs),
     }
 }
 
-fn runs(cells: &[CellRuns]) -> Vec<RunFinding> {
-    let of_cell = |cell: &CellRuns, run: &RunFigures| RunFinding {
+fn runs(variants: &[CellRuns]) -> Vec<RunFinding> {
+    let of_variant = |variant: &CellRuns, run: &RunFigures| RunFinding {
         order: run.order,
         name: run.name.clone(),
-        cell: cell.name.clone(),
-        is_control: cell.is_control,
+        cell: variant.name.clone(),
+        is_control: variant.is_control,
         started_at: run.started_at.clone(),
         verdict: run.verdict,
-        left_out: left_out(run),
+        left_out: exclusion_reason(run),
     };
-    let mut runs: Vec<RunFinding> = cells.iter().flat_map(|cell| cell.runs.iter().map(move |run| of_cell(cell, run))).collect();
+    let mut runs: Vec<RunFinding> =
+        variants.iter().flat_map(|variant| variant.runs.iter().map(move |run| of_variant(variant, run))).collect();
     runs.sort_by_key(|run| run.order);
     runs
 }

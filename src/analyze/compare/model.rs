@@ -113,8 +113,8 @@ impl FigureName {
     /// Its position among the main metrics, if it is one.
     #[must_use]
     pub fn main_place(&self) -> Option<usize> {
-        let is_it = |(metric, windows): &(&str, &[&str])| *metric == self.metric && windows.contains(&self.window.as_str());
-        if self.group.is_none() { MAIN.iter().position(is_it) } else { None }
+        let is_match = |(metric, windows): &(&str, &[&str])| *metric == self.metric && windows.contains(&self.window.as_str());
+        if self.group.is_none() { MAIN.iter().position(is_match) } else { None }
     }
 }
 

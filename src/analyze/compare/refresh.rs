@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use super::checks::is_usable;
 use super::findings::{CellFigure, ComparisonFindings, DifferenceFinding, FigureFinding, Judgement};
 use super::model::{CellRuns, FigureName, Unit};
-use super::sample::{cell_figure, float};
+use super::sample::{float, summary_statistics};
 use super::words;
 use crate::model::ProducerGroup;
 use crate::plan::Scenario;
@@ -23,12 +23,12 @@ const WINDOW_RATES: [&str; 3] =
 const WINDOW_FACTOR: f64 = 10.0;
 
 /// Clients are in step if their refreshes deviate from even spacing by more than this fraction of a period.
-const IN_STEP: f64 = 0.25;
+const IN_PHASE: f64 = 0.25;
 
 /// When the producers of one plan refresh their metadata. Times are in seconds.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Schedule {
-    groups: Vec<Group>,
+    groups: Vec<RefreshGroup>,
     warmup: f64,
     steady: f64,
     recovery: f64,
@@ -36,7 +36,7 @@ pub(crate) struct Schedule {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-struct Group {
+struct RefreshGroup {
     clients: f64,
     period: f64,
     /// Deviation of the refreshes from even spacing, as a fraction of the period: 0 is even, nearly 1 is simultaneous.
@@ -44,7 +44,7 @@ struct Group {
     starts_in_warmup: bool,
 }
 
-impl Group {
+impl RefreshGroup {
     /// `None` if the group does not refresh periodically.
     fn of(group: &ProducerGroup, warmup: f64) -> Option<Self> {
         let setting = |key: &str| group.config.get(key)?.trim().parse::<f64>().ok();
@@ -73,7 +73,7 @@ impl Schedule {
     pub(crate) fn of(plan: &Scenario) -> Self {
         let [warmup, steady, recovery] = [plan.phases.warmup, plan.phases.steady, plan.phases.recovery].map(|phase| phase.as_secs_f64());
         Self {
-            groups: plan.producers.iter().filter_map(|group| Group::of(group, warmup)).collect(),
+            groups: plan.producers.iter().filter_map(|group| RefreshGroup::of(group, warmup)).collect(),
             warmup,
             steady,
             recovery,
@@ -103,24 +103,24 @@ fn whole_seconds(seconds: f64) -> f64 {
 
 /// What to change in the plans. A period that is the same in every variant and outlasts the phases cannot affect the comparison.
 pub(crate) fn warnings(schedules: &[Schedule]) -> Vec<String> {
-    let varies = |at: usize, group: &Group| {
+    let varies = |at: usize, group: &RefreshGroup| {
         schedules.iter().any(|other| other.periods().nth(at).is_some_and(|period| period.total_cmp(&group.period).is_ne()))
     };
     let all = schedules.iter().flat_map(|plan| plan.groups.iter().enumerate().map(move |(at, group)| (plan, group, varies(at, group))));
     let relevant: Vec<_> =
         all.filter(|(plan, group, varies)| *varies || group.period < plan.warmup + plan.steady + plan.recovery).collect();
-    let longest = |of: fn(&Group) -> f64| whole_seconds(relevant.iter().map(|(_, group, _)| of(group)).fold(0.0, f64::max));
+    let longest = |of: fn(&RefreshGroup) -> f64| whole_seconds(relevant.iter().map(|(_, group, _)| of(group)).fold(0.0, f64::max));
     let period = longest(|group| group.period);
     let mut warnings = Vec::new();
     if relevant.iter().any(|(plan, group, _)| plan.steady < group.window_needed()) {
-        let (needed, spread) = (longest(Group::window_needed), longest(|group| WINDOW_FACTOR * group.period / group.clients));
+        let (needed, spread) = (longest(RefreshGroup::window_needed), longest(|group| WINDOW_FACTOR * group.period / group.clients));
         let with_ramp = if spread < needed { format!(" ({spread}s with a ramp of one max.age)") } else { String::new() };
         warnings.push(format!(
             "the baseline window is too short for metadata.max.age.ms to measure the long-run Metadata rate. Set phases.steady to at \
              least {needed}s{with_ramp}"
         ));
     }
-    if relevant.iter().any(|(_, group, _)| group.bunching > IN_STEP) {
+    if relevant.iter().any(|(_, group, _)| group.bunching > IN_PHASE) {
         warnings.push(format!(
             "clients refresh metadata in step, which biases rates and the time to see a change. Set each group's ramp to its max.age \
              (--along) and phases.warmup to at least {period}s"
@@ -148,20 +148,20 @@ pub(crate) fn annotate(findings: &mut ComparisonFindings, cells: &[CellRuns], sc
     if !used.iter().any(Schedule::is_too_short) {
         return;
     }
-    for figure in findings.figures.iter_mut().filter(|figure| WINDOW_RATES.contains(&figure.name.metric.as_str())) {
-        figure.about.push_str("; valid for this window only, not a long-run rate");
+    for metric in findings.figures.iter_mut().filter(|metric| WINDOW_RATES.contains(&metric.name.metric.as_str())) {
+        metric.about.push_str("; valid for this window only, not a long-run rate");
     }
-    let figure = long_run_figure(findings, &variants);
-    findings.figures.push(figure);
+    let metric = long_run_metric(findings, &variants);
+    findings.figures.push(metric);
     findings.summary = words::summary(findings);
 }
 
 /// The rate is calculated, so it has no confidence interval and is not tested.
-fn long_run_figure(findings: &ComparisonFindings, variants: &[Vec<Option<&Schedule>>]) -> FigureFinding {
+fn long_run_metric(findings: &ComparisonFindings, variants: &[Vec<Option<&Schedule>>]) -> FigureFinding {
     let of_variant = |runs: &Vec<Option<&Schedule>>| {
         let rates: Vec<f64> = runs.iter().flatten().filter_map(|schedule| schedule.long_run_rate()).collect();
         let unknown = runs.len() - rates.len();
-        CellFigure { interval: None, ..cell_figure(rates, unknown, Unit::PerSecond) }
+        CellFigure { interval: None, ..summary_statistics(rates, unknown, Unit::PerSecond) }
     };
     let cells: Vec<CellFigure> = variants.iter().map(of_variant).collect();
     let differences = findings.cells.iter().zip(&cells).skip(1).map(|(variant, rate)| DifferenceFinding {
@@ -186,7 +186,7 @@ fn long_run_figure(findings: &ComparisonFindings, variants: &[Vec<Option<&Schedu
     }
 }
 
-/// Whether `figure` is a measured Metadata rate that the long-run rate replaces in reports.
-pub(crate) fn is_superseded(findings: &ComparisonFindings, figure: &FigureFinding) -> bool {
-    WINDOW_RATES.contains(&figure.name.metric.as_str()) && findings.figure(LONG_RUN_RATE, "run").is_some()
+/// Whether `metric` is a measured Metadata rate that the long-run rate replaces in reports.
+pub(crate) fn is_superseded(findings: &ComparisonFindings, metric: &FigureFinding) -> bool {
+    WINDOW_RATES.contains(&metric.name.metric.as_str()) && findings.metric(LONG_RUN_RATE, "run").is_some()
 }

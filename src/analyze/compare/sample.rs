@@ -30,10 +30,10 @@ impl Sample {
 
     /// Confidence interval of the mean; `None` with a single value.
     ///
-    /// The mean cannot lie below `least`, so cutting the interval off there leaves its coverage unchanged.
-    fn interval(&self, least: f64) -> Option<Interval> {
+    /// The mean cannot lie below `lower_limit`, so cutting the interval off there leaves its coverage unchanged.
+    fn interval(&self, lower_limit: f64) -> Option<Interval> {
         let half = two_sided_quantile(SIGNIFICANCE, self.count - 1.0) * (self.variance / self.count).sqrt();
-        half.is_finite().then_some(Interval { of: Middle::Mean, low: (self.mean - half).max(least), high: self.mean + half })
+        half.is_finite().then_some(Interval { of: Middle::Mean, low: (self.mean - half).max(lower_limit), high: self.mean + half })
     }
 }
 
@@ -45,12 +45,12 @@ pub(super) fn variance_floor(unit: Unit, mean: f64) -> f64 {
 }
 
 /// Summarises one variant's values.
-pub(super) fn cell_figure(values: Vec<f64>, unknown: usize, unit: Unit) -> CellFigure {
+pub(super) fn summary_statistics(values: Vec<f64>, unknown: usize, unit: Unit) -> CellFigure {
     let Some(sample) = Sample::of(&values, unit) else { return CellFigure { unknown, ..CellFigure::default() } };
     let mut sorted = values.clone();
     sorted.sort_by(f64::total_cmp);
     // Only a time relative to another event can be negative.
-    let least = if sorted[0] < 0.0 { f64::NEG_INFINITY } else { 0.0 };
+    let lower_limit = if sorted[0] < 0.0 { f64::NEG_INFINITY } else { 0.0 };
     CellFigure {
         runs: values.len(),
         unknown,
@@ -59,7 +59,7 @@ pub(super) fn cell_figure(values: Vec<f64>, unknown: usize, unit: Unit) -> CellF
         standard_deviation: variance(&values, sample.mean).map(f64::sqrt),
         min: sorted.first().copied(),
         max: sorted.last().copied(),
-        interval: median_interval(&sorted).or_else(|| sample.interval(least)),
+        interval: median_interval(&sorted).or_else(|| sample.interval(lower_limit)),
         trend: None,
         values,
     }
@@ -108,8 +108,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_middle_has_an_interval_of_what_so_many_values_allow() {
-        let interval = |values: &[f64]| cell_figure(values.to_vec(), 0, Unit::Percent).interval.map(|i| (i.of, i.low, i.high));
+    fn the_kind_of_confidence_interval_depends_on_the_sample_size() {
+        let interval = |values: &[f64]| summary_statistics(values.to_vec(), 0, Unit::Percent).interval.map(|i| (i.of, i.low, i.high));
         assert_eq!(interval(&[]), None);
         assert_eq!(interval(&[5.0]), None);
         let (of, low, high) = interval(&[11.0, 12.0, 13.0]).unwrap();
@@ -126,18 +126,18 @@ mod tests {
 
     #[test]
     fn latencies_and_counts_have_no_negative_bound() {
-        let low = |values: &[f64], unit| cell_figure(values.to_vec(), 0, unit).interval.unwrap().low;
+        let low = |values: &[f64], unit| summary_statistics(values.to_vec(), 0, unit).interval.unwrap().low;
         assert_eq!([low(&[0.0; 6], Unit::Count), low(&[9.0, 11.0, 43.0], Unit::Ms)], [0.0, 0.0]);
         assert!(low(&[-3.0, -2.0, 1.0], Unit::Ms) < -3.0);
     }
 
     #[test]
-    fn the_median_is_the_middle_or_between_both() {
+    fn the_median_is_the_middle_value_or_the_midpoint_of_two() {
         assert_eq!([median(&[]), median(&[1.0, 2.0, 9.0]), median(&[1.0, 2.0, 4.0, 9.0])], [None, Some(2.0), Some(3.0)]);
     }
 
     #[test]
-    fn values_that_agree_are_not_taken_for_exact() {
+    fn identical_values_have_the_variance_floor() {
         let variance = |unit, value| Sample::of(&[value; 5], unit).unwrap().variance;
         assert_eq!(variance(Unit::Count, 3.0), 0.25);
         assert!((variance(Unit::Ms, 12_000.0) - 12.0).abs() < 1e-9);

@@ -3,8 +3,8 @@
 //! The seconds of a run are correlated, so they are averaged into batches, and the remaining correlation is corrected as it is for runs.
 //! This measures only the variation within a run. Two runs with the same setting differ by more, so no result is attributed to a setting.
 
+use crate::analyze::compare::autocorrelation::{Observation, inflation};
 use crate::analyze::compare::model::RunSeries;
-use crate::analyze::compare::order::{Place, inflation};
 use crate::analyze::compare::sample::{Sample, mean};
 use crate::analyze::compare::welch::Welch;
 
@@ -16,20 +16,21 @@ const BATCHES: usize = 20;
 
 /// Tests the second mean minus the first. `None` if a series is too short.
 pub(super) fn welch(first: &RunSeries, second: &RunSeries) -> Option<Welch> {
-    let [(from, first_variance, first_degrees), (to, second_variance, second_degrees)] = [known(first)?, known(second)?];
+    let [(from, first_variance, first_degrees), (to, second_variance, second_degrees)] = [mean_estimate(first)?, mean_estimate(second)?];
     Some(Welch::new(to - from, [first_variance, second_variance], [first_degrees, second_degrees]))
 }
 
 /// A series' mean, the variance of the mean, and its degrees of freedom.
-fn known(series: &RunSeries) -> Option<(f64, f64, f64)> {
+fn mean_estimate(series: &RunSeries) -> Option<(f64, f64, f64)> {
     if series.seconds.len() < SECONDS_MIN {
         return None;
     }
     let batches = batches(&series.seconds);
     let sample = Sample::of(&batches, series.unit)?;
     let weight = 1.0 / sample.count;
-    let places: Vec<Place> = batches.iter().map(|value| Place { cell: 0, weight, residual: value - sample.mean }).collect();
-    let order = inflation(&places);
+    let observations: Vec<Observation> =
+        batches.iter().map(|value| Observation { variant: 0, weight, residual: value - sample.mean }).collect();
+    let order = inflation(&observations);
     Some((sample.mean, sample.variance / sample.count * order.factor, order.degrees))
 }
 
@@ -51,21 +52,21 @@ mod tests {
     }
 
     #[test]
-    fn seconds_that_scatter_freely_are_told_apart() {
+    fn a_difference_in_uncorrelated_seconds_is_detected() {
         let noisy = |mean: f64| series((0..60).map(|second| mean + f64::from(second * 7 % 5)).collect());
         assert!(welch(&noisy(10.0), &noisy(13.0)).unwrap().p() < 1e-6);
         assert!(welch(&noisy(10.0), &noisy(10.05)).unwrap().p() > 0.5);
     }
 
     #[test]
-    fn seconds_that_follow_each_other_are_worth_little() {
+    fn autocorrelated_seconds_are_weak_evidence() {
         let drifting = |mean: f64| series((0..60).map(|second| mean + f64::from(second) / 10.0).collect());
         let p = welch(&drifting(10.0), &drifting(13.0)).unwrap().p();
         assert!(p > 0.05, "{p}");
     }
 
     #[test]
-    fn few_seconds_say_nothing() {
+    fn a_short_series_is_not_tested() {
         assert_eq!(welch(&series(vec![1.0; 9]), &series((0..60).map(f64::from).collect())), None);
     }
 

@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quantiles_are_those_of_the_tables() {
+    fn quantiles_match_published_tables() {
         let table = [
             (1.0, 0.05, 12.706),
             (1.0, 0.01, 63.657),
@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn the_ends_are_told_as_such() {
+    fn edge_cases_give_the_limiting_values() {
         assert_eq!([two_sided_p(0.0, 5.0), two_sided_p(3.0, 0.0), two_sided_p(f64::INFINITY, 5.0)], [1.0, 1.0, 0.0]);
         assert!(two_sided_quantile(0.0, 5.0).is_infinite() && two_sided_quantile(0.01, 0.0).is_infinite());
     }

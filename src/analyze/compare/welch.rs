@@ -1,8 +1,8 @@
 //! Welch's t-test of two means, corrected for serial correlation.
 
 use crate::analyze::compare::SIGNIFICANCE;
+use crate::analyze::compare::autocorrelation::{Inflation, Observation, inflation};
 use crate::analyze::compare::findings::{Interval, Middle};
-use crate::analyze::compare::order::{Inflation, Place, inflation};
 use crate::analyze::compare::sample::Sample;
 use crate::analyze::compare::student::{detectable, two_sided_p, two_sided_quantile};
 
@@ -27,11 +27,15 @@ impl Welch {
     pub(super) fn of_runs(samples: [Sample; 2], observations: &[(usize, f64)]) -> Self {
         let variances = samples.map(|sample| sample.variance / sample.count);
         let plain = Self::new(samples[1].mean - samples[0].mean, variances, samples.map(|sample| sample.count - 1.0));
-        let places: Vec<Place> = observations
+        let positioned: Vec<Observation> = observations
             .iter()
-            .map(|(cell, value)| Place { cell: *cell, weight: weight(samples, *cell), residual: value - samples[*cell].mean })
+            .map(|(variant, value)| Observation {
+                variant: *variant,
+                weight: weight(samples, *variant),
+                residual: value - samples[*variant].mean,
+            })
             .collect();
-        plain.inflated(inflation(&places))
+        plain.inflated(inflation(&positioned))
     }
 
     fn inflated(self, by: Inflation) -> Self {
@@ -56,8 +60,8 @@ impl Welch {
 }
 
 /// A value's weight in the difference of the means.
-pub(super) fn weight(samples: [Sample; 2], cell: usize) -> f64 {
-    if cell == 0 { -1.0 / samples[0].count } else { 1.0 / samples[1].count }
+pub(super) fn weight(samples: [Sample; 2], variant: usize) -> f64 {
+    if variant == 0 { -1.0 / samples[0].count } else { 1.0 / samples[1].count }
 }
 
 #[cfg(test)]
@@ -77,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn the_test_gives_what_textbooks_have() {
+    fn the_test_matches_the_textbook_example() {
         // Student's data of 1908: hours of sleep gained with two drugs.
         let first = [0.7, -1.6, -0.2, -1.2, -0.1, 3.4, 3.7, 0.8, 0.0, 2.0];
         let second = [1.9, 0.8, 1.1, 0.1, -0.1, 4.4, 5.5, 1.6, 4.6, 3.4];
@@ -88,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn an_interval_without_zero_is_what_makes_a_difference() {
+    fn a_confidence_interval_that_excludes_zero_is_significant() {
         let welch = of(&[1.0, 2.0, 3.0, 4.0, 5.0], &[6.0, 7.0, 8.0, 9.0, 10.0]);
         let interval = welch.interval().unwrap();
         assert!(welch.difference == 5.0 && interval.low > 0.0 && welch.p() < SIGNIFICANCE, "{interval:?}");
@@ -96,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_means_and_single_values_show_nothing() {
+    fn equal_means_and_single_values_are_not_significant() {
         assert_eq!(of(&[1.0, 2.0], &[2.0, 1.0]).p(), 1.0);
         let single = of(&[1.0], &[9.0]);
         assert!(single.p() == 1.0 && single.interval().is_none(), "{single:?}");

@@ -1,12 +1,12 @@
 //! Metrics from the audit. An incomplete audit makes them unknown: no loss in the readable part does not mean no loss.
 
 use super::Unknown;
-use super::cut::{Cut, count};
+use super::scope::{Scope, count};
 use crate::analyze::apps::model::App;
 use crate::analyze::audit::remarks;
 use crate::model::Audited;
 
-impl Cut<'_> {
+impl Scope<'_> {
     pub(super) fn audited(&self, what: Audited) -> Result<f64, Unknown> {
         let Some(audit) = &self.measured.findings.audit else {
             let why = self.measured.analysis.audit.skipped().unwrap_or("the run ended before that");

@@ -1,13 +1,13 @@
 //! The metrics of consumer groups and transactions. Over several groups, counts add up and maxima are the largest.
 
 use super::Unknown;
-use super::cut::{Cut, count, float};
-use crate::analyze::groups::model::{ConsumerGroup, Source, Totals};
+use super::scope::{Scope, count, float};
+use crate::analyze::groups::model::{ConsumerGroup, GroupTotals, Source};
 use crate::model::GroupMetric::{self, *};
 use crate::record::apps::APP_ENGINE;
 use crate::record::groups::TransactionCounts;
 
-impl Cut<'_> {
+impl Scope<'_> {
     pub(super) fn of_groups(&self, metric: GroupMetric) -> Result<f64, Unknown> {
         let (analysis, selection) = (self.measured.analysis, self.selection()?);
         let values: Vec<f64> = if matches!(metric, Committed | Aborted | Indeterminate | NotAtomic | OpenMax) {
@@ -19,15 +19,15 @@ impl Cut<'_> {
             let has_planned = !analysis.settings.consumer_groups().is_empty();
             let named = || analysis.consumer_groups().iter().filter(|group| self.group.is_none_or(|name| group.name == name));
             let groups = || named().filter(|group| self.covers(group.is_app, has_planned));
-            let is_whole = self.is_whole()?;
+            let is_whole_run = self.is_whole_run()?;
             // A step's window also covers groups that the step does not concern, so that they can serve as controls.
             let keep = |Source { step, window, at_us }| {
                 let step = step.or(window);
-                selection.holds_outage(step, at_us) || selection.holds_outage(window, at_us) && !selection.leaves_out(step, at_us)
+                selection.contains_outage(step, at_us) || selection.contains_outage(window, at_us) && !selection.excludes(step, at_us)
             };
             let in_window = |group: &ConsumerGroup| {
                 // An application's audit has no times.
-                if group.is_app && is_whole { group.totals.clone() } else { group.history.totals(&keep) }
+                if group.is_app && is_whole_run { group.totals.clone() } else { group.history.totals(&keep) }
             };
             let has_output = |name| analysis.settings.consumer_group(name).is_some_and(|spec| spec.output.is_some());
             let all = groups().zip(self.group_totals.get_or_init(|| groups().map(in_window).collect()));
@@ -55,7 +55,7 @@ fn of_transactions(metric: GroupMetric, counts: &TransactionCounts) -> Result<f6
     }))
 }
 
-fn of_group(metric: GroupMetric, group: &ConsumerGroup, totals: &Totals) -> Result<f64, Unknown> {
+fn of_group(metric: GroupMetric, group: &ConsumerGroup, totals: &GroupTotals) -> Result<f64, Unknown> {
     let value = match metric {
         RebalanceMax => return Ok(float(totals.longest_rebalance_ms)),
         PauseMax => return Ok(float(totals.longest_pause_ms)),

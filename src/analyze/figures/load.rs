@@ -1,7 +1,7 @@
 //! Record counts by outcome, and their latencies.
 
 use super::Unknown;
-use super::cut::{Cut, count, ms};
+use super::scope::{Scope, count, ms};
 use crate::analyze::apps::model::App;
 use crate::analyze::findings::GroupFinding;
 use crate::analyze::load::{GroupLoad, merged};
@@ -16,10 +16,10 @@ pub(super) struct Latencies {
     service: Option<LatencyHistogram>,
 }
 
-impl Cut<'_> {
-    pub(super) fn records(&self, fate: Fate) -> Result<f64, Unknown> {
-        let totals = self.totals(fate)?;
-        Ok(count(match fate {
+impl Scope<'_> {
+    pub(super) fn records(&self, outcome: Fate) -> Result<f64, Unknown> {
+        let totals = self.totals(outcome)?;
+        Ok(count(match outcome {
             Fate::Due => totals.due,
             Fate::Sent => totals.sent,
             Fate::Ok => totals.ok,
@@ -44,28 +44,28 @@ impl Cut<'_> {
             Since::Due => &latencies.response,
             Since::Sent => &latencies.service,
         };
-        latency.as_ref().and_then(|latency| of(latency, quantile)).ok_or(Unknown::NotSeen)
+        latency.as_ref().and_then(|latency| quantile_ms(latency, quantile)).ok_or(Unknown::NotSeen)
     }
 
     /// The groups that count this outcome. For an application, acknowledgements come from the wire and failures from its own output.
-    fn counting(&self, fate: Fate) -> Result<Vec<&GroupFinding>, Unknown> {
-        let counts = |app: &App| fate == Fate::Ok || (fate == Fate::Failed && app.is_verifiable());
+    fn groups_counting(&self, outcome: Fate) -> Result<Vec<&GroupFinding>, Unknown> {
+        let counts = |app: &App| outcome == Fate::Ok || (outcome == Fate::Failed && app.is_verifiable());
         let groups: Vec<_> = self.groups().filter(|group| self.measured.analysis.apps.process(&group.name).is_none_or(counts)).collect();
         if groups.is_empty() { Err(if self.groups().next().is_some() { Unknown::NotTold } else { Unknown::NotSeen }) } else { Ok(groups) }
     }
 
-    fn totals(&self, fate: Fate) -> Result<Totals, Unknown> {
-        if !self.is_whole()? {
-            return self.totals_of_seconds(fate);
+    fn totals(&self, outcome: Fate) -> Result<Totals, Unknown> {
+        if !self.is_whole_run()? {
+            return self.totals_of_seconds(outcome);
         }
         let mut sum = Totals::default();
-        self.counting(fate)?.iter().for_each(|group| sum.add(&group.totals));
+        self.groups_counting(outcome)?.iter().for_each(|group| sum.add(&group.totals));
         Ok(sum)
     }
 
-    fn totals_of_seconds(&self, fate: Fate) -> Result<Totals, Unknown> {
+    fn totals_of_seconds(&self, outcome: Fate) -> Result<Totals, Unknown> {
         let is_in = self.selection()?.parts()?;
-        let loads = self.counting(fate)?.into_iter().filter_map(|group| self.measured.analysis.loads.get(&group.name));
+        let loads = self.groups_counting(outcome)?.into_iter().filter_map(|group| self.measured.analysis.loads.get(&group.name));
         let mut parts = loads.flat_map(GroupLoad::parts).filter(|(part, _)| is_in(*part)).peekable();
         parts.peek().ok_or(Unknown::NotSeen)?;
         let mut sum = Totals::default();
@@ -89,7 +89,7 @@ impl Cut<'_> {
 }
 
 /// A quantile in milliseconds; `None` without values.
-pub(super) fn of(latency: &LatencyHistogram, quantile: Quantile) -> Option<f64> {
+pub(super) fn quantile_ms(latency: &LatencyHistogram, quantile: Quantile) -> Option<f64> {
     match quantile {
         Quantile::Max => (!latency.is_empty()).then(|| ms(latency.max_us())),
         quantile => latency.quantile_us(quantile.share()).map(ms),

@@ -5,21 +5,21 @@
 
 mod audited;
 mod consumed;
-mod cut;
 mod groups;
+mod lifetime;
 mod load;
 mod outages;
 mod requests;
+mod scope;
 mod selection;
 mod steps;
 #[cfg(test)]
 mod tests;
-mod whole;
 
 use std::collections::BTreeSet;
 
-use self::cut::Cut;
-pub(crate) use self::cut::Measured;
+pub(crate) use self::scope::MetricSource;
+use self::scope::Scope;
 use self::selection::Selection;
 use crate::analyze::Analysis;
 use crate::analyze::findings::Findings;
@@ -89,26 +89,26 @@ pub enum Unknown {
 impl Analysis {
     /// Every metric, known or not, for each of its groups and windows. `findings` must come from this analysis.
     pub(crate) fn metrics(&self, findings: &Findings) -> Vec<MetricValue> {
-        let measured = Measured::of(self, findings);
+        let measured = MetricSource::of(self, findings);
         let has_groups = self.settings.plan.as_ref().is_some_and(|plan| !plan.groups.is_empty() || !plan.transactions.is_empty())
             || !self.consumer_groups().is_empty()
             || !self.groups.transactions.is_empty();
-        let mut figures = Vec::new();
+        let mut values = Vec::new();
         for window in self.windows() {
             let selection = self.select(&window, &[]);
             for groups in [Groups::None, Groups::Producers, Groups::Requesters, Groups::Consumers] {
                 for group in self.group_choices(findings, groups) {
-                    let cut = Cut::new(&measured, &window, &selection, group);
+                    let scope = Scope::new(&measured, &window, &selection, group);
                     let metrics = MetricId::all().iter().filter(|info| info.groups == groups && info.windows.know(&window));
                     let metrics = metrics.filter(|info| has_groups || !matches!(info.metric, MetricId::Group(_)));
-                    figures.extend(metrics.map(|info| MetricValue {
+                    values.extend(metrics.map(|info| MetricValue {
                         key: MetricKey { metric: info.metric, group: group.map(str::to_owned), window: window.clone() },
-                        value: cut.value(info.metric),
+                        value: scope.value(info.metric),
                     }));
                 }
             }
         }
-        figures
+        values
     }
 
     fn select(&self, window: &Window, except: &[Window]) -> Result<Selection, Unknown> {

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::cut::{Cut, float};
+use super::scope::{Scope, float};
 use super::{Selection, Unknown};
 use crate::analyze::apps::model::App;
 use crate::analyze::findings::GroupFinding;
-use crate::analyze::outage::{Hit, Pair};
+use crate::analyze::outage::{Pair, StepOutage};
 use crate::analyze::spread::Spread;
 use crate::model::Point;
 use crate::record::apps::owner_of;
@@ -23,10 +23,10 @@ pub(super) struct Outages {
     pub(super) hanging: u64,
 }
 
-impl Cut<'_> {
+impl Scope<'_> {
     /// 0 without any outage.
     pub(super) fn outage(&self, point: Point) -> Result<f64, Unknown> {
-        Ok(self.outages()?.spread.map_or(0.0, |spread| float(at(spread, point))))
+        Ok(self.outages()?.spread.map_or(0.0, |spread| float(statistic(spread, point))))
     }
 
     pub(super) fn outages(&self) -> Result<&Outages, Unknown> {
@@ -35,43 +35,52 @@ impl Cut<'_> {
         if self.groups().next().is_some() && self.groups().all(is_hidden) {
             return Err(Unknown::Never("the wire does not show the outages of an application that writes with acks=0"));
         }
-        Ok(self.outages.get_or_init(|| self.gather(selection)))
+        Ok(self.outages.get_or_init(|| self.collect_outages(selection)))
     }
 
-    fn gather(&self, selection: &Selection) -> Outages {
-        let all = &self.measured.analysis.stretches;
-        let first_due_us = |hit: &Hit| all.stretches[hit.stretch].first_due_us;
+    fn collect_outages(&self, selection: &Selection) -> Outages {
+        let all = &self.measured.analysis.intervals;
+        let first_due_us = |step_outage: &StepOutage| all.intervals[step_outage.interval].first_due_us;
         // An outage that no step explains still counts in the window in which it occurred: an expectation must not miss it.
-        let step_of = |hit: &Hit| {
-            let during =
-                || self.measured.windows.iter().position(|window| window.overlaps(first_due_us(hit), first_due_us(hit) + hit.outage_us));
-            hit.window.or_else(during).map(|at| self.measured.windows[at].step)
+        let step_of = |step_outage: &StepOutage| {
+            let during = || {
+                self.measured
+                    .windows
+                    .iter()
+                    .position(|window| window.overlaps(first_due_us(step_outage), first_due_us(step_outage) + step_outage.outage_us))
+            };
+            step_outage.window.or_else(during).map(|at| self.measured.windows[at].step)
         };
         // An outage that began at an excluded step is also excluded from the following step.
-        let left_out: BTreeSet<usize> = (self.measured.hits.iter())
-            .filter(|hit| !hit.began_before && selection.leaves_out(step_of(hit), first_due_us(hit)))
-            .map(|hit| hit.stretch)
+        let excluded: BTreeSet<usize> = (self.measured.step_outages.iter())
+            .filter(|step_outage| !step_outage.began_before && selection.excludes(step_of(step_outage), first_due_us(step_outage)))
+            .map(|step_outage| step_outage.interval)
             .collect();
-        let is_of_group =
-            |hit: &Hit| self.group.is_none_or(|name| owner_of(all.groups.name(all.stretches[hit.stretch].pair.group)) == name);
-        let mut hits: Vec<&Hit> = (self.measured.hits.iter())
-            .filter(|hit| selection.holds_outage(step_of(hit), first_due_us(hit)) && !left_out.contains(&hit.stretch) && is_of_group(hit))
+        let is_of_group = |step_outage: &StepOutage| {
+            self.group.is_none_or(|name| owner_of(all.groups.name(all.intervals[step_outage.interval].pair.group)) == name)
+        };
+        let mut step_outages: Vec<&StepOutage> = (self.measured.step_outages.iter())
+            .filter(|step_outage| {
+                selection.contains_outage(step_of(step_outage), first_due_us(step_outage))
+                    && !excluded.contains(&step_outage.interval)
+                    && is_of_group(step_outage)
+            })
             .collect();
-        hits.dedup_by_key(|hit| hit.stretch);
-        let pairs = |hits: &mut dyn Iterator<Item = &&Hit>| {
-            let pairs: BTreeSet<Pair> = hits.map(|hit| all.stretches[hit.stretch].pair).collect();
+        step_outages.dedup_by_key(|step_outage| step_outage.interval);
+        let pairs = |step_outages: &mut dyn Iterator<Item = &&StepOutage>| {
+            let pairs: BTreeSet<Pair> = step_outages.map(|step_outage| all.intervals[step_outage.interval].pair).collect();
             pairs.len() as u64
         };
         Outages {
-            spread: Spread::of(hits.iter().map(|hit| millis(hit.outage_us))),
-            stalled: pairs(&mut hits.iter()),
-            hanging: pairs(&mut hits.iter().filter(|hit| all.stretches[hit.stretch].first_ok_us.is_none())),
+            spread: Spread::of(step_outages.iter().map(|step_outage| millis(step_outage.outage_us))),
+            stalled: pairs(&mut step_outages.iter()),
+            hanging: pairs(&mut step_outages.iter().filter(|step_outage| all.intervals[step_outage.interval].first_ok_us.is_none())),
         }
     }
 }
 
 /// The median, p99 or maximum of a distribution.
-pub(super) fn at(spread: Spread, point: Point) -> i64 {
+pub(super) fn statistic(spread: Spread, point: Point) -> i64 {
     match point {
         Point::Median => spread.median,
         Point::P99 => spread.p99,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::Unknown;
-use crate::analyze::parts::{Part, Parts};
+use crate::analyze::parts::{RunPart, RunParts};
 use crate::analyze::window::SECOND_US;
 use crate::ids::StepNumber;
 use crate::model::Window;
@@ -11,7 +11,7 @@ use crate::record::step::StepLedger;
 
 /// A set of phases and steps of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Time {
+struct PartSet {
     warm_up: bool,
     baseline: bool,
     /// The time after the baseline and before the first step.
@@ -22,8 +22,8 @@ struct Time {
 /// A window minus the excluded windows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Selection {
-    taken: Time,
-    left_out: Time,
+    included: PartSet,
+    excluded: PartSet,
     steady_us: i64,
     /// Steps beyond the limit, which share their per-second metrics.
     more_steps: BTreeSet<StepNumber>,
@@ -35,20 +35,20 @@ impl Selection {
     ///
     /// # Errors
     /// If no step of the window ran, or the whole window is excluded.
-    pub(super) fn of(window: &Window, except: &[Window], steps: &StepLedger, parts: &Parts) -> Result<Self, Unknown> {
-        let mut taken = Time::of(window, steps);
-        if taken.steps.is_empty() && matches!(window, Window::Step(_) | Window::Action(_)) {
+    pub(super) fn of(window: &Window, except: &[Window], steps: &StepLedger, parts: &RunParts) -> Result<Self, Unknown> {
+        let mut included = PartSet::of(window, steps);
+        if included.steps.is_empty() && matches!(window, Window::Step(_) | Window::Action(_)) {
             return Err(Unknown::Step(window.to_string()));
         }
-        let mut left_out = Time::default();
-        except.iter().for_each(|window| left_out.add(Time::of(window, steps)));
-        let before = taken.clone();
-        taken.remove(&left_out);
-        if taken == Time::default() && before != taken {
+        let mut excluded = PartSet::default();
+        except.iter().for_each(|window| excluded.add(PartSet::of(window, steps)));
+        let before = included.clone();
+        included.remove(&excluded);
+        if included == PartSet::default() && before != included {
             return Err(Unknown::NothingLeft);
         }
         let (steady_us, more_steps) = (parts.steady_us(), parts.more_steps().collect());
-        Ok(Self { taken, left_out, steady_us, more_steps, has_exceptions: !except.is_empty() })
+        Ok(Self { included, excluded, steady_us, more_steps, has_exceptions: !except.is_empty() })
     }
 
     /// Whether any windows are excluded.
@@ -60,37 +60,37 @@ impl Selection {
     ///
     /// # Errors
     /// If only some of the steps that share a part are selected, because their seconds cannot be separated.
-    pub(super) fn parts(&self) -> Result<impl Fn(Part) -> bool + Copy, Unknown> {
-        let shared = self.more_steps.intersection(&self.taken.steps).count();
+    pub(super) fn parts(&self) -> Result<impl Fn(RunPart) -> bool + Copy, Unknown> {
+        let shared = self.more_steps.intersection(&self.included.steps).count();
         if shared > 0 && shared < self.more_steps.len() {
             return Err(Unknown::TooManySteps);
         }
         Ok(|part| match part {
-            Part::Warmup => self.taken.warm_up,
-            Part::Baseline => self.taken.baseline,
-            Part::After => self.taken.after,
-            Part::Step(step) => self.taken.steps.contains(&step),
-            Part::MoreSteps => !self.more_steps.is_empty() && self.more_steps.is_subset(&self.taken.steps),
+            RunPart::Warmup => self.included.warm_up,
+            RunPart::Baseline => self.included.baseline,
+            RunPart::After => self.included.after,
+            RunPart::Step(step) => self.included.steps.contains(&step),
+            RunPart::MoreSteps => !self.more_steps.is_empty() && self.more_steps.is_subset(&self.included.steps),
         })
     }
 
     /// Whether the step is selected.
-    pub(super) fn holds(&self, step: StepNumber) -> bool {
-        self.taken.steps.contains(&step)
+    pub(super) fn contains(&self, step: StepNumber) -> bool {
+        self.included.steps.contains(&step)
     }
 
     /// Whether an outage is selected: by its step, or by its start time if it has none.
-    pub(super) fn holds_outage(&self, step: Option<StepNumber>, first_due_us: i64) -> bool {
-        self.taken.holds(step, first_due_us, self.steady_us)
+    pub(super) fn contains_outage(&self, step: Option<StepNumber>, first_due_us: i64) -> bool {
+        self.included.contains(step, first_due_us, self.steady_us)
     }
 
     /// Whether such an outage lies in an excluded window.
-    pub(super) fn leaves_out(&self, step: Option<StepNumber>, first_due_us: i64) -> bool {
-        self.left_out.holds(step, first_due_us, self.steady_us)
+    pub(super) fn excludes(&self, step: Option<StepNumber>, first_due_us: i64) -> bool {
+        self.excluded.contains(step, first_due_us, self.steady_us)
     }
 }
 
-impl Time {
+impl PartSet {
     fn of(window: &Window, steps: &StepLedger) -> Self {
         let all = || steps.steps().map(|step| step.step).collect();
         let whole = |pick: &dyn Fn(StepNumber) -> bool| {
@@ -139,7 +139,7 @@ impl Time {
         self.steps.retain(|step| !other.steps.contains(step));
     }
 
-    fn holds(&self, step: Option<StepNumber>, first_due_us: i64, steady_us: i64) -> bool {
+    fn contains(&self, step: Option<StepNumber>, first_due_us: i64, steady_us: i64) -> bool {
         match step {
             Some(step) => self.steps.contains(&step),
             None if first_due_us < 0 => self.warm_up,

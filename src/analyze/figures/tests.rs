@@ -11,7 +11,7 @@ use crate::compat::metric::Metric;
 use crate::record::broker::Usage;
 use crate::record::fact::{Fact, StepOutcome, Totals};
 use crate::record::histogram::LatencyHistogram;
-use crate::record::sample::{Pair, Sample, scenes};
+use crate::record::sample::{Pair, Sample, scenarios};
 
 fn analysis(stream: &Sample) -> (Analysis, Findings) {
     let mut analysis = Analysis::new();
@@ -27,7 +27,7 @@ fn check(stream: &Sample, table: &[(&str, &str, &str, Result<f64, &str>)]) {
         let metric = MetricId::find(metric).unwrap_or_else(|| panic!("no metric {metric}"));
         let group = (!group.is_empty()).then(|| (*group).to_owned());
         let key = MetricKey { metric, group, window: Window::read(window) };
-        match (Measured::of(&analysis, &findings).figure(&key, &[]), expected) {
+        match (MetricSource::of(&analysis, &findings).value_of(&key, &[]), expected) {
             (Ok(value), Ok(expected)) => assert!((value - expected).abs() < 1e-9, "{key:?}: {value}, not {expected}"),
             (Err(unknown), Err(why)) => assert!(unknown.to_string().contains(why), "{key:?}: {unknown}"),
             (value, expected) => panic!("{key:?}: {value:?}, not {expected:?}"),
@@ -123,10 +123,10 @@ proptest! {
             });
         }
         let (analysis, findings) = analysis(&stream.end(38_000));
-        let measured = Measured::of(&analysis, &findings);
+        let measured = MetricSource::of(&analysis, &findings);
         let value = |window: &Window, except: &[Window]| {
             let key = MetricKey { metric: MetricId::find("records.failed").unwrap(), group: None, window: window.clone() };
-            measured.figure(&key, except).unwrap_or(0.0)
+            measured.value_of(&key, except).unwrap_or(0.0)
         };
         let sum = |windows: &[Window]| windows.iter().map(|window| value(window, &[])).sum::<f64>();
         let (whole, of_steps) = (value(&Window::Run, &[]), value(&Window::Steps, &[]));
@@ -141,7 +141,7 @@ proptest! {
 }
 
 #[test]
-fn producers_own_totals_count_for_the_whole_run_alone() {
+fn producer_totals_are_used_only_for_the_whole_run() {
     let totals = Totals { due: 30, sent: 29, ok: 20, failed: 5, indeterminate: 4 };
     let stream = Sample::new(&[("steady", 1)]).load("steady", -2, 20).totals("steady", 0, totals, &[("age", 3), ("start", 1)], 6);
     check(
@@ -244,7 +244,7 @@ fn outages_belong_to_steps_or_to_the_time_in_which_they_began() {
 type Exception<'a> = (&'a Sample, &'a str, &'a str, &'a [&'a str], Result<f64, &'a str>);
 
 #[test]
-fn what_happened_in_windows_that_do_not_count_is_not_counted() {
+fn excluded_windows_are_not_counted() {
     let (loaded, stalled) = (loaded(), stalled());
     let table: [Exception<'_>; 12] = [
         (&loaded, "records.failed", "run", &["step 1"], Ok(36.0)),
@@ -265,7 +265,7 @@ fn what_happened_in_windows_that_do_not_count_is_not_counted() {
         let (analysis, findings) = analysis(stream);
         let key = MetricKey { metric: MetricId::find(metric).unwrap(), group: None, window: Window::read(window) };
         let except: Vec<Window> = except.iter().map(|window| Window::read(window)).collect();
-        match (Measured::of(&analysis, &findings).figure(&key, &except), expected) {
+        match (MetricSource::of(&analysis, &findings).value_of(&key, &except), expected) {
             (Err(unknown), Err(why)) => assert!(unknown.to_string().contains(why), "{key:?}: {unknown}"),
             (value, expected) => assert_eq!(value.ok(), expected.ok(), "{key:?} except {except:?}"),
         }
@@ -275,7 +275,7 @@ fn what_happened_in_windows_that_do_not_count_is_not_counted() {
 #[test]
 fn layers_and_growth_are_those_of_steps() {
     check(
-        &scenes::killed().end(40_000),
+        &scenarios::killed().end(40_000),
         &[
             ("layer.detected.max", "", "steps", Ok(9_001.0)),
             ("layer.detected.median", "", "step 1", Ok(9_001.0)),
@@ -290,7 +290,7 @@ fn layers_and_growth_are_those_of_steps() {
         ],
     );
     // The controller notices the kill during the start, so the kill's metrics are those of the partition that waited longest.
-    let started = scenes::killed().step(2, "start", "2", 14_000).end(40_000);
+    let started = scenarios::killed().step(2, "start", "2", 14_000).end(40_000);
     check(
         &started,
         &[
@@ -321,7 +321,7 @@ fn layers_and_growth_are_those_of_steps() {
 }
 
 #[test]
-fn first_acks_nodes_and_the_generator_have_figures() {
+fn first_acks_nodes_and_the_generator_have_metrics() {
     let first_ack = |group: &str, producer, ack_us| Fact::FirstAck {
         group: group.to_owned(),
         producer: crate::ids::ProducerIndex(producer),
@@ -369,7 +369,7 @@ fn first_acks_nodes_and_the_generator_have_figures() {
 }
 
 #[test]
-fn all_figures_are_listed_once_and_are_what_they_are_alone() {
+fn every_metric_is_listed_once_and_matches_its_lookup() {
     let stream = stalled();
     let (analysis, findings) = analysis(&stream);
     let figures = analysis.figures(&findings);
@@ -381,14 +381,14 @@ fn all_figures_are_listed_once_and_are_what_they_are_alone() {
     let has = |window: &str| keys.iter().any(|key| key.window == Window::read(window));
     let listed = ["step 1", "step 2", "kill", "start", "restart", "step 3", "wait"].map(has);
     assert_eq!(listed, [true, true, true, true, true, false, false]);
-    let measured = Measured::of(&analysis, &findings);
+    let measured = MetricSource::of(&analysis, &findings);
     for figure in analysis.metrics(&findings).iter().step_by(7) {
-        assert_eq!(measured.figure(&figure.key, &[]), figure.value, "{:?}", figure.key);
+        assert_eq!(measured.value_of(&figure.key, &[]), figure.value, "{:?}", figure.key);
     }
 }
 
 #[test]
-fn steps_that_are_very_many_share_their_seconds() {
+fn steps_beyond_the_limit_share_their_seconds() {
     let mut stream = Sample::new(&[("steady", 1)]);
     for step in 1..=60_u32 {
         let at_ms = 10_000 + i64::from(step - 1) * 1_000;
@@ -410,7 +410,7 @@ fn steps_that_are_very_many_share_their_seconds() {
 }
 
 #[test]
-fn keys_are_told_with_what_is_not_usual() {
+fn keys_display_only_a_non_default_group_and_window() {
     let outage = Metric::find("outage.max").unwrap();
     let key = FigureKey::of(outage);
     assert_eq!(key.to_string(), "outage.max");

@@ -13,11 +13,11 @@ mod timeline;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use self::model::{ConsumerGroup, Failure, History, PartitionPause, Source, length_ms};
-use self::pauses::Explainer;
-use self::timeline::{Tenure, Timeline};
+use self::model::{ConsumerGroup, History, PartitionPause, Source, TimedFailure, length_ms};
+use self::pauses::PauseExplainer;
+use self::timeline::{Ownership, Timeline};
 use super::apps::model::App;
-use super::incident::model::{Cause, Segment};
+use super::incident::model::{Cause, CauseSegment};
 use super::window::{SECOND_US, StepWindow, step_windows};
 use super::{ABOVE_BASELINE_US, Analysis};
 use crate::model::{GroupSpec, Window};
@@ -39,12 +39,12 @@ pub(crate) struct Groups {
 
 /// When the evidence for a cause began, and the member that it names.
 #[derive(Clone, Copy, Debug)]
-struct Origin {
+struct CauseOrigin {
     at_us: i64,
     member: Option<u32>,
 }
 
-impl Origin {
+impl CauseOrigin {
     fn at(at_us: i64) -> Self {
         Self { at_us, member: None }
     }
@@ -59,8 +59,8 @@ impl Groups {
         }
     }
 
-    pub(super) fn not_kept(&self) -> u64 {
-        self.timelines.values().map(|timeline| timeline.not_kept).sum()
+    pub(super) fn dropped(&self) -> u64 {
+        self.timelines.values().map(|timeline| timeline.dropped).sum()
     }
 }
 
@@ -72,7 +72,7 @@ impl Analysis {
             let windows = step_windows(&self.steps);
             let steps = windows.iter().filter_map(|window| self.steps.find(window.step));
             let steps = steps.filter(|step| self.concerns(step, spec)).collect();
-            let builder = Builder {
+            let builder = GroupBuilder {
                 analysis: self,
                 spec,
                 is_app: app.is_some(),
@@ -113,7 +113,7 @@ impl Analysis {
     }
 }
 
-struct Builder<'a> {
+struct GroupBuilder<'a> {
     analysis: &'a Analysis,
     spec: &'a GroupSpec,
     is_app: bool,
@@ -124,7 +124,7 @@ struct Builder<'a> {
     baseline_us: i64,
 }
 
-impl Builder<'_> {
+impl GroupBuilder<'_> {
     fn group(&self) -> ConsumerGroup {
         let Self { analysis, spec, timeline, .. } = *self;
         let not_audited = match &timeline.audit {
@@ -152,7 +152,7 @@ impl Builder<'_> {
             failures: timeline
                 .failures
                 .iter()
-                .map(|(at_us, failure)| Failure { at_ms: millis(*at_us), failure: failure.clone() })
+                .map(|(at_us, failure)| TimedFailure { at_ms: millis(*at_us), failure: failure.clone() })
                 .collect(),
             partitions: timeline.offsets.clone(),
             is_app: self.is_app,
@@ -165,23 +165,23 @@ impl Builder<'_> {
     }
 
     /// When the cause of a pause arose. A record can have waited for its usual latency before a fault delays it further.
-    fn onset(&self, during: &Range<i64>) -> Origin {
+    fn onset(&self, during: &Range<i64>) -> CauseOrigin {
         let prompt_us = during.start + IN_FLIGHT_US;
         let possible = during.start - IN_FLIGHT_US..(prompt_us + self.baseline_us).min(during.end);
         let fault = self.steps.iter().find(|step| possible.contains(&step.requested_us) && matches!(step.effect, Effect::Fault(_)));
-        Origin::at(fault.map_or(prompt_us, |fault| fault.requested_us.max(prompt_us)))
+        CauseOrigin::at(fault.map_or(prompt_us, |fault| fault.requested_us.max(prompt_us)))
     }
 
     fn history(&self, is_audited: bool) -> (Option<i32>, History) {
         let (timeline, is_static, threshold_us) = (self.timeline, self.spec.property("group.instance.id").is_some(), self.threshold_us());
         let (initial, rebalances) = rebalances::of(timeline, is_static);
-        let explainer = Explainer::new(timeline, &rebalances, is_static, self.is_app);
+        let explainer = PauseExplainer::new(timeline, &rebalances, is_static, self.is_app);
         // Cold brokers delay the first records of the warm-up.
         let long = timeline.pauses.iter().filter(|(until_us, pause)| pause.for_us > threshold_us && *until_us > 0);
         let pauses: Vec<_> = long.filter_map(|(until_us, pause)| self.pause(&explainer, *until_us, pause)).collect();
         let ends: BTreeMap<_, _> = pauses.iter().map(|(source, pause)| ((&pause.partition, pause.during.end), *source)).collect();
-        let at = |at_us| self.source(Origin::at(at_us));
-        let blocker = |during: &Range<i64>| self.source(self.abandonment(during).unwrap_or(Origin::at(during.start + SECOND_US)));
+        let at = |at_us| self.source(CauseOrigin::at(at_us));
+        let blocker = |during: &Range<i64>| self.source(self.abandonment(during).unwrap_or(CauseOrigin::at(during.start + SECOND_US)));
         let anomaly = |found: &Anomaly| {
             let after_pause = ends.get(&(&found.partition, found.at_us - self.spec.process.as_micros() as i64));
             (after_pause.copied().unwrap_or_else(|| at(found.at_us)), found.clone())
@@ -191,7 +191,7 @@ impl Builder<'_> {
             is_from_wire: self.is_app,
             anomalies: is_audited.then(|| timeline.anomalies.iter().map(anomaly).collect()),
             samples: timeline.samples.iter().map(|(at_us, sample)| (at(*at_us), *sample)).collect(),
-            owners: timeline.tenures.iter().map(|(partition, tenures)| (partition.clone(), self.owners(tenures))).collect(),
+            owners: timeline.ownerships.iter().map(|(partition, ownerships)| (partition.clone(), self.owners(ownerships))).collect(),
             blocked_us: timeline.blocked.iter().map(|during| (blocker(during), during.end - during.start)).collect(),
             new_partitions_us: timeline
                 .added
@@ -206,7 +206,7 @@ impl Builder<'_> {
         (initial, history)
     }
 
-    fn source(&self, Origin { at_us, member }: Origin) -> Source {
+    fn source(&self, CauseOrigin { at_us, member }: CauseOrigin) -> Source {
         let names = |step: &DeclaredStep, member: u32| {
             step.subject.members().is_some_and(|(group, named)| group == self.spec.name && named.is_none_or(|named| named == member))
         };
@@ -220,38 +220,44 @@ impl Builder<'_> {
     }
 
     /// A transaction that outlasts its planned duration was abandoned by the writer that was killed or paused while it was open.
-    fn abandonment(&self, during: &Range<i64>) -> Option<Origin> {
+    fn abandonment(&self, during: &Range<i64>) -> Option<CauseOrigin> {
         let interrupts = |step: &DeclaredStep| {
             let (writer, _) =
                 step.subject.members().filter(|(name, _)| *name != self.spec.name && matches!(step.effect, Effect::Fault(_)))?;
             let due_us = during.start + self.analysis.settings.consumer_group(writer)?.transaction?.duration.as_micros() as i64 + SECOND_US;
-            ((during.start..due_us).contains(&step.requested_us) && due_us < during.end).then(|| Origin::at(step.requested_us))
+            ((during.start..due_us).contains(&step.requested_us) && due_us < during.end).then(|| CauseOrigin::at(step.requested_us))
         };
         self.steps.iter().copied().find_map(interrupts)
     }
 
-    fn pause(&self, explainer: &Explainer<'_>, until_us: i64, pause: &Pause) -> Option<(Source, PartitionPause)> {
+    fn pause(&self, explainer: &PauseExplainer<'_>, until_us: i64, pause: &Pause) -> Option<(Source, PartitionPause)> {
         let during = until_us - pause.for_us..until_us;
         let parts = explainer.explain(pause, &during, self.onset(&during));
         let total_us = |cause: Cause| parts.iter().filter(|(_, (of, _))| *of == cause).map(|(part, _)| part.end - part.start).sum::<i64>();
         let &(_, (cause, origin)) = parts.iter().rev().max_by_key(|(_, (cause, _))| total_us(*cause))?;
         let origin = (cause == Cause::OpenTransaction).then(|| self.abandonment(&during)).flatten().unwrap_or(origin);
-        let segment = |(part, (cause, _)): &(Range<i64>, (Cause, Origin))| {
+        let segment = |(part, (cause, _)): &(Range<i64>, (Cause, CauseOrigin))| {
             let [from_ms, until_ms] = [part.start, part.end].map(|at_us| length_ms(&(during.start..at_us)));
-            Segment { cause: *cause, layer: None, node: None, start_ms: millis(during.start) + from_ms, duration_ms: until_ms - from_ms }
+            CauseSegment {
+                cause: *cause,
+                layer: None,
+                node: None,
+                start_ms: millis(during.start) + from_ms,
+                duration_ms: until_ms - from_ms,
+            }
         };
         let breakdown = parts.iter().map(segment).filter(|segment| segment.duration_ms > 0).collect();
         Some((self.source(origin), PartitionPause { partition: pause.partition.clone(), during, resumed: pause.resumed, cause, breakdown }))
     }
 
-    fn owners(&self, tenures: &[Tenure]) -> Vec<(u32, Range<i64>)> {
+    fn owners(&self, ownerships: &[Ownership]) -> Vec<(u32, Range<i64>)> {
         let measured = self.timeline.measured();
-        let owner = |tenure: &Tenure| {
-            let process = &self.timeline.processes[&tenure.process];
-            let until_us = tenure.revoked_us.or(process.entered_us(ProcessState::Exited)).unwrap_or(i64::MAX);
-            (process.member, tenure.from_us.max(measured.start)..until_us.min(measured.end))
+        let owner = |ownership: &Ownership| {
+            let process = &self.timeline.processes[&ownership.process];
+            let until_us = ownership.revoked_us.or(process.entered_us(ProcessState::Exited)).unwrap_or(i64::MAX);
+            (process.member, ownership.from_us.max(measured.start)..until_us.min(measured.end))
         };
-        tenures.iter().map(owner).filter(|(_, during)| !during.is_empty()).collect()
+        ownerships.iter().map(owner).filter(|(_, during)| !during.is_empty()).collect()
     }
 
     /// The tolerance is what the group processes between two samples.

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use serde::Serialize;
 
-use crate::analyze::incident::model::{Cause, Segment};
+use crate::analyze::incident::model::{Cause, CauseSegment};
 use crate::ids::{StepNumber, TopicPartition};
 use crate::record::files::millis;
 use crate::record::groups::{Anomaly, AnomalyKind, FinalOffsets, MemberFailure, Sample, TransactionCounts};
@@ -21,7 +21,7 @@ pub(crate) struct ConsumerGroup {
     pub(crate) initial_generation: Option<i32>,
     pub(crate) pause_threshold_ms: i64,
     #[serde(flatten)]
-    pub(crate) totals: Totals,
+    pub(crate) totals: GroupTotals,
     pub(crate) final_lag: Option<u64>,
     pub(crate) final_committed_lag: Option<u64>,
     pub(crate) unread: Option<u64>,
@@ -30,7 +30,7 @@ pub(crate) struct ConsumerGroup {
     /// Why the audit's counts are unknown.
     pub(crate) not_audited: Option<String>,
     pub(crate) transactions: Option<TransactionCounts>,
-    pub(crate) failures: Vec<Failure>,
+    pub(crate) failures: Vec<TimedFailure>,
     pub(crate) partitions: Vec<FinalOffsets>,
     /// Whether it was observed on the wire. It then has its application's name.
     #[serde(skip)]
@@ -40,7 +40,7 @@ pub(crate) struct ConsumerGroup {
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct Failure {
+pub(crate) struct TimedFailure {
     pub(crate) at_ms: i64,
     #[serde(flatten)]
     pub(crate) failure: MemberFailure,
@@ -48,7 +48,7 @@ pub(crate) struct Failure {
 
 /// Sums and maxima over a run, a window or an incident. `None` is unknown.
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct Totals {
+pub(crate) struct GroupTotals {
     pub(crate) rebalances: u64,
     pub(crate) longest_rebalance_ms: i64,
     pub(crate) revoked: u64,
@@ -140,7 +140,7 @@ pub(crate) struct PartitionPause {
     pub(crate) resumed: bool,
     /// The largest part of the breakdown.
     pub(crate) cause: Cause,
-    pub(crate) breakdown: Vec<Segment>,
+    pub(crate) breakdown: Vec<CauseSegment>,
 }
 
 impl PartitionPause {
@@ -173,7 +173,7 @@ impl History {
         self.owners.len().saturating_sub(self.new_partitions_us.iter().filter(|(added, _)| added.at_us > at_us).count()) as u64
     }
 
-    pub(crate) fn totals(&self, keep: &dyn Fn(Source) -> bool) -> Totals {
+    pub(crate) fn totals(&self, keep: &dyn Fn(Source) -> bool) -> GroupTotals {
         let (rebalances, pauses, samples) = (kept(&self.rebalances, keep), kept(&self.pauses, keep), kept(&self.samples, keep));
         let sum = |of: fn(&Sample) -> u64| samples.iter().copied().map(of).sum();
         let max = |of: fn(&Sample) -> Option<u64>| samples.iter().copied().filter_map(of).max();
@@ -181,7 +181,7 @@ impl History {
         let audited = |kind| anomalies.as_ref().map(|all| all.iter().filter(|found| found.kind == kind).map(|found| found.records).sum());
         let new_partitions_us: Option<Vec<i64>> = kept(&self.new_partitions_us, keep).into_iter().copied().collect();
         let blocked_us = kept(&self.blocked_us, keep).into_iter().chain(samples.iter().map(|sample| &sample.blocked_us));
-        Totals {
+        GroupTotals {
             rebalances: rebalances.len() as u64,
             longest_rebalance_ms: rebalances.iter().map(|rebalance| length_ms(&rebalance.during)).max().unwrap_or(0),
             revoked: rebalances.iter().map(|rebalance| rebalance.revoked).sum(),

@@ -2,9 +2,9 @@
 
 use std::ops::Range;
 
-use super::Origin;
+use super::CauseOrigin;
 use super::model::{Rebalance, Trigger};
-use super::timeline::{Departure, Process, Tenure, Timeline};
+use super::timeline::{Departure, Ownership, Process, Timeline};
 use crate::analyze::incident::model::Cause;
 use crate::record::groups::Pause;
 
@@ -14,9 +14,9 @@ const FIRST_FETCH_US: i64 = 2_000_000;
 /// Polls cannot place a boundary more exactly, so shorter parts without other evidence join their neighbour.
 const RESOLUTION_US: i64 = 400_000;
 
-pub(super) struct Explainer<'a> {
+pub(super) struct PauseExplainer<'a> {
     timeline: &'a Timeline,
-    rebalances: &'a [(Rebalance, Origin)],
+    rebalances: &'a [(Rebalance, CauseOrigin)],
     is_static: bool,
     /// An application can leave its group, or never have one, while its process runs.
     is_app: bool,
@@ -24,11 +24,11 @@ pub(super) struct Explainer<'a> {
     changes_us: Vec<i64>,
 }
 
-type Reason = (Cause, Origin);
+type PauseReason = (Cause, CauseOrigin);
 
-impl<'a> Explainer<'a> {
-    pub(super) fn new(timeline: &'a Timeline, rebalances: &'a [(Rebalance, Origin)], is_static: bool, is_app: bool) -> Self {
-        let mut changes_us: Vec<i64> = timeline.sightings.iter().map(|seen| seen.within.end).collect();
+impl<'a> PauseExplainer<'a> {
+    pub(super) fn new(timeline: &'a Timeline, rebalances: &'a [(Rebalance, CauseOrigin)], is_static: bool, is_app: bool) -> Self {
+        let mut changes_us: Vec<i64> = timeline.view_changes.iter().map(|seen| seen.within.end).collect();
         changes_us.extend(rebalances.iter().map(|(rebalance, _)| rebalance.during.start));
         for process in timeline.processes.values() {
             changes_us.extend(process.states.iter().map(|(at_us, _)| at_us));
@@ -39,19 +39,21 @@ impl<'a> Explainer<'a> {
     }
 
     /// Consecutive parts that cover the pause. `began` is the origin of those whose evidence has no time of its own.
-    pub(super) fn explain(&self, pause: &Pause, during: &Range<i64>, began: Origin) -> Vec<(Range<i64>, Reason)> {
-        let tenures = self.timeline.tenures.get(&pause.partition).map_or(&[][..], Vec::as_slice);
-        let before = |at_us| tenures.partition_point(|tenure| tenure.from_us <= at_us);
-        let tenures = tenures.get(before(during.start).saturating_sub(1)..before(during.end)).unwrap_or(tenures);
+    pub(super) fn explain(&self, pause: &Pause, during: &Range<i64>, began: CauseOrigin) -> Vec<(Range<i64>, PauseReason)> {
+        let ownerships = self.timeline.ownerships.get(&pause.partition).map_or(&[][..], Vec::as_slice);
+        let before = |at_us| ownerships.partition_point(|ownership| ownership.from_us <= at_us);
+        let ownerships = ownerships.get(before(during.start).saturating_sub(1)..before(during.end)).unwrap_or(ownerships);
         let later = &self.changes_us[self.changes_us.partition_point(|at_us| *at_us <= during.start)..];
         let mut cuts: Vec<i64> = later.iter().copied().take_while(|at_us| *at_us < during.end).collect();
-        cuts.extend(tenures.iter().flat_map(|tenure| [tenure.from_us, self.fetched_by(tenure)].into_iter().chain(tenure.revoked_us)));
+        cuts.extend(
+            ownerships.iter().flat_map(|ownership| [ownership.from_us, self.fetched_by(ownership)].into_iter().chain(ownership.revoked_us)),
+        );
         cuts.extend([0, pause.unavailable_us, pause.blocked_us, pause.for_us].map(|after_us| during.start + after_us));
         cuts.retain(|at_us| (during.start..=during.end).contains(at_us));
         cuts.sort_unstable();
         cuts.dedup();
-        let tenure_at = |at_us| tenures.iter().rfind(|tenure| tenure.from_us <= at_us);
-        let part = |cut: &[i64]| (cut[0]..cut[1], self.reason(pause, during, began, tenure_at(cut[0]), cut[0]));
+        let ownership_at = |at_us| ownerships.iter().rfind(|ownership| ownership.from_us <= at_us);
+        let part = |cut: &[i64]| (cut[0]..cut[1], self.reason(pause, during, began, ownership_at(cut[0]), cut[0]));
         let mut parts = joined(cuts.windows(2).map(part).collect());
         for at in (0..parts.len()).rev() {
             let (during, (cause, _)) = &parts[at];
@@ -64,41 +66,43 @@ impl<'a> Explainer<'a> {
         joined(parts)
     }
 
-    fn fetched_by(&self, tenure: &Tenure) -> i64 {
-        let load = self.timeline.processes[&tenure.process].loads.iter().find(|load| load.start == tenure.from_us);
-        load.map_or(tenure.from_us, |load| load.end) + FIRST_FETCH_US
+    fn fetched_by(&self, ownership: &Ownership) -> i64 {
+        let load = self.timeline.processes[&ownership.process].loads.iter().find(|load| load.start == ownership.from_us);
+        load.map_or(ownership.from_us, |load| load.end) + FIRST_FETCH_US
     }
 
-    fn reason(&self, pause: &Pause, during: &Range<i64>, began: Origin, tenure: Option<&Tenure>, at_us: i64) -> Reason {
-        let Some(tenure) = tenure else {
+    fn reason(&self, pause: &Pause, during: &Range<i64>, began: CauseOrigin, ownership: Option<&Ownership>, at_us: i64) -> PauseReason {
+        let Some(ownership) = ownership else {
             // The wire does not show every assignment, so a member that is down may have had the partition.
             let absent = self.timeline.processes.values().find_map(|process| self.absent(process, at_us));
             if let Some(reason) = absent.filter(|_| self.is_app && self.timeline.has_running_member(at_us)) {
                 return reason;
             }
-            let added = self.timeline.added.get(&pause.partition).map(|(added_us, _)| Origin::at(*added_us));
+            let added = self.timeline.added.get(&pause.partition).map(|(added_us, _)| CauseOrigin::at(*added_us));
             let is_ignored = self.timeline.has_running_member(at_us) && !self.rebalances.iter().any(|(one, _)| one.during.contains(&at_us));
             return added.filter(|_| is_ignored).map_or_else(|| self.unowned(at_us, began), |added| (Cause::StaleClientMetadata, added));
         };
-        let owner = &self.timeline.processes[&tenure.process];
+        let owner = &self.timeline.processes[&ownership.process];
         if let Some(since_us) = owner.down_since(at_us) {
             let absent = self.absent(owner, at_us).filter(|_| self.timeline.has_running_member(at_us));
-            return absent.unwrap_or_else(|| self.unowned(at_us, Origin { at_us: since_us, member: Some(owner.member) }));
+            return absent.unwrap_or_else(|| self.unowned(at_us, CauseOrigin { at_us: since_us, member: Some(owner.member) }));
         }
         let is_in = |periods: &[Range<i64>]| periods.iter().any(|period| period.contains(&at_us));
-        let expelled = owner.listing(at_us).filter(|listed| listed.end <= during.end && listed.end > tenure.from_us);
+        let expelled = owner.listing(at_us).filter(|listed| listed.end <= during.end && listed.end > ownership.from_us);
         let expelled = expelled.filter(|listed| owner.down_since(listed.end).is_none() && (pause.resumed || !self.is_app));
         let cause = match expelled.map(|listed| self.timeline.departure(owner, listed, self.is_static)) {
             Some(Departure::PollTimeout) => Cause::MaxPollInterval,
-            _ if tenure.revoked_us.is_some_and(|revoked_us| revoked_us <= at_us) => return self.unowned(at_us, began),
-            _ if is_in(&owner.loads) => return (Cause::StateLoad, self.rebalance_origin(at_us).unwrap_or(Origin::at(at_us))),
+            _ if ownership.revoked_us.is_some_and(|revoked_us| revoked_us <= at_us) => return self.unowned(at_us, began),
+            _ if is_in(&owner.loads) => return (Cause::StateLoad, self.rebalance_origin(at_us).unwrap_or(CauseOrigin::at(at_us))),
             _ if is_in(&owner.slow_commits) => Cause::CoordinatorUnavailable,
             _ if at_us < during.start + pause.unavailable_us => Cause::NoReadableRecords,
             _ if at_us < during.start + pause.blocked_us => Cause::OpenTransaction,
             Some(Departure::SessionTimeout) => Cause::MemberSessionTimeout,
-            _ if 2 * pause.busy_us >= during.end - during.start.max(tenure.from_us) => Cause::SlowProcessing,
-            _ if at_us < self.fetched_by(tenure) => return (Cause::Rebalance, self.rebalance_origin(tenure.from_us).unwrap_or(began)),
-            _ if (tenure.from_us > during.start || self.is_app) && self.lacks_coordinator(at_us) => Cause::CoordinatorUnavailable,
+            _ if 2 * pause.busy_us >= during.end - during.start.max(ownership.from_us) => Cause::SlowProcessing,
+            _ if at_us < self.fetched_by(ownership) => {
+                return (Cause::Rebalance, self.rebalance_origin(ownership.from_us).unwrap_or(began));
+            }
+            _ if (ownership.from_us > during.start || self.is_app) && self.lacks_coordinator(at_us) => Cause::CoordinatorUnavailable,
             _ if pause.was_polling => Cause::FetchStalled,
             _ if self.is_app => Cause::ApplicationStalled,
             _ => Cause::Unknown,
@@ -107,8 +111,8 @@ impl<'a> Explainer<'a> {
     }
 
     /// Why the coordinator still lists a process that is down.
-    fn absent(&self, process: &Process, at_us: i64) -> Option<Reason> {
-        let origin = Origin { at_us: process.down_since(at_us)?, member: Some(process.member) };
+    fn absent(&self, process: &Process, at_us: i64) -> Option<PauseReason> {
+        let origin = CauseOrigin { at_us: process.down_since(at_us)?, member: Some(process.member) };
         let listed = process.listing(at_us).filter(|listed| listed.contains(&at_us))?;
         let has_resumed = process.down_since(listed.end) != Some(origin.at_us);
         match self.timeline.departure(process, listed, self.is_static) {
@@ -119,12 +123,12 @@ impl<'a> Explainer<'a> {
         }
     }
 
-    fn unowned(&self, at_us: i64, origin: Origin) -> Reason {
+    fn unowned(&self, at_us: i64, origin: CauseOrigin) -> PauseReason {
         let rebalance = self.rebalances.iter().find(|(rebalance, _)| at_us < rebalance.during.end);
         match self.timeline.view(at_us) {
             _ if !self.timeline.has_running_member(at_us) => (Cause::MemberDown, origin),
             None if !self.lacks_coordinator(at_us) => (Cause::MemberDown, origin),
-            None => (Cause::CoordinatorUnavailable, Origin::at(at_us)),
+            None => (Cause::CoordinatorUnavailable, CauseOrigin::at(at_us)),
             Some(view) if self.is_app && rebalance.is_none() && !view.is_rebalancing() => (Cause::ApplicationStalled, origin),
             // A classic rebalance waits for every listed member, even a dead one.
             Some(view) => match (self.timeline.processes.values().find_map(|process| self.absent(process, at_us)), rebalance) {
@@ -136,15 +140,15 @@ impl<'a> Explainer<'a> {
     }
 
     fn lacks_coordinator(&self, at_us: i64) -> bool {
-        self.timeline.view(at_us).is_none() && !(self.is_app && self.timeline.sightings.is_empty())
+        self.timeline.view(at_us).is_none() && !(self.is_app && self.timeline.view_changes.is_empty())
     }
 
-    fn rebalance_origin(&self, at_us: i64) -> Option<Origin> {
+    fn rebalance_origin(&self, at_us: i64) -> Option<CauseOrigin> {
         self.rebalances.iter().rfind(|(one, _)| (one.during.start..=one.during.end).contains(&at_us)).map(|(_, origin)| *origin)
     }
 }
 
-fn joined(mut parts: Vec<(Range<i64>, Reason)>) -> Vec<(Range<i64>, Reason)> {
+fn joined(mut parts: Vec<(Range<i64>, PauseReason)>) -> Vec<(Range<i64>, PauseReason)> {
     parts.dedup_by(|(next, (next_cause, _)), (part, (cause, _))| (next_cause == cause).then(|| part.end = next.end).is_some());
     parts
 }

@@ -35,7 +35,7 @@ pub(super) enum Departure {
 
 /// One assignment of a partition.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Tenure {
+pub(super) struct Ownership {
     pub(super) process: usize,
     pub(super) from_us: i64,
     pub(super) revoked_us: Option<i64>,
@@ -43,7 +43,7 @@ pub(super) struct Tenure {
 
 /// A change of the coordinator's view, which happened at some time in `within`.
 #[derive(Clone, Debug)]
-pub(super) struct Sighting {
+pub(super) struct ViewChange {
     pub(super) within: Range<i64>,
     pub(super) view: Option<CoordinatorView>,
 }
@@ -53,8 +53,8 @@ pub(super) struct Timeline {
     pub(super) formed: Option<(i64, String)>,
     pub(super) closing_us: Option<i64>,
     pub(super) processes: BTreeMap<usize, Process>,
-    pub(super) tenures: BTreeMap<TopicPartition, Vec<Tenure>>,
-    pub(super) sightings: Vec<Sighting>,
+    pub(super) ownerships: BTreeMap<TopicPartition, Vec<Ownership>>,
+    pub(super) view_changes: Vec<ViewChange>,
     /// When each generation of the classic protocol was first reported.
     pub(super) generations: BTreeMap<i32, i64>,
     pub(super) samples: Vec<(i64, Sample)>,
@@ -68,7 +68,7 @@ pub(super) struct Timeline {
     pub(super) anomalies: Vec<Anomaly>,
     pub(super) audit: Option<GroupAudit>,
     pub(super) failures: Vec<(i64, MemberFailure)>,
-    pub(super) not_kept: u64,
+    pub(super) dropped: u64,
 }
 
 impl Process {
@@ -111,15 +111,15 @@ impl Timeline {
             GroupEvent::Assigned { process, partitions } => {
                 self.process(process);
                 for partition in partitions {
-                    self.tenures.entry(partition).or_default().push(Tenure { process, from_us: at_us, revoked_us: None });
+                    self.ownerships.entry(partition).or_default().push(Ownership { process, from_us: at_us, revoked_us: None });
                 }
             }
             GroupEvent::Revoked { process, partitions } => {
                 for partition in partitions {
-                    if let Some(tenure) =
-                        self.tenures.get_mut(&partition).and_then(|all| all.iter_mut().rfind(|one| one.process == process))
+                    if let Some(ownership) =
+                        self.ownerships.get_mut(&partition).and_then(|all| all.iter_mut().rfind(|one| one.process == process))
                     {
-                        tenure.revoked_us.get_or_insert(at_us);
+                        ownership.revoked_us.get_or_insert(at_us);
                     }
                 }
             }
@@ -132,9 +132,9 @@ impl Timeline {
             }
             GroupEvent::PollTimeout { process } => self.process(process).poll_timeouts.push(at_us),
             GroupEvent::Coordinator { .. } if self.closing_us.is_some() => {}
-            GroupEvent::Coordinator { for_us, view } => self.sight(Sighting { within: at_us - for_us..at_us, view }),
+            GroupEvent::Coordinator { for_us, view } => self.add_view_change(ViewChange { within: at_us - for_us..at_us, view }),
             GroupEvent::Sample(sample) => self.samples.push((at_us, sample)),
-            GroupEvent::Pause(_) | GroupEvent::Blocked { .. } if self.pauses.len() + self.blocked.len() >= PAUSES_MAX => self.not_kept += 1,
+            GroupEvent::Pause(_) | GroupEvent::Blocked { .. } if self.pauses.len() + self.blocked.len() >= PAUSES_MAX => self.dropped += 1,
             // A pause is recorded again when a reordered record shows that it began earlier.
             GroupEvent::Pause(pause) => match self.last_pauses.get(&pause.partition).filter(|index| self.pauses[**index].0 == at_us) {
                 Some(index) => self.pauses[*index].1 = pause,
@@ -157,17 +157,17 @@ impl Timeline {
         self.processes.entry(process).or_default()
     }
 
-    fn sight(&mut self, sighting: Sighting) {
-        if let Some(view) = &sighting.view {
+    fn add_view_change(&mut self, change: ViewChange) {
+        if let Some(view) = &change.view {
             for (number, process) in &mut self.processes {
                 match (process.listed.last_mut().filter(|listed| listed.end == i64::MAX), view.processes.contains(number)) {
-                    (None, true) => process.listed.push(sighting.within.end..i64::MAX),
-                    (Some(listed), false) => listed.end = sighting.within.end,
+                    (None, true) => process.listed.push(change.within.end..i64::MAX),
+                    (Some(listed), false) => listed.end = change.within.end,
                     _ => {}
                 }
             }
         }
-        self.sightings.push(sighting);
+        self.view_changes.push(change);
     }
 
     /// From the group's formation until its members are stopped.
@@ -178,7 +178,7 @@ impl Timeline {
 
     /// `None`: the coordinator was unavailable.
     pub(super) fn view(&self, at_us: i64) -> Option<&CoordinatorView> {
-        self.sightings[..self.sightings.partition_point(|sighting| sighting.within.end <= at_us)].last()?.view.as_ref()
+        self.view_changes[..self.view_changes.partition_point(|change| change.within.end <= at_us)].last()?.view.as_ref()
     }
 
     pub(super) fn has_running_member(&self, at_us: i64) -> bool {

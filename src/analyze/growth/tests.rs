@@ -28,7 +28,7 @@ fn findings(stream: &Sample) -> Vec<GrowthFinding> {
 }
 
 #[test]
-fn each_group_learns_in_its_own_time_and_way() {
+fn each_group_has_its_own_discovery_time_and_reason() {
     for target in ["orders 3 -> 6", "orders (to 6)"] {
         let findings = findings(&grown(target));
         let (fast, slow) = (&findings[0], &findings[1]);
@@ -38,14 +38,14 @@ fn each_group_learns_in_its_own_time_and_way() {
         assert_eq!(fast.by_reason, BTreeMap::from([("age".to_owned(), 2)]));
         let first_use = fast.first_use_ms.unwrap();
         assert_eq!((first_use.min, first_use.max), (105, 755), "partition 2 is not a new one");
-        assert!(accidents(fast).is_empty());
+        assert!(non_periodic_reasons(fast).is_empty());
         assert_eq!((slow.producers, slow.never), (2, 1));
-        assert_eq!(accidents(slow), BTreeSet::from([("disconnect".to_owned(), 1)]));
+        assert_eq!(non_periodic_reasons(slow), BTreeSet::from([("disconnect".to_owned(), 1)]));
     }
 }
 
 #[test]
-fn another_topic_or_another_action_is_no_growth() {
+fn another_topic_or_action_is_not_growth() {
     assert_eq!(findings(&grown("payments 3 -> 6")), []);
     assert_eq!(findings(&grown("orders")), []);
     assert_eq!(findings(&Sample::new(&[]).step(1, "kill", "1", 10_000)), []);

@@ -8,14 +8,14 @@ use crate::analyze::settings::{
     HEARTBEAT_INTERVAL, MAX_AGE, MAX_IN_FLIGHT, MIN_ISR, Property, QUORUM_FETCH_TIMEOUT, REPLICA_BACKOFF, REPLICA_LAG, REQUEST_TIMEOUT,
     Settings,
 };
-use crate::digits::shell_word;
+use crate::digits::shell_quote;
 use crate::ids::{BrokerId, StepNumber};
 use crate::model::{Layout, Replication};
 use crate::plan::command::{COMMAND_MARK, SET_MARK, TOPIC_MARK};
 use crate::record::step::StepLedger;
 
 /// The incident to advise on, with its context.
-pub(super) struct Subject<'a> {
+pub(super) struct AdviceContext<'a> {
     pub(super) settings: &'a Settings,
     pub(super) steps: &'a StepLedger,
     pub(super) incident: &'a Incident,
@@ -36,9 +36,9 @@ impl Trial {
         let is_fixed = settings.existing().is_some() && changes.iter().any(|change| change.starts_with("cluster."));
         let can_compare = !changes.is_empty() && !is_fixed && settings.plan.as_ref().is_some_and(|plan| plan.watch.is_none());
         let command = settings.plan.as_ref().filter(|_| can_compare).map(|plan| {
-            let (path, text) = (shell_word(&plan.source.path), &plan.source.text);
+            let (path, text) = (shell_quote(&plan.source.path), &plan.source.text);
             let unprefixed = |change: &String| settings.existing().iter().fold(change.clone(), |change, of| change.replace(&of.prefix, ""));
-            let varied: Vec<String> = changes.iter().map(|change| shell_word(&unprefixed(change))).collect();
+            let varied: Vec<String> = changes.iter().map(|change| shell_quote(&unprefixed(change))).collect();
             format!("chaos compare {path}{} --vary {}{}", overrides(text, &changes), varied.join(" --along "), additions(settings, text))
         });
         Advice { setting: setting.to_owned(), value, change: change.to_owned(), trade_off: trade_off.to_owned(), command }
@@ -49,7 +49,7 @@ impl Trial {
 fn overrides(text: &str, changes: &[String]) -> String {
     let path = |change: &str| change.split('=').next().unwrap_or_default().replace('"', "");
     let set = text.lines().filter_map(|line| line.strip_prefix(SET_MARK));
-    set.filter(|set| changes.iter().all(|change| path(change) != path(set))).map(|set| format!(" --vary {}", shell_word(set))).collect()
+    set.filter(|set| changes.iter().all(|change| path(change) != path(set))).map(|set| format!(" --vary {}", shell_quote(set))).collect()
 }
 
 /// The options that repeat what the command line added to the plan. It appended their tables, so they come last.
@@ -67,7 +67,7 @@ fn additions(settings: &Settings, text: &str) -> String {
     if let Some(command) = typed.last().and_then(|app| app.get("command")?.as_array()) {
         words.extend(std::iter::once("--").chain(command.iter().filter_map(toml::Value::as_str)));
     }
-    words.iter().map(|word| format!(" {}", shell_word(word))).collect()
+    words.iter().map(|word| format!(" {}", shell_quote(word))).collect()
 }
 
 pub(super) fn change(path: &str, from: impl Display, to: impl Display) -> String {
@@ -87,76 +87,76 @@ fn third(timeout_ms: i64) -> i64 {
 }
 
 /// The most effective advice comes first.
-pub(super) fn of(subject: &Subject<'_>) -> Vec<Advice> {
-    let one = |trial, change, trade_off| vec![subject.advice(trial, change, trade_off)];
-    match (subject.incident.cause, subject.why) {
+pub(super) fn of(context: &AdviceContext<'_>) -> Vec<Advice> {
+    let one = |trial, change, trade_off| vec![context.advice(trial, change, trade_off)];
+    match (context.incident.cause, context.why) {
         (Cause::None | Cause::Unknown, _) | (_, Why::Gone) => Vec::new(),
         (Cause::SessionTimeout, _) => {
             let trade_off = "A GC pause or network delay longer than the timeout fences a healthy broker.";
-            let timeout = subject.advice(subject.session_timeout(), "Lower it to fence a failed broker sooner.", trade_off);
-            let procedure = subject.controlled_shutdown().map(|trial| {
+            let timeout = context.advice(context.session_timeout(), "Lower it to fence a failed broker sooner.", trade_off);
+            let procedure = context.controlled_shutdown().map(|trial| {
                 let change = "For planned restarts use a controlled shutdown, which moves leaders first.";
-                subject.advice(trial, change, "Each restart takes longer, and a crash still waits for the timeout.")
+                context.advice(trial, change, "Each restart takes longer, and a crash still waits for the timeout.")
             });
             [timeout].into_iter().chain(procedure).collect()
         }
         // In ZooKeeper mode no setting governs it: the first broker to create `/controller` wins.
-        (Cause::ControllerElection, _) if subject.settings.uses_zookeeper() => Vec::new(),
+        (Cause::ControllerElection, _) if context.settings.uses_zookeeper() => Vec::new(),
         (Cause::NoQuorum, Why::NoZooKeeper) => one(
-            subject.more_controllers(),
+            context.more_controllers(),
             "Keep a majority running: two more ZooKeeper servers tolerate one more failure.",
             "Every metadata change waits for more servers.",
         ),
         (Cause::ControllerElection, _) => one(
-            subject.on_brokers(QUORUM_FETCH_TIMEOUT, |now| (now / 2).max(1_000)),
+            context.on_brokers(QUORUM_FETCH_TIMEOUT, |now| (now / 2).max(1_000)),
             "Lower it to start the election sooner.",
             "A brief pause of the active controller then causes an election.",
         ),
         (Cause::NoQuorum, _) => one(
-            subject.more_controllers(),
+            context.more_controllers(),
             "Keep a majority running: two more controllers tolerate one more failure.",
             "Every metadata change waits for more nodes.",
         ),
         (Cause::NoLiveReplica, _) => one(
-            more_replicas(subject.settings, subject.topic()),
+            more_replicas(context.settings, context.topic()),
             "Add a replica, and take a broker down only while the ISR is full.",
             "Each replica costs disk space and replication traffic.",
         ),
         (Cause::NotEnoughReplicas, _) => one(
-            lowered(&topic_path(subject.settings, subject.topic()), MIN_ISR, subject.settings.of_topic(subject.topic(), MIN_ISR), |now| {
+            lowered(&topic_path(context.settings, context.topic()), MIN_ISR, context.settings.of_topic(context.topic(), MIN_ISR), |now| {
                 (now - 1).max(1)
             }),
             "Keep it at or below the number of replicas that survive the fault.",
             "With a lower value, fewer copies of an acknowledged record exist.",
         ),
         (Cause::FollowerLag, _) => one(
-            subject.on_brokers(REPLICA_LAG, third),
+            context.on_brokers(REPLICA_LAG, third),
             "Lower it to remove a lagging follower from the ISR sooner.",
             "Load peaks then shrink the ISR, possibly below min.insync.replicas.",
         ),
         (Cause::LeaderNotReady, _) => one(
-            subject.on_brokers(REPLICA_BACKOFF, |_| 100),
+            context.on_brokers(REPLICA_BACKOFF, |_| 100),
             "Lower it so that followers retry sooner when they reach a new leader before it is ready.",
             "Followers send more requests to a leader that keeps failing.",
         ),
-        (Cause::StaleClientMetadata, Why::NotRefreshed) => vec![subject.refresh()],
+        (Cause::StaleClientMetadata, Why::NotRefreshed) => vec![context.refresh()],
         (Cause::StaleBroker | Cause::StaleClientMetadata | Cause::UnreachableLeader, _) => one(
-            subject.on_group(REQUEST_TIMEOUT, third),
+            context.on_group(REQUEST_TIMEOUT, third),
             "Lower it so that the producer reconnects and refreshes its metadata sooner.",
             "Slow requests are retried, which duplicates records without idempotence. It does not help while the only leader is cut off.",
         ),
         (Cause::SlowBroker, _) => one(
-            subject.more_cpu(),
+            context.more_cpu(),
             "Give the broker more CPU time if brokers.csv shows it at its limit.",
             "Spare capacity is idle outside incidents, and does not help against a slow network.",
         ),
         (Cause::StorageError, _) => one(
-            subject.larger_disk(),
+            context.larger_disk(),
             "Provide room for everything that the topics retain.",
             "A larger disk costs more and takes longer to rebuild.",
         ),
         (Cause::SequenceStuck, _) => one(
-            subject.on_group(MAX_IN_FLIGHT, |_| 1),
+            context.on_group(MAX_IN_FLIGHT, |_| 1),
             "Set it to 1 so that no batch can overtake a rejected one.",
             "The producer sends only one request per round trip to each broker.",
         ),
@@ -165,7 +165,7 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Advice> {
     }
 }
 
-impl Subject<'_> {
+impl AdviceContext<'_> {
     fn advice(&self, trial: Trial, change: &str, trade_off: &str) -> Advice {
         trial.advice(self.settings, change, trade_off)
     }

@@ -5,8 +5,8 @@
 
 use super::episodes::{self, Episode};
 use super::model::Cause;
-use crate::analyze::layers::path::{Explainer, Origin, Segment, Why};
-use crate::analyze::outage::{GroupBasis, Hit, Stretch, Stretches};
+use crate::analyze::layers::path::{Origin, OutageExplainer, OutageSegment, Why};
+use crate::analyze::outage::{GroupBasis, OutageInterval, OutageIntervals, StepOutage};
 use crate::analyze::window::{SECOND_US, StepWindow};
 use crate::record::apps::owner_of;
 use crate::record::course::Subject;
@@ -23,15 +23,15 @@ const IN_FLIGHT_US: i64 = SECOND_US / 2;
 
 /// The part of an outage that one episode caused.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Share {
-    pub(super) stretch: usize,
+pub(crate) struct OutageShare {
+    pub(super) interval: usize,
     /// `None`: no step explains it.
     pub(super) episode: Option<usize>,
     pub(super) from_us: i64,
     pub(super) until_us: i64,
 }
 
-impl Share {
+impl OutageShare {
     pub(super) fn for_us(&self) -> i64 {
         self.until_us - self.from_us
     }
@@ -43,17 +43,23 @@ pub(crate) struct Attribution {
     pub(crate) basis: Vec<GroupBasis>,
     /// The indices of the intervals that are outages.
     pub(crate) outages: Vec<usize>,
-    pub(crate) hits: Vec<Hit>,
+    pub(crate) step_outages: Vec<StepOutage>,
     pub(super) episodes: Vec<Episode>,
     /// The shares of one outage are consecutive.
-    pub(super) shares: Vec<Share>,
+    pub(super) shares: Vec<OutageShare>,
     /// Until when each episode can explain a new stall.
     unsettled_until_us: Vec<i64>,
 }
 
 impl Attribution {
     /// `outages` are in the order of their start.
-    pub(crate) fn of(all: &Stretches, outages: Vec<usize>, basis: Vec<GroupBasis>, steps: &StepLedger, explainer: &Explainer<'_>) -> Self {
+    pub(crate) fn of(
+        all: &OutageIntervals,
+        outages: Vec<usize>,
+        basis: Vec<GroupBasis>,
+        steps: &StepLedger,
+        explainer: &OutageExplainer<'_>,
+    ) -> Self {
         let windows = crate::analyze::window::step_windows(steps);
         let episodes = episodes::of(steps, &windows);
         let settled_us = |episode: &Episode| match episode.end_us {
@@ -62,50 +68,50 @@ impl Attribution {
             None => episode.start_us() + SETTLES_US,
         };
         let unsettled_until_us = episodes.iter().map(settled_us).collect();
-        let mut this = Self { windows, basis, outages: Vec::new(), hits: Vec::new(), episodes, shares: Vec::new(), unsettled_until_us };
+        let mut this =
+            Self { windows, basis, outages: Vec::new(), step_outages: Vec::new(), episodes, shares: Vec::new(), unsettled_until_us };
         for outage in &outages {
-            let stretch = &all.stretches[*outage];
-            let group = all.groups.name(stretch.pair.group);
-            let shares = this.divide(*outage, group, explainer.explain(stretch), explainer);
-            let shares = without_slivers(shares, this.basis[stretch.pair.group].threshold_us);
+            let interval = &all.intervals[*outage];
+            let group = all.groups.name(interval.pair.group);
+            let shares = this.divide(*outage, group, explainer.explain(interval), explainer);
+            let shares = merge_short_shares(shares, this.basis[interval.pair.group].threshold_us);
             // The time to a producer's first acknowledgement in the warm-up has metrics of its own.
-            let is_start_up = stretch.last_ok_us.is_none() && stretch.first_ok_us.is_some() && stretch.first_due_us < 0;
+            let is_start_up = interval.last_ok_us.is_none() && interval.first_ok_us.is_some() && interval.first_due_us < 0;
             if !is_start_up || shares.iter().any(|share| share.episode.is_some()) {
-                this.record(stretch, &shares);
+                this.record(interval, &shares);
             }
         }
         Self { outages, ..this }
     }
 
-    fn divide(&self, stretch: usize, group: &str, segments: Vec<Segment>, explainer: &Explainer<'_>) -> Vec<Share> {
-        let mut shares: Vec<Share> = Vec::new();
+    fn divide(&self, interval: usize, group: &str, segments: Vec<OutageSegment>, explainer: &OutageExplainer<'_>) -> Vec<OutageShare> {
+        let mut shares: Vec<OutageShare> = Vec::new();
         for segment in segments {
-            let Segment { from_us, until_us, origin, .. } = segment;
+            let OutageSegment { from_us, until_us, origin, .. } = segment;
             let episode = self.fault_behind(&segment, group).or_else(|| self.step_on_app(&segment, group)).or_else(|| {
                 let is_own =
                     matches!(segment.reason.why, Why::Idle | Why::Loop(_) | Why::Repeats(..) | Why::InTransaction | Why::FormerCoordinator);
                 let continues = is_own || segment.reason.cause == Cause::Rebalance;
                 let previous = shares.last().and_then(|share| share.episode).filter(|at| continues || self.can_cause(*at, origin));
                 // A slow link explains its own delay, but not the effects of a later change to the application's topic.
-                let on_topic = self.latest(&segment, |first| {
-                    first.subject.topic().is_some() && explainer.is_aimed_at(&first.subject, group) == Some(true)
-                });
+                let on_topic = self
+                    .latest(&segment, |first| first.subject.topic().is_some() && explainer.targets(&first.subject, group) == Some(true));
                 let previous = previous
                     .map(|at| on_topic.filter(|_| self.episodes[at].first.subject.linked_clients().is_some()).unwrap_or(at).max(at));
                 let on_app =
                     self.latest(&segment, |first| is_own && first.subject.members().is_some_and(|(name, _)| name == owner_of(group)));
                 previous
-                    .or_else(|| self.unsettled_among(origin, &|subject| explainer.is_aimed_at(subject, group) != Some(false)).max(on_app))
+                    .or_else(|| self.unsettled_among(origin, &|subject| explainer.targets(subject, group) != Some(false)).max(on_app))
                     .or_else(|| self.unsettled(origin))
             });
-            shares.push(Share { stretch, episode, from_us, until_us });
+            shares.push(OutageShare { interval, episode, from_us, until_us });
             if segment.reason.cause == Cause::Unknown {
                 // Without evidence, each further fault takes over from its start.
                 let is_within = |episode: &Episode| (from_us + 1..until_us).contains(&episode.start_us()) && episode.is_fault();
                 for (at, fault) in self.episodes.iter().enumerate().filter(|(_, episode)| is_within(episode)) {
                     let before = shares.len() - 1;
                     shares[before].until_us = fault.start_us();
-                    shares.push(Share { stretch, episode: Some(at), from_us: fault.start_us(), until_us });
+                    shares.push(OutageShare { interval, episode: Some(at), from_us: fault.start_us(), until_us });
                 }
             }
         }
@@ -113,24 +119,24 @@ impl Attribution {
     }
 
     /// The fault on the segment's node: the latest one in force at its start, or else the first one during it.
-    fn fault_behind(&self, segment: &Segment, group: &str) -> Option<usize> {
+    fn fault_behind(&self, segment: &OutageSegment, group: &str) -> Option<usize> {
         let (node, cause) = (segment.origin.node?, segment.reason.cause);
         let can_be_link = matches!(
             cause,
             Cause::UnreachableLeader | Cause::SlowBroker | Cause::StaleClientMetadata | Cause::UnansweredRequest | Cause::Unknown
         );
         let mut faults = self.episodes.iter().enumerate().filter(|(_, episode)| {
-            let is_in_force = episode.start_us() < segment.until_us && episode.end_us.is_none_or(|end_us| end_us >= segment.origin.time_us);
+            let is_active = episode.start_us() < segment.until_us && episode.end_us.is_none_or(|end_us| end_us >= segment.origin.time_us);
             let reaches =
                 || episode.first.subject.linked_clients().is_none_or(|only| can_be_link && only.is_none_or(|only| only == owner_of(group)));
-            is_in_force && episode.nodes.contains(&node) && episode.is_fault() && reaches()
+            is_active && episode.nodes.contains(&node) && episode.is_fault() && reaches()
         });
         let earlier = faults.clone().rfind(|(_, episode)| episode.start_us() <= segment.from_us + IN_FLIGHT_US);
         earlier.or_else(|| faults.next().filter(|_| cause != Cause::Unknown)).map(|(at, _)| at)
     }
 
     /// The latest step that acted on the application itself, if the segment is of the kind that such a step causes.
-    fn step_on_app(&self, segment: &Segment, group: &str) -> Option<usize> {
+    fn step_on_app(&self, segment: &OutageSegment, group: &str) -> Option<usize> {
         let app = owner_of(group);
         self.latest(segment, |first| match segment.reason.cause {
             Cause::ProtocolFault => {
@@ -144,10 +150,10 @@ impl Attribution {
     }
 
     /// The latest matching episode that can still have effects at the segment's start.
-    fn latest(&self, segment: &Segment, is_its: impl Fn(&DeclaredStep) -> bool) -> Option<usize> {
+    fn latest(&self, segment: &OutageSegment, predicate: impl Fn(&DeclaredStep) -> bool) -> Option<usize> {
         let is_recent =
             |at: usize| segment.from_us <= self.unsettled_until_us[at] && self.episodes[at].start_us() <= segment.from_us + IN_FLIGHT_US;
-        (0..self.episodes.len()).rfind(|at| is_recent(*at) && is_its(&self.episodes[*at].first))
+        (0..self.episodes.len()).rfind(|at| is_recent(*at) && predicate(&self.episodes[*at].first))
     }
 
     fn can_cause(&self, episode: usize, origin: Origin) -> bool {
@@ -175,34 +181,34 @@ impl Attribution {
     }
 
     /// An outage is listed at the first step of each episode with a share, and at the episode's later steps while it lasts.
-    fn record(&mut self, stretch: &Stretch, shares: &[Share]) {
-        let outage_us = shares.iter().map(Share::for_us).sum();
-        let mut hits: Vec<Hit> = Vec::new();
+    fn record(&mut self, interval: &OutageInterval, shares: &[OutageShare]) {
+        let outage_us = shares.iter().map(OutageShare::for_us).sum();
+        let mut step_outages: Vec<StepOutage> = Vec::new();
         for share in shares {
             let windows = share.episode.map_or(&[][..], |at| &self.episodes[at].windows);
-            let own = Hit {
+            let own = StepOutage {
                 window: windows.first().copied(),
-                stretch: share.stretch,
+                interval: share.interval,
                 outage_us,
                 share: Some((share.from_us, share.until_us)),
-                began_before: share.from_us > stretch.first_due_us,
+                began_before: share.from_us > interval.first_due_us,
             };
             let later = windows.iter().skip(1).filter(|at| self.windows[**at].overlaps(share.from_us, share.until_us));
-            hits.push(own);
-            hits.extend(later.map(|at| Hit { window: Some(*at), share: None, began_before: true, ..own }));
+            step_outages.push(own);
+            step_outages.extend(later.map(|at| StepOutage { window: Some(*at), share: None, began_before: true, ..own }));
             if let Some(until_us) = share.episode.map(|at| &mut self.unsettled_until_us[at]) {
                 *until_us = (share.until_us + BACKLOG_US).max(*until_us);
             }
         }
-        hits.sort_by_key(|hit| hit.window);
-        hits.dedup_by_key(|hit| hit.window);
-        self.hits.extend(hits);
+        step_outages.sort_by_key(|step_outage| step_outage.window);
+        step_outages.dedup_by_key(|step_outage| step_outage.window);
+        self.step_outages.extend(step_outages);
         self.shares.extend(shares);
     }
 }
 
 /// Joins consecutive shares of one episode. A share too short to be an outage by itself goes to its longer neighbour.
-fn without_slivers(mut shares: Vec<Share>, threshold_us: i64) -> Vec<Share> {
+fn merge_short_shares(mut shares: Vec<OutageShare>, threshold_us: i64) -> Vec<OutageShare> {
     loop {
         shares.dedup_by(|next, share| {
             let is_same = next.episode == share.episode;

@@ -9,7 +9,7 @@ use crate::record::fact::RunStarted;
 use crate::record::step::{DeclaredStep, StepLedger, StepRecord};
 
 /// Node faults of one kind that follow each other within this time are one fault.
-const TOGETHER_US: i64 = SECOND_US;
+const SIMULTANEOUS_US: i64 = SECOND_US;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Episode {
@@ -63,7 +63,8 @@ impl Episode {
     /// Whether a step is a further part of the same fault or change.
     fn continues_with(&self, step: &DeclaredStep, steps: &StepLedger) -> bool {
         let parent = step.parent.filter(|_| step.parent == self.first.parent).and_then(|parent| steps.find(parent));
-        let is_simultaneous = |fault: &DeclaredStep| fault.action == step.action && step.requested_us - fault.requested_us <= TOGETHER_US;
+        let is_simultaneous =
+            |fault: &DeclaredStep| fault.action == step.action && step.requested_us - fault.requested_us <= SIMULTANEOUS_US;
         parent.is_some_and(|parent| parent.effect != Effect::Group)
             || (!self.is_degradation()
                 && step.subject.members() == self.first.subject.members()

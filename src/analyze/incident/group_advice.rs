@@ -2,7 +2,7 @@
 
 use super::advice::{Trial, change, entry, lowered};
 use super::model::{Advice, Cause};
-use crate::analyze::groups::model::{Totals, Trigger};
+use crate::analyze::groups::model::{GroupTotals, Trigger};
 use crate::analyze::settings::{MAX_AGE, Property, Settings, property};
 use crate::model::units::show_duration;
 use crate::model::{Commit, GroupSpec};
@@ -18,10 +18,10 @@ const BROKER_SESSION_TIMEOUT: [Property; 2] =
 const BROKER_HEARTBEAT_INTERVAL: [Property; 2] =
     [property("group.consumer.heartbeat.interval.ms", 5_000), property("group.consumer.min.heartbeat.interval.ms", 5_000)];
 
-pub(super) struct Subject<'a> {
+pub(super) struct GroupContext<'a> {
     pub(super) settings: &'a Settings,
     pub(super) spec: &'a GroupSpec,
-    pub(super) totals: &'a Totals,
+    pub(super) totals: &'a GroupTotals,
     pub(super) triggers: &'a [Trigger],
     /// The time that the longest pause spent in its main cause.
     pub(super) cause_ms: i64,
@@ -49,7 +49,7 @@ fn switch(spec: &GroupSpec, setting: &'static str, key: &str, from: &str, to: &s
     Trial { setting, value: Some(from.to_owned()), changes: (from != to).then(|| change(&path, from, to)).into_iter().collect() }
 }
 
-impl Subject<'_> {
+impl GroupContext<'_> {
     pub(super) fn advice(&self, cause: Option<Cause>) -> Vec<Advice> {
         let is_expelled = self.triggers.contains(&Trigger::PollTimeout) && cause != Some(Cause::MaxPollInterval);
         let pauses = is_expelled.then_some(Cause::MaxPollInterval).into_iter().chain(cause).filter_map(|cause| self.against_pause(cause));
@@ -77,12 +77,12 @@ impl Subject<'_> {
                 "Members send more heartbeats.",
             ),
             Cause::MemberDown => (
-                self.word("group.instance.id", self.spec.property("group.instance.id")?, "\"\""),
+                self.switch_property("group.instance.id", self.spec.property("group.instance.id")?, "\"\""),
                 "Remove it if other members should take over during a restart.",
                 "Each restart then causes two rebalances and moves partitions.",
             ),
             Cause::StateLoad if self.totals.revoked > self.totals.moved && !self.spec.uses_consumer_protocol() => (
-                self.word(STRATEGY, self.spec.property(STRATEGY).unwrap_or("range").split(',').next()?, "cooperative-sticky"),
+                self.switch_property(STRATEGY, self.spec.property(STRATEGY).unwrap_or("range").split(',').next()?, "cooperative-sticky"),
                 "Use cooperative-sticky so that members keep the partitions that do not move.",
                 "A partition that moves waits for a second rebalance.",
             ),
@@ -147,12 +147,12 @@ impl Subject<'_> {
 
     /// A session must hold at least two heartbeats.
     fn session_timeout(&self) -> Trial {
-        let least = if self.spec.uses_consumer_protocol() {
+        let minimum = if self.spec.uses_consumer_protocol() {
             self.settings.of_brokers(BROKER_HEARTBEAT_INTERVAL[0]).map(|ms| 2 * ms)
         } else {
             self.number(HEARTBEAT_INTERVAL).map(|ms| 2 * ms).max(self.settings.of_brokers(MIN_SESSION_TIMEOUT))
         };
-        self.by_protocol(SESSION_TIMEOUT, BROKER_SESSION_TIMEOUT, |now| (now / 3_000 * 1_000).max(least.unwrap_or(now)))
+        self.by_protocol(SESSION_TIMEOUT, BROKER_SESSION_TIMEOUT, |now| (now / 3_000 * 1_000).max(minimum.unwrap_or(now)))
     }
 
     fn by_protocol(&self, classic: Property, [setting, limit]: [Property; 2], lower: impl Fn(i64) -> i64) -> Trial {
@@ -173,7 +173,7 @@ impl Subject<'_> {
         lowered(&entry("consumer-groups", &self.spec.name), property, self.number(property), lower)
     }
 
-    fn word(&self, property: &'static str, from: &str, to: &str) -> Trial {
+    fn switch_property(&self, property: &'static str, from: &str, to: &str) -> Trial {
         switch(self.spec, property, &format!("config.\"{property}\""), from, to)
     }
 
@@ -203,8 +203,8 @@ cluster = { nodes = 1 }
         let settings = Settings { plan: Some(plan.into()), ..Settings::default() };
         let totals = History::default().totals(&|_| true);
         let advised = |cause_ms| {
-            let subject = Subject { settings: &settings, spec: &groups[0], totals: &totals, triggers: &[], cause_ms };
-            subject.advice(Some(Cause::OpenTransaction)).remove(0).setting
+            let context = GroupContext { settings: &settings, spec: &groups[0], totals: &totals, triggers: &[], cause_ms };
+            context.advice(Some(Cause::OpenTransaction)).remove(0).setting
         };
         assert_eq!([1_100, 9_200].map(advised), ["transaction.duration", "transaction.timeout"]);
     }

@@ -2,12 +2,12 @@
 
 use super::app_advice;
 use super::attribution::Attribution;
-use super::group_advice::Subject;
+use super::group_advice::GroupContext;
 use super::model::{Cause, GroupImpact};
 use crate::analyze::Analysis;
-use crate::analyze::groups::model::{ConsumerGroup, PartitionPause, Source, Totals, kept, length_ms};
+use crate::analyze::groups::model::{ConsumerGroup, GroupTotals, PartitionPause, Source, kept, length_ms};
 use crate::analyze::layers::path::Why;
-use crate::analyze::layers::words::seconds;
+use crate::analyze::layers::text::seconds;
 use crate::analyze::window::SECOND_US;
 use crate::digits::grouped;
 use crate::model::Commit;
@@ -54,7 +54,7 @@ fn impact(analysis: &Analysis, group: &ConsumerGroup, keep: &dyn Fn(Source) -> b
     let advice = match spec {
         Some(spec) => {
             let cause_ms = longest.map_or(0, cause_ms);
-            Subject { settings: &analysis.settings, spec, totals: &totals, triggers: &triggers, cause_ms }
+            GroupContext { settings: &analysis.settings, spec, totals: &totals, triggers: &triggers, cause_ms }
                 .advice(longest.map(|pause| pause.cause))
         }
         None => Vec::from_iter(longest.and_then(|pause| app_advice::of(analysis.apps.process(&group.name)?, pause.cause, Why::OfGroup))),
@@ -78,7 +78,7 @@ fn cause_ms(pause: &PartitionPause) -> i64 {
     pause.breakdown.iter().filter(|part| part.cause == pause.cause).map(|part| part.duration_ms).sum()
 }
 
-fn explanation(group: &str, longest: Option<&PartitionPause>, totals: &Totals) -> String {
+fn explanation(group: &str, longest: Option<&PartitionPause>, totals: &GroupTotals) -> String {
     let mut text = longest.map_or(format!("No partition of `{group}` paused for longer than the threshold."), |pause| {
         let why = pause.cause.of_group().map_or_else(|| UNEXPLAINED.to_owned(), |why| format!("because {why}"));
         format!("`{group}` did not process {} for {} s {why}.", pause.partition, seconds(cause_ms(pause) * 1_000))

@@ -19,16 +19,16 @@ pub(crate) mod model;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use self::advice::Subject;
-use self::attribution::{Attribution, BACKLOG_US, Share};
-use self::model::{Cause, GroupImpact, Incident, Overlap, Segment};
+use self::advice::AdviceContext;
+use self::attribution::{Attribution, BACKLOG_US, OutageShare};
+use self::model::{Cause, CauseSegment, GroupImpact, Incident, Overlap};
 use crate::analyze::Analysis;
 use crate::analyze::layers::findings::LayerFinding;
-use crate::analyze::layers::path::{self, Explainer, Origin, Reason, Why};
+use crate::analyze::layers::path::{self, Origin, OutageExplainer, Reason, Why};
 use crate::analyze::layers::stuck::StuckBatch;
-use crate::analyze::layers::words::{because, seconds};
+use crate::analyze::layers::text::{because, seconds};
 use crate::analyze::outage::Pair;
-use crate::analyze::summary::capital;
+use crate::analyze::summary::capitalize;
 use crate::record::apps::{app_of_reader, owner_of};
 use crate::record::course::Effect;
 use crate::record::files::millis;
@@ -37,20 +37,20 @@ use crate::record::layer::Layer;
 /// A client that already requests metadata because of errors gets the new leader within this time.
 const PROMPT_REFRESH_MS: i64 = 2_000;
 
-struct Builder<'a> {
+struct IncidentBuilder<'a> {
     analysis: &'a Analysis,
     attribution: &'a Attribution,
-    explainer: &'a Explainer<'a>,
+    explainer: &'a OutageExplainer<'a>,
     layers: &'a [LayerFinding],
 }
 
 /// All incidents in order of time.
-pub(super) fn incidents(analysis: &Analysis, explainer: &Explainer<'_>, layers: &[LayerFinding]) -> Vec<Incident> {
+pub(super) fn incidents(analysis: &Analysis, explainer: &OutageExplainer<'_>, layers: &[LayerFinding]) -> Vec<Incident> {
     let attribution = analysis.attribution();
-    let builder = Builder { analysis, attribution, explainer, layers };
-    let mut by_episode: BTreeMap<Option<usize>, Vec<Share>> = BTreeMap::new();
+    let builder = IncidentBuilder { analysis, attribution, explainer, layers };
+    let mut by_episode: BTreeMap<Option<usize>, Vec<OutageShare>> = BTreeMap::new();
     attribution.shares.iter().for_each(|share| by_episode.entry(share.episode).or_default().push(*share));
-    let mut all: Vec<(Incident, Vec<Share>)> = Vec::new();
+    let mut all: Vec<(Incident, Vec<OutageShare>)> = Vec::new();
     for (at, episode) in attribution.episodes.iter().enumerate() {
         let shares = by_episode.remove(&Some(at)).unwrap_or_default();
         let impacts = groups::impacts(analysis, Some(at));
@@ -69,10 +69,10 @@ pub(super) fn incidents(analysis: &Analysis, explainer: &Explainer<'_>, layers: 
 }
 
 /// Groups the stalls that no step explains by time. Stalls of cold brokers in the warm-up are left out, unless they last.
-fn unexplained(mut shares: Vec<Share>) -> Vec<Vec<Share>> {
+fn unexplained(mut shares: Vec<OutageShare>) -> Vec<Vec<OutageShare>> {
     shares.retain(|share| share.from_us >= 0 || share.until_us > BACKLOG_US);
     shares.sort_by_key(|share| share.from_us);
-    let (mut groups, mut until_us) = (Vec::<Vec<Share>>::new(), i64::MIN);
+    let (mut groups, mut until_us) = (Vec::<Vec<OutageShare>>::new(), i64::MIN);
     for share in shares {
         match groups.last_mut().filter(|_| share.from_us <= until_us + BACKLOG_US) {
             Some(group) => group.push(share),
@@ -84,15 +84,15 @@ fn unexplained(mut shares: Vec<Share>) -> Vec<Vec<Share>> {
 }
 
 /// Numbers the incidents and marks those that share an outage.
-fn numbered(all: Vec<(Incident, Vec<Share>)>) -> Vec<Incident> {
+fn numbered(all: Vec<(Incident, Vec<OutageShare>)>) -> Vec<Incident> {
     let mut outages: BTreeMap<usize, (Vec<u32>, i64)> = BTreeMap::new();
     for (number, share) in (1..).zip(&all).flat_map(|(number, (_, shares))| shares.iter().map(move |share| (number, share))) {
-        let (incidents, outage_us) = outages.entry(share.stretch).or_default();
+        let (incidents, outage_us) = outages.entry(share.interval).or_default();
         incidents.extend((incidents.last() != Some(&number)).then_some(number));
         *outage_us += share.for_us();
     }
-    let marked = |(number, (incident, shares)): (u32, (Incident, Vec<Share>))| {
-        let shared = shares.iter().map(|share| &outages[&share.stretch]).filter(|(incidents, _)| incidents.len() > 1);
+    let marked = |(number, (incident, shares)): (u32, (Incident, Vec<OutageShare>))| {
+        let shared = shares.iter().map(|share| &outages[&share.interval]).filter(|(incidents, _)| incidents.len() > 1);
         let overlap =
             shared.max_by_key(|(_, us)| *us).map(|(incidents, us)| Overlap { incidents: incidents.clone(), outage_ms: millis(*us) });
         Incident { incident: number, overlap, ..incident }
@@ -111,10 +111,10 @@ fn with_groups(incident: Incident, consumer_groups: Vec<GroupImpact>) -> Inciden
 }
 
 fn stepless(from_us: i64, until_us: i64) -> Incident {
-    harmless(format!("no step (at {} s)", seconds(from_us)), Vec::new(), from_us, Some(until_us))
+    without_impact(format!("no step (at {} s)", seconds(from_us)), Vec::new(), from_us, Some(until_us))
 }
 
-fn harmless(name: String, steps: Vec<u32>, start_us: i64, end_us: Option<i64>) -> Incident {
+fn without_impact(name: String, steps: Vec<u32>, start_us: i64, end_us: Option<i64>) -> Incident {
     Incident {
         incident: 0,
         name,
@@ -142,35 +142,35 @@ fn harmless(name: String, steps: Vec<u32>, start_us: i64, end_us: Option<i64>) -
     }
 }
 
-impl Builder<'_> {
+impl IncidentBuilder<'_> {
     fn steps_of(&self, episode: usize) -> Vec<u32> {
         self.attribution.episodes[episode].windows.iter().map(|at| self.attribution.windows[*at].step.0).collect()
     }
 
-    fn of_episode(&self, at: usize, shares: &[Share]) -> Incident {
+    fn of_episode(&self, at: usize, shares: &[OutageShare]) -> Incident {
         let episode = &self.attribution.episodes[at];
         let mut incident =
-            harmless(episode.name(&self.analysis.layers, self.analysis.run()), self.steps_of(at), episode.start_us(), episode.end_us);
+            without_impact(episode.name(&self.analysis.layers, self.analysis.run()), self.steps_of(at), episode.start_us(), episode.end_us);
         let until_us = episode.windows.iter().map(|at| self.attribution.windows[*at].until_us).max().unwrap_or(i64::MAX);
         self.measure(&mut incident, shares, episode.start_us(), until_us);
         let layers = self.layers.iter().find(|layers| layers.step == episode.first.step.0).filter(|_| shares.is_empty());
         match layers.and_then(|layers| layers.held.as_ref()) {
             // Nothing stalls, but the producers do not use the new partitions.
-            Some(held) if held.layer == Layer::ClientCache => {
-                (incident.group, incident.partition) = (held.group.clone(), held.partition.clone());
-                incident.explanation = format!("No write stalled, but {}.", held.in_words);
+            Some(bottleneck) if bottleneck.layer == Layer::ClientCache => {
+                (incident.group, incident.partition) = (bottleneck.group.clone(), bottleneck.partition.clone());
+                incident.explanation = format!("No write stalled, but {}.", bottleneck.in_words);
                 self.conclude(
                     &mut incident,
-                    Reason { cause: Cause::StaleClientMetadata, layer: held.layer, node: None, why: Why::NotRefreshed },
+                    Reason { cause: Cause::StaleClientMetadata, layer: bottleneck.layer, node: None, why: Why::NotRefreshed },
                 );
             }
-            Some(held) => incident.explanation += &format!(" {}.", capital(&held.in_words)),
+            Some(bottleneck) => incident.explanation += &format!(" {}.", capitalize(&bottleneck.in_words)),
             None => {}
         }
         incident
     }
 
-    fn without_step(&self, shares: &[Share]) -> Incident {
+    fn without_step(&self, shares: &[OutageShare]) -> Incident {
         let (from_us, until_us) =
             shares.iter().fold((i64::MAX, i64::MIN), |(from, until), share| (share.from_us.min(from), share.until_us.max(until)));
         let mut incident = stepless(from_us, until_us);
@@ -179,11 +179,11 @@ impl Builder<'_> {
     }
 
     /// Measures the incident for all clients, and for each application alone.
-    fn measure(&self, incident: &mut Incident, shares: &[Share], from_us: i64, until_us: i64) {
-        let (all, unmeasured) = (&self.analysis.stretches, incident.clone());
+    fn measure(&self, incident: &mut Incident, shares: &[OutageShare], from_us: i64, until_us: i64) {
+        let (all, unmeasured) = (&self.analysis.intervals, incident.clone());
         for app in self.analysis.apps.iter() {
             let is_own = |pair: Pair| owner_of(all.groups.name(pair.group)) == app.name;
-            let own: Vec<Share> = shares.iter().filter(|share| is_own(all.stretches[share.stretch].pair)).copied().collect();
+            let own: Vec<OutageShare> = shares.iter().filter(|share| is_own(all.intervals[share.interval].pair)).copied().collect();
             if !own.is_empty() {
                 self.measure_pairs(
                     incident.apps.entry(app.name.clone()).or_insert_with(|| Incident { is_of_app: app.is_process(), ..unmeasured.clone() }),
@@ -197,20 +197,22 @@ impl Builder<'_> {
     }
 
     /// The partition that had no leader, where an application's outage on another one waited for it.
-    fn blocked_partition(&self, shares: &[Share], longest: &Share, main: &path::Segment) -> Option<String> {
-        let all = &self.analysis.stretches;
-        let owner = |share: &Share| owner_of(all.groups.name(all.stretches[share.stretch].pair.group));
-        let is_blocked = |share: &&Share| owner(share) == owner(longest) && self.explainer.is_blocked(&all.stretches[share.stretch], main);
+    fn blocked_partition(&self, shares: &[OutageShare], longest: &OutageShare, main: &path::OutageSegment) -> Option<String> {
+        let all = &self.analysis.intervals;
+        let owner = |share: &OutageShare| owner_of(all.groups.name(all.intervals[share.interval].pair.group));
+        let is_blocked =
+            |share: &&OutageShare| owner(share) == owner(longest) && self.explainer.is_blocked(&all.intervals[share.interval], main);
         self.analysis.apps.process(owner(longest)).filter(|_| main.reason.why == Why::NoLeader && !is_blocked(&longest))?;
-        let pair = all.stretches[shares.iter().find(is_blocked)?.stretch].pair;
+        let pair = all.intervals[shares.iter().find(is_blocked)?.interval].pair;
         Some(format!("{}/{}", all.topics.name(pair.topic), pair.partition))
     }
 
     /// Counts the pairs and explains the longest share.
-    fn measure_pairs(&self, incident: &mut Incident, shares: &[Share], during: Range<i64>, counts: &dyn Fn(Pair) -> bool) {
-        let all = &self.analysis.stretches;
-        let pair = |share: &Share| all.stretches[share.stretch].pair;
-        let is_open = |share: &&Share| all.stretches[share.stretch].first_ok_us.is_none() && share.until_us == self.analysis.end_us();
+    fn measure_pairs(&self, incident: &mut Incident, shares: &[OutageShare], during: Range<i64>, counts: &dyn Fn(Pair) -> bool) {
+        let all = &self.analysis.intervals;
+        let pair = |share: &OutageShare| all.intervals[share.interval].pair;
+        let is_open =
+            |share: &&OutageShare| all.intervals[share.interval].first_ok_us.is_none() && share.until_us == self.analysis.end_us();
         let stalled: BTreeSet<Pair> = shares.iter().map(pair).collect();
         let unaffected =
             all.in_use(during.start, during.end, &self.attribution.basis).filter(|pair| counts(*pair) && !stalled.contains(pair)).count();
@@ -218,10 +220,10 @@ impl Builder<'_> {
         incident.never_recovered = shares.iter().filter(is_open).map(pair).collect::<BTreeSet<_>>().len() as u64;
 
         let Some(longest) = shares.iter().max_by_key(|share| share.for_us()) else { return };
-        let (stretch, group) = (&all.stretches[longest.stretch], all.groups.name(pair(longest).group));
-        let topic = all.topics.name(stretch.pair.topic);
-        let partition = if stretch.pair.has_partition() { format!("{topic}/{}", stretch.pair.partition) } else { topic.to_owned() };
-        let whole = self.explainer.explain(stretch);
+        let (interval, group) = (&all.intervals[longest.interval], all.groups.name(pair(longest).group));
+        let topic = all.topics.name(interval.pair.topic);
+        let partition = if interval.pair.has_partition() { format!("{topic}/{}", interval.pair.partition) } else { topic.to_owned() };
+        let whole = self.explainer.explain(interval);
         let segments: Vec<_> = whole.into_iter().filter_map(|segment| segment.clipped(longest.from_us, longest.until_us)).collect();
         (incident.longest_outage_ms, incident.breakdown) = (millis(longest.for_us()), breakdown(&segments, longest.from_us));
         let sums = incident.by_cause();
@@ -245,7 +247,7 @@ impl Builder<'_> {
         // For an application, metadata age is a plausible suspect only if a leader has moved.
         let is_suspected = self.analysis.apps.process(owner_of(group)).is_none()
             || matches!(cause, Cause::SessionTimeout | Cause::ControllerElection | Cause::UnreachableLeader | Cause::LeaderNotReady);
-        if is_suspected && !sums.iter().any(could_be_age) && !self.explainer.learned_by_age(stretch) {
+        if is_suspected && !sums.iter().any(could_be_age) && !self.explainer.learned_by_age(interval) {
             incident.explanation += " metadata.max.age.ms played no part.";
         }
         (incident.group, incident.partition) = (Some(group.to_owned()), blocked.or(Some(partition)));
@@ -253,16 +255,16 @@ impl Builder<'_> {
     }
 
     fn conclude(&self, incident: &mut Incident, reason: Reason) {
-        (incident.cause, (incident.layer, incident.node)) = (reason.cause, place(reason));
-        let subject = Subject { settings: &self.analysis.settings, steps: &self.analysis.steps, incident, why: reason.why };
+        (incident.cause, (incident.layer, incident.node)) = (reason.cause, location(reason));
+        let context = AdviceContext { settings: &self.analysis.settings, steps: &self.analysis.steps, incident, why: reason.why };
         let during = incident.start_ms * 1_000..incident.end_ms.map_or(i64::MAX, |end_ms| (end_ms + 1) * 1_000);
-        let is_own_topic = reason.why == Why::NoLeader && !subject.is_planned_topic();
+        let is_own_topic = reason.why == Why::NoLeader && !context.is_planned_topic();
         incident.advice = match incident.group.as_deref().and_then(|group| self.analysis.apps.process(owner_of(group))) {
             Some(app) if is_own_topic => vec![app_advice::more_replicas(app)],
             // No timeout helps against connections that are refused or reset.
             Some(app) if reason.cause == Cause::UnreachableLeader && !self.analysis.apps.may_have_waited(app, &during) => Vec::new(),
             Some(app) if !app_advice::is_of_cluster(reason.cause) => Vec::from_iter(app_advice::of(app, reason.cause, reason.why)),
-            _ => advice::of(&subject),
+            _ => advice::of(&context),
         };
     }
 
@@ -280,7 +282,7 @@ impl Builder<'_> {
             batches.iter().max_by_key(|batch| batch.retries.during.end() - batch.retries.during.start())?;
         let (from_us, until_us) = retries.during.clone().into_inner();
         let pairs: BTreeSet<_> = batches.iter().map(|batch| (&batch.group, batch.producer, &batch.partition)).collect();
-        let in_use = self.analysis.stretches.in_use(from_us, until_us, &self.attribution.basis).count();
+        let in_use = self.analysis.intervals.in_use(from_us, until_us, &self.attribution.basis).count();
         let reason = retries.reason();
         let end = if self.analysis.end_us() - until_us <= PROMPT_REFRESH_MS * 1_000 { ", the end of the run," } else { "" };
         let mut incident = Incident {
@@ -290,7 +292,7 @@ impl Builder<'_> {
             total_pairs: in_use.max(pairs.len()) as u64,
             longest_outage_ms: millis(until_us - from_us),
             is_partial: true,
-            breakdown: breakdown(&[path::Segment { reason, origin: Origin::at(None, from_us), from_us, until_us }], from_us),
+            breakdown: breakdown(&[path::OutageSegment { reason, origin: Origin::at(None, from_us), from_us, until_us }], from_us),
             explanation: format!(
                 "Producer {producer} of `{group}` retried one batch for {partition} from {} s until {} s{end} because {} after it had \
                  accepted a later batch.",
@@ -298,7 +300,7 @@ impl Builder<'_> {
                 seconds(until_us),
                 because(reason, group)
             ),
-            ..harmless("stuck record".to_owned(), episode.map_or_else(Vec::new, |at| self.steps_of(at)), from_us, Some(until_us))
+            ..without_impact("stuck record".to_owned(), episode.map_or_else(Vec::new, |at| self.steps_of(at)), from_us, Some(until_us))
         };
         self.conclude(&mut incident, reason);
         Some(incident)
@@ -306,16 +308,16 @@ impl Builder<'_> {
 }
 
 /// The layer and node of a reason. An unknown cause has neither.
-fn place(reason: Reason) -> (Option<String>, Option<i32>) {
+fn location(reason: Reason) -> (Option<String>, Option<i32>) {
     if reason.cause == Cause::Unknown { (None, None) } else { (Some(reason.layer.name().to_owned()), reason.node.map(|node| node.0)) }
 }
 
 /// Boundaries are rounded from the outage's start, so that the durations add up to its rounded length.
-fn breakdown(segments: &[path::Segment], from_us: i64) -> Vec<Segment> {
-    let rounded = |segment: &path::Segment| {
-        let ((layer, node), after_ms) = (place(segment.reason), millis(segment.from_us - from_us));
+fn breakdown(segments: &[path::OutageSegment], from_us: i64) -> Vec<CauseSegment> {
+    let rounded = |segment: &path::OutageSegment| {
+        let ((layer, node), after_ms) = (location(segment.reason), millis(segment.from_us - from_us));
         let duration_ms = millis(segment.until_us - from_us) - after_ms;
-        Segment { cause: segment.reason.cause, layer, node, start_ms: millis(from_us) + after_ms, duration_ms }
+        CauseSegment { cause: segment.reason.cause, layer, node, start_ms: millis(from_us) + after_ms, duration_ms }
     };
     segments.iter().map(rounded).filter(|segment| segment.duration_ms > 0).collect()
 }

@@ -11,7 +11,7 @@ use super::damage::model::Damage;
 use crate::analyze::apps::model::App;
 use crate::analyze::consumers::ConsumerError;
 use crate::analyze::effects::{Command, Flow};
-use crate::analyze::groups::model::{ConsumerGroup, Totals, code};
+use crate::analyze::groups::model::{ConsumerGroup, GroupTotals, code};
 use crate::analyze::labels::Labelled;
 use crate::analyze::load::Traffic;
 use crate::analyze::workers::Worker;
@@ -192,7 +192,7 @@ pub(crate) struct Incident {
     pub(crate) is_partial: bool,
     pub(crate) overlap: Option<Overlap>,
     /// Consecutive parts of the longest outage.
-    pub(crate) breakdown: Vec<Segment>,
+    pub(crate) breakdown: Vec<CauseSegment>,
     pub(crate) explanation: String,
     pub(crate) advice: Vec<Advice>,
     /// The longest pause first. If no producer was affected, the fields above describe the first, and `layer` is [`GROUP_LAYER`].
@@ -218,9 +218,9 @@ pub(crate) struct GroupImpact {
     pub(crate) partition: Option<String>,
     pub(crate) total_partitions: u64,
     #[serde(flatten)]
-    pub(crate) totals: Totals,
+    pub(crate) totals: GroupTotals,
     /// The parts of the longest pause.
-    pub(crate) breakdown: Vec<Segment>,
+    pub(crate) breakdown: Vec<CauseSegment>,
     pub(crate) explanation: String,
     pub(crate) advice: Vec<Advice>,
     #[serde(skip)]
@@ -294,7 +294,7 @@ pub(crate) struct Overlap {
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct Segment {
+pub(crate) struct CauseSegment {
     pub(crate) cause: Cause,
     pub(crate) layer: Option<String>,
     pub(crate) node: Option<i32>,

@@ -3,8 +3,8 @@
 use super::model::{Cause, Incident};
 use crate::analyze::Analysis;
 use crate::record::fact::AuditCounts;
-use crate::record::sample::layers::{Part, fenced, stopping};
-use crate::record::sample::scenes::{STEADY, cluster, killed};
+use crate::record::sample::layers::{PartitionSpec, fenced, stopping};
+use crate::record::sample::scenarios::{STEADY, cluster, killed};
 use crate::record::sample::{Pair, Sample};
 
 const PLAN: &str = r#"
@@ -85,8 +85,13 @@ fn a_link_is_repaired_only_for_the_clients_that_the_repair_names() {
 
 #[test]
 fn the_reason_for_leaving_the_isr_decides_the_cause() {
-    let shrunk =
-        || cluster().step(1, "config", "x", 10_000).record(501, Part(0, 2, 4, &[1, 2]).changed(), 16_000).gap(STEADY, 10_000, Some(16_000));
+    let shrunk = || {
+        cluster().step(1, "config", "x", 10_000).record(501, PartitionSpec(0, 2, 4, &[1, 2]).changed(), 16_000).gap(
+            STEADY,
+            10_000,
+            Some(16_000),
+        )
+    };
     let cause = |stream| incidents(stream)[0].cause;
     assert_eq!(cause(shrunk()), Cause::FollowerLag);
     assert_eq!(cause(shrunk().record(502, fenced(3), 16_000)), Cause::SessionTimeout);
@@ -97,7 +102,8 @@ fn the_reason_for_leaving_the_isr_decides_the_cause() {
 
 #[test]
 fn sequence_errors_are_a_stuck_batch_only_if_they_persist_at_one_broker() {
-    let stuck = |errors: &[(i32, i64)]| outline(errors.iter().fold(cluster(), |stream, (node, ms)| stream.refused(STEADY, *node, 45, *ms)));
+    let stuck =
+        |errors: &[(i32, i64)]| outline(errors.iter().fold(cluster(), |stream, (node, ms)| stream.rejected(STEADY, *node, 45, *ms)));
     assert_eq!(stuck(&[(2, 5_000), (2, 6_000), (2, 7_500), (2, 9_000)]), [(vec![], Cause::SequenceStuck, 4_000)]);
     assert_eq!(stuck(&[(2, 5_000), (2, 5_100), (2, 5_300), (2, 5_700)]), []);
     assert_eq!(stuck(&[(2, 5_000), (2, 6_000), (3, 7_500), (3, 9_000)]), []);
@@ -106,7 +112,7 @@ fn sequence_errors_are_a_stuck_batch_only_if_they_persist_at_one_broker() {
 #[test]
 fn sequence_errors_are_no_stuck_batch_if_every_record_was_acknowledged_in_order() {
     let stuck = |counts: AuditCounts| {
-        let errors = [5_000, 6_000, 7_500, 9_000].into_iter().fold(cluster(), |stream, ms| stream.refused(STEADY, 2, 45, ms));
+        let errors = [5_000, 6_000, 7_500, 9_000].into_iter().fold(cluster(), |stream, ms| stream.rejected(STEADY, 2, 45, ms));
         outline(errors.audited(80_000, STEADY.2, "steady", AuditCounts { acknowledged: 9, found: 9, ..counts })).len()
     };
     let clean = AuditCounts::default();

@@ -19,8 +19,8 @@ const GAVE_UP_MAX: usize = 10;
 
 /// The probes' usage over all seconds.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Cost {
-    is_told: bool,
+pub(crate) struct ProbeCost {
+    has_samples: bool,
     requests: BTreeMap<String, u64>,
     request_bytes: u64,
     response_bytes: u64,
@@ -29,9 +29,9 @@ pub(crate) struct Cost {
     gave_up: Vec<(i64, String)>,
 }
 
-impl Cost {
+impl ProbeCost {
     pub(crate) fn fold(&mut self, second: &ProbeSecond) {
-        self.is_told = true;
+        self.has_samples = true;
         add_all(&mut self.requests, &second.requests);
         self.request_bytes += second.request_bytes;
         self.response_bytes += second.response_bytes;
@@ -48,7 +48,7 @@ impl Cost {
 
     /// `None` if no probe ran.
     pub(crate) fn finding(&self) -> Option<ProbeFinding> {
-        self.is_told.then(|| ProbeFinding {
+        self.has_samples.then(|| ProbeFinding {
             requests: self.requests.clone(),
             request_bytes: self.request_bytes,
             response_bytes: self.response_bytes,
@@ -79,9 +79,9 @@ mod tests {
     use crate::record::sample::Sample;
 
     #[test]
-    fn cpu_is_told_apart_for_quiet_and_fast_seconds() {
+    fn cpu_is_reported_separately_for_quiet_and_fast_seconds() {
         let stream = Sample::new(&[]).probes(0, 10, 20, 12_340, 0).probes(10, 12, 300, 150_000, 900);
-        let mut cost = Cost::default();
+        let mut cost = ProbeCost::default();
         assert_eq!(cost.finding(), None);
         for stamped in &stream.facts {
             if let Fact::ProbeSecond(second) = &stamped.fact {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::index::{Index, Part};
+use super::index::{Index, PartitionKey};
 use crate::analyze::window::SECOND_US;
 use crate::ids::BrokerId;
 use crate::record::broker::BrokerSecond;
@@ -21,7 +21,7 @@ pub(super) struct Silence {
 }
 
 #[derive(Clone, Debug, Default)]
-struct Node {
+struct NodeHealth {
     /// Open intervals end at `i64::MAX`.
     silent: Vec<Range<i64>>,
     /// From the first to the last consecutive sample in which it was stopped, frozen, restarted or disconnected.
@@ -34,9 +34,9 @@ struct Node {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Health {
-    nodes: BTreeMap<BrokerId, Node>,
+    nodes: BTreeMap<BrokerId, NodeHealth>,
     /// When a replica was first reported offline on a live broker.
-    offline: BTreeMap<Part, BTreeMap<BrokerId, i64>>,
+    offline: BTreeMap<PartitionKey, BTreeMap<BrokerId, i64>>,
 }
 
 impl Health {
@@ -93,7 +93,7 @@ impl Health {
     }
 
     /// The replicas of a partition whose log directory failed, and when that was first seen.
-    pub(super) fn offline_replicas(&self, part: Part) -> impl Iterator<Item = (BrokerId, i64)> {
+    pub(super) fn offline_replicas(&self, part: PartitionKey) -> impl Iterator<Item = (BrokerId, i64)> {
         self.offline.get(&part).into_iter().flatten().map(|(node, time_us)| (*node, *time_us))
     }
 }

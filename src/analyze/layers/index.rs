@@ -7,20 +7,20 @@ use crate::ids::{BrokerId, PartitionIndex, ProducerIndex, TopicId, TopicName};
 
 /// Numbers values in the order in which they are first seen.
 #[derive(Clone, Debug)]
-pub(crate) struct Numbers<K> {
+pub(crate) struct Interner<K> {
     values: Vec<K>,
     numbers: BTreeMap<K, u32>,
 }
 
-impl<K> Default for Numbers<K> {
+impl<K> Default for Interner<K> {
     fn default() -> Self {
         Self { values: Vec::new(), numbers: BTreeMap::new() }
     }
 }
 
-impl<K: Ord + Clone> Numbers<K> {
+impl<K: Ord + Clone> Interner<K> {
     /// The value's number, which is assigned on first use.
-    pub(crate) fn number<Q: Ord + ToOwned<Owned = K> + ?Sized>(&mut self, value: &Q) -> u32
+    pub(crate) fn intern<Q: Ord + ToOwned<Owned = K> + ?Sized>(&mut self, value: &Q) -> u32
     where
         K: Borrow<Q>,
     {
@@ -45,17 +45,17 @@ impl<K: Ord + Clone> Numbers<K> {
 
 /// A limit on the observations of one kind that are kept. Those beyond it are counted.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Room<const MAX: usize> {
+pub(crate) struct Quota<const MAX: usize> {
     kept: usize,
-    pub(crate) refused: u64,
+    pub(crate) dropped: u64,
 }
 
-impl<const MAX: usize> Room<MAX> {
+impl<const MAX: usize> Quota<MAX> {
     /// Takes one slot, or returns `false` if none is left.
     pub(crate) fn take(&mut self) -> bool {
         let is_free = self.kept < MAX;
         self.kept += usize::from(is_free);
-        self.refused += u64::from(!is_free);
+        self.dropped += u64::from(!is_free);
         is_free
     }
 
@@ -65,13 +65,13 @@ impl<const MAX: usize> Room<MAX> {
 }
 
 /// An interned partition.
-pub(crate) type Part = u32;
+pub(crate) type PartitionKey = u32;
 /// An interned, sorted set of nodes.
 pub(crate) type NodeSet = u32;
 
 /// A producer, or a client by its first producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Who {
+pub(crate) struct ProducerKey {
     pub(crate) group: u32,
     pub(crate) producer: u32,
 }
@@ -79,41 +79,41 @@ pub(crate) struct Who {
 /// All interned values.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Index {
-    pub(crate) groups: Numbers<String>,
-    pub(crate) topics: Numbers<TopicName>,
-    parts: Numbers<(u32, i32)>,
-    pub(crate) topic_ids: Numbers<TopicId>,
-    sets: Numbers<Vec<BrokerId>>,
+    pub(crate) groups: Interner<String>,
+    pub(crate) topics: Interner<TopicName>,
+    parts: Interner<(u32, i32)>,
+    pub(crate) topic_ids: Interner<TopicId>,
+    sets: Interner<Vec<BrokerId>>,
     /// The reasons for Metadata requests.
-    pub(crate) words: Numbers<String>,
+    pub(crate) reasons: Interner<String>,
 }
 
 impl Index {
-    pub(crate) fn part(&mut self, topic: &TopicName, partition: PartitionIndex) -> Part {
-        let topic = self.topics.number(topic);
-        self.parts.number(&(topic, partition.0))
+    pub(crate) fn part(&mut self, topic: &TopicName, partition: PartitionIndex) -> PartitionKey {
+        let topic = self.topics.intern(topic);
+        self.parts.intern(&(topic, partition.0))
     }
 
-    pub(crate) fn find_part(&self, topic: &TopicName, partition: PartitionIndex) -> Option<Part> {
+    pub(crate) fn find_part(&self, topic: &TopicName, partition: PartitionIndex) -> Option<PartitionKey> {
         self.parts.find(&(self.topics.find(topic)?, partition.0))
     }
 
     /// A partition's interned topic and its partition index.
-    pub(crate) fn of_part(&self, part: Part) -> Option<(u32, i32)> {
+    pub(crate) fn of_part(&self, part: PartitionKey) -> Option<(u32, i32)> {
         self.parts.get(part).copied()
     }
 
     /// `orders/3`.
-    pub(crate) fn part_name(&self, part: Part) -> String {
+    pub(crate) fn part_name(&self, part: PartitionKey) -> String {
         self.of_part(part).map_or_else(String::new, |(_, partition)| format!("{}/{partition}", self.topic_name(part)))
     }
 
-    pub(crate) fn topic_name(&self, part: Part) -> &str {
+    pub(crate) fn topic_name(&self, part: PartitionKey) -> &str {
         self.of_part(part).and_then(|(topic, _)| self.topics.get(topic)).map_or("", TopicName::as_str)
     }
 
-    pub(crate) fn who(&mut self, group: &str, producer: ProducerIndex) -> Who {
-        Who { group: self.groups.number(group), producer: producer.0 }
+    pub(crate) fn producer_key(&mut self, group: &str, producer: ProducerIndex) -> ProducerKey {
+        ProducerKey { group: self.groups.intern(group), producer: producer.0 }
     }
 
     pub(crate) fn group_name(&self, group: u32) -> &str {
@@ -124,15 +124,15 @@ impl Index {
     pub(crate) fn set(&mut self, nodes: &[BrokerId]) -> NodeSet {
         let mut sorted = nodes.to_vec();
         sorted.sort_unstable();
-        self.sets.number(&sorted)
+        self.sets.intern(&sorted)
     }
 
     pub(crate) fn nodes(&self, set: NodeSet) -> &[BrokerId] {
         self.sets.get(set).map_or(&[], Vec::as_slice)
     }
 
-    pub(crate) fn word(&mut self, word: &str) -> u32 {
-        self.words.number(word)
+    pub(crate) fn reason(&mut self, reason: &str) -> u32 {
+        self.reasons.intern(reason)
     }
 }
 
@@ -141,23 +141,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_room_refuses_is_counted() {
-        let mut room = Room::<2>::default();
-        assert_eq!(([room.take(), room.take(), room.take()], room.refused), ([true, true, false], 1));
+    fn entries_beyond_the_quota_are_counted() {
+        let mut quota = Quota::<2>::default();
+        assert_eq!(([quota.take(), quota.take(), quota.take()], quota.dropped), ([true, true, false], 1));
     }
 
     #[test]
     fn a_value_keeps_its_number() {
         let mut index = Index::default();
         let orders = TopicName::from("orders");
-        let parts: Vec<Part> = [0, 3, 0].map(|partition| index.part(&orders, PartitionIndex(partition))).to_vec();
+        let parts: Vec<PartitionKey> = [0, 3, 0].map(|partition| index.part(&orders, PartitionIndex(partition))).to_vec();
         assert_eq!((parts, index.part_name(1)), (vec![0, 1, 0], "orders/3".to_owned()));
         assert_eq!(index.find_part(&orders, PartitionIndex(9)), None);
         let (one, other) = (index.set(&[BrokerId(3), BrokerId(1)]), index.set(&[BrokerId(1), BrokerId(3)]));
         assert_eq!((one, index.nodes(other)), (other, &[BrokerId(1), BrokerId(3)][..]));
         assert_eq!(index.nodes(9), []);
-        let who = index.who("steady", ProducerIndex(4));
-        assert_eq!((who.producer, index.group_name(who.group)), (4, "steady"));
-        assert_eq!(index.word("age"), index.word("age"));
+        let producer_key = index.producer_key("steady", ProducerIndex(4));
+        assert_eq!((producer_key.producer, index.group_name(producer_key.group)), (4, "steady"));
+        assert_eq!(index.reason("age"), index.reason("age"));
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use super::index::Room;
+use super::index::Quota;
 use super::path::Why;
 use crate::analyze::window::SECOND_US;
 use crate::record::apps::{AppEvent, AppFact, ProcessState, app_of_reader, owner_of};
@@ -12,7 +12,7 @@ use crate::record::apps::{AppEvent, AppFact, ProcessState, app_of_reader, owner_
 const RESUMES_WITHIN_US: i64 = 1_300_000;
 
 #[derive(Clone, Debug, Default)]
-struct OfApp {
+struct AppInterruptions {
     injected: Vec<Range<i64>>,
     rebalances: Vec<Range<i64>>,
     went_down_us: Vec<i64>,
@@ -21,8 +21,8 @@ struct OfApp {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Interruptions {
-    apps: BTreeMap<String, OfApp>,
-    pub(super) room: Room<1_000_000>,
+    apps: BTreeMap<String, AppInterruptions>,
+    pub(super) quota: Quota<1_000_000>,
 }
 
 impl Interruptions {
@@ -30,7 +30,7 @@ impl Interruptions {
         let app = self.apps.entry(app.clone()).or_default();
         match event {
             AppEvent::Acks { acks } => _ = app.acks.insert(*acks),
-            AppEvent::Injected { for_us } if self.room.take() => {
+            AppEvent::Injected { for_us } if self.quota.take() => {
                 let until_us = time_us + for_us + RESUMES_WITHIN_US;
                 match app.injected.last_mut().filter(|last| last.end >= time_us) {
                     Some(last) => last.end = until_us.max(last.end),
@@ -38,8 +38,10 @@ impl Interruptions {
                     None => app.injected.push(time_us - SECOND_US / 4..until_us),
                 }
             }
-            AppEvent::Rebalance { took_us, .. } if self.room.take() => app.rebalances.push(time_us - took_us..time_us + RESUMES_WITHIN_US),
-            AppEvent::Exit(_) | AppEvent::Process { state: ProcessState::Paused, .. } if self.room.take() => app.went_down_us.push(time_us),
+            AppEvent::Rebalance { took_us, .. } if self.quota.take() => app.rebalances.push(time_us - took_us..time_us + RESUMES_WITHIN_US),
+            AppEvent::Exit(_) | AppEvent::Process { state: ProcessState::Paused, .. } if self.quota.take() => {
+                app.went_down_us.push(time_us)
+            }
             _ => {}
         }
     }

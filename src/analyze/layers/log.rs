@@ -6,8 +6,8 @@ mod inferred;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::index::{Index, NodeSet, Part, Room};
-use super::order::Sight;
+use super::index::{Index, NodeSet, PartitionKey, Quota};
+use super::order::TimeBounds;
 use crate::analyze::settings::MIN_ISR;
 use crate::analyze::window::SECOND_US;
 use crate::ids::{BrokerId, LeaderEpoch, TopicName};
@@ -21,7 +21,7 @@ const CLOCK_SKEW_MAX_US: i64 = 10_000_000;
 
 /// A partition's state in the metadata log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct State {
+pub(crate) struct LeaderAndIsr {
     pub(crate) topic_id: u32,
     pub(crate) leader: Option<BrokerId>,
     pub(crate) epoch: LeaderEpoch,
@@ -31,37 +31,37 @@ pub(crate) struct State {
 
 /// How a partition changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum ChangeKind {
     /// The partition was created.
-    Made,
+    Created,
     /// Its leader epoch changed: it has another leader, none, or the same one again.
-    Led,
+    NewEpoch,
     /// A replica has left its ISR.
-    Shrunk,
+    IsrShrunk,
     /// Anything else, such as a replica that rejoined the ISR.
     Other,
 }
 
 /// A change of a partition.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Change {
+pub(crate) struct PartitionChange {
     pub(crate) offset: i64,
-    pub(crate) made: Sight,
-    pub(crate) part: Part,
-    pub(crate) kind: Kind,
-    pub(crate) before: Option<State>,
-    pub(crate) after: State,
+    pub(crate) written: TimeBounds,
+    pub(crate) part: PartitionKey,
+    pub(crate) kind: ChangeKind,
+    pub(crate) before: Option<LeaderAndIsr>,
+    pub(crate) after: LeaderAndIsr,
 }
 
-impl Change {
+impl PartitionChange {
     /// Whether clients must learn of it to reach the leader.
     pub(crate) fn moves_leader(&self) -> bool {
-        self.kind == Kind::Made || self.before.is_some_and(|before| before.leader != self.after.leader)
+        self.kind == ChangeKind::Created || self.before.is_some_and(|before| before.leader != self.after.leader)
     }
 
     /// The replicas that left the ISR. Before Kafka 4.1 the last one stays listed when it stops leading.
     pub(crate) fn removed(&self, index: &Index) -> impl Iterator<Item = BrokerId> {
-        let before = self.before.filter(|before| before.leader.is_some() && self.kind != Kind::Made);
+        let before = self.before.filter(|before| before.leader.is_some() && self.kind != ChangeKind::Created);
         let members = before.map_or(&[][..], |before| index.nodes(before.isr));
         members.iter().copied().filter(|node| self.after.leader.is_none() || !index.nodes(self.after.isr).contains(node))
     }
@@ -69,7 +69,7 @@ impl Change {
 
 /// The kinds of record that are not about a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Noticed {
+pub(crate) enum EventKind {
     /// A broker's session expired, or it completed a controlled shutdown.
     Fenced,
     /// A broker was unfenced and is in service again.
@@ -95,37 +95,37 @@ pub(crate) enum Noticed {
 
 /// A record that is not about a partition.
 #[derive(Clone, Debug)]
-pub(crate) struct Event {
+pub(crate) struct LogEvent {
     pub(crate) offset: i64,
-    pub(crate) made: Sight,
+    pub(crate) written: TimeBounds,
     pub(crate) node: Option<BrokerId>,
-    pub(crate) noticed: Noticed,
+    pub(crate) kind: EventKind,
 }
 
 /// The metadata log as read so far.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ControllerLog {
+pub(crate) struct MetadataLog {
     /// Whether any of it was read.
-    pub(crate) is_seen: bool,
-    states: BTreeMap<Part, State>,
+    pub(crate) is_read: bool,
+    states: BTreeMap<PartitionKey, LeaderAndIsr>,
     pub(super) brokers: BTreeMap<BrokerId, (bool, bool)>,
-    changes: Vec<Change>,
+    changes: Vec<PartitionChange>,
     /// Each partition's indices into `changes`.
-    changes_of: BTreeMap<Part, Vec<usize>>,
-    events: Vec<Event>,
+    changes_of: BTreeMap<PartitionKey, Vec<usize>>,
+    events: Vec<LogEvent>,
     /// The offsets of records that could not be applied.
-    not_taken_in: BTreeSet<i64>,
+    unapplied: BTreeSet<i64>,
     /// Changes of `min.insync.replicas`: time, topic (`None`: a broker default) and value (`None`: removed).
     min_isr: Vec<(i64, Option<String>, Option<i64>)>,
     last_offset: i64,
     last_epoch: Option<LeaderEpoch>,
-    pub(crate) room: Room<KEPT_MAX>,
+    pub(crate) quota: Quota<KEPT_MAX>,
 }
 
-impl ControllerLog {
+impl MetadataLog {
     /// Applies a metadata image. A difference from the known state means that records were missed, so that change has no known start.
     pub(crate) fn image(&mut self, time_us: i64, image: &ControllerImage, index: &mut Index) {
-        let is_first = !std::mem::replace(&mut self.is_seen, true);
+        let is_first = !std::mem::replace(&mut self.is_read, true);
         for broker in &image.brokers {
             self.brokers.insert(broker.broker, (broker.is_fenced, broker.in_controlled_shutdown));
         }
@@ -134,7 +134,7 @@ impl ControllerLog {
             if is_first {
                 self.states.insert(part, state);
             } else if self.states.get(&part) != Some(&state) {
-                self.changed(image.offset, Sight { not_before_us: None, time_us }, part, state, index);
+                self.changed(image.offset, TimeBounds { not_before_us: None, time_us }, part, state, index);
             }
         }
         self.last_offset = self.last_offset.max(image.offset);
@@ -142,7 +142,7 @@ impl ControllerLog {
 
     /// Discards the records from this offset on.
     pub(crate) fn truncated(&mut self, end_offset: i64) {
-        self.cut_off(end_offset);
+        self.roll_back(end_offset);
         self.last_offset = self.last_offset.min(end_offset - 1);
     }
 
@@ -150,89 +150,89 @@ impl ControllerLog {
     pub(crate) fn record(&mut self, time_us: i64, record: &ControllerRecord, index: &mut Index) {
         if let ControllerChange::NotTakenIn { .. } = record.change {
             // It may precede the first image, which does not include it either.
-            if self.room.take() {
-                self.not_taken_in.insert(record.offset);
+            if self.quota.take() {
+                self.unapplied.insert(record.offset);
             }
             return;
         }
-        self.is_seen = true;
+        self.is_read = true;
         if record.offset <= self.last_offset && self.last_epoch.is_some_and(|epoch| epoch < record.controller_epoch) {
-            self.cut_off(record.offset);
+            self.roll_back(record.offset);
         } else if record.offset < self.last_offset && self.last_epoch.is_some() {
             return;
         }
         (self.last_offset, self.last_epoch) = (record.offset, Some(record.controller_epoch));
-        let is_ours = (0..CLOCK_SKEW_MAX_US).contains(&(time_us - record.controller_time_us));
-        let made = Sight { not_before_us: is_ours.then_some(record.controller_time_us), time_us };
-        let event = |node, noticed| Some(Event { offset: record.offset, made, node, noticed });
+        let is_same_clock = (0..CLOCK_SKEW_MAX_US).contains(&(time_us - record.controller_time_us));
+        let written = TimeBounds { not_before_us: is_same_clock.then_some(record.controller_time_us), time_us };
+        let event = |node, kind| Some(LogEvent { offset: record.offset, written, node, kind });
         let event = match &record.change {
             ControllerChange::PartitionMade(state) | ControllerChange::PartitionChanged(state) => {
                 let (part, state) = (index.part(&state.topic, state.partition), state_of(state, index));
-                self.changed(record.offset, made, part, state, index);
+                self.changed(record.offset, written, part, state, index);
                 None
             }
             ControllerChange::BrokerRegistered(state) => {
                 self.brokers.insert(state.broker, (state.is_fenced, state.in_controlled_shutdown));
-                event(Some(state.broker), Noticed::Registered { broker_epoch: state.broker_epoch })
+                event(Some(state.broker), EventKind::Registered { broker_epoch: state.broker_epoch })
             }
-            ControllerChange::BrokerChanged(state) => self.broker_changed(state).and_then(|noticed| event(Some(state.broker), noticed)),
-            ControllerChange::BrokerUnregistered { broker } => event(Some(*broker), Noticed::Unregistered),
-            ControllerChange::ControllerElected { node } => event(Some(*node), Noticed::Elected),
-            ControllerChange::TopicMade { topic, .. } => event(None, Noticed::Other(format!("topic {topic} created"))),
+            ControllerChange::BrokerChanged(state) => self.broker_changed(state).and_then(|kind| event(Some(state.broker), kind)),
+            ControllerChange::BrokerUnregistered { broker } => event(Some(*broker), EventKind::Unregistered),
+            ControllerChange::ControllerElected { node } => event(Some(*node), EventKind::Elected),
+            ControllerChange::TopicMade { topic, .. } => event(None, EventKind::Other(format!("topic {topic} created"))),
             ControllerChange::TopicRemoved { topic, topic_id } => {
-                event(None, Noticed::TopicRemoved { topic: topic.clone(), topic_id: index.topic_ids.number(topic_id) })
+                event(None, EventKind::TopicRemoved { topic: topic.clone(), topic_id: index.topic_ids.intern(topic_id) })
             }
             ControllerChange::Config { kind, name, key, value } => {
-                if key == MIN_ISR.name && self.room.take() {
+                if key == MIN_ISR.name && self.quota.take() {
                     let value = value.as_ref().and_then(|value| value.parse().ok());
-                    self.min_isr.push((made.earliest_us(), (kind == "topic").then(|| name.clone()), value));
+                    self.min_isr.push((written.earliest_us(), (kind == "topic").then(|| name.clone()), value));
                 }
-                event(None, Noticed::Other(format!("{kind} {name}: {key} set")))
+                event(None, EventKind::Other(format!("{kind} {name}: {key} set")))
             }
-            ControllerChange::FeatureLevel { feature, .. } => event(None, Noticed::Other(format!("feature {feature}"))),
+            ControllerChange::FeatureLevel { feature, .. } => event(None, EventKind::Other(format!("feature {feature}"))),
             ControllerChange::NotTakenIn { .. } => None,
         };
-        if let Some(event) = event.filter(|_| self.room.take()) {
+        if let Some(event) = event.filter(|_| self.quota.take()) {
             self.events.push(event);
         }
     }
 
     /// The number of records that could not be applied.
-    pub(crate) fn not_taken_in(&self) -> usize {
-        self.not_taken_in.len()
+    pub(crate) fn unapplied(&self) -> usize {
+        self.unapplied.len()
     }
 
-    pub(crate) fn events(&self) -> &[Event] {
+    pub(crate) fn events(&self) -> &[LogEvent] {
         &self.events
     }
 
-    pub(crate) fn changes(&self) -> &[Change] {
+    pub(crate) fn changes(&self) -> &[PartitionChange] {
         &self.changes
     }
 
-    pub(crate) fn changes_of(&self, part: Part) -> impl DoubleEndedIterator<Item = &Change> {
+    pub(crate) fn changes_of(&self, part: PartitionKey) -> impl DoubleEndedIterator<Item = &PartitionChange> {
         self.changes_of.get(&part).into_iter().flatten().map(|at| &self.changes[*at])
     }
 
     /// A partition's state at that time. Before its first change, the earliest known state.
-    pub(crate) fn state_at(&self, part: Part, time_us: i64) -> Option<State> {
+    pub(crate) fn state_at(&self, part: PartitionKey, time_us: i64) -> Option<LeaderAndIsr> {
         let of_part = || self.changes_of(part);
-        match of_part().rfind(|change| change.made.earliest_us() <= time_us) {
+        match of_part().rfind(|change| change.written.earliest_us() <= time_us) {
             Some(change) => Some(change.after),
             None => of_part().next().map_or_else(|| self.states.get(&part).copied(), |first| first.before),
         }
     }
 
     /// The events within a second of a time.
-    pub(crate) fn events_near(&self, time_us: i64) -> impl Iterator<Item = &Event> {
-        let first = self.events.partition_point(|event| event.made.earliest_us() < time_us - SECOND_US);
-        self.events[first..].iter().take_while(move |event| event.made.earliest_us() <= time_us + SECOND_US)
+    pub(crate) fn events_near(&self, time_us: i64) -> impl Iterator<Item = &LogEvent> {
+        let first = self.events.partition_point(|event| event.written.earliest_us() < time_us - SECOND_US);
+        self.events[first..].iter().take_while(move |event| event.written.earliest_us() <= time_us + SECOND_US)
     }
 
     /// When the topic with this id was deleted.
     pub(crate) fn deleted_us(&self, id: u32) -> Option<i64> {
-        let is_deletion = |event: &&Event| matches!(event.noticed, Noticed::TopicRemoved { topic_id, .. } if topic_id == id);
-        self.events.iter().find(is_deletion).map(|event| event.made.earliest_us())
+        let is_deletion = |event: &&LogEvent| matches!(event.kind, EventKind::TopicRemoved { topic_id, .. } if topic_id == id);
+        self.events.iter().find(is_deletion).map(|event| event.written.earliest_us())
     }
 
     /// The last change before a time that can affect a topic's `min.insync.replicas`, and the resulting value where that is certain.
@@ -243,39 +243,39 @@ impl ControllerLog {
     }
 
     /// Updates a broker's state. `None` if nothing relevant changed.
-    fn broker_changed(&mut self, state: &BrokerState) -> Option<Noticed> {
+    fn broker_changed(&mut self, state: &BrokerState) -> Option<EventKind> {
         let now = (state.is_fenced, state.in_controlled_shutdown);
         let before = self.brokers.insert(state.broker, now);
         match now {
             _ if before == Some(now) => None,
             (true, _) if before.is_some_and(|(was_fenced, _)| was_fenced) => None,
-            (true, _) => Some(Noticed::Fenced),
-            (false, true) => Some(Noticed::Stopping),
-            (false, false) => Some(Noticed::Unfenced),
+            (true, _) => Some(EventKind::Fenced),
+            (false, true) => Some(EventKind::Stopping),
+            (false, false) => Some(EventKind::Unfenced),
         }
     }
 
-    fn changed(&mut self, offset: i64, made: Sight, part: Part, after: State, index: &Index) {
+    fn changed(&mut self, offset: i64, written: TimeBounds, part: PartitionKey, after: LeaderAndIsr, index: &Index) {
         let before = self.states.insert(part, after);
         if before == Some(after) {
             return;
         }
-        if !self.room.take() {
+        if !self.quota.take() {
             return;
         }
         let kind = match before {
-            None => Kind::Made,
-            Some(before) if before.topic_id != after.topic_id => Kind::Made,
-            Some(before) if before.epoch != after.epoch => Kind::Led,
-            Some(before) if index.nodes(before.isr).iter().any(|node| !index.nodes(after.isr).contains(node)) => Kind::Shrunk,
-            Some(_) => Kind::Other,
+            None => ChangeKind::Created,
+            Some(before) if before.topic_id != after.topic_id => ChangeKind::Created,
+            Some(before) if before.epoch != after.epoch => ChangeKind::NewEpoch,
+            Some(before) if index.nodes(before.isr).iter().any(|node| !index.nodes(after.isr).contains(node)) => ChangeKind::IsrShrunk,
+            Some(_) => ChangeKind::Other,
         };
         self.changes_of.entry(part).or_default().push(self.changes.len());
-        self.changes.push(Change { offset, made, part, kind, before, after });
+        self.changes.push(PartitionChange { offset, written, part, kind, before, after });
     }
 
     /// Rolls back to this offset: the former controller's records from there on were never committed.
-    fn cut_off(&mut self, offset: i64) {
+    fn roll_back(&mut self, offset: i64) {
         let keep = |at: i64| at < offset;
         while let Some(change) = self.changes.pop_if(|change| !keep(change.offset)) {
             self.changes_of.get_mut(&change.part).and_then(Vec::pop);
@@ -285,13 +285,13 @@ impl ControllerLog {
             }
         }
         self.events.retain(|event| keep(event.offset));
-        self.not_taken_in.retain(|offset| keep(*offset));
+        self.unapplied.retain(|offset| keep(*offset));
     }
 }
 
-fn state_of(partition: &PartitionState, index: &mut Index) -> State {
-    State {
-        topic_id: index.topic_ids.number(&partition.topic_id),
+fn state_of(partition: &PartitionState, index: &mut Index) -> LeaderAndIsr {
+    LeaderAndIsr {
+        topic_id: index.topic_ids.intern(&partition.topic_id),
         leader: partition.leader,
         epoch: partition.leader_epoch,
         isr: index.set(&partition.isr),

@@ -11,16 +11,16 @@
 //! Steps supply only the time of the fault and which nodes are down; the stuck layer follows from observations. The waits that are
 //! explained come from `outage`.
 
+mod bottleneck;
 mod caches;
 mod clients;
 mod cost;
-mod ends;
 pub mod findings;
 mod health;
-mod held;
 mod index;
 mod interruptions;
 mod log;
+mod log_ends;
 mod nodes;
 mod order;
 pub(crate) mod path;
@@ -30,9 +30,9 @@ mod scan;
 mod stages;
 mod step;
 pub(crate) mod stuck;
-pub(crate) mod words;
+pub(crate) mod text;
 
-use crate::analyze::outage::{GroupBasis, Hit, Stretches};
+use crate::analyze::outage::{GroupBasis, OutageIntervals, StepOutage};
 use crate::analyze::window::StepWindow;
 use crate::ids::{BrokerId, PartitionIndex, TopicName};
 use crate::record::fact::{Fact, Stamped};
@@ -40,19 +40,19 @@ use crate::record::layer::ControllerChange;
 use crate::record::step::StepLedger;
 use findings::{LayerFinding, ProbeFinding};
 
-/// While records wait, a layer is a bottleneck if it takes longer than this plus [`ORDINARY_BASELINES`]. Outages begin at half of this.
-const ORDINARY_US: i64 = 1_000_000;
+/// While records wait, a layer is a bottleneck if it takes longer than this plus [`BOTTLENECK_BASELINES`]. Outages begin at half of this.
+const BOTTLENECK_US: i64 = 1_000_000;
 
 /// A multiple of the baseline's p99 latency. A change takes work (creating logs, opening connections, running cold code), and a machine
 /// that is slow in the baseline is slow at that too.
-const ORDINARY_BASELINES: i64 = 3;
+const BOTTLENECK_BASELINES: i64 = 3;
 
 /// The threshold if no record waited. It is higher because clients may be in no hurry to refresh, and the machine may be busy.
-const QUIET_ORDINARY_US: i64 = 5_000_000;
+const IDLE_BOTTLENECK_US: i64 = 5_000_000;
 
 /// The time above which a layer is a bottleneck. A plan's outage threshold replaces the baseline, as it does for outages.
-pub(super) fn ordinary_us(baseline_p99_us: i64, planned_us: Option<i64>) -> i64 {
-    planned_us.map_or(ORDINARY_US + ORDINARY_BASELINES * baseline_p99_us, |threshold_us| threshold_us.max(ORDINARY_US))
+pub(super) fn bottleneck_us(baseline_p99_us: i64, planned_us: Option<i64>) -> i64 {
+    planned_us.map_or(BOTTLENECK_US + BOTTLENECK_BASELINES * baseline_p99_us, |threshold_us| threshold_us.max(BOTTLENECK_US))
 }
 
 /// All observations of the layers.
@@ -61,14 +61,14 @@ pub(crate) struct Layers {
     /// Whether the metadata log is inferred from brokers' responses instead of being read.
     pub(super) infers_log: bool,
     index: index::Index,
-    log: log::ControllerLog,
+    log: log::MetadataLog,
     quorum: quorum::Quorum,
-    caches: caches::Caches,
-    clients: clients::Clients,
-    nodes: nodes::Nodes,
+    caches: caches::BrokerCaches,
+    clients: clients::ClientHistory,
+    nodes: nodes::NodeStates,
     health: health::Health,
-    ends: ends::Ends,
-    cost: cost::Cost,
+    ends: log_ends::LogEnds,
+    cost: cost::ProbeCost,
     interruptions: interruptions::Interruptions,
     /// If so, the log holds the observed znode changes, and no node fetches it.
     pub(super) uses_zookeeper: bool,
@@ -76,12 +76,12 @@ pub(crate) struct Layers {
 
 /// The context from the rest of the analysis.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Scene<'a> {
+pub(crate) struct LayerContext<'a> {
     pub(crate) steps: &'a StepLedger,
     pub(crate) windows: &'a [StepWindow],
-    pub(crate) stretches: &'a Stretches,
-    pub(crate) hits: &'a [Hit],
-    pub(crate) explainer: &'a path::Explainer<'a>,
+    pub(crate) intervals: &'a OutageIntervals,
+    pub(crate) step_outages: &'a [StepOutage],
+    pub(crate) explainer: &'a path::OutageExplainer<'a>,
     pub(crate) basis: &'a [GroupBasis],
     /// The end of the run, or the time of its last event.
     pub(crate) end_us: i64,
@@ -121,7 +121,7 @@ impl Layers {
                 self.clients.fold(stamped, &mut self.index);
             }
             Fact::RunStarted(run) => {
-                run.groups.iter().for_each(|group| _ = self.index.groups.number(&group.name));
+                run.groups.iter().for_each(|group| _ = self.index.groups.intern(&group.name));
             }
             Fact::App(fact) => self.interruptions.fold(stamped.time_us, fact),
             Fact::Second(second) => self.ends.fold_clients(second),
@@ -137,24 +137,24 @@ impl Layers {
     }
 
     /// The finding of each step. Empty if the metadata log was not read.
-    pub(crate) fn findings(&self, scene: Scene<'_>) -> Vec<LayerFinding> {
-        if !self.log.is_seen {
+    pub(crate) fn findings(&self, context: LayerContext<'_>) -> Vec<LayerFinding> {
+        if !self.log.is_read {
             return Vec::new();
         }
-        step::steps(self, scene).iter().map(|step| held::finding(self, step)).collect()
+        step::steps(self, context).iter().map(|step| bottleneck::finding(self, step)).collect()
     }
 
     /// When a broker first reported a change or a later state. That includes a later state equal to the one before the change, because a
     /// broker that was down in between never reports a difference.
-    pub(crate) fn shows(&self, broker: BrokerId, change: &log::Change) -> Option<order::Sight> {
+    pub(crate) fn first_reported(&self, broker: BrokerId, change: &log::PartitionChange) -> Option<order::TimeBounds> {
         let later = || self.log.changes_of(change.part).filter(|later| later.offset > change.offset);
-        let of_later = later().find_map(|later| self.caches.shows(broker, later));
-        self.caches.shows(broker, change).into_iter().chain(of_later).min_by_key(|sight| sight.time_us)
+        let of_later = later().find_map(|later| self.caches.first_reported(broker, later));
+        self.caches.first_reported(broker, change).into_iter().chain(of_later).min_by_key(|bounds| bounds.time_us)
     }
 
     /// Whether the metadata log lists other brokers but not this node.
     pub(crate) fn is_controller_only(&self, node: BrokerId) -> bool {
-        self.log.is_seen && !self.log.brokers.contains_key(&node)
+        self.log.is_read && !self.log.brokers.contains_key(&node)
     }
 
     /// What a controller-only node is called.
@@ -168,22 +168,22 @@ impl Layers {
     }
 
     /// The number of metadata records that could not be applied. If there are any, the replayed state may be wrong.
-    pub(crate) fn not_taken_in(&self) -> usize {
-        self.log.not_taken_in()
+    pub(crate) fn unapplied(&self) -> usize {
+        self.log.unapplied()
     }
 
     /// The number of observations dropped at the limits. If there are any, stages may be missing.
-    pub(crate) fn not_kept(&self) -> u64 {
-        let cluster = self.log.room.refused + self.quorum.room.refused + self.caches.room.refused + self.ends.room.refused;
-        cluster + self.clients.room.refused + self.interruptions.room.refused
+    pub(crate) fn dropped(&self) -> u64 {
+        let cluster = self.log.quota.dropped + self.quorum.quota.dropped + self.caches.quota.dropped + self.ends.quota.dropped;
+        cluster + self.clients.quota.dropped + self.interruptions.quota.dropped
     }
 }
 
 #[test]
 fn interruptions_beyond_the_limit_count_as_dropped() {
     let mut layers = Layers::default();
-    layers.interruptions.room.refused = 2;
-    assert_eq!(layers.not_kept(), 2);
+    layers.interruptions.quota.dropped = 2;
+    assert_eq!(layers.dropped(), 2);
 }
 
 #[cfg(test)]

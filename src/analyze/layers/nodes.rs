@@ -15,7 +15,7 @@ const SETTLED_AFTER_US: i64 = 15 * SECOND_US;
 
 /// A change of a node's state.
 #[derive(Clone, Copy, Debug)]
-struct Mark {
+struct StateChange {
     time_us: i64,
     is_up: bool,
     /// Only a step can undo what a step took down, because the container engine does not know that a running node is disconnected.
@@ -24,14 +24,14 @@ struct Mark {
 
 /// The history of each node's state.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Nodes {
+pub(crate) struct NodeStates {
     /// Changes of each node's state, by time.
-    marks: BTreeMap<BrokerId, Vec<Mark>>,
+    changes: BTreeMap<BrokerId, Vec<StateChange>>,
     /// When a broker was unfenced.
     unfenced: BTreeMap<BrokerId, Vec<i64>>,
 }
 
-impl Nodes {
+impl NodeStates {
     pub(crate) fn fold(&mut self, stamped: &Stamped, steps: &StepLedger) {
         match &stamped.fact {
             Fact::StepRequested { step, nodes, .. } => {
@@ -40,12 +40,12 @@ impl Nodes {
                     NodeEffect::Running | NodeEffect::Connected => true,
                     NodeEffect::Unchanged => return,
                 };
-                nodes.iter().for_each(|node| self.mark(*node, Mark { time_us: stamped.time_us, is_up, is_by_step: true }));
+                nodes.iter().for_each(|node| self.change(*node, StateChange { time_us: stamped.time_us, is_up, is_by_step: true }));
             }
             Fact::Broker(seen) => {
                 if let Some(state) = &seen.state {
                     let (time_us, is_up) = ((seen.second + 1) * SECOND_US, state == "running");
-                    self.mark(seen.node, Mark { time_us, is_up, is_by_step: false });
+                    self.change(seen.node, StateChange { time_us, is_up, is_by_step: false });
                 }
             }
             _ => {}
@@ -57,19 +57,19 @@ impl Nodes {
     }
 
     /// Keeps only changes, because a running node is reported every second.
-    fn mark(&mut self, node: BrokerId, mark: Mark) {
-        let marks = self.marks.entry(node).or_default();
-        let at = marks.partition_point(|known| known.time_us <= mark.time_us);
-        let before = at.checked_sub(1).map(|before| marks[before]);
+    fn change(&mut self, node: BrokerId, change: StateChange) {
+        let changes = self.changes.entry(node).or_default();
+        let at = changes.partition_point(|known| known.time_us <= change.time_us);
+        let before = at.checked_sub(1).map(|before| changes[before]);
         let is_taken_down = before.is_some_and(|before| before.is_by_step && !before.is_up);
-        if before.is_none_or(|before| before.is_up) != mark.is_up && (mark.is_by_step || !is_taken_down) {
-            marks.insert(at, mark);
+        if before.is_none_or(|before| before.is_up) != change.is_up && (change.is_by_step || !is_taken_down) {
+            changes.insert(at, change);
         }
     }
 
     /// Whether the node was down (or frozen) then.
     pub(crate) fn is_down(&self, node: BrokerId, time_us: i64) -> bool {
-        self.last_mark(node, time_us).is_some_and(|mark| !mark.is_up)
+        self.last_change(node, time_us).is_some_and(|change| !change.is_up)
     }
 
     /// Whether it was down at any time in the interval.
@@ -82,25 +82,25 @@ impl Nodes {
         if self.is_down(node, from_us) {
             return Some(from_us);
         }
-        let within = |mark: &&Mark| !mark.is_up && (from_us..=until_us).contains(&mark.time_us);
-        self.marks.get(&node)?.iter().find(within).map(|mark| mark.time_us)
+        let within = |change: &&StateChange| !change.is_up && (from_us..=until_us).contains(&change.time_us);
+        self.changes.get(&node)?.iter().find(within).map(|change| change.time_us)
     }
 
     /// Whether it was running at that time, and had caught up since it last came up.
     pub(crate) fn is_settled(&self, node: BrokerId, time_us: i64) -> bool {
-        match self.last_mark(node, time_us) {
+        match self.last_change(node, time_us) {
             None => true,
-            Some(Mark { is_up: false, .. }) => false,
-            Some(Mark { time_us: since_us, .. }) => {
+            Some(StateChange { is_up: false, .. }) => false,
+            Some(StateChange { time_us: since_us, .. }) => {
                 let is_unfenced = self.unfenced.get(&node).is_some_and(|at| at.iter().any(|at| (since_us..=time_us).contains(at)));
                 is_unfenced || time_us - since_us > SETTLED_AFTER_US
             }
         }
     }
 
-    fn last_mark(&self, node: BrokerId, time_us: i64) -> Option<Mark> {
-        let marks = self.marks.get(&node)?;
-        marks.partition_point(|mark| mark.time_us <= time_us).checked_sub(1).map(|last| marks[last])
+    fn last_change(&self, node: BrokerId, time_us: i64) -> Option<StateChange> {
+        let changes = self.changes.get(&node)?;
+        changes.partition_point(|change| change.time_us <= time_us).checked_sub(1).map(|last| changes[last])
     }
 }
 
@@ -111,19 +111,19 @@ mod tests {
 
     const NODE: BrokerId = BrokerId(2);
 
-    fn nodes(stream: &Sample) -> Nodes {
-        let mut nodes = Nodes::default();
+    fn nodes(stream: &Sample) -> NodeStates {
+        let mut nodes = NodeStates::default();
         stream.replay(|fact, steps| nodes.fold(fact, steps));
         nodes
     }
 
     #[test]
-    fn a_node_is_down_by_its_step_or_by_the_engines_word() {
-        let state = |word: &'static str| move |seen: &mut crate::record::broker::BrokerSecond| seen.state = Some(word.to_owned());
+    fn a_node_is_down_by_a_step_or_by_its_container_state() {
+        let state = |name: &'static str| move |seen: &mut crate::record::broker::BrokerSecond| seen.state = Some(name.to_owned());
         let by_steps = Sample::new(&[]).step(1, "kill", "2", 10_000).step(2, "start", "2", 14_000);
-        let by_word = Sample::new(&[]).broker(2, 8, state("running")).broker(2, 9, state("paused")).broker(2, 13, state("running"));
+        let by_container = Sample::new(&[]).broker(2, 8, state("running")).broker(2, 9, state("paused")).broker(2, 13, state("running"));
         let cut_off = Sample::new(&[]).step(1, "disconnect", "2", 10_000).broker(2, 11, state("running")).step(2, "connect", "2", 14_000);
-        for stream in [by_steps, by_word, cut_off] {
+        for stream in [by_steps, by_container, cut_off] {
             let nodes = nodes(&stream);
             let down: Vec<bool> = [9_000, 10_000, 13_999, 14_000, 20_000].iter().map(|ms: &i64| nodes.is_down(NODE, ms * 1000)).collect();
             assert_eq!(down, [false, true, true, false, false]);
@@ -135,7 +135,7 @@ mod tests {
     #[test]
     fn a_node_has_settled_when_it_is_unfenced_or_after_a_while() {
         let mut nodes = nodes(&Sample::new(&[]).step(1, "kill", "2", 10_000).step(2, "start", "2", 14_000));
-        let settled = |nodes: &Nodes| [9, 12, 18, 20, 30].map(|s: i64| nodes.is_settled(NODE, s * SECOND_US));
+        let settled = |nodes: &NodeStates| [9, 12, 18, 20, 30].map(|s: i64| nodes.is_settled(NODE, s * SECOND_US));
         assert_eq!(settled(&nodes), [true, false, false, false, true]);
         nodes.unfenced(NODE, 19 * SECOND_US);
         assert_eq!(settled(&nodes), [true, false, false, true, true]);

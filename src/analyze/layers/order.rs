@@ -12,14 +12,14 @@
 
 /// The interval in which an observed change happened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Sight {
+pub(crate) struct TimeBounds {
     /// The last poll that saw the old state, if any.
     pub(crate) not_before_us: Option<i64>,
     /// The first poll that saw the new state.
     pub(crate) time_us: i64,
 }
 
-impl Sight {
+impl TimeBounds {
     /// An event whose time is known.
     pub(crate) fn exact(time_us: i64) -> Self {
         Self { not_before_us: Some(time_us), time_us }
@@ -33,14 +33,14 @@ impl Sight {
 
 /// A stage's observation and the indices of its dependencies, which must precede it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Observed {
-    pub(crate) sight: Option<Sight>,
+pub(crate) struct StageObservation {
+    pub(crate) bounds: Option<TimeBounds>,
     pub(crate) after: Vec<usize>,
 }
 
 /// A stage's time bounds after tightening.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Placed {
+pub(crate) struct TightBounds {
     pub(crate) not_before_us: Option<i64>,
     /// `None` if it was not observed.
     pub(crate) time_us: Option<i64>,
@@ -51,8 +51,8 @@ pub(crate) struct Placed {
 }
 
 /// Tightens all intervals by the rules in the module documentation.
-pub(crate) fn place(stages: &[Observed]) -> Vec<Placed> {
-    let mut ends: Vec<Option<i64>> = stages.iter().map(|stage| stage.sight.map(|sight| sight.time_us)).collect();
+pub(crate) fn tighten(stages: &[StageObservation]) -> Vec<TightBounds> {
+    let mut ends: Vec<Option<i64>> = stages.iter().map(|stage| stage.bounds.map(|bounds| bounds.time_us)).collect();
     for (at, stage) in stages.iter().enumerate().rev() {
         let Some(end) = ends[at] else { continue };
         for before in stage.after.iter().filter(|before| **before < at) {
@@ -61,17 +61,17 @@ pub(crate) fn place(stages: &[Observed]) -> Vec<Placed> {
     }
     let mut begins: Vec<Option<i64>> = Vec::with_capacity(stages.len());
     for (at, stage) in stages.iter().enumerate() {
-        let own = stage.sight.and_then(|sight| sight.not_before_us);
+        let own = stage.bounds.and_then(|bounds| bounds.not_before_us);
         let latest = stage.after.iter().filter_map(|before| *begins.get(*before)?).chain(own).max();
         begins.push(latest.map(|begin| ends[at].map_or(begin, |end| begin.min(end))));
     }
-    let placed = |(at, stage): (usize, &Observed)| Placed {
+    let tightened = |(at, stage): (usize, &StageObservation)| TightBounds {
         not_before_us: begins[at],
-        time_us: stage.sight.and(ends[at]),
+        time_us: stage.bounds.and(ends[at]),
         no_later_us: ends[at],
-        is_pulled_in: stage.sight.is_some_and(|sight| ends[at].is_some_and(|end| end < sight.time_us)),
+        is_pulled_in: stage.bounds.is_some_and(|bounds| ends[at].is_some_and(|end| end < bounds.time_us)),
     };
-    stages.iter().enumerate().map(placed).collect()
+    stages.iter().enumerate().map(tightened).collect()
 }
 
 #[cfg(test)]
@@ -80,21 +80,21 @@ mod tests {
 
     use super::*;
 
-    fn stage(sight: Option<(i64, i64)>, after: &[usize]) -> Observed {
-        let sight = sight.map(|(not_before, time_us)| Sight { not_before_us: (not_before >= 0).then_some(not_before), time_us });
-        Observed { sight, after: after.to_vec() }
+    fn stage(bounds: Option<(i64, i64)>, after: &[usize]) -> StageObservation {
+        let bounds = bounds.map(|(not_before, time_us)| TimeBounds { not_before_us: (not_before >= 0).then_some(not_before), time_us });
+        StageObservation { bounds, after: after.to_vec() }
     }
 
     /// An interval and whether it was pulled in. -1 means unknown.
-    type Shown = (i64, i64, bool);
+    type Row = (i64, i64, bool);
 
-    fn placed(stages: &[Observed]) -> Vec<Shown> {
-        place(stages).iter().map(|p| (p.not_before_us.unwrap_or(-1), p.time_us.unwrap_or(-1), p.is_pulled_in)).collect()
+    fn tightened(stages: &[StageObservation]) -> Vec<Row> {
+        tighten(stages).iter().map(|p| (p.not_before_us.unwrap_or(-1), p.time_us.unwrap_or(-1), p.is_pulled_in)).collect()
     }
 
     #[test]
     fn intervals_are_tightened_along_the_graph() {
-        let table: [(&str, Vec<Observed>, &[Shown]); 6] = [
+        let table: [(&str, Vec<StageObservation>, &[Row]); 6] = [
             (
                 "in order: beginnings move up to those before",
                 vec![stage(Some((10, 20)), &[]), stage(Some((5, 30)), &[0])],
@@ -123,25 +123,25 @@ mod tests {
             ("nothing was seen", vec![stage(None, &[]), stage(None, &[0])], &[(-1, -1, false), (-1, -1, false)]),
         ];
         for (name, stages, expected) in table {
-            assert_eq!(placed(&stages), expected, "{name}");
+            assert_eq!(tightened(&stages), expected, "{name}");
         }
     }
 
     #[test]
-    fn what_was_not_seen_has_a_bound_but_no_time() {
+    fn an_unobserved_stage_has_a_bound_but_no_time() {
         let stages = [stage(None, &[]), stage(Some((7, 9)), &[0])];
-        assert_eq!(place(&stages)[0], Placed { not_before_us: None, time_us: None, no_later_us: Some(9), is_pulled_in: false });
+        assert_eq!(tighten(&stages)[0], TightBounds { not_before_us: None, time_us: None, no_later_us: Some(9), is_pulled_in: false });
     }
 
-    fn any_stage(at: usize) -> impl Strategy<Value = Observed> {
-        let sight = prop::option::of((prop::option::of(0_i64..100), 0_i64..100));
-        (sight, prop::collection::vec(0..at.max(1), 0..3)).prop_map(move |(sight, after)| Observed {
-            sight: sight.map(|(not_before_us, time_us)| Sight { not_before_us, time_us }),
+    fn any_stage(at: usize) -> impl Strategy<Value = StageObservation> {
+        let bounds = prop::option::of((prop::option::of(0_i64..100), 0_i64..100));
+        (bounds, prop::collection::vec(0..at.max(1), 0..3)).prop_map(move |(bounds, after)| StageObservation {
+            bounds: bounds.map(|(not_before_us, time_us)| TimeBounds { not_before_us, time_us }),
             after: if at == 0 { Vec::new() } else { after },
         })
     }
 
-    fn any_stages() -> impl Strategy<Value = Vec<Observed>> {
+    fn any_stages() -> impl Strategy<Value = Vec<StageObservation>> {
         (1_usize..9).prop_flat_map(|count| (0..count).map(any_stage).collect::<Vec<_>>())
     }
 
@@ -149,13 +149,13 @@ mod tests {
         /// For any observations, no stage ends before one of its dependencies begins or ends, and no interval is empty.
         #[test]
         fn no_stage_comes_before_what_it_depends_on(stages in any_stages()) {
-            let placed = place(&stages);
-            for (stage, own) in stages.iter().zip(&placed) {
-                prop_assert_eq!(own.time_us.is_some(), stage.sight.is_some());
-                prop_assert!(own.time_us.zip(stage.sight).is_none_or(|(time, sight)| time <= sight.time_us));
+            let tightened = tighten(&stages);
+            for (stage, own) in stages.iter().zip(&tightened) {
+                prop_assert_eq!(own.time_us.is_some(), stage.bounds.is_some());
+                prop_assert!(own.time_us.zip(stage.bounds).is_none_or(|(time, bounds)| time <= bounds.time_us));
                 prop_assert!(own.not_before_us.zip(own.time_us).is_none_or(|(begin, end)| begin <= end));
                 for before in &stage.after {
-                    let before = &placed[*before];
+                    let before = &tightened[*before];
                     prop_assert!(before.time_us.zip(own.time_us).is_none_or(|(before, end)| before <= end));
                     prop_assert!(before.not_before_us.zip(own.time_us).is_none_or(|(begin, end)| begin <= end));
                 }

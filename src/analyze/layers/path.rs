@@ -9,8 +9,8 @@
 //! For an application, its own behaviour (`conduct`) then overrides all but the first. Unexplained time is `unknown`. Steps only help to
 //! date a failure; their kind is never read.
 
+pub(crate) mod behaviour;
 mod blocks;
-pub(crate) mod conduct;
 mod delivery;
 mod failures;
 mod propagation;
@@ -19,13 +19,13 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use self::conduct::Conduct;
-use self::failures::Vacancy;
+use self::behaviour::AppBehaviour;
+use self::failures::ControllerGap;
 use super::Layers;
-use super::index::{Part, Who};
-use super::log::Kind;
+use super::index::{PartitionKey, ProducerKey};
+use super::log::ChangeKind;
 use crate::analyze::incident::model::Cause;
-use crate::analyze::outage::{Stretch, Stretches};
+use crate::analyze::outage::{OutageInterval, OutageIntervals};
 use crate::analyze::settings::Settings;
 use crate::ids::{BrokerId, PartitionIndex, TopicName};
 use crate::record::layer::Layer;
@@ -140,14 +140,14 @@ const UNOBSERVED: Reason = reason(Cause::Unknown, Layer::Delivery, None, Why::Un
 
 /// An interval with one reason.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Segment {
+pub(crate) struct OutageSegment {
     pub(crate) reason: Reason,
     pub(crate) origin: Origin,
     pub(crate) from_us: i64,
     pub(crate) until_us: i64,
 }
 
-impl Segment {
+impl OutageSegment {
     pub(crate) fn for_us(&self) -> i64 {
         self.until_us - self.from_us
     }
@@ -161,8 +161,8 @@ impl Segment {
 /// An outage of a producer on an observed partition.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Wait {
-    pub(crate) who: Who,
-    pub(crate) part: Part,
+    pub(crate) producer_key: ProducerKey,
+    pub(crate) part: PartitionKey,
     /// When the first record that waited was due.
     pub(crate) from_us: i64,
     /// The next acknowledgement; `None`: there was none.
@@ -170,49 +170,49 @@ pub(crate) struct Wait {
 }
 
 /// A partition, and whether its followers matter.
-type BlocksKey = (Part, bool);
+type BlocksKey = (PartitionKey, bool);
 
 /// Explains the outages of one run.
 #[derive(Debug)]
-pub(crate) struct Explainer<'a> {
+pub(crate) struct OutageExplainer<'a> {
     layers: &'a Layers,
     settings: &'a Settings,
     steps: &'a StepLedger,
-    stretches: &'a Stretches,
+    intervals: &'a OutageIntervals,
     end_us: i64,
-    vacancies: Vec<Vacancy>,
+    controller_gaps: Vec<ControllerGap>,
     /// The outages of each producer, ordered by their end.
-    waits: BTreeMap<Who, Vec<Wait>>,
-    blocks: RefCell<BTreeMap<BlocksKey, Rc<[Segment]>>>,
+    waits: BTreeMap<ProducerKey, Vec<Wait>>,
+    blocks: RefCell<BTreeMap<BlocksKey, Rc<[OutageSegment]>>>,
     /// By application.
-    conduct: BTreeMap<String, Conduct>,
+    behaviours: BTreeMap<String, AppBehaviour>,
 }
 
-impl<'a> Explainer<'a> {
+impl<'a> OutageExplainer<'a> {
     /// `outages` are indices into `intervals`.
     pub(crate) fn new(
         layers: &'a Layers,
         settings: &'a Settings,
         steps: &'a StepLedger,
-        stretches: &'a Stretches,
+        intervals: &'a OutageIntervals,
         outages: &[usize],
         end_us: i64,
     ) -> Self {
-        let vacancies = failures::vacancies(layers, settings, steps, end_us);
+        let controller_gaps = failures::controller_gaps(layers, settings, steps, end_us);
         let mut this = Self {
             layers,
             settings,
             steps,
-            stretches,
+            intervals,
             end_us,
-            vacancies,
+            controller_gaps,
             waits: BTreeMap::new(),
             blocks: RefCell::default(),
-            conduct: BTreeMap::new(),
+            behaviours: BTreeMap::new(),
         };
         for outage in outages {
-            if let Some(wait) = this.wait(&stretches.stretches[*outage]) {
-                this.waits.entry(wait.who).or_default().push(wait);
+            if let Some(wait) = this.wait(&intervals.intervals[*outage]) {
+                this.waits.entry(wait.producer_key).or_default().push(wait);
             }
         }
         this.waits.values_mut().for_each(|waits| waits.sort_by_key(|wait| wait.until_us.unwrap_or(end_us)));
@@ -220,48 +220,49 @@ impl<'a> Explainer<'a> {
     }
 
     /// `None`: nothing was observed of the partition.
-    pub(crate) fn wait(&self, stretch: &Stretch) -> Option<Wait> {
-        let (index, pair) = (&self.layers.index, stretch.pair);
-        let part = index.find_part(&TopicName::from(self.stretches.topics.name(pair.topic)), PartitionIndex(pair.partition))?;
-        let who = Who { group: index.groups.find(&self.stretches.groups.name(pair.group).to_owned())?, producer: pair.producer };
-        Some(Wait { who, part, from_us: stretch.first_due_us, until_us: stretch.first_ok_us })
+    pub(crate) fn wait(&self, interval: &OutageInterval) -> Option<Wait> {
+        let (index, pair) = (&self.layers.index, interval.pair);
+        let part = index.find_part(&TopicName::from(self.intervals.topics.name(pair.topic)), PartitionIndex(pair.partition))?;
+        let producer_key =
+            ProducerKey { group: index.groups.find(&self.intervals.groups.name(pair.group).to_owned())?, producer: pair.producer };
+        Some(Wait { producer_key, part, from_us: interval.first_due_us, until_us: interval.first_ok_us })
     }
 
     /// Consecutive segments that cover the whole outage.
-    pub(crate) fn explain(&self, stretch: &Stretch) -> Vec<Segment> {
-        let (from_us, until_us) = (stretch.first_due_us, stretch.first_ok_us.unwrap_or(self.end_us));
-        let segments = match self.wait(stretch) {
+    pub(crate) fn explain(&self, interval: &OutageInterval) -> Vec<OutageSegment> {
+        let (from_us, until_us) = (interval.first_due_us, interval.first_ok_us.unwrap_or(self.end_us));
+        let segments = match self.wait(interval) {
             Some(wait) => self.walk(wait, true),
-            None => vec![Segment { reason: UNOBSERVED, origin: Origin::at(None, from_us), from_us, until_us }],
+            None => vec![OutageSegment { reason: UNOBSERVED, origin: Origin::at(None, from_us), from_us, until_us }],
         };
-        self.with_conduct(stretch, segments)
+        self.apply_behaviour(interval, segments)
     }
 
     /// Whether a periodic refresh gave the client a new leader during the outage.
-    pub(crate) fn learned_by_age(&self, stretch: &Stretch) -> bool {
+    pub(crate) fn learned_by_age(&self, interval: &OutageInterval) -> bool {
         let Layers { log, clients, index, .. } = self.layers;
-        let Some(wait) = self.wait(stretch) else { return false };
+        let Some(wait) = self.wait(interval) else { return false };
         let moves = log.changes_of(wait.part).filter(|change| change.moves_leader());
-        let mut learned = moves.filter_map(|change| clients.learned_by(clients.client_of(wait.who)?, change, index));
+        let mut learned = moves.filter_map(|change| clients.learned_by(clients.client_of(wait.producer_key)?, change, index));
         let during = wait.from_us..=wait.until_us.unwrap_or(self.end_us);
-        learned.any(|learned| during.contains(&learned.time_us) && super::words::reason(self.layers, &learned) == "age")
+        learned.any(|learned| during.contains(&learned.time_us) && super::text::reason(self.layers, &learned) == "age")
     }
 
     /// The outages of a producer that ended within `margin_us` of a time.
-    fn ending_near(&self, who: Who, time_us: i64, margin_us: i64) -> impl Iterator<Item = &Wait> {
-        let waits = self.waits.get(&who).map_or(&[][..], Vec::as_slice);
+    fn ending_near(&self, producer_key: ProducerKey, time_us: i64, margin_us: i64) -> impl Iterator<Item = &Wait> {
+        let waits = self.waits.get(&producer_key).map_or(&[][..], Vec::as_slice);
         let end_of = |wait: &Wait| wait.until_us.unwrap_or(self.end_us);
         let first = waits.partition_point(|wait| end_of(wait) < time_us - margin_us);
         waits[first..].iter().take_while(move |wait| end_of(wait) <= time_us + margin_us)
     }
 
     /// For how long a producer's partition was in an outage between two times.
-    pub(super) fn stalled_us(&self, who: Who, part: Part, from_us: i64, until_us: i64) -> i64 {
-        let waits = self.waits.get(&who).into_iter().flatten().filter(|wait| wait.part == part);
+    pub(super) fn stalled_us(&self, producer_key: ProducerKey, part: PartitionKey, from_us: i64, until_us: i64) -> i64 {
+        let waits = self.waits.get(&producer_key).into_iter().flatten().filter(|wait| wait.part == part);
         waits.map(|wait| (wait.until_us.unwrap_or(self.end_us).min(until_us) - wait.from_us.max(from_us)).max(0)).sum()
     }
 
-    fn blocks(&self, part: Part, needs_followers: bool) -> Rc<[Segment]> {
+    fn blocks(&self, part: PartitionKey, needs_followers: bool) -> Rc<[OutageSegment]> {
         let mut known = self.blocks.borrow_mut();
         Rc::clone(known.entry((part, needs_followers)).or_insert_with(|| blocks::of(self, part, needs_followers).into()))
     }
@@ -270,9 +271,9 @@ impl<'a> Explainer<'a> {
         self.settings.waits_for_followers(group) && !self.layers.interruptions.needs_only_leader(group)
     }
 
-    fn walk(&self, wait: Wait, may_borrow: bool) -> Vec<Segment> {
+    fn walk(&self, wait: Wait, may_borrow: bool) -> Vec<OutageSegment> {
         let end_us = wait.until_us.unwrap_or(self.end_us);
-        let group = self.layers.index.group_name(wait.who.group);
+        let group = self.layers.index.group_name(wait.producer_key.group);
         let needs_followers = self.needs_followers(group);
         let interruptions = self.layers.interruptions.of(group, &(wait.from_us..end_us));
         let blocks = self.blocks(wait.part, needs_followers);
@@ -280,7 +281,7 @@ impl<'a> Explainer<'a> {
             explainer: self,
             layers: self.layers,
             wait,
-            client: self.layers.clients.client_of(wait.who),
+            client: self.layers.clients.client_of(wait.producer_key),
             needs_followers,
             may_borrow,
             at_us: wait.from_us,
@@ -301,11 +302,11 @@ impl<'a> Explainer<'a> {
                 walk.advance(interrupted(*why), Origin::at(None, during.start.max(walk.at_us)), during.end);
                 continue;
             }
-            let changes = self.layers.log.changes_of(wait.part).filter(|change| change.kind != Kind::Other);
-            let next_change_us = changes.map(|change| change.made.earliest_us()).find(|made_us| *made_us > walk.at_us);
+            let changes = self.layers.log.changes_of(wait.part).filter(|change| change.kind != ChangeKind::Other);
+            let next_change_us = changes.map(|change| change.written.earliest_us()).find(|written_us| *written_us > walk.at_us);
             walk.limit_us = next_change_us.into_iter().fold(walk.limit_us, i64::min);
             // A client can back off for long after a protocol fault. That lasts until the partition next changes.
-            let has_changed = || self.layers.log.changes_of(wait.part).any(|change| change.made.earliest_us() == walk.at_us);
+            let has_changed = || self.layers.log.changes_of(wait.part).any(|change| change.written.earliest_us() == walk.at_us);
             if let Some(last) = walk.segments.last().copied().filter(|last| last.reason.why == Why::Injected && !has_changed()) {
                 walk.advance(last.reason, last.origin, end_us);
                 continue;
@@ -319,11 +320,11 @@ impl<'a> Explainer<'a> {
 
 /// The state of one outage's explanation.
 struct Walk<'a> {
-    explainer: &'a Explainer<'a>,
+    explainer: &'a OutageExplainer<'a>,
     layers: &'a Layers,
     wait: Wait,
     /// `None`: the client does not report its metadata cache.
-    client: Option<Who>,
+    client: Option<ProducerKey>,
     needs_followers: bool,
     /// Whether an outage on another partition may explain this one.
     may_borrow: bool,
@@ -332,7 +333,7 @@ struct Walk<'a> {
     /// The partition's next change or block.
     limit_us: i64,
     end_us: i64,
-    segments: Vec<Segment>,
+    segments: Vec<OutageSegment>,
 }
 
 impl Walk<'_> {
@@ -341,7 +342,7 @@ impl Walk<'_> {
         let until_us = to_us.min(self.limit_us);
         if until_us > self.at_us {
             let origin = Origin { time_us: origin.time_us.min(self.at_us), ..origin };
-            push(&mut self.segments, Segment { reason, origin, from_us: self.at_us, until_us });
+            push(&mut self.segments, OutageSegment { reason, origin, from_us: self.at_us, until_us });
             self.at_us = until_us;
         }
     }
@@ -353,7 +354,7 @@ impl Walk<'_> {
 }
 
 /// Appends a segment, or extends the last one if the segment continues it.
-fn push(segments: &mut Vec<Segment>, next: Segment) {
+fn push(segments: &mut Vec<OutageSegment>, next: OutageSegment) {
     match segments.last_mut() {
         Some(last) if (last.reason, last.origin.node, last.until_us) == (next.reason, next.origin.node, next.from_us) => {
             last.until_us = next.until_us;

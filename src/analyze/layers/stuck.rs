@@ -3,9 +3,9 @@
 use std::ops::RangeInclusive;
 
 use super::Layers;
-use super::clients::{Clients, OUT_OF_ORDER};
-use super::index::{Part, Who};
-use super::path::{Explainer, Reason, Why};
+use super::clients::{ClientHistory, OUT_OF_ORDER};
+use super::index::{PartitionKey, ProducerKey};
+use super::path::{OutageExplainer, Reason, Why};
 use crate::analyze::incident::model::Cause;
 use crate::analyze::window::SECOND_US;
 use crate::ids::BrokerId;
@@ -42,12 +42,12 @@ pub(crate) struct StuckBatch {
     pub(crate) retries: RetryLoop,
 }
 
-pub(super) fn retry_loops(clients: &Clients, part: Part, who: Who) -> Vec<RetryLoop> {
+pub(super) fn retry_loops(clients: &ClientHistory, part: PartitionKey, producer_key: ProducerKey) -> Vec<RetryLoop> {
     // With slow responses, each new batch can arrive before the retry of the previous one. The errors look the same, but none is stuck.
-    if clients.is_in_order(part, who) {
+    if clients.is_in_order(part, producer_key) {
         return Vec::new();
     }
-    let errors = clients.errors(part, who, i64::MIN..=i64::MAX);
+    let errors = clients.errors(part, producer_key, i64::MIN..=i64::MAX);
     let series = errors.chunk_by(|error, next| {
         (error.code, error.node) == (next.code, next.node) && next.time_us - error.time_us <= RETRY_INTERVAL_MAX_US
     });
@@ -60,14 +60,14 @@ pub(super) fn retry_loops(clients: &Clients, part: Part, who: Who) -> Vec<RetryL
 }
 
 impl Layers {
-    pub(crate) fn stuck_batches(&self, explainer: &Explainer<'_>) -> Vec<StuckBatch> {
+    pub(crate) fn stuck_batches(&self, explainer: &OutageExplainer<'_>) -> Vec<StuckBatch> {
         let mut stuck = Vec::new();
-        for (part, who) in self.clients.pairs_with_errors() {
-            for retries in retry_loops(&self.clients, part, who) {
+        for (part, producer_key) in self.clients.pairs_with_errors() {
+            for retries in retry_loops(&self.clients, part, producer_key) {
                 let (from_us, until_us) = retries.during.clone().into_inner();
-                if until_us - from_us - explainer.stalled_us(who, part, from_us, until_us) > LOOP_MIN_US {
-                    let (group, partition) = (self.index.group_name(who.group).to_owned(), self.index.part_name(part));
-                    stuck.push(StuckBatch { group, producer: who.producer, partition, retries });
+                if until_us - from_us - explainer.stalled_us(producer_key, part, from_us, until_us) > LOOP_MIN_US {
+                    let (group, partition) = (self.index.group_name(producer_key.group).to_owned(), self.index.part_name(part));
+                    stuck.push(StuckBatch { group, producer: producer_key.producer, partition, retries });
                 }
             }
         }

@@ -4,34 +4,34 @@ use super::findings::{Held, LayerFinding};
 use crate::analyze::tests::findings;
 use crate::record::fact::Fact;
 use crate::record::layer::{BrokerShows, ControllerChange, Layer};
-use crate::record::sample::layers::{Part, answered, fenced, registered, stopping, unfenced};
-use crate::record::sample::scenes::{BEFORE, MOVED, STEADY, cluster, followed_by, killed, noticed_kill};
+use crate::record::sample::layers::{PartitionSpec, fenced, registered, stopping, succeeded, unfenced};
+use crate::record::sample::scenarios::{BEFORE, MOVED, STEADY, cluster, detected_kill, killed, propagated};
 use crate::record::sample::{Pair, Sample};
 
 fn finding(stream: &Sample, step: u32) -> LayerFinding {
     findings(stream).layers.into_iter().find(|finding| finding.step == step).unwrap()
 }
 
-fn held(stream: &Sample, step: u32) -> Held {
+fn bottleneck(stream: &Sample, step: u32) -> Held {
     let finding = finding(stream, step);
     finding.held.unwrap_or_else(|| panic!("nothing is held up: {:?}", finding.waterfall))
 }
 
 /// The layer, node, group, whether it is stuck, and the description.
-fn answer(held: &Held) -> (Layer, Option<i32>, Option<&str>, bool, &str) {
-    (held.layer, held.node, held.group.as_deref(), held.is_stuck, &held.in_words)
+fn outline(bottleneck: &Held) -> (Layer, Option<i32>, Option<&str>, bool, &str) {
+    (bottleneck.layer, bottleneck.node, bottleneck.group.as_deref(), bottleneck.is_stuck, &bottleneck.in_words)
 }
 
-mod rounds;
+mod scenarios;
 mod zookeeper;
 
 #[test]
-fn a_kill_is_held_up_by_the_session() {
+fn the_bottleneck_of_a_kill_is_the_session_timeout() {
     let finding = finding(&killed().end(40_000), 1);
-    let held = finding.held.as_ref().unwrap();
-    let words = "orders/0: 9.0 of 9.3 s because broker 2 stayed in the ISR until its session expired and the controller fenced it";
-    assert_eq!(answer(held), (Layer::Detected, Some(2), None, false, words));
-    assert_eq!((held.since_ms, held.for_ms, held.of_ms), (10_020, 8_976, 9_280));
+    let bottleneck = finding.held.as_ref().unwrap();
+    let text = "orders/0: 9.0 of 9.3 s because broker 2 stayed in the ISR until its session expired and the controller fenced it";
+    assert_eq!(outline(bottleneck), (Layer::Detected, Some(2), None, false, text));
+    assert_eq!((bottleneck.since_ms, bottleneck.for_ms, bottleneck.of_ms), (10_020, 8_976, 9_280));
     assert_eq!((finding.partitions, finding.leaders_changed, finding.waits), (2, 1, 2));
     let median = finding.held_median.unwrap();
     assert_eq!((median.layer, median.partition.as_deref()), (Layer::Detected, Some("orders/1")));
@@ -83,7 +83,7 @@ fn a_waterfall_begins_at_the_fault_and_no_stage_precedes_what_it_depends_on() {
 }
 
 #[test]
-fn a_killed_controller_costs_an_election_before_anybody_can_notice() {
+fn a_killed_controller_adds_an_election_before_detection() {
     let stream = killed().followed(None, 10_050).followed(Some(3), 13_000).end(40_000);
     let finding = finding(&stream, 1);
     let sum = |layer: Layer| {
@@ -95,7 +95,7 @@ fn a_killed_controller_costs_an_election_before_anybody_can_notice() {
 }
 
 #[test]
-fn a_start_that_moves_no_leader_while_nobody_waits_is_held_up_by_nothing() {
+fn a_start_without_leader_changes_or_waits_has_no_bottleneck() {
     let stream = killed()
         .step(2, "start", "2", 24_000)
         .record(510, registered(2), 29_000)
@@ -103,30 +103,31 @@ fn a_start_that_moves_no_leader_while_nobody_waits_is_held_up_by_nothing() {
         .fetched(1, 510, 29_010)
         .fetched(2, 511, 30_500)
         .record(512, unfenced(2), 31_000)
-        .record(513, Part(0, 3, 5, &[1, 2, 3]).changed(), 31_500)
+        .record(513, PartitionSpec(0, 3, 5, &[1, 2, 3]).changed(), 31_500)
         .committed(513, 31_520);
     let stream = [1, 2, 3]
         .iter()
-        .fold(stream, |stream, node| stream.fetched(*node, 513, 31_520).shows_partition(*node, Part(0, 3, 5, &[1, 2, 3]), 31_530));
+        .fold(stream, |stream, node| stream.fetched(*node, 513, 31_520).shows_partition(*node, PartitionSpec(0, 3, 5, &[1, 2, 3]), 31_530));
     let finding = finding(&stream.end(40_000), 2);
     assert_eq!(finding.held, None);
     let waterfall = finding.waterfall.unwrap();
-    let noticed: Vec<_> = waterfall.stages.iter().filter(|stage| stage.layer == Layer::Detected).map(|stage| stage.what.as_str()).collect();
-    assert_eq!(noticed, ["registered, broker epoch 311", "caught up to its registration", "unfenced", "ISR 1 2 3"]);
+    let detected: Vec<_> =
+        waterfall.stages.iter().filter(|stage| stage.layer == Layer::Detected).map(|stage| stage.what.as_str()).collect();
+    assert_eq!(detected, ["registered, broker epoch 311", "caught up to its registration", "unfenced", "ISR 1 2 3"]);
 }
 
 #[test]
-fn a_wait_for_what_nobody_looked_at_is_not_told_as_nothing() {
+fn a_wait_on_an_unprobed_partition_counts_as_unexplained() {
     let finding = finding(&cluster().step(1, "kill", "2", 10_000).gap(Pair("steady", 0, 7), 10_020, Some(19_000)).end(40_000), 1);
     assert_eq!((finding.held, finding.waits, finding.unexplained), (None, 1, 1));
 }
 
 #[test]
-fn a_graceful_stop_hands_over_and_nothing_is_held_up() {
+fn a_controlled_shutdown_has_no_bottleneck() {
     let stream =
         cluster().step(1, "stop", "2", 10_000).record(501, stopping(2), 10_200).record(502, MOVED.changed(), 10_210).committed(503, 10_230);
-    let stream = followed_by(stream, &[1, 2, 3], 10_230)
-        .asked(STEADY, answered(1, "produce_error", 4), 10_400)
+    let stream = propagated(stream, &[1, 2, 3], 10_230)
+        .requested(STEADY, succeeded(1, "produce_error", 4), 10_400)
         .learned(STEADY, MOVED, 1, 4, 10_400)
         .routed(STEADY, 3, 10_405)
         .gap(STEADY, 10_215, Some(10_800))
@@ -142,33 +143,33 @@ fn a_wait_that_a_later_step_ends_is_explained_by_that_steps_records() {
         MOVED.changed(),
         17_001,
     );
-    let stream = followed_by(stream, &[1, 3], 17_010).gap(STEADY, 10_020, Some(17_300)).end(40_000);
+    let stream = propagated(stream, &[1, 3], 17_010).gap(STEADY, 10_020, Some(17_300)).end(40_000);
     let kill = finding(&stream, 1);
-    let words = "orders/0: 7.0 of 7.3 s because broker 2 stayed in the ISR until its session expired and the controller fenced it";
-    assert_eq!(answer(kill.held.as_ref().unwrap()), (Layer::Detected, Some(2), None, false, words));
+    let text = "orders/0: 7.0 of 7.3 s because broker 2 stayed in the ISR until its session expired and the controller fenced it";
+    assert_eq!(outline(kill.held.as_ref().unwrap()), (Layer::Detected, Some(2), None, false, text));
     let waterfall = kill.waterfall.unwrap();
     assert_eq!((waterfall.partition.as_deref(), waterfall.offset, waterfall.last_ack_ms), (Some("orders/0"), 502, Some(17_300)));
     assert_eq!((kill.partitions, finding(&stream, 2).held), (0, None));
 }
 
 #[test]
-fn a_leader_that_refuses_for_a_while_is_named_with_its_error() {
+fn a_leader_that_rejects_requests_for_a_while_is_named_with_its_error() {
     let stream = cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020);
-    let mut stream = followed_by(stream, &[1, 2, 3], 10_030);
+    let mut stream = propagated(stream, &[1, 2, 3], 10_030);
     stream.facts.retain(|stamped| !matches!(stamped.fact, Fact::Servable { .. }));
     let stream = stream
         .serves(3, MOVED, Some(78), 10_050)
-        .asked(STEADY, answered(1, "produce_error", 4), 10_200)
+        .requested(STEADY, succeeded(1, "produce_error", 4), 10_200)
         .learned(STEADY, MOVED, 1, 4, 10_200)
         .routed(STEADY, 3, 10_210)
         .serves(3, MOVED, None, 13_000)
         .gap(STEADY, 10_030, Some(13_020));
-    let words = "orders/0: 2.8 of 3.0 s because broker 3 returned OFFSET_NOT_AVAILABLE (78)";
-    assert_eq!(answer(&held(&stream.end(40_000), 1)), (Layer::Servable, Some(3), None, false, words));
+    let text = "orders/0: 2.8 of 3.0 s because broker 3 returned OFFSET_NOT_AVAILABLE (78)";
+    assert_eq!(outline(&bottleneck(&stream.end(40_000), 1)), (Layer::Servable, Some(3), None, false, text));
 }
 
 #[test]
-fn a_topic_that_is_gone_is_followed_by_brokers_and_caches() {
+fn a_topic_deletion_propagates_to_brokers_and_clients() {
     use crate::record::layer::ControllerChange;
     use crate::record::sample::layers::topic_id;
     let removed = ControllerChange::TopicRemoved { topic: "orders".into(), topic_id: topic_id() };
@@ -178,8 +179,8 @@ fn a_topic_that_is_gone_is_followed_by_brokers_and_caches() {
         [1, 2, 3].iter().fold(stream, |stream, node| stream.fetched(*node, 501, 10_032).shows(*node, gone(), 10_040 + i64::from(*node)));
     let stream = stream.counted(STEADY, (3, 0), "metadata_error", 3, 10_100).end(40_000);
     let finding = finding(&stream, 1);
-    let words = "1 of 2 producers of `steady` had not discovered the change after 30.0 s";
-    assert_eq!(answer(finding.held.as_ref().unwrap()), (Layer::ClientCache, None, Some("steady"), true, words));
+    let text = "1 of 2 producers of `steady` had not discovered the change after 30.0 s";
+    assert_eq!(outline(finding.held.as_ref().unwrap()), (Layer::ClientCache, None, Some("steady"), true, text));
     let waterfall = finding.waterfall.unwrap();
     let seen: Vec<_> = waterfall.stages.iter().map(|stage| (stage.layer.name(), stage.time_ms)).collect();
     let fetched = [("fetched", Some(10_032)); 3];
@@ -191,61 +192,61 @@ fn a_topic_that_is_gone_is_followed_by_brokers_and_caches() {
 }
 
 #[test]
-fn of_a_client_that_tells_of_no_leader_nothing_is_claimed() {
+fn the_cause_is_unknown_if_the_client_reports_no_leaders() {
     let stream = Sample::new(&[("steady", 1)]).image(&BEFORE, -1_500).pairs("steady", 1, 1).load("steady", -2, 40);
     let stream = stream.counted(STEADY, (0, 3), "unknown", 0, -1_300).step(1, "elect-leaders", "orders", 10_000);
-    let stream = followed_by(stream.record(503, MOVED.changed(), 10_020), &[1, 2, 3], 10_030).gap(STEADY, 10_030, None).end(40_000);
-    let held = held(&stream, 1);
-    assert_eq!((held.layer, held.node, held.is_stuck), (Layer::Delivery, Some(3), true));
-    let words = "orders/0: from 10.0 s to the end of the run because of an unknown cause: the client of `steady` does not report which leader it uses";
-    assert_eq!(held.in_words, words);
+    let stream = propagated(stream.record(503, MOVED.changed(), 10_020), &[1, 2, 3], 10_030).gap(STEADY, 10_030, None).end(40_000);
+    let bottleneck = bottleneck(&stream, 1);
+    assert_eq!((bottleneck.layer, bottleneck.node, bottleneck.is_stuck), (Layer::Delivery, Some(3), true));
+    let text = "orders/0: from 10.0 s to the end of the run because of an unknown cause: the client of `steady` does not report which leader it uses";
+    assert_eq!(bottleneck.in_words, text);
 }
 
 /// A paused leader is fenced only when its session expires, and its clients wait even longer for its response.
 #[test]
-fn a_client_that_waits_for_a_paused_leader_has_not_asked() {
-    let mut stream = followed_by(noticed_kill(), &[1, 3], 19_012);
+fn a_client_that_waits_for_a_paused_leader_has_stale_metadata() {
+    let mut stream = propagated(detected_kill(), &[1, 3], 19_012);
     for stamped in &mut stream.facts {
         if let Fact::StepRequested { action, .. } = &mut stamped.fact {
             *action = "pause".to_owned();
         }
     }
     let stream = stream
-        .asked(STEADY, answered(1, "disconnect", 4), 40_040)
+        .requested(STEADY, succeeded(1, "disconnect", 4), 40_040)
         .learned(STEADY, MOVED, 1, 4, 40_040)
         .routed(STEADY, 3, 40_045)
         .gap(STEADY, 10_020, Some(40_300))
         .end(45_000);
-    let words = "orders/0: 21.0 of 30.3 s because `steady` had not refreshed its metadata";
-    assert_eq!(answer(&held(&stream, 1)), (Layer::ClientCache, None, Some("steady"), false, words));
+    let text = "orders/0: 21.0 of 30.3 s because `steady` had not refreshed its metadata";
+    assert_eq!(outline(&bottleneck(&stream, 1)), (Layer::ClientCache, None, Some("steady"), false, text));
 }
 
 #[test]
-fn a_fault_that_the_controller_does_not_notice_is_held_up_there() {
+fn the_bottleneck_of_an_unfenced_failure_is_detection() {
     let stream = cluster().step(1, "pause", "2", 10_000).silent(2, 10_100).step(2, "unpause", "2", 16_000).shows_count(2, 3, 16_050);
-    let held_up = held(&stream.gap(STEADY, 10_020, Some(16_100)).end(40_000), 1);
-    let words = "orders/0: 6.1 of 6.1 s because broker 2 was down, but the controller had not fenced it";
-    assert_eq!(answer(&held_up), (Layer::Detected, Some(2), None, false, words));
+    let found = bottleneck(&stream.gap(STEADY, 10_020, Some(16_100)).end(40_000), 1);
+    let text = "orders/0: 6.1 of 6.1 s because broker 2 was down, but the controller had not fenced it";
+    assert_eq!(outline(&found), (Layer::Detected, Some(2), None, false, text));
     let stream = cluster().step(1, "kill", "2", 10_000).silent(2, 10_100).gap(STEADY, 10_020, None).end(18_000);
-    let words = "orders/0: from 10.0 s to the end of the run because broker 2 was down, but the controller had not fenced it";
-    assert_eq!(answer(&held(&stream, 1)), (Layer::Detected, Some(2), None, true, words));
+    let text = "orders/0: from 10.0 s to the end of the run because broker 2 was down, but the controller had not fenced it";
+    assert_eq!(outline(&bottleneck(&stream, 1)), (Layer::Detected, Some(2), None, true, text));
 }
 
 #[test]
 fn a_partition_without_a_leader_waits_for_one() {
-    let lost = Part(0, 0, 5, &[]);
+    let lost = PartitionSpec(0, 0, 5, &[]);
     let stream =
         cluster().step(1, "kill", "2", 10_000).record(501, fenced(2), 19_000).record(502, lost.changed(), 19_001).committed(502, 19_010);
-    let words = "orders/0: from 19.0 s to the end of the run because broker 2 was down and no other in-sync replica could lead";
-    assert_eq!(answer(&held(&stream.gap(STEADY, 10_020, None).end(40_000), 1)), (Layer::Detected, Some(2), None, true, words));
+    let text = "orders/0: from 19.0 s to the end of the run because broker 2 was down and no other in-sync replica could lead";
+    assert_eq!(outline(&bottleneck(&stream.gap(STEADY, 10_020, None).end(40_000), 1)), (Layer::Detected, Some(2), None, true, text));
 }
 
 #[test]
-fn a_leader_hint_needs_no_cache_of_a_broker() {
+fn a_leader_hint_does_not_depend_on_a_broker_cache() {
     // Broker 2 names the new leader in a Produce response, before its Metadata responses are polled again.
     let stream = cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020);
     let stream =
-        followed_by(stream, &[1, 2, 3], 10_030).learned(STEADY, MOVED, 2, 2, 10_033).delivered(STEADY, 3, 10_030, 10_060).end(40_000);
+        propagated(stream, &[1, 2, 3], 10_030).learned(STEADY, MOVED, 2, 2, 10_033).delivered(STEADY, 3, 10_030, 10_060).end(40_000);
     let finding = finding(&stream, 1);
     let waterfall = finding.waterfall.unwrap();
     let stage = |layer: Layer, node: Option<i32>| waterfall.stages.iter().find(|stage| stage.layer == layer && stage.node == node).unwrap();
@@ -256,7 +257,7 @@ fn a_leader_hint_needs_no_cache_of_a_broker() {
 }
 
 #[test]
-fn what_is_seen_late_is_pulled_in_to_what_depends_on_it() {
+fn a_late_observation_is_bounded_by_its_dependent_stages() {
     // The log reader sees the record and its commit only after it has found the new controller.
     let stream = cluster().step(1, "kill", "2", 10_000).late_record(502, MOVED.changed(), 19_000, 21_000).committed(503, 21_000);
     let stream = (1..=3).step_by(2).fold(stream, |stream, node| stream.shows_partition(node, MOVED, 19_030));
@@ -276,9 +277,9 @@ fn what_is_seen_late_is_pulled_in_to_what_depends_on_it() {
 }
 
 #[test]
-fn flips_skipped_elections_unclean_ones_and_refused_answers_are_told() {
-    let (none, back) = (Part(0, 0, 5, &[2]), Part(0, 2, 6, &[2]));
-    let mut unclean = Part(2, 1, 5, &[1]).state();
+fn flaps_skipped_and_unclean_elections_and_ignored_responses_are_reported() {
+    let (none, back) = (PartitionSpec(0, 0, 5, &[2]), PartitionSpec(0, 2, 6, &[2]));
+    let mut unclean = PartitionSpec(2, 1, 5, &[1]).state();
     unclean.is_unclean = true;
     let stream = cluster()
         .step(1, "config", "orders", 10_000)
@@ -290,8 +291,8 @@ fn flips_skipped_elections_unclean_ones_and_refused_answers_are_told() {
         .shows_partition(2, back, 10_900)
         .shows_partition(3, back, 10_100)
         .learned(STEADY, back, 1, 3, 10_061)
-        .asked(STEADY, answered(1, "age", 3), 10_061)
-        .asked(STEADY, answered(2, "age", 4), 10_500)
+        .requested(STEADY, succeeded(1, "age", 3), 10_061)
+        .requested(STEADY, succeeded(2, "age", 4), 10_500)
         .end(40_000);
     let remarks = finding(&stream, 1).remarks;
     let expected = [
@@ -308,8 +309,8 @@ fn flips_skipped_elections_unclean_ones_and_refused_answers_are_told() {
 
 /// Broker 2 was frozen while the ISR of a partition that it does not lead shrank and grew again, so it reports the same state throughout.
 #[test]
-fn a_broker_that_was_away_in_between_is_not_stuck_with_what_is_so_again() {
-    let (full, small) = (Part(2, 1, 4, &[1, 2, 3]), Part(2, 1, 4, &[1, 3]));
+fn a_broker_that_missed_a_reverted_change_is_not_stuck() {
+    let (full, small) = (PartitionSpec(2, 1, 4, &[1, 2, 3]), PartitionSpec(2, 1, 4, &[1, 3]));
     let away = || {
         let stream = cluster().shows_partition(2, full, 9_000).step(1, "pause", "2", 10_000).record(501, small.changed(), 19_000);
         let stream = [1, 3]
@@ -320,22 +321,22 @@ fn a_broker_that_was_away_in_between_is_not_stuck_with_what_is_so_again() {
     let grown = away().record(503, full.changed(), 40_400).committed(503, 40_410);
     let back = [1, 2, 3].iter().fold(grown, |stream, node| stream.fetched(*node, 503, 40_610));
     assert_eq!(finding(&back.end(60_000), 1).held, None);
-    let held = held(&away().end(60_000), 1);
-    let words = "broker 2 fetched offset 501 at 40.6 s but never applied it; it still reported leader 1, epoch 4 for orders/2";
-    assert_eq!(answer(&held), (Layer::BrokerCache, Some(2), None, true, words));
+    let bottleneck = bottleneck(&away().end(60_000), 1);
+    let text = "broker 2 fetched offset 501 at 40.6 s but never applied it; it still reported leader 1, epoch 4 for orders/2";
+    assert_eq!(outline(&bottleneck), (Layer::BrokerCache, Some(2), None, true, text));
 }
 
 #[test]
-fn records_that_cannot_be_taken_in_are_a_warning() {
+fn unapplied_records_cause_a_warning() {
     let unreadable = ControllerChange::NotTakenIn { reason: "it ends early".into() };
     let stream = cluster().step(1, "stop", "2", 10_000).record(501, unreadable, 10_010).record(503, MOVED.changed(), 10_020);
     let findings = findings(&stream.end(40_000));
-    let told = findings.warnings.iter().find(|warning| warning.contains("metadata log"));
-    assert!(told.is_some_and(|warning| warning.starts_with("1 records of the metadata log could not be applied")), "{told:?}");
+    let reported = findings.warnings.iter().find(|warning| warning.contains("metadata log"));
+    assert!(reported.is_some_and(|warning| warning.starts_with("1 records of the metadata log could not be applied")), "{reported:?}");
 }
 
 #[test]
-fn nothing_is_claimed_where_nobody_saw_the_controllers_log() {
+fn there_are_no_layer_findings_without_the_metadata_log() {
     let stream = Sample::new(&[("steady", 1)]).pairs("steady", 1, 1).load("steady", -2, 20).step(1, "kill", "2", 10_000);
     let findings = findings(&stream.gap(STEADY, 10_020, Some(19_000)).end(20_000));
     assert_eq!((findings.layers.len(), findings.probes), (0, None));

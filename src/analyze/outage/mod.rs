@@ -14,9 +14,9 @@
 //!
 //! Mere gaps between acknowledgements do not count, because sparse keys cause them too. The emitter of [`Fact::Gap`] knows the due times.
 
-mod figures;
+mod metrics;
 
-pub(crate) use figures::{OutageReport, report, rows};
+pub(crate) use metrics::{OutageReport, report, rows};
 
 use std::collections::BTreeMap;
 
@@ -50,7 +50,7 @@ impl Pair {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct GroupBasis {
     /// A layer is an outage's bottleneck only if it took longer than this.
-    pub(crate) ordinary_us: i64,
+    pub(crate) bottleneck_us: i64,
     /// An outage is longer than this.
     pub(crate) threshold_us: i64,
     /// End of the last second in which a record was due.
@@ -59,11 +59,11 @@ pub(crate) struct GroupBasis {
 
 /// An outage, and one step that it is listed at.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Hit {
+pub(crate) struct StepOutage {
     /// Index into the windows; `None`: no step explains it.
     pub(crate) window: Option<usize>,
     /// Index into the intervals.
-    pub(crate) stretch: usize,
+    pub(crate) interval: usize,
     /// Its whole length; until the end of the run if it did not end.
     pub(crate) outage_us: i64,
     /// The interval that the step caused; `None` at a repair.
@@ -82,7 +82,7 @@ pub(crate) struct PairUse {
 
 /// An interval without service.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Stretch {
+pub(crate) struct OutageInterval {
     pub(crate) pair: Pair,
     pub(crate) last_ok_us: Option<i64>,
     pub(crate) first_due_us: i64,
@@ -92,49 +92,49 @@ pub(crate) struct Stretch {
 
 /// All pairs and intervals of a run.
 #[derive(Clone, Debug)]
-pub(crate) struct Stretches {
+pub(crate) struct OutageIntervals {
     pub(crate) groups: Names,
     pub(crate) topics: Names,
     pub(crate) pairs: BTreeMap<Pair, PairUse>,
-    pub(crate) stretches: Vec<Stretch>,
+    pub(crate) intervals: Vec<OutageInterval>,
     /// Pairs and intervals that exceeded the limit.
-    pub(crate) not_kept: u64,
-    room: usize,
+    pub(crate) dropped: u64,
+    capacity: usize,
 }
 
-impl Default for Stretches {
+impl Default for OutageIntervals {
     fn default() -> Self {
         Self {
             groups: Names::default(),
             topics: Names::default(),
             pairs: BTreeMap::new(),
-            stretches: Vec::new(),
-            not_kept: 0,
-            room: KEPT_MAX,
+            intervals: Vec::new(),
+            dropped: 0,
+            capacity: KEPT_MAX,
         }
     }
 }
 
-impl Stretches {
+impl OutageIntervals {
     pub(crate) fn fold(&mut self, stamped: &Stamped) {
         match &stamped.fact {
             Fact::RunStarted(run) => {
                 for group in &run.groups {
-                    self.groups.number(&group.name);
+                    self.groups.intern(&group.name);
                 }
             }
             Fact::PartitionFirstUsed { group, producer, topic, partition, due_us } => {
                 let pair = self.pair(group, *producer, topic, *partition);
-                self.not_kept += u64::from(!self.used(pair, stamped.worker, *due_us));
+                self.dropped += u64::from(!self.used(pair, stamped.worker, *due_us));
             }
             Fact::Gap { group, producer, topic, partition, last_ok_us, first_due_us, first_error_us, first_ok_us } => {
                 let pair = self.pair(group, *producer, topic, *partition);
-                let has_room = self.used(pair, stamped.worker, *first_due_us) && self.stretches.len() < self.room;
-                if !has_room {
-                    self.not_kept += 1;
+                let has_capacity = self.used(pair, stamped.worker, *first_due_us) && self.intervals.len() < self.capacity;
+                if !has_capacity {
+                    self.dropped += 1;
                     return;
                 }
-                self.stretches.push(Stretch {
+                self.intervals.push(OutageInterval {
                     pair,
                     last_ok_us: *last_ok_us,
                     first_due_us: *first_due_us,
@@ -149,15 +149,15 @@ impl Stretches {
     /// The indices of the intervals that are outages, ordered by start. Sends that are rejected while one of the producer's partitions is
     /// stalled are a consequence of that outage, not another one.
     pub(crate) fn outages(&self, basis: &[GroupBasis], end_us: i64) -> Vec<usize> {
-        let during = |at: usize| self.stretches[at].first_due_us..self.stretches[at].first_ok_us.unwrap_or(end_us);
-        let pair = |at: usize| self.stretches[at].pair;
-        let long = (0..self.stretches.len()).filter(|at| during(*at).end - during(*at).start > basis[pair(*at).group].threshold_us);
+        let during = |at: usize| self.intervals[at].first_due_us..self.intervals[at].first_ok_us.unwrap_or(end_us);
+        let pair = |at: usize| self.intervals[at].pair;
+        let long = (0..self.intervals.len()).filter(|at| during(*at).end - during(*at).start > basis[pair(*at).group].threshold_us);
         let (mut outages, mut rejected): (Vec<usize>, Vec<usize>) = long.partition(|at| pair(*at).has_partition());
         outages.sort_by_key(|at| pair(*at));
         rejected.retain(|own| {
             let later = outages[outages.partition_point(|at| pair(*at) < pair(*own))..].iter();
             let mut of_topic = later.take_while(|at| Pair { partition: pair(*own).partition, ..pair(**at) } == pair(*own));
-            let is_open = |at: usize| self.stretches[at].first_ok_us.is_none();
+            let is_open = |at: usize| self.intervals[at].first_ok_us.is_none();
             !of_topic
                 .any(|at| during(*at).start < during(*own).end && during(*own).start < during(*at).end && is_open(*at) >= is_open(*own))
         });
@@ -173,12 +173,12 @@ impl Stretches {
     }
 
     fn pair(&mut self, group: &str, producer: ProducerIndex, topic: &TopicName, partition: PartitionIndex) -> Pair {
-        Pair { group: self.groups.number(group), producer: producer.0, topic: self.topics.number(topic.as_str()), partition: partition.0 }
+        Pair { group: self.groups.intern(group), producer: producer.0, topic: self.topics.intern(topic.as_str()), partition: partition.0 }
     }
 
     /// Records the use of a pair. Returns `false` if it exceeds the limit.
     fn used(&mut self, pair: Pair, worker: u32, due_us: i64) -> bool {
-        if self.pairs.len() >= self.room && !self.pairs.contains_key(&pair) {
+        if self.pairs.len() >= self.capacity && !self.pairs.contains_key(&pair) {
             return false;
         }
         let entry = self.pairs.entry(pair).or_insert(PairUse { worker, since_us: due_us });

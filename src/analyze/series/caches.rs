@@ -33,7 +33,7 @@ type Key = (usize, u32, usize, i32);
 const WHOLE_TOPIC: i32 = -1;
 
 #[derive(Clone, Debug)]
-struct LaneSeries<E> {
+struct CacheLane<E> {
     events: Vec<E>,
     left_out: u64,
     /// Time of the first dropped event.
@@ -42,12 +42,12 @@ struct LaneSeries<E> {
 
 /// Lanes of one kind.
 #[derive(Clone, Debug)]
-struct LaneSet<E> {
-    lanes: BTreeMap<Key, LaneSeries<E>>,
+struct CacheLanes<E> {
+    lanes: BTreeMap<Key, CacheLane<E>>,
     /// Events dropped because of the lane limit.
-    refused: u64,
+    dropped: u64,
     /// Group and producer of every lane, including dropped lanes.
-    told: BTreeSet<(usize, u32)>,
+    reporting: BTreeSet<(usize, u32)>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -57,8 +57,8 @@ pub(super) struct CacheSeries {
     reasons: Names,
     /// Number of clients per group. A shared client reports once for all its producers.
     clients: Vec<(usize, u32)>,
-    counts: LaneSet<(i64, u32, Option<usize>)>,
-    leaders: LaneSet<(i64, Option<i32>)>,
+    counts: CacheLanes<(i64, u32, Option<usize>)>,
+    leaders: CacheLanes<(i64, Option<i32>)>,
     /// When each producer stopped, by group and producer.
     ended_ms: BTreeMap<(usize, u32), i64>,
 }
@@ -71,27 +71,27 @@ impl CacheSeries {
         let time_ms = millis(stamped.time_us);
         match &stamped.fact {
             Fact::RunStarted(run) => {
-                self.clients = run.groups.iter().map(|group| (self.groups.number(&group.name), group.clients())).collect();
+                self.clients = run.groups.iter().map(|group| (self.groups.intern(&group.name), group.clients())).collect();
             }
             Fact::ProducerTotals { group, producer, .. } => {
-                self.ended_ms.insert((self.groups.number(group), producer.0), time_ms);
+                self.ended_ms.insert((self.groups.intern(group), producer.0), time_ms);
             }
             Fact::PartitionCount { group, producer, topic, to, reason, .. } => {
                 let key = self.key(group, *producer, topic, PartitionIndex(WHOLE_TOPIC));
-                let reason = reason.as_ref().map(|reason| self.reasons.number(reason));
+                let reason = reason.as_ref().map(|reason| self.reasons.intern(reason));
                 self.counts.event(key, time_ms, (time_ms, *to, reason), KEPT_MAX);
             }
             Fact::LeaderSeen { group, producer, topic, partition, from, to, .. } => {
                 let key = self.key(group, *producer, topic, *partition);
-                let room = if from.is_some() { KEPT_MAX } else { KEPT_FROM_FIRST_MAX };
-                self.leaders.event(key, time_ms, (time_ms, to.map(|node| node.0)), room);
+                let capacity = if from.is_some() { KEPT_MAX } else { KEPT_FROM_FIRST_MAX };
+                self.leaders.event(key, time_ms, (time_ms, to.map(|node| node.0)), capacity);
             }
             _ => {}
         }
     }
 
     fn key(&mut self, group: &str, producer: ProducerIndex, topic: &TopicName, partition: PartitionIndex) -> Key {
-        (self.groups.number(group), producer.0, self.topics.number(topic.as_str()), partition.0)
+        (self.groups.intern(group), producer.0, self.topics.intern(topic.as_str()), partition.0)
     }
 
     /// Selects the lanes to show: stale partition counts and pairs with the longest outages first, then lanes with the most changes.
@@ -104,11 +104,11 @@ impl CacheSeries {
         Caches {
             counts: counts.into_iter().map(|(key, lane)| self.count_lane(*key, lane)).collect(),
             counts_left_out,
-            counts_refused: self.counts.refused,
+            counts_refused: self.counts.dropped,
             leaders: leaders.into_iter().map(|(key, lane)| self.leader_lane(*key, lane)).collect(),
             leaders_left_out,
-            leaders_refused: self.leaders.refused,
-            untold: self.untold(),
+            leaders_refused: self.leaders.dropped,
+            untold: self.unreported(),
         }
     }
 
@@ -117,9 +117,9 @@ impl CacheSeries {
         let mut grown: BTreeMap<usize, (u32, i64)> = BTreeMap::new();
         for ((_, _, topic, _), lane) in &self.counts.lanes {
             for (time_ms, count, _) in &lane.events {
-                let most = grown.entry(*topic).or_insert((*count, *time_ms));
-                if *count > most.0 || *count == most.0 && *time_ms < most.1 {
-                    *most = (*count, *time_ms);
+                let highest = grown.entry(*topic).or_insert((*count, *time_ms));
+                if *count > highest.0 || *count == highest.0 && *time_ms < highest.1 {
+                    *highest = (*count, *time_ms);
                 }
             }
         }
@@ -129,14 +129,14 @@ impl CacheSeries {
     /// Whether another cache had more partitions while this producer was still running.
     fn is_behind(&self, key: &Key, grown: &BTreeMap<usize, (u32, i64)>) -> bool {
         let last = self.counts.lanes.get(key).and_then(|lane| lane.events.last());
-        let (Some((_, count, _)), Some((most, since_ms))) = (last, grown.get(&key.2)) else { return false };
-        count < most && self.ended_ms.get(&(key.0, key.1)).is_none_or(|ended_ms| ended_ms > since_ms)
+        let (Some((_, count, _)), Some((highest, since_ms))) = (last, grown.get(&key.2)) else { return false };
+        count < highest && self.ended_ms.get(&(key.0, key.1)).is_none_or(|ended_ms| ended_ms > since_ms)
     }
 
-    fn untold(&self) -> Vec<UntoldCaches> {
+    fn unreported(&self) -> Vec<UntoldCaches> {
         let of_group = |(group, clients): &(usize, u32)| {
             let clients = u64::from(*clients);
-            let (counts, leaders) = (self.counts.told_in(*group), self.leaders.told_in(*group));
+            let (counts, leaders) = (self.counts.reporting_in(*group), self.leaders.reporting_in(*group));
             UntoldCaches {
                 group: self.groups.name(*group).to_owned(),
                 clients,
@@ -144,16 +144,16 @@ impl CacheSeries {
                 leaders: clients.saturating_sub(leaders),
             }
         };
-        self.clients.iter().map(of_group).filter(|untold| untold.counts + untold.leaders > 0).collect()
+        self.clients.iter().map(of_group).filter(|unreported| unreported.counts + unreported.leaders > 0).collect()
     }
 
     /// The time after which a lane's last event is no longer known to be valid.
-    fn known_until_ms<E>(&self, (group, producer, ..): Key, lane: &LaneSeries<E>) -> Option<i64> {
+    fn known_until_ms<E>(&self, (group, producer, ..): Key, lane: &CacheLane<E>) -> Option<i64> {
         let ended_ms = self.ended_ms.get(&(group, producer)).copied();
         lane.known_until_ms.into_iter().chain(ended_ms).min()
     }
 
-    fn count_lane(&self, key: Key, lane: &LaneSeries<(i64, u32, Option<usize>)>) -> CountLane {
+    fn count_lane(&self, key: Key, lane: &CacheLane<(i64, u32, Option<usize>)>) -> CountLane {
         let (group, producer, topic, _) = key;
         let reason = |number: usize| self.reasons.name(number).to_owned();
         CountLane {
@@ -166,7 +166,7 @@ impl CacheSeries {
         }
     }
 
-    fn leader_lane(&self, key: Key, lane: &LaneSeries<(i64, Option<i32>)>) -> LeaderLane {
+    fn leader_lane(&self, key: Key, lane: &CacheLane<(i64, Option<i32>)>) -> LeaderLane {
         let (group, producer, topic, partition) = key;
         LeaderLane {
             group: self.groups.name(group).to_owned(),
@@ -180,21 +180,21 @@ impl CacheSeries {
     }
 }
 
-impl<E> Default for LaneSet<E> {
+impl<E> Default for CacheLanes<E> {
     fn default() -> Self {
-        Self { lanes: BTreeMap::new(), refused: 0, told: BTreeSet::new() }
+        Self { lanes: BTreeMap::new(), dropped: 0, reporting: BTreeSet::new() }
     }
 }
 
-impl<E> LaneSet<E> {
+impl<E> CacheLanes<E> {
     /// Adds an event to its lane. A new lane is created only if fewer than `capacity` exist.
-    fn event(&mut self, key: Key, time_ms: i64, event: E, room: usize) {
-        self.told.insert((key.0, key.1));
-        if self.lanes.len() >= room && !self.lanes.contains_key(&key) {
-            self.refused += 1;
+    fn event(&mut self, key: Key, time_ms: i64, event: E, capacity: usize) {
+        self.reporting.insert((key.0, key.1));
+        if self.lanes.len() >= capacity && !self.lanes.contains_key(&key) {
+            self.dropped += 1;
             return;
         }
-        let lane = self.lanes.entry(key).or_insert_with(|| LaneSeries { events: Vec::new(), left_out: 0, known_until_ms: None });
+        let lane = self.lanes.entry(key).or_insert_with(|| CacheLane { events: Vec::new(), left_out: 0, known_until_ms: None });
         if lane.events.len() < EVENTS_MAX {
             lane.events.push(event);
         } else {
@@ -204,19 +204,19 @@ impl<E> LaneSet<E> {
     }
 
     /// Number of producers in a group that reported any event.
-    fn told_in(&self, group: usize) -> u64 {
-        self.told.range((group, 0)..=(group, u32::MAX)).count() as u64
+    fn reporting_in(&self, group: usize) -> u64 {
+        self.reporting.range((group, 0)..=(group, u32::MAX)).count() as u64
     }
 
     /// Returns the sorted lanes to show and the number of stored lanes omitted. Changed and unchanged lanes can each claim half of the
     /// limit, because a stale cache is visible only next to one that was updated.
-    fn shown(&self, weight: impl Fn(&Key) -> i64) -> (Vec<(&Key, &LaneSeries<E>)>, u64) {
+    fn shown(&self, weight: impl Fn(&Key) -> i64) -> (Vec<(&Key, &CacheLane<E>)>, u64) {
         let mut order: Vec<_> = self.lanes.iter().map(|(key, lane)| (weight(key), key, lane)).collect();
         order.sort_by_key(|(weight, _, lane)| std::cmp::Reverse((*weight, lane.events.len())));
-        let (changed, mut still): (Vec<_>, Vec<_>) = order.into_iter().partition(|(_, _, lane)| lane.events.len() > 1);
-        still.truncate(SHOWN_MAX - changed.len().min(SHOWN_MAX / 2));
-        still.extend(changed);
-        let shown = within_bounds(still, |(_, _, lane)| lane.events.len(), SHOWN_MAX, SHOWN_EVENTS_MAX);
+        let (changed, mut unchanged): (Vec<_>, Vec<_>) = order.into_iter().partition(|(_, _, lane)| lane.events.len() > 1);
+        unchanged.truncate(SHOWN_MAX - changed.len().min(SHOWN_MAX / 2));
+        unchanged.extend(changed);
+        let shown = within_bounds(unchanged, |(_, _, lane)| lane.events.len(), SHOWN_MAX, SHOWN_EVENTS_MAX);
         let mut shown: Vec<_> = shown.into_iter().map(|(_, key, lane)| (key, lane)).collect();
         shown.sort_by_key(|(key, _)| **key);
         let left_out = (self.lanes.len() - shown.len()) as u64;

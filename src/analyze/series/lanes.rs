@@ -14,7 +14,7 @@ use crate::record::layer::{ControllerChange, ControllerImage, PartitionState};
 const KEPT_MAX: usize = 2_000;
 
 /// Maximum dropped partitions that are counted.
-const REFUSED_MAX: usize = 100_000;
+const DROPPED_MAX: usize = 100_000;
 
 /// Maximum events stored per partition.
 const EVENTS_MAX: usize = 2_000;
@@ -29,14 +29,14 @@ type Key = (TopicName, PartitionIndex);
 
 /// A high watermark at the end of a second.
 #[derive(Clone, Copy, Debug)]
-struct Mark {
+struct Watermark {
     second: i64,
     /// Leader epoch of the reporting broker, if known.
     epoch: Option<i32>,
     offset: Option<i64>,
 }
 
-impl Merge for Mark {
+impl Merge for Watermark {
     fn merge(&mut self, later: Self) {
         // If two brokers both claim leadership, the higher epoch wins.
         if (later.second, later.epoch) >= (self.second, self.epoch) {
@@ -46,41 +46,41 @@ impl Merge for Mark {
 }
 
 #[derive(Clone, Debug, Default)]
-struct LaneSeries {
+struct PartitionLane {
     events: Vec<PartitionEvent>,
     events_left_out: u64,
     known_until_ms: Option<i64>,
     /// The last event, even if it was dropped.
     last: Option<PartitionEvent>,
     leaders_changed: u64,
-    high_watermark: Line<Mark>,
+    high_watermark: Line<Watermark>,
 }
 
 /// All partitions.
 #[derive(Clone, Debug, Default)]
-pub(super) struct LaneSet {
-    lanes: BTreeMap<Key, LaneSeries>,
-    refused: BTreeSet<Key>,
+pub(super) struct PartitionLanes {
+    lanes: BTreeMap<Key, PartitionLane>,
+    dropped: BTreeSet<Key>,
     /// Since when the metadata log has not been followed; `None` while it is.
-    untold_since_ms: Option<i64>,
+    unfollowed_since_ms: Option<i64>,
 }
 
-impl LaneSet {
+impl PartitionLanes {
     /// Applies a metadata log event.
     pub(super) fn fold(&mut self, stamped: &Stamped) {
         let time_ms = millis(stamped.time_us);
         match &stamped.fact {
             Fact::ControllerImage(image) => self.image(time_ms, image),
             Fact::ControllerRecord(record) => {
-                self.untold_since_ms = None;
+                self.unfollowed_since_ms = None;
                 match &record.change {
                     ControllerChange::PartitionMade(state) | ControllerChange::PartitionChanged(state) => self.state(time_ms, state),
-                    ControllerChange::TopicRemoved { topic, .. } => self.gone(time_ms, topic),
+                    ControllerChange::TopicRemoved { topic, .. } => self.deleted(time_ms, topic),
                     _ => {}
                 }
             }
             Fact::ControllerFollowed { node, .. } => {
-                self.untold_since_ms = if node.is_some() { None } else { self.untold_since_ms.or(Some(time_ms)) };
+                self.unfollowed_since_ms = if node.is_some() { None } else { self.unfollowed_since_ms.or(Some(time_ms)) };
             }
             _ => {}
         }
@@ -88,18 +88,19 @@ impl LaneSet {
 
     /// Applies a full metadata image. A missing partition was deleted unobserved, or a new controller rolled back its creation.
     fn image(&mut self, time_ms: i64, image: &ControllerImage) {
-        self.untold_since_ms = None;
+        self.unfollowed_since_ms = None;
         image.partitions.iter().for_each(|state| self.state(time_ms, state));
-        let there: BTreeSet<(&TopicName, PartitionIndex)> = image.partitions.iter().map(|state| (&state.topic, state.partition)).collect();
-        let missing = self.lanes.iter_mut().filter(|((topic, partition), lane)| !there.contains(&(topic, *partition)) && lane.exists());
-        missing.for_each(|(_, lane)| lane.gone(time_ms));
+        let present: BTreeSet<(&TopicName, PartitionIndex)> =
+            image.partitions.iter().map(|state| (&state.topic, state.partition)).collect();
+        let missing = self.lanes.iter_mut().filter(|((topic, partition), lane)| !present.contains(&(topic, *partition)) && lane.exists());
+        missing.for_each(|(_, lane)| lane.deleted(time_ms));
     }
 
     /// Records the high watermarks of the partitions that a node leads.
-    pub(super) fn led(&mut self, bucket: i64, seen: &BrokerSecond) {
-        for end in seen.led.iter().flat_map(|led| &led.probed) {
+    pub(super) fn add_watermarks(&mut self, bucket: i64, seen: &BrokerSecond) {
+        for end in seen.led.iter().flat_map(|add_watermarks| &add_watermarks.probed) {
             let LogEnd { topic, partition, leader_epoch, high_watermark, .. } = end;
-            let mark = Mark { second: seen.second, epoch: leader_epoch.map(|epoch| epoch.0), offset: *high_watermark };
+            let mark = Watermark { second: seen.second, epoch: leader_epoch.map(|epoch| epoch.0), offset: *high_watermark };
             if let Some(lane) = self.lane(topic, *partition) {
                 lane.high_watermark.add(bucket, mark);
             }
@@ -118,16 +119,16 @@ impl LaneSet {
         }
     }
 
-    fn gone(&mut self, time_ms: i64, topic: &TopicName) {
+    fn deleted(&mut self, time_ms: i64, topic: &TopicName) {
         let of_topic = self.lanes.range_mut((topic.clone(), PartitionIndex(i32::MIN))..=(topic.clone(), PartitionIndex(i32::MAX)));
-        of_topic.filter(|(_, lane)| lane.exists()).for_each(|(_, lane)| lane.gone(time_ms));
+        of_topic.filter(|(_, lane)| lane.exists()).for_each(|(_, lane)| lane.deleted(time_ms));
     }
 
-    fn lane(&mut self, topic: &TopicName, partition: PartitionIndex) -> Option<&mut LaneSeries> {
+    fn lane(&mut self, topic: &TopicName, partition: PartitionIndex) -> Option<&mut PartitionLane> {
         let key = (topic.clone(), partition);
         if self.lanes.len() >= KEPT_MAX && !self.lanes.contains_key(&key) {
-            if self.refused.len() < REFUSED_MAX {
-                self.refused.insert(key);
+            if self.dropped.len() < DROPPED_MAX {
+                self.dropped.insert(key);
             }
             return None;
         }
@@ -136,21 +137,21 @@ impl LaneSet {
 
     /// Selects the lanes to show: most leader changes first, then most events.
     pub(super) fn finding(&self, scale: Scale) -> Lanes {
-        let mut order: Vec<(&Key, &LaneSeries)> = self.lanes.iter().collect();
+        let mut order: Vec<(&Key, &PartitionLane)> = self.lanes.iter().collect();
         order.sort_by_key(|(_, lane)| std::cmp::Reverse((lane.leaders_changed, lane.events.len())));
         let mut shown = within_bounds(order, |(_, lane)| lane.events.len(), SHOWN_MAX, SHOWN_EVENTS_MAX);
         shown.sort_by_key(|(key, _)| *key);
-        let left_out = self.lanes.len() - shown.len() + self.refused.len();
+        let left_out = self.lanes.len() - shown.len() + self.dropped.len();
         Lanes { topics: shown.into_iter().map(|(key, lane)| self.lane_finding(key, lane, scale)).collect(), left_out: left_out as u64 }
     }
 
-    fn lane_finding(&self, (topic, partition): &Key, lane: &LaneSeries, scale: Scale) -> Lane {
+    fn lane_finding(&self, (topic, partition): &Key, lane: &PartitionLane, scale: Scale) -> Lane {
         Lane {
             topic: topic.to_string(),
             partition: partition.0,
             events: lane.events.clone(),
             events_left_out: lane.events_left_out,
-            known_until_ms: lane.known_until_ms.into_iter().chain(self.untold_since_ms).min(),
+            known_until_ms: lane.known_until_ms.into_iter().chain(self.unfollowed_since_ms).min(),
             high_watermark: lane.high_watermarks(scale),
         }
     }
@@ -166,7 +167,7 @@ pub(super) fn within_bounds<T>(order: Vec<T>, events_of: impl Fn(&T) -> usize, l
     order.into_iter().take(lanes_max).take_while(fits).collect()
 }
 
-impl LaneSeries {
+impl PartitionLane {
     /// Ignores an event that repeats the current state, as happens when the image is reloaded.
     fn event(&mut self, event: PartitionEvent) {
         let last = self.last.replace(event.clone());
@@ -183,7 +184,7 @@ impl LaneSeries {
         }
     }
 
-    fn gone(&mut self, time_ms: i64) {
+    fn deleted(&mut self, time_ms: i64) {
         self.event((time_ms, None, None, Vec::new(), 0));
     }
 

@@ -6,17 +6,17 @@ use std::collections::BTreeSet;
 const KEPT_MAX: usize = 12;
 
 /// Maximum dropped names that are counted.
-const REFUSED_MAX: usize = 10_000;
+const DROPPED_MAX: usize = 10_000;
 
 #[derive(Clone, Debug)]
 pub(super) struct Lines<K, T> {
     lines: Vec<(K, T)>,
-    refused: BTreeSet<K>,
+    dropped: BTreeSet<K>,
 }
 
 impl<K, T> Default for Lines<K, T> {
     fn default() -> Self {
-        Self { lines: Vec::new(), refused: BTreeSet::new() }
+        Self { lines: Vec::new(), dropped: BTreeSet::new() }
     }
 }
 
@@ -30,8 +30,8 @@ impl<K: Clone + Ord, T: Default> Lines<K, T> {
                 self.lines.last_mut().map(|(_, line)| line)
             }
             None => {
-                if self.refused.len() < REFUSED_MAX {
-                    self.refused.insert(name.clone());
+                if self.dropped.len() < DROPPED_MAX {
+                    self.dropped.insert(name.clone());
                 }
                 None
             }
@@ -56,7 +56,7 @@ impl<K: Clone + Ord, T: Default> Lines<K, T> {
 
     /// Number of dropped names.
     pub(super) fn left_out(&self) -> u64 {
-        self.refused.len() as u64
+        self.dropped.len() as u64
     }
 }
 
@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_that_find_no_room_are_counted_once_each() {
+    fn names_beyond_the_limit_are_counted_once_each() {
         let mut lines = Lines::<u32, u32>::default();
         for name in (0..16).rev().chain(0..16) {
             if let Some(line) = lines.line(&name) {

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use super::findings::{Figures, GroupLines, RequesterLines};
 use super::number::Number;
+use super::sample_count::SampleCount;
 use super::scale::{Line, Merge, Scale};
 use super::sketch::Sketch;
-use super::told::Told;
 use crate::analyze::histograms::Histograms;
 use crate::analyze::known::Known;
 use crate::record::fact::{GroupSecond, RequesterSecond, Totals};
@@ -15,8 +15,8 @@ type ByReason = BTreeMap<String, u64>;
 
 /// A group in one bucket.
 #[derive(Clone, Debug, Default)]
-struct Load {
-    told: Told,
+struct GroupBucket {
+    samples: SampleCount,
     counts: Totals,
     in_flight: u64,
     stalled_pairs: Option<u64>,
@@ -25,9 +25,9 @@ struct Load {
     service: Sketch,
 }
 
-impl Merge for Load {
+impl Merge for GroupBucket {
     fn merge(&mut self, later: Self) {
-        self.told.merge(later.told);
+        self.samples.merge(later.samples);
         self.counts.add(&later.counts);
         self.in_flight = self.in_flight.max(later.in_flight);
         self.stalled_pairs = self.stalled_pairs.max(later.stalled_pairs);
@@ -44,15 +44,15 @@ impl Merge for Load {
 /// Time series of a producer group.
 #[derive(Clone, Debug, Default)]
 pub(super) struct GroupSeries {
-    line: Line<Load>,
+    line: Line<GroupBucket>,
 }
 
 impl GroupSeries {
     pub(super) fn add(&mut self, bucket: i64, worker: u32, second: &GroupSecond, histograms: &Histograms) {
         let mut requests = Known::default();
         requests.add(second.metadata_requests.clone(), |sum, by_reason| *sum = by_reason);
-        let load = Load {
-            told: Told::once(worker),
+        let load = GroupBucket {
+            samples: SampleCount::once(worker),
             counts: second.counts,
             in_flight: second.in_flight,
             stalled_pairs: second.stalled_pairs,
@@ -68,19 +68,19 @@ impl GroupSeries {
     }
 
     pub(super) fn finding(&self, name: &str, scale: Scale) -> GroupLines {
-        let rate = |count: fn(&Totals) -> u64| self.line.figures(scale, |load| Number::rate(count(&load.counts), load.told.seconds()));
-        let quantile = |of: fn(&Load) -> &Sketch, at: usize| -> Figures<u64> {
-            self.line.figures(scale, |load| of(load).quantiles().map(|quantiles| quantiles[at]))
+        let rate = |count: fn(&Totals) -> u64| self.line.values(scale, |load| Number::rate(count(&load.counts), load.samples.seconds()));
+        let quantile = |of: fn(&GroupBucket) -> &Sketch, at: usize| -> Figures<u64> {
+            self.line.values(scale, |load| of(load).quantiles().map(|quantiles| quantiles[at]))
         };
-        let [response, service]: [fn(&Load) -> &Sketch; 2] = [|load| &load.response, |load| &load.service];
+        let [response, service]: [fn(&GroupBucket) -> &Sketch; 2] = [|load| &load.response, |load| &load.service];
         GroupLines {
             name: name.to_owned(),
             due: rate(|counts| counts.due),
             ok: rate(|counts| counts.ok),
             failed: rate(|counts| counts.failed),
             indeterminate: rate(|counts| counts.indeterminate),
-            in_flight: self.line.figures(scale, |load| Some(load.in_flight)),
-            stalled_pairs: self.line.figures(scale, |load| load.stalled_pairs),
+            in_flight: self.line.values(scale, |load| Some(load.in_flight)),
+            stalled_pairs: self.line.values(scale, |load| load.stalled_pairs),
             requests: self.requests(scale),
             response_p50_us: quantile(response, 0),
             response_p99_us: quantile(response, 1),
@@ -98,45 +98,45 @@ impl GroupSeries {
         let mut reasons: Vec<&String> = counted().flat_map(BTreeMap::keys).collect();
         reasons.sort_unstable();
         reasons.dedup();
-        let rate = |load: &Load, reason: &str| {
+        let rate = |load: &GroupBucket, reason: &str| {
             let count = load.requests.get()?.get(reason).copied().unwrap_or(0);
-            Number::rate(count, load.told.seconds())
+            Number::rate(count, load.samples.seconds())
         };
-        Some(reasons.into_iter().map(|reason| (reason.clone(), self.line.figures(scale, |load| rate(load, reason)))).collect())
+        Some(reasons.into_iter().map(|reason| (reason.clone(), self.line.values(scale, |load| rate(load, reason)))).collect())
     }
 }
 
 /// Request counts in one bucket.
 #[derive(Clone, Copy, Debug, Default)]
-struct Asked {
+struct RequestCounts {
     sent: u64,
     failed: u64,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Asking {
-    told: Told,
-    asked: Asked,
+struct RequesterBucket {
+    samples: SampleCount,
+    requests: RequestCounts,
 }
 
-impl Merge for Asking {
+impl Merge for RequesterBucket {
     fn merge(&mut self, later: Self) {
-        self.told.merge(later.told);
-        self.asked.sent += later.asked.sent;
-        self.asked.failed += later.asked.failed;
+        self.samples.merge(later.samples);
+        self.requests.sent += later.requests.sent;
+        self.requests.failed += later.requests.failed;
     }
 }
 
 /// Time series of a requester group.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RequesterSeries {
-    line: Line<Asking>,
+    line: Line<RequesterBucket>,
 }
 
 impl RequesterSeries {
     pub(super) fn add(&mut self, bucket: i64, worker: u32, second: &RequesterSecond) {
-        let asked = Asked { sent: second.sent, failed: second.failed };
-        self.line.add(bucket, Asking { told: Told::once(worker), asked });
+        let requests = RequestCounts { sent: second.sent, failed: second.failed };
+        self.line.add(bucket, RequesterBucket { samples: SampleCount::once(worker), requests });
     }
 
     pub(super) fn halve(&mut self) {
@@ -144,7 +144,8 @@ impl RequesterSeries {
     }
 
     pub(super) fn finding(&self, name: &str, scale: Scale) -> RequesterLines {
-        let rate = |count: fn(Asked) -> u64| self.line.figures(scale, |asking| Number::rate(count(asking.asked), asking.told.seconds()));
-        RequesterLines { name: name.to_owned(), sent: rate(|asked| asked.sent), failed: rate(|asked| asked.failed) }
+        let rate =
+            |count: fn(RequestCounts) -> u64| self.line.values(scale, |value| Number::rate(count(value.requests), value.samples.seconds()));
+        RequesterLines { name: name.to_owned(), sent: rate(|requests| requests.sent), failed: rate(|requests| requests.failed) }
     }
 }

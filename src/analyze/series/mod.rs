@@ -13,16 +13,16 @@ mod nodes;
 pub mod number;
 mod outages;
 mod percentiles;
+mod sample_count;
 mod scale;
 mod sketch;
-mod told;
 
 #[cfg(test)]
 mod tests;
 
 use crate::analyze::histograms::Histograms;
 use crate::analyze::load::Loads;
-use crate::analyze::outage::{GroupBasis, Hit, Pair, Stretches};
+use crate::analyze::outage::{GroupBasis, OutageIntervals, Pair, StepOutage};
 use crate::analyze::window::StepWindow;
 use crate::ids::BrokerId;
 use crate::record::fact::{Fact, Phase, Stamped};
@@ -43,16 +43,16 @@ pub(crate) struct Series {
     requesters: Lines<String, load::RequesterSeries>,
     generator: generator::GeneratorSeries,
     nodes: Lines<BrokerId, nodes::NodeSeries>,
-    lanes: lanes::LaneSet,
+    lanes: lanes::PartitionLanes,
     caches: caches::CacheSeries,
 }
 
 /// Chart inputs that come from other parts of the analysis.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Scene<'a> {
+pub(crate) struct ChartContext<'a> {
     pub(crate) loads: &'a Loads,
-    pub(crate) stretches: &'a Stretches,
-    pub(crate) hits: &'a [Hit],
+    pub(crate) intervals: &'a OutageIntervals,
+    pub(crate) step_outages: &'a [StepOutage],
     pub(crate) windows: &'a [StepWindow],
     /// Indexed by the group number used in the outages.
     pub(crate) basis: &'a [GroupBasis],
@@ -96,7 +96,7 @@ impl Series {
                 if let Some(node) = self.nodes.line(&seen.node) {
                     node.add(bucket, seen);
                 }
-                self.lanes.led(bucket, seen);
+                self.lanes.add_watermarks(bucket, seen);
             }
             _ => {
                 self.lanes.fold(stamped);
@@ -116,12 +116,12 @@ impl Series {
         self.scale.bucket(second)
     }
 
-    pub(crate) fn finding(&self, scene: Scene<'_>) -> SeriesFinding {
+    pub(crate) fn finding(&self, context: ChartContext<'_>) -> SeriesFinding {
         let scale = self.scale;
         let time_ms: Vec<i64> = scale.buckets().map(|bucket| scale.begin_ms(bucket)).collect();
-        let to_ms = millis(scene.end_us);
+        let to_ms = millis(context.end_us);
         let begins = time_ms.first().into_iter().chain(self.phases.first().map(|(_, begin_ms)| begin_ms));
-        let longest = outages::longest(scene.stretches, scene.hits);
+        let longest = outages::longest(context.intervals, context.step_outages);
         SeriesFinding {
             from_ms: begins.copied().min().unwrap_or(0),
             to_ms,
@@ -144,16 +144,16 @@ impl Series {
             percentiles: self
                 .groups
                 .iter()
-                .filter_map(|(name, _)| Some(percentiles::curves(name, scene.loads.get(name)?)))
+                .filter_map(|(name, _)| Some(percentiles::curves(name, context.loads.get(name)?)))
                 .flatten()
                 .collect(),
             partitions: self.lanes.finding(scale),
             caches: self.caches.finding(&|group, producer, topic, partition| {
-                let pair = scene.stretches.groups.find(group).zip(scene.stretches.topics.find(topic));
+                let pair = context.intervals.groups.find(group).zip(context.intervals.topics.find(topic));
                 let pair = pair.map(|(group, topic)| Pair { group, producer, topic, partition });
                 pair.and_then(|pair| longest.get(&pair).copied()).unwrap_or(0)
             }),
-            outages: outages::map(scene),
+            outages: outages::map(context),
         }
     }
 

@@ -1,7 +1,7 @@
 //! Nodes over time: state, CPU, memory and partition leadership.
 
 use super::findings::NodeLine;
-use super::generator::Used;
+use super::generator::CpuTime;
 use super::scale::{Line, Merge, Scale};
 use crate::record::broker::{BrokerSecond, Usage};
 
@@ -9,22 +9,22 @@ use crate::record::broker::{BrokerSecond, Usage};
 const RUNNING: &str = "running";
 
 #[derive(Clone, Debug, Default)]
-struct Seen {
+struct NodeBucket {
     state: Option<String>,
-    used: Used,
+    cpu: CpuTime,
     memory_bytes: Option<u64>,
     under_replicated: Option<u64>,
     leaders: Option<u64>,
 }
 
-impl Merge for Seen {
+impl Merge for NodeBucket {
     fn merge(&mut self, later: Self) {
         // Keep an abnormal state even if it covers only part of the bucket.
         let is_usual = |state: &Option<String>| state.as_deref().is_none_or(|state| state == RUNNING);
         if later.state.is_some() && (is_usual(&self.state) || !is_usual(&later.state)) {
             self.state = later.state;
         }
-        self.used.merge(later.used);
+        self.cpu.merge(later.cpu);
         self.memory_bytes = self.memory_bytes.max(later.memory_bytes);
         self.under_replicated = self.under_replicated.max(later.under_replicated);
         self.leaders = later.leaders.or(self.leaders);
@@ -34,7 +34,7 @@ impl Merge for Seen {
 /// Time series of a node.
 #[derive(Clone, Debug, Default)]
 pub(super) struct NodeSeries {
-    line: Line<Seen>,
+    line: Line<NodeBucket>,
     last: Option<(i64, Usage)>,
 }
 
@@ -43,10 +43,10 @@ impl NodeSeries {
         let usage = seen.usage.unwrap_or_default();
         let before = self.last.replace((seen.second, usage));
         let before = before.filter(|(second, _)| second.checked_add(1) == Some(seen.second));
-        let used = before.and_then(|(_, before)| usage.cpu_since(&before)).map(|(cpu_us, passed_us)| Used { cpu_us, passed_us });
-        let seen = Seen {
+        let cpu = before.and_then(|(_, before)| usage.cpu_since(&before)).map(|(cpu_us, elapsed_us)| CpuTime { cpu_us, elapsed_us });
+        let seen = NodeBucket {
             state: seen.state.clone(),
-            used: used.unwrap_or_default(),
+            cpu: cpu.unwrap_or_default(),
             memory_bytes: usage.memory_bytes,
             under_replicated: seen.led.as_ref().map(|led| led.under_replicated),
             leaders: seen.led.as_ref().map(|led| led.leaders),
@@ -61,11 +61,11 @@ impl NodeSeries {
     pub(super) fn finding(&self, node: i32, scale: Scale) -> NodeLine {
         NodeLine {
             node,
-            state: self.line.figures(scale, |seen| seen.state.clone()),
-            cpu_percent: self.line.figures(scale, |seen| seen.used.percent()),
-            memory_bytes: self.line.figures(scale, |seen| seen.memory_bytes),
-            under_replicated: self.line.figures(scale, |seen| seen.under_replicated),
-            leaders: self.line.figures(scale, |seen| seen.leaders),
+            state: self.line.values(scale, |seen| seen.state.clone()),
+            cpu_percent: self.line.values(scale, |seen| seen.cpu.percent()),
+            memory_bytes: self.line.values(scale, |seen| seen.memory_bytes),
+            under_replicated: self.line.values(scale, |seen| seen.under_replicated),
+            leaders: self.line.values(scale, |seen| seen.leaders),
         }
     }
 }

@@ -35,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whole_figures_have_no_decimals_and_others_two() {
+    fn integers_have_no_decimals_and_other_values_have_two() {
         let numbers = [(100, 1), (1, 3), (0, 5), (200, 16)].map(|(count, seconds)| Number::rate(count, seconds));
         assert_eq!(serde_json::to_string(&numbers).unwrap(), "[100,0.33,0,12.5]");
         assert_eq!(Number::rate(1, 0), None);

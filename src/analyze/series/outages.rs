@@ -3,13 +3,13 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Scene;
+use super::ChartContext;
 use super::findings::{Figures, OutageColumn, OutageMap, OutageRow, OutageStep};
-use crate::analyze::outage::{Hit, Pair, Stretches};
+use crate::analyze::outage::{OutageIntervals, Pair, StepOutage};
 use crate::record::files::millis;
 
 /// Maximum rows, and maximum columns.
-const SIDE_MAX: usize = 100;
+const AXIS_MAX: usize = 100;
 
 /// Maximum outages shown across all steps.
 const CELLS_MAX: usize = 20_000;
@@ -24,64 +24,64 @@ type Partition = (usize, i32);
 type Cells = BTreeMap<Pair, (i64, bool)>;
 
 /// The keys shown on one axis with their positions, and the number omitted.
-struct Side<K> {
-    places: BTreeMap<K, usize>,
+struct Axis<K> {
+    positions: BTreeMap<K, usize>,
     left_out: u64,
 }
 
 /// The longest outage of each pair at any step, in microseconds.
-pub(super) fn longest(all: &Stretches, hits: &[Hit]) -> BTreeMap<Pair, i64> {
+pub(super) fn longest(all: &OutageIntervals, step_outages: &[StepOutage]) -> BTreeMap<Pair, i64> {
     let mut longest = BTreeMap::new();
-    for hit in hits {
-        let most = longest.entry(all.stretches[hit.stretch].pair).or_insert(0);
-        *most = hit.outage_us.max(*most);
+    for step_outage in step_outages {
+        let max_us = longest.entry(all.intervals[step_outage.interval].pair).or_insert(0);
+        *max_us = step_outage.outage_us.max(*max_us);
     }
     longest
 }
 
 /// Builds the map. If it exceeds the limits, the steps, producers and partitions with the longest outages are kept.
-pub(super) fn map(scene: Scene<'_>) -> OutageMap {
-    let all = scene.stretches;
-    let by_step = by_step(all, scene.hits);
-    let (rows, columns) = sides(all, &by_step);
-    let steps = shown(scene, &by_step, &rows.places, &columns.places);
+pub(super) fn map(context: ChartContext<'_>) -> OutageMap {
+    let all = context.intervals;
+    let by_step = by_step(all, context.step_outages);
+    let (rows, columns) = axes(all, &by_step);
+    let steps = shown(context, &by_step, &rows.positions, &columns.positions);
     let total: usize = by_step.values().map(BTreeMap::len).sum();
     let count: usize = steps.iter().map(|step| step.cells.len()).sum();
     OutageMap {
-        rows: rows.places.keys().map(|row| row_of(scene, *row)).collect(),
+        rows: rows.positions.keys().map(|row| row_of(context, *row)).collect(),
         rows_left_out: rows.left_out,
-        columns: columns.places.keys().map(|column| column_of(all, *column)).collect(),
+        columns: columns.positions.keys().map(|column| column_of(all, *column)).collect(),
         columns_left_out: columns.left_out,
-        first_due_ms: first_due_ms(all, &rows.places, &columns.places),
+        first_due_ms: first_due_ms(all, &rows.positions, &columns.positions),
         steps_left_out: (by_step.len() - steps.len()) as u64,
         steps,
         left_out: (total - count) as u64,
     }
 }
 
-fn row_of(scene: Scene<'_>, (group, producer): Producer) -> OutageRow {
-    let due_until_us = scene.basis.get(group).map(|basis| basis.due_until_us).filter(|us| *us > i64::MIN);
-    OutageRow { group: scene.stretches.groups.name(group).to_owned(), producer, due_until_ms: due_until_us.map(millis) }
+fn row_of(context: ChartContext<'_>, (group, producer): Producer) -> OutageRow {
+    let due_until_us = context.basis.get(group).map(|basis| basis.due_until_us).filter(|us| *us > i64::MIN);
+    OutageRow { group: context.intervals.groups.name(group).to_owned(), producer, due_until_ms: due_until_us.map(millis) }
 }
 
-fn column_of(all: &Stretches, (topic, partition): Partition) -> OutageColumn {
+fn column_of(all: &OutageIntervals, (topic, partition): Partition) -> OutageColumn {
     OutageColumn { topic: all.topics.name(topic).to_owned(), partition }
 }
 
 /// Groups outages by the index of the step's window.
-fn by_step(all: &Stretches, hits: &[Hit]) -> BTreeMap<usize, Cells> {
+fn by_step(all: &OutageIntervals, step_outages: &[StepOutage]) -> BTreeMap<usize, Cells> {
     let mut steps: BTreeMap<usize, Cells> = BTreeMap::new();
-    for hit in hits {
-        let Some(at) = hit.window else { continue };
-        let stretch = &all.stretches[hit.stretch];
-        let cell = steps.entry(at).or_default().entry(stretch.pair).or_insert((0, true));
-        *cell = (cell.0.max(hit.outage_us), cell.1 && stretch.first_ok_us.is_some());
+    for step_outage in step_outages {
+        let Some(at) = step_outage.window else { continue };
+        let interval = &all.intervals[step_outage.interval];
+        let cell = steps.entry(at).or_default().entry(interval.pair).or_insert((0, true));
+        *cell = (cell.0.max(step_outage.outage_us), cell.1 && interval.first_ok_us.is_some());
     }
     steps
 }
 
 /// Selects producers and partitions by their longest outage.
-fn sides(all: &Stretches, steps: &BTreeMap<usize, Cells>) -> (Side<Producer>, Side<Partition>) {
+fn axes(all: &OutageIntervals, steps: &BTreeMap<usize, Cells>) -> (Axis<Producer>, Axis<Partition>) {
     let (mut rows, mut columns) = (BTreeMap::<Producer, i64>::new(), BTreeMap::<Partition, i64>::new());
     for pair in all.pairs.keys() {
         rows.entry(producer(*pair)).or_default();
@@ -95,7 +95,7 @@ fn sides(all: &Stretches, steps: &BTreeMap<usize, Cells>) -> (Side<Producer>, Si
 }
 
 /// When the first record of each shown pair was due, row by row.
-fn first_due_ms(all: &Stretches, rows: &BTreeMap<Producer, usize>, columns: &BTreeMap<Partition, usize>) -> Vec<Figures<i64>> {
+fn first_due_ms(all: &OutageIntervals, rows: &BTreeMap<Producer, usize>, columns: &BTreeMap<Partition, usize>) -> Vec<Figures<i64>> {
     let mut first_due_ms = vec![vec![None; columns.len()]; rows.len()];
     for (pair, usage) in &all.pairs {
         if let Some((row, column)) = rows.get(&producer(*pair)).zip(columns.get(&partition(*pair))) {
@@ -107,30 +107,30 @@ fn first_due_ms(all: &Stretches, rows: &BTreeMap<Producer, usize>, columns: &BTr
 
 /// The steps with the longest outages that fit within the limits, in firing order.
 fn shown(
-    scene: Scene<'_>,
+    context: ChartContext<'_>,
     steps: &BTreeMap<usize, Cells>,
     rows: &BTreeMap<Producer, usize>,
     columns: &BTreeMap<Partition, usize>,
 ) -> Vec<OutageStep> {
     let mut order: Vec<(&usize, &Cells)> = steps.iter().collect();
     order.sort_by_key(|(_, cells)| Reverse(cells.values().map(|(outage_us, _)| *outage_us).max()));
-    let mut room = CELLS_MAX;
+    let mut remaining = CELLS_MAX;
     let mut shown = Vec::new();
     for (at, cells) in order {
-        let place = |(pair, (outage_us, recovered)): (&Pair, &(i64, bool))| {
+        let locate = |(pair, (outage_us, recovered)): (&Pair, &(i64, bool))| {
             Some((*rows.get(&producer(*pair))?, *columns.get(&partition(*pair))?, millis(*outage_us), *recovered))
         };
-        let mut cells: Vec<_> = cells.iter().filter_map(place).collect();
+        let mut cells: Vec<_> = cells.iter().filter_map(locate).collect();
         cells.sort_unstable();
         if cells.is_empty() {
             continue;
         }
-        if cells.len() > room || shown.len() == STEPS_MAX {
+        if cells.len() > remaining || shown.len() == STEPS_MAX {
             // Do not fill up with later steps that fit: the report says that the shortest outages are omitted.
             break;
         }
-        room -= cells.len();
-        let window = &scene.windows[*at];
+        remaining -= cells.len();
+        let window = &context.windows[*at];
         let until_ms = (window.until_us < i64::MAX).then(|| millis(window.until_us));
         shown.push(OutageStep { step: window.step.0, requested_ms: millis(window.requested_us), until_ms, cells });
     }
@@ -139,12 +139,12 @@ fn shown(
 }
 
 /// The `AXIS_MAX` keys with the highest weights, sorted by key.
-fn heaviest<K: Copy + Ord>(weights: BTreeMap<K, i64>) -> Side<K> {
+fn heaviest<K: Copy + Ord>(weights: BTreeMap<K, i64>) -> Axis<K> {
     let mut order: Vec<(K, i64)> = weights.into_iter().collect();
     order.sort_by_key(|(_, weight)| Reverse(*weight));
-    let left_out = order.len().saturating_sub(SIDE_MAX) as u64;
-    let kept: BTreeSet<K> = order.into_iter().take(SIDE_MAX).map(|(key, _)| key).collect();
-    Side { places: kept.into_iter().enumerate().map(|(at, key)| (key, at)).collect(), left_out }
+    let left_out = order.len().saturating_sub(AXIS_MAX) as u64;
+    let kept: BTreeSet<K> = order.into_iter().take(AXIS_MAX).map(|(key, _)| key).collect();
+    Axis { positions: kept.into_iter().enumerate().map(|(at, key)| (key, at)).collect(), left_out }
 }
 
 fn producer(pair: Pair) -> Producer {

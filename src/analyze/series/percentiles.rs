@@ -2,7 +2,7 @@
 
 use super::findings::PercentileCurve;
 use crate::analyze::load::{GroupLoad, merged};
-use crate::analyze::parts::Part;
+use crate::analyze::parts::RunPart;
 use crate::record::histogram::LatencyHistogram;
 
 /// Tail sizes, in percent, at which the curve has points. The pattern repeats for each further nine.
@@ -12,11 +12,11 @@ const ABOVE: [f64; 9] = [100.0, 90.0, 75.0, 60.0, 50.0, 40.0, 30.0, 20.0, 15.0];
 const NINES_MAX: i32 = 7;
 
 /// A window's name and a predicate that selects its parts.
-type NamedWindow = (&'static str, fn(Part) -> bool);
+type NamedWindow = (&'static str, fn(RunPart) -> bool);
 
 /// All curves of a group; none for a window without records.
 pub(super) fn curves(group: &str, load: &GroupLoad) -> Vec<PercentileCurve> {
-    let windows: [NamedWindow; 2] = [("baseline", |part| part == Part::Baseline), ("after", Part::is_after)];
+    let windows: [NamedWindow; 2] = [("baseline", |part| part == RunPart::Baseline), ("after", RunPart::is_after)];
     let of_window = |(window, is_in): NamedWindow| {
         let loads = || load.parts().filter(move |(part, _)| is_in(*part)).map(|(_, load)| load);
         let kinds =
@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_curve_has_as_many_nines_as_records_and_ends_with_the_greatest() {
+    fn a_curve_has_the_nines_that_its_count_resolves_and_ends_at_the_maximum() {
         let mut histogram = LatencyHistogram::new();
         (1..=1_000).for_each(|value_us| histogram.record(value_us));
         histogram.record(70_003);

@@ -100,8 +100,8 @@ impl<T: Merge> Line<T> {
     }
 
     /// Extracts a metric from each bucket; `None` for empty buckets.
-    pub(super) fn figures<F>(&self, scale: Scale, figure: impl Fn(&T) -> Option<F>) -> Vec<Option<F>> {
-        scale.buckets().map(|bucket| self.get(bucket).and_then(&figure)).collect()
+    pub(super) fn values<F>(&self, scale: Scale, metric: impl Fn(&T) -> Option<F>) -> Vec<Option<F>> {
+        scale.buckets().map(|bucket| self.get(bucket).and_then(&metric)).collect()
     }
 }
 
@@ -132,20 +132,20 @@ mod tests {
     #[test]
     fn a_short_run_has_a_bucket_per_second_and_gaps_are_unknown() {
         let (scale, line) = line([-2, -1, 1].into_iter());
-        assert_eq!(line.figures(scale, |sum| Some(sum.0)), [Some(1), Some(1), None, Some(1)]);
+        assert_eq!(line.values(scale, |sum| Some(sum.0)), [Some(1), Some(1), None, Some(1)]);
         assert_eq!((scale.begin_ms(-2), scale.width_ms()), (-2_000, 1_000));
     }
 
     #[test]
     fn a_long_run_has_wider_buckets_and_loses_nothing() {
         let (scale, line) = line(-30..7_200);
-        let figures = line.figures(scale, |sum| Some(sum.0));
-        assert!(figures.len() <= 600 && figures.len() > 300, "{}", figures.len());
-        assert_eq!((scale.width_ms(), figures.iter().flatten().sum::<u64>()), (16_000, 7_230));
+        let values = line.values(scale, |sum| Some(sum.0));
+        assert!(values.len() <= 600 && values.len() > 300, "{}", values.len());
+        assert_eq!((scale.width_ms(), values.iter().flatten().sum::<u64>()), (16_000, 7_230));
     }
 
     #[test]
-    fn seconds_of_a_damaged_file_are_borne() {
+    fn extreme_seconds_from_a_corrupt_file_do_not_overflow() {
         let (scale, _) = line([0, i64::MAX, i64::MIN].into_iter());
         assert!(scale.buckets().count() <= 600, "{}", scale.buckets().count());
     }

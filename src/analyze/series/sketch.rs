@@ -99,13 +99,13 @@ mod tests {
     }
 
     #[test]
-    fn one_histogram_keeps_its_own_figures_and_none_has_none() {
+    fn one_histogram_keeps_exact_quantiles_and_an_empty_sketch_has_none() {
         assert_eq!(sketch(&[(2_001, 99), (70_003, 1)]).quantiles(), Some([2_001, 2_001, 70_003]));
         assert_eq!(Sketch::of(None).quantiles(), None);
     }
 
     #[test]
-    fn merged_ones_are_right_to_within_one_percent_and_keep_the_greatest() {
+    fn merged_sketches_are_accurate_to_one_percent_and_keep_the_maximum() {
         let mut merged = sketch(&[(1_000, 60)]);
         merged.merge(sketch(&[]));
         merged.merge(sketch(&[(1_000, 10), (50_000, 29), (9_000_017, 1)]));

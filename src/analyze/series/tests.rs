@@ -8,8 +8,8 @@ use crate::analyze::Analysis;
 use crate::record::broker::{Led, LogEnd, Usage};
 use crate::record::fact::Phase;
 use crate::record::histogram::LatencyHistogram;
-use crate::record::sample::layers::Part;
-use crate::record::sample::scenes::{cluster, killed};
+use crate::record::sample::layers::PartitionSpec;
+use crate::record::sample::scenarios::{cluster, killed};
 use crate::record::sample::{Pair, Sample};
 
 fn series(stream: &Sample) -> SeriesFinding {
@@ -21,7 +21,7 @@ fn numbers(line: &[Option<Number>]) -> Vec<Option<f64>> {
 }
 
 #[test]
-fn a_second_is_a_bucket_and_what_nobody_told_is_unknown() {
+fn a_second_is_a_bucket_and_unreported_values_are_unknown() {
     let stream = Sample::new(&[("steady", 1), ("other", 1)]).load("steady", -2, 0).second("steady", 2, |second| {
         second.counts.failed = 7;
         (second.metadata_requests, second.stalled_pairs) = (None, None);
@@ -38,25 +38,26 @@ fn a_second_is_a_bucket_and_what_nobody_told_is_unknown() {
 }
 
 #[test]
-fn metadata_requests_are_told_by_reason_and_a_second_without_a_count_is_a_gap() {
-    let stream = Sample::new(&[("steady", 1)]).asking("steady", 0, 3).second("steady", 1, |second| second.metadata_requests = None);
-    let requests = series(&stream.asking("steady", 2, 0)).timeline.groups[0].requests.clone().unwrap();
+fn metadata_requests_are_reported_by_reason_and_a_second_without_a_count_is_a_gap() {
+    let stream =
+        Sample::new(&[("steady", 1)]).metadata_second("steady", 0, 3).second("steady", 1, |second| second.metadata_requests = None);
+    let requests = series(&stream.metadata_second("steady", 2, 0)).timeline.groups[0].requests.clone().unwrap();
     assert_eq!(numbers(&requests["disconnect"]), [Some(3.0), None, Some(0.0)]);
 }
 
 /// 1500 s exceed the bucket limit, so each bucket covers 4 s.
 #[test]
-fn wider_buckets_keep_counts_and_greatest_values() {
+fn wider_buckets_keep_counts_and_maxima() {
     let mut slow = LatencyHistogram::new();
     slow.record(9_000_017);
     let mut stream = Sample::new(&[("steady", 1)]);
     for second in 0..1_500 {
-        stream = stream.second("steady", second, |figures| {
+        stream = stream.second("steady", second, |metrics| {
             // One histogram is enough, and decoding is slow in debug builds.
-            figures.histograms.clear();
-            figures.in_flight = if second == 700 { 900 } else { 1 };
+            metrics.histograms.clear();
+            metrics.in_flight = if second == 700 { 900 } else { 1 };
             if second == 701 {
-                figures.put_histogram("response_ok", &slow).unwrap();
+                metrics.put_histogram("response_ok", &slow).unwrap();
             }
         });
     }
@@ -105,7 +106,7 @@ fn an_outage_that_does_not_end_is_marked() {
 
 /// A pair without records cannot have an outage, so the map shows when each pair was in use.
 #[test]
-fn pairs_that_were_never_used_are_told_from_those_that_did_not_stall() {
+fn unused_pairs_are_distinguished_from_those_that_did_not_stall() {
     let stream = Sample::new(&[("steady", 2)]).load("steady", -2, 30).first_used(Pair("steady", 0, 0), -1_000);
     let stream = stream.first_used(Pair("steady", 1, 1), 15_000).step(1, "kill", "1", 10_000).step(2, "start", "1", 14_000);
     let map = series(&stream.gap(Pair("steady", 0, 0), 10_000, Some(13_000)).end(30_000)).outages;
@@ -115,7 +116,7 @@ fn pairs_that_were_never_used_are_told_from_those_that_did_not_stall() {
 }
 
 #[test]
-fn rows_columns_and_steps_without_room_are_counted() {
+fn rows_columns_and_steps_beyond_the_limit_are_counted() {
     // Records are due until the end.
     let mut stream = Sample::new(&[("steady", 1)]).pairs("steady", 1, 130).load("steady", -2, 12).second("steady", 1_100, |_| {});
     for step in 1..=520 {
@@ -128,7 +129,7 @@ fn rows_columns_and_steps_without_room_are_counted() {
 }
 
 #[test]
-fn nodes_and_high_watermarks_are_unknown_where_nobody_knew() {
+fn unreported_node_metrics_and_high_watermarks_are_unknown() {
     let led = |partition: i32, epoch: i32, high_watermark: Option<i64>| Led {
         leaders: 1,
         under_replicated: 0,
@@ -155,23 +156,23 @@ fn nodes_and_high_watermarks_are_unknown_where_nobody_knew() {
 }
 
 #[test]
-fn of_too_many_partitions_those_that_changed_are_kept() {
+fn partitions_that_changed_are_kept_at_the_limit() {
     let mut stream = cluster();
     for partition in 10..80 {
-        stream = stream.record(600, Part(partition, 1, 0, &[1, 2]).made(), 1_000);
+        stream = stream.record(600, PartitionSpec(partition, 1, 0, &[1, 2]).created(), 1_000);
     }
-    let changed = [Part(79, 2, 1, &[2]), Part(79, 1, 2, &[1, 2])];
+    let changed = [PartitionSpec(79, 2, 1, &[2]), PartitionSpec(79, 1, 2, &[1, 2])];
     let found = series(&changed.into_iter().fold(stream, |stream, part| stream.record(601, part.changed(), 2_000))).partitions;
     assert_eq!((found.topics.len(), found.left_out), (40, 33));
     assert_eq!(found.topics.last().map(|lane| (lane.partition, lane.events.len())), Some((79, 3)));
 }
 
 #[test]
-fn of_too_many_caches_those_with_outages_are_kept() {
+fn caches_with_outages_are_kept_at_the_limit() {
     let mut stream = Sample::new(&[("steady", 300)]).pairs("steady", 300, 1).load("steady", -2, 30).step(1, "kill", "1", 10_000);
     for producer in 0..300 {
         let pair = Pair("steady", producer, 0);
-        stream = stream.learned(pair, Part(0, 1, 4, &[1]), 1, 2, -1_300).learned(pair, Part(0, 2, 5, &[2]), 2, 3, 12_000);
+        stream = stream.learned(pair, PartitionSpec(0, 1, 4, &[1]), 1, 2, -1_300).learned(pair, PartitionSpec(0, 2, 5, &[2]), 2, 3, 12_000);
     }
     let found = series(&stream.gap(Pair("steady", 299, 0), 10_000, Some(12_500)).end(30_000));
     let producers: Vec<u32> = found.caches.leaders.iter().map(|lane| lane.producer).collect();

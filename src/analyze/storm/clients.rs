@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use super::findings::ClientFinding;
-use super::sums::Peak;
+use super::peak::Peak;
 use crate::analyze::known::Known;
 use crate::analyze::load::{merge, quantiles};
-use crate::analyze::parts::{Part, Parts};
+use crate::analyze::parts::{RunPart, RunParts};
 use crate::analyze::peak::PeakSecond;
 use crate::analyze::spread::Spread;
 use crate::analyze::window::OPEN_SECONDS;
@@ -16,42 +16,42 @@ use crate::record::histogram::{HistogramError, LatencyHistogram};
 
 /// All groups, in plan order.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Clients {
-    pub(super) groups: Vec<Group>,
+pub(crate) struct ClientTraffic {
+    pub(super) groups: Vec<GroupTraffic>,
     /// Seconds that at least one group reported.
-    seconds: BTreeMap<Part, Seconds>,
+    seconds: BTreeMap<RunPart, Seconds>,
 }
 
 /// The seconds of one part.
 #[derive(Clone, Debug, Default)]
 struct Seconds {
-    recent: BTreeMap<i64, Covered>,
+    recent: BTreeMap<i64, Coverage>,
     /// Count and total coverage of the seconds evicted from `recent`.
-    closed: (u64, Covered),
+    closed: (u64, Coverage),
 }
 
 /// How much of a second the reports cover. The last second of a run is partial.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Covered {
-    pub(crate) told_us: i64,
+pub(crate) struct Coverage {
+    pub(crate) reported_us: i64,
     /// The share before the load ended. Records that complete in the drain phase were due earlier.
     pub(crate) of_load_us: i64,
 }
 
-impl Covered {
+impl Coverage {
     fn plus(self, more: &Self) -> Self {
-        Self { told_us: self.told_us + more.told_us, of_load_us: self.of_load_us + more.of_load_us }
+        Self { reported_us: self.reported_us + more.reported_us, of_load_us: self.of_load_us + more.of_load_us }
     }
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Group {
+pub(super) struct GroupTraffic {
     pub(super) name: String,
     pub(super) is_requesters: bool,
     pub(super) clients: u32,
-    pub(super) parts: BTreeMap<Part, Sums>,
+    pub(super) parts: BTreeMap<RunPart, Sums>,
     /// The last second that the group reported. The part of every second up to it is known.
-    told_until: Option<i64>,
+    reported_until: Option<i64>,
     /// Requests in later seconds, in which a step may still start.
     waiting: BTreeMap<i64, BTreeMap<ProducerIndex, Sent>>,
 }
@@ -94,7 +94,7 @@ impl Sent {
 
 /// One second's contribution to `Sums`.
 #[derive(Clone, Copy, Debug)]
-struct More<'a> {
+struct SecondCounts<'a> {
     second: i64,
     requests: Option<u64>,
     by_reason: Option<&'a BTreeMap<String, u64>>,
@@ -102,17 +102,18 @@ struct More<'a> {
     response_bytes: Option<u64>,
 }
 
-impl Clients {
+impl ClientTraffic {
     /// Registers the plan's groups.
     pub(super) fn begin(&mut self, run: &RunStarted) {
-        let group = |name: &str, is_requesters, clients| Group { name: name.to_owned(), is_requesters, clients, ..Group::default() };
+        let group =
+            |name: &str, is_requesters, clients| GroupTraffic { name: name.to_owned(), is_requesters, clients, ..GroupTraffic::default() };
         self.groups.extend(run.groups.iter().map(|info| group(&info.name, false, info.clients())));
         self.groups.extend(run.requesters.iter().map(|info| group(&info.name, true, info.requesters)));
     }
 
     /// Adds one second of a producer group.
-    pub(super) fn producers(&mut self, parts: &Parts, second: &GroupSecond) -> Result<(), HistogramError> {
-        let more = More {
+    pub(super) fn producers(&mut self, parts: &RunParts, second: &GroupSecond) -> Result<(), HistogramError> {
+        let more = SecondCounts {
             second: second.second,
             requests: second.metadata_requests.as_ref().map(|by_reason| by_reason.values().sum()),
             by_reason: second.metadata_requests.as_ref().filter(|by_reason| !by_reason.contains_key(UNKNOWN_REASON)),
@@ -122,14 +123,14 @@ impl Clients {
         let round_trips = second.histogram("metadata_round_trip")?;
         self.add(parts.of(second.second), (&second.group, false), more, round_trips)?;
         if let Some(group) = self.group(&second.group, false) {
-            group.told(second.second, parts);
+            group.assign_pending(second.second, parts);
         }
         Ok(())
     }
 
     /// Adds one second of a requester group.
-    pub(super) fn requesters(&mut self, part: Part, second: &RequesterSecond) -> Result<(), HistogramError> {
-        let more = More {
+    pub(super) fn requesters(&mut self, part: RunPart, second: &RequesterSecond) -> Result<(), HistogramError> {
+        let more = SecondCounts {
             second: second.second,
             requests: Some(second.sent),
             by_reason: None,
@@ -141,9 +142,9 @@ impl Clients {
 
     fn add(
         &mut self,
-        part: Part,
+        part: RunPart,
         (name, is_requesters): (&str, bool),
-        more: More<'_>,
+        more: SecondCounts<'_>,
         round_trips: Option<LatencyHistogram>,
     ) -> Result<(), HistogramError> {
         let Some(group) = self.group(name, is_requesters) else { return Ok(()) };
@@ -161,11 +162,11 @@ impl Clients {
     }
 
     /// Records that a group reported this second.
-    pub(super) fn covered(&mut self, part: Part, second: i64, covered: Covered) {
+    pub(super) fn covered(&mut self, part: RunPart, second: i64, covered: Coverage) {
         let Seconds { recent, closed } = self.seconds.entry(part).or_default();
-        let most = recent.entry(second).or_default();
-        most.told_us = most.told_us.max(covered.told_us);
-        most.of_load_us = most.of_load_us.max(covered.of_load_us);
+        let max = recent.entry(second).or_default();
+        max.reported_us = max.reported_us.max(covered.reported_us);
+        max.of_load_us = max.of_load_us.max(covered.of_load_us);
         if recent.len() > OPEN_SECONDS
             && let Some((_, oldest)) = recent.pop_first()
         {
@@ -174,9 +175,9 @@ impl Clients {
     }
 
     /// Counts a producer's request in the second in which it was sent.
-    pub(super) fn request(&mut self, parts: &Parts, (group, producer): (&str, ProducerIndex), reason: &str, second: i64) {
+    pub(super) fn request(&mut self, parts: &RunParts, (group, producer): (&str, ProducerIndex), reason: &str, second: i64) {
         let Some(group) = self.group(group, false) else { return };
-        let by_client = if group.told_until.is_some_and(|told| second <= told) {
+        let by_client = if group.reported_until.is_some_and(|until| second <= until) {
             &mut group.parts.entry(parts.of(second)).or_default().by_client
         } else {
             group.waiting.entry(second).or_default()
@@ -185,35 +186,35 @@ impl Clients {
     }
 
     /// A producer group and a requester group may have the same name.
-    fn group(&mut self, name: &str, is_requesters: bool) -> Option<&mut Group> {
+    fn group(&mut self, name: &str, is_requesters: bool) -> Option<&mut GroupTraffic> {
         self.groups.iter_mut().find(|known| known.name == name && known.is_requesters == is_requesters)
     }
 
-    pub(crate) fn parts(&self) -> impl Iterator<Item = Part> {
+    pub(crate) fn parts(&self) -> impl Iterator<Item = RunPart> {
         self.seconds.keys().copied()
     }
 
     /// Number of reported seconds in a part.
-    pub(crate) fn seconds(&self, part: Part) -> u64 {
+    pub(crate) fn seconds(&self, part: RunPart) -> u64 {
         self.seconds.get(&part).map_or(0, |seconds| seconds.closed.0 + seconds.recent.len() as u64)
     }
 
     /// Total coverage of the selected parts.
-    pub(crate) fn covered_in(&self, is_in: impl Fn(Part) -> bool) -> Covered {
+    pub(crate) fn covered_in(&self, is_in: impl Fn(RunPart) -> bool) -> Coverage {
         let of_parts = self.seconds.iter().filter(|(part, _)| is_in(**part));
-        of_parts.flat_map(|(_, seconds)| seconds.recent.values().chain([&seconds.closed.1])).fold(Covered::default(), Covered::plus)
+        of_parts.flat_map(|(_, seconds)| seconds.recent.values().chain([&seconds.closed.1])).fold(Coverage::default(), Coverage::plus)
     }
 
     /// Findings for the groups that reported in this part.
-    pub(crate) fn findings(&self, part: Part) -> Vec<ClientFinding> {
+    pub(crate) fn findings(&self, part: RunPart) -> Vec<ClientFinding> {
         self.groups.iter().filter_map(|group| Some(group.finding(group.parts.get(&part)?))).collect()
     }
 }
 
-impl Group {
+impl GroupTraffic {
     /// Assigns pending requests to parts. Once a second is reported, all steps that started in it are known.
-    fn told(&mut self, second: i64, parts: &Parts) {
-        self.told_until = self.told_until.max(Some(second));
+    fn assign_pending(&mut self, second: i64, parts: &RunParts) {
+        self.reported_until = self.reported_until.max(Some(second));
         let later = self.waiting.split_off(&(second + 1));
         for (second, by_client) in std::mem::replace(&mut self.waiting, later) {
             let known = &mut self.parts.entry(parts.of(second)).or_default().by_client;
@@ -222,14 +223,14 @@ impl Group {
     }
 
     /// Bytes are known only for clients that report every request.
-    pub(super) fn tells_each(&self, sums: &Sums) -> bool {
+    pub(super) fn reports_each(&self, sums: &Sums) -> bool {
         !self.is_requesters && sums.requests.get().is_some() && sums.request_bytes.get().is_some()
     }
 
     fn finding(&self, sums: &Sums) -> ClientFinding {
         let requests = sums.requests.get();
         let response_bytes = sums.response_bytes.get();
-        let tells_each = self.tells_each(sums);
+        let reports_each = self.reports_each(sums);
         let counts = sums.by_client.values().map(|sent| i64::try_from(sent.requests).unwrap_or(i64::MAX));
         let silent = usize::try_from(self.clients).unwrap_or(usize::MAX).saturating_sub(sums.by_client.len());
         ClientFinding {
@@ -238,8 +239,8 @@ impl Group {
             clients: self.clients,
             requests: requests.map(|(sum, _)| *sum),
             requests_per_second_max: requests.map(|(_, peak)| peak.max()),
-            per_client: Spread::of(counts.chain(std::iter::repeat_n(0, silent))).filter(|_| tells_each),
-            per_client_second_max: tells_each.then(|| sums.by_client.values().map(|sent| sent.peak.max()).max().unwrap_or(0)),
+            per_client: Spread::of(counts.chain(std::iter::repeat_n(0, silent))).filter(|_| reports_each),
+            per_client_second_max: reports_each.then(|| sums.by_client.values().map(|sent| sent.peak.max()).max().unwrap_or(0)),
             request_bytes: sums.request_bytes.get().copied(),
             response_bytes: response_bytes.map(|(sum, _)| *sum),
             response_bytes_per_second_max: response_bytes.map(|(_, peak)| peak.max()),

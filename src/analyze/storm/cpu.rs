@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::findings::BrokerFinding;
-use crate::analyze::parts::Part;
+use crate::analyze::parts::RunPart;
 use crate::ids::BrokerId;
 use crate::record::broker::{BrokerSecond, Usage};
 
@@ -12,61 +12,61 @@ use crate::record::broker::{BrokerSecond, Usage};
 pub(crate) struct Cpus {
     /// Each node's last usage, with its second.
     last: BTreeMap<BrokerId, (i64, Usage)>,
-    sums: BTreeMap<(Part, BrokerId), Sum>,
+    sums: BTreeMap<(RunPart, BrokerId), CpuSum>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Sum {
+struct CpuSum {
     seconds: u64,
     used_us: u64,
-    passed_us: u64,
+    elapsed_us: u64,
     tenths_max: u64,
 }
 
-impl Sum {
+impl CpuSum {
     fn add(&mut self, other: Self) {
         self.seconds += other.seconds;
         self.used_us += other.used_us;
-        self.passed_us += other.passed_us;
+        self.elapsed_us += other.elapsed_us;
         self.tenths_max = self.tenths_max.max(other.tenths_max);
     }
 }
 
 impl Cpus {
     /// Adds a node's sample. Usage is the difference from the previous second, so there is none after a restart or a gap.
-    pub(super) fn fold(&mut self, part: Part, seen: &BrokerSecond) {
+    pub(super) fn fold(&mut self, part: RunPart, seen: &BrokerSecond) {
         let Some(usage) = seen.usage else { return };
         let before = self.last.insert(seen.node, (seen.second, usage)).filter(|(second, _)| second + 1 == seen.second);
-        let Some((used_us, passed_us)) = before.and_then(|(_, before)| usage.cpu_since(&before)) else { return };
+        let Some((used_us, elapsed_us)) = before.and_then(|(_, before)| usage.cpu_since(&before)) else { return };
         let sum = self.sums.entry((part, seen.node)).or_default();
         sum.seconds += 1;
         sum.used_us += used_us;
-        sum.passed_us += passed_us;
-        sum.tenths_max = sum.tenths_max.max(tenths_of_percent(used_us, passed_us));
+        sum.elapsed_us += elapsed_us;
+        sum.tenths_max = sum.tenths_max.max(tenths_of_percent(used_us, elapsed_us));
     }
 
-    pub(super) fn parts(&self) -> impl Iterator<Item = Part> {
+    pub(super) fn parts(&self) -> impl Iterator<Item = RunPart> {
         self.sums.keys().map(|(part, _)| *part)
     }
 
     /// CPU percent over the selected parts: the mean across nodes, and the busiest second of any node.
-    pub(crate) fn over(&self, is_in: impl Fn(Part) -> bool) -> Option<(f64, f64)> {
-        let mut nodes: BTreeMap<BrokerId, Sum> = BTreeMap::new();
+    pub(crate) fn over(&self, is_in: impl Fn(RunPart) -> bool) -> Option<(f64, f64)> {
+        let mut nodes: BTreeMap<BrokerId, CpuSum> = BTreeMap::new();
         for ((_, node), sum) in self.sums.iter().filter(|((part, _), _)| is_in(*part)) {
             nodes.entry(*node).or_default().add(*sum);
         }
-        let percents: Vec<f64> = nodes.values().map(|sum| percent(tenths_of_percent(sum.used_us, sum.passed_us))).collect();
+        let percents: Vec<f64> = nodes.values().map(|sum| percent(tenths_of_percent(sum.used_us, sum.elapsed_us))).collect();
         let worst = nodes.values().map(|sum| sum.tenths_max).max()?;
         let count = u32::try_from(percents.len()).unwrap_or(u32::MAX);
         Some((percents.iter().sum::<f64>() / f64::from(count), percent(worst)))
     }
 
-    pub(super) fn findings(&self, part: Part) -> Vec<BrokerFinding> {
+    pub(super) fn findings(&self, part: RunPart) -> Vec<BrokerFinding> {
         let of_part = self.sums.iter().filter(|((of, _), _)| *of == part);
-        let finding = |((_, node), sum): (&(Part, BrokerId), &Sum)| BrokerFinding {
+        let finding = |((_, node), sum): (&(RunPart, BrokerId), &CpuSum)| BrokerFinding {
             node: node.0,
             seconds: sum.seconds,
-            cpu_percent: percent(tenths_of_percent(sum.used_us, sum.passed_us)),
+            cpu_percent: percent(tenths_of_percent(sum.used_us, sum.elapsed_us)),
             cpu_percent_max: percent(sum.tenths_max),
         };
         of_part.map(finding).collect()
@@ -74,8 +74,8 @@ impl Cpus {
 }
 
 /// Rounds to the nearest tenth. `elapsed_us` must not be 0.
-fn tenths_of_percent(used_us: u64, passed_us: u64) -> u64 {
-    (used_us.saturating_mul(1_000) + passed_us / 2) / passed_us
+fn tenths_of_percent(used_us: u64, elapsed_us: u64) -> u64 {
+    (used_us.saturating_mul(1_000) + elapsed_us / 2) / elapsed_us
 }
 
 fn percent(tenths: u64) -> f64 {
@@ -89,7 +89,7 @@ mod tests {
     use crate::record::sample::Sample;
 
     #[test]
-    fn a_node_that_was_away_has_no_second_until_two_readings_follow_each_other() {
+    fn cpu_usage_needs_two_consecutive_samples() {
         let at = |second: i64, cpu_ms: u64| {
             move |seen: &mut BrokerSecond| {
                 let usage = Usage { read_at_us: (second + 1) * 1_000_000, cpu_us_total: Some(cpu_ms * 1_000), ..Usage::default() };
@@ -108,14 +108,14 @@ mod tests {
         let mut cpus = Cpus::default();
         for stamped in &stream.facts {
             if let Fact::Broker(seen) = &stamped.fact {
-                let part = if seen.second < 4 { Part::Baseline } else { Part::After };
+                let part = if seen.second < 4 { RunPart::Baseline } else { RunPart::After };
                 cpus.fold(part, seen);
             }
         }
-        let [baseline] = cpus.findings(Part::Baseline)[..] else { panic!() };
+        let [baseline] = cpus.findings(RunPart::Baseline)[..] else { panic!() };
         assert_eq!((baseline.node, baseline.seconds, baseline.cpu_percent, baseline.cpu_percent_max), (1, 2, 30.0, 40.0));
-        let [after] = cpus.findings(Part::After)[..] else { panic!() };
+        let [after] = cpus.findings(RunPart::After)[..] else { panic!() };
         assert_eq!((after.seconds, after.cpu_percent, after.cpu_percent_max), (1, 123.3, 123.3));
-        assert_eq!(cpus.parts().collect::<Vec<_>>(), [Part::Baseline, Part::After]);
+        assert_eq!(cpus.parts().collect::<Vec<_>>(), [RunPart::Baseline, RunPart::After]);
     }
 }

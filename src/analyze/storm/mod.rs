@@ -1,29 +1,29 @@
 //! Count, size and latency of all clients' Metadata requests in the baseline and after each step, with the nodes' CPU usage.
 //!
-//! Metrics are reported per second, so step intervals are whole seconds (`parts::Parts`). `requests` has the counts over a producer's
+//! Metrics are reported per second, so step intervals are whole seconds (`parts::RunParts`). `requests` has the counts over a producer's
 //! lifetime. Called by [`Analysis`](super::Analysis).
 
+pub(crate) mod aggregate;
 pub(crate) mod clients;
 mod cpu;
 pub mod findings;
-pub(crate) mod over;
-mod sums;
+mod peak;
 #[cfg(test)]
 mod tests;
-pub(crate) mod words;
+pub(crate) mod text;
 
 use std::collections::BTreeSet;
 
-use self::clients::Covered;
+use self::clients::Coverage;
 use self::findings::StormFinding;
-use super::parts::{Part, Parts};
+use super::parts::{RunPart, RunParts};
 use super::window::SECOND_US;
 use crate::record::fact::{Fact, Phase, Stamped};
 
 /// Incremental state of the Metadata storm analysis.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Storm {
-    pub(crate) clients: clients::Clients,
+    pub(crate) clients: clients::ClientTraffic,
     pub(crate) cpu: cpu::Cpus,
     load_began_us: Option<i64>,
     load_ended_us: Option<i64>,
@@ -33,7 +33,7 @@ pub(crate) struct Storm {
 
 impl Storm {
     /// `parts` must already have processed the event.
-    pub(crate) fn fold(&mut self, stamped: &Stamped, parts: &Parts) {
+    pub(crate) fn fold(&mut self, stamped: &Stamped, parts: &RunParts) {
         match &stamped.fact {
             Fact::RunStarted(run) => {
                 self.clients.begin(run);
@@ -59,18 +59,18 @@ impl Storm {
     }
 
     /// Records how much of `second` lies between the start of the load and the time of its report.
-    fn covered(&mut self, second: i64, told_us: i64, parts: &Parts) {
+    fn covered(&mut self, second: i64, reported_us: i64, parts: &RunParts) {
         let began_us = self.load_began_us.map_or(second * SECOND_US, |began_us| began_us.max(second * SECOND_US));
-        let passed_us = |until_us: i64| (until_us.min((second + 1) * SECOND_US) - began_us).max(0);
-        let told_us = passed_us(told_us);
-        let of_load_us = self.load_ended_us.map_or(told_us, |ended_us| told_us.min(passed_us(ended_us)));
-        self.clients.covered(parts.of(second), second, Covered { told_us, of_load_us });
+        let elapsed_us = |until_us: i64| (until_us.min((second + 1) * SECOND_US) - began_us).max(0);
+        let reported_us = elapsed_us(reported_us);
+        let of_load_us = self.load_ended_us.map_or(reported_us, |ended_us| reported_us.min(elapsed_us(ended_us)));
+        self.clients.covered(parts.of(second), second, Coverage { reported_us, of_load_us });
     }
 
     /// Metrics of each part that has data, in order.
     pub(crate) fn findings(&self) -> Vec<StormFinding> {
-        let parts: BTreeSet<Part> = self.clients.parts().chain(self.cpu.parts()).collect();
-        let finding = |part: Part| StormFinding {
+        let parts: BTreeSet<RunPart> = self.clients.parts().chain(self.cpu.parts()).collect();
+        let finding = |part: RunPart| StormFinding {
             part: part.name().to_owned(),
             step: part.step().map(|step| step.0),
             seconds: self.clients.seconds(part),

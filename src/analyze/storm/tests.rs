@@ -6,12 +6,12 @@ use crate::analyze::spread::Spread;
 use crate::record::sample::Sample;
 
 fn findings(stream: &Sample) -> Vec<StormFinding> {
-    let (mut storm, mut parts) = (Storm::default(), Parts::default());
+    let (mut storm, mut parts) = (Storm::default(), RunParts::default());
     stream.replay(|fact, steps| {
         parts.fold(fact, steps);
         storm.fold(fact, &parts);
     });
-    assert_eq!((storm.unreadable, parts.left_out()), (0, 0));
+    assert_eq!((storm.unreadable, parts.merged_steps()), (0, 0));
     storm.findings()
 }
 
@@ -19,18 +19,18 @@ fn findings(stream: &Sample) -> Vec<StormFinding> {
 fn killed() -> Sample {
     let mut stream = Sample::new(&[("steady", 3)]);
     for second in -2..10 {
-        stream = stream.asking("steady", second, u32::from(second == 4));
+        stream = stream.metadata_second("steady", second, u32::from(second == 4));
     }
     stream = stream.request("steady", 0, "age", 4_500).step(1, "kill", "2", 10_002);
     for (producer, at_ms) in [(0, 10_010), (1, 10_011), (0, 10_100), (0, 11_000), (1, 11_300), (1, 11_900)] {
         stream = stream.request("steady", producer, "disconnect", at_ms);
     }
     // The response at 11.000 s belongs to a request sent in the previous second.
-    [(10, 4), (11, 2), (12, 0)].into_iter().fold(stream, |stream, (second, count)| stream.asking("steady", second, count))
+    [(10, 4), (11, 2), (12, 0)].into_iter().fold(stream, |stream, (second, count)| stream.metadata_second("steady", second, count))
 }
 
 #[test]
-fn a_kill_is_told_apart_from_the_baseline() {
+fn a_kill_is_reported_separately_from_the_baseline() {
     let findings = findings(&killed().end(13_000));
     let names: Vec<_> = findings.iter().map(|finding| (finding.part.as_str(), finding.step, finding.seconds)).collect();
     assert_eq!(names, [("warm-up", None, 2), ("baseline", None, 10), ("step", Some(1), 3)]);
@@ -57,10 +57,10 @@ fn a_kill_is_told_apart_from_the_baseline() {
 
 #[test]
 fn a_request_belongs_to_the_step_to_which_its_second_belongs() {
-    let quiet = (-2..10).fold(Sample::new(&[("steady", 2)]), |stream, second| stream.asking("steady", second, 0));
+    let quiet = (-2..10).fold(Sample::new(&[("steady", 2)]), |stream, second| stream.metadata_second("steady", second, 0));
     let stream = quiet.step(1, "kill", "2", 10_000).request("steady", 1, "disconnect", 10_202).step(2, "start", "2", 10_400);
     // The response to another request arrives in the next second.
-    let stream = stream.asking("steady", 10, 2).request("steady", 1, "disconnect", 11_000);
+    let stream = stream.metadata_second("steady", 10, 2).request("steady", 1, "disconnect", 11_000);
     let findings = findings(&stream.end(12_000));
     let parts: Vec<_> = findings.iter().map(|finding| (finding.part.as_str(), finding.step)).collect();
     assert_eq!(parts, [("warm-up", None), ("baseline", None), ("step", Some(2))]);
@@ -69,7 +69,7 @@ fn a_request_belongs_to_the_step_to_which_its_second_belongs() {
 }
 
 #[test]
-fn requesters_are_apart_and_not_told_one_by_one() {
+fn requesters_are_reported_separately_and_not_per_client() {
     let stream = killed().requesters("storm", -2, 13, |second| {
         if second.second == 11 {
             (second.sent, second.response_bytes) = (130, 650_000);
@@ -85,9 +85,9 @@ fn requesters_are_apart_and_not_told_one_by_one() {
 }
 
 #[test]
-fn what_a_client_cannot_tell_is_unknown_in_that_part_alone() {
-    let stream = killed().second("steady", 13, |figures| {
-        (figures.metadata_requests, figures.metadata_request_bytes, figures.metadata_response_bytes) = (None, None, None);
+fn an_unreported_metric_is_unknown_only_in_that_part() {
+    let stream = killed().second("steady", 13, |metrics| {
+        (metrics.metadata_requests, metrics.metadata_request_bytes, metrics.metadata_response_bytes) = (None, None, None);
     });
     let findings = findings(&stream.end(14_000));
     assert_eq!(findings[1].clients[0].requests, Some(1));

@@ -2,7 +2,7 @@
 
 use super::Evidence;
 use super::checks::reason_if;
-use crate::analyze::apps::model::{App, Dated, Ended};
+use crate::analyze::apps::model::{App, AppExit, Timed};
 use crate::digits::counted;
 
 pub(super) fn never_connected(app @ App { name, counts, .. }: &App) -> Vec<String> {
@@ -44,12 +44,12 @@ pub(super) fn input_unknown(app @ App { name, progress, .. }: &App) -> Vec<Strin
     reason_if(is_unknown, format!("`{name}` exited, and whether it left input unread is unknown, because a leader did not respond"))
 }
 
-fn is_done(exit: &&Dated<Ended>) -> bool {
+fn is_done(exit: &&Timed<AppExit>) -> bool {
     !exit.what.is_crash && !exit.what.exit.is_planned
 }
 
 /// The exit of the last process, if it exited by itself with code 0.
-fn last_reader_exit(app: &App) -> Option<&Dated<Ended>> {
+fn last_reader_exit(app: &App) -> Option<&Timed<AppExit>> {
     app.exits.last().filter(is_done).filter(|_| app.running.is_empty())
 }
 
@@ -60,7 +60,7 @@ fn unread_after_exit(app: &App) -> Option<u64> {
     std::iter::once(app.work.as_ref()?.unread).chain(later).flatten().next().filter(|unread| *unread > 0)
 }
 
-fn at(exit: &Dated<Ended>, app: &App) -> String {
+fn at(exit: &Timed<AppExit>, app: &App) -> String {
     format!("at {:.1} s, {}", exit.at_ms as f64 / 1e3, exit.what.describe(&app.name))
 }
 

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use super::Rank::{Aborted, Damage, Doubt, Fail, Hang, Interrupted, Unmeasured, Void};
-use super::{Evidence, LATENESS_MAX_US, LATENESS_P99_MAX_US, Rank, Subject, apps, step_name};
+use super::Rank::{Aborted, Damage, Fail, Hang, Interrupted, Invalid, Unmeasured, Unreliable};
+use super::{CheckSubject, Evidence, LATENESS_MAX_US, LATENESS_P99_MAX_US, Rank, apps, step_name};
 use crate::analyze::apps::model::App;
 use crate::analyze::effects::Flow;
 use crate::analyze::findings::{ExpectationFinding, GroupFinding, UnplannedFinding, Verdict};
-use crate::analyze::groups::model::{ConsumerGroup, Failure};
-use crate::analyze::parts::Part;
+use crate::analyze::groups::model::{ConsumerGroup, TimedFailure};
+use crate::analyze::parts::RunPart;
 use crate::analyze::summary::pairs;
 use crate::analyze::workers::Worker;
 use crate::digits::counted;
@@ -24,26 +24,26 @@ pub(super) const CHECKS: &[(&str, Rank, Rule)] = &[
     ("aborted", Aborted, Rule::End(aborted)),
     ("interrupted", Interrupted, Rule::End(interrupted)),
     ("incomplete_recording", Interrupted, Rule::End(incomplete_recording)),
-    ("worker_lost", Void, Rule::Worker(worker_lost)),
-    ("events_lost", Void, Rule::Measurements(events_lost)),
-    ("proxy_file_limit", Void, Rule::Measurements(proxy_file_limit)),
-    ("tracking_limit", Void, Rule::Measurements(tracking_limit)),
-    ("client_file_limit", Void, Rule::Measurements(client_file_limit)),
-    ("unreadable_histogram", Doubt, Rule::Measurements(unreadable_histogram)),
-    ("generator_late", Doubt, Rule::MeasurementsAndWorker(generator_late, worker_late)),
-    ("generator_stalled", Doubt, Rule::Measurements(generator_stalled)),
-    ("worker_clock", Doubt, Rule::Worker(worker_clock)),
-    ("unplanned_fault", Void, Rule::Measurements(|run| run.findings.unplanned.iter().map(UnplannedFinding::words).collect())),
-    ("nothing_sent", Doubt, Rule::Measurements(nothing_sent)),
-    ("outcomes_missing", Void, Rule::Measurements(outcomes_missing)),
-    ("no_baseline", Doubt, Rule::Measurements(no_baseline)),
-    ("member_crashed", Void, Rule::Member(FailureKind::Crashed)),
-    ("member_unresponsive", Void, Rule::Member(FailureKind::Unresponsive)),
-    ("member_invalid_output", Void, Rule::Member(FailureKind::InvalidOutput)),
-    ("app_never_connected", Doubt, Rule::AppSetup(apps::never_connected)),
-    ("app_unknown_topic", Doubt, Rule::AppSetup(apps::unknown_topic)),
-    ("app_idle", Doubt, Rule::AppSetup(apps::idle)),
-    ("app_input_unknown", Doubt, Rule::AppSetup(apps::input_unknown)),
+    ("worker_lost", Invalid, Rule::Worker(worker_lost)),
+    ("events_lost", Invalid, Rule::Measurements(events_lost)),
+    ("proxy_file_limit", Invalid, Rule::Measurements(proxy_file_limit)),
+    ("tracking_limit", Invalid, Rule::Measurements(tracking_limit)),
+    ("client_file_limit", Invalid, Rule::Measurements(client_file_limit)),
+    ("unreadable_histogram", Unreliable, Rule::Measurements(unreadable_histogram)),
+    ("generator_late", Unreliable, Rule::MeasurementsAndWorker(generator_late, worker_late)),
+    ("generator_stalled", Unreliable, Rule::Measurements(generator_stalled)),
+    ("worker_clock", Unreliable, Rule::Worker(worker_clock)),
+    ("unplanned_fault", Invalid, Rule::Measurements(|run| run.findings.unplanned.iter().map(UnplannedFinding::describe).collect())),
+    ("nothing_sent", Unreliable, Rule::Measurements(nothing_sent)),
+    ("outcomes_missing", Invalid, Rule::Measurements(outcomes_missing)),
+    ("no_baseline", Unreliable, Rule::Measurements(no_baseline)),
+    ("member_crashed", Invalid, Rule::Member(FailureKind::Crashed)),
+    ("member_unresponsive", Invalid, Rule::Member(FailureKind::Unresponsive)),
+    ("member_invalid_output", Invalid, Rule::Member(FailureKind::InvalidOutput)),
+    ("app_never_connected", Unreliable, Rule::AppSetup(apps::never_connected)),
+    ("app_unknown_topic", Unreliable, Rule::AppSetup(apps::unknown_topic)),
+    ("app_idle", Unreliable, Rule::AppSetup(apps::idle)),
+    ("app_input_unknown", Unreliable, Rule::AppSetup(apps::input_unknown)),
     ("not_recovered", Hang, Rule::Producers(not_recovered)),
     ("nothing_acknowledged", Hang, Rule::Producers(nothing_acknowledged)),
     ("group_not_resumed", Hang, Rule::ConsumerGroup(group_not_resumed)),
@@ -70,7 +70,7 @@ pub(super) const CHECKS: &[(&str, Rank, Rule)] = &[
     ("expectation_not_measured", Unmeasured, Rule::Expectation(expectation_not_measured)),
 ];
 
-/// How a check finds its reasons, by the kind of [`Subject`] that it applies to.
+/// How a check finds its reasons, by the kind of [`CheckSubject`] that it applies to.
 #[derive(Clone, Copy)]
 pub(super) enum Rule {
     End(fn(&Evidence<'_>) -> Vec<String>),
@@ -96,26 +96,28 @@ pub(super) enum Rule {
 }
 
 impl Rule {
-    pub(super) fn apply(self, run: &Evidence<'_>, subject: Subject<'_>) -> Vec<String> {
+    pub(super) fn apply(self, run: &Evidence<'_>, subject: CheckSubject<'_>) -> Vec<String> {
         match (self, subject) {
-            (Self::End(find), Subject::End) => find(run),
-            (Self::Worker(find) | Self::MeasurementsAndWorker(_, find), Subject::Worker(worker)) => find(worker),
-            (Self::Measurements(find) | Self::MeasurementsAndWorker(find, _), Subject::Measurements) => find(run),
-            (Self::Producers(find), Subject::Producers(group)) => find(run, group),
-            (Self::Member(kind), Subject::Member(group, Failure { at_ms, failure })) if failure.kind == kind => {
+            (Self::End(find), CheckSubject::End) => find(run),
+            (Self::Worker(find) | Self::MeasurementsAndWorker(_, find), CheckSubject::Worker(worker)) => find(worker),
+            (Self::Measurements(find) | Self::MeasurementsAndWorker(find, _), CheckSubject::Measurements) => find(run),
+            (Self::Producers(find), CheckSubject::Producers(group)) => find(run, group),
+            (Self::Member(kind), CheckSubject::Member(group, TimedFailure { at_ms, failure })) if failure.kind == kind => {
                 vec![format!("at {:.1} s, {}", *at_ms as f64 / 1e3, failure.describe(&group.name))]
             }
-            (Self::ConsumerGroup(find), Subject::ConsumerGroup(group)) => find(run, group),
-            (Self::AppSetup(find), Subject::AppSetup(app)) | (Self::Rules(find), Subject::Rules(app)) => find(app),
-            (Self::App(find), Subject::App(app)) => find(run, app),
-            (Self::Strict(find), Subject::Strict(name)) => find(run, name),
-            (Self::Flow(find), Subject::Flow(flow)) => find(flow),
-            (Self::Command(kind, verdict), Subject::Command(of)) => reason_if((of.result.kind, of.verdict) == (kind, verdict), &of.summary),
-            (Self::Step(outcome, what), Subject::Step(step)) if step.outcome == outcome && !run.allows(step) => {
+            (Self::ConsumerGroup(find), CheckSubject::ConsumerGroup(group)) => find(run, group),
+            (Self::AppSetup(find), CheckSubject::AppSetup(app)) | (Self::Rules(find), CheckSubject::Rules(app)) => find(app),
+            (Self::App(find), CheckSubject::App(app)) => find(run, app),
+            (Self::Strict(find), CheckSubject::Strict(name)) => find(run, name),
+            (Self::Flow(find), CheckSubject::Flow(flow)) => find(flow),
+            (Self::Command(kind, verdict), CheckSubject::Command(of)) => {
+                reason_if((of.result.kind, of.verdict) == (kind, verdict), &of.summary)
+            }
+            (Self::Step(outcome, what), CheckSubject::Step(step)) if step.outcome == outcome && !run.allows(step) => {
                 let detail = if step.detail.is_empty() { String::new() } else { format!(" ({})", step.detail) };
                 vec![format!("{} {what}{detail}", step_name(step))]
             }
-            (Self::Expectation(find), Subject::Expectation(expectation, _)) => find(expectation),
+            (Self::Expectation(find), CheckSubject::Expectation(expectation, _)) => find(expectation),
             _ => Vec::new(),
         }
     }
@@ -214,7 +216,7 @@ fn outcomes_missing(run: &Evidence<'_>) -> Vec<String> {
 }
 
 fn no_baseline(Evidence { analysis, findings, .. }: &Evidence<'_>) -> Vec<String> {
-    let is_needed = !analysis.steps.is_empty() && analysis.loads.iter().any(|(_, load)| load.counts(Part::Baseline).due > 0);
+    let is_needed = !analysis.steps.is_empty() && analysis.loads.iter().any(|(_, load)| load.counts(RunPart::Baseline).due > 0);
     let exists = findings.groups.iter().any(|group| group.latency.baseline.response.or(group.latency.baseline.service).is_some());
     reason_if(is_needed && !exists, "no record was acknowledged in the baseline: outages cannot be distinguished from normal latency")
 }
@@ -235,18 +237,18 @@ impl Evidence<'_> {
     }
 
     fn unrecovered_pairs(&self, group: &GroupFinding) -> usize {
-        let numbers = self.analysis.stretches.groups.iter().filter(|(_, name)| owner_of(name) == group.name);
+        let numbers = self.analysis.intervals.groups.iter().filter(|(_, name)| owner_of(name) == group.name);
         numbers.filter_map(|(number, _)| self.outages.never.get(&number)).map(BTreeSet::len).sum()
     }
 
     /// Whether an expectation decides what a hang of this group means.
     pub(super) fn expects_hangs(&self, group: &str) -> bool {
-        self.analysis.expected.iter().any(|expected| expected.speaks_of_hangs(group))
+        self.analysis.expected.iter().any(|expected| expected.covers_hangs(group))
     }
 
     /// Whether an expectation decides what it means if this group gets no acknowledgement.
     fn expects_acks(&self, group: &str) -> bool {
-        self.analysis.expected.iter().any(|expected| expected.speaks_of_acks(group))
+        self.analysis.expected.iter().any(|expected| expected.covers_acks(group))
     }
 }
 

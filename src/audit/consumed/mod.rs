@@ -19,7 +19,7 @@ use crate::record::groups::{GroupAudit, GroupEvent};
 
 /// Consecutive offsets that one process read without a pause.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Segment {
+pub(crate) struct ProcessedRange {
     pub(crate) offsets: Range<u64>,
     /// Fingerprints of the first and last record.
     pub(crate) fingerprints: Option<[u32; 2]>,
@@ -28,9 +28,9 @@ pub(crate) struct Segment {
 
 /// A group's progress on one partition.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct History {
+pub(crate) struct PartitionHistory {
     /// In order of time.
-    pub(crate) segments: Vec<Segment>,
+    pub(crate) segments: Vec<ProcessedRange>,
     pub(crate) committed: Option<u64>,
     /// The last position that a member reported. It reveals an offset reset on a partition that was never processed.
     pub(crate) position: u64,
@@ -45,7 +45,7 @@ pub(crate) struct GroupHistory {
     /// Whether its input can contain markers and aborted records.
     pub(crate) has_transactions: bool,
     pub(crate) output: Option<TopicName>,
-    pub(crate) partitions: BTreeMap<TopicPartition, History>,
+    pub(crate) partitions: BTreeMap<TopicPartition, PartitionHistory>,
     /// Why the history cannot be audited.
     pub(crate) incomplete: Option<String>,
 }
@@ -53,7 +53,7 @@ pub(crate) struct GroupHistory {
 /// The audit inputs from applications, consumer groups and transactional producers.
 #[derive(Debug, Default)]
 pub(crate) struct Claims {
-    pub(crate) apps: super::apps::Apps,
+    pub(crate) apps: super::apps::AppAuditor,
     pub(crate) groups: Vec<GroupHistory>,
     pub(crate) transactions: Transactions,
     /// Topics that the plan deletes or recreates.
@@ -68,7 +68,7 @@ pub(super) struct Logs<'a> {
 
 impl Claims {
     /// The offsets whose fingerprints the audit needs; `None` if it needs no shapes at all.
-    pub(super) fn probes(&self, partition: &TopicPartition) -> Option<BTreeSet<u64>> {
+    pub(super) fn sampled_offsets(&self, partition: &TopicPartition) -> Option<BTreeSet<u64>> {
         let segments = self.groups.iter().filter_map(|group| group.partitions.get(partition)).flat_map(|history| &history.segments);
         let is_needed = !self.groups.is_empty() || !self.transactions.is_empty();
         is_needed.then(|| segments.flat_map(|segment| [segment.offsets.start, segment.offsets.end - 1]).collect())
@@ -83,18 +83,18 @@ impl Claims {
 
 impl GroupHistory {
     /// The reason, if any, why the logs do not show which records the group should have received.
-    fn obstacle(&self, logs: &Logs<'_>, deleted: &BTreeSet<TopicName>) -> Option<String> {
+    fn why_incomplete(&self, logs: &Logs<'_>, deleted: &BTreeSet<TopicName>) -> Option<String> {
         let topics: BTreeSet<&TopicName> = self.partitions.keys().map(|partition| &partition.topic).chain(&self.output).collect();
         let unread = logs.unread.iter().find(|(partition, _)| topics.contains(&partition.topic));
-        let is_cut = |partition: &&TopicPartition| logs.shapes.get(partition).is_some_and(|log| log.offsets.start > 0);
-        let cut = self.partitions.keys().find(is_cut).filter(|_| self.has_transactions);
+        let is_trimmed = |partition: &&TopicPartition| logs.shapes.get(partition).is_some_and(|log| log.offsets.start > 0);
+        let trimmed = self.partitions.keys().find(is_trimmed).filter(|_| self.has_transactions);
         (unread.map(|(partition, why)| format!("{partition} was not read: {why}")))
             .or(deleted.iter().find(|topic| topics.contains(topic)).map(|topic| format!("the plan deletes topic `{topic}`")))
-            .or(cut.map(|partition| format!("the deleted offsets of {partition} may have been markers or aborted records")))
+            .or(trimmed.map(|partition| format!("the deleted offsets of {partition} may have been markers or aborted records")))
     }
 
     fn audit(&self, logs: &Logs<'_>, deleted: &BTreeSet<TopicName>) -> Vec<GroupEvent> {
-        let incomplete = self.incomplete.clone().or_else(|| self.obstacle(logs, deleted));
+        let incomplete = self.incomplete.clone().or_else(|| self.why_incomplete(logs, deleted));
         if incomplete.is_some() {
             return vec![GroupEvent::Audited(GroupAudit { incomplete, ..GroupAudit::default() })];
         }
@@ -110,15 +110,16 @@ impl GroupHistory {
                 let source = format!("{}/{partition}", self.name);
                 let mut copies = Copies::default();
                 logs.shapes.values().filter_map(|shape| shape.copies.get(&source)).for_each(|more| copies.merge(more));
-                let mut owed = log.visible(self.reads_committed);
-                owed.remove_range(history.committed.unwrap_or(0)..);
+                let mut expected = log.visible(self.reads_committed);
+                expected.remove_range(history.committed.unwrap_or(0)..);
                 duplicated += copies.count - copies.committed.len();
-                lost += (owed - copies.committed - copies.open).len();
+                lost += (expected - copies.committed - copies.open).len();
             }
         }
         // Copies that were deleted from the output cannot be distinguished from lost ones.
-        let is_whole = |topic: &TopicName| logs.shapes.iter().all(|(partition, log)| partition.topic != *topic || log.offsets.start == 0);
-        let known = |count| self.output.as_ref().is_some_and(is_whole).then_some(count);
+        let is_untrimmed =
+            |topic: &TopicName| logs.shapes.iter().all(|(partition, log)| partition.topic != *topic || log.offsets.start == 0);
+        let known = |count| self.output.as_ref().is_some_and(is_untrimmed).then_some(count);
         events.push(GroupEvent::Audited(GroupAudit { incomplete, unread, output_duplicated: known(duplicated), output_lost: known(lost) }));
         events
     }

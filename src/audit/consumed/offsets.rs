@@ -5,14 +5,14 @@ use std::ops::Range;
 use roaring::RoaringTreemap;
 
 use super::shape::LogShape;
-use super::{History, Segment};
+use super::{PartitionHistory, ProcessedRange};
 use crate::ids::TopicPartition;
 use crate::record::groups::{Anomaly, AnomalyKind};
 
 /// Anomalies of one kind that begin within this time are reported as one.
-const TOGETHER_US: i64 = 1_000_000;
+const MERGE_WINDOW_US: i64 = 1_000_000;
 
-pub(super) struct Checked {
+pub(super) struct OffsetFindings {
     pub(super) anomalies: Vec<Anomaly>,
     pub(super) unread: u64,
 }
@@ -25,12 +25,12 @@ fn set(offsets: Range<u64>) -> RoaringTreemap {
     set
 }
 
-pub(super) fn check(partition: &TopicPartition, history: &History, log: &LogShape, reads_committed: bool) -> Checked {
+pub(super) fn check(partition: &TopicPartition, history: &PartitionHistory, log: &LogShape, reads_committed: bool) -> OffsetFindings {
     let mut anomalies: Vec<Anomaly> = Vec::new();
     let mut found = |kind, offsets: RoaringTreemap, at_us: i64| {
         let Some((first_offset, last_offset)) = offsets.min().zip(offsets.max()) else { return };
         let last = anomalies.iter_mut().rfind(|last| last.kind == kind);
-        match last.filter(|last| at_us - last.at_us < TOGETHER_US && last.last_offset < first_offset) {
+        match last.filter(|last| at_us - last.at_us < MERGE_WINDOW_US && last.last_offset < first_offset) {
             Some(last) => (last.last_offset, last.records) = (last_offset, last.records + offsets.len()),
             None => {
                 anomalies.push(Anomaly { kind, partition: partition.clone(), first_offset, last_offset, records: offsets.len(), at_us });
@@ -66,13 +66,13 @@ pub(super) fn check(partition: &TopicPartition, history: &History, log: &LogShap
     for (offsets, at_us) in jumps.into_iter().chain([(furthest..frontier, history.last_us)]) {
         found(AnomalyKind::Skipped, set(offsets) & &missing, at_us);
     }
-    Checked { anomalies, unread: (set(frontier..log.offsets.end) & missing).len() }
+    OffsetFindings { anomalies, unread: (set(frontier..log.offsets.end) & missing).len() }
 }
 
 /// The first offset of a segment that no longer holds the record that was read, or the segment's end.
 ///
 /// Truncation removes a suffix of the log, and the new leader's epoch begins where it was cut.
-fn truncation(segment: &Segment, next: Option<&Segment>, log: &LogShape) -> u64 {
+fn truncation(segment: &ProcessedRange, next: Option<&ProcessedRange>, log: &LogShape) -> u64 {
     let Range { start, end } = segment.offsets;
     let differs = |offset: u64, at: usize| {
         let replaced = |read: [u32; 2]| log.fingerprints.get(&offset).is_some_and(|found| *found != read[at]);

@@ -6,7 +6,7 @@ use std::ops::Range;
 use roaring::{RoaringBitmap, RoaringTreemap};
 
 use crate::audit::ledger::Author;
-use crate::kafka::wire::log::{Entry, LogRecord};
+use crate::kafka::wire::log::{LogRecord, RecordEntry};
 use crate::load::payload;
 
 #[derive(Debug, Default)]
@@ -20,10 +20,10 @@ pub(crate) struct LogShape {
     pub(super) aborted: RoaringTreemap,
     /// By `GROUP/TOPIC/PARTITION` of the source.
     pub(super) copies: HashMap<String, Copies>,
-    pub(super) numbers: HashMap<Author, Numbers>,
-    probes: BTreeSet<u64>,
+    pub(super) sequences: HashMap<Author, TransactionSequences>,
+    sampled_offsets: BTreeSet<u64>,
     /// By producer ID.
-    pending: HashMap<i64, Pending>,
+    pending: HashMap<i64, PendingTransaction>,
 }
 
 /// The source offsets of the copies in an output topic.
@@ -38,16 +38,16 @@ pub(super) struct Copies {
 
 /// The sequence numbers of one producer's transactional records, by transaction outcome.
 #[derive(Debug, Default)]
-pub(super) struct Numbers {
+pub(super) struct TransactionSequences {
     pub(super) committed: RoaringBitmap,
     pub(super) aborted: RoaringBitmap,
     pub(super) open: RoaringBitmap,
 }
 
 #[derive(Debug, Default)]
-struct Pending {
+struct PendingTransaction {
     offsets: RoaringTreemap,
-    numbers: HashMap<Author, RoaringBitmap>,
+    sequences: HashMap<Author, RoaringBitmap>,
     copies: HashMap<String, Copies>,
 }
 
@@ -60,14 +60,14 @@ impl Copies {
 }
 
 impl LogShape {
-    pub(in crate::audit) fn new(probes: BTreeSet<u64>) -> Self {
-        Self { probes, ..Self::default() }
+    pub(in crate::audit) fn new(sampled_offsets: BTreeSet<u64>) -> Self {
+        Self { sampled_offsets, ..Self::default() }
     }
 
-    pub(in crate::audit) fn record(&mut self, entry @ Entry { record, .. }: &Entry<'_>, transaction_of: Option<i64>) {
+    pub(in crate::audit) fn record(&mut self, entry @ RecordEntry { record, .. }: &RecordEntry<'_>, transaction_of: Option<i64>) {
         let (offset, value) = (record.offset.unsigned_abs(), record.value.unwrap_or_default());
         self.data.insert(offset);
-        if self.probes.contains(&offset) {
+        if self.sampled_offsets.contains(&offset) {
             self.fingerprints.insert(offset, payload::fingerprint(value));
         }
         let mut pending = transaction_of.map(|producer| self.pending.entry(producer).or_default());
@@ -81,16 +81,16 @@ impl LogShape {
         } else if let Some(pending) = pending
             && let Some(payload::Identity { producer, sequence: Some(number), group_hash: Some(group), .. }) = payload::identity(entry)
         {
-            pending.numbers.entry((group, producer)).or_default().extend(u32::try_from(number));
+            pending.sequences.entry((group, producer)).or_default().extend(u32::try_from(number));
         }
     }
 
     pub(in crate::audit) fn marker(&mut self, record: &LogRecord<'_>, transaction_of: Option<i64>) {
         let Some(commits) = record.commits() else { return };
         let Some(pending) = transaction_of.and_then(|producer| self.pending.remove(&producer)) else { return };
-        for (author, numbers) in pending.numbers {
-            let known = self.numbers.entry(author).or_default();
-            *if commits { &mut known.committed } else { &mut known.aborted } |= numbers;
+        for (author, sequences) in pending.sequences {
+            let known = self.sequences.entry(author).or_default();
+            *if commits { &mut known.committed } else { &mut known.aborted } |= sequences;
         }
         if commits {
             pending.copies.into_iter().for_each(|(source, copies)| self.copies.entry(source).or_default().merge(&copies));
@@ -101,10 +101,10 @@ impl LogShape {
 
     pub(in crate::audit) fn finish(mut self, offsets: Range<u64>, epochs: Vec<u64>) -> Self {
         for pending in std::mem::take(&mut self.pending).into_values() {
-            pending.numbers.into_iter().for_each(|(author, numbers)| self.numbers.entry(author).or_default().open |= numbers);
+            pending.sequences.into_iter().for_each(|(author, sequences)| self.sequences.entry(author).or_default().open |= sequences);
             pending.copies.into_iter().for_each(|(source, copies)| self.copies.entry(source).or_default().open |= copies.committed);
         }
-        Self { offsets, epochs, probes: BTreeSet::new(), ..self }
+        Self { offsets, epochs, sampled_offsets: BTreeSet::new(), ..self }
     }
 
     /// The records that a consumer should receive. Offsets below the log start offset are assumed to have been records.

@@ -6,7 +6,7 @@ use super::transactions::Transaction;
 use super::*;
 use crate::ids::{PartitionIndex, ProducerIndex};
 use crate::kafka::wire::headers::Headers;
-use crate::kafka::wire::log::{Entry, LogRecord};
+use crate::kafka::wire::log::{LogRecord, RecordEntry};
 use crate::load::payload::{COPY_KEY_PREFIX, Payload, fingerprint};
 use crate::record::groups::AnomalyKind::{self, *};
 use crate::record::groups::TransactionOutcome::{self, Aborted, Committed, Indeterminate};
@@ -28,27 +28,28 @@ fn log(text: &str) -> LogShape {
         let record = LogRecord { offset: offset as i64, timestamp_ms: 0, key: None, value: Some(&value) };
         match kind {
             '-' => {}
-            '.' | 'n' => shape.record(&Entry { record, headers: Headers::default() }, None),
-            't' => shape.record(&Entry { record, headers: Headers::default() }, Some(7)),
+            '.' | 'n' => shape.record(&RecordEntry { record, headers: Headers::default() }, None),
+            't' => shape.record(&RecordEntry { record, headers: Headers::default() }, Some(7)),
             'C' | 'A' => shape.marker(&LogRecord { key: Some(&[0, 0, 0, u8::from(kind == 'C')]), ..record }, Some(7)),
-            _ => shape.record(&Entry { record: LogRecord { key: Some(key.as_bytes()), ..record }, headers: Headers::default() }, Some(7)),
+            _ => shape
+                .record(&RecordEntry { record: LogRecord { key: Some(key.as_bytes()), ..record }, headers: Headers::default() }, Some(7)),
         }
     }
     let start = text.matches('-').count() as u64;
     shape.finish(start..text.len() as u64, [start].into_iter().chain(text.find('n').map(|at| at as u64)).collect())
 }
 
-fn history(read: &[(u64, u64)], committed: u64) -> History {
-    let segment = |(at, &(start, end)): (i64, &(u64, u64))| Segment {
+fn history(read: &[(u64, u64)], committed: u64) -> PartitionHistory {
+    let segment = |(at, &(start, end)): (i64, &(u64, u64))| ProcessedRange {
         offsets: start..end,
         fingerprints: Some([start, end - 1].map(|offset| fingerprint(&value(offset)))),
         times_us: [at * 5_000_000; 2],
     };
-    History { segments: (0..).zip(read).map(segment).collect(), committed: Some(committed), ..History::default() }
+    PartitionHistory { segments: (0..).zip(read).map(segment).collect(), committed: Some(committed), ..PartitionHistory::default() }
 }
 
 /// Kind, first offset and count of each anomaly; and the unread records.
-fn check(text: &str, history: &History, reads_committed: bool) -> (Vec<(AnomalyKind, u64, u64)>, u64) {
+fn check(text: &str, history: &PartitionHistory, reads_committed: bool) -> (Vec<(AnomalyKind, u64, u64)>, u64) {
     let checked = offsets::check(&partition("in", 0), history, &log(text), reads_committed);
     (checked.anomalies.iter().map(|found| (found.kind, found.first_offset, found.records)).collect(), checked.unread)
 }
@@ -81,7 +82,7 @@ fn records_that_replace_truncated_ones_are_new() {
     assert_eq!(check(".....nnnnn", &read, true), (vec![(Truncated, 5, 3), (Skipped, 5, 3)], 2));
     assert_eq!(check("", &read, true), (vec![(Truncated, 0, 8)], 0));
     let fingerprints = Some([1_005, 1_009].map(|number| fingerprint(&value(number))));
-    read.segments.push(Segment { offsets: 5..10, fingerprints, times_us: [9_000_000; 2] });
+    read.segments.push(ProcessedRange { offsets: 5..10, fingerprints, times_us: [9_000_000; 2] });
     assert_eq!(check(".....nnnnn", &read, true), (vec![(Truncated, 5, 3)], 0));
 }
 
@@ -113,11 +114,11 @@ fn every_committed_input_needs_exactly_one_committed_copy() {
 }
 
 #[test]
-fn a_transaction_is_whole_and_agrees_with_its_outcome() {
+fn a_transaction_is_atomic_and_agrees_with_its_outcome() {
     let not_atomic = |second: &str, outcome: TransactionOutcome, first: &str| {
         let mut all = Transactions::default();
         for outcome in [Indeterminate, outcome] {
-            all.enter("p", ProducerIndex(0), Transaction { first: 0, last: 3, records: 4, outcome, duration_us: 0 });
+            all.record("p", ProducerIndex(0), Transaction { first: 0, last: 3, records: 4, outcome, duration_us: 0 });
         }
         let facts = all.facts(Some((&[(partition("in", 0), log(first)), (partition("in", 1), log(second))].into(), true)));
         serde_json::to_value(&facts[0]).unwrap()["not_atomic"].as_u64()
@@ -142,9 +143,11 @@ fn a_transaction_is_whole_and_agrees_with_its_outcome() {
 fn deleted_topics_and_deleted_markers_make_the_audit_unknown() {
     let (partitions, shapes) = ([(partition("in", 0), history(&[(0, 2), (3, 5)], 5))].into(), [(partition("in", 0), log("---ttC"))].into());
     let (group, logs) = (GroupHistory { partitions, ..GroupHistory::default() }, Logs { shapes: &shapes, unread: &BTreeMap::new() });
-    assert_eq!(group.obstacle(&logs, &["other".into()].into()), None);
-    assert_eq!(group.obstacle(&logs, &["in".into()].into()).unwrap(), "the plan deletes topic `in`");
-    assert!(GroupHistory { has_transactions: true, ..group }.obstacle(&logs, &BTreeSet::new()).unwrap().contains("may have been markers"));
+    assert_eq!(group.why_incomplete(&logs, &["other".into()].into()), None);
+    assert_eq!(group.why_incomplete(&logs, &["in".into()].into()).unwrap(), "the plan deletes topic `in`");
+    assert!(
+        GroupHistory { has_transactions: true, ..group }.why_incomplete(&logs, &BTreeSet::new()).unwrap().contains("may have been markers")
+    );
 }
 
 proptest! {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::shape::{LogShape, Numbers};
+use super::shape::{LogShape, TransactionSequences};
 use crate::ids::{ProducerIndex, TopicPartition};
 use crate::load::seed::group_hash;
 use crate::record::fact::Fact;
@@ -22,14 +22,14 @@ pub(crate) struct Transaction {
     pub(crate) duration_us: u64,
 }
 
-type Logs<'a> = (&'a BTreeMap<TopicPartition, LogShape>, bool);
+type LogShapes<'a> = (&'a BTreeMap<TopicPartition, LogShape>, bool);
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Transactions(BTreeMap<String, BTreeMap<ProducerIndex, Vec<Transaction>>>);
 
 impl Transactions {
     /// A transaction is recorded as indeterminate before it ends, and again with its outcome.
-    pub(crate) fn enter(&mut self, group: &str, producer: ProducerIndex, transaction: Transaction) {
+    pub(crate) fn record(&mut self, group: &str, producer: ProducerIndex, transaction: Transaction) {
         let known = self.0.entry(group.to_owned()).or_default().entry(producer).or_default();
         known.pop_if(|last| last.first == transaction.first);
         known.push(transaction);
@@ -45,7 +45,7 @@ impl Transactions {
     }
 
     /// The flag in `logs` is true if no topic was deleted. Without logs, atomicity is unknown.
-    pub(crate) fn facts(&self, logs: Option<Logs<'_>>) -> Vec<Fact> {
+    pub(crate) fn facts(&self, logs: Option<LogShapes<'_>>) -> Vec<Fact> {
         let of_group = |(group, producers): (&String, &BTreeMap<ProducerIndex, Vec<Transaction>>)| {
             let not_atomic = logs.and_then(|logs| producers.iter().map(|(producer, all)| not_atomic(group, *producer, all, logs)).sum());
             let mut counts = TransactionCounts { not_atomic, ..TransactionCounts::default() };
@@ -56,23 +56,23 @@ impl Transactions {
     }
 }
 
-fn not_atomic(group: &str, producer: ProducerIndex, all: &[Transaction], (logs, has_all_topics): Logs<'_>) -> Option<u64> {
-    let mut found = Numbers::default();
-    for numbers in logs.values().filter_map(|log| log.numbers.get(&(group_hash(group), producer))) {
-        found.committed |= &numbers.committed;
-        found.aborted |= &numbers.aborted;
-        found.open |= &numbers.open;
+fn not_atomic(group: &str, producer: ProducerIndex, all: &[Transaction], (logs, has_all_topics): LogShapes<'_>) -> Option<u64> {
+    let mut found = TransactionSequences::default();
+    for sequences in logs.values().filter_map(|log| log.sequences.get(&(group_hash(group), producer))) {
+        found.committed |= &sequences.committed;
+        found.aborted |= &sequences.aborted;
+        found.open |= &sequences.open;
     }
     // A missing record proves nothing if it may have been deleted.
-    let is_whole = has_all_topics && logs.values().all(|log| log.offsets.start == 0);
+    let is_untrimmed = has_all_topics && logs.values().all(|log| log.offsets.start == 0);
     let is_broken = |transaction: &Transaction| {
-        let [committed, aborted, open] =
-            [&found.committed, &found.aborted, &found.open].map(|numbers| numbers.range_cardinality(transaction.first..=transaction.last));
+        let [committed, aborted, open] = [&found.committed, &found.aborted, &found.open]
+            .map(|sequences| sequences.range_cardinality(transaction.first..=transaction.last));
         match transaction.outcome {
             TransactionOutcome::Aborted => Some(committed > 0),
             TransactionOutcome::Indeterminate if committed == 0 => Some(false),
             _ if aborted > 0 => Some(true),
-            _ if committed + open < transaction.records.into() => is_whole.then_some(true),
+            _ if committed + open < transaction.records.into() => is_untrimmed.then_some(true),
             _ => Some(false),
         }
     };

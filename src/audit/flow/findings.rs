@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use super::inputs::Inputs;
-use super::{ids, place};
+use super::{ids, location};
 use crate::ids::TopicPartition;
-use crate::kafka::wire::log::Entry;
+use crate::kafka::wire::log::RecordEntry;
 use crate::model::IdSource;
 use crate::record::effects::{Example, FindingKind, FlowFinding};
 
@@ -22,14 +22,14 @@ const GAP_MS: i64 = 3_000;
 const SECONDS_MAX: usize = 100_000;
 
 #[derive(Debug, Default)]
-struct Span {
+struct FindingSpan {
     count: u64,
     times_ms: Option<(i64, i64)>,
     slots: Vec<u32>,
     outputs: Vec<Example>,
 }
 
-impl Span {
+impl FindingSpan {
     fn widen(&mut self, count: u64, times_ms: Option<(i64, i64)>) {
         self.count += count;
         self.times_ms = self.times_ms.zip(times_ms).map(|(own, other)| (own.0.min(other.0), own.1.max(other.1))).or(times_ms);
@@ -44,13 +44,13 @@ impl Span {
 
 /// By kind and second.
 #[derive(Debug, Default)]
-pub(super) struct Findings(BTreeMap<FindingKind, BTreeMap<i32, Span>>);
+pub(super) struct FlowFindings(BTreeMap<FindingKind, BTreeMap<i32, FindingSpan>>);
 
 /// For each input slot, the findings that use it as an example.
-pub(super) type Wanted = BTreeMap<u32, Vec<usize>>;
+pub(super) type ExampleSlots = BTreeMap<u32, Vec<usize>>;
 
-impl Findings {
-    fn count(&mut self, kind: FindingKind, at_ms: Option<i32>) -> &mut Span {
+impl FlowFindings {
+    fn count(&mut self, kind: FindingKind, at_ms: Option<i32>) -> &mut FindingSpan {
         let (seconds, own) = (self.0.entry(kind).or_default(), at_ms.unwrap_or(0).div_euclid(1_000));
         let earlier = seconds.range(..=own).next_back().filter(|_| seconds.len() >= SECONDS_MAX).map(|(second, _)| *second);
         let span = seconds.entry(earlier.unwrap_or(own)).or_default();
@@ -68,15 +68,15 @@ impl Findings {
         outputs.extend((outputs.len() < EXAMPLES_MAX).then(example));
     }
 
-    pub(super) fn finish(self) -> (Vec<FlowFinding>, Wanted) {
-        let (mut findings, mut wanted) = (Vec::new(), Wanted::new());
+    pub(super) fn finish(self) -> (Vec<FlowFinding>, ExampleSlots) {
+        let (mut findings, mut wanted) = (Vec::new(), ExampleSlots::new());
         for (kind, seconds) in self.0 {
             let (mut spans, mut gap_ms) = (merged(seconds.into_values(), GAP_MS), GAP_MS);
             while spans.len() > FINDINGS_MAX {
                 gap_ms *= 2;
                 spans = merged(spans, gap_ms);
             }
-            for Span { count, times_ms, slots, outputs } in spans {
+            for FindingSpan { count, times_ms, slots, outputs } in spans {
                 slots.into_iter().for_each(|slot| wanted.entry(slot).or_default().push(findings.len()));
                 let (first_ms, last_ms) = times_ms.unzip();
                 findings.push(FlowFinding { kind, count, first_ms, last_ms, examples: outputs });
@@ -86,10 +86,10 @@ impl Findings {
     }
 }
 
-fn merged(spans: impl IntoIterator<Item = Span>, gap_ms: i64) -> Vec<Span> {
-    let mut merged: Vec<Span> = Vec::new();
+fn merged(spans: impl IntoIterator<Item = FindingSpan>, gap_ms: i64) -> Vec<FindingSpan> {
+    let mut merged: Vec<FindingSpan> = Vec::new();
     for span in spans {
-        let is_near = |last: &&mut Span| last.times_ms.zip(span.times_ms).is_none_or(|(last, next)| next.0 - last.1 <= gap_ms);
+        let is_near = |last: &&mut FindingSpan| last.times_ms.zip(span.times_ms).is_none_or(|(last, next)| next.0 - last.1 <= gap_ms);
         match merged.last_mut().filter(is_near) {
             Some(last) => last.absorb(span),
             None => merged.push(span),
@@ -100,15 +100,15 @@ fn merged(spans: impl IntoIterator<Item = Span>, gap_ms: i64) -> Vec<Span> {
 
 /// The examples that still lack their ID and location.
 #[derive(Debug)]
-pub(crate) struct Unnamed {
+pub(crate) struct PendingExamples {
     inputs: Inputs,
     source: IdSource,
     seed: u64,
-    wanted: Wanted,
+    wanted: ExampleSlots,
 }
 
-impl Unnamed {
-    pub(super) fn new(inputs: Inputs, source: IdSource, seed: u64, wanted: Wanted) -> Self {
+impl PendingExamples {
+    pub(super) fn new(inputs: Inputs, source: IdSource, seed: u64, wanted: ExampleSlots) -> Self {
         Self { inputs, source, seed, wanted }
     }
 
@@ -117,11 +117,11 @@ impl Unnamed {
     }
 
     /// Processes an input during the second read. Ends the read when every example is complete.
-    pub(crate) fn input(&mut self, partition: &TopicPartition, entry: &Entry<'_>, findings: &mut [FlowFinding]) -> ControlFlow<()> {
+    pub(crate) fn input(&mut self, partition: &TopicPartition, entry: &RecordEntry<'_>, findings: &mut [FlowFinding]) -> ControlFlow<()> {
         let slot = ids::of_input(&self.source, self.seed, partition, entry).and_then(|id| self.inputs.find(id));
         for finding in slot.and_then(|slot| self.wanted.remove(&slot)).unwrap_or_default() {
             let id = ids::text(&self.source, self.seed, partition, entry);
-            findings[finding].examples.push(Example { id, place: place(partition, entry) });
+            findings[finding].examples.push(Example { id, place: location(partition, entry) });
         }
         if self.is_empty() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     }

@@ -7,7 +7,7 @@ use rustc_hash::FxHashSet;
 use serde_json::Value;
 
 use crate::ids::TopicPartition;
-use crate::kafka::wire::log::Entry;
+use crate::kafka::wire::log::RecordEntry;
 use crate::load::id::{ID_HEADER, RecordId};
 use crate::load::payload;
 use crate::model::IdSource;
@@ -29,7 +29,7 @@ pub(super) fn hash(bytes: &[u8]) -> u64 {
 
 /// A client can copy the ID header from the record that it was processing to the output of another. So that header counts only in a
 /// record without any other ID.
-fn generated(seed: u64, entry: &Entry<'_>, found: &mut dyn FnMut(RecordId)) {
+fn generated(seed: u64, entry: &RecordEntry<'_>, found: &mut dyn FnMut(RecordId)) {
     let headers = || entry.headers.iter().map(|(name, value)| (name == ID_HEADER.as_bytes(), value.unwrap_or_default()));
     let others = headers().filter_map(|(is_id_header, value)| (!is_id_header).then_some(value));
     let mut count = 0;
@@ -43,7 +43,7 @@ fn generated(seed: u64, entry: &Entry<'_>, found: &mut dyn FnMut(RecordId)) {
 }
 
 /// The ID that `chaos` gave an input. A replayed value can hold the IDs of an earlier run, so here the header comes first.
-pub(crate) fn generated_id(seed: u64, entry: &Entry<'_>) -> Option<RecordId> {
+pub(crate) fn generated_id(seed: u64, entry: &RecordEntry<'_>) -> Option<RecordId> {
     let mut id = entry.headers.get(ID_HEADER).and_then(|header| RecordId::all_in(header).next());
     if id.is_none() {
         generated(seed, entry, &mut |found| _ = id.get_or_insert(found));
@@ -60,7 +60,7 @@ fn pointed<'a>(pointer: &str, json: &[u8]) -> Option<Cow<'a, [u8]>> {
     }
 }
 
-fn named<'a>(source: &IdSource, partition: &TopicPartition, entry: &Entry<'a>) -> Option<Cow<'a, [u8]>> {
+fn named<'a>(source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'a>) -> Option<Cow<'a, [u8]>> {
     match source {
         IdSource::Generated => None,
         IdSource::Key => entry.record.key.map(Cow::from),
@@ -71,14 +71,14 @@ fn named<'a>(source: &IdSource, partition: &TopicPartition, entry: &Entry<'a>) -
     }
 }
 
-pub(super) fn of_input(source: &IdSource, seed: u64, partition: &TopicPartition, entry: &Entry<'_>) -> Option<Id> {
+pub(super) fn of_input(source: &IdSource, seed: u64, partition: &TopicPartition, entry: &RecordEntry<'_>) -> Option<Id> {
     match source {
         IdSource::Generated => generated_id(seed, entry).map(Id::Generated),
         _ => Some(Id::Named(hash(&named(source, partition, entry)?))),
     }
 }
 
-pub(super) fn of_output(source: &IdSource, seed: u64, partition: &TopicPartition, entry: &Entry<'_>, found: &mut dyn FnMut(Id)) {
+pub(super) fn of_output(source: &IdSource, seed: u64, partition: &TopicPartition, entry: &RecordEntry<'_>, found: &mut dyn FnMut(Id)) {
     match source {
         IdSource::Generated => generated(seed, entry, &mut |id| found(Id::Generated(id))),
         _ => of_input(source, seed, partition, entry).into_iter().for_each(found),
@@ -108,7 +108,7 @@ pub(crate) fn stale_ids(source: &IdSource, seed: u64, line: &[u8], named: &mut F
 }
 
 /// The ID as a report shows it.
-pub(super) fn text(source: &IdSource, seed: u64, partition: &TopicPartition, entry: &Entry<'_>) -> Option<String> {
+pub(super) fn text(source: &IdSource, seed: u64, partition: &TopicPartition, entry: &RecordEntry<'_>) -> Option<String> {
     if *source == IdSource::Generated {
         return generated_id(seed, entry).map(|id| id.to_string());
     }

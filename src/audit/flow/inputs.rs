@@ -5,9 +5,9 @@ use std::ops::ControlFlow;
 use rustc_hash::FxHashMap;
 
 use super::ids::{self, Id};
-use super::readers::{Position, Readers};
+use super::readers::{ReadPosition, Readers};
 use crate::ids::TopicPartition;
-use crate::load::id::{Author, RecordId};
+use crate::load::id::{ProducerKey, RecordId};
 
 pub(super) const INPUTS_MAX: usize = 200_000_000;
 
@@ -17,7 +17,7 @@ const NO_SLOT: u32 = u32::MAX;
 const NO_KEY: u16 = u16::MAX;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum State {
+pub(super) enum InputState {
     BeforeStart,
     /// The application has committed a later offset. If it commits none, a later input of the partition has an output.
     Passed,
@@ -35,7 +35,7 @@ pub(super) struct Input {
     key: u16,
     /// Saturates; the overflow is in [`Inputs::more_outputs`].
     outputs: u8,
-    pub(super) state: State,
+    pub(super) state: InputState,
 }
 
 impl Input {
@@ -53,8 +53,8 @@ pub(super) struct Sends {
 }
 
 impl Sends {
-    fn one(state: State) -> Self {
-        Self { all: 1, passed: u64::from(state == State::Passed) }
+    fn one(state: InputState) -> Self {
+        Self { all: 1, passed: u64::from(state == InputState::Passed) }
     }
 }
 
@@ -62,13 +62,13 @@ impl Sends {
 pub(super) struct Inputs {
     /// An input's index here is its slot.
     list: Vec<Input>,
-    generated: FxHashMap<(Author, u64), Box<[u32; PAGE as usize]>>,
+    generated: FxHashMap<(ProducerKey, u64), Box<[u32; PAGE as usize]>>,
     named: FxHashMap<u64, u32>,
     /// Only for IDs with more than one record.
     sends: FxHashMap<u32, Sends>,
     more_outputs: FxHashMap<u32, u64>,
     /// The partition being read, and the first slot of each partition.
-    partition: Option<(TopicPartition, Option<Position>)>,
+    partition: Option<(TopicPartition, Option<ReadPosition>)>,
     partition_starts: Vec<usize>,
     /// The numbers of that partition's keys, by their hash.
     keys: FxHashMap<u64, u16>,
@@ -91,23 +91,23 @@ impl Inputs {
     }
 
     /// Call this before [`Self::add`].
-    pub(super) fn state_at(&mut self, readers: &Readers, partition: &TopicPartition, offset: i64) -> State {
+    pub(super) fn state_at(&mut self, readers: &Readers, partition: &TopicPartition, offset: i64) -> InputState {
         if self.partition.as_ref().is_none_or(|(current, _)| current != partition) {
             self.partition = Some((partition.clone(), readers.positions.get(partition).copied()));
             self.partition_starts.push(self.list.len());
             self.keys.clear();
         }
         match self.partition.as_ref().and_then(|(_, position)| *position) {
-            None => State::Unseen,
-            Some(Position { start, .. }) if offset < start => State::BeforeStart,
-            Some(Position { committed: Some(committed), .. }) if offset < committed => State::Passed,
-            Some(Position { committed: None, fetched, .. }) if offset < fetched => State::Fetched,
-            Some(_) => State::Unread,
+            None => InputState::Unseen,
+            Some(ReadPosition { start, .. }) if offset < start => InputState::BeforeStart,
+            Some(ReadPosition { committed: Some(committed), .. }) if offset < committed => InputState::Passed,
+            Some(ReadPosition { committed: None, fetched, .. }) if offset < fetched => InputState::Fetched,
+            Some(_) => InputState::Unread,
         }
     }
 
     /// A copy requires no output of its own.
-    pub(super) fn add(&mut self, id: Id, at_ms: i32, key: Option<&[u8]>, state: State, is_copy: bool) -> ControlFlow<()> {
+    pub(super) fn add(&mut self, id: Id, at_ms: i32, key: Option<&[u8]>, state: InputState, is_copy: bool) -> ControlFlow<()> {
         let slot = match id {
             Id::Generated(RecordId { author, sequence }) => {
                 &mut self.generated.entry((author, sequence / PAGE)).or_insert_with(|| Box::new([NO_SLOT; PAGE as usize]))
@@ -124,7 +124,7 @@ impl Inputs {
             if !is_copy {
                 let sends = self.sends.entry(*slot).or_insert(Sends::one(self.list[*slot as usize].state));
                 sends.all += 1;
-                sends.passed += u64::from(state == State::Passed);
+                sends.passed += u64::from(state == InputState::Passed);
             }
         }
         if self.is_full() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
@@ -168,7 +168,7 @@ impl Inputs {
     }
 
     pub(super) fn set_dead_lettered(&mut self, slot: u32) {
-        self.list[slot as usize].state = State::DeadLettered;
+        self.list[slot as usize].state = InputState::DeadLettered;
     }
 
     /// Without committed offsets, an output shows that the reader has got past the earlier inputs of the partition.
@@ -177,14 +177,14 @@ impl Inputs {
         for &start in self.partition_starts.iter().rev() {
             let partition = &mut self.list[start..std::mem::replace(&mut end, start)];
             let last = partition.iter().rposition(|input| input.outputs > 0).unwrap_or(0);
-            for input in partition[..last].iter_mut().filter(|input| matches!(input.state, State::Fetched | State::Unseen)) {
-                input.state = State::Passed;
+            for input in partition[..last].iter_mut().filter(|input| matches!(input.state, InputState::Fetched | InputState::Unseen)) {
+                input.state = InputState::Passed;
             }
         }
     }
 
     pub(super) fn has_missing(&self) -> bool {
-        self.list.iter().any(|input| input.outputs == 0 && input.state == State::Passed)
+        self.list.iter().any(|input| input.outputs == 0 && input.state == InputState::Passed)
     }
 
     /// Each input with its slot and its number of outputs.

@@ -13,23 +13,23 @@ use std::ops::ControlFlow;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use self::findings::Findings;
-pub(crate) use self::findings::Unnamed;
+use self::findings::FlowFindings;
+pub(crate) use self::findings::PendingExamples;
 use self::ids::Id;
 pub(crate) use self::ids::{generated_id, stale_ids};
-use self::inputs::{Inputs, State};
-pub(crate) use self::readers::{Position, Readers, Reading};
+use self::inputs::{InputState, Inputs};
+pub(crate) use self::readers::{AppProgress, ReadPosition, Readers};
 use crate::digits::counted;
 use crate::ids::TopicPartition;
-use crate::kafka::wire::log::Entry;
-use crate::kafka::wire::marks::Mark;
+use crate::kafka::wire::log::RecordEntry;
+use crate::kafka::wire::step_marker::StepMarker;
 use crate::model::{FlowSpec, IdSource};
 use crate::record::effects::{Example, FindingKind, FlowCounts, FlowLatency, FlowOutcome};
 use crate::record::histogram::LatencyHistogram;
 
 /// The inputs of a check other than the records.
 #[derive(Debug)]
-pub(crate) struct Setup {
+pub(crate) struct FlowSetup {
     pub(crate) spec: FlowSpec,
     pub(crate) seed: u64,
     /// The start of `steady`, in milliseconds since 1970.
@@ -41,10 +41,10 @@ pub(crate) struct Setup {
 
 #[derive(Debug)]
 pub(crate) struct FlowCheck {
-    setup: Setup,
+    setup: FlowSetup,
     inputs: Inputs,
-    findings: Findings,
-    tally: Tally,
+    findings: FlowFindings,
+    tally: FlowTally,
     /// For each key number: the latest input with an output in the partition that is being read.
     latest: FxHashMap<u16, u32>,
     output_partition: Option<TopicPartition>,
@@ -56,7 +56,7 @@ pub(crate) struct FlowCheck {
 }
 
 #[derive(Debug, Default)]
-struct Tally {
+struct FlowTally {
     poison: u64,
     without_id: u64,
     stale: u64,
@@ -67,24 +67,24 @@ struct Tally {
     copied_timestamps: u64,
 }
 
-fn place(partition: &TopicPartition, entry: &Entry<'_>) -> String {
+fn location(partition: &TopicPartition, entry: &RecordEntry<'_>) -> String {
     format!("{partition}@{}", entry.record.offset)
 }
 
 impl FlowCheck {
-    pub(crate) fn new(setup: Setup) -> Self {
+    pub(crate) fn new(setup: FlowSetup) -> Self {
         let (inputs, findings, tally, latest, named, gaps) = Default::default();
         Self { setup, inputs, findings, tally, latest, output_partition: None, latency: LatencyHistogram::new(), named, gaps }
     }
 
-    fn time_ms(&self, entry: &Entry<'_>) -> i32 {
+    fn time_ms(&self, entry: &RecordEntry<'_>) -> i32 {
         entry.record.timestamp_ms.saturating_sub(self.setup.origin_ms).clamp(i32::MIN.into(), i32::MAX.into()) as i32
     }
 
     /// Ends the read at the input limit.
-    pub(crate) fn input(&mut self, partition: &TopicPartition, entry: &Entry<'_>) -> ControlFlow<()> {
-        let mark = Mark::of(entry.headers);
-        if mark == Some(Mark::Poison) {
+    pub(crate) fn input(&mut self, partition: &TopicPartition, entry: &RecordEntry<'_>) -> ControlFlow<()> {
+        let mark = StepMarker::of(entry.headers);
+        if mark == Some(StepMarker::Poison) {
             self.tally.poison += 1;
             return ControlFlow::Continue(());
         }
@@ -107,12 +107,12 @@ impl FlowCheck {
         self.named.dedup();
     }
 
-    fn look_up_record(&mut self, source: &IdSource, partition: &TopicPartition, entry: &Entry<'_>) {
+    fn look_up_record(&mut self, source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'_>) {
         let seed = self.setup.seed;
         self.look_up(|found| ids::of_output(source, seed, partition, entry, found));
     }
 
-    pub(crate) fn output(&mut self, source: &IdSource, partition: &TopicPartition, entry: &Entry<'_>) {
+    pub(crate) fn output(&mut self, source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'_>) {
         if self.output_partition.as_ref() != Some(partition) {
             self.output_partition = Some(partition.clone());
             self.latest.clear();
@@ -122,7 +122,7 @@ impl FlowCheck {
         let at_ms = self.time_ms(entry);
         if self.named.is_empty() {
             self.tally.without_input += 1;
-            let example = || Example { id: ids::text(source, self.setup.seed, partition, entry), place: place(partition, entry) };
+            let example = || Example { id: ids::text(source, self.setup.seed, partition, entry), place: location(partition, entry) };
             self.findings.add_output(Some(at_ms), example);
         }
         for &slot in &self.named {
@@ -156,7 +156,7 @@ impl FlowCheck {
     }
 
     /// A dead letter is usually the input record itself, so its ID is in the same location.
-    pub(crate) fn dead_letter(&mut self, source: &IdSource, partition: &TopicPartition, entry: &Entry<'_>) {
+    pub(crate) fn dead_letter(&mut self, source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'_>) {
         self.look_up_record(source, partition, entry);
         self.named.iter().for_each(|slot| self.inputs.set_dead_lettered(*slot));
     }
@@ -167,7 +167,7 @@ impl FlowCheck {
     }
 
     /// The result, whose examples still need their IDs.
-    pub(crate) fn finish(mut self) -> (FlowOutcome, Unnamed) {
+    pub(crate) fn finish(mut self) -> (FlowOutcome, PendingExamples) {
         self.inputs.infer_passed();
         let has_no_match = self.tally.outputs > 0 && self.tally.without_input == self.tally.outputs;
         let behind = self.setup.readers.behind.first().filter(|_| self.inputs.has_missing());
@@ -178,14 +178,14 @@ impl FlowCheck {
             self.gaps.push("no output has the ID of an input; put {id} into a field that reaches the output, or set `id`".to_owned());
         }
         let (counts, ambiguous) = self.count();
-        let unknown = self.doubts(&counts, ambiguous);
+        let unknown = self.unknown_reasons(&counts, ambiguous);
         let quantile = |quantile| Some(self.latency.quantile_us(quantile)? / 1_000);
         let latency = quantile(0.5).zip(quantile(0.99)).filter(|_| 2 * self.tally.copied_timestamps <= self.latency.count());
         let max_ms = self.latency.max_us() / 1_000;
         let latency = latency.map(|(p50_ms, p99_ms)| FlowLatency { p50_ms: p50_ms.min(max_ms), p99_ms: p99_ms.min(max_ms), max_ms });
         let (findings, wanted) = self.findings.finish();
-        let unnamed = Unnamed::new(self.inputs, self.setup.spec.input_id, self.setup.seed, wanted);
-        (FlowOutcome { counts, latency, findings, unknown }, unnamed)
+        let examples = PendingExamples::new(self.inputs, self.setup.spec.input_id, self.setup.seed, wanted);
+        (FlowOutcome { counts, latency, findings, unknown }, examples)
     }
 
     /// Also returns how many IDs have some outputs, but fewer than inputs.
@@ -199,11 +199,11 @@ impl FlowCheck {
             };
             delivered += u64::from(outputs > 0);
             match (outputs, input.state) {
-                (0, State::DeadLettered) => find(FindingKind::DeadLettered, &mut dead_lettered),
-                (0, State::Passed) if self.gaps.is_empty() => find(FindingKind::Missing, &mut missing),
-                (0, State::Passed | State::Fetched) => unconfirmed += 1,
-                (0, State::Unread | State::Unseen) => unread += 1,
-                (0, State::BeforeStart) => before_start += 1,
+                (0, InputState::DeadLettered) => find(FindingKind::DeadLettered, &mut dead_lettered),
+                (0, InputState::Passed) if self.gaps.is_empty() => find(FindingKind::Missing, &mut missing),
+                (0, InputState::Passed | InputState::Fetched) => unconfirmed += 1,
+                (0, InputState::Unread | InputState::Unseen) => unread += 1,
+                (0, InputState::BeforeStart) => before_start += 1,
                 _ if outputs > sends.all => {
                     surplus += outputs - sends.all;
                     find(FindingKind::Duplicated, &mut duplicated);
@@ -232,13 +232,13 @@ impl FlowCheck {
         (counts, ambiguous)
     }
 
-    fn doubts(&self, counts: &FlowCounts, ambiguous: u64) -> Vec<String> {
+    fn unknown_reasons(&self, counts: &FlowCounts, ambiguous: u64) -> Vec<String> {
         let FlowSpec { from, keeps_order, .. } = &self.setup.spec;
         let of = |count: u64, noun, rest: &str| (count > 0).then(|| format!("{} {rest}", counted(count as usize, noun)));
         let when = |holds: bool, text: String| holds.then_some(text);
         let is_explained = !self.gaps.is_empty() || counts.missing > Some(0) || self.tally.without_id > 0;
         let unconfirmed = counts.unconfirmed.filter(|_| self.gaps.is_empty()).unwrap_or(0);
-        let doubts = [
+        let unknown_reasons = [
             of(self.tally.without_id, "record", &format!("of {from} had no ID; use a template with {{id}}, or set `id`")),
             of(self.tally.stale, "input", "had an ID that the command printed before the run; empty the sink with `before`"),
             of(
@@ -252,6 +252,6 @@ impl FlowCheck {
             when(self.inputs.len() > 0 && counts.delivered == Some(0) && !is_explained, "no input had an output".to_owned()),
             when(*keeps_order && !self.inputs.has_all_keys(), format!("the order was checked for only {} keys", u16::MAX)),
         ];
-        self.gaps.iter().cloned().chain(doubts.into_iter().flatten()).collect()
+        self.gaps.iter().cloned().chain(unknown_reasons.into_iter().flatten()).collect()
     }
 }

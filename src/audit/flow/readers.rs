@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::ids::{TopicName, TopicPartition};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Position {
+pub(crate) struct ReadPosition {
     /// The first offset that the application had to process.
     pub(crate) start: i64,
     /// `None` if it commits no offsets.
@@ -15,8 +15,8 @@ pub(crate) struct Position {
 
 /// The progress of one application.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Reading {
-    pub(crate) positions: BTreeMap<TopicPartition, Position>,
+pub(crate) struct AppProgress {
+    pub(crate) positions: BTreeMap<TopicPartition, ReadPosition>,
     /// Topics that still had old unprocessed records.
     pub(crate) behind: BTreeSet<TopicName>,
 }
@@ -26,18 +26,23 @@ pub(crate) struct Reading {
 pub(crate) struct Readers {
     pub(crate) apps: Vec<String>,
     /// The positions of the slowest reader.
-    pub(crate) positions: BTreeMap<TopicPartition, Position>,
+    pub(crate) positions: BTreeMap<TopicPartition, ReadPosition>,
     /// Intermediate topics, such as repartition topics, that still had old unprocessed records.
     pub(crate) behind: BTreeSet<TopicName>,
 }
 
 impl Readers {
     /// `only` is the application that the flow names. `is_end` identifies topics that cannot be intermediate.
-    pub(crate) fn of(from: &TopicName, only: Option<&str>, all: &BTreeMap<String, Reading>, is_end: impl Fn(&TopicName) -> bool) -> Self {
-        let behind = all.values().flat_map(|reading| &reading.behind).filter(|topic| *topic != from && !is_end(topic)).cloned().collect();
+    pub(crate) fn of(
+        from: &TopicName,
+        only: Option<&str>,
+        all: &BTreeMap<String, AppProgress>,
+        is_end: impl Fn(&TopicName) -> bool,
+    ) -> Self {
+        let behind = all.values().flat_map(|progress| &progress.behind).filter(|topic| *topic != from && !is_end(topic)).cloned().collect();
         let mut readers = Self { behind, ..Self::default() };
-        for (app, reading) in all.iter().filter(|(app, _)| only.is_none_or(|only| only == *app)) {
-            let own = Vec::from_iter(reading.positions.iter().filter(|(partition, _)| partition.topic == *from));
+        for (app, progress) in all.iter().filter(|(app, _)| only.is_none_or(|only| only == *app)) {
+            let own = Vec::from_iter(progress.positions.iter().filter(|(partition, _)| partition.topic == *from));
             readers.apps.extend((!own.is_empty()).then(|| app.clone()));
             for (partition, position) in own {
                 let slowest = readers.positions.entry(partition.clone()).or_insert(*position);

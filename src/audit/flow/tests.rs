@@ -5,7 +5,7 @@ use super::*;
 use crate::ids::{PartitionIndex, ProducerIndex};
 use crate::kafka::wire::headers::HeaderBuffer;
 use crate::kafka::wire::log::LogRecord;
-use crate::load::id::{Author, RecordId};
+use crate::load::id::{ProducerKey, RecordId};
 use crate::model::{Guarantee, Sink};
 
 const SEED: u64 = 7;
@@ -14,7 +14,7 @@ const SEED: u64 = 7;
 struct Log(Vec<String>);
 
 fn id(sequence: u64) -> String {
-    RecordId { author: Author::new(1, SEED, ProducerIndex(0)), sequence }.to_string()
+    RecordId { author: ProducerKey::new(1, SEED, ProducerIndex(0)), sequence }.to_string()
 }
 
 fn partition(topic: &str) -> TopicPartition {
@@ -27,7 +27,7 @@ impl Log {
         Self(text.split("; ").filter(|record| !record.is_empty()).map(filled).collect())
     }
 
-    fn visit(&self, from_ms: i64, mut visit: impl FnMut(&Entry<'_>)) {
+    fn visit(&self, from_ms: i64, mut visit: impl FnMut(&RecordEntry<'_>)) {
         for (offset, text) in (0..).zip(&self.0) {
             let (words, mut headers) = (Vec::from_iter(text.split(' ')), HeaderBuffer::default());
             headers.begin(words.len() - 2);
@@ -41,12 +41,12 @@ impl Log {
                 key: Some(words[0].as_bytes()),
                 value: Some(words[1].as_bytes()),
             };
-            visit(&Entry { record, headers: headers.headers() });
+            visit(&RecordEntry { record, headers: headers.headers() });
         }
     }
 }
 
-fn setup(source: &str, position: Option<Position>) -> Setup {
+fn setup(source: &str, position: Option<ReadPosition>) -> FlowSetup {
     let source = IdSource::parse(source).unwrap();
     let spec = FlowSpec {
         name: "f".to_owned(),
@@ -62,21 +62,21 @@ fn setup(source: &str, position: Option<Position>) -> Setup {
         within: Duration::ZERO,
     };
     let readers = Readers { positions: BTreeMap::from_iter(position.map(|position| (partition("in"), position))), ..Readers::default() };
-    Setup { spec, seed: SEED, origin_ms: 0, readers, stale: FxHashSet::default() }
+    FlowSetup { spec, seed: SEED, origin_ms: 0, readers, stale: FxHashSet::default() }
 }
 
-fn committed(offset: i64) -> Option<Position> {
-    Some(Position { start: 0, committed: Some(offset), fetched: 99 })
+fn committed(offset: i64) -> Option<ReadPosition> {
+    Some(ReadPosition { start: 0, committed: Some(offset), fetched: 99 })
 }
 
-fn check(setup: Setup, inputs: &str, outputs: &str, dead_letters: &str) -> FlowOutcome {
+fn check(setup: FlowSetup, inputs: &str, outputs: &str, dead_letters: &str) -> FlowOutcome {
     let (source, inputs) = (setup.spec.input_id.clone(), Log::of(inputs));
     let mut check = FlowCheck::new(setup);
     inputs.visit(0, |entry| _ = check.input(&partition("in"), entry));
     Log::of(outputs).visit(1_000, |entry| check.output(&source, &partition("out"), entry));
     Log::of(dead_letters).visit(1_000, |entry| check.dead_letter(&source, &partition("dead"), entry));
-    let (mut outcome, mut unnamed) = check.finish();
-    inputs.visit(0, |entry| _ = unnamed.input(&partition("in"), entry, &mut outcome.findings));
+    let (mut outcome, mut examples) = check.finish();
+    inputs.visit(0, |entry| _ = examples.input(&partition("in"), entry, &mut outcome.findings));
     outcome
 }
 
@@ -90,7 +90,7 @@ fn counts(outcome: &FlowOutcome) -> String {
 const FOUR: &str = "a #0; a #1; b #2; a #3";
 
 #[test]
-fn each_fate_of_an_input_is_counted_once() {
+fn each_outcome_of_an_input_is_counted_once() {
     let outcome = check(setup("generated", committed(3)), FOUR, "#0 #0; x invoice-#0; x none", "x #2");
     assert_eq!(counts(&outcome), "dead_lettered=1 delivered=1 duplicated=1 missing=1 surplus_outputs=1 unread=1 without_input=1");
     let examples = outcome.findings.iter().map(|of| (of.kind, of.first_ms, of.examples[0].id.clone(), of.examples[0].place.as_str()));
@@ -117,25 +117,25 @@ fn a_copied_id_header_counts_only_where_there_is_no_other_id() {
 }
 
 #[test]
-fn loss_is_told_from_lag_by_what_is_known_of_the_reader() {
-    let fetched = Some(Position { start: 0, committed: None, fetched: 3 });
-    let late = Some(Position { start: 1, committed: Some(4), fetched: 4 });
-    for (position, expected, doubts) in [
+fn the_reader_position_distinguishes_loss_from_lag() {
+    let fetched = Some(ReadPosition { start: 0, committed: None, fetched: 3 });
+    let late = Some(ReadPosition { start: 1, committed: Some(4), fetched: 4 });
+    for (position, expected, unknowns) in [
         (committed(2), "delivered=1 missing=1 unread=2", 0),
         (late, "before_start=1 delivered=1 missing=2", 0),
         (fetched, "delivered=1 missing=1 unconfirmed=1 unread=1", 1),
         (None, "delivered=1 missing=1 unread=2", 0),
     ] {
         let outcome = check(setup("generated", position), FOUR, "x #1", "");
-        assert_eq!((counts(&outcome).as_str(), outcome.unknown.len()), (expected, doubts), "{position:?}");
+        assert_eq!((counts(&outcome).as_str(), outcome.unknown.len()), (expected, unknowns), "{position:?}");
     }
 }
 
 #[test]
-fn what_cannot_be_known_is_neither_a_pass_nor_a_loss() {
+fn an_inconclusive_check_is_neither_a_pass_nor_a_loss() {
     let mut behind = setup("generated", committed(4));
     behind.readers.behind.insert("repartition".into());
-    let stale = Setup { stale: FxHashSet::from_iter([ids::hash(b"b")]), ..setup("key", committed(4)) };
+    let stale = FlowSetup { stale: FxHashSet::from_iter([ids::hash(b"b")]), ..setup("key", committed(4)) };
     for (setup, inputs, outputs, why) in [
         (behind, FOUR, "x #0", "records still waited in repartition"),
         (setup("generated", committed(4)), FOUR, "x invoice", "no output has the ID of an input"),

@@ -28,13 +28,13 @@ impl Args for Changes {
 impl FromArgMatches for Changes {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
         let of = |name: &str, change: fn(String) -> Change| {
-            let places = matches.indices_of(name).into_iter().flatten();
+            let indices = matches.indices_of(name).into_iter().flatten();
             let texts = matches.get_many::<String>(name).into_iter().flatten();
-            places.zip(texts).map(move |(place, text)| (place, change(text.clone()))).collect::<Vec<_>>()
+            indices.zip(texts).map(move |(index, text)| (index, change(text.clone()))).collect::<Vec<_>>()
         };
         let mut all = of(VARY, Change::Vary);
         all.extend(of(ALONG, Change::Along));
-        all.sort_by_key(|(place, _)| *place);
+        all.sort_by_key(|(index, _)| *index);
         Ok(Self(all.into_iter().map(|(_, change)| change).collect()))
     }
 

@@ -3,29 +3,29 @@
 //! This module handles arguments and output. `run::compare` executes the runs, and `analyze::compare` has the statistics.
 
 mod changes;
-mod dry;
+mod dry_run;
 mod error;
 mod kafka;
-mod told;
+mod output;
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use self::changes::Changes;
 pub(super) use self::error::ArgumentsError;
-use self::kafka::Kafka;
-use self::told::{Files, Format, Shown, tell};
+use self::kafka::KafkaArg;
+use self::output::{Destination, Format, OutputOptions, print_report};
 use super::apps::AppArgs;
 use super::existing::ExistingArgs;
 use super::gate::{Baseline, GateArgs};
 use super::kubernetes::WorkerArgs;
 use super::{Exit, Globals, Output, UsageError};
-use crate::analyze::compare::gate::Subject;
+use crate::analyze::compare::gate::GateSubject;
 use crate::analyze::compare::model::CellRuns;
 use crate::clock::Clock;
 use crate::plan::vary::{self, Change, Variant};
 use crate::plan::{self, PlanError, config_files};
-use crate::run::compare::{self, CellOfFolders, CompareError, Manifest, Opened, Runs, State};
+use crate::run::compare::{self, CellOfFolders, CompareError, ComparisonRunner, Manifest, Opened, State};
 use crate::run::{Existing, Permissions, Site, Stop};
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
@@ -62,7 +62,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     #[command(flatten)]
-    kafka: Kafka,
+    kafka: KafkaArg,
     /// Resume the comparison in this directory
     #[arg(long, value_name = "DIR", conflicts_with_all = ["targets", "vary", "along", "repeat", "seed", "out", "cells"])]
     resume: Option<PathBuf>,
@@ -113,13 +113,13 @@ const REPEATS_MAX: i64 = 1_000;
 /// # Errors
 /// Invalid arguments, an invalid plan, or an environment in which it cannot run.
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
-    let of_cells_there = || arguments.cells.first().and_then(|cell| cell.folders.first());
-    if arguments.kafka.is_written()
-        && let Some(folder) = arguments.resume.as_ref().or_else(of_cells_there)
+    let first_variant_folder = || arguments.cells.first().and_then(|variant| variant.folders.first());
+    if arguments.kafka.is_explicit()
+        && let Some(folder) = arguments.resume.as_ref().or_else(first_variant_folder)
     {
         return Err(ArgumentsError::NeedsPlan { option: "--kafka", folder: folder.display().to_string() }.into());
     }
-    let stored = arguments.resume.as_ref().or_else(of_cells_there).or(arguments.targets.iter().find(|target| target.is_dir()));
+    let stored = arguments.resume.as_ref().or_else(first_variant_folder).or(arguments.targets.iter().find(|target| target.is_dir()));
     if let Some((option, folder)) = arguments.apps.addition().zip(stored) {
         return Err(ArgumentsError::NeedsPlan { option, folder: folder.display().to_string() }.into());
     }
@@ -137,15 +137,15 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     let baseline = arguments.gate.read(stored_subjects)?;
     let (exit, folder) = match (&arguments.resume, &arguments.targets[..]) {
         (Some(folder), _) => resume(folder, &arguments, globals).await?,
-        (None, [plan]) if !plan.is_dir() => of_plan(plan, &arguments, globals).await?,
+        (None, [plan]) if !plan.is_dir() => run_plan(plan, &arguments, globals).await?,
         (None, [folder]) if Manifest::read(folder)?.is_some() => {
-            (of_folders(&arguments.targets, &arguments, globals)?, Some(folder.clone()))
+            (compare_folders(&arguments.targets, &arguments, globals)?, Some(folder.clone()))
         }
         _ if arguments.gate.is_given() => {
             return Err(UsageError("--baseline needs a plan or the directory of a comparison, not those of runs".to_owned()).into());
         }
-        (None, []) => (of_cells(&arguments.cells, &arguments, globals)?, None),
-        (None, folders) => (of_folders(folders, &arguments, globals)?, None),
+        (None, []) => (compare_variants(&arguments.cells, &arguments, globals)?, None),
+        (None, folders) => (compare_folders(folders, &arguments, globals)?, None),
     };
     let judge = |(baseline, folder): (Baseline, PathBuf)| baseline.judge(&stored_subjects(&folder)?, arguments.json, arguments.markdown);
     baseline.zip(folder).map_or(Ok(exit), judge)
@@ -154,13 +154,13 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
 /// The exit code without a baseline, and the directory of a comparison that ran to its end.
 type Finished = (Exit, Option<PathBuf>);
 
-fn stored_subjects(folder: &Path) -> anyhow::Result<Vec<Subject>> {
+fn stored_subjects(folder: &Path) -> anyhow::Result<Vec<GateSubject>> {
     let manifest = Manifest::read(folder)?.ok_or_else(|| CompareError::NoComparison { folder: folder.to_owned() })?;
     Ok(compare::gate::subjects(folder, &manifest)?)
 }
 
 /// Runs the variants of a plan.
-async fn of_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyhow::Result<Finished> {
+async fn run_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyhow::Result<Finished> {
     let existing = arguments.cluster.connect().await?;
     let text = arguments.apps.text(path, existing.as_ref().map(|existing| existing.survey.brokers.len()))?;
     let text = existing.iter().fold(text, |text, existing| existing.additions.apply(&text));
@@ -171,32 +171,32 @@ async fn of_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyhow
         super::plan::print_notes(&loaded.warnings);
     }
     let (source, changes) = (loaded.plan.source, arguments.kafka.with(&arguments.changes.0)?);
-    let is_of_cluster = |change: &&Change| {
+    let varies_cluster = |change: &&Change| {
         let (Change::Vary(text) | Change::Along(text)) = change;
         text.split(['.', '=']).next().is_some_and(|table| ["cluster", "existing"].contains(&table.trim().trim_matches(['"', '\''])))
     };
-    if let Some(change) = arguments.changes.0.iter().find(is_of_cluster).filter(|_| existing.is_some()) {
+    if let Some(change) = arguments.changes.0.iter().find(varies_cluster).filter(|_| existing.is_some()) {
         return Err(UsageError(format!("{change}: an existing cluster cannot be varied; omit --bootstrap, or use a `config` step")).into());
     }
     // A variant may name another `config-file`, and the stored plan must embed all of them.
     let text = config_files::embed_for(path, &source.text, &vary::texts(&source.text, &changes)).map_err(PlanError::from)?;
     let base = plan::read(&source.path, &text).map_err(PlanError::from)?.plan;
-    let mut cells = vary::variants(&base.source.path, &base.source.text, &changes)?;
+    let mut variants = vary::variants(&base.source.path, &base.source.text, &changes)?;
     // An unreadable manifest is reported when the directory is opened.
-    if let Some(Ok(Some(begun))) = arguments.out.as_deref().map(Manifest::read) {
-        cells = begun.as_begun(&base, &changes, cells);
+    if let Some(Ok(Some(started))) = arguments.out.as_deref().map(Manifest::read) {
+        variants = started.variants_for_resume(&base, &changes, variants);
     }
-    let manifest = Manifest::of(&base, &changes, arguments.repeat.unwrap_or(REPEATS), arguments.seed, &cells);
-    cells.iter().try_for_each(|cell| crate::run::samples(&cell.checked.plan).map(drop))?;
+    let manifest = Manifest::of(&base, &changes, arguments.repeat.unwrap_or(REPEATS), arguments.seed, &variants);
+    variants.iter().try_for_each(|variant| crate::run::samples(&variant.checked.plan).map(drop))?;
     if arguments.dry_run {
-        let begun = arguments.out.as_deref().map(|out| compare::begun(out, &manifest)).transpose()?;
-        return dry_run(&manifest, &cells, &begun.unwrap_or_default(), false);
+        let started = arguments.out.as_deref().map(|out| compare::begun(out, &manifest)).transpose()?;
+        return dry_run(&manifest, &variants, &started.unwrap_or_default(), false);
     }
-    cells.iter().try_for_each(|cell| permissions.check_programs(&cell.checked.plan))?;
-    cells.iter().try_for_each(|cell| crate::run::check_cluster(existing.as_ref(), permissions, &cell.checked.plan))?;
+    variants.iter().try_for_each(|variant| permissions.check_programs(&variant.checked.plan))?;
+    variants.iter().try_for_each(|variant| crate::run::check_cluster(existing.as_ref(), permissions, &variant.checked.plan))?;
     let clock = Clock::real();
     let opened = Opened::make(arguments.out.as_deref(), manifest, clock.wall_time_of(clock.now()))?;
-    carry_out(opened, &cells, existing, permissions, &clock, arguments, globals).await
+    execute(opened, &variants, existing, permissions, &clock, arguments, globals).await
 }
 
 /// Resumes a started comparison.
@@ -207,21 +207,21 @@ async fn resume(folder: &Path, arguments: &Arguments, globals: Globals) -> anyho
         return dry_run(&manifest, &manifest.variants(folder)?, &compare::states(folder, &manifest)?, arguments.again);
     }
     let opened = Opened::resume(folder)?;
-    let cells = opened.manifest.variants(&opened.path)?;
+    let variants = opened.manifest.variants(&opened.path)?;
     let permissions = arguments.cluster.permissions(arguments.apps.allow_exec);
-    cells.iter().try_for_each(|cell| permissions.check_programs(&cell.checked.plan))?;
+    variants.iter().try_for_each(|variant| permissions.check_programs(&variant.checked.plan))?;
     let existing = arguments.cluster.connect().await?;
-    carry_out(opened, &cells, existing, permissions, &Clock::real(), arguments, globals).await
+    execute(opened, &variants, existing, permissions, &Clock::real(), arguments, globals).await
 }
 
-fn dry_run(manifest: &Manifest, cells: &[Variant], states: &[State], again: bool) -> anyhow::Result<Finished> {
-    write!(Output::stdout(), "{}", dry::text(manifest, cells, states, again))?;
+fn dry_run(manifest: &Manifest, variants: &[Variant], states: &[State], again: bool) -> anyhow::Result<Finished> {
+    write!(Output::stdout(), "{}", dry_run::text(manifest, variants, states, again))?;
     Ok((Exit::Success, None))
 }
 
-async fn carry_out(
+async fn execute(
     opened: Opened,
-    cells: &[Variant],
+    variants: &[Variant],
     existing: Option<Existing>,
     permissions: Permissions,
     clock: &Clock,
@@ -232,15 +232,25 @@ async fn carry_out(
     let screen = globals.screen(arguments.quiet, clock);
     let stop = Stop::default();
     stop.listen_to_signals()?;
-    begin(&opened, arguments.again, &screen)?;
+    announce(&opened, arguments.again, &screen)?;
     if !opened.is_resumed {
-        dry::warnings(cells).iter().for_each(|warning| screen.note(Tone::Warning, warning));
+        dry_run::warnings(variants).iter().for_each(|warning| screen.note(Tone::Warning, warning));
     }
     let Opened { path, manifest, .. } = &opened;
     let workers = arguments.workers()?;
     let site = Site { existing: existing.as_ref(), workers: workers.as_ref() };
-    let runs = Runs { folder: path, manifest, cells, again: arguments.again, site, permissions, screen: &screen, clock, stop: &stop };
-    if let Err(error) = runs.carry_out().await {
+    let runs = ComparisonRunner {
+        folder: path,
+        manifest,
+        variants,
+        repeat_unusable: arguments.again,
+        site,
+        permissions,
+        screen: &screen,
+        clock,
+        stop: &stop,
+    };
+    if let Err(error) = runs.execute().await {
         // The error message says whether any results remain.
         let _ = opened.remove_if_empty();
         return Err(error.into());
@@ -249,7 +259,7 @@ async fn carry_out(
     let loaded = compare::load(&opened.path, &opened.manifest)?;
     screen.clear();
     let exit = if loaded.finished > 0 {
-        told(&loaded.cells, arguments, globals, Some((&opened.path, &opened.manifest)), Files::Beside(&opened.path))?
+        report_variants(&loaded.cells, arguments, globals, Some((&opened.path, &opened.manifest)), Destination::WithRuns(&opened.path))?
     } else {
         Exit::Unknown
     };
@@ -269,7 +279,7 @@ async fn carry_out(
 }
 
 /// Prints the comparison's directory and, when resuming, its progress.
-fn begin(opened: &Opened, again: bool, screen: &Screen) -> anyhow::Result<()> {
+fn announce(opened: &Opened, again: bool, screen: &Screen) -> anyhow::Result<()> {
     let Opened { path, manifest, is_resumed, .. } = opened;
     if !is_resumed {
         screen.note(Tone::Plain, &format!("writing the comparison to {} (seed {})", path.display(), manifest.seed));
@@ -315,13 +325,13 @@ fn advice(folder: &Path, manifest: &Manifest) -> Result<Option<String>, CompareE
 }
 
 /// Reports on recorded runs or a recorded comparison.
-fn of_folders(folders: &[PathBuf], arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
+fn compare_folders(folders: &[PathBuf], arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let options = [
         ("--vary", !arguments.changes.0.is_empty()),
         ("--repeat", arguments.repeat.is_some()),
         ("--seed", arguments.seed.is_some()),
         ("--dry-run", arguments.dry_run),
-        ("--kafka", arguments.kafka.is_written()),
+        ("--kafka", arguments.kafka.is_explicit()),
     ];
     if let (Some((option, _)), Some(folder)) = (options.iter().find(|(_, given)| *given), folders.first()) {
         return Err(ArgumentsError::NeedsPlan { option, folder: folder.display().to_string() }.into());
@@ -342,39 +352,39 @@ fn of_folders(folders: &[PathBuf], arguments: &Arguments, globals: Globals) -> a
         if let Some(text) = advice(folder, &manifest)? {
             writeln!(std::io::stderr(), "{}", globals.painter_for(&std::io::stderr()).paint(Tone::Warning, &text))?;
         }
-        let again = if loaded.finished > 0 && !arguments.json { Files::Again(folder) } else { Files::None };
-        return tell_folders(&loaded.cells, arguments, globals, Some((folder, &manifest)), again);
+        let again = if loaded.finished > 0 && !arguments.json { Destination::Rewrite(folder) } else { Destination::None };
+        return report_recorded(&loaded.cells, arguments, globals, Some((folder, &manifest)), again);
     }
-    tell_folders(&compare::of_folders(folders)?, arguments, globals, None, Files::None)
+    report_recorded(&compare::of_folders(folders)?, arguments, globals, None, Destination::None)
 }
 
 /// Reports on recorded runs, grouped into variants by `--cell`.
-fn of_cells(cells: &[CellOfFolders], arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
-    tell_folders(&compare::of_cells(cells)?, arguments, globals, None, Files::None)
+fn compare_variants(variants: &[CellOfFolders], arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
+    report_recorded(&compare::of_cells(variants)?, arguments, globals, None, Destination::None)
 }
 
 /// Writes the report to `--out` if given, otherwise as `files` specifies.
-fn tell_folders(
-    cells: &[CellRuns],
+fn report_recorded(
+    variants: &[CellRuns],
     arguments: &Arguments,
     globals: Globals,
     stored: Option<(&Path, &Manifest)>,
-    files: Files<'_>,
+    files: Destination<'_>,
 ) -> anyhow::Result<Exit> {
     let folder = arguments.out.as_deref().map(compare::empty_folder).transpose()?;
-    told(cells, arguments, globals, stored, folder.as_deref().map_or(files, Files::Apart))
+    report_variants(variants, arguments, globals, stored, folder.as_deref().map_or(files, Destination::Separate))
 }
 
-fn told(
-    cells: &[CellRuns],
+fn report_variants(
+    variants: &[CellRuns],
     arguments: &Arguments,
     globals: Globals,
     stored: Option<(&Path, &Manifest)>,
-    files: Files<'_>,
+    files: Destination<'_>,
 ) -> anyhow::Result<Exit> {
     let runs: Vec<PathBuf> = match stored {
         Some((folder, manifest)) => manifest.runs.iter().map(|run| folder.join(compare::RUNS).join(&run.folder)).collect(),
-        None => arguments.targets.iter().chain(arguments.cells.iter().flat_map(|cell| &cell.folders)).cloned().collect(),
+        None => arguments.targets.iter().chain(arguments.cells.iter().flat_map(|variant| &variant.folders)).cloned().collect(),
     };
     let format = match (arguments.json, arguments.markdown) {
         (true, _) => Format::Json,
@@ -382,6 +392,7 @@ fn told(
         _ => Format::Text,
     };
     let manifest = stored.map(|(_, manifest)| manifest);
-    let shown = Shown { format, details: arguments.details, runs: &runs, colours: globals.colours_on(&std::io::stdout()), manifest, files };
-    tell(cells, shown, &mut Output::stdout(), &mut std::io::stderr())
+    let output_options =
+        OutputOptions { format, details: arguments.details, runs: &runs, colours: globals.colours_on(&std::io::stdout()), manifest, files };
+    print_report(variants, output_options, &mut Output::stdout(), &mut std::io::stderr())
 }

@@ -23,21 +23,21 @@ const INDENT: usize = 4;
 
 /// One listed plan.
 #[derive(Debug)]
-struct Row {
+struct PlanRow {
     file: PathBuf,
     /// `None` if the plan is invalid.
-    sound: Option<Sound>,
+    info: Option<PlanInfo>,
 }
 
 #[derive(Debug)]
-struct Sound {
+struct PlanInfo {
     name: String,
     about: String,
     /// Estimated duration of the load.
     length: Duration,
 }
 
-impl Sound {
+impl PlanInfo {
     fn of(Parsed { plan, .. }: Parsed) -> Self {
         let length = plan.timeline().end_at.expected;
         Self { name: plan.name, about: plan.about, length }
@@ -51,7 +51,9 @@ impl Sound {
 pub(super) fn run(dir: Option<&Path>, json: bool, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
     let rows = match dir {
         Some(dir) => rows(dir)?,
-        None => built_in::all().map(|(name, text)| Row { file: name.into(), sound: plan::read(name, text).ok().map(Sound::of) }).collect(),
+        None => {
+            built_in::all().map(|(name, text)| PlanRow { file: name.into(), info: plan::read(name, text).ok().map(PlanInfo::of) }).collect()
+        }
     };
     if json {
         writeln!(out, "{:#}", Value::from_iter(rows.iter().map(value)))?;
@@ -63,12 +65,12 @@ pub(super) fn run(dir: Option<&Path>, json: bool, out: &mut dyn Write, colour: b
     Ok(Exit::Success)
 }
 
-fn rows(dir: &Path) -> anyhow::Result<Vec<Row>> {
+fn rows(dir: &Path) -> anyhow::Result<Vec<PlanRow>> {
     let entries = std::fs::read_dir(dir).with_context(|| format!("cannot list the plans in {}", dir.display()))?;
     let mut files: Vec<PathBuf> = entries.filter_map(|entry| Some(entry.ok()?.path())).collect();
     files.retain(|file| file.extension() == Some(OsStr::new("toml")));
     files.sort();
-    Ok(files.into_iter().map(|file| Row { sound: plan::read_file(&file).ok().map(Sound::of), file }).collect())
+    Ok(files.into_iter().map(|file| PlanRow { info: plan::read_file(&file).ok().map(PlanInfo::of), file }).collect())
 }
 
 /// The terminal width, up to `WIDTH_MAX`.
@@ -77,19 +79,19 @@ fn width() -> usize {
 }
 
 /// Formats file, duration and description, wrapped to `width`.
-fn text(rows: &[Row], width: usize, painter: Painter) -> String {
-    let cells: Vec<[String; 3]> = rows.iter().map(Row::cells).collect();
+fn text(rows: &[PlanRow], width: usize, painter: Painter) -> String {
+    let cells: Vec<[String; 3]> = rows.iter().map(PlanRow::cells).collect();
     let widest = |column: usize| cells.iter().map(|row| row[column].chars().count()).max().unwrap_or_default();
     let (files, lengths) = (widest(0), widest(1));
     let column = files + lengths + 4;
     let is_beside = width >= column + ABOUT_MIN;
-    let (indent, room) = if is_beside { (column, width - column) } else { (INDENT, width.saturating_sub(INDENT).max(ABOUT_MIN)) };
+    let (indent, text_width) = if is_beside { (column, width - column) } else { (INDENT, width.saturating_sub(INDENT).max(ABOUT_MIN)) };
     let mut text = String::new();
     for (row, [file, length, about]) in rows.iter().zip(&cells) {
-        let tone = if row.sound.is_some() { Tone::Step } else { Tone::Bad };
+        let tone = if row.info.is_some() { Tone::Step } else { Tone::Bad };
         let padded = format!("{file:<files$}  {length:>lengths$}");
         let head = painter.paint(tone, padded.trim_end());
-        let lines = wrapped(about, room);
+        let lines = wrapped(about, text_width);
         let mut lines = lines.iter();
         text.push_str(&head);
         if is_beside {
@@ -102,28 +104,28 @@ fn text(rows: &[Row], width: usize, painter: Painter) -> String {
     text
 }
 
-impl Row {
+impl PlanRow {
     fn cells(&self) -> [String; 3] {
         let file = self.file.display().to_string();
-        match &self.sound {
-            Some(sound) => [file, format!("~{}", units::show_duration(Duration::from_secs(sound.length.as_secs()))), sound.about.clone()],
+        match &self.info {
+            Some(info) => [file, format!("~{}", units::show_duration(Duration::from_secs(info.length.as_secs()))), info.about.clone()],
             None => {
-                let remark = format!("invalid plan: run `chaos plan check {file}`");
-                [file, String::new(), remark]
+                let note = format!("invalid plan: run `chaos plan check {file}`");
+                [file, String::new(), note]
             }
         }
     }
 }
 
 /// A row as JSON. The details of an invalid plan are null.
-fn value(row: &Row) -> Value {
-    let sound = row.sound.as_ref();
+fn value(row: &PlanRow) -> Value {
+    let info = row.info.as_ref();
     json!({
         "file": row.file.display().to_string(),
-        "ok": sound.is_some(),
-        "name": sound.map(|sound| &sound.name),
-        "about": sound.map(|sound| &sound.about),
-        "expected_ms": sound.map(|sound| u64::try_from(sound.length.as_millis()).unwrap_or(u64::MAX)),
+        "ok": info.is_some(),
+        "name": info.map(|info| &info.name),
+        "about": info.map(|info| &info.about),
+        "expected_ms": info.map(|info| u64::try_from(info.length.as_millis()).unwrap_or(u64::MAX)),
     })
 }
 
@@ -131,14 +133,14 @@ fn value(row: &Row) -> Value {
 mod tests {
     use super::*;
 
-    fn rows() -> [Row; 2] {
+    fn rows() -> [PlanRow; 2] {
         let about = "Who fails, and for how long does every partition stall? ".repeat(3).trim_end().to_owned();
-        let sound = Sound { name: "roll".into(), about, length: Duration::from_millis(64_500) };
-        [Row { file: "plans/roll.toml".into(), sound: Some(sound) }, Row { file: "plans/broken-plan.toml".into(), sound: None }]
+        let info = PlanInfo { name: "roll".into(), about, length: Duration::from_millis(64_500) };
+        [PlanRow { file: "plans/roll.toml".into(), info: Some(info) }, PlanRow { file: "plans/broken-plan.toml".into(), info: None }]
     }
 
     #[test]
-    fn what_a_plan_shows_stands_in_a_column_of_its_own() {
+    fn the_description_has_its_own_column() {
         let text = text(&rows(), 100, Painter { enabled: false });
         let expected = "\
 plans/roll.toml         ~1m4s  Who fails, and for how long does every partition stall? Who fails,
@@ -150,14 +152,14 @@ plans/broken-plan.toml         invalid plan: run `chaos plan check plans/broken-
     }
 
     #[test]
-    fn on_a_narrow_terminal_it_stands_below() {
+    fn on_a_narrow_terminal_the_description_goes_below() {
         let text = text(&rows(), 60, Painter { enabled: false });
         assert!(text.starts_with("plans/roll.toml         ~1m4s\n    Who fails, and"), "{text}");
         assert!(text.lines().all(|line| line.chars().count() <= 60), "{text}");
     }
 
     #[test]
-    fn a_plan_with_problems_tells_scripts_nothing_else() {
+    fn an_invalid_plan_has_null_details_in_json() {
         let value = Value::from_iter(rows().iter().map(value));
         assert_eq!((&value[0]["ok"], &value[0]["expected_ms"]), (&json!(true), &json!(64_500)));
         assert_eq!((&value[1]["ok"], &value[1]["about"]), (&json!(false), &Value::Null));

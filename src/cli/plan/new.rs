@@ -78,8 +78,8 @@ fn source(from: &str) -> anyhow::Result<(String, String)> {
 
 /// Writes a file that must not exist yet.
 fn write_new(file: &Path, text: &str) -> anyhow::Result<()> {
-    let made = std::fs::OpenOptions::new().write(true).create_new(true).open(file);
-    let written = made.and_then(|mut file| file.write_all(text.as_bytes()));
+    let created = std::fs::OpenOptions::new().write(true).create_new(true).open(file);
+    let written = created.and_then(|mut file| file.write_all(text.as_bytes()));
     let shown = file.display();
     match written.as_ref().map_err(io::Error::kind) {
         Err(ErrorKind::AlreadyExists) => {

@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 
-use super::dry_run::part;
+use super::dry_run::push_section;
 use crate::cluster::ClusterError;
 use crate::cluster::existing::Topology;
-use crate::cluster::kubernetes::{self, Target, brokers};
+use crate::cluster::kubernetes::{self, KubeTarget, brokers};
 use crate::digits::grouped;
 use crate::plan::Scenario;
 use crate::report::text::style::Style;
@@ -23,7 +23,7 @@ pub(super) struct Preview {
 }
 
 impl Preview {
-    pub(super) fn of(plan: &Scenario, workers: Option<&Workers>, target: &Target) -> Result<Self, ClusterError> {
+    pub(super) fn of(plan: &Scenario, workers: Option<&Workers>, target: &KubeTarget) -> Result<Self, ClusterError> {
         let mut preview = Self::default();
         if let Some(pods) = &plan.node_map.pods {
             let namespace = pods.namespace.as_ref().or(target.namespace.as_ref());
@@ -44,10 +44,10 @@ impl Preview {
         }
         let undivided = (!self.undivided.is_empty()).then(|| format!("  The coordinator runs {}.", self.undivided.join(", ")));
         let cluster = self.topology.iter().flat_map(Topology::lines).map(|line| format!("  {line}")).collect();
-        part(&mut lines, "Existing cluster", cluster, style);
-        part(&mut lines, "Workers", table.lines(style).into_iter().chain(undivided).collect(), style);
+        push_section(&mut lines, "Existing cluster", cluster, style);
+        push_section(&mut lines, "Workers", table.lines(style).into_iter().chain(undivided).collect(), style);
         let manifests = self.manifests.iter().map(|manifest| format!("---\n{manifest:#}")).collect();
-        part(&mut lines, "Kubernetes manifests: chaos needs each Role, and creates the rest itself", manifests, style);
+        push_section(&mut lines, "Kubernetes manifests: chaos needs each Role, and creates the rest itself", manifests, style);
         lines.iter().map(|line| format!("{line}\n")).collect()
     }
 

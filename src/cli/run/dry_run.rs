@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::dry_fleet::Preview;
 use crate::cli::Exit;
-use crate::cluster::ports_wanted;
+use crate::cluster::ports_needed;
 use crate::digits::{bytes, grouped};
 use crate::fault::operation::{Timed, Work};
 use crate::model::describe::join;
@@ -22,7 +22,7 @@ use crate::report::text::table::{Table, WIDTH};
 use crate::run::{Sample, Samples};
 
 /// A caveat for estimates that come from the plan alone.
-const IN_PEACE: &str = "Metadata requests are steady-state estimates: one per topic and client, plus periodic refreshes. Steps and \
+const STEADY_STATE_NOTE: &str = "Metadata requests are steady-state estimates: one per topic and client, plus periodic refreshes. Steps and \
      missing topics cause additional requests.";
 
 /// Prints the dry run.
@@ -47,7 +47,7 @@ pub(super) fn run(
     } else {
         write!(out, "{}{}", text(plan, warnings, Style { colour }), fleet.text(Style { colour }))?;
         let mut lines = Vec::new();
-        part(&mut lines, "Records", sample_lines(&samples).iter().map(|line| format!("  {line}")).collect(), Style { colour });
+        push_section(&mut lines, "Records", sample_lines(&samples).iter().map(|line| format!("  {line}")).collect(), Style { colour });
         lines.iter().try_for_each(|line| writeln!(out, "{line}"))?;
     }
     Ok(Exit::Success)
@@ -76,24 +76,24 @@ fn text(plan: &Scenario, warnings: &[String], style: Style) -> String {
     } else {
         let nodes = plan.cluster.layout.describe(plan.cluster.uses_zookeeper);
         lines.push(format!("{}, seed {}, {}: {nodes}", plan.source.path, plan.seed, plan.cluster.release()));
-        lines.extend(wrapped(&needs(plan, &forecast), WIDTH));
+        lines.extend(wrapped(&requirements(plan, &forecast), WIDTH));
     }
-    part(&mut lines, "Nodes", show_groups::node_text(&plan.node_map).iter().map(|line| format!("  {line}")).collect(), style);
-    part(&mut lines, "Timeline from the start of the load", time_line(plan).lines(style), style);
-    part(&mut lines, "Load", load(&forecast).lines(style), style);
+    push_section(&mut lines, "Nodes", show_groups::node_text(&plan.node_map).iter().map(|line| format!("  {line}")).collect(), style);
+    push_section(&mut lines, "Timeline from the start of the load", timeline_table(plan).lines(style), style);
+    push_section(&mut lines, "Load", load(&forecast).lines(style), style);
     let groups = plan.groups.iter().flat_map(show_groups::text).map(|line| format!("  {line}")).collect();
-    part(&mut lines, "Consumer groups", groups, style);
+    push_section(&mut lines, "Consumer groups", groups, style);
     let apps = plan.apps.iter().flat_map(show_groups::app_text).map(|line| format!("  {line}")).collect();
-    part(&mut lines, "Applications", apps, style);
-    part(&mut lines, "Rules", plan.rules.iter().map(|rule| format!("  {}", show_groups::rule_text(rule))).collect(), style);
+    push_section(&mut lines, "Applications", apps, style);
+    push_section(&mut lines, "Rules", plan.rules.iter().map(|rule| format!("  {}", show_groups::rule_text(rule))).collect(), style);
     let effects = show_effects::text(&plan.effects).iter().map(|line| format!("  {line}")).collect();
-    part(&mut lines, "Flows, checks and helpers", effects, style);
-    part(&mut lines, "Requesters", requesters(&forecast).lines(style), style);
+    push_section(&mut lines, "Flows, checks and helpers", effects, style);
+    push_section(&mut lines, "Requesters", requesters(&forecast).lines(style), style);
     let expected = plan.expectations.iter().map(|expectation| format!("  {expectation}")).collect();
-    part(&mut lines, "Expectations", expected, style);
-    part(&mut lines, "Aborts if", plan.abort_if.iter().map(|condition| format!("  {condition}")).collect(), style);
+    push_section(&mut lines, "Expectations", expected, style);
+    push_section(&mut lines, "Aborts if", plan.abort_if.iter().map(|condition| format!("  {condition}")).collect(), style);
     lines.push(String::new());
-    lines.extend(wrapped(IN_PEACE, WIDTH));
+    lines.extend(wrapped(STEADY_STATE_NOTE, WIDTH));
     for warning in warnings {
         lines.extend(wrapped(&format!("warning: {warning}"), WIDTH));
     }
@@ -101,15 +101,15 @@ fn text(plan: &Scenario, warnings: &[String], style: Style) -> String {
 }
 
 /// Appends a section, unless `body` is empty.
-pub(super) fn part(lines: &mut Vec<String>, title: &str, body: Vec<String>, style: Style) {
+pub(super) fn push_section(lines: &mut Vec<String>, title: &str, body: Vec<String>, style: Style) {
     if !body.is_empty() {
         lines.extend([String::new(), style.heading(title)]);
         lines.extend(body);
     }
 }
 
-fn needs(plan: &Scenario, forecast: &Forecast) -> String {
-    let ports = ports_wanted(&plan.cluster);
+fn requirements(plan: &Scenario, forecast: &Forecast) -> String {
+    let ports = ports_needed(&plan.cluster);
     let network = match plan.cluster.network {
         NetworkMode::Bridge => "a dedicated network",
         NetworkMode::Host => "the host network",
@@ -124,17 +124,17 @@ fn needs(plan: &Scenario, forecast: &Forecast) -> String {
     );
     let engines =
         plan.producers.iter().map(|group| (&group.name, group.engine)).chain(plan.groups.iter().map(|group| (&group.name, group.engine)));
-    let foreign: Vec<&str> = engines.filter(|(_, engine)| *engine == EngineKind::Java).map(|(name, _)| name.as_str()).collect();
-    if !foreign.is_empty() {
-        text.push_str(&format!(" The clients of {} run in separate JVMs, which need additional memory.", foreign.join(", ")));
+    let java_groups: Vec<&str> = engines.filter(|(_, engine)| *engine == EngineKind::Java).map(|(name, _)| name.as_str()).collect();
+    if !java_groups.is_empty() {
+        text.push_str(&format!(" The clients of {} run in separate JVMs, which need additional memory.", java_groups.join(", ")));
     }
     text
 }
 
-fn time_line(plan: &Scenario) -> Table {
+fn timeline_table(plan: &Scenario) -> Table {
     let timeline = plan.timeline();
     let mut table = Table::new(&["expected", "<range", "<event"]);
-    let row = |at: Estimate, what: String| [about(at), range(at), what];
+    let row = |at: Estimate, what: String| [expected_time(at), range(at), what];
     table.row(row(Estimate::default(), format!("warm-up for {}", units::show_duration(plan.phases.warmup))));
     let steady = format!("steady state for {} (baseline)", units::show_duration(plan.phases.steady));
     table.row(row(Estimate::exactly(timeline.steady_at), steady));
@@ -158,16 +158,16 @@ fn rounds(table: &mut Table, step: &Timed, depth: usize) {
 }
 
 /// The expected time. An estimate is shown in whole seconds.
-fn about(at: Estimate) -> String {
-    if at.least == at.most { units::show_duration(at.expected) } else { format!("~{}", whole(at.expected)) }
+fn expected_time(at: Estimate) -> String {
+    if at.least == at.most { units::show_duration(at.expected) } else { format!("~{}", whole_seconds(at.expected)) }
 }
 
 /// The range of an estimate; empty for an exact time.
 fn range(at: Estimate) -> String {
-    if at.least == at.most { String::new() } else { format!("{} to {}", whole(at.least), whole(at.most)) }
+    if at.least == at.most { String::new() } else { format!("{} to {}", whole_seconds(at.least), whole_seconds(at.most)) }
 }
 
-fn whole(time: Duration) -> String {
+fn whole_seconds(time: Duration) -> String {
     units::show_duration(Duration::from_secs(time.as_secs()))
 }
 
@@ -175,7 +175,7 @@ fn load(forecast: &Forecast) -> Table {
     let mut table =
         Table::new(&["<group", "producers", "clients", "records/s", "bytes/s", "records", "connections", "Metadata requests", "<duration"]);
     for group in &forecast.groups {
-        let per_second = |figure: Option<f64>, show: fn(u64) -> String| figure.map_or("?".to_owned(), |figure| show(figure.round() as u64));
+        let per_second = |amount: Option<f64>, show: fn(u64) -> String| amount.map_or("?".to_owned(), |amount| show(amount.round() as u64));
         table.row([
             group.name.clone(),
             grouped(group.producers.into()),
@@ -185,7 +185,7 @@ fn load(forecast: &Forecast) -> Table {
             per_second(group.records, grouped),
             format!("<= {}", grouped(group.connections_max)),
             group.metadata_requests.map_or("?".to_owned(), |count| format!("~{}", grouped(count))),
-            format!("~{}", whole(group.sends_for)),
+            format!("~{}", whole_seconds(group.sends_for)),
         ]);
     }
     table
@@ -194,7 +194,7 @@ fn load(forecast: &Forecast) -> Table {
 fn requesters(forecast: &Forecast) -> Table {
     let mut table = Table::new(&["<group", "requesters", "requests/s", "requests"]);
     for group in &forecast.requesters {
-        let rounded = |figure: f64| grouped(figure.round() as u64);
+        let rounded = |amount: f64| grouped(amount.round() as u64);
         let of_run = format!("~{}", rounded(group.metadata_requests));
         table.row([group.name.clone(), grouped(group.requesters.into()), rounded(group.requests_per_second), of_run]);
     }
@@ -209,7 +209,7 @@ fn value(plan: &Scenario, warnings: &[String]) -> Value {
     value["needs"] = json!({
         "nodes": forecast.nodes,
         "memory_bytes": forecast.memory_bytes,
-        "ports": ports_wanted(&plan.cluster),
+        "ports": ports_needed(&plan.cluster),
         "clients": forecast.clients(),
         "connections_max": forecast.connections_max(),
     });
@@ -295,7 +295,7 @@ is = "== 0"
     }
 
     #[test]
-    fn scripts_get_the_same_and_null_for_what_is_unknown() {
+    fn json_has_the_same_values_and_null_for_unknown_ones() {
         let value = value(&plan(), &["a remark".to_owned()]);
         assert_eq!(
             value["needs"],

@@ -22,7 +22,7 @@ use crate::clock::{Clock, Moment};
 use crate::ids::{HostPort, PartitionIndex, TopicName};
 use crate::kafka::zookeeper::Ensemble;
 use crate::model::units;
-use crate::probe::trace::{Change, Diagnosis, Observation, Outcome, Report, Scope, Subject, Tracer};
+use crate::probe::trace::{Change, Diagnosis, Observation, Outcome, Scope, Subject, TraceReport, Tracer};
 use crate::ui::colour::{Painter, Tone};
 
 /// Maximum concurrent DNS lookups. Each occupies a thread, even while the name server does not respond.
@@ -33,10 +33,10 @@ const TIMEOUTS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::fr
 /// The share of `--timeout` for requests; the rest is for startup and printing.
 const QUERY_PERCENT: u32 = 88;
 /// A second poll is made only if the first took at most this long.
-const FIRST_LOOK_MAX: Duration = Duration::from_secs(1);
+const FIRST_POLL_MAX: Duration = Duration::from_secs(1);
 /// Start of the second poll, relative to the first. By then a transient change is over, and a recently live node has either fetched again
 /// or is overdue.
-const SECOND_LOOK_AT: Duration = Duration::from_secs(2);
+const SECOND_POLL_AT: Duration = Duration::from_secs(2);
 /// Minimum interval between polls of `--watch`.
 const WATCH_EVERY: Duration = Duration::from_millis(500);
 /// The share of `--timeout` for a poll of `--watch`. It is smaller, so that an unresponsive node delays other changes less.
@@ -110,11 +110,11 @@ pub(super) async fn run(args: TraceArgs, out: &mut Output<Stdout>, colour: bool)
     let scope = Scope { topic: args.topic.as_deref().map(TopicName::from), partition: args.partition.map(PartitionIndex) };
     let security = args.command_config.as_deref().map(command_config::read).transpose()?.unwrap_or_default();
     let mut tracer = Tracer::new(args.bootstrap, args.controller, scope, security, clock.clone()).with_zookeeper(args.zookeeper);
-    let view = Shown { as_json: args.json, painter: Painter { enabled: colour } };
+    let view = Printer { as_json: args.json, painter: Painter { enabled: colour } };
     if args.watch {
         return watch(&mut tracer, &clock, args.timeout * WATCH_PERCENT / 100, view).await;
     }
-    let (observation, diagnosis) = look(&mut tracer, &clock, args.timeout * QUERY_PERCENT / 100).await;
+    let (observation, diagnosis) = poll(&mut tracer, &clock, args.timeout * QUERY_PERCENT / 100).await;
     let report = observation.report(&diagnosis);
     match args.json {
         true => writeln!(out, "{}", serde_json::to_string_pretty(&report)?)?,
@@ -133,16 +133,16 @@ fn exit_of(outcome: Outcome) -> Exit {
 }
 
 /// Polls the cluster. Polls again if the problem may be transient and there is time.
-async fn look(tracer: &mut Tracer, clock: &Clock, within: Duration) -> (Observation, Diagnosis) {
+async fn poll(tracer: &mut Tracer, clock: &Clock, within: Duration) -> (Observation, Diagnosis) {
     tracer.prefetch_token().await;
-    let began = clock.now();
+    let started = clock.now();
     let first = tracer.observe(within).await;
     let diagnosis = first.diagnose();
-    if !diagnosis.may_pass() || first.sighting.took > FIRST_LOOK_MAX || within < 2 * SECOND_LOOK_AT {
+    if !diagnosis.may_pass() || first.sighting.took > FIRST_POLL_MAX || within < 2 * SECOND_POLL_AT {
         return (first, diagnosis);
     }
-    pause(clock, began + SECOND_LOOK_AT).await;
-    let left = within.saturating_sub(clock.now().since(began));
+    pause(clock, started + SECOND_POLL_AT).await;
+    let left = within.saturating_sub(clock.now().since(started));
     let second = tracer.observe(left).await;
     let diagnosis = second.diagnose();
     (second, diagnosis)
@@ -150,7 +150,7 @@ async fn look(tracer: &mut Tracer, clock: &Clock, within: Duration) -> (Observat
 
 /// Output options.
 #[derive(Clone, Copy, Debug)]
-struct Shown {
+struct Printer {
     as_json: bool,
     painter: Painter,
 }
@@ -158,8 +158,8 @@ struct Shown {
 /// One JSON line of `--watch`.
 #[derive(Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
-enum Line<'a> {
-    Picture(&'a Report),
+enum WatchLine<'a> {
+    Picture(&'a TraceReport),
     Change {
         time_ms: u64,
         #[serde(flatten)]
@@ -168,42 +168,42 @@ enum Line<'a> {
 }
 
 /// Polls until Ctrl-C, or until standard output is closed.
-async fn watch(tracer: &mut Tracer, clock: &Clock, within: Duration, shown: Shown) -> anyhow::Result<Exit> {
+async fn watch(tracer: &mut Tracer, clock: &Clock, within: Duration, printer: Printer) -> anyhow::Result<Exit> {
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let mut out = Output::stdout();
     let reader = reader();
     let mut before: Option<(Observation, Diagnosis)> = None;
     loop {
-        let began = clock.now();
+        let started = clock.now();
         let round = async {
             tracer.prefetch_token().await;
             tracer.observe(within).await
         };
         let observation = tokio::select! {
             observation = round => observation,
-            () = ended(&mut interrupt, &mut terminate) => return Ok(Exit::Interrupted),
+            () = stop_signal(&mut interrupt, &mut terminate) => return Ok(Exit::Interrupted),
         };
         let diagnosis = observation.diagnose();
         let mut text = Vec::new();
         match &before {
-            None => shown.first(&observation.report(&diagnosis), &mut text)?,
-            Some((was, was_diagnosed)) => {
-                let changed = observation.changes(&diagnosis, (was, was_diagnosed));
-                shown.changed(&changed, &observation, &diagnosis, &mut text)?;
+            None => printer.first(&observation.report(&diagnosis), &mut text)?,
+            Some((previous, previous_diagnosis)) => {
+                let changed = observation.changes(&diagnosis, (previous, previous_diagnosis));
+                printer.changed(&changed, &observation, &diagnosis, &mut text)?;
             }
         }
         out = tokio::select! {
             written = write(out, text) => written?,
-            () = ended(&mut interrupt, &mut terminate) => return Ok(Exit::Interrupted),
+            () = stop_signal(&mut interrupt, &mut terminate) => return Ok(Exit::Interrupted),
         };
         if out.is_closed() {
             return Ok(Exit::Success);
         }
         before = Some((observation, diagnosis));
         tokio::select! {
-            () = pause(clock, began + WATCH_EVERY) => {}
-            () = ended(&mut interrupt, &mut terminate) => return Ok(Exit::Interrupted),
-            () = nobody_reads(reader.as_ref()) => return Ok(Exit::Success),
+            () = pause(clock, started + WATCH_EVERY) => {}
+            () = stop_signal(&mut interrupt, &mut terminate) => return Ok(Exit::Interrupted),
+            () = pipe_closed(reader.as_ref()) => return Ok(Exit::Success),
         }
     }
 }
@@ -214,14 +214,14 @@ async fn write(mut out: Output<Stdout>, text: Vec<u8>) -> anyhow::Result<Output<
     if text.is_empty() {
         return Ok(out);
     }
-    let (tell, told) = oneshot::channel();
+    let (sender, receiver) = oneshot::channel();
     let work = move || {
         let outcome = out.write_all(&text).and_then(|()| out.flush());
         // The receiver is gone if the watch has ended.
-        let _ = tell.send(outcome.map(|()| out));
+        let _ = sender.send(outcome.map(|()| out));
     };
     std::thread::Builder::new().name("chaos-print".to_owned()).spawn(work)?;
-    Ok(told.await??)
+    Ok(receiver.await??)
 }
 
 async fn pause(clock: &Clock, until: Moment) {
@@ -235,24 +235,24 @@ fn reader() -> Option<pipe::Sender> {
 }
 
 /// Waits until the reader closes the pipe. Without changes nothing is written, so a write error would never reveal that.
-async fn nobody_reads(reader: Option<&pipe::Sender>) {
+async fn pipe_closed(reader: Option<&pipe::Sender>) {
     match reader {
         Some(reader) if reader.ready(Interest::ERROR).await.is_ok_and(tokio::io::Ready::is_error) => {}
         _ => std::future::pending().await,
     }
 }
 
-async fn ended(interrupt: &mut Signal, terminate: &mut Signal) {
+async fn stop_signal(interrupt: &mut Signal, terminate: &mut Signal) {
     tokio::select! {
         _ = interrupt.recv() => {}
         _ = terminate.recv() => {}
     }
 }
 
-impl Shown {
-    fn first(self, report: &Report, out: &mut impl Write) -> anyhow::Result<()> {
+impl Printer {
+    fn first(self, report: &TraceReport, out: &mut impl Write) -> anyhow::Result<()> {
         match self.as_json {
-            true => writeln!(out, "{}", serde_json::to_string(&Line::Picture(report))?)?,
+            true => writeln!(out, "{}", serde_json::to_string(&WatchLine::Picture(report))?)?,
             false => writeln!(out, "{}\nWatching for changes; press Ctrl-C to stop.", page::render(report, self.painter.enabled))?,
         }
         Ok(())
@@ -260,13 +260,13 @@ impl Shown {
 
     /// Prints one line per change. With JSON, also prints a full snapshot if the diagnosis changed.
     fn changed(self, changed: &[Change], observation: &Observation, diagnosis: &Diagnosis, out: &mut impl Write) -> anyhow::Result<()> {
-        let sighting = &observation.sighting;
-        let wall_time = jiff::Timestamp::try_from(std::time::UNIX_EPOCH + sighting.ended_at).unwrap_or_default();
+        let observed = &observation.sighting;
+        let wall_time = jiff::Timestamp::try_from(std::time::UNIX_EPOCH + observed.ended_at).unwrap_or_default();
         let stamp = self.painter.paint(Tone::Faint, &wall_time.strftime("%H:%M:%S%.3f").to_string());
         for change in changed {
             if self.as_json {
-                let time_ms = u64::try_from(sighting.ended_at.as_millis()).unwrap_or(u64::MAX);
-                writeln!(out, "{}", serde_json::to_string(&Line::Change { time_ms, change })?)?;
+                let time_ms = u64::try_from(observed.ended_at.as_millis()).unwrap_or(u64::MAX);
+                writeln!(out, "{}", serde_json::to_string(&WatchLine::Change { time_ms, change })?)?;
             } else {
                 let tone = match (change.about, diagnosis.outcome) {
                     (Subject::Diagnosis, Outcome::Healthy) => Tone::Good,
@@ -277,7 +277,7 @@ impl Shown {
             }
         }
         if self.as_json && changed.iter().any(|change| change.about == Subject::Diagnosis) {
-            writeln!(out, "{}", serde_json::to_string(&Line::Picture(&observation.report(diagnosis)))?)?;
+            writeln!(out, "{}", serde_json::to_string(&WatchLine::Picture(&observation.report(diagnosis)))?)?;
         }
         Ok(())
     }

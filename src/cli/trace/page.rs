@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::digits::grouped;
 use crate::ids::{BrokerId, TopicId};
 use crate::probe::trace::{
-    AddressRow, ControllerRow, LoggedRow, NodeRow, Outcome, PartitionRow, Picture, Report, Role, Speaker, VersionRow, ZooKeeperRow,
+    AddressRow, ControllerRow, LoggedRow, NodeRow, Outcome, PartitionRow, Picture, Role, Speaker, TraceReport, VersionRow, ZooKeeperRow,
 };
 use crate::report::text::format::{span_ms, wrapped};
 use crate::report::text::style::Style;
@@ -17,51 +17,51 @@ use crate::ui::colour::{Painter, Tone};
 /// Maximum partitions shown without `--topic`.
 const PARTITIONS_MAX: usize = 30;
 
-pub(super) fn render(Report { picture, zookeeper }: &Report, colour: bool) -> String {
-    let mut page = Page { style: Style { colour }, painter: Painter { enabled: colour }, lines: Vec::new() };
-    page.head(picture);
+pub(super) fn render(TraceReport { picture: snapshot, zookeeper }: &TraceReport, colour: bool) -> String {
+    let mut page = TracePage { style: Style { colour }, painter: Painter { enabled: colour }, lines: Vec::new() };
+    page.head(snapshot);
     if let Some(zookeeper) = zookeeper {
-        page.zookeeper(picture, zookeeper);
+        page.zookeeper(snapshot, zookeeper);
     } else {
-        page.cluster(picture);
-        page.nodes(&picture.nodes);
+        page.cluster(snapshot);
+        page.nodes(&snapshot.nodes);
     }
-    page.addresses(&picture.addresses);
-    page.controllers(&picture.controllers);
-    page.partitions(picture, if zookeeper.is_some() { "ZooKeeper" } else { "metadata log" });
+    page.addresses(&snapshot.addresses);
+    page.controllers(&snapshot.controllers);
+    page.partitions(snapshot, if zookeeper.is_some() { "ZooKeeper" } else { "metadata log" });
     page.lines.join("\n") + "\n"
 }
 
-struct Page {
+struct TracePage {
     style: Style,
     painter: Painter,
     lines: Vec<String>,
 }
 
-impl Page {
-    fn head(&mut self, picture: &Picture) {
-        let (word, tone) = match picture.outcome {
+impl TracePage {
+    fn head(&mut self, snapshot: &Picture) {
+        let (word, tone) = match snapshot.outcome {
             Outcome::Healthy => ("NOTHING IS STUCK", Tone::Good),
             Outcome::Stuck => ("STUCK", Tone::Bad),
             Outcome::Unreachable => ("UNREACHABLE", Tone::Bad),
             Outcome::Unknown => ("UNKNOWN", Tone::Warning),
         };
-        let word = match (picture.outcome, picture.layer) {
+        let word = match (snapshot.outcome, snapshot.layer) {
             (Outcome::Stuck, None) => "UNHEALTHY, but no layer is stuck".to_owned(),
             (Outcome::Stuck, Some(layer)) => format!("{word} in layer `{}`", layer.name()),
             _ => word.to_owned(),
         };
         self.lines.push(self.painter.paint(tone, &word));
-        self.wrapped("", &picture.sentence);
-        self.wrapped("Next: ", &picture.next);
-        for finding in picture.findings.iter().skip(1) {
+        self.wrapped("", &snapshot.sentence);
+        self.wrapped("Next: ", &snapshot.next);
+        for finding in snapshot.findings.iter().skip(1) {
             self.lines.push(String::new());
             self.wrapped("Also: ", &finding.sentence);
             self.wrapped("  Next: ", &finding.next);
         }
-        if !picture.unknown.is_empty() {
+        if !snapshot.unknown.is_empty() {
             self.lines.push(String::new());
-            for unknown in &picture.unknown {
+            for unknown in &snapshot.unknown {
                 self.wrapped("Unknown: ", unknown);
             }
         }
@@ -74,9 +74,9 @@ impl Page {
         self.lines.extend(labelled);
     }
 
-    fn cluster(&mut self, picture: &Picture) {
-        let id = picture.cluster_id.as_deref().unwrap_or("unknown");
-        let quorum = picture.quorum.as_ref().map_or_else(
+    fn cluster(&mut self, snapshot: &Picture) {
+        let id = snapshot.cluster_id.as_deref().unwrap_or("unknown");
+        let quorum = snapshot.quorum.as_ref().map_or_else(
             || "active controller unknown".to_owned(),
             |quorum| {
                 let committed = count(u64::try_from(quorum.high_watermark).ok());
@@ -84,8 +84,8 @@ impl Page {
             },
         );
         self.lines.push(String::new());
-        let read = picture.controller_log_offset.map_or_else(String::new, |offset| format!(", read to {}", signed(Some(offset))));
-        let took = span_ms(i64::try_from(picture.took_ms).unwrap_or(i64::MAX));
+        let read = snapshot.controller_log_offset.map_or_else(String::new, |offset| format!(", read to {}", signed(Some(offset))));
+        let took = span_ms(i64::try_from(snapshot.took_ms).unwrap_or(i64::MAX));
         self.lines.push(format!("Cluster {id}: {quorum}{read}; took {took}"));
     }
 
@@ -109,7 +109,7 @@ impl Page {
                 mark(node.is_marked),
                 node.node.to_string(),
                 node.address.clone().unwrap_or_else(|| "-".to_owned()),
-                of_broker(node, answers),
+                of_broker(node, responds),
                 of_broker(node, listed_by),
                 of_broker(node, fenced),
                 role(node.role),
@@ -124,8 +124,9 @@ impl Page {
     }
 
     /// The cluster and its brokers in ZooKeeper mode, which has no quorum to show.
-    fn zookeeper(&mut self, picture: &Picture, zookeeper: &ZooKeeperRow) {
-        let (id, took) = (picture.cluster_id.as_deref().unwrap_or("unknown"), span_ms(i64::try_from(picture.took_ms).unwrap_or(i64::MAX)));
+    fn zookeeper(&mut self, snapshot: &Picture, zookeeper: &ZooKeeperRow) {
+        let (id, took) =
+            (snapshot.cluster_id.as_deref().unwrap_or("unknown"), span_ms(i64::try_from(snapshot.took_ms).unwrap_or(i64::MAX)));
         self.lines.push(String::new());
         self.lines.push(format!(
             "Cluster {id}: active controller {}, ZooKeeper {}; took {took}",
@@ -133,7 +134,7 @@ impl Page {
             zookeeper.address
         ));
         let mut table = Table::new(&["<", "node", "<address", "<responds", "<listed by", "<registered", "partitions", "leads"]);
-        for node in &picture.nodes {
+        for node in &snapshot.nodes {
             let registered = match (&zookeeper.why, node.broker_epoch) {
                 (Some(_), _) => "unknown",
                 (None, Some(_)) => "yes",
@@ -143,14 +144,14 @@ impl Page {
                 mark(node.is_marked),
                 node.node.to_string(),
                 node.address.clone().unwrap_or_else(|| "-".to_owned()),
-                answers(node),
+                responds(node),
                 listed_by(node),
                 registered.to_owned(),
                 count(node.partitions.and_then(|partitions| u64::try_from(partitions).ok())),
                 count(u64::try_from(node.leads).ok()),
             ]);
         }
-        self.table("Nodes", &table, picture.nodes.iter().map(|node| node.is_marked));
+        self.table("Nodes", &table, snapshot.nodes.iter().map(|node| node.is_marked));
     }
 
     fn addresses(&mut self, rows: &[AddressRow]) {
@@ -174,12 +175,12 @@ impl Page {
         self.table("Controller listeners (--controller)", &table, rows.iter().map(|row| row.active.is_none()));
     }
 
-    fn partitions(&mut self, picture: &Picture, store: &str) {
+    fn partitions(&mut self, snapshot: &Picture, store: &str) {
         let mut table =
             Table::new(&["<", "<partition", "<reported by", "leader", "epoch", "<replicas", "<ISR", "<ELR", "<offline", "<serves"]);
         let mut marks = Vec::new();
-        let most = if picture.topic.is_some() { usize::MAX } else { PARTITIONS_MAX };
-        for partition in picture.partitions.iter().take(most) {
+        let limit = if snapshot.topic.is_some() { usize::MAX } else { PARTITIONS_MAX };
+        for partition in snapshot.partitions.iter().take(limit) {
             if let Some(logged) = partition.logged.as_ref().filter(|logged| logged.is_newer) {
                 marks.push(true);
                 table.row(logged_cells(partition, logged, store));
@@ -189,27 +190,27 @@ impl Page {
                 table.row(partition_cells(partition, version, at == 0));
             }
         }
-        let seen = count(u64::try_from(picture.partitions_seen).ok());
-        let topics = count(u64::try_from(picture.topics).ok()) + if picture.topics == 1 { " topic" } else { " topics" };
-        let notable = count(u64::try_from(picture.partitions_notable).ok());
+        let seen = count(u64::try_from(snapshot.partitions_seen).ok());
+        let topics = count(u64::try_from(snapshot.topics).ok()) + if snapshot.topics == 1 { " topic" } else { " topics" };
+        let notable = count(u64::try_from(snapshot.partitions_notable).ok());
         let title = format!("Partitions: {seen} in {topics}, {notable} unhealthy or inconsistent");
-        if picture.partitions.is_empty() {
+        if snapshot.partitions.is_empty() {
             self.lines.push(String::new());
             self.lines.push(title);
             return;
         }
         self.table(&title, &table, marks);
-        self.topic_ids(picture);
-        let left_out = picture.partitions_left_out + picture.partitions.len().saturating_sub(most);
-        if left_out > 0 {
-            self.lines.push(format!("  and {} more", count(u64::try_from(left_out).ok())));
+        self.topic_ids(snapshot);
+        let omitted = snapshot.partitions_left_out + snapshot.partitions.len().saturating_sub(limit);
+        if omitted > 0 {
+            self.lines.push(format!("  and {} more", count(u64::try_from(omitted).ok())));
         }
     }
 
     /// Lists the IDs of the selected topic and which nodes report each. Without `--topic`, only mismatches matter, and findings name those.
-    fn topic_ids(&mut self, picture: &Picture) {
-        let Some(topic) = &picture.topic else { return };
-        let versions = picture.partitions.iter().flat_map(|partition| &partition.versions);
+    fn topic_ids(&mut self, snapshot: &Picture) {
+        let Some(topic) = &snapshot.topic else { return };
+        let versions = snapshot.partitions.iter().flat_map(|partition| &partition.versions);
         let mut ids: BTreeMap<TopicId, BTreeSet<&Speaker>> = BTreeMap::new();
         for version in versions {
             if let Some(id) = version.topic_id {
@@ -218,7 +219,7 @@ impl Page {
         }
         for (id, shown_by) in ids {
             let shown_by: Vec<Speaker> = shown_by.into_iter().cloned().collect();
-            self.lines.push(self.style.faint(&format!("  {topic}: topic id {}, reported by {}", id.0, speakers(&shown_by))));
+            self.lines.push(self.style.faint(&format!("  {topic}: topic id {}, reported by {}", id.0, sources(&shown_by))));
         }
     }
 
@@ -235,7 +236,7 @@ impl Page {
 
 fn partition_cells(partition: &PartitionRow, version: &VersionRow, is_newest: bool) -> Vec<String> {
     let name = if is_newest { format!("{}/{}", partition.topic, partition.partition) } else { String::new() };
-    let mut cells = vec![mark(partition.is_marked), name, speakers(&version.shown_by)];
+    let mut cells = vec![mark(partition.is_marked), name, sources(&version.shown_by)];
     if !version.known {
         cells.extend(["not".to_owned(), "found".to_owned()]);
         return cells;
@@ -289,7 +290,7 @@ fn of_broker(node: &NodeRow, cell: impl Fn(&NodeRow) -> String) -> String {
     if node.is_broker { cell(node) } else { "-".to_owned() }
 }
 
-fn answers(node: &NodeRow) -> String {
+fn responds(node: &NodeRow) -> String {
     match (node.answers, &node.why_short) {
         (Some(true), _) => "yes".to_owned(),
         (_, Some(why)) => why.clone(),
@@ -302,7 +303,7 @@ fn listed_by(node: &NodeRow) -> String {
         (_, 0) => "unknown".to_owned(),
         (0, _) => "none".to_owned(),
         (all, of) if all == of => format!("all {of}"),
-        _ => format!("only {}", speakers(&node.listed_by)),
+        _ => format!("only {}", sources(&node.listed_by)),
     }
 }
 
@@ -334,8 +335,8 @@ fn role(role: Option<Role>) -> String {
     word.to_owned()
 }
 
-fn speakers(speakers: &[Speaker]) -> String {
-    speakers.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
+fn sources(sources: &[Speaker]) -> String {
+    sources.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }
 
 fn ids(nodes: &[BrokerId]) -> String {
@@ -355,15 +356,15 @@ mod tests {
     use super::*;
     use crate::ids::LeaderEpoch;
     use crate::kafka::zookeeper::Metadata;
-    use crate::probe::trace::tests::{world, zookeeper};
+    use crate::probe::trace::tests::{fixture, zookeeper};
     use crate::probe::trace::{Sighting, Silence, diagnose};
 
-    fn page(sighting: &Sighting) -> String {
-        render(&report(sighting), false)
+    fn page(observation: &Sighting) -> String {
+        render(&report(observation), false)
     }
 
-    fn report(sighting: &Sighting) -> Report {
-        Report { picture: Picture::of(sighting, &diagnose(sighting)), zookeeper: None }
+    fn report(observation: &Sighting) -> TraceReport {
+        TraceReport { picture: Picture::of(observation, &diagnose(observation)), zookeeper: None }
     }
 
     #[test]
@@ -383,31 +384,32 @@ mod tests {
 
     #[test]
     fn a_broker_that_is_cut_off_reads_like_this() {
-        let mut sighting = world::healthy();
-        world::last_fetch(&mut sighting, 3, 12_000);
-        world::fence(&mut sighting, &[1, 2], 3);
-        world::edit(&mut sighting, &[1, 2], 2, |p| {
-            (p.leader, p.leader_epoch, p.isr, p.offline) = (Some(BrokerId(1)), Some(LeaderEpoch(5)), world::ids(&[1, 2]), world::ids(&[3]));
+        let mut observation = fixture::healthy();
+        fixture::last_fetch(&mut observation, 3, 12_000);
+        fixture::fence(&mut observation, &[1, 2], 3);
+        fixture::edit(&mut observation, &[1, 2], 2, |p| {
+            (p.leader, p.leader_epoch, p.isr, p.offline) =
+                (Some(BrokerId(1)), Some(LeaderEpoch(5)), fixture::ids(&[1, 2]), fixture::ids(&[3]));
         });
-        world::refuse(&mut sighting, 1, 2, 75);
-        world::stranger(&mut sighting, Err(world::unheard(Silence::Closed)));
-        sighting.controllers = vec![(world::address(9), Err(world::unheard(Silence::Silent)))];
-        insta::assert_snapshot!(page(&sighting));
+        fixture::reject(&mut observation, 1, 2, 75);
+        fixture::extra_bootstrap(&mut observation, Err(fixture::failure(Silence::Closed)));
+        observation.controllers = vec![(fixture::address(9), Err(fixture::failure(Silence::Silent)))];
+        insta::assert_snapshot!(page(&observation));
     }
 
     #[test]
     fn a_topic_that_is_well_reads_like_this() {
-        let mut sighting = world::healthy();
-        sighting.scope.topic = Some("orders".into());
-        insta::assert_snapshot!(page(&sighting));
+        let mut observation = fixture::healthy();
+        observation.scope.topic = Some("orders".into());
+        insta::assert_snapshot!(page(&observation));
     }
 
     #[test]
-    fn a_topic_id_is_told_with_all_who_show_it_whatever_else_they_show() {
-        let mut sighting = world::healthy();
-        sighting.scope.topic = Some("orders".into());
-        world::edit(&mut sighting, &[3], 0, |p| p.isr = world::ids(&[1, 2]));
-        let text = page(&sighting);
+    fn a_topic_id_lists_every_broker_that_reports_it() {
+        let mut observation = fixture::healthy();
+        observation.scope.topic = Some("orders".into());
+        fixture::edit(&mut observation, &[3], 0, |p| p.isr = fixture::ids(&[1, 2]));
+        let text = page(&observation);
         assert!(text.contains("  orders: topic id 00000000-0000-0000-0000-000000000007, reported by 1,2,3\n"), "{text}");
     }
 
@@ -425,42 +427,42 @@ mod tests {
 
     #[test]
     fn every_field_of_the_json_is_documented() {
-        let mut sighting = healthy_but_for_all_kinds_of_rows();
-        sighting.scope.topic = Some("orders".into());
-        let picture = serde_json::to_value(Picture::of(&sighting, &diagnose(&sighting))).unwrap();
+        let mut observation = with_every_row_kind();
+        observation.scope.topic = Some("orders".into());
+        let snapshot = serde_json::to_value(Picture::of(&observation, &diagnose(&observation))).unwrap();
         let mut names = std::collections::BTreeSet::new();
-        keys(&picture, &mut names);
+        keys(&snapshot, &mut names);
         assert!(names.len() > 50, "{names:?}");
         let page = include_str!("../../../docs/trace.md");
         let missing: Vec<_> = names.iter().filter(|name| !page.contains(&format!("`{name}`"))).collect();
         assert!(missing.is_empty(), "docs/trace.md does not tell of {missing:?}");
     }
 
-    fn healthy_but_for_all_kinds_of_rows() -> Sighting {
-        let mut sighting = world::healthy();
-        world::logged(&mut sighting, |_| {});
-        world::refuse(&mut sighting, 1, 0, 6);
-        world::stranger(&mut sighting, Err(world::unheard(Silence::Closed)));
-        sighting.controllers = vec![(world::address(9), Err(world::unheard(Silence::Silent)))];
-        sighting
+    fn with_every_row_kind() -> Sighting {
+        let mut observation = fixture::healthy();
+        fixture::logged(&mut observation, |_| {});
+        fixture::reject(&mut observation, 1, 0, 6);
+        fixture::extra_bootstrap(&mut observation, Err(fixture::failure(Silence::Closed)));
+        observation.controllers = vec![(fixture::address(9), Err(fixture::failure(Silence::Silent)))];
+        observation
     }
 
     #[test]
     fn a_page_stays_short_and_only_marked_lines_are_coloured() {
-        let mut sighting = world::healthy();
+        let mut observation = fixture::healthy();
         let many = (0..500).map(|index| {
-            let mut view = world::partition(0);
-            (view.partition, view.isr) = (crate::ids::PartitionIndex(index), world::ids(&[1]));
+            let mut view = fixture::partition(0);
+            (view.partition, view.isr) = (crate::ids::PartitionIndex(index), fixture::ids(&[1]));
             view
         });
-        let shown = std::sync::Arc::new(world::topic("many", many.collect()));
+        let shown = std::sync::Arc::new(fixture::topic("many", many.collect()));
         for id in [1, 2, 3] {
-            world::view_of(&mut sighting, id).topics.push(std::sync::Arc::clone(&shown));
+            fixture::view_of(&mut observation, id).topics.push(std::sync::Arc::clone(&shown));
         }
-        let text = page(&sighting);
+        let text = page(&observation);
         assert!(text.lines().count() < 60 && text.contains("  and 470 more\n"), "{text}");
         assert!(text.lines().all(|line| line.chars().count() <= WIDTH), "{text}");
-        let coloured = render(&report(&sighting), true);
+        let coloured = render(&report(&observation), true);
         let line = |start: &str| coloured.lines().find(|line| line.contains(start)).unwrap();
         assert!(line("!  many/0 ").starts_with('\u{1b}') && !line("b1:9092").starts_with('\u{1b}'), "{coloured}");
     }

@@ -13,7 +13,7 @@ const DROPPED: [&str; 11] =
     ["container_name", "restart", "deploy", "scale", "build", "develop", "profiles", "links", "external_links", "volumes_from", "extends"];
 
 /// The private model, and whether the application is on the host's network.
-pub(super) fn private(model: &Value, spec: &ComposeService, labels: &HashMap<String, String>) -> Result<(Value, bool), String> {
+pub(super) fn private_model(model: &Value, spec: &ComposeService, labels: &HashMap<String, String>) -> Result<(Value, bool), String> {
     let names: BTreeSet<&str> = spec.with.iter().chain([&spec.service]).map(String::as_str).collect();
     let (mut services, mut volumes) = (Map::new(), Map::new());
     for &name in &names {
@@ -47,11 +47,11 @@ pub(super) fn private(model: &Value, spec: &ComposeService, labels: &HashMap<Str
         services.insert(name.to_owned(), service.into());
     }
     let is_on_host = services[&spec.service].get("network_mode").is_some();
-    let mut private = json!({ "services": services, "volumes": volumes, "networks": { "default": { "labels": labels } } });
+    let mut private_model = json!({ "services": services, "volumes": volumes, "networks": { "default": { "labels": labels } } });
     for kept in ["configs", "secrets"].into_iter().filter(|key| model[key].is_object()) {
-        private[kept] = model[kept].clone();
+        private_model[kept] = model[kept].clone();
     }
-    Ok((private, is_on_host))
+    Ok((private_model, is_on_host))
 }
 
 #[cfg(test)]
@@ -106,12 +106,12 @@ mod tests {
             "networks": { "default": { "labels": own } },
             "volumes": { "data": { "labels": own } },
         });
-        assert_eq!(private(&model(), &spec("billing", &["db"]), &labels), Ok((expected, false)));
+        assert_eq!(private_model(&model(), &spec("billing", &["db"]), &labels), Ok((expected, false)));
     }
 
     #[test]
     fn a_service_that_cannot_be_isolated_is_rejected() {
-        let error = |service| private(&model(), &spec(service, &[]), &HashMap::new()).unwrap_err();
+        let error = |service| private_model(&model(), &spec(service, &[]), &HashMap::new()).unwrap_err();
         assert_eq!(error("biling"), "compose.yaml has no service `biling`; it has: billing, db, kafka, sidecar");
         assert!(error("sidecar").contains("`network_mode: service:billing`"));
     }

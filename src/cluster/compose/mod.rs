@@ -18,13 +18,13 @@ use tokio::process::Command;
 
 use super::guest::{Guest, GuestRequest};
 use super::owner::Owner;
-use super::relay::Subnet;
+use super::relay::AppSubnet;
 use super::remove::LastResort;
 use super::{ClusterError, GuestHost, RunId, inventory, labels};
 use crate::model::{ComposeService, secret};
 
 /// Includes the health checks of the other services.
-const COMMAND_WITHIN: Duration = Duration::from_secs(300);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
 const SERVICE_LABEL: &str = "com.docker.compose.service";
 
 /// Removes all of the project's resources when dropped.
@@ -42,7 +42,7 @@ pub(crate) struct Project {
     host: GuestHost,
     template: ContainerCreateBody,
     /// `None`: the service is on the host's network.
-    pub(crate) subnet: Option<Subnet>,
+    pub(crate) subnet: Option<AppSubnet>,
     _cleanup: Cleanup,
 }
 
@@ -86,9 +86,9 @@ impl Compose {
             }
             child.wait_with_output().await
         };
-        let late = |_| format!("Compose did not finish within {} s", COMMAND_WITHIN.as_secs());
+        let timed_out = |_| format!("Compose did not finish within {} s", COMMAND_TIMEOUT.as_secs());
         let output =
-            tokio::time::timeout(COMMAND_WITHIN, ran).await.map_err(late)?.map_err(|error| format!("cannot run Compose: {error}"))?;
+            tokio::time::timeout(COMMAND_TIMEOUT, ran).await.map_err(timed_out)?.map_err(|error| format!("cannot run Compose: {error}"))?;
         if output.status.success() {
             return Ok(output.stdout);
         }
@@ -111,7 +111,7 @@ impl Project {
         let model = compose.run(&["--file", &file.to_string_lossy(), "--profile", "*", "config", "--format", "json"], "").await?;
         let model: Value = serde_json::from_slice(&model).map_err(|error| format!("Compose printed no valid model: {error}"))?;
         let run = RunId::new(name.trim_start_matches("chaos-")).map_err(|error| error.to_string())?;
-        let (private, is_on_host) = file::private(&model, spec, &labels::of_run(&run, &Owner::current()))?;
+        let (private, is_on_host) = file::private_model(&model, spec, &labels::of_run(&run, &Owner::current()))?;
         for image in
             private["services"].as_object().into_iter().flat_map(|services| services.values()).filter_map(|of| of["image"].as_str())
         {
@@ -136,10 +136,10 @@ impl Project {
         Ok(project)
     }
 
-    async fn subnet_of(&self, network: &str) -> Result<Subnet, String> {
+    async fn subnet_of(&self, network: &str) -> Result<AppSubnet, String> {
         let found = self.host.daemon().client().inspect_network(network, None::<InspectNetworkOptions>).await;
         let configs = found.map_err(|error| format!("cannot inspect the network {network}: {error}"))?.ipam.and_then(|ipam| ipam.config);
-        let subnet = configs.iter().flatten().find_map(|config| Subnet::parse(config.subnet.as_deref()?, config.gateway.as_deref()));
+        let subnet = configs.iter().flatten().find_map(|config| AppSubnet::parse(config.subnet.as_deref()?, config.gateway.as_deref()));
         subnet.ok_or_else(|| format!("the network {network} has no IPv4 subnet"))
     }
 

@@ -8,7 +8,7 @@ use super::{DockerCluster, UpOptions};
 use crate::cluster::daemon::Daemon;
 use crate::cluster::inventory::{self, Container, RunObjects};
 use crate::cluster::janitor::{self, Fate};
-use crate::cluster::remove::{LastResort, Leash};
+use crate::cluster::remove::{CleanupGuard, LastResort};
 use crate::cluster::{Cluster, ClusterError, Node, NodeState, Progress, Relay, RunId, labels};
 use crate::ids::{BrokerId, HostPort};
 use crate::model::ClusterConfig;
@@ -20,13 +20,14 @@ impl DockerCluster {
         let began = options.clock.now();
         let digest = labels::digest(spec, options.request_log);
         let runs = inventory::all(&daemon).await?;
-        let Some((run, objects)) = runs.into_iter().filter(|(_, objects)| fits(objects, spec, &digest)).max_by_key(|(_, run)| age_key(run))
+        let Some((run, objects)) =
+            runs.into_iter().filter(|(_, objects)| is_attachable(objects, spec, &digest)).max_by_key(|(_, run)| age_key(run))
         else {
             return Ok(None);
         };
         (options.progress)(Progress::Attached { run: run.clone() });
         let cluster = Self::from_objects(daemon, &run, &objects, spec.clone(), options)?;
-        cluster.mend(&objects, options).await?;
+        cluster.restore_nodes(&objects, options).await?;
         cluster.ready(options).await?;
         (options.progress)(Progress::Ready { after: options.clock.now().since(began) });
         Ok(Some(cluster))
@@ -37,7 +38,7 @@ impl DockerCluster {
         if !spec.is_reusable() {
             return Err(ClusterError::NotAsStarted(self.run.to_string()));
         }
-        self.mend(&inventory::of_run(&self.daemon, self.run.as_str()).await?, options).await?;
+        self.restore_nodes(&inventory::of_run(&self.daemon, self.run.as_str()).await?, options).await?;
         if let Some(relay) = self.relay() {
             relay.heal();
         }
@@ -58,19 +59,19 @@ impl DockerCluster {
         options: &UpOptions,
     ) -> Result<Self, ClusterError> {
         let run = RunId::new(run)?;
-        let leash = Leash(LastResort::armed(daemon.address(), &run));
+        let cleanup = CleanupGuard(LastResort::armed(daemon.address(), &run));
         // The cluster was kept on purpose, so this process must not remove it.
-        leash.0.disarm();
+        cleanup.0.disarm();
         let nodes = objects.nodes().map(|container| node_of(&run, container)).collect::<Result<Vec<_>, _>>()?;
         let relay = Relay::before(&nodes, &options.clock, options.seed).map_err(|source| ClusterError::Relay { source })?;
         let image = objects.label(labels::IMAGE).unwrap_or_default().to_owned();
         let network = RunNetwork::default();
         let (access, recreated) = Default::default();
-        Ok(Self { daemon, run, image, nodes, is_kept: true, is_reused: true, spec, network, recreated, relay, access, leash })
+        Ok(Self { daemon, run, image, nodes, is_kept: true, is_reused: true, spec, network, recreated, relay, access, cleanup })
     }
 
     /// Starts the anchors, then reconnects every node, resets its limits and resumes it.
-    async fn mend(&self, objects: &RunObjects, options: &UpOptions) -> Result<(), ClusterError> {
+    async fn restore_nodes(&self, objects: &RunObjects, options: &UpOptions) -> Result<(), ClusterError> {
         for anchor in objects.anchors().filter(|anchor| anchor.state != "running") {
             self.start_container(&anchor.name).await?;
         }
@@ -95,9 +96,9 @@ impl DockerCluster {
 }
 
 /// Whether a run's objects are a complete, unused and resettable kept cluster with this configuration.
-fn fits(objects: &RunObjects, spec: &ClusterConfig, digest: &str) -> bool {
-    let is_whole = objects.nodes().count() == spec.layout.nodes().len();
-    is_whole && spec.is_reusable() && objects.label(labels::SPEC) == Some(digest) && janitor::fate_of(objects) == Fate::Kept
+fn is_attachable(objects: &RunObjects, spec: &ClusterConfig, digest: &str) -> bool {
+    let is_complete = objects.nodes().count() == spec.layout.nodes().len();
+    is_complete && spec.is_reusable() && objects.label(labels::SPEC) == Some(digest) && janitor::fate_of(objects) == Fate::Kept
 }
 
 fn age_key(objects: &RunObjects) -> i64 {
@@ -158,24 +159,24 @@ mod tests {
     }
 
     #[test]
-    fn only_a_whole_kept_cluster_of_the_same_spec_fits() {
+    fn only_a_complete_kept_cluster_with_the_same_spec_is_attachable() {
         let dead = Owner { start_ticks: 1, ..Owner::current() };
         let digest = labels::digest(&spec(), false);
-        assert!(fits(&kept_by("true", &dead), &spec(), &digest));
-        assert!(!fits(&kept_by("true", &Owner::current()), &spec(), &digest), "in use");
-        assert!(!fits(&kept_by("false", &dead), &spec(), &digest), "not kept");
-        assert!(!fits(&kept_by("true", &dead), &spec(), &labels::digest(&spec(), true)), "other spec");
+        assert!(is_attachable(&kept_by("true", &dead), &spec(), &digest));
+        assert!(!is_attachable(&kept_by("true", &Owner::current()), &spec(), &digest), "in use");
+        assert!(!is_attachable(&kept_by("false", &dead), &spec(), &digest), "not kept");
+        assert!(!is_attachable(&kept_by("true", &dead), &spec(), &labels::digest(&spec(), true)), "other spec");
         let joined = ClusterConfig { joining: 1, ..spec() };
         let mut with_joiner = kept_by("true", &dead);
         with_joiner.containers.push(container(&[(labels::NODE, "3"), (labels::CLIENT_PORT, "20003")], "true", &dead));
-        assert!(!fits(&with_joiner, &joined, &digest), "a broker may have joined it");
+        assert!(!is_attachable(&with_joiner, &joined, &digest), "a broker may have joined it");
         let mut half = kept_by("true", &dead);
         half.containers.pop();
-        assert!(!fits(&half, &spec(), &digest), "a node is missing");
+        assert!(!is_attachable(&half, &spec(), &digest), "a node is missing");
     }
 
     #[test]
-    fn nodes_come_back_from_labels() {
+    fn nodes_are_rebuilt_from_labels() {
         let run = RunId::new("r1").unwrap();
         let owner = Owner::current();
         let [broker, controller] = <[Container; 2]>::try_from(kept_by("true", &owner).containers).unwrap();

@@ -30,7 +30,7 @@ const FORMAT_EMPTY_DISK: &str =
     r#"if [ -f "$1/meta.properties" ]; then grep -v '^directory.id=' "$1/meta.properties" >"$2/meta.properties"; fi"#;
 
 /// Settings shared by all containers of a run.
-pub(super) struct Common<'a> {
+pub(super) struct ContainerSettings<'a> {
     pub(super) spec: &'a ClusterConfig,
     pub(super) run: &'a RunId,
     pub(super) image: &'a str,
@@ -38,7 +38,7 @@ pub(super) struct Common<'a> {
 }
 
 /// The request that creates a node's anchor. Any image with a shell would do, and Kafka's is already present.
-pub(super) fn anchor(common: &Common<'_>, node: &Wiring, subnet: Subnet) -> ContainerCreateBody {
+pub(super) fn anchor(common: &ContainerSettings<'_>, node: &Wiring, subnet: Subnet) -> ContainerCreateBody {
     let (run, name) = (common.run, common.run.container_name(node.id));
     let bindings = published(node);
     let own_labels = [(labels::ANCHOR_OF, node.id.to_string()), (labels::PORTS, ports_of(node))];
@@ -71,7 +71,7 @@ pub(super) fn endpoint(run: &RunId, node: BrokerId, subnet: Subnet) -> EndpointS
 }
 
 /// The request that creates a node's Kafka container.
-pub(super) fn node(common: &Common<'_>, node: &Wiring, environment: BTreeMap<String, String>) -> ContainerCreateBody {
+pub(super) fn node(common: &ContainerSettings<'_>, node: &Wiring, environment: BTreeMap<String, String>) -> ContainerCreateBody {
     let memory = i64::try_from(common.spec.memory_bytes).unwrap_or(i64::MAX);
     let network = match common.spec.network {
         NetworkMode::Host => "host".to_owned(),
@@ -143,7 +143,7 @@ mod tests {
         let spec = crate::cluster::fixtures::spec(Layout::Combined { nodes: 1 }, network);
         let labels = HashMap::from([(labels::RUN.to_owned(), "r1".to_owned())]);
         let run = RunId::new("r1").unwrap();
-        let common = Common { spec: &spec, run: &run, image: "apache/kafka:4.3.0", labels };
+        let common = ContainerSettings { spec: &spec, run: &run, image: "apache/kafka:4.3.0", labels };
         (anchor(&common, node, "172.19.0.0/16".parse().unwrap()), super::node(&common, node, BTreeMap::from([("A".into(), "b".into())])))
     }
 
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn labels_tell_all_that_a_later_process_needs() {
+    fn labels_contain_everything_that_a_later_process_needs() {
         let node = Wiring { id: BrokerId(4), client: None, controller: Some(20_002), internal: None, relay: None, joins_later: false };
         let (anchor, kafka) = requests(NetworkMode::Bridge, &node);
         let labels = kafka.labels.unwrap();

@@ -3,8 +3,8 @@
 use bollard::models::{ContainerUpdateBody, HostConfig};
 use bollard::query_parameters::InspectContainerOptions;
 
-use super::{DockerCluster, acted};
-use crate::cluster::daemon::could_not;
+use super::{DockerCluster, action_result};
+use crate::cluster::daemon::engine_error;
 use crate::cluster::{ClusterError, Limits};
 use crate::ids::BrokerId;
 
@@ -17,14 +17,14 @@ impl DockerCluster {
     /// The node's current limits.
     pub(super) async fn read_limits(&self, node: BrokerId) -> Result<Limits, ClusterError> {
         let container = self.container(node)?;
-        let answer = self.daemon.client().inspect_container(&container, None::<InspectContainerOptions>).await;
-        let answer = answer.map_err(could_not(format!("inspect the container {container}")))?;
-        Ok(limits_of(&answer.host_config.unwrap_or_default()))
+        let response = self.daemon.client().inspect_container(&container, None::<InspectContainerOptions>).await;
+        let response = response.map_err(engine_error(format!("inspect the container {container}")))?;
+        Ok(limits_of(&response.host_config.unwrap_or_default()))
     }
 
     /// Sets a node's limits. They persist across restarts.
     pub(super) async fn set_limits(&self, node: BrokerId, limits: Limits) -> Result<(), ClusterError> {
-        acted(node, "limited", self.daemon.client().update_container(&self.container(node)?, update(limits)).await)
+        action_result(node, "limited", self.daemon.client().update_container(&self.container(node)?, update(limits)).await)
     }
 }
 
@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_set_is_what_is_read() {
+    fn limits_round_trip() {
         for limits in [
             Limits { cpu_thousandths: Some(500), memory_bytes: Some(512 << 20) },
             Limits { cpu_thousandths: Some(10), memory_bytes: Some(1) },

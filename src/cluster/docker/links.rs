@@ -9,7 +9,7 @@ use crate::cluster::ClusterError;
 use crate::ids::BrokerId;
 
 /// The error of `ip route get` for a blackhole route.
-const NO_WAY: &str = "Invalid argument";
+const BLACK_HOLE_ERROR: &str = "Invalid argument";
 
 impl DockerCluster {
     /// Adds a blackhole route on `from` for each node in `to`.
@@ -20,15 +20,15 @@ impl DockerCluster {
 
     /// Removes any blackhole routes on `from` to these nodes.
     pub(super) async fn remove_black_holes(&self, from: BrokerId, to: &[BrokerId]) -> Result<(), ClusterError> {
-        let there: Vec<BrokerId> = self.black_holes(from).await?.into_iter().filter(|node| to.contains(node)).collect();
-        self.for_each_address(from, &there, "ip route del blackhole $peer || exit 1").await.map(|_| ())
+        let blocked: Vec<BrokerId> = self.black_holes(from).await?.into_iter().filter(|node| to.contains(node)).collect();
+        self.for_each_address(from, &blocked, "ip route del blackhole $peer || exit 1").await.map(|_| ())
     }
 
     /// The nodes for which the kernel of `from` reports a blackhole route.
     pub(super) async fn black_holes(&self, from: BrokerId) -> Result<Vec<BrokerId>, ClusterError> {
         let others: Vec<BrokerId> = self.nodes.iter().map(|node| node.id).filter(|id| *id != from).collect();
-        let said = self.for_each_address(from, &others, "echo $node $(ip route get $peer 2>&1)").await?;
-        Ok(others.into_iter().filter(|node| said.lines().any(|line| is_black_hole(line, *node))).collect())
+        let text = self.for_each_address(from, &others, "echo $node $(ip route get $peer 2>&1)").await?;
+        Ok(others.into_iter().filter(|node| text.lines().any(|line| is_black_hole(line, *node))).collect())
     }
 
     /// Runs a command in the network of `from` for each node in `to`, with its ID in `$node` and its address in `$peer`. Returns the
@@ -44,14 +44,14 @@ impl DockerCluster {
         let script = format!("for pair in {}; do node=${{pair%=*}}; peer=${{pair#*=}}; {command}; done", pairs.join(" "));
         // Some images run as a user who may not change routes.
         let (code, output) = self.daemon.shell(&self.run.anchor_name(from), Some("0"), &script).await?;
-        let said = String::from_utf8_lossy(&output).into_owned();
-        if code == 0 { Ok(said) } else { Err(ClusterError::CommandFailed { node: from, command: command.to_owned(), code, said }) }
+        let text = String::from_utf8_lossy(&output).into_owned();
+        if code == 0 { Ok(text) } else { Err(ClusterError::CommandFailed { node: from, command: command.to_owned(), code, said: text }) }
     }
 }
 
 /// Whether a line of the form `NODE OUTPUT` reports a blackhole route to this node.
 fn is_black_hole(line: &str, node: BrokerId) -> bool {
-    line.split_once(' ').is_some_and(|(id, said)| id == node.to_string() && said.contains(NO_WAY))
+    line.split_once(' ').is_some_and(|(id, text)| id == node.to_string() && text.contains(BLACK_HOLE_ERROR))
 }
 
 #[cfg(test)]
@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_black_hole_on_the_way_to_that_very_node_counts() {
+    fn only_a_blackhole_route_to_that_node_counts() {
         let rows = [
             ("4 ip: RTNETLINK answers: Invalid argument", 4, true),
             ("4 RTNETLINK answers: Invalid argument", 4, true),

@@ -10,7 +10,7 @@ use futures_util::TryStreamExt;
 
 use super::DockerCluster;
 use super::requests::{RequestCounter, RequestCounts};
-use crate::cluster::daemon::{bounded, could_not};
+use crate::cluster::daemon::{engine_error, with_timeout};
 use crate::cluster::{Cluster, ClusterError, Node};
 use crate::ids::BrokerId;
 
@@ -20,14 +20,14 @@ pub(super) const LOG_BYTES_MAX: usize = 256 << 20;
 const SAVED_BYTES_MAX: usize = 16 << 20;
 /// For error messages: how many lines are searched for errors, and how many error lines and final lines are shown.
 const LINES_SEARCHED: usize = 1000;
-const LINES_OF_COMPLAINT: usize = 12;
+const ERROR_LINES_MAX: usize = 12;
 const LINES_LAST: usize = 6;
 /// Timeout for reading one log.
-const READ_WITHIN: Duration = Duration::from_secs(60);
+const READ_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Which part of a log to read.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Part {
+pub(super) enum LogRange {
     /// The last bytes.
     Last { bytes: usize },
     /// The last lines.
@@ -67,7 +67,7 @@ pub struct SavedLogs {
     pub failed: Vec<ClusterError>,
 }
 
-fn not_written(path: &Path) -> impl FnOnce(std::io::Error) -> ClusterError + use<> {
+fn write_error(path: &Path) -> impl FnOnce(std::io::Error) -> ClusterError + use<> {
     let path = path.to_owned();
     move |source| ClusterError::File { path, source }
 }
@@ -79,7 +79,7 @@ impl DockerCluster {
     /// # Errors
     /// The directory cannot be created.
     pub async fn save_logs(&self, folder: &Path) -> Result<SavedLogs, ClusterError> {
-        tokio::fs::create_dir_all(folder).await.map_err(not_written(folder))?;
+        tokio::fs::create_dir_all(folder).await.map_err(write_error(folder))?;
         let mut saved = SavedLogs::default();
         for node in self.nodes() {
             match self.save_log(node, folder.join(file_name(node))).await {
@@ -91,51 +91,51 @@ impl DockerCluster {
     }
 
     async fn save_log(&self, node: &Node, path: PathBuf) -> Result<SavedLog, ClusterError> {
-        let log = self.read_log(node.id, Part::Last { bytes: SAVED_BYTES_MAX }).await?;
+        let log = self.read_log(node.id, LogRange::Last { bytes: SAVED_BYTES_MAX }).await?;
         let mut bytes = log.bytes;
         if log.bytes_cut > 0 {
             let note = format!("[chaos: {} earlier bytes omitted]\n", log.bytes_cut);
             bytes.splice(0..0, note.into_bytes());
         }
-        tokio::fs::write(&path, bytes).await.map_err(not_written(&path))?;
+        tokio::fs::write(&path, bytes).await.map_err(write_error(&path))?;
         Ok(SavedLog { node: node.id, path, bytes_cut: log.bytes_cut, requests: log.requests.filter(|_| !self.is_reused()) })
     }
 
     /// An indented excerpt of a node's log for an error message, or the reason why it cannot be read.
-    pub(crate) async fn telling_lines(&self, node: BrokerId) -> String {
-        match self.read_log(node, Part::Lines(LINES_SEARCHED)).await {
-            Ok(log) => telling(&String::from_utf8_lossy(&log.bytes)),
+    pub(crate) async fn log_excerpt(&self, node: BrokerId) -> String {
+        match self.read_log(node, LogRange::Lines(LINES_SEARCHED)).await {
+            Ok(log) => excerpt(&String::from_utf8_lossy(&log.bytes)),
             Err(error) => format!("  (its log cannot be read: {error})"),
         }
     }
 
-    pub(super) async fn read_log(&self, node: BrokerId, part: Part) -> Result<Log, ClusterError> {
-        Ok(self.read_end(node, part).await?.finish())
+    pub(super) async fn read_log(&self, node: BrokerId, part: LogRange) -> Result<Log, ClusterError> {
+        Ok(self.read_tail(node, part).await?.finish())
     }
 
     /// The tail of a node's log, to be kept when its container is replaced.
-    pub(super) async fn log_to_keep(&self, node: BrokerId) -> Result<End, ClusterError> {
-        self.read_end(node, Part::Last { bytes: SAVED_BYTES_MAX }).await
+    pub(super) async fn log_to_keep(&self, node: BrokerId) -> Result<LogTail, ClusterError> {
+        self.read_tail(node, LogRange::Last { bytes: SAVED_BYTES_MAX }).await
     }
 
-    async fn read_end(&self, node: BrokerId, part: Part) -> Result<End, ClusterError> {
+    async fn read_tail(&self, node: BrokerId, part: LogRange) -> Result<LogTail, ClusterError> {
         let container = self.container(node)?;
         let earlier_logs = self.recreated.read().await;
         let (bytes_max, tail) = match part {
-            Part::Last { bytes } => (bytes, "all".to_owned()),
-            Part::Lines(lines) => (LOG_BYTES_MAX, lines.to_string()),
+            LogRange::Last { bytes } => (bytes, "all".to_owned()),
+            LogRange::Lines(lines) => (LOG_BYTES_MAX, lines.to_string()),
         };
         let options = LogsOptionsBuilder::new().stdout(true).stderr(true).tail(&tail).build();
-        let earlier = earlier_logs.get(&node).filter(|_| matches!(part, Part::Last { .. }));
-        let mut end = earlier.map_or_else(|| End::new(bytes_max), |earlier| End { bytes_max, ..earlier.clone() });
+        let earlier = earlier_logs.get(&node).filter(|_| matches!(part, LogRange::Last { .. }));
+        let mut end = earlier.map_or_else(|| LogTail::new(bytes_max), |earlier| LogTail { bytes_max, ..earlier.clone() });
         let read = async {
-            let mut pieces = std::pin::pin!(self.daemon.client().logs(&container, Some(options)));
-            while let Some(piece) = pieces.try_next().await.map_err(could_not(format!("read the log of {container}")))? {
-                end.push(piece.into_bytes());
+            let mut chunks = std::pin::pin!(self.daemon.client().logs(&container, Some(options)));
+            while let Some(chunk) = chunks.try_next().await.map_err(engine_error(format!("read the log of {container}")))? {
+                end.push(chunk.into_bytes());
             }
             Ok(())
         };
-        bounded(READ_WITHIN, &format!("return the log of {container}"), read).await?;
+        with_timeout(READ_TIMEOUT, &format!("return the log of {container}"), read).await?;
         Ok(end)
     }
 }
@@ -145,48 +145,48 @@ fn file_name(node: &Node) -> String {
 }
 
 /// The last error lines, then the final lines. A failing node logs the cause first, followed by a long shutdown.
-fn telling(text: &str) -> String {
+fn excerpt(text: &str) -> String {
     let lines: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
     let (before, last) = lines.split_at(lines.len().saturating_sub(LINES_LAST));
-    let complaints: Vec<&str> = before.iter().copied().filter(|line| is_complaint(line)).collect();
-    let shown = complaints[complaints.len().saturating_sub(LINES_OF_COMPLAINT)..].iter().chain(last);
+    let errors: Vec<&str> = before.iter().copied().filter(|line| is_error_line(line)).collect();
+    let shown = errors[errors.len().saturating_sub(ERROR_LINES_MAX)..].iter().chain(last);
     shown.map(|line| format!("  {line}")).collect::<Vec<_>>().join("\n")
 }
 
-fn is_complaint(line: &str) -> bool {
+fn is_error_line(line: &str) -> bool {
     let has = |words: &[&str]| words.iter().any(|word| line.contains(word));
     has(&[" ERROR ", " FATAL ", "Exception", "Caused by:", "Error:"]) && !has(&[" INFO ", " DEBUG ", " TRACE "])
 }
 
 /// The tail of a log stream, with request counts of the whole stream.
 #[derive(Clone, Debug)]
-pub(super) struct End {
-    pieces: VecDeque<Bytes>,
+pub(super) struct LogTail {
+    chunks: VecDeque<Bytes>,
     bytes: usize,
     bytes_max: usize,
     bytes_cut: u64,
     requests: RequestCounter,
 }
 
-impl End {
+impl LogTail {
     fn new(bytes_max: usize) -> Self {
-        Self { pieces: VecDeque::new(), bytes: 0, bytes_max, bytes_cut: 0, requests: RequestCounter::default() }
+        Self { chunks: VecDeque::new(), bytes: 0, bytes_max, bytes_cut: 0, requests: RequestCounter::default() }
     }
 
-    fn push(&mut self, piece: Bytes) {
-        self.requests.push(&piece);
-        self.bytes += piece.len();
-        self.pieces.push_back(piece);
+    fn push(&mut self, chunk: Bytes) {
+        self.requests.push(&chunk);
+        self.bytes += chunk.len();
+        self.chunks.push_back(chunk);
         // Each piece is a line, so drop only whole pieces.
         while self.bytes > self.bytes_max {
-            let Some(first) = self.pieces.pop_front() else { break };
+            let Some(first) = self.chunks.pop_front() else { break };
             self.bytes -= first.len();
             self.bytes_cut += first.len() as u64;
         }
     }
 
     fn finish(self) -> Log {
-        Log { bytes: self.pieces.into_iter().flatten().collect(), bytes_cut: self.bytes_cut, requests: self.requests.finish() }
+        Log { bytes: self.chunks.into_iter().flatten().collect(), bytes_cut: self.bytes_cut, requests: self.requests.finish() }
     }
 }
 
@@ -195,8 +195,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn of_a_long_log_the_end_is_kept_and_the_cut_is_counted() {
-        let mut end = End::new(8);
+    fn a_long_log_keeps_its_tail_and_counts_the_omitted_bytes() {
+        let mut end = LogTail::new(8);
         for line in ["one\n", "two\n", "three\n"] {
             end.push(Bytes::from_static(line.as_bytes()));
         }
@@ -205,21 +205,21 @@ mod tests {
     }
 
     #[test]
-    fn complaints_are_shown_before_the_last_lines() {
+    fn error_lines_are_shown_before_the_last_lines() {
         let noise = |count: usize| (0..count).map(|n| format!("[..] INFO shut down {n}, no Exception\n")).collect::<String>();
         let text = format!("[..] ERROR cannot bind\nCaused by: java.net.BindException: Address already in use\n\n{}", noise(40));
-        let shown = telling(&text);
+        let shown = excerpt(&text);
         let lines: Vec<&str> = shown.lines().collect();
         assert_eq!(lines.len(), 2 + LINES_LAST);
         assert_eq!(lines[..2], ["  [..] ERROR cannot bind", "  Caused by: java.net.BindException: Address already in use"]);
         assert_eq!(lines[7], "  [..] INFO shut down 39, no Exception");
-        assert_eq!(telling("one\ntwo\n"), "  one\n  two");
-        assert_eq!(telling(""), "");
+        assert_eq!(excerpt("one\ntwo\n"), "  one\n  two");
+        assert_eq!(excerpt(""), "");
     }
 
     #[test]
     fn a_short_log_is_kept_whole() {
-        let mut end = End::new(8);
+        let mut end = LogTail::new(8);
         end.push(Bytes::from_static(b"one\n"));
         end.push(Bytes::from_static(b"two\n"));
         let log = end.finish();

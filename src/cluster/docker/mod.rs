@@ -32,15 +32,15 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use tokio::sync::RwLock;
 
-use self::handle::acted;
+use self::handle::action_result;
 use self::network::RunNetwork;
 use super::daemon::Daemon;
-use super::remove::{self, Leash};
+use super::remove::{self, CleanupGuard};
 use super::{Access, Cluster, ClusterError, GuestHost, Limits, Node, NodeState, NodeUsage, Relay, Replacement, RunId};
 use crate::ids::{BrokerId, HostPort};
 use crate::model::ClusterConfig;
 
-pub(super) use handle::Handle;
+pub(super) use handle::ContainerHandle;
 pub use logs::{SavedLog, SavedLogs};
 pub use requests::RequestCounts;
 pub(super) use runtime::DockerRuntime;
@@ -59,10 +59,10 @@ pub struct DockerCluster {
     spec: ClusterConfig,
     network: RunNetwork,
     /// The logs of nodes' replaced containers. Write-locked while a container's name passes to its replacement.
-    recreated: RwLock<BTreeMap<BrokerId, logs::End>>,
+    recreated: RwLock<BTreeMap<BrokerId, logs::LogTail>>,
     relay: Option<Relay>,
     access: Access,
-    leash: Leash,
+    cleanup: CleanupGuard,
 }
 
 impl DockerCluster {
@@ -127,7 +127,7 @@ impl DockerCluster {
     pub async fn down(&self) -> Result<(), ClusterError> {
         if !self.is_kept {
             remove::run(&self.daemon, self.run.as_str()).await?;
-            self.leash.0.disarm();
+            self.cleanup.0.disarm();
         }
         Ok(())
     }
@@ -141,8 +141,8 @@ impl DockerCluster {
         }
     }
 
-    fn handle(&self, node: BrokerId) -> Result<Handle, ClusterError> {
-        Ok(Handle { daemon: self.daemon.clone(), container: self.container(node)?, node })
+    fn handle(&self, node: BrokerId) -> Result<ContainerHandle, ClusterError> {
+        Ok(ContainerHandle { daemon: self.daemon.clone(), container: self.container(node)?, node })
     }
 }
 
@@ -176,15 +176,15 @@ impl Cluster for DockerCluster {
     }
 
     fn disconnect(&self, node: BrokerId) -> BoxFuture<'_, Result<(), ClusterError>> {
-        self.take_off(node).boxed()
+        self.disconnect_node(node).boxed()
     }
 
     fn connect(&self, node: BrokerId) -> BoxFuture<'_, Result<(), ClusterError>> {
-        self.bring_back(node).boxed()
+        self.reconnect_node(node).boxed()
     }
 
     fn is_connected(&self, node: BrokerId) -> BoxFuture<'_, Result<bool, ClusterError>> {
-        self.is_on(node).boxed()
+        self.is_on_network(node).boxed()
     }
 
     fn usual_limits(&self) -> Limits {
@@ -203,7 +203,7 @@ impl Cluster for DockerCluster {
         async move {
             let _not_renaming = self.recreated.read().await;
             Ok(match self.handle(node)?.state().await? {
-                NodeState::Running if self.network.may_lack(node) && !self.is_on(node).await? => NodeState::Disconnected,
+                NodeState::Running if self.network.may_be_disconnected(node) && !self.is_on_network(node).await? => NodeState::Disconnected,
                 state => state,
             })
         }
@@ -240,6 +240,6 @@ impl Cluster for DockerCluster {
     }
 
     fn logs(&self, node: BrokerId) -> BoxFuture<'_, Result<Vec<u8>, ClusterError>> {
-        async move { self.read_log(node, logs::Part::Last { bytes: logs::LOG_BYTES_MAX }).await.map(|log| log.bytes) }.boxed()
+        async move { self.read_log(node, logs::LogRange::Last { bytes: logs::LOG_BYTES_MAX }).await.map(|log| log.bytes) }.boxed()
     }
 }

@@ -9,37 +9,37 @@ use std::sync::{Mutex, OnceLock, PoisonError};
 use bollard::models::{Ipam, IpamConfig, NetworkConnectRequest, NetworkCreateRequest, NetworkDisconnectRequest};
 use bollard::query_parameters::{InspectContainerOptions, InspectNetworkOptions};
 
-use super::{DockerCluster, acted, container};
+use super::{DockerCluster, action_result, container};
 use crate::cluster::ClusterError;
-use crate::cluster::daemon::{could_not, status_of};
+use crate::cluster::daemon::{engine_error, status_of};
 use crate::cluster::subnet::Subnet;
 use crate::ids::BrokerId;
 
 /// Maximum subnets tried. Any cluster that starts at the same time can take one first.
 const SUBNET_ATTEMPTS: u32 = 32;
 /// Part of the engine's error message if the subnet was taken in the meantime.
-const TAKEN: &str = "overlaps";
+const OVERLAP_ERROR: &str = "overlaps";
 
 /// Cached state of a run's network. Empty on the host network.
 #[derive(Debug, Default)]
 pub(super) struct RunNetwork {
     subnet: OnceLock<Subnet>,
     /// Nodes that this process disconnected. Only these need to be inspected.
-    left: Mutex<BTreeSet<BrokerId>>,
+    disconnected: Mutex<BTreeSet<BrokerId>>,
 }
 
 impl RunNetwork {
     /// Whether a node may be disconnected.
-    pub(super) fn may_lack(&self, node: BrokerId) -> bool {
-        self.left.lock().unwrap_or_else(PoisonError::into_inner).contains(&node)
+    pub(super) fn may_be_disconnected(&self, node: BrokerId) -> bool {
+        self.disconnected.lock().unwrap_or_else(PoisonError::into_inner).contains(&node)
     }
 
-    fn set_left(&self, node: BrokerId, has_left: bool) {
-        let mut left = self.left.lock().unwrap_or_else(PoisonError::into_inner);
-        if has_left {
-            left.insert(node)
+    fn set_disconnected(&self, node: BrokerId, is_disconnected: bool) {
+        let mut disconnected = self.disconnected.lock().unwrap_or_else(PoisonError::into_inner);
+        if is_disconnected {
+            disconnected.insert(node)
         } else {
-            left.remove(&node)
+            disconnected.remove(&node)
         };
     }
 }
@@ -47,17 +47,17 @@ impl RunNetwork {
 impl DockerCluster {
     /// Creates the run's network. The engine knows which subnets are free, but containers can have static addresses only in an explicitly
     /// configured one. So the network is created once to obtain a subnet, and then recreated with it.
-    pub(super) async fn make_network(&self, labels: HashMap<String, String>) -> Result<Subnet, ClusterError> {
+    pub(super) async fn set_up_network(&self, labels: HashMap<String, String>) -> Result<Subnet, ClusterError> {
         let name = self.run.network_name();
         let mut attempt = 1;
         loop {
-            self.create_network(labels.clone(), None).await.map_err(could_not(format!("create the network {name}")))?;
+            self.create_network(labels.clone(), None).await.map_err(engine_error(format!("create the network {name}")))?;
             let subnet = self.subnet_in_use().await?;
-            self.daemon.client().remove_network(&name).await.map_err(could_not(format!("remove the network {name}")))?;
+            self.daemon.client().remove_network(&name).await.map_err(engine_error(format!("remove the network {name}")))?;
             match self.create_network(labels.clone(), Some(subnet)).await {
                 Ok(()) => return Ok(*self.network.subnet.get_or_init(|| subnet)),
-                Err(error) if attempt < SUBNET_ATTEMPTS && error.to_string().contains(TAKEN) => attempt += 1,
-                Err(error) => return Err(could_not(format!("create the network {name}"))(error)),
+                Err(error) if attempt < SUBNET_ATTEMPTS && error.to_string().contains(OVERLAP_ERROR) => attempt += 1,
+                Err(error) => return Err(engine_error(format!("create the network {name}"))(error)),
             }
         }
     }
@@ -66,7 +66,7 @@ impl DockerCluster {
         let ipam = subnet.map(|subnet| {
             let config = IpamConfig {
                 subnet: Some(subnet.to_string()),
-                ip_range: Some(subnet.of_others().to_string()),
+                ip_range: Some(subnet.upper_half().to_string()),
                 gateway: Some(subnet.address_of(BrokerId(0)).to_string()),
                 ..IpamConfig::default()
             };
@@ -78,9 +78,9 @@ impl DockerCluster {
 
     async fn subnet_in_use(&self) -> Result<Subnet, ClusterError> {
         let network = self.run.network_name();
-        let answer = self.daemon.client().inspect_network(&network, None::<InspectNetworkOptions>).await;
-        let answer = answer.map_err(could_not(format!("inspect the network {network}")))?;
-        let configs = answer.ipam.and_then(|ipam| ipam.config).unwrap_or_default();
+        let response = self.daemon.client().inspect_network(&network, None::<InspectNetworkOptions>).await;
+        let response = response.map_err(engine_error(format!("inspect the network {network}")))?;
+        let configs = response.ipam.and_then(|ipam| ipam.config).unwrap_or_default();
         let subnets: Vec<String> = configs.into_iter().filter_map(|config| config.subnet).collect();
         let fitting = subnets.iter().find_map(|subnet| subnet.parse().ok());
         fitting.ok_or_else(|| ClusterError::TooFewAddresses { network, subnets: subnets.join(", ") })
@@ -98,43 +98,43 @@ impl DockerCluster {
         }
     }
 
-    pub(super) async fn take_off(&self, node: BrokerId) -> Result<(), ClusterError> {
-        let refused = |because: &str| ClusterError::Refused { node, action: "disconnected", because: because.to_owned() };
+    pub(super) async fn disconnect_node(&self, node: BrokerId) -> Result<(), ClusterError> {
+        let rejected = |because: &str| ClusterError::Refused { node, action: "disconnected", because: because.to_owned() };
         if self.subnet().await?.is_none() {
-            return Err(refused("it uses the host network"));
+            return Err(rejected("it uses the host network"));
         }
-        if !self.is_on(node).await? {
-            return Err(refused("it is already disconnected"));
+        if !self.is_on_network(node).await? {
+            return Err(rejected("it is already disconnected"));
         }
         let request = NetworkDisconnectRequest { container: self.run.anchor_name(node), force: None };
         // Set before the call, because an interrupted call may have taken effect.
-        self.network.set_left(node, true);
-        acted(node, "disconnected", self.daemon.client().disconnect_network(&self.run.network_name(), request).await)
+        self.network.set_disconnected(node, true);
+        action_result(node, "disconnected", self.daemon.client().disconnect_network(&self.run.network_name(), request).await)
     }
 
     /// Reconnects a node with its original address, name and ports.
-    pub(super) async fn bring_back(&self, node: BrokerId) -> Result<(), ClusterError> {
-        let refused = |because: &str| ClusterError::Refused { node, action: "connected", because: because.to_owned() };
-        let Some(subnet) = self.subnet().await? else { return Err(refused("it uses the host network")) };
-        if self.is_on(node).await? {
-            return Err(refused("it is already connected"));
+    pub(super) async fn reconnect_node(&self, node: BrokerId) -> Result<(), ClusterError> {
+        let rejected = |because: &str| ClusterError::Refused { node, action: "connected", because: because.to_owned() };
+        let Some(subnet) = self.subnet().await? else { return Err(rejected("it uses the host network")) };
+        if self.is_on_network(node).await? {
+            return Err(rejected("it is already connected"));
         }
         let endpoint = container::endpoint(&self.run, node, subnet);
         let request = NetworkConnectRequest { container: self.run.anchor_name(node), endpoint_config: Some(endpoint) };
-        acted(node, "connected", self.daemon.client().connect_network(&self.run.network_name(), request).await)?;
-        self.network.set_left(node, false);
+        action_result(node, "connected", self.daemon.client().connect_network(&self.run.network_name(), request).await)?;
+        self.network.set_disconnected(node, false);
         Ok(())
     }
 
     /// Whether the engine reports the node as connected. A node without an anchor is on the host network.
-    pub(super) async fn is_on(&self, node: BrokerId) -> Result<bool, ClusterError> {
+    pub(super) async fn is_on_network(&self, node: BrokerId) -> Result<bool, ClusterError> {
         self.container(node)?;
         let anchor = self.run.anchor_name(node);
-        let answer = match self.daemon.client().inspect_container(&anchor, None::<InspectContainerOptions>).await {
+        let response = match self.daemon.client().inspect_container(&anchor, None::<InspectContainerOptions>).await {
             Err(error) if status_of(&error) == Some(404) => return Ok(true),
-            answer => answer.map_err(could_not(format!("inspect the container {anchor}")))?,
+            response => response.map_err(engine_error(format!("inspect the container {anchor}")))?,
         };
-        let networks = answer.network_settings.and_then(|settings| settings.networks).unwrap_or_default();
+        let networks = response.network_settings.and_then(|settings| settings.networks).unwrap_or_default();
         Ok(networks.contains_key(&self.run.network_name()))
     }
 }

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use bollard::models::{ContainerCreateBody, HostConfig};
 
 use super::DockerCluster;
-use super::unflushed::{self, Boundary, Tail};
-use crate::cluster::daemon::could_not;
+use super::unflushed::{self, BatchBoundary, UnflushedTail};
+use crate::cluster::daemon::engine_error;
 use crate::cluster::owner::Owner;
 use crate::cluster::properties::LOG_DIR;
-use crate::cluster::runtime::Cut;
+use crate::cluster::runtime::Truncation;
 use crate::cluster::{Cluster, ClusterError, NodeState, labels, remove};
 use crate::ids::{BrokerId, TopicName};
 
@@ -20,7 +20,7 @@ const ROOT: Option<&str> = Some("0");
 const COMMANDS_PER_SCRIPT: usize = 200;
 
 impl DockerCluster {
-    pub(super) async fn cut_logs(&self, node: BrokerId, flushed: &BTreeSet<TopicName>) -> Result<Cut, ClusterError> {
+    pub(super) async fn truncate_logs(&self, node: BrokerId, flushed: &BTreeSet<TopicName>) -> Result<Truncation, ClusterError> {
         if !matches!(self.state(node).await?, NodeState::Exited { .. }) {
             return Err(ClusterError::Refused { node, action: "cut", because: "it is not stopped".to_owned() });
         }
@@ -39,19 +39,19 @@ impl DockerCluster {
             ..ContainerCreateBody::default()
         };
         let remove =
-            async || remove::container(&self.daemon, &helper, true).await.map_err(could_not(format!("remove the container {helper}")));
+            async || remove::container(&self.daemon, &helper, true).await.map_err(engine_error(format!("remove the container {helper}")));
         // A kept cluster may still have the helper of a cancelled step.
         remove().await?;
-        self.make_container(&helper, request).await?;
-        let cut = self.cut_from(&helper, node, flushed).await;
+        self.create_container(&helper, request).await?;
+        let cut = self.truncate_with_helper(&helper, node, flushed).await;
         let removed = remove().await;
         cut.and_then(|cut| removed.map(|_| cut))
     }
 
-    async fn cut_from(&self, helper: &str, node: BrokerId, flushed: &BTreeSet<TopicName>) -> Result<Cut, ClusterError> {
+    async fn truncate_with_helper(&self, helper: &str, node: BrokerId, flushed: &BTreeSet<TopicName>) -> Result<Truncation, ClusterError> {
         let failed = |command: &str, code, output: &[u8]| {
-            let said = String::from_utf8_lossy(output).into_owned();
-            ClusterError::CommandFailed { node, command: command.to_owned(), code, said }
+            let text = String::from_utf8_lossy(output).into_owned();
+            ClusterError::CommandFailed { node, command: command.to_owned(), code, said: text }
         };
         let run =
             async |command: &str, script: &str| match self.daemon.shell(helper, ROOT, &format!("cd {LOG_DIR} || exit; {script}")).await? {
@@ -59,12 +59,12 @@ impl DockerCluster {
                 (code, output) => Err(failed(command, code, &output)),
             };
         self.start_container(helper).await?;
-        let (mut cut, mut commands) = (Cut::default(), Vec::new());
-        for Tail { recovery_point, first, later } in unflushed::tails(&run("find", unflushed::LISTING).await?, flushed) {
-            let mut boundary = Boundary::at(recovery_point);
+        let (mut cut, mut commands) = (Truncation::default(), Vec::new());
+        for UnflushedTail { recovery_point, first, later } in unflushed::tails(&run("find", unflushed::LISTING).await?, flushed) {
+            let mut boundary = BatchBoundary::at(recovery_point);
             if recovery_point > first.base_offset {
                 let script = format!("cat {LOG_DIR}/{}.log", first.stem);
-                match self.daemon.stream_shell(helper, ROOT, &script, &mut |piece| boundary.read(piece)).await? {
+                match self.daemon.stream_shell(helper, ROOT, &script, &mut |chunk| boundary.read(chunk)).await? {
                     0 => {}
                     code => return Err(failed(&script, code, &[])),
                 }
@@ -74,7 +74,7 @@ impl DockerCluster {
                 // Kafka rebuilds the indexes of the remaining segment when it recovers the log.
                 commands.extend(later.iter().rev().map(|segment| format!("rm ./{}.*", segment.stem)));
                 commands.push(format!("truncate -s {} ./{}.log", boundary.position(), first.stem));
-                cut = Cut { bytes: cut.bytes + bytes, partitions: cut.partitions + 1 };
+                cut = Truncation { bytes: cut.bytes + bytes, partitions: cut.partitions + 1 };
             }
         }
         for commands in commands.chunks(COMMANDS_PER_SCRIPT) {

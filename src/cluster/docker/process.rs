@@ -9,7 +9,7 @@ use crate::cluster::process_usage::ProcessUsage;
 
 /// A container's init process, as reported by the engine.
 #[derive(Debug)]
-pub(super) struct Process<'a> {
+pub(super) struct InitProcess<'a> {
     /// The PID on the engine's host.
     pub(super) pid: i64,
     /// The container ID.
@@ -18,7 +18,7 @@ pub(super) struct Process<'a> {
     pub(super) has_own_network: bool,
 }
 
-impl Process<'_> {
+impl InitProcess<'_> {
     /// `None` if the PID is not a local process of that container.
     pub(super) fn usage(&self) -> Option<NodeUsage> {
         let folder = format!("/proc/{}", self.pid);
@@ -59,9 +59,9 @@ mod tests {
 
     #[test]
     #[cfg(target_os = "linux")]
-    fn a_process_that_is_not_the_containers_tells_nothing() {
+    fn a_process_outside_the_container_has_no_usage() {
         let pid = i64::from(std::process::id());
-        let mut process = Process { pid, container: "0f3c", has_own_network: true };
+        let mut process = InitProcess { pid, container: "0f3c", has_own_network: true };
         assert_eq!(process.usage(), None);
         process.container = "";
         assert_eq!(process.usage(), None);

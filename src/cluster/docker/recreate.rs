@@ -6,7 +6,7 @@ use bollard::models::{ContainerCreateBody, ContainerInspectResponse, HostConfig,
 use bollard::query_parameters::{InspectContainerOptions, RenameContainerOptionsBuilder};
 
 use super::DockerCluster;
-use crate::cluster::daemon::could_not;
+use crate::cluster::daemon::engine_error;
 use crate::cluster::properties::{self, LOG_DIR};
 use crate::cluster::{Cluster, ClusterError, NodeState, Replacement, image, labels, remove};
 use crate::ids::{BrokerId, HostPort};
@@ -16,17 +16,17 @@ const INTERNAL_PORT_STEP: u16 = 10;
 
 impl DockerCluster {
     pub(super) async fn recreate(&self, node: BrokerId, replacement: &Replacement) -> Result<(), ClusterError> {
-        let refused = |because: &str| ClusterError::Refused { node, action: "replaced", because: because.to_owned() };
+        let rejected = |because: &str| ClusterError::Refused { node, action: "replaced", because: because.to_owned() };
         if !matches!(self.state(node).await?, NodeState::Exited { .. }) {
-            return Err(refused("it is not stopped"));
+            return Err(rejected("it is not stopped"));
         }
         let name = self.container(node)?;
         let old = self.inspect(&name).await?;
         let request = self.replacement_request(node, &old, replacement).await?;
         let (next, retired) = (format!("{name}-next"), format!("{name}-retired"));
-        self.make_container(&next, request).await?;
+        self.create_container(&next, request).await?;
         if (data_volume(&self.inspect(&next).await?) != data_volume(&old)) != replacement.has_empty_disk {
-            return Err(refused("the container engine did not attach the requested data volume"));
+            return Err(rejected("the container engine did not attach the requested data volume"));
         }
         if let Some(release) = &replacement.release {
             let (file_name, content) = properties::logging(&self.spec, &release.kafka);
@@ -40,7 +40,7 @@ impl DockerCluster {
             logs.insert(node, log);
         }
         // This removes only the volumes that the new container does not use.
-        remove::container(&self.daemon, &retired, false).await.map(drop).map_err(could_not(format!("remove the container {retired}")))
+        remove::container(&self.daemon, &retired, false).await.map(drop).map_err(engine_error(format!("remove the container {retired}")))
     }
 
     async fn replacement_request(
@@ -49,20 +49,21 @@ impl DockerCluster {
         old: &ContainerInspectResponse,
         replacement: &Replacement,
     ) -> Result<ContainerCreateBody, ClusterError> {
-        let refused = |action, because: String| ClusterError::Refused { node, action, because };
+        let rejected = |action, because: String| ClusterError::Refused { node, action, because };
         let old_image = old.image.as_deref().unwrap_or_default();
-        let inherited = self.daemon.client().inspect_image(old_image).await.map_err(could_not(format!("look up the image {old_image}")))?;
+        let inherited =
+            self.daemon.client().inspect_image(old_image).await.map_err(engine_error(format!("look up the image {old_image}")))?;
         let mut request = successor(old, &inherited.config.unwrap_or_default(), replacement.has_empty_disk);
         if let Some(release) = &replacement.release {
-            let image = image::obtain(&self.daemon, release, image::PULL_WITHIN, &|_| {}).await?;
+            let image = image::obtain(&self.daemon, release, image::PULL_TIMEOUT, &|_| {}).await?;
             if request.image.replace(image.clone()).as_ref() == Some(&image) {
-                return Err(refused("upgraded", format!("it already runs {image}")));
+                return Err(rejected("upgraded", format!("it already runs {image}")));
             }
             let changed = [(labels::KAFKA.to_owned(), release.kafka.clone()), (labels::IMAGE.to_owned(), image)];
             request.labels.get_or_insert_default().extend(changed);
         }
         if replacement.has_new_address {
-            let relay = self.relay().ok_or_else(|| refused("moved", "the cluster was started without a client proxy".to_owned()))?;
+            let relay = self.relay().ok_or_else(|| rejected("moved", "the cluster was started without a client proxy".to_owned()))?;
             let client = relay.move_listener(node).map_err(|source| ClusterError::Relay { source })?;
             request.env.iter_mut().flatten().for_each(|variable| *variable = moved(variable, &client));
         }
@@ -71,12 +72,12 @@ impl DockerCluster {
 
     async fn inspect(&self, name: &str) -> Result<ContainerInspectResponse, ClusterError> {
         let response = self.daemon.client().inspect_container(name, None::<InspectContainerOptions>).await;
-        response.map_err(could_not(format!("inspect the container {name}")))
+        response.map_err(engine_error(format!("inspect the container {name}")))
     }
 
     async fn rename(&self, from: &str, to: &str) -> Result<(), ClusterError> {
         let renamed = self.daemon.client().rename_container(from, RenameContainerOptionsBuilder::new().name(to).build()).await;
-        renamed.map_err(could_not(format!("rename the container {from}")))
+        renamed.map_err(engine_error(format!("rename the container {from}")))
     }
 }
 

@@ -25,8 +25,8 @@ pub(super) struct RequestCounter {
 
 impl RequestCounter {
     /// Processes a chunk, which may end in the middle of a line.
-    pub(super) fn push(&mut self, piece: &[u8]) {
-        for part in piece.split_inclusive(|byte| *byte == b'\n') {
+    pub(super) fn push(&mut self, chunk: &[u8]) {
+        for part in chunk.split_inclusive(|byte| *byte == b'\n') {
             let room = LINE_BYTES_MAX.saturating_sub(self.line.len());
             self.line.extend_from_slice(&part[..part.len().min(room)]);
             if part.ends_with(b"\n") {
@@ -80,18 +80,18 @@ mod tests {
         )
     }
 
-    fn count(text: &str, piece_bytes: usize) -> Option<Vec<(String, String, u64)>> {
+    fn count(text: &str, chunk_bytes: usize) -> Option<Vec<(String, String, u64)>> {
         let mut counter = RequestCounter::default();
-        text.as_bytes().chunks(piece_bytes).for_each(|piece| counter.push(piece));
+        text.as_bytes().chunks(chunk_bytes).for_each(|chunk| counter.push(chunk));
         Some(counter.finish()?.into_iter().map(|((client, kind), count)| (client, kind, count)).collect())
     }
 
     #[test]
-    fn requests_are_counted_by_client_and_kind_however_the_log_is_cut_into_pieces() {
+    fn requests_are_counted_by_client_and_api_for_any_chunk_size() {
         let text = [START, &request("a-0", "METADATA"), &request("a-0", "PRODUCE"), START, &request("a-0", "METADATA")].concat();
         let expected = vec![("a-0".to_owned(), "METADATA".to_owned(), 2), ("a-0".to_owned(), "PRODUCE".to_owned(), 1)];
-        for piece_bytes in [1, 7, 100, 10_000] {
-            assert_eq!(count(&text, piece_bytes), Some(expected.clone()), "{piece_bytes}");
+        for chunk_bytes in [1, 7, 100, 10_000] {
+            assert_eq!(count(&text, chunk_bytes), Some(expected.clone()), "{chunk_bytes}");
         }
     }
 
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn of_a_long_line_the_beginning_is_enough() {
+    fn only_the_start_of_a_long_line_is_parsed() {
         let long = request("a-0", "FETCH").replace("} (kafka)", &format!("{} (kafka)", "x".repeat(100_000)));
         assert_eq!(count(&[START, &long].concat(), 999), Some(vec![("a-0".to_owned(), "FETCH".to_owned(), 1)]));
     }

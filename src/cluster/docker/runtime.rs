@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::{DockerCluster, SavedLogs, UpOptions};
-use crate::cluster::runtime::{Capability, Cut, Deployment, Operation, Runtime};
+use crate::cluster::runtime::{Capability, Deployment, Operation, Runtime, Truncation};
 use crate::cluster::{GuestHost, RunId};
 use crate::ids::{BrokerId, TopicName};
 use crate::model::{ClusterConfig, NetworkMode};
@@ -46,8 +46,8 @@ impl Deployment for DockerCluster {
         vec![("image".to_owned(), self.image.clone()), ("docker".to_owned(), self.daemon.version().to_owned())]
     }
 
-    fn cut_unflushed<'a>(&'a self, node: BrokerId, flushed: &'a BTreeSet<TopicName>) -> Operation<'a, Cut> {
-        Box::pin(self.cut_logs(node, flushed))
+    fn truncate_unflushed<'a>(&'a self, node: BrokerId, flushed: &'a BTreeSet<TopicName>) -> Operation<'a, Truncation> {
+        Box::pin(self.truncate_logs(node, flushed))
     }
 
     fn guests(&self) -> Option<GuestHost> {

@@ -17,7 +17,7 @@ const METADATA_LOG: &str = "__cluster_metadata";
 const HEADER_BYTES: usize = 12;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Segment {
+pub(super) struct LogSegment {
     /// Relative to the log directory, without `.log`.
     pub(super) stem: String,
     pub(super) base_offset: i64,
@@ -26,12 +26,12 @@ pub(super) struct Segment {
 
 /// The unflushed part of one partition's log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Tail {
+pub(super) struct UnflushedTail {
     pub(super) recovery_point: i64,
     /// The segment that contains the recovery point. It is truncated.
-    pub(super) first: Segment,
+    pub(super) first: LogSegment,
     /// The later segments, which are removed.
-    pub(super) later: Vec<Segment>,
+    pub(super) later: Vec<LogSegment>,
 }
 
 /// Directories that are being deleted or moved have a suffix, and are not partitions.
@@ -42,7 +42,7 @@ fn partition_of(directory: &str) -> Option<(&str, u32)> {
 }
 
 /// A log that the checkpoint does not list has never been flushed.
-pub(super) fn tails(listing: &str, flushed: &BTreeSet<TopicName>) -> Vec<Tail> {
+pub(super) fn tails(listing: &str, flushed: &BTreeSet<TopicName>) -> Vec<UnflushedTail> {
     let point = |line| match Vec::from_iter(str::split(line, ' '))[..] {
         [topic, partition, offset] => Some(((topic, partition.parse::<u32>().ok()?), offset.parse::<i64>().ok()?)),
         _ => None,
@@ -54,24 +54,24 @@ pub(super) fn tails(listing: &str, flushed: &BTreeSet<TopicName>) -> Vec<Tail> {
         let (directory, base_offset) = stem.split_once('/')?;
         Some((
             partition_of(directory)?,
-            Segment { stem: stem.to_owned(), base_offset: base_offset.parse().ok()?, bytes: bytes.parse().ok()? },
+            LogSegment { stem: stem.to_owned(), base_offset: base_offset.parse().ok()?, bytes: bytes.parse().ok()? },
         ))
     };
-    let mut logs: BTreeMap<(&str, u32), Vec<Segment>> = BTreeMap::new();
+    let mut logs: BTreeMap<(&str, u32), Vec<LogSegment>> = BTreeMap::new();
     listing.lines().filter_map(segment).for_each(|(partition, segment)| logs.entry(partition).or_default().push(segment));
     logs.retain(|(topic, _), _| *topic != METADATA_LOG && !flushed.contains(&TopicName::from(*topic)));
-    let tail = |(partition, mut segments): (_, Vec<Segment>)| {
+    let tail = |(partition, mut segments): (_, Vec<LogSegment>)| {
         let recovery_point = points.get(&partition).copied().unwrap_or(0);
         segments.sort_by_key(|segment| segment.base_offset);
         let later = segments.split_off(segments.partition_point(|segment| segment.base_offset <= recovery_point).max(1));
-        Some(Tail { recovery_point, first: segments.pop()?, later })
+        Some(UnflushedTail { recovery_point, first: segments.pop()?, later })
     };
     logs.into_iter().filter_map(tail).collect()
 }
 
 /// Scans a streamed segment for the first batch that begins at or after the recovery point.
 #[derive(Debug, Default)]
-pub(super) struct Boundary {
+pub(super) struct BatchBoundary {
     recovery_point: i64,
     /// Bytes read so far.
     read: u64,
@@ -81,16 +81,16 @@ pub(super) struct Boundary {
     is_found: bool,
 }
 
-impl Boundary {
+impl BatchBoundary {
     pub(super) fn at(recovery_point: i64) -> Self {
         Self { recovery_point, ..Self::default() }
     }
 
-    pub(super) fn read(&mut self, piece: &[u8]) {
+    pub(super) fn read(&mut self, chunk: &[u8]) {
         let start = self.read;
-        self.read += piece.len() as u64;
+        self.read += chunk.len() as u64;
         while !self.is_found && self.next < self.read {
-            let rest = &piece[self.next.saturating_sub(start) as usize..];
+            let rest = &chunk[self.next.saturating_sub(start) as usize..];
             self.header.extend(&rest[..rest.len().min(HEADER_BYTES - self.header.len())]);
             let Some((offset, length)) = self.header.first_chunk::<8>().zip(self.header.get(8..).and_then(<[u8]>::first_chunk::<4>)) else {
                 return;
@@ -121,7 +121,8 @@ mod tests {
             segment|./synced-0/00000000000000000000.log|50\nsegment|./__cluster_metadata-0/00000000000000000000.log|60\n\
             segment|./orders-1.0a1b-delete/00000000000000000000.log|70\n";
         let tails = tails(listing, &["synced".into()].into());
-        let shown = |tail: &Tail| (tail.recovery_point, tail.first.bytes, Vec::from_iter(tail.later.iter().map(|segment| segment.bytes)));
+        let shown =
+            |tail: &UnflushedTail| (tail.recovery_point, tail.first.bytes, Vec::from_iter(tail.later.iter().map(|segment| segment.bytes)));
         assert_eq!(Vec::from_iter(tails.iter().map(shown)), [(0, 40, vec![]), (150, 20, vec![30])]);
         assert_eq!(tails[1].first.stem, "orders-0/00000000000000000100");
     }
@@ -131,10 +132,10 @@ mod tests {
         let batch = |offset: i64| [&offset.to_be_bytes()[..], &8_u32.to_be_bytes(), &[0xff; 8]].concat();
         let segment = [batch(100), batch(110), batch(120)].concat();
         for (recovery_point, expected) in [(100, 0), (110, 20), (115, 40), (130, 60)] {
-            for piece in 1..=segment.len() {
-                let mut boundary = Boundary::at(recovery_point);
-                segment.chunks(piece).for_each(|piece| boundary.read(piece));
-                assert_eq!(boundary.position(), expected, "{recovery_point}, pieces of {piece}");
+            for chunk in 1..=segment.len() {
+                let mut boundary = BatchBoundary::at(recovery_point);
+                segment.chunks(chunk).for_each(|chunk| boundary.read(chunk));
+                assert_eq!(boundary.position(), expected, "{recovery_point}, pieces of {chunk}");
             }
         }
     }

@@ -14,14 +14,14 @@ use futures_util::future::try_join_all;
 use futures_util::stream;
 
 use super::DockerCluster;
-use super::container::{self, Common};
+use super::container::{self, ContainerSettings};
 use super::network::RunNetwork;
 use crate::clock::Clock;
-use crate::cluster::daemon::{Daemon, could_not};
+use crate::cluster::daemon::{Daemon, engine_error};
 use crate::cluster::inventory::RunObjects;
 use crate::cluster::owner::Owner;
 use crate::cluster::properties::{self, CONFIG_DIR, Wiring};
-use crate::cluster::remove::{self, LastResort, Leash};
+use crate::cluster::remove::{self, CleanupGuard, LastResort};
 use crate::cluster::security::{Secrets, tarball};
 use crate::cluster::subnet::Subnet;
 use crate::cluster::{ClusterError, Progress, ProgressFn, Relay, RunId, image, inventory, janitor, labels, ports, ready, zookeeper};
@@ -60,7 +60,7 @@ impl UpOptions {
             keep: false,
             request_log: false,
             ready_within: Duration::from_secs(90),
-            pull_within: image::PULL_WITHIN,
+            pull_within: image::PULL_TIMEOUT,
             seed: 1,
             logs_on_failure: None,
         }
@@ -97,7 +97,7 @@ impl DockerCluster {
         let image = super::release::obtain_images(&daemon, spec, options).await?;
         let mut last = String::new();
         for attempt in 0..PORT_ATTEMPTS {
-            let wirings = wired(&daemon, spec, &format!("{run} {attempt}")).await?;
+            let wirings = assign_ports(&daemon, spec, &format!("{run} {attempt}")).await?;
             let nodes: Vec<_> = wirings.iter().map(Wiring::node).collect();
             let relay = match Relay::before(&nodes, &options.clock, options.seed) {
                 Ok(relay) => relay,
@@ -119,11 +119,11 @@ impl DockerCluster {
                 recreated: Default::default(),
                 relay,
                 access: secrets.as_ref().map(|secrets| secrets.access().clone()).unwrap_or_default(),
-                leash: Leash(LastResort::armed(daemon.address(), run)),
+                cleanup: CleanupGuard(LastResort::armed(daemon.address(), run)),
             };
-            match cluster.make(spec, &wirings, secrets.as_ref(), options).await {
+            match cluster.provision(spec, &wirings, secrets.as_ref(), options).await {
                 Ok(()) => return Ok(cluster),
-                Err(error) => last = cluster.unmade(error, options).await?,
+                Err(error) => last = cluster.clean_up_failed_start(error, options).await?,
             }
             (options.progress)(Progress::PortsTaken { message: last.clone() });
         }
@@ -131,7 +131,7 @@ impl DockerCluster {
     }
 
     /// Creates the network and containers, starts them and waits until they are ready.
-    async fn make(
+    async fn provision(
         &self,
         spec: &ClusterConfig,
         wirings: &[Wiring],
@@ -145,16 +145,16 @@ impl DockerCluster {
         labels.insert(labels::KAFKA.to_owned(), spec.kafka.clone());
         labels.insert(labels::IMAGE.to_owned(), self.image.clone());
         labels.insert(labels::SPEC.to_owned(), labels::digest(spec, options.request_log));
-        let common = Common { spec, run: &self.run, image: &self.image, labels };
+        let common = ContainerSettings { spec, run: &self.run, image: &self.image, labels };
         if spec.network == NetworkMode::Bridge {
-            let subnet = self.make_network(common.labels.clone()).await?;
-            self.make_anchors(&common, wirings, subnet).await?;
+            let subnet = self.set_up_network(common.labels.clone()).await?;
+            self.create_anchors(&common, wirings, subnet).await?;
         }
         let nodes: Vec<String> = wirings.iter().map(|node| self.run.container_name(node.id)).collect();
         let mut warnings = BTreeSet::new();
         for (node, name) in wirings.iter().zip(&nodes) {
             let (request, properties, logging) = node_container(&common, wirings, node, options.request_log)?;
-            warnings.extend(self.make_container(name, request).await?);
+            warnings.extend(self.create_container(name, request).await?);
             // A ZooKeeper server would log the properties that it does not know.
             let secrets = secrets.filter(|_| node.client.is_some() || !spec.uses_zookeeper);
             let security = secrets.map(|secrets| secrets.server_properties(&self.run, node.id)).transpose()?;
@@ -171,8 +171,8 @@ impl DockerCluster {
             Ok::<_, ClusterError>(())
         }))
         .await?;
-        if let Some(credentials) = secrets.and_then(Secrets::to_enrol) {
-            ready::enrol(self, credentials, &options.clock, options.ready_within).await?;
+        if let Some(credentials) = secrets.and_then(Secrets::scram_user) {
+            ready::create_user(self, credentials, &options.clock, options.ready_within).await?;
         }
         self.ready(options).await?;
         self.verify_own_image(options).await?;
@@ -184,42 +184,42 @@ impl DockerCluster {
     async fn mark_as_kept(&self, mut labels: HashMap<String, String>) -> Result<(), ClusterError> {
         labels.insert(labels::KEEP.to_owned(), "true".to_owned());
         let request = VolumeCreateRequest { name: Some(self.run.keep_mark_name()), labels: Some(labels), ..VolumeCreateRequest::default() };
-        self.daemon.client().create_volume(request).await.map_err(could_not("mark the cluster as kept"))?;
-        self.leash.0.disarm();
+        self.daemon.client().create_volume(request).await.map_err(engine_error("mark the cluster as kept"))?;
+        self.cleanup.0.disarm();
         Ok(())
     }
 
     /// Creates and starts the anchors. All are created before any starts, so that another process that looks for free ports sees all of
     /// them in the labels.
-    async fn make_anchors(&self, common: &Common<'_>, wirings: &[Wiring], subnet: Subnet) -> Result<(), ClusterError> {
+    async fn create_anchors(&self, common: &ContainerSettings<'_>, wirings: &[Wiring], subnet: Subnet) -> Result<(), ClusterError> {
         let names: Vec<String> = wirings.iter().map(|node| self.run.anchor_name(node.id)).collect();
         for (node, name) in wirings.iter().zip(&names) {
-            self.make_container(name, container::anchor(common, node, subnet)).await?;
+            self.create_container(name, container::anchor(common, node, subnet)).await?;
         }
         try_join_all(names.iter().map(|name| self.start_container(name))).await.map(|_| ())
     }
 
     /// Returns the engine's warnings.
-    pub(super) async fn make_container(&self, name: &str, request: ContainerCreateBody) -> Result<Vec<String>, ClusterError> {
+    pub(super) async fn create_container(&self, name: &str, request: ContainerCreateBody) -> Result<Vec<String>, ClusterError> {
         let named = CreateContainerOptionsBuilder::new().name(name).build();
-        let made = self.daemon.client().create_container(Some(named), request).await;
-        made.map(|response| response.warnings).map_err(could_not(format!("create the container {name}")))
+        let created = self.daemon.client().create_container(Some(named), request).await;
+        created.map(|response| response.warnings).map_err(engine_error(format!("create the container {name}")))
     }
 
     /// Copies a configuration file into a container that has not run yet. Unlike the environment, files are hidden from `docker inspect`.
     pub(super) async fn upload(&self, name: &str, file_name: &str, content: &str) -> Result<(), ClusterError> {
         let into = UploadToContainerOptionsBuilder::new().path("/").build();
         let archive = tarball(&format!("{}/{file_name}", CONFIG_DIR.trim_start_matches('/')), content.as_bytes()).map_err(Into::into);
-        let archive = archive.map_err(could_not(format!("pack files for the container {name}")))?;
+        let archive = archive.map_err(engine_error(format!("pack files for the container {name}")))?;
         // Send it as a stream: bollard logs complete request bodies, and this one may contain secrets.
         let archive = body_stream(stream::iter([Bytes::from(archive)]));
         let uploaded = self.daemon.client().upload_to_container(name, Some(into), archive).await;
-        uploaded.map_err(could_not(format!("copy files into the container {name}")))
+        uploaded.map_err(engine_error(format!("copy files into the container {name}")))
     }
 
     pub(super) async fn start_container(&self, name: &str) -> Result<(), ClusterError> {
         let started = self.daemon.client().start_container(name, None::<StartContainerOptions>).await;
-        started.map_err(could_not(format!("start the container {name}")))
+        started.map_err(engine_error(format!("start the container {name}")))
     }
 
     /// Waits until the cluster is ready: every node has caught up with the metadata log, every broker lists all brokers, and every ISR is
@@ -232,7 +232,7 @@ impl DockerCluster {
     }
 
     /// Removes the resources of a failed attempt. Returns `Ok` with the reason if other ports may help, otherwise the original error.
-    async fn unmade(self, error: ClusterError, options: &UpOptions) -> Result<String, ClusterError> {
+    async fn clean_up_failed_start(self, error: ClusterError, options: &UpOptions) -> Result<String, ClusterError> {
         let taken = port_taken(&error);
         if let (None, Some(folder)) = (&taken, &options.logs_on_failure) {
             // Ignore a failure to save the logs: the startup error matters more.
@@ -240,7 +240,7 @@ impl DockerCluster {
         }
         // If this fails, the drop guard retries, and so does the janitor at the next start.
         if remove::run(&self.daemon, self.run.as_str()).await.is_ok() {
-            self.leash.0.disarm();
+            self.cleanup.0.disarm();
         }
         taken.ok_or(error)
     }
@@ -248,12 +248,12 @@ impl DockerCluster {
 
 /// The request that creates a node's container, its `server.properties` without secrets, and its logging configuration.
 fn node_container(
-    common: &Common<'_>,
+    common: &ContainerSettings<'_>,
     all: &[Wiring],
     node: &Wiring,
     request_log: bool,
 ) -> Result<(ContainerCreateBody, String, String), ClusterError> {
-    let Common { spec, run, .. } = common;
+    let ContainerSettings { spec, run, .. } = common;
     if !spec.uses_zookeeper {
         let request = container::node(common, node, properties::environment(spec, run, all, node, request_log)?);
         return Ok((request, properties::file(spec), properties::logging(spec, &spec.kafka).1));
@@ -279,14 +279,14 @@ fn check(spec: &ClusterConfig, run: &RunId) -> Result<(), ClusterError> {
     if spec.uses_zookeeper && spec.layout.brokers() == spec.layout.controllers() {
         return Err(ClusterError::Unsupported("run ZooKeeper on combined nodes".to_owned()));
     }
-    let wirings = properties::wire(spec, &vec![1; properties::ports_wanted(spec)]);
+    let wirings = properties::wire(spec, &vec![1; properties::ports_needed(spec)]);
     properties::environment(spec, run, &wirings, &wirings[0], false).map(|_| ())
 }
 
 /// Assigns ports that are free and not reserved by any of our containers, running or not. A different `seed` gives different ports.
-async fn wired(daemon: &Daemon, spec: &ClusterConfig, seed: &str) -> Result<Vec<Wiring>, ClusterError> {
+async fn assign_ports(daemon: &Daemon, spec: &ClusterConfig, seed: &str) -> Result<Vec<Wiring>, ClusterError> {
     let taken = inventory::all(daemon).await?.values().flat_map(RunObjects::ports).collect();
-    let chosen = ports::choose(properties::ports_wanted(spec), &ports::usable_range(), &taken, seed, ports::is_free)?;
+    let chosen = ports::choose(properties::ports_needed(spec), &ports::usable_range(), &taken, seed, ports::is_free)?;
     Ok(properties::wire(spec, &chosen))
 }
 
@@ -297,8 +297,8 @@ fn port_taken(error: &ClusterError) -> Option<String> {
         ClusterError::NodeEnded { log, .. } => log.clone(),
         _ => return None,
     };
-    let said = ["port is already allocated", "address already in use"];
-    text.lines().find(|line| said.iter().any(|words| line.to_lowercase().contains(words))).map(|line| line.trim().to_owned())
+    let patterns = ["port is already allocated", "address already in use"];
+    text.lines().find(|line| patterns.iter().any(|words| line.to_lowercase().contains(words))).map(|line| line.trim().to_owned())
 }
 
 #[cfg(test)]
@@ -309,18 +309,18 @@ mod tests {
     use crate::ids::BrokerId;
     use crate::model::Layout;
 
-    fn engine_says(message: &str) -> ClusterError {
+    fn engine_failure(message: &str) -> ClusterError {
         let source = Error::DockerResponseServerError { status_code: 500, message: message.to_owned() };
         ClusterError::Engine { doing: "start".into(), source: Box::new(source) }
     }
 
     #[test]
-    fn a_taken_port_is_told_from_other_failures() {
+    fn a_port_conflict_is_distinguished_from_other_failures() {
         let node = |log: &str| ClusterError::NodeEnded { node: BrokerId(1), code: 1, log: log.into() };
         let cases = [
-            (engine_says("driver failed: Bind for 127.0.0.1:20001 failed: port is already allocated"), true),
-            (engine_says("Error starting userland proxy: listen tcp4 127.0.0.1:20001: bind: address already in use"), true),
-            (engine_says("no space left on device"), false),
+            (engine_failure("driver failed: Bind for 127.0.0.1:20001 failed: port is already allocated"), true),
+            (engine_failure("Error starting userland proxy: listen tcp4 127.0.0.1:20001: bind: address already in use"), true),
+            (engine_failure("no space left on device"), false),
             (node("  INFO x\n  Caused by: java.net.BindException: Address already in use\n"), true),
             (node("  java.lang.OutOfMemoryError"), false),
             (ClusterError::RunExists("address already in use".into()), false),
@@ -331,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn impossible_clusters_are_refused_before_anything_is_made() {
+    fn an_invalid_layout_is_rejected_before_anything_is_created() {
         let spec = |layout| crate::cluster::fixtures::spec(layout, NetworkMode::Bridge);
         let run = RunId::new("r1").unwrap();
         for layout in [

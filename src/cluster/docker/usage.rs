@@ -7,8 +7,8 @@ use bollard::query_parameters::{InspectContainerOptions, StatsOptionsBuilder};
 use futures_util::TryStreamExt;
 
 use super::DockerCluster;
-use super::process::Process;
-use crate::cluster::daemon::{could_not, status_of};
+use super::process::InitProcess;
+use crate::cluster::daemon::{engine_error, status_of};
 use crate::cluster::{ClusterError, NodeUsage};
 use crate::ids::BrokerId;
 
@@ -24,12 +24,12 @@ impl DockerCluster {
 
     /// Reads the usage from `/proc`; `None` if the container's process is not local.
     async fn process_usage(&self, container: &str) -> Result<Option<NodeUsage>, ClusterError> {
-        let answer = self.daemon.client().inspect_container(container, None::<InspectContainerOptions>).await;
-        let answer = answer.map_err(could_not(format!("inspect the container {container}")))?;
-        let pid = answer.state.and_then(|state| state.pid).filter(|pid| *pid > 0);
-        let network = answer.host_config.and_then(|config| config.network_mode);
-        let container = answer.id.unwrap_or_default();
-        let process = |pid| Process { pid, container: &container, has_own_network: network.as_deref() != Some("host") };
+        let response = self.daemon.client().inspect_container(container, None::<InspectContainerOptions>).await;
+        let response = response.map_err(engine_error(format!("inspect the container {container}")))?;
+        let pid = response.state.and_then(|state| state.pid).filter(|pid| *pid > 0);
+        let network = response.host_config.and_then(|config| config.network_mode);
+        let container = response.id.unwrap_or_default();
+        let process = |pid| InitProcess { pid, container: &container, has_own_network: network.as_deref() != Some("host") };
         Ok(pid.and_then(|pid| process(pid).usage()))
     }
 
@@ -37,10 +37,10 @@ impl DockerCluster {
     async fn stats(&self, container: &str) -> Result<Option<ContainerStatsResponse>, ClusterError> {
         // Without `one_shot`, the engine would wait a second for a second sample.
         let options = StatsOptionsBuilder::new().stream(false).one_shot(true).build();
-        let answer = self.daemon.client().stats(container, Some(options));
-        match std::pin::pin!(answer).try_next().await {
+        let response = self.daemon.client().stats(container, Some(options));
+        match std::pin::pin!(response).try_next().await {
             Err(error) if status_of(&error) == Some(404) => Ok(None),
-            other => other.map_err(could_not(format!("read the resource usage of {container}"))),
+            other => other.map_err(engine_error(format!("read the resource usage of {container}"))),
         }
     }
 }
@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn memory_is_without_pages_that_can_be_dropped() {
+    fn memory_excludes_inactive_file_pages() {
         let table = [
             (r#"{"usage":340,"stats":{"total_inactive_file":40,"inactive_file":30}}"#, Some(300)),
             (r#"{"usage":340,"stats":{"inactive_file":30,"anon":1}}"#, Some(310)),
@@ -90,7 +90,7 @@ mod tests {
 
     /// A response of Docker 20.10 (API 1.41).
     #[test]
-    fn an_ended_node_uses_nothing_that_could_be_told() {
+    fn an_exited_node_reports_no_usage() {
         let ended = read(
             r#"{"read":"0001-01-01T00:00:00Z","pids_stats":{},"blkio_stats":{"io_service_bytes_recursive":null},"num_procs":0,
             "cpu_stats":{"cpu_usage":{"total_usage":0},"throttling_data":{"periods":0}},"memory_stats":{}}"#,
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn traffic_is_the_anchors() {
+    fn traffic_is_read_from_the_anchor() {
         let own = read(r#"{"read":"2026-11-29T10:00:02.5Z","cpu_stats":{"cpu_usage":{"total_usage":7000000}},"memory_stats":{"usage":9}}"#);
         let anchor = read(r#"{"networks":{"eth0":{"rx_bytes":10,"tx_bytes":20},"eth1":{"rx_bytes":1,"tx_bytes":2}}}"#);
         let expected = NodeUsage { cpu_us_total: Some(7_000), memory_bytes: Some(9), rx_bytes_total: Some(11), tx_bytes_total: Some(22) };

@@ -6,7 +6,7 @@ use super::journal::Journal;
 use super::repair::repair_nodes;
 use super::restore::{Leftovers, Restorer};
 use super::run_of;
-use super::survey::Endpoint;
+use super::survey::ClusterEndpoint;
 use crate::cluster::ClusterError;
 use crate::cluster::owner::Liveness;
 use crate::ids::HostPort;
@@ -14,13 +14,13 @@ use crate::kafka::admin::ClusterView;
 
 /// Which runs are cleaned, and how.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Scope {
+pub(crate) struct CleanScope {
     /// Also clean runs that may still be active elsewhere, or whose topics are gone.
     pub(crate) all: bool,
     pub(crate) dry_run: bool,
 }
 
-impl Scope {
+impl CleanScope {
     /// The reason to skip a run, if any.
     fn skips(self, liveness: Liveness) -> Option<&'static str> {
         match liveness {
@@ -44,7 +44,7 @@ pub(crate) fn unfinished(journals: &Path, cluster: Option<(&str, &[HostPort])>) 
 }
 
 /// Clusters can share an ID, and one address can lead to different clusters over time. Only the run's own topics rule out both.
-fn is_of_cluster(journal: &Journal, view: &ClusterView, addresses: &[HostPort], scope: Scope) -> Result<bool, &'static str> {
+fn is_of_cluster(journal: &Journal, view: &ClusterView, addresses: &[HostPort], scope: CleanScope) -> Result<bool, &'static str> {
     if view.cluster_id.as_ref() != Some(&journal.cluster_id) {
         return Ok(false);
     }
@@ -58,7 +58,12 @@ fn is_of_cluster(journal: &Journal, view: &ClusterView, addresses: &[HostPort], 
 }
 
 /// Reports each action before it starts.
-pub(crate) async fn clean(endpoint: &Endpoint, journals: &Path, scope: Scope, report: &mut dyn FnMut(String)) -> Result<(), ClusterError> {
+pub(crate) async fn clean(
+    endpoint: &ClusterEndpoint,
+    journals: &Path,
+    scope: CleanScope,
+    report: &mut dyn FnMut(String),
+) -> Result<(), ClusterError> {
     let mut journals = Journal::all(journals)?;
     let listeners = match endpoint.first_response().await {
         Ok((_, view)) => view.brokers.into_iter().map(|broker| broker.listener).collect(),
@@ -117,7 +122,12 @@ pub(crate) async fn clean(endpoint: &Endpoint, journals: &Path, scope: Scope, re
     outcome
 }
 
-async fn undo_faults(endpoint: &Endpoint, journal: &mut Journal, scope: Scope, report: &mut dyn FnMut(String)) -> Result<(), ClusterError> {
+async fn undo_faults(
+    endpoint: &ClusterEndpoint,
+    journal: &mut Journal,
+    scope: CleanScope,
+    report: &mut dyn FnMut(String),
+) -> Result<(), ClusterError> {
     let verb = if scope.dry_run { "would undo" } else { "undoing" };
     for fault in &journal.faults {
         report(format!("{}: {verb} the {} of node {}", journal.run, fault.action.name(), fault.node));

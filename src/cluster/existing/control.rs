@@ -9,15 +9,15 @@ use bollard::models::{ContainerInspectResponse, MountType};
 use bollard::query_parameters::{InspectContainerOptions, ListContainersOptionsBuilder};
 use tokio::process::Command;
 
-use crate::cluster::daemon::{Daemon, could_not, status_of};
-use crate::cluster::docker::Handle;
+use crate::cluster::daemon::{Daemon, engine_error, status_of};
+use crate::cluster::docker::ContainerHandle;
 use crate::cluster::kubernetes::brokers::BrokerPods;
 use crate::cluster::{ClusterError, NodeState};
 use crate::ids::BrokerId;
 use crate::model::{NodeAction, NodeControl, NodeMap};
 
 /// Timeout of a command, in addition to the grace period of a stop.
-pub(super) const COMMAND_WITHIN: Duration = Duration::from_secs(60);
+pub(super) const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 const OUTPUT_BYTES_MAX: u64 = 1 << 20;
 const PROJECT_LABEL: &str = "com.docker.compose.project";
 /// The variables from which the Apache, Confluent and Bitnami images read their node ID.
@@ -30,7 +30,7 @@ pub(super) fn has_containers(map: &NodeMap) -> bool {
 
 /// A node's container.
 #[derive(Debug)]
-pub(super) struct Container {
+pub(super) struct NodeContainer {
     /// Journals store the ID, so that they never act on a later container of the same name.
     pub(super) id: String,
     pub(super) name: String,
@@ -39,7 +39,7 @@ pub(super) struct Container {
 }
 
 /// The container of each node that has one. `[[node]]` takes precedence over the Compose project.
-pub(super) async fn containers(map: &NodeMap, daemon: &Daemon) -> Result<BTreeMap<BrokerId, Container>, ClusterError> {
+pub(super) async fn containers(map: &NodeMap, daemon: &Daemon) -> Result<BTreeMap<BrokerId, NodeContainer>, ClusterError> {
     let mut controls = map.nodes.clone();
     if let Some(project) = &map.compose {
         for (node, container) in of_project(daemon, project).await? {
@@ -58,7 +58,7 @@ pub(super) async fn containers(map: &NodeMap, daemon: &Daemon) -> Result<BTreeMa
 async fn inspect(daemon: &Daemon, container: &str) -> Result<Option<ContainerInspectResponse>, ClusterError> {
     match daemon.client().inspect_container(container, None::<InspectContainerOptions>).await {
         Err(error) if status_of(&error) == Some(404) => Ok(None),
-        response => response.map(Some).map_err(could_not(format!("inspect the container {container}"))),
+        response => response.map(Some).map_err(engine_error(format!("inspect the container {container}"))),
     }
 }
 
@@ -67,7 +67,7 @@ async fn of_project(daemon: &Daemon, project: &str) -> Result<BTreeMap<BrokerId,
     let filters = HashMap::from([("label", vec![format!("{PROJECT_LABEL}={project}")])]);
     let listed = daemon.client().list_containers(Some(ListContainersOptionsBuilder::new().filters(&filters).build())).await;
     let mut nodes = BTreeMap::new();
-    for id in listed.map_err(could_not("list the containers"))?.into_iter().filter_map(|container| container.id) {
+    for id in listed.map_err(engine_error("list the containers"))?.into_iter().filter_map(|container| container.id) {
         let Some(container) = inspect(daemon, &id).await? else { continue };
         let Some(node) = node_id(&container) else { continue };
         if nodes.insert(node, container.name.map_or(id, |name| name.trim_start_matches('/').to_owned())).is_some() {
@@ -89,7 +89,7 @@ fn node_id(container: &ContainerInspectResponse) -> Option<BrokerId> {
 }
 
 /// The container, if faults on it can be undone.
-fn usable(node: BrokerId, name: &str, container: Option<ContainerInspectResponse>) -> Result<Container, String> {
+fn usable(node: BrokerId, name: &str, container: Option<ContainerInspectResponse>) -> Result<NodeContainer, String> {
     let unusable = |why: &str| format!("node {node} is mapped to the container {name}, which {why}");
     let container = container.ok_or_else(|| unusable("does not exist; check the name with `docker ps`"))?;
     if container.state.as_ref().is_none_or(|state| state.running != Some(true) || state.paused == Some(true)) {
@@ -104,17 +104,17 @@ fn usable(node: BrokerId, name: &str, container: Option<ContainerInspectResponse
     let host = container.host_config.unwrap_or_default();
     let mounts = host.mounts.into_iter().flatten().filter(|mount| mount.typ == Some(MountType::TMPFS)).filter_map(|mount| mount.target);
     let in_memory = host.tmpfs.unwrap_or_default().into_keys().chain(mounts).collect();
-    Ok(Container { id: container.id.ok_or_else(|| unusable("has no ID"))?, name: name.to_owned(), in_memory })
+    Ok(NodeContainer { id: container.id.ok_or_else(|| unusable("has no ID"))?, name: name.to_owned(), in_memory })
 }
 
 /// The connections through which a run acts on nodes. A cleanup after the run has none.
 #[derive(Debug, Default)]
-pub(super) struct Clients {
+pub(super) struct RuntimeClients {
     pub(super) daemon: Option<Daemon>,
     pub(super) pods: Option<BrokerPods>,
 }
 
-impl Clients {
+impl RuntimeClients {
     /// Describes the engine or Kubernetes context, worded to follow "in the".
     pub(super) fn context(&self) -> Option<String> {
         let engine = || self.daemon.as_ref().map(|daemon| format!("container engine at {}", daemon.address()));
@@ -124,18 +124,18 @@ impl Clients {
 
 /// One node, ready to be acted on.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Controlled<'a> {
+pub(super) struct ControlledNode<'a> {
     pub(super) node: BrokerId,
     pub(super) control: &'a NodeControl,
-    pub(super) clients: &'a Clients,
+    pub(super) clients: &'a RuntimeClients,
     /// The working directory of commands.
     pub(super) directory: &'a Path,
 }
 
-impl Controlled<'_> {
-    async fn handle(&self, container: &str) -> Result<Handle, ClusterError> {
+impl ControlledNode<'_> {
+    async fn handle(&self, container: &str) -> Result<ContainerHandle, ClusterError> {
         let daemon = if let Some(daemon) = &self.clients.daemon { daemon.clone() } else { Daemon::connect().await? };
-        Ok(Handle { daemon, container: container.to_owned(), node: self.node })
+        Ok(ContainerHandle { daemon, container: container.to_owned(), node: self.node })
     }
 
     /// The state of its container, if it has one.
@@ -154,7 +154,7 @@ impl Controlled<'_> {
             (NodeControl::Pod(name), Some(pods)) => pods.shell(name, script).await?,
             (NodeControl::Commands { shell, secrets, .. }, _) if !shell.is_empty() => {
                 let failed = |why| ClusterError::unusable(format!("the `shell` command of node {} {why}", self.node));
-                run(shell, script, self.directory, COMMAND_WITHIN, secrets).await.map_err(failed)?
+                run(shell, script, self.directory, COMMAND_TIMEOUT, secrets).await.map_err(failed)?
             }
             _ => return Ok(None),
         }))
@@ -182,7 +182,7 @@ impl Controlled<'_> {
             }
         };
         let words = commands.get(&action).map_or(&[][..], Vec::as_slice);
-        run(words, "", self.directory, grace + COMMAND_WITHIN, secrets)
+        run(words, "", self.directory, grace + COMMAND_TIMEOUT, secrets)
             .await
             .map(drop)
             .map_err(|why| ClusterError::unusable(format!("the `{}` command of node {} {why}", action.name(), self.node)))
@@ -241,10 +241,10 @@ mod tests {
     #[tokio::test]
     async fn a_failed_command_shows_its_last_line_without_secrets() {
         let words = ["sh", "-c", "echo first; echo denied for \"$0\" >&2; exit 3", "made-up; true"].map(str::to_owned);
-        let error = run(&words, "", Path::new("."), COMMAND_WITHIN, &["made-up; true".to_owned()]).await.unwrap_err();
+        let error = run(&words, "", Path::new("."), COMMAND_TIMEOUT, &["made-up; true".to_owned()]).await.unwrap_err();
         assert_eq!(error, "failed (exit status: 3): denied for ********");
         assert!(
-            run(&["./no-such-program".to_owned()], "", Path::new("."), COMMAND_WITHIN, &[])
+            run(&["./no-such-program".to_owned()], "", Path::new("."), COMMAND_TIMEOUT, &[])
                 .await
                 .unwrap_err()
                 .contains("cannot be started")

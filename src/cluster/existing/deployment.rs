@@ -8,16 +8,16 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::ready;
 
-use super::guard::Guard;
-use super::journal::{ConfigRestore, Journal, NodeFault, Stage};
+use super::guard::SafetyCheck;
+use super::journal::{ConfigRestore, FaultStage, Journal, NodeFault};
 use super::mapping::Mapping;
-use super::repair::{REPEAT_EVERY, is_back, repair_nodes};
+use super::repair::{REPEAT_INTERVAL, check_rejoined, repair_nodes};
 use super::restore::Restorer;
-use super::spare::Candidate;
-use super::survey::{Endpoint, Survey};
-use super::{Needs, prefix_of};
+use super::survey::{ClusterEndpoint, Survey};
+use super::tolerance::Candidate;
+use super::{ClusterNeeds, prefix_of};
 use crate::clock::Moment;
-use crate::cluster::kubernetes::brokers::RESTART_WITHIN;
+use crate::cluster::kubernetes::brokers::RESTART_TIMEOUT;
 use crate::cluster::runtime::{Capability, Deployment, Operation};
 use crate::cluster::{
     Access, Cluster, ClusterError, GuestHost, Limits, Node, NodeState, NodeUsage, Relay, RunId, SavedLogs, UpOptions, remove,
@@ -29,83 +29,83 @@ use crate::model::{ClusterConfig, NodeAction, NodeControl};
 /// Dropping it without a teardown leaves the journal for `chaos clean`.
 #[derive(Debug)]
 pub(super) struct ExistingCluster {
-    endpoint: Endpoint,
+    endpoint: ClusterEndpoint,
     survey: Survey,
-    needs: Needs,
+    needs: ClusterNeeds,
     run: RunId,
     nodes: Vec<Node>,
     relay: Option<Relay>,
     /// Held while the guard decides, so that simultaneous faults see each other.
     admission: tokio::sync::Mutex<()>,
     /// Held during an action on the node, so that a repair waits for the fault to complete.
-    turns: BTreeMap<BrokerId, Arc<tokio::sync::Mutex<()>>>,
-    shared: Arc<Shared>,
+    node_locks: BTreeMap<BrokerId, Arc<tokio::sync::Mutex<()>>>,
+    shared: Arc<ActionContext>,
 }
 
 /// State that an action still needs after the step that requested it was cancelled.
 #[derive(Debug)]
-struct Shared {
+struct ActionContext {
     mapping: Mapping,
     has_topics: bool,
-    state: Mutex<State>,
+    state: Mutex<FaultState>,
 }
 
 #[derive(Debug)]
-struct State {
+struct FaultState {
     journal: Journal,
     /// Nodes whose fault has passed the guard but is not in the journal yet.
     admitted: BTreeSet<BrokerId>,
     repaired_at: BTreeMap<BrokerId, Moment>,
 }
 
-impl Shared {
-    fn state(&self) -> MutexGuard<'_, State> {
+impl ActionContext {
+    fn state(&self) -> MutexGuard<'_, FaultState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn perform(&self, node: BrokerId, is_broker: bool, action: NodeAction, grace: Duration) -> Result<(), ClusterError> {
         let controlled = self.mapping.controlled(node).ok_or(ClusterError::NoSuchNode(node))?;
-        let set_stage = |is_meant: &dyn Fn(&NodeFault) -> bool, stage| {
+        let set_stage = |is_selected: &dyn Fn(&NodeFault) -> bool, stage| {
             let faults =
-                |journal: &mut Journal| journal.faults.iter_mut().filter(|fault| is_meant(fault)).for_each(|fault| fault.stage = stage);
+                |journal: &mut Journal| journal.faults.iter_mut().filter(|fault| is_selected(fault)).for_each(|fault| fault.stage = stage);
             self.state().journal.update(faults)
         };
         if action.repair().is_none() {
             controlled.perform(action, grace).await?;
-            return set_stage(&|fault| fault.node == node && fault.action.repair() == Some(action), Stage::Repairing);
+            return set_stage(&|fault| fault.node == node && fault.action.repair() == Some(action), FaultStage::Repairing);
         }
-        let is_begun = |fault: &NodeFault| fault.node == node && fault.stage == Stage::Begun;
+        let is_begun = |fault: &NodeFault| fault.node == node && fault.stage == FaultStage::Begun;
         {
             let mut state = self.state();
             if !state.admitted.remove(&node) {
                 return Err(ClusterError::unusable(format!("the {} of node {node} has not passed the guard", action.name())));
             }
             let written = state.journal.update(|journal| {
-                journal.faults.push(NodeFault { node, action, grace, control: controlled.control.clone(), stage: Stage::Begun });
+                journal.faults.push(NodeFault { node, action, grace, control: controlled.control.clone(), stage: FaultStage::Begun });
                 journal.disturbed.extend(is_broker.then_some(node));
                 journal.has_topics = self.has_topics;
             });
             written.inspect_err(|_| state.journal.forget(node, is_begun))?;
         }
         let outcome = controlled.perform(action, grace).await;
-        let written = set_stage(&is_begun, if outcome.is_ok() { Stage::Done } else { Stage::Failed });
+        let written = set_stage(&is_begun, if outcome.is_ok() { FaultStage::Done } else { FaultStage::Failed });
         outcome.and(written)
     }
 }
 
 impl ExistingCluster {
     pub(super) fn new(
-        (endpoint, survey): (Endpoint, Survey),
-        needs: Needs,
+        (endpoint, survey): (ClusterEndpoint, Survey),
+        needs: ClusterNeeds,
         run: RunId,
         mapping: Mapping,
         relay: Option<Relay>,
         journal: Journal,
     ) -> Self {
-        let turns = mapping.controls.keys().map(|node| (*node, Arc::default())).collect();
-        let state = Mutex::new(State { journal, admitted: BTreeSet::new(), repaired_at: BTreeMap::new() });
-        let shared = Arc::new(Shared { mapping, has_topics: needs.keeps_topics, state });
-        Self { endpoint, nodes: survey.nodes(), survey, needs, run, relay, admission: tokio::sync::Mutex::default(), turns, shared }
+        let node_locks = mapping.controls.keys().map(|node| (*node, Arc::default())).collect();
+        let state = Mutex::new(FaultState { journal, admitted: BTreeSet::new(), repaired_at: BTreeMap::new() });
+        let shared = Arc::new(ActionContext { mapping, has_topics: needs.keeps_topics, state });
+        Self { endpoint, nodes: survey.nodes(), survey, needs, run, relay, admission: tokio::sync::Mutex::default(), node_locks, shared }
     }
 
     fn is_broker(&self, node: BrokerId) -> bool {
@@ -115,12 +115,12 @@ impl ExistingCluster {
     /// The action completes even if the caller is cancelled: a stop that outlived its repair would leave the node down.
     fn act(&self, node: BrokerId, action: NodeAction, grace: Duration) -> Operation<'_, ()> {
         Box::pin(async move {
-            let turn = Arc::clone(self.turns.get(&node).ok_or(ClusterError::NoSuchNode(node))?).lock_owned().await;
+            let lock = Arc::clone(self.node_locks.get(&node).ok_or(ClusterError::NoSuchNode(node))?).lock_owned().await;
             let (shared, is_broker) = (Arc::clone(&self.shared), self.is_broker(node));
             if action.repair().is_none() {
                 shared.state().repaired_at.insert(node, self.endpoint.clock.now());
             }
-            let task = tokio::spawn(async move { shared.perform(node, is_broker, action, grace).inspect(|_| drop(turn)).await });
+            let task = tokio::spawn(async move { shared.perform(node, is_broker, action, grace).inspect(|_| drop(lock)).await });
             task.await.map_err(|error| ClusterError::unusable(format!("the {} of node {node} ended early: {error}", action.name())))?
         })
     }
@@ -130,22 +130,22 @@ impl ExistingCluster {
         let faults = || {
             let state = self.shared.state();
             let down = state.journal.faults.iter().map(|fault| fault.node).chain(state.admitted.iter().copied()).collect();
-            (down, state.journal.faults.iter().any(|fault| fault.stage == Stage::Repairing))
+            (down, state.journal.faults.iter().any(|fault| fault.stage == FaultStage::Repairing))
         };
         let candidate = Candidate { node, loses_data: action != NodeAction::Pause && self.shared.mapping.volatile.contains(&node) };
-        let guard = Guard { endpoint: &self.endpoint, survey: &self.survey, prefix: &prefix_of(self.run.as_str()) };
+        let guard = SafetyCheck { endpoint: &self.endpoint, survey: &self.survey, prefix: &prefix_of(self.run.as_str()) };
         // A container is identified by its ID, but the name of a pod or machine may now refer to another one.
         if !matches!(self.shared.mapping.controls.get(&node), Some(NodeControl::Container(_))) {
             self.shared.mapping.storage_of(node, None).await?;
         }
-        guard.until_spared(&[candidate], &faults, &|_| {}).await?;
+        guard.wait_until_safe(&[candidate], &faults, &|_| {}).await?;
         self.shared.state().admitted.insert(node);
         Ok(())
     }
 
     async fn restore(&self) -> Result<(), ClusterError> {
-        for turn in self.turns.values() {
-            drop(turn.lock().await);
+        for lock in self.node_locks.values() {
+            drop(lock.lock().await);
         }
         let (mut journal, endpoint) = (self.shared.state().journal.clone(), self.endpoint.with_brokers(&self.survey.listeners()));
         let repaired = repair_nodes(&endpoint, &mut journal).await;
@@ -182,7 +182,7 @@ impl Cluster for ExistingCluster {
     }
 
     fn restart_time(&self) -> Duration {
-        if self.shared.mapping.clients.pods.is_some() { RESTART_WITHIN } else { Duration::ZERO }
+        if self.shared.mapping.clients.pods.is_some() { RESTART_TIMEOUT } else { Duration::ZERO }
     }
 
     fn pause(&self, node: BrokerId) -> Operation<'_, ()> {
@@ -201,7 +201,7 @@ impl Cluster for ExistingCluster {
                 return Ok(state);
             }
             let journal = &self.shared.state().journal;
-            Ok(match journal.faults.iter().rfind(|fault| fault.node == node && fault.stage == Stage::Done).map(|fault| fault.action) {
+            Ok(match journal.faults.iter().rfind(|fault| fault.node == node && fault.stage == FaultStage::Done).map(|fault| fault.action) {
                 None => NodeState::Running,
                 Some(NodeAction::Pause) => NodeState::Paused,
                 Some(_) => NodeState::Exited { code: -1 },
@@ -294,11 +294,11 @@ impl Deployment for ExistingCluster {
     fn identify_nodes(&self) -> Operation<'_, ()> {
         // The run ID keeps the name distinct from the plan's topics.
         let marker = format!("{}marker-{}", prefix_of(self.run.as_str()), self.run).as_str().into();
-        Box::pin(async { self.shared.mapping.prove(&self.endpoint, &self.survey, marker, &self.needs.targets()).await })
+        Box::pin(async { self.shared.mapping.verify_identity(&self.endpoint, &self.survey, marker, &self.needs.targets()).await })
     }
 
-    fn connects_within(&self) -> Duration {
-        self.survey.connects_within
+    fn connect_time(&self) -> Duration {
+        self.survey.connect_time
     }
 
     fn admit_fault(&self, node: BrokerId, action: NodeAction) -> Operation<'_, ()> {
@@ -309,9 +309,9 @@ impl Deployment for ExistingCluster {
         Box::pin(async move {
             let due = {
                 let state = self.shared.state();
-                let is_due = state.repaired_at.get(&node).is_some_and(|at| self.endpoint.clock.now().since(*at) >= REPEAT_EVERY);
+                let is_due = state.repaired_at.get(&node).is_some_and(|at| self.endpoint.clock.now().since(*at) >= REPEAT_INTERVAL);
                 let fault = state.journal.faults.iter().rfind(|fault| fault.node == node);
-                let Some(fault) = fault.filter(|fault| fault.stage == Stage::Repairing) else { return Ok(false) };
+                let Some(fault) = fault.filter(|fault| fault.stage == FaultStage::Repairing) else { return Ok(false) };
                 fault.action.repair().filter(|_| is_due)
             };
             if let Some(repair) = due {
@@ -324,8 +324,8 @@ impl Deployment for ExistingCluster {
     fn confirm_repair(&self, node: BrokerId) -> Operation<'_, ()> {
         Box::pin(async move {
             let endpoint = self.endpoint.with_brokers(&self.survey.listeners());
-            is_back(&endpoint, &self.survey.cluster_id, node, self.is_broker(node)).await.map_err(ClusterError::unusable)?;
-            self.shared.state().journal.update(|journal| journal.forget(node, |fault| fault.stage == Stage::Repairing))
+            check_rejoined(&endpoint, &self.survey.cluster_id, node, self.is_broker(node)).await.map_err(ClusterError::unusable)?;
+            self.shared.state().journal.update(|journal| journal.forget(node, |fault| fault.stage == FaultStage::Repairing))
         })
     }
 

@@ -1,4 +1,4 @@
-//! The safety check before node faults. It reads the cluster state that `spare` needs, and verifies that every partition is visible.
+//! The safety check before node faults. It reads the cluster state that `tolerance` needs, and verifies that every partition is visible.
 //! Read-only.
 //!
 //! Metadata responses omit the topics that the user may not describe. DescribeLogDirs lists all of them, so the two are compared.
@@ -8,100 +8,100 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 
-use super::spare::{Candidate, Health, Obstacle};
-use super::survey::{Endpoint, Survey};
+use super::survey::{ClusterEndpoint, Survey};
+use super::tolerance::{Blocker, Candidate, Health};
 use crate::cluster::ClusterError;
 use crate::digits::counted;
 use crate::ids::{BrokerId, TopicName};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, ErrorCode, RpcError};
 
-const SPARED_WITHIN: Duration = Duration::from_secs(60);
-const POLL_EVERY: Duration = Duration::from_secs(1);
+const SAFETY_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Time to try the other brokers after one that does not respond.
-const PATIENCE: Duration = Duration::from_secs(6);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// Limits the topics per request, because brokers log each denial.
 const REQUESTED_BY_NAME_MAX: usize = 100;
 
-const RIGHTS: &str = "node faults need Describe on the cluster, and Describe and DescribeConfigs on all topics";
+const REQUIRED_ACLS: &str = "node faults need Describe on the cluster, and Describe and DescribeConfigs on all topics";
 
 /// The prefix of Redpanda's cluster IDs.
 const REDPANDA: &str = "redpanda.";
 
-fn missing_right(what: &str) -> Obstacle {
-    Obstacle::Final(format!("an ACL is missing: {what}\n  {RIGHTS}"))
+fn missing_acl(what: &str) -> Blocker {
+    Blocker::Final(format!("an ACL is missing: {what}\n  {REQUIRED_ACLS}"))
 }
 
-fn failed(doing: &'static str) -> impl Fn(AdminError) -> Obstacle {
+fn failed(doing: &'static str) -> impl Fn(AdminError) -> Blocker {
     move |error| match error {
-        _ if error.is_authorization() => missing_right("Describe on the cluster"),
-        AdminError::Rpc(RpcError::Unsupported { .. }) => Obstacle::Final(format!("cannot {doing}: {error}")),
-        _ => Obstacle::Passing(format!("cannot {doing}: {error}")),
+        _ if error.is_authorization() => missing_acl("Describe on the cluster"),
+        AdminError::Rpc(RpcError::Unsupported { .. }) => Blocker::Final(format!("cannot {doing}: {error}")),
+        _ => Blocker::Passing(format!("cannot {doing}: {error}")),
     }
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Guard<'a> {
-    pub(super) endpoint: &'a Endpoint,
+pub(super) struct SafetyCheck<'a> {
+    pub(super) endpoint: &'a ClusterEndpoint,
     pub(super) survey: &'a Survey,
     /// The prefix of the run's own topics, which the plan may take offline.
     pub(super) prefix: &'a str,
 }
 
 /// The nodes that have a fault of this run, and whether one of them is being repaired.
-pub(super) type Faults = (BTreeSet<BrokerId>, bool);
+pub(super) type ActiveFaults = (BTreeSet<BrokerId>, bool);
 
-impl Guard<'_> {
+impl SafetyCheck<'_> {
     /// Checks that the cluster can tolerate a fault on each candidate, one at a time.
-    pub(super) async fn check(self, candidates: &[Candidate], down: &BTreeSet<BrokerId>) -> Result<(), Obstacle> {
-        let health = health(self, down).await.map_err(|obstacle| obstacle.after("node faults are refused"))?;
+    pub(super) async fn check(self, candidates: &[Candidate], down: &BTreeSet<BrokerId>) -> Result<(), Blocker> {
+        let health = health(self, down).await.map_err(|obstacle| obstacle.with_context("node faults are refused"))?;
         let check =
-            |one: &Candidate| health.check(*one, down).map_err(|why| why.after(&format!("a fault on node {} is refused", one.node)));
+            |one: &Candidate| health.check(*one, down).map_err(|why| why.with_context(&format!("a fault on node {} is refused", one.node)));
         candidates.iter().try_for_each(check)
     }
 
     /// Waits until the check passes, giving replicas time to catch up and repairs time to finish.
-    pub(super) async fn until_spared(
+    pub(super) async fn wait_until_safe(
         self,
         candidates: &[Candidate],
-        faults: &(dyn Fn() -> Faults + Sync),
+        faults: &(dyn Fn() -> ActiveFaults + Sync),
         waiting: &(dyn Fn(String) + Sync),
     ) -> Result<(), ClusterError> {
-        let give_up_at = self.endpoint.clock.now() + SPARED_WITHIN;
+        let deadline = self.endpoint.clock.now() + SAFETY_TIMEOUT;
         loop {
             let (down, is_repairing) = faults();
             let why = match self.check(candidates, &down).await {
                 Ok(()) => return Ok(()),
-                Err(Obstacle::Final(why)) if !is_repairing => return Err(ClusterError::unusable(why)),
-                Err(Obstacle::Passing(why) | Obstacle::Final(why)) => why,
+                Err(Blocker::Final(why)) if !is_repairing => return Err(ClusterError::unusable(why)),
+                Err(Blocker::Passing(why) | Blocker::Final(why)) => why,
             };
-            if self.endpoint.clock.now() >= give_up_at {
-                let waited = SPARED_WITHIN.as_secs();
+            if self.endpoint.clock.now() >= deadline {
+                let waited = SAFETY_TIMEOUT.as_secs();
                 return Err(ClusterError::unusable(format!("{why}\n  this did not change in {waited} s; repair the cluster first")));
             }
             waiting(why);
-            tokio::time::sleep(POLL_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }
 
-async fn health(Guard { endpoint, survey, prefix }: Guard<'_>, down: &BTreeSet<BrokerId>) -> Result<Health, Obstacle> {
+async fn health(SafetyCheck { endpoint, survey, prefix }: SafetyCheck<'_>, down: &BTreeSet<BrokerId>) -> Result<Health, Blocker> {
     let up = Vec::from_iter(survey.brokers.iter().filter(|broker| !down.contains(&broker.id)));
     // Allowing faults on the only broker implies accepting an outage. If no broker is up, the last one passed this check earlier.
     if survey.brokers.len() == 1 || up.is_empty() {
         return Ok(Health::default());
     }
     if survey.cluster_id.starts_with(REDPANDA) {
-        return Err(Obstacle::Final("Redpanda reports every replica as in sync, so a replica that lags cannot be seen".to_owned()));
+        return Err(Blocker::Final("Redpanda reports every replica as in sync, so a replica that lags cannot be seen".to_owned()));
     }
-    let admin = endpoint.admin(up.iter().map(|broker| broker.listener.clone()).collect()).with_patience(PATIENCE);
+    let admin = endpoint.admin(up.iter().map(|broker| broker.listener.clone()).collect()).with_patience(RETRY_TIMEOUT);
     let mut view = admin.metadata(None).await.map_err(failed("list the topics"))?;
     if view.cluster_id.as_ref() != Some(&survey.cluster_id) {
-        return Err(Obstacle::Final("another cluster now responds at the brokers' addresses".to_owned()));
+        return Err(Blocker::Final("another cluster now responds at the brokers' addresses".to_owned()));
     }
     if let Some(missing) = up.iter().find(|broker| !view.lists(broker.id)) {
-        return Err(Obstacle::Passing(format!("broker {} is not in the cluster", missing.id)));
+        return Err(Blocker::Passing(format!("broker {} is not in the cluster", missing.id)));
     }
     view.brokers.retain(|broker| !down.contains(&broker.id));
     check_visibility(&admin, &view, prefix).await?;
@@ -118,7 +118,7 @@ async fn health(Guard { endpoint, survey, prefix }: Guard<'_>, down: &BTreeSet<B
 }
 
 /// Every broker in the view must respond, which also detects a failed broker that is not fenced yet.
-async fn check_visibility(admin: &Admin, view: &ClusterView, prefix: &str) -> Result<(), Obstacle> {
+async fn check_visibility(admin: &Admin, view: &ClusterView, prefix: &str) -> Result<(), Blocker> {
     let requests = view.brokers.iter().map(|broker| admin.log_dirs_of(&broker.listener, true));
     let directories = try_join_all(requests).await.map_err(failed("list the replicas of a broker"))?;
     let listed: BTreeSet<&TopicName> = view.topics.iter().map(|topic| &topic.name).collect();
@@ -130,27 +130,23 @@ async fn check_visibility(admin: &Admin, view: &ClusterView, prefix: &str) -> Re
                 // The topic was deleted, and its replicas remain briefly.
                 Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => {}
                 Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => {
-                    return Err(missing_right(&format!(
-                        "Describe on the topic {} ({} hidden)",
-                        topic.name,
-                        counted(omitted.len(), "topic")
-                    )));
+                    return Err(missing_acl(&format!("Describe on the topic {} ({} hidden)", topic.name, counted(omitted.len(), "topic"))));
                 }
-                _ => return Err(Obstacle::Passing(format!("the topic {} is being created", topic.name))),
+                _ => return Err(Blocker::Passing(format!("the topic {} is being created", topic.name))),
             }
         }
     }
     Ok(())
 }
 
-async fn min_isr(admin: &Admin, view: &ClusterView) -> Result<BTreeMap<TopicName, usize>, Obstacle> {
+async fn min_isr(admin: &Admin, view: &ClusterView) -> Result<BTreeMap<TopicName, usize>, Blocker> {
     const NAME: &str = "min.insync.replicas";
     let names = Vec::from_iter(view.topics.iter().map(|topic| topic.name.clone()));
     let mut values = admin.property_of_topics(&names, NAME).await.map_err(failed("describe the topics"))?;
     let of_topic = |topic: TopicName| match values.remove(&topic).map(|value| value.map(|text| text.trim().parse())) {
         Some(Ok(Ok(value))) => Ok((topic, value)),
-        Some(Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED)) => Err(missing_right(&format!("DescribeConfigs on the topic {topic}"))),
-        _ => Err(Obstacle::Passing(format!("the cluster does not report the {NAME} of {topic}"))),
+        Some(Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED)) => Err(missing_acl(&format!("DescribeConfigs on the topic {topic}"))),
+        _ => Err(Blocker::Passing(format!("the cluster does not report the {NAME} of {topic}"))),
     };
     names.into_iter().map(of_topic).collect()
 }

@@ -52,12 +52,12 @@ pub(super) struct NodeFault {
     pub(super) action: NodeAction,
     pub(super) grace: Duration,
     pub(super) control: NodeControl,
-    pub(super) stage: Stage,
+    pub(super) stage: FaultStage,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Stage {
+pub(super) enum FaultStage {
     /// The action may still be running.
     Begun,
     Done,
@@ -159,22 +159,22 @@ impl Journal {
     }
 
     /// The temporary file for atomic writes. Its name is fixed, so that one left by a killed run is removed too.
-    fn draft(&self) -> PathBuf {
+    fn temp_path(&self) -> PathBuf {
         self.path.with_extension("new")
     }
 
     fn save(&self) -> Result<(), ClusterError> {
         let write = || {
-            let mut file = fs::File::options().write(true).create(true).truncate(true).mode(0o600).open(self.draft())?;
+            let mut file = fs::File::options().write(true).create(true).truncate(true).mode(0o600).open(self.temp_path())?;
             file.write_all(&serde_json::to_vec_pretty(self)?)?;
             file.sync_all()?;
-            fs::rename(self.draft(), &self.path)
+            fs::rename(self.temp_path(), &self.path)
         };
         write().map_err(failed(&self.path))
     }
 
     pub(super) fn remove(&self) -> Result<(), ClusterError> {
-        [&self.draft(), &self.path].into_iter().try_for_each(|path| match fs::remove_file(path) {
+        [&self.temp_path(), &self.path].into_iter().try_for_each(|path| match fs::remove_file(path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(failed(path)(error)),
             _ => Ok(()),
         })
@@ -197,7 +197,7 @@ mod tests {
         let mut journal = Journal::begin(folder.path(), &RunId::new("1a2b3c4d").unwrap(), "id", &[HostPort::new("k", 1)], false).unwrap();
         let control =
             NodeControl::Commands { commands: [(NodeAction::Start, vec!["up".to_owned()])].into(), shell: Vec::new(), secrets: Vec::new() };
-        let fault = NodeFault { node: BrokerId(2), action: NodeAction::Kill, grace: Duration::ZERO, control, stage: Stage::Begun };
+        let fault = NodeFault { node: BrokerId(2), action: NodeAction::Kill, grace: Duration::ZERO, control, stage: FaultStage::Begun };
         journal.update(|journal| journal.faults.push(fault)).unwrap();
         let read = Journal { age: Duration::ZERO, ..Journal::all(folder.path()).unwrap().remove(0) };
         assert_eq!((&read, journal.liveness()), (&journal, Liveness::Alive));

@@ -7,9 +7,9 @@ use std::time::Duration;
 use futures_util::future::{join_all, try_join_all};
 use serde::Serialize;
 
-use super::control::{self, Clients, Controlled};
+use super::control::{self, ControlledNode, RuntimeClients};
 use super::identity::{Storage, script};
-use super::survey::{Endpoint, Survey};
+use super::survey::{ClusterEndpoint, Survey};
 use crate::cluster::ClusterError;
 use crate::ids::{BrokerId, TopicName};
 use crate::kafka::admin::{NewTopic, Placement};
@@ -17,8 +17,8 @@ use crate::model::describe::join;
 use crate::model::{NodeControl, NodeMap};
 
 /// The time within which a new topic must appear on every node's disk.
-const MARKED_WITHIN: Duration = Duration::from_secs(15);
-const POLL_EVERY: Duration = Duration::from_millis(250);
+const MARKER_TIMEOUT: Duration = Duration::from_secs(15);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 const ADVICE: &str = "check --bootstrap against --compose, --nodes, or --context, --namespace and --broker-pods";
 
@@ -54,7 +54,7 @@ impl Topology {
 #[derive(Debug, Default)]
 pub(super) struct Mapping {
     pub(super) controls: BTreeMap<BrokerId, NodeControl>,
-    pub(super) clients: Clients,
+    pub(super) clients: RuntimeClients,
     /// The nodes whose log directory does not survive a restart.
     pub(super) volatile: BTreeSet<BrokerId>,
     /// Such as `the container kafka-1`.
@@ -68,8 +68,8 @@ impl Mapping {
     /// Changes nothing, and runs none of the user's commands. `targets` are the nodes that the plan may act on.
     pub(super) async fn resolve(
         map: &NodeMap,
-        clients: Clients,
-        endpoint: &Endpoint,
+        clients: RuntimeClients,
+        endpoint: &ClusterEndpoint,
         survey: &Survey,
         targets: &BTreeSet<BrokerId>,
     ) -> Result<Self, ClusterError> {
@@ -115,8 +115,8 @@ impl Mapping {
         Ok(())
     }
 
-    pub(super) fn controlled(&self, node: BrokerId) -> Option<Controlled<'_>> {
-        Some(Controlled { node, control: self.controls.get(&node)?, clients: &self.clients, directory: Path::new(".") })
+    pub(super) fn controlled(&self, node: BrokerId) -> Option<ControlledNode<'_>> {
+        Some(ControlledNode { node, control: self.controls.get(&node)?, clients: &self.clients, directory: Path::new(".") })
     }
 
     fn mismatch(&self, node: BrokerId, why: &str) -> ClusterError {
@@ -143,9 +143,9 @@ impl Mapping {
     }
 
     /// Creates the marker topic, finds it on each target's disk, and deletes it. After a failure, it is deleted with the run's topics.
-    pub(super) async fn prove(
+    pub(super) async fn verify_identity(
         &self,
-        endpoint: &Endpoint,
+        endpoint: &ClusterEndpoint,
         survey: &Survey,
         marker: TopicName,
         targets: &BTreeSet<BrokerId>,
@@ -153,7 +153,7 @@ impl Mapping {
         if self.unverified(targets).len() == targets.len() {
             return Ok(());
         }
-        let (admin, brokers) = (endpoint.admin(survey.listeners()).with_patience(MARKED_WITHIN), survey.broker_ids());
+        let (admin, brokers) = (endpoint.admin(survey.listeners()).with_patience(MARKER_TIMEOUT), survey.broker_ids());
         // Every broker gets a replica. Topic policies often require a replication factor of three.
         let replicas = |first| brokers.iter().cycle().skip(first).take(brokers.len().min(3)).copied().collect();
         let placement = Placement::Assigned((0..brokers.len()).step_by(3).map(replicas).collect());
@@ -162,13 +162,13 @@ impl Mapping {
             move |error| ClusterError::unusable(format!("cannot {doing} the topic {marker}, which identifies the nodes: {error}"))
         };
         admin.create_topics(&[NewTopic { name: marker.clone(), placement, config: BTreeMap::new() }]).await.map_err(failed("create"))?;
-        let give_up_at = endpoint.clock.now() + MARKED_WITHIN;
+        let deadline = endpoint.clock.now() + MARKER_TIMEOUT;
         let find = async |node: &BrokerId| {
             while self.storage_of(*node, Some(marker.as_str())).await?.is_some_and(|storage| !storage.is_marked) {
-                if endpoint.clock.now() >= give_up_at {
+                if endpoint.clock.now() >= deadline {
                     return Err(self.mismatch(*node, "belongs to another cluster with the same ID: it lacks a topic that was just created"));
                 }
-                tokio::time::sleep(POLL_EVERY).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
             Ok(())
         };
@@ -176,7 +176,7 @@ impl Mapping {
         admin.delete_topics(std::slice::from_ref(&marker)).await.map_err(failed("delete"))
     }
 
-    pub(super) fn topology(&self, endpoint: &Endpoint, survey: &Survey) -> Topology {
+    pub(super) fn topology(&self, endpoint: &ClusterEndpoint, survey: &Survey) -> Topology {
         let mapped = |node: crate::cluster::Node| MappedNode {
             node: node.id,
             listener: node.client_listener.map(|listener| listener.to_string()),

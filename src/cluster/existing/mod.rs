@@ -16,25 +16,25 @@ mod journal;
 mod mapping;
 mod repair;
 mod restore;
-mod spare;
 mod survey;
+mod tolerance;
 mod versions;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-pub(crate) use self::clean::{Scope, clean, unfinished};
-use self::control::Clients;
+pub(crate) use self::clean::{CleanScope, clean, unfinished};
+use self::control::RuntimeClients;
 use self::deployment::ExistingCluster;
-use self::guard::Guard;
+use self::guard::SafetyCheck;
 use self::journal::Journal;
 pub(crate) use self::journal::directory as journal_directory;
 use self::mapping::Mapping;
 pub(crate) use self::mapping::Topology;
-use self::spare::{Candidate, Obstacle};
-pub(crate) use self::survey::{Endpoint, Survey};
-pub(crate) use self::versions::Use;
+pub(crate) use self::survey::{ClusterEndpoint, Survey};
+use self::tolerance::{Blocker, Candidate};
+pub(crate) use self::versions::ApiUse;
 use super::daemon::Daemon;
 use super::kubernetes::{self, brokers::BrokerPods};
 use super::runtime::{Capability, Deployment, Operation, Runtime};
@@ -61,7 +61,7 @@ fn run_of(name: &str) -> Option<&str> {
 
 /// A plan's requirements on the cluster.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Needs {
+pub(crate) struct ClusterNeeds {
     /// The faults that its steps can inject.
     pub(crate) faults: BTreeSet<(BrokerId, NodeAction)>,
     pub(crate) topics: Vec<TopicName>,
@@ -69,10 +69,10 @@ pub(crate) struct Needs {
     pub(crate) keeps_topics: bool,
     pub(crate) has_groups: bool,
     pub(crate) has_client_containers: bool,
-    pub(crate) uses: BTreeSet<Use>,
+    pub(crate) uses: BTreeSet<ApiUse>,
 }
 
-impl Needs {
+impl ClusterNeeds {
     fn targets(&self) -> BTreeSet<BrokerId> {
         self.faults.iter().map(|(node, _)| *node).collect()
     }
@@ -89,18 +89,18 @@ pub(crate) struct Preflight {
     pub(crate) topology: Topology,
     pub(crate) warnings: Vec<String>,
     /// Why a run would not start.
-    pub(crate) refusal: Option<ClusterError>,
+    pub(crate) rejection: Option<ClusterError>,
 }
 
 /// An existing cluster, for one run.
 #[derive(Debug)]
 pub(crate) struct ExistingRuntime<'a> {
-    pub(crate) endpoint: &'a Endpoint,
+    pub(crate) endpoint: &'a ClusterEndpoint,
     /// The cluster that the plan was checked against.
     pub(crate) expected: &'a Survey,
     pub(crate) node_map: NodeMap,
-    pub(crate) kubernetes: &'a kubernetes::Target,
-    pub(crate) needs: Needs,
+    pub(crate) kubernetes: &'a kubernetes::KubeTarget,
+    pub(crate) needs: ClusterNeeds,
     pub(crate) journals: PathBuf,
 }
 
@@ -143,7 +143,7 @@ pub(crate) fn check_mapping(faults: &BTreeSet<(BrokerId, NodeAction)>, map: &Nod
 }
 
 /// Risks that the checks before node faults cannot rule out.
-fn warnings(mapping: &Mapping, survey: &Survey, needs: &Needs) -> Vec<String> {
+fn warnings(mapping: &Mapping, survey: &Survey, needs: &ClusterNeeds) -> Vec<String> {
     let mut warnings = Vec::from_iter(mapping.clients.pods.iter().filter_map(BrokerPods::warning));
     let unverified = mapping.unverified(&needs.targets());
     if !unverified.is_empty() {
@@ -157,7 +157,7 @@ fn warnings(mapping: &Mapping, survey: &Survey, needs: &Needs) -> Vec<String> {
 }
 
 impl ExistingRuntime<'_> {
-    async fn clients(&self) -> Result<Clients, ClusterError> {
+    async fn clients(&self) -> Result<RuntimeClients, ClusterError> {
         let Self { node_map, kubernetes, needs, .. } = self;
         let daemon = if control::has_containers(node_map) || needs.has_client_containers { Some(Daemon::connect().await?) } else { None };
         let kills = needs.faults.iter().any(|(_, action)| *action == NodeAction::Kill);
@@ -165,7 +165,7 @@ impl ExistingRuntime<'_> {
             Some(selector) => Some(BrokerPods::find(kubernetes, selector, kills).await?),
             None => None,
         };
-        Ok(Clients { daemon, pods })
+        Ok(RuntimeClients { daemon, pods })
     }
 
     async fn check_access(&self, survey: &Survey) -> Result<(), ClusterError> {
@@ -179,7 +179,7 @@ impl ExistingRuntime<'_> {
         survey::check_acls(&self.endpoint.admin(survey.listeners()), &self.needs.topics).await
     }
 
-    async fn map(&self, clients: Clients, survey: &Survey) -> Result<Mapping, ClusterError> {
+    async fn map(&self, clients: RuntimeClients, survey: &Survey) -> Result<Mapping, ClusterError> {
         let mapping = Mapping::resolve(&self.node_map, clients, self.endpoint, survey, &self.needs.targets()).await?;
         check_mapping(&self.needs.faults, &NodeMap { nodes: mapping.controls.clone(), ..NodeMap::default() }, &survey.broker_ids())?;
         Ok(mapping)
@@ -197,17 +197,17 @@ impl ExistingRuntime<'_> {
             warnings.extend(self::warnings(&mapping, survey, &self.needs));
             self.check_access(survey).await?;
             if !self.needs.faults.is_empty() {
-                let guard = Guard { endpoint: self.endpoint, survey, prefix: &prefix_of(run.as_str()) };
+                let guard = SafetyCheck { endpoint: self.endpoint, survey, prefix: &prefix_of(run.as_str()) };
                 match guard.check(&self.needs.candidates(&mapping), &BTreeSet::new()).await {
                     Ok(()) => {}
-                    Err(Obstacle::Passing(why)) => warnings.push(format!("{why}; a run would wait for that to pass")),
-                    Err(Obstacle::Final(why)) => return Err(ClusterError::unusable(why)),
+                    Err(Blocker::Passing(why)) => warnings.push(format!("{why}; a run would wait for that to pass")),
+                    Err(Blocker::Final(why)) => return Err(ClusterError::unusable(why)),
                 }
             }
             Ok(())
         };
-        let refusal = checks.await.err();
-        Preflight { topology: mapping.topology(self.endpoint, survey), warnings, refusal }
+        let rejection = checks.await.err();
+        Preflight { topology: mapping.topology(self.endpoint, survey), warnings, rejection }
     }
 
     /// Checks the cluster and opens the journal. Changes nothing in the cluster.
@@ -220,9 +220,9 @@ impl ExistingRuntime<'_> {
         let mapping = self.map(self.clients().await?, &survey).await?;
         self.check_access(&survey).await?;
         if !needs.faults.is_empty() {
-            let guard = Guard { endpoint, survey: &survey, prefix: &prefix_of(run.as_str()) };
+            let guard = SafetyCheck { endpoint, survey: &survey, prefix: &prefix_of(run.as_str()) };
             let waiting = |missing| (options.progress)(Progress::Waiting { missing });
-            guard.until_spared(&needs.candidates(&mapping), &Default::default, &waiting).await?;
+            guard.wait_until_safe(&needs.candidates(&mapping), &Default::default, &waiting).await?;
         }
         let relay = spec.links.clients.then(|| Relay::start(&[], &endpoint.clock, options.seed)).transpose();
         let relay = relay.map_err(|source| ClusterError::Relay { source })?;

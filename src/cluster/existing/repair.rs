@@ -7,27 +7,27 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::control::{COMMAND_WITHIN, Clients, Controlled};
-use super::journal::{Journal, NodeFault, Stage};
-use super::survey::Endpoint;
+use super::control::{COMMAND_TIMEOUT, ControlledNode, RuntimeClients};
+use super::journal::{FaultStage, Journal, NodeFault};
+use super::survey::ClusterEndpoint;
 use crate::clock::Moment;
 use crate::cluster::ClusterError;
 use crate::ids::BrokerId;
 use crate::model::NodeControl;
 
 /// The time allowed for brokers to recover their logs and for killed group members to leave.
-pub(super) const RESTORED_WITHIN: Duration = Duration::from_secs(120);
-pub(super) const REPEAT_EVERY: Duration = Duration::from_secs(10);
-const POLL_EVERY: Duration = Duration::from_millis(250);
+pub(super) const RESTORE_TIMEOUT: Duration = Duration::from_secs(120);
+pub(super) const REPEAT_INTERVAL: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The container engine and Kubernetes end a process within this time after its grace period.
-const ENDS_WITHIN: Duration = Duration::from_secs(5);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A running voter fetches at least once in this interval.
-const FETCHES_WITHIN: Duration = Duration::from_secs(1);
+const FETCH_INTERVAL_MAX: Duration = Duration::from_secs(1);
 
 /// Checks that a broker is listed and responds, or that a dedicated controller fetches the metadata log.
-pub(super) async fn is_back(endpoint: &Endpoint, cluster_id: &str, node: BrokerId, is_broker: bool) -> Result<(), String> {
+pub(super) async fn check_rejoined(endpoint: &ClusterEndpoint, cluster_id: &str, node: BrokerId, is_broker: bool) -> Result<(), String> {
     let (server, view) = endpoint.first_response().await.map_err(|error| error.to_string())?;
     if view.cluster_id.as_deref() != Some(cluster_id) {
         return Err(format!("{server} is not in the cluster {cluster_id}"));
@@ -42,12 +42,12 @@ pub(super) async fn is_back(endpoint: &Endpoint, cluster_id: &str, node: BrokerI
         Ok::<_, String>(quorum.replicas().find(|replica| replica.id == node).and_then(|replica| replica.last_fetch_ms))
     };
     let before = last_fetch().await?;
-    sleep(FETCHES_WITHIN).await;
+    sleep(FETCH_INTERVAL_MAX).await;
     if last_fetch().await? > before { Ok(()) } else { Err(format!("controller {node} does not fetch the metadata log")) }
 }
 
 /// One node's faults, the latest first.
-struct Repair {
+struct NodeRepair {
     node: BrokerId,
     faults: Vec<NodeFault>,
     /// Until this time, a node that is up may still be about to go down.
@@ -55,20 +55,20 @@ struct Repair {
     repeat_at: Moment,
 }
 
-impl Repair {
+impl NodeRepair {
     fn of(journal: &Journal, node: BrokerId, now: Moment) -> Self {
         let faults: Vec<NodeFault> = journal.faults.iter().rev().filter(|fault| fault.node == node).cloned().collect();
         let lasts = |fault: &NodeFault| {
-            fault.grace + if matches!(fault.control, NodeControl::Commands { .. }) { COMMAND_WITHIN } else { ENDS_WITHIN }
+            fault.grace + if matches!(fault.control, NodeControl::Commands { .. }) { COMMAND_TIMEOUT } else { EXIT_TIMEOUT }
         };
-        let in_progress = faults.iter().filter(|fault| fault.stage == Stage::Begun).map(lasts).max().unwrap_or_default();
+        let in_progress = faults.iter().filter(|fault| fault.stage == FaultStage::Begun).map(lasts).max().unwrap_or_default();
         Self { node, faults, settled_at: now + in_progress.saturating_sub(journal.age), repeat_at: now }
     }
 
     /// Repairs are harmless on a running node.
     async fn perform(&self, journal: &Journal) -> Result<(), ClusterError> {
         for NodeFault { node, action, control, .. } in &self.faults {
-            let controlled = Controlled { node: *node, control, clients: &Clients::default(), directory: &journal.directory };
+            let controlled = ControlledNode { node: *node, control, clients: &RuntimeClients::default(), directory: &journal.directory };
             if let Some(repair) = action.repair() {
                 controlled.perform(repair, Duration::ZERO).await?;
             }
@@ -77,9 +77,9 @@ impl Repair {
     }
 
     /// Returns whether the node is back. A node that was repaired externally counts, even if this repair fails.
-    async fn advance(&mut self, endpoint: &Endpoint, journal: &Journal, give_up_at: Moment) -> Result<bool, ClusterError> {
+    async fn advance(&mut self, endpoint: &ClusterEndpoint, journal: &Journal, deadline: Moment) -> Result<bool, ClusterError> {
         let (now, node) = (endpoint.clock.now(), self.node);
-        let check = || is_back(endpoint, &journal.cluster_id, node, journal.disturbed.contains(&node));
+        let check = || check_rejoined(endpoint, &journal.cluster_id, node, journal.disturbed.contains(&node));
         if now < self.settled_at && check().await.is_ok() {
             return Ok(false);
         }
@@ -87,28 +87,28 @@ impl Repair {
         let mut performed = Ok(());
         if now >= self.repeat_at {
             performed = self.perform(journal).await;
-            self.repeat_at = endpoint.clock.now() + REPEAT_EVERY;
+            self.repeat_at = endpoint.clock.now() + REPEAT_INTERVAL;
         }
         match (check().await, performed) {
             (Ok(()), _) => Ok(true),
             (Err(_), Err(error)) => Err(error),
-            (Err(why), Ok(())) if now >= give_up_at => Err(ClusterError::unusable(format!("node {node} is not back: {why}"))),
+            (Err(why), Ok(())) if now >= deadline => Err(ClusterError::unusable(format!("node {node} is not back: {why}"))),
             (Err(_), Ok(())) => Ok(false),
         }
     }
 }
 
 /// Undoes all node faults of the journal, even if one fails. `endpoint` should have every broker as a bootstrap server.
-pub(super) async fn repair_nodes(endpoint: &Endpoint, journal: &mut Journal) -> Result<(), ClusterError> {
+pub(super) async fn repair_nodes(endpoint: &ClusterEndpoint, journal: &mut Journal) -> Result<(), ClusterError> {
     let now = endpoint.clock.now();
     let mut nodes = Vec::from_iter(journal.faults.iter().map(|fault| fault.node));
     nodes.sort();
     nodes.dedup();
-    let mut pending: Vec<Repair> = nodes.into_iter().map(|node| Repair::of(journal, node, now)).collect();
-    let give_up_at = pending.iter().map(|repair| repair.settled_at).fold(now, Moment::max) + RESTORED_WITHIN;
+    let mut pending: Vec<NodeRepair> = nodes.into_iter().map(|node| NodeRepair::of(journal, node, now)).collect();
+    let deadline = pending.iter().map(|repair| repair.settled_at).fold(now, Moment::max) + RESTORE_TIMEOUT;
     let mut outcome = Ok(());
     while !pending.is_empty() {
-        let results = futures_util::future::join_all(pending.iter_mut().map(|repair| repair.advance(endpoint, journal, give_up_at))).await;
+        let results = futures_util::future::join_all(pending.iter_mut().map(|repair| repair.advance(endpoint, journal, deadline))).await;
         for (repair, result) in std::mem::take(&mut pending).into_iter().zip(results) {
             match result {
                 Ok(true) => outcome = outcome.and(journal.update(|journal| journal.forget(repair.node, |_| true))),
@@ -117,7 +117,7 @@ pub(super) async fn repair_nodes(endpoint: &Endpoint, journal: &mut Journal) -> 
             }
         }
         if !pending.is_empty() {
-            sleep(POLL_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
     outcome

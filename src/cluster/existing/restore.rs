@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::journal::{ConfigRestore, Journal};
-use super::repair::{RESTORED_WITHIN, is_back};
-use super::survey::Endpoint;
+use super::repair::{RESTORE_TIMEOUT, check_rejoined};
+use super::survey::ClusterEndpoint;
 use super::{prefix_of, run_of};
 use crate::cluster::ClusterError;
 use crate::ids::{HostPort, TopicName};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, ConfigChange, RpcError};
 
-const RETRY_EVERY: Duration = Duration::from_millis(500);
+const RETRY_BACKOFF: Duration = Duration::from_millis(500);
 
 /// The topics and groups of one run.
 #[derive(Debug, Default)]
@@ -34,22 +34,22 @@ impl From<AdminError> for Failure {
 
 /// Requests to a cluster that may be recovering.
 pub(super) struct Restorer<'a> {
-    endpoint: &'a Endpoint,
+    endpoint: &'a ClusterEndpoint,
     admin: Admin,
 }
 
 impl<'a> Restorer<'a> {
     /// `endpoint` should have every broker as a bootstrap server.
-    pub(super) fn new(endpoint: &'a Endpoint) -> Self {
+    pub(super) fn new(endpoint: &'a ClusterEndpoint) -> Self {
         Self { endpoint, admin: endpoint.admin(endpoint.bootstrap.clone()).with_patience(Duration::from_secs(10)) }
     }
 
     async fn retry<T, F: Future<Output = Result<T, Failure>>>(&self, doing: &str, attempt: impl Fn() -> F) -> Result<T, ClusterError> {
-        let give_up_at = self.endpoint.clock.now() + RESTORED_WITHIN;
+        let deadline = self.endpoint.clock.now() + RESTORE_TIMEOUT;
         loop {
             match attempt().await {
                 Ok(value) => return Ok(value),
-                Err(Failure(_, true)) if self.endpoint.clock.now() < give_up_at => tokio::time::sleep(RETRY_EVERY).await,
+                Err(Failure(_, true)) if self.endpoint.clock.now() < deadline => tokio::time::sleep(RETRY_BACKOFF).await,
                 Err(Failure(why, _)) => return Err(ClusterError::unusable(format!("cannot {doing}: {why}"))),
             }
         }
@@ -63,7 +63,7 @@ impl<'a> Restorer<'a> {
     /// Waits for the repaired brokers, restores broker properties and deletes the run's groups and topics. Each is tried even if another
     /// fails. The journal is removed only if all succeed.
     pub(super) async fn finish(&self, journal: &mut Journal) -> Result<(), ClusterError> {
-        let mut outcome = self.retry("confirm that the repaired brokers are back", || self.are_back(journal)).await;
+        let mut outcome = self.retry("confirm that the repaired brokers are back", || self.check_all_rejoined(journal)).await;
         while let Some(restore) = journal.configs.last() {
             let restored = self.retry("restore the broker properties", || self.restore_config(restore)).await;
             if let Err(error) = restored.and_then(|()| journal.update(|journal| drop(journal.configs.pop()))) {
@@ -79,9 +79,9 @@ impl<'a> Restorer<'a> {
         if journal.faults.is_empty() { journal.remove() } else { Ok(()) }
     }
 
-    async fn are_back(&self, journal: &Journal) -> Result<(), Failure> {
+    async fn check_all_rejoined(&self, journal: &Journal) -> Result<(), Failure> {
         for node in journal.disturbed.iter().filter(|node| journal.faults.iter().all(|fault| fault.node != **node)) {
-            is_back(self.endpoint, &journal.cluster_id, *node, true).await.map_err(|why| Failure(why, true))?;
+            check_rejoined(self.endpoint, &journal.cluster_id, *node, true).await.map_err(|why| Failure(why, true))?;
         }
         Ok(())
     }

@@ -16,7 +16,7 @@ use crate::kafka::admin::{Admin, AdminError, BrokerView, ClusterView, ConfigReso
 use crate::kafka::wire::versions::BrokerVersions;
 use crate::model::ClusterConfig;
 
-const RESPONSE_WITHIN: Duration = Duration::from_secs(4);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The broker properties that the plan's checks and the diagnosis use.
 const BROKER_PROPERTIES: [&str; 6] = [
@@ -39,7 +39,7 @@ const OPERATIONS: [(&str, u8); 4] = [("Describe", 8), ("Write", 4), ("Read", 3),
 
 /// Connection settings for an existing cluster.
 #[derive(Clone, Debug)]
-pub(crate) struct Endpoint {
+pub(crate) struct ClusterEndpoint {
     pub(crate) bootstrap: Vec<HostPort>,
     pub(crate) controllers: Vec<HostPort>,
     pub(crate) security: Security,
@@ -57,14 +57,14 @@ pub(crate) struct Survey {
     pub(crate) config: ClusterConfig,
     pub(crate) versions: BTreeMap<BrokerId, BrokerVersions>,
     /// The time that the slowest broker took to accept and authenticate a connection.
-    pub(crate) connects_within: Duration,
+    pub(crate) connect_time: Duration,
 }
 
-impl Endpoint {
+impl ClusterEndpoint {
     /// A client that tries each request once.
     pub(super) fn admin(&self, brokers: Vec<HostPort>) -> Admin {
         let admin = Admin::new(brokers, self.security.named("chaos-admin"), self.clock.clone());
-        admin.with_call_timeout(RESPONSE_WITHIN).with_patience(Duration::ZERO)
+        admin.with_call_timeout(RESPONSE_TIMEOUT).with_patience(Duration::ZERO)
     }
 
     /// Adds bootstrap servers, in case the user's are down.
@@ -102,7 +102,7 @@ impl Endpoint {
         let ((server, view), admin) = (self.first_response().await?, self.admin(Vec::new()));
         let cluster_id = view.cluster_id.ok_or_else(|| ClusterError::unusable(format!("{server} reports no cluster ID")))?;
         let began = self.clock.now();
-        let ((listeners, connects_within), controllers, (voters, config)) = tokio::join!(
+        let ((listeners, connect_time), controllers, (voters, config)) = tokio::join!(
             join_all(view.brokers.iter().map(|broker| admin.api_versions(&broker.listener)))
                 .map(|all| (all, self.clock.now().since(began))),
             join_all(self.controllers.iter().map(|controller| admin.quorum_of(controller))),
@@ -121,7 +121,7 @@ impl Endpoint {
             let hint = "list every controller listener in --controller, or omit it; they must accept the settings of --command-config";
             return Err(failures("the active controller cannot be used", &errors, hint));
         }
-        Ok(Survey { cluster_id, brokers: view.brokers, voters, config, versions, connects_within })
+        Ok(Survey { cluster_id, brokers: view.brokers, voters, config, versions, connect_time })
     }
 }
 
@@ -200,7 +200,8 @@ mod tests {
         let state = shared(2);
         let (silent, live, clock) = (FakeBroker::start(1, 0, &state).await, FakeBroker::start(2, 0, &state).await, Clock::real());
         silent.freeze(true);
-        let endpoint = |bootstrap| Endpoint { bootstrap, controllers: Vec::new(), security: Security::default(), clock: clock.clone() };
+        let endpoint =
+            |bootstrap| ClusterEndpoint { bootstrap, controllers: Vec::new(), security: Security::default(), clock: clock.clone() };
         let began = clock.now();
         assert_eq!(*endpoint(vec![silent.host_port(), live.host_port()]).first_response().await.unwrap().0, live.host_port());
         let error = endpoint(vec![silent.host_port()]).survey().await.unwrap_err().to_string();

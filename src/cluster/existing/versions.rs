@@ -11,7 +11,7 @@ use crate::kafka::wire::versions::BrokerVersions;
 
 /// A feature that a plan uses. Its text is worded to follow "needed for".
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
-pub(crate) enum Use {
+pub(crate) enum ApiUse {
     #[error("creating, auditing and deleting topics")]
     Topics,
     #[error("idempotent producers")]
@@ -41,7 +41,7 @@ pub(crate) enum Use {
 /// The first Metadata version with topic IDs.
 const TOPIC_IDS: (ApiKey, i16) = (ApiKey::Metadata, 10);
 
-impl Use {
+impl ApiUse {
     pub(crate) fn of_step(kind: &str) -> Option<Self> {
         Some(match kind {
             "add-partitions" => Self::AddPartitions,
@@ -77,8 +77,8 @@ impl Use {
 }
 
 /// A line for each missing API or version, with the first broker that lacks it.
-pub(super) fn missing(uses: impl IntoIterator<Item = Use>, brokers: &BTreeMap<BrokerId, BrokerVersions>) -> Vec<String> {
-    let line = |purpose: Use, &(api, needed): &(ApiKey, i16)| {
+pub(super) fn missing(uses: impl IntoIterator<Item = ApiUse>, brokers: &BTreeMap<BrokerId, BrokerVersions>) -> Vec<String> {
+    let line = |purpose: ApiUse, &(api, needed): &(ApiKey, i16)| {
         let highest = |versions: &BrokerVersions| versions.range(api as i16).map(|(_, _, highest)| highest);
         let (broker, versions) = brokers.iter().find(|(_, versions)| highest(versions) < Some(needed))?;
         let found = highest(versions).map_or_else(|| "does not have it".to_owned(), |highest| format!("has only version {highest}"));
@@ -100,7 +100,7 @@ mod tests {
             (BrokerId(2), broker(&[(ApiKey::Metadata, 0, 7), (ApiKey::InitProducerId, 0, 0)])),
         ];
         assert_eq!(
-            missing([Use::Idempotence, Use::DeleteRecords], &brokers.into()),
+            missing([ApiUse::Idempotence, ApiUse::DeleteRecords], &brokers.into()),
             [
                 "DeleteRecords version 0 is needed for `delete-records`, and broker 2 does not have it",
                 "Metadata version 10 is needed for `delete-records`, and broker 2 has only version 7",

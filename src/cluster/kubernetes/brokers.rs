@@ -11,23 +11,23 @@ use futures_util::future::try_join_all;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
-use super::{Kube, Rule, STREAM_VERBS, Target, is_deleted, items, name_of, text};
+use super::{Kube, KubeTarget, RbacRule, STREAM_VERBS, is_deleted, items, name_of, text};
 use crate::cluster::ClusterError;
 use crate::model::{NodeAction, PodSelector};
 
 /// Time for Kubernetes to schedule a pod again, attach its volume and start its container.
-pub(crate) const RESTART_WITHIN: Duration = Duration::from_secs(300);
+pub(crate) const RESTART_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Time for the API server to show that a container has ended, on top of the grace period.
-const END_WITHIN: Duration = Duration::from_secs(45);
-const POLL_EVERY: Duration = Duration::from_millis(200);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(45);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Sets `pid` to the broker's JVM.
 const FIND_JVM: &str = "for p in /proc/[0-9]*; do read -r name <$p/comm && [ \"$name\" = java ] && grep -q kafka.Kafka $p/cmdline && \
                         pid=${p#/proc/}; done";
 
 /// The RBAC rules that broker faults need. `pods/exec` is used to identify each pod's node and to send SIGKILL.
-pub(crate) const RULES: [Rule; 2] = [("", "pods", &["delete", "get", "list"]), ("", "pods/exec", STREAM_VERBS)];
+pub(crate) const RULES: [RbacRule; 2] = [("", "pods", &["delete", "get", "list"]), ("", "pods/exec", STREAM_VERBS)];
 
 #[derive(Debug)]
 pub(crate) struct BrokerPods {
@@ -40,8 +40,8 @@ pub(crate) struct BrokerPods {
 
 impl BrokerPods {
     /// Finds and checks the pods, without changing anything.
-    pub(crate) async fn find(target: &Target, pods: &PodSelector, kills: bool) -> Result<Self, ClusterError> {
-        let target = Target { namespace: pods.namespace.clone().or_else(|| target.namespace.clone()), ..target.clone() };
+    pub(crate) async fn find(target: &KubeTarget, pods: &PodSelector, kills: bool) -> Result<Self, ClusterError> {
+        let target = KubeTarget { namespace: pods.namespace.clone().or_else(|| target.namespace.clone()), ..target.clone() };
         let kube = Kube::connect(&target, &RULES).await?;
         let found = kube.list("pods", ("labelSelector", &pods.selector)).await?;
         check(&found).map_err(|why| ClusterError::misuse(format!("the pods `{}` in the {}: {why}", pods.selector, kube.context())))?;
@@ -82,7 +82,7 @@ impl BrokerPods {
     /// A fault returns when the container has exited, and a start when its replacement is running.
     pub(crate) async fn perform(&self, name: &str, action: NodeAction, grace: Duration) -> Result<(), ClusterError> {
         if action == NodeAction::Start {
-            return self.until(name, RESTART_WITHIN, "restarted", |pod| running(pod).is_some() && !is_deleted(pod)).await;
+            return self.until(name, RESTART_TIMEOUT, "restarted", |pod| running(pod).is_some() && !is_deleted(pod)).await;
         }
         let pod = self.kube.get("pods", name).await?;
         let before =
@@ -96,7 +96,7 @@ impl BrokerPods {
                 .delete("pods", name, &json!({ "gracePeriodSeconds": seconds, "preconditions": { "uid": pod["metadata"]["uid"] } }))
                 .await?;
         }
-        self.until(name, grace + END_WITHIN, "ended", |pod| running(pod) != Some(before)).await
+        self.until(name, grace + EXIT_TIMEOUT, "ended", |pod| running(pod) != Some(before)).await
     }
 
     async fn until(&self, name: &str, within: Duration, what: &str, holds: impl Fn(&Value) -> bool) -> Result<(), ClusterError> {
@@ -108,7 +108,7 @@ impl BrokerPods {
                     Ok(_) => problem = format!("see `kubectl describe pod {name}`"),
                     Err(error) => problem = error.to_string(),
                 }
-                sleep(POLL_EVERY).await;
+                sleep(POLL_INTERVAL).await;
             }
         };
         let outcome = timeout(within, polls).await;

@@ -20,24 +20,24 @@ use tokio::time::timeout;
 
 use super::ClusterError;
 
-const RESPONSE_WITHIN: Duration = Duration::from_secs(15);
-const CONNECT_WITHIN: Duration = Duration::from_secs(8);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// `--kubeconfig`, `--context` and `--namespace`. Unset values are resolved as in `kubectl`.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Target {
+pub(crate) struct KubeTarget {
     pub(crate) kubeconfig: Option<PathBuf>,
     pub(crate) context: Option<String>,
     pub(crate) namespace: Option<String>,
 }
 
 /// A rule of a Role: API group, resource and verbs.
-pub(crate) type Rule = (&'static str, &'static str, &'static [&'static str]);
+pub(crate) type RbacRule = (&'static str, &'static str, &'static [&'static str]);
 
 /// A WebSocket is authorised as `get`, and since Kubernetes 1.35 also as `create`.
 pub(crate) const STREAM_VERBS: &[&str] = &["create", "get"];
 
-pub(crate) fn role(name: &str, namespace: Option<&str>, rules: &[Rule]) -> Value {
+pub(crate) fn role(name: &str, namespace: Option<&str>, rules: &[RbacRule]) -> Value {
     let rules: Vec<Value> =
         rules.iter().map(|(group, resource, verbs)| json!({ "apiGroups": [group], "resources": [resource], "verbs": verbs })).collect();
     json!({ "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": metadata(name, namespace), "rules": rules })
@@ -101,10 +101,10 @@ fn describe(error: &kube_client::Error) -> String {
 
 impl Kube {
     /// Connects and checks `rules`. The error lists every missing permission.
-    pub(crate) async fn connect(target: &Target, rules: &[Rule]) -> Result<Self, ClusterError> {
+    pub(crate) async fn connect(target: &KubeTarget, rules: &[RbacRule]) -> Result<Self, ClusterError> {
         let (mut config, context) = Self::config(target).await.map_err(|error| unusable_config(&error))?;
         // A stream may be idle for longer than any request.
-        (config.connect_timeout, config.read_timeout) = (Some(CONNECT_WITHIN), None);
+        (config.connect_timeout, config.read_timeout) = (Some(CONNECT_TIMEOUT), None);
         let proxy = config.proxy_url.as_ref().map_or_else(String::new, |url| format!(" through the proxy {}", proxy::shown(url)));
         let server = format!("{}{proxy}", config.cluster_url);
         let namespace = target.namespace.clone().unwrap_or_else(|| config.default_namespace.clone());
@@ -112,7 +112,8 @@ impl Kube {
             Client::try_from(config).map_err(|error| ClusterError::misuse(format!("cannot use the kubeconfig: {}", describe(&error))))?;
         let kube = Self { client, server, context, namespace };
         let wanted = rules.iter().flat_map(|(group, resource, verbs)| verbs.iter().map(move |verb| (*group, *resource, *verb)));
-        let missing: Vec<String> = try_join_all(wanted.map(|wanted| kube.lacks(wanted))).await?.into_iter().flatten().collect();
+        let missing: Vec<String> =
+            try_join_all(wanted.map(|wanted| kube.missing_permission(wanted))).await?.into_iter().flatten().collect();
         if missing.is_empty() {
             return Ok(kube);
         }
@@ -129,7 +130,7 @@ impl Kube {
     }
 
     /// Loads the client configuration and the name of its context.
-    async fn config(Target { kubeconfig, context, .. }: &Target) -> Result<(Config, Option<String>), KubeconfigError> {
+    async fn config(KubeTarget { kubeconfig, context, .. }: &KubeTarget) -> Result<(Config, Option<String>), KubeconfigError> {
         let read = kubeconfig.as_ref().map_or_else(Kubeconfig::read, Kubeconfig::read_from);
         let is_default = kubeconfig.is_none() && context.is_none() && std::env::var_os("KUBECONFIG").is_none_or(|paths| paths.is_empty());
         let file = match read {
@@ -148,7 +149,7 @@ impl Kube {
         Ok((config, name))
     }
 
-    async fn lacks(&self, (group, resource, verb): (&str, &str, &str)) -> Result<Option<String>, ClusterError> {
+    async fn missing_permission(&self, (group, resource, verb): (&str, &str, &str)) -> Result<Option<String>, ClusterError> {
         let (name, subresource) = resource.split_once('/').unwrap_or((resource, ""));
         let attributes = json!({ "namespace": self.namespace, "group": group, "resource": name, "subresource": subresource, "verb": verb });
         let review = json!({ "spec": { "resourceAttributes": attributes } });
@@ -157,11 +158,11 @@ impl Kube {
         Ok((response["status"]["allowed"] != true).then(|| format!("{verb} {resource}")))
     }
 
-    async fn within<T>(&self, doing: impl Display, call: impl Future<Output = kube_client::Result<T>>) -> Result<T, ClusterError> {
-        let why = match timeout(RESPONSE_WITHIN, call).await {
+    async fn with_timeout<T>(&self, doing: impl Display, call: impl Future<Output = kube_client::Result<T>>) -> Result<T, ClusterError> {
+        let why = match timeout(RESPONSE_TIMEOUT, call).await {
             Ok(Ok(response)) => return Ok(response),
             Ok(Err(error)) => describe(&error),
-            Err(_) => format!("no response within {} s", RESPONSE_WITHIN.as_secs()),
+            Err(_) => format!("no response within {} s", RESPONSE_TIMEOUT.as_secs()),
         };
         Err(ClusterError::unusable(format!("cannot {doing} at the Kubernetes API server {}: {why}", self.server)))
     }
@@ -177,7 +178,7 @@ impl Kube {
                 response => serde_json::from_str(&response?).map_err(kube_client::Error::SerdeError),
             }
         };
-        self.within(doing, call).await
+        self.with_timeout(doing, call).await
     }
 
     fn path(&self, resource: &str) -> String {
@@ -211,17 +212,18 @@ impl Kube {
 
     /// A connection to a port on the pod's loopback interface.
     pub(crate) async fn forward(&self, pod: &str, port: u16) -> Result<impl AsyncRead + AsyncWrite + Send + Unpin + use<>, ClusterError> {
-        let mut forwarder = self.within(format!("connect to the pod {pod}"), self.pods().portforward(pod, &[port])).await?;
+        let mut forwarder = self.with_timeout(format!("connect to the pod {pod}"), self.pods().portforward(pod, &[port])).await?;
         forwarder.take_stream(port).ok_or_else(|| ClusterError::unusable(format!("the pod {pod} has no stream for port {port}")))
     }
 
     /// The standard output of a shell script, which may be incomplete. It is empty if the container has no shell.
     async fn shell(&self, pod: &str, container: &str, script: &str) -> Result<String, ClusterError> {
         let (pods, parameters) = (self.pods(), AttachParams::default().container(container).stderr(false));
-        let mut process = self.within(format!("run a command in the pod {pod}"), pods.exec(pod, ["sh", "-c", script], &parameters)).await?;
+        let mut process =
+            self.with_timeout(format!("run a command in the pod {pod}"), pods.exec(pod, ["sh", "-c", script], &parameters)).await?;
         let mut output = Vec::new();
         if let Some(stdout) = process.stdout() {
-            let _ = timeout(RESPONSE_WITHIN, stdout.take(1 << 16).read_to_end(&mut output)).await;
+            let _ = timeout(RESPONSE_TIMEOUT, stdout.take(1 << 16).read_to_end(&mut output)).await;
         }
         Ok(String::from_utf8_lossy(&output).into_owned())
     }

@@ -25,10 +25,10 @@ use tokio_util::io::poll_read_buf;
 use tokio_util::sync::CancellationToken;
 
 use super::decoder::Decoder;
-use super::flow::{Flow, Side, Turn};
-use super::greeting::{Greeting, Heard};
+use super::flow::{Directive, Flow, Side};
+use super::identify::{ClientIdentifier, Identification};
 use super::pace::Lane;
-use super::pipe::{Due, End};
+use super::pipe::{Due, StreamEnd};
 use crate::clock::{Clock, Moment};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::net::security::{Security, Stream};
@@ -41,11 +41,11 @@ const READ_BYTES: usize = 64 * 1024;
 const COPIED_BYTES_MAX: usize = 4 * 1024;
 
 /// Time for a broker to handle a request that is delivered late.
-const HANDLED_WITHIN: Duration = Duration::from_secs(2);
+const HANDLE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// State shared by all connections on the proxy's thread.
 #[derive(Debug)]
-pub(super) struct OfThread {
+pub(super) struct ThreadState {
     pub(super) clock: Clock,
     consumers: watch::Receiver<BTreeSet<String>>,
     buffer: RefCell<BytesMut>,
@@ -64,7 +64,7 @@ struct Lanes {
     from_broker: Cell<Lane>,
 }
 
-impl OfThread {
+impl ThreadState {
     pub(super) fn new(clock: Clock, refused: Arc<AtomicU64>, consumers: watch::Receiver<BTreeSet<String>>) -> Self {
         Self { clock, consumers, buffer: RefCell::default(), lanes: RefCell::default(), refused }
     }
@@ -83,7 +83,7 @@ impl OfThread {
     }
 
     /// Counts the error if the process has run out of file descriptors.
-    pub(super) fn note(&self, error: &io::Error) {
+    pub(super) fn count_fd_error(&self, error: &io::Error) {
         // EMFILE and ENFILE on every Unix.
         if matches!(error.raw_os_error(), Some(23 | 24)) {
             self.refused.fetch_add(1, Ordering::Relaxed);
@@ -98,7 +98,7 @@ pub(super) struct Connection {
     /// The broker's own listener.
     pub(super) target: HostPort,
     pub(super) links: watch::Receiver<Arc<ClientLinks>>,
-    pub(super) thread: Rc<OfThread>,
+    pub(super) thread: Rc<ThreadState>,
     pub(super) rng: ChaCha12Rng,
     /// `None`: bytes pass without being decoded, and the client ID names the group.
     pub(super) decoder: Option<Decoder>,
@@ -106,11 +106,11 @@ pub(super) struct Connection {
 
 /// A connection in progress.
 struct Session {
-    from: Connection,
-    greeting: Greeting,
+    connection: Connection,
+    identifier: ClientIdentifier,
     group: Option<String>,
     flow: Flow,
-    turn: Turn,
+    directive: Directive,
     lanes: Rc<Lanes>,
 }
 
@@ -126,29 +126,29 @@ impl Connection {
 
     /// Serves a client until both sides have ended.
     pub(super) async fn serve(mut self, mut client: TcpStream) {
-        let (group, mut greeting) = (self.decoder.as_ref().map(|decoder| decoder.group().to_owned()), Greeting::default());
+        let (group, mut identifier) = (self.decoder.as_ref().map(|decoder| decoder.group().to_owned()), ClientIdentifier::default());
         let fault = if group.is_some() {
-            greeting.give_up();
+            identifier.finish();
             self.links.borrow_and_update().fault(self.broker, group.as_deref())
         } else {
             self.fault_until_identified()
         };
-        let (flow, turn) = Flow::begin(fault, self.thread.clock.now());
-        let mut session = Session { from: self, greeting, group, flow, turn, lanes: Rc::new(Lanes::default()) };
+        let (flow, directive) = Flow::begin(fault, self.thread.clock.now());
+        let mut session = Session { connection: self, identifier, group, flow, directive, lanes: Rc::new(Lanes::default()) };
         session.choose_lanes();
         // Disable Nagle's algorithm, which would delay small requests.
         if client.set_nodelay(true).is_err() {
             return;
         }
-        let Some(mut broker) = session.reach_broker(&mut client).await else { return };
-        if session.pump(&mut client, &mut broker).await == Turn::LoseBroker {
+        let Some(mut broker) = session.connect_to_broker(&mut client).await else { return };
+        if session.pump(&mut client, &mut broker).await == Directive::CloseBroker {
             drop(broker);
-            session.pretend(&mut client).await;
-        } else if let Some((request, delay)) = session.from.decoder.as_mut().and_then(Decoder::take_held) {
+            session.serve_half_open(&mut client).await;
+        } else if let Some((request, delay)) = session.connection.decoder.as_mut().and_then(Decoder::take_held) {
             drop((session, client));
             tokio::time::sleep(delay).await;
             // A broker that has closed the connection does not get the request, as without a proxy.
-            let _ = tokio::time::timeout(HANDLED_WITHIN, deliver(&mut broker, &request)).await;
+            let _ = tokio::time::timeout(HANDLE_TIMEOUT, deliver(&mut broker, &request)).await;
         }
     }
 }
@@ -168,12 +168,12 @@ async fn connect(target: HostPort, tls: Security) -> io::Result<Stream<TcpStream
 
 impl Session {
     /// Connects to the broker once the link is not a black hole. `None`: the client's connection ended first.
-    async fn reach_broker(&mut self, client: &mut TcpStream) -> Option<Stream<TcpStream>> {
-        let tls = self.from.decoder.as_ref().map(Decoder::tls).unwrap_or_default();
-        let mut connecting = Box::pin(connect(self.from.target.clone(), tls));
+    async fn connect_to_broker(&mut self, client: &mut TcpStream) -> Option<Stream<TcpStream>> {
+        let tls = self.connection.decoder.as_ref().map(Decoder::tls).unwrap_or_default();
+        let mut connecting = Box::pin(connect(self.connection.target.clone(), tls));
         loop {
-            self.look_up_if_changed();
-            if self.turn != Turn::GoOn {
+            self.reload_fault_if_changed();
+            if self.directive != Directive::Continue {
                 reset(client);
                 return None;
             }
@@ -181,11 +181,11 @@ impl Session {
                 // The client closed before the broker was reached.
                 return None;
             }
-            let (may_pass, mut links) = (!self.flow.is_black_hole(), self.from.links.clone());
+            let (may_pass, mut links) = (!self.flow.is_black_hole(), self.connection.links.clone());
             tokio::select! {
                 connected = &mut connecting, if may_pass => {
                     return connected.inspect_err(|error| {
-                        self.from.thread.note(error);
+                        self.connection.thread.count_fd_error(error);
                         reset(client);
                     }).ok();
                 }
@@ -196,21 +196,21 @@ impl Session {
     }
 
     /// Moves bytes until the connection has ended (`Continue`), is reset, or is half open.
-    async fn pump(&mut self, client: &mut TcpStream, broker: &mut Stream<TcpStream>) -> Turn {
-        let clock = self.from.thread.clock.clone();
+    async fn pump(&mut self, client: &mut TcpStream, broker: &mut Stream<TcpStream>) -> Directive {
+        let clock = self.connection.thread.clock.clone();
         loop {
-            self.look_up_if_changed();
-            if self.turn == Turn::Reset {
+            self.reload_fault_if_changed();
+            if self.directive == Directive::Reset {
                 reset(client);
                 reset(broker.socket());
             }
-            if self.turn != Turn::GoOn || self.flow.is_over() {
-                return self.turn;
+            if self.directive != Directive::Continue || self.flow.is_over() {
+                return self.directive;
             }
-            let (now, mut links) = (self.now(), self.from.links.clone());
+            let (now, mut links) = (self.now(), self.connection.links.clone());
             let next_at =
-                self.flow.next_at(now).into_iter().chain(self.from.decoder.as_ref().and_then(|decoder| decoder.next_at(now))).min();
-            let gate = self.from.decoder.as_ref().and_then(Decoder::gate);
+                self.flow.next_at(now).into_iter().chain(self.connection.decoder.as_ref().and_then(|decoder| decoder.next_at(now))).min();
+            let gate = self.connection.decoder.as_ref().and_then(Decoder::gate);
             let transfer = poll_fn(|context| {
                 let requests = self.read(context, client, Side::Client) | self.write(context, broker, Side::Broker);
                 progress(requests | self.read(context, broker, Side::Broker) | self.write(context, client, Side::Client))
@@ -220,144 +220,147 @@ impl Session {
                 () = transfer => {}
                 () = sleep_until(&clock, next_at) => {}
                 Some(()) = OptionFuture::from(gate.map(CancellationToken::cancelled_owned)) => {}
-                open = links.changed() => if open.is_err() { return Turn::GoOn },
+                open = links.changed() => if open.is_err() { return Directive::Continue },
             }
         }
     }
 
     /// Simulates a half-open connection after the broker's side is closed: discards the client's bytes and sends nothing.
-    async fn pretend(&mut self, client: &mut TcpStream) {
-        self.turn = Turn::GoOn;
-        while self.turn == Turn::GoOn && !self.flow.is_finished(Side::Client) {
-            let mut links = self.from.links.clone();
+    async fn serve_half_open(&mut self, client: &mut TcpStream) {
+        self.directive = Directive::Continue;
+        while self.directive == Directive::Continue && !self.flow.is_finished(Side::Client) {
+            let mut links = self.connection.links.clone();
             tokio::select! {
                 () = poll_fn(|context| progress(self.read(context, client, Side::Client))) => {}
-                open = links.changed() => if open.is_err() { return } else { self.look_up() },
+                open = links.changed() => if open.is_err() { return } else { self.reload_fault() },
             }
         }
-        if self.turn == Turn::Reset {
+        if self.directive == Directive::Reset {
             reset(client);
         }
     }
 
     /// Reads what a side has sent. Returns whether anything changed.
     fn read(&mut self, context: &mut Context<'_>, stream: &mut (impl AsyncRead + Unpin), side: Side) -> bool {
-        if self.look_up_if_changed() {
+        if self.reload_fault_if_changed() {
             return true;
         }
-        let room = self.flow.takes(side).min(READ_BYTES);
-        if room == 0 || self.turn != Turn::GoOn || (side == Side::Client && self.from.decoder.as_ref().is_some_and(Decoder::is_full)) {
+        let room = self.flow.read_capacity(side).min(READ_BYTES);
+        if room == 0
+            || self.directive != Directive::Continue
+            || (side == Side::Client && self.connection.decoder.as_ref().is_some_and(Decoder::is_full))
+        {
             return false;
         }
-        let read = match self.from.decoder.as_mut().and_then(|decoder| decoder.framer(side).rest()) {
+        let read = match self.connection.decoder.as_mut().and_then(|decoder| decoder.framer(side).rest()) {
             Some(mut rest) => poll_read_buf(Pin::new(stream), context, &mut rest).map_ok(|count| (count > 0).then(Bytes::new)),
-            None => self.from.thread.read(context, stream, room),
+            None => self.connection.thread.read(context, stream, room),
         };
         let Poll::Ready(read) = read else { return false };
         let now = self.now();
         match read {
-            Ok(Some(bytes)) => self.hear(side, bytes, now),
-            Ok(None) => self.finish(side, End::Closed, now),
+            Ok(Some(bytes)) => self.on_received(side, bytes, now),
+            Ok(None) => self.finish(side, StreamEnd::Closed, now),
             // A TLS peer closed without `close_notify`.
-            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => self.finish(side, End::Closed, now),
-            Err(_) => self.finish(side, End::Broken, now),
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => self.finish(side, StreamEnd::Closed, now),
+            Err(_) => self.finish(side, StreamEnd::Reset, now),
         }
         true
     }
 
-    fn finish(&mut self, side: Side, end: End, now: Moment) {
+    fn finish(&mut self, side: Side, end: StreamEnd, now: Moment) {
         if side == Side::Client {
-            let kept_back = self.greeting.give_up();
-            self.take(side, kept_back, now);
-            self.from.decoder.iter_mut().for_each(|decoder| decoder.closed(Side::Client));
+            let buffered = self.identifier.finish();
+            self.enqueue(side, buffered, now);
+            self.connection.decoder.iter_mut().for_each(|decoder| decoder.closed(Side::Client));
         }
         self.flow.finish(side, end, now);
     }
 
     /// Handles received bytes. The client's first bytes identify its group.
-    fn hear(&mut self, side: Side, bytes: Bytes, now: Moment) {
-        if let Some(decoder) = &mut self.from.decoder {
-            match decoder.frames(side, bytes, now, &mut self.from.rng) {
-                Some(frames) => frames.into_iter().for_each(|frame| self.take(side, frame, now)),
-                None => self.turn = Turn::Reset,
+    fn on_received(&mut self, side: Side, bytes: Bytes, now: Moment) {
+        if let Some(decoder) = &mut self.connection.decoder {
+            match decoder.frames(side, bytes, now, &mut self.connection.rng) {
+                Some(frames) => frames.into_iter().for_each(|frame| self.enqueue(side, frame, now)),
+                None => self.directive = Directive::Reset,
             }
             return;
         }
-        if side == Side::Broker || self.greeting.is_over() {
-            return self.take(side, bytes, now);
+        if side == Side::Broker || self.identifier.is_finished() {
+            return self.enqueue(side, bytes, now);
         }
-        let heard = self.greeting.hear(&bytes, &self.from.thread.consumers.borrow());
-        if let Heard::Named(bytes, group) = heard {
+        let identified = self.identifier.push(&bytes, &self.connection.thread.consumers.borrow());
+        if let Identification::Complete(bytes, group) = identified {
             self.group = group;
-            let fault = self.from.links.borrow().fault(self.from.broker, self.group.as_deref());
-            let turn = self.flow.meets(fault, now);
-            if turn != Turn::GoOn {
-                self.turn = turn;
+            let fault = self.connection.links.borrow().fault(self.connection.broker, self.group.as_deref());
+            let directive = self.flow.apply_initial(fault, now);
+            if directive != Directive::Continue {
+                self.directive = directive;
             }
             self.choose_lanes();
-            self.take(side, bytes, now);
+            self.enqueue(side, bytes, now);
         }
     }
 
-    fn take(&mut self, side: Side, bytes: Bytes, now: Moment) {
+    fn enqueue(&mut self, side: Side, bytes: Bytes, now: Moment) {
         let lane = match side {
             Side::Client => &self.lanes.from_client,
             Side::Broker => &self.lanes.from_broker,
         };
         let mut passing = lane.get();
-        self.flow.take(side, bytes, now, &mut passing, &mut self.from.rng);
+        self.flow.enqueue(side, bytes, now, &mut passing, &mut self.connection.rng);
         lane.set(passing);
     }
 
     /// A fault applies from the moment it is set, so call this before reading or forwarding anything.
-    fn look_up_if_changed(&mut self) -> bool {
+    fn reload_fault_if_changed(&mut self) -> bool {
         // An error means that the proxy's handle was dropped, so no more changes can come.
-        let has_changed = self.from.links.has_changed().unwrap_or(false);
+        let has_changed = self.connection.links.has_changed().unwrap_or(false);
         if has_changed {
-            self.look_up();
+            self.reload_fault();
         }
         has_changed
     }
 
     /// Reloads this connection's fault after the link faults changed.
-    fn look_up(&mut self) {
-        let fault = if self.greeting.is_over() {
-            self.from.links.borrow_and_update().fault(self.from.broker, self.group.as_deref())
+    fn reload_fault(&mut self) {
+        let fault = if self.identifier.is_finished() {
+            self.connection.links.borrow_and_update().fault(self.connection.broker, self.group.as_deref())
         } else {
-            self.from.fault_until_identified()
+            self.connection.fault_until_identified()
         };
-        let turn = self.flow.change(fault, self.now());
-        if turn != Turn::GoOn {
-            self.turn = turn;
+        let directive = self.flow.change(fault, self.now());
+        if directive != Directive::Continue {
+            self.directive = directive;
         }
         self.choose_lanes();
     }
 
     /// Selects the link whose bandwidth limit applies to this connection.
     fn choose_lanes(&mut self) {
-        let group = self.group.as_deref().filter(|group| self.from.links.borrow().has_own(self.from.broker, group));
-        let key = (self.from.broker, group.map(str::to_owned));
-        self.lanes = Rc::clone(self.from.thread.lanes.borrow_mut().entry(key).or_default());
+        let group = self.group.as_deref().filter(|group| self.connection.links.borrow().has_own(self.connection.broker, group));
+        let key = (self.connection.broker, group.map(str::to_owned));
+        self.lanes = Rc::clone(self.connection.thread.lanes.borrow_mut().entry(key).or_default());
     }
 
     /// Writes the bytes that are due to a side. Returns whether anything changed.
     fn write(&mut self, context: &mut Context<'_>, stream: &mut (impl AsyncWrite + Unpin), to: Side) -> bool {
-        if to == Side::Broker && self.from.decoder.as_ref().and_then(Decoder::gate).is_some() {
+        if to == Side::Broker && self.connection.decoder.as_ref().and_then(Decoder::gate).is_some() {
             return false;
         }
         let (now, mut stream, mut has_changed) = (self.now(), Pin::new(stream), false);
-        while self.turn == Turn::GoOn {
-            let mut decoder = self.from.decoder.as_mut().filter(|_| to == Side::Client && !self.flow.is_black_hole());
+        while self.directive == Directive::Continue {
+            let mut decoder = self.connection.decoder.as_mut().filter(|_| to == Side::Client && !self.flow.is_black_hole());
             let due = match &mut decoder {
-                Some(decoder) => decoder.due(&mut self.flow, now, &mut self.from.rng, &mut has_changed),
+                Some(decoder) => decoder.due(&mut self.flow, now, &mut self.connection.rng, &mut has_changed),
                 None => self.flow.due(to, now),
             };
             let written = match due {
                 None => break,
                 Some(Due::Bytes(bytes)) => stream.as_mut().poll_write(context, bytes).map_ok(Some),
                 // Ignore the error if the peer is already gone.
-                Some(Due::End(End::Closed)) => stream.as_mut().poll_shutdown(context).map(|_| Ok(None)),
-                Some(Due::End(End::Broken)) => Poll::Ready(Err(io::ErrorKind::ConnectionReset.into())),
+                Some(Due::StreamEnd(StreamEnd::Closed)) => stream.as_mut().poll_shutdown(context).map(|_| Ok(None)),
+                Some(Due::StreamEnd(StreamEnd::Reset)) => Poll::Ready(Err(io::ErrorKind::ConnectionReset.into())),
             };
             match (written, decoder) {
                 (Poll::Pending, _) => return has_changed,
@@ -368,7 +371,7 @@ impl Session {
                     self.flow.ended(to);
                 }
                 // The peer is gone: reset the other side, as the kernel would.
-                (Poll::Ready(Err(_)), _) => self.turn = Turn::Reset,
+                (Poll::Ready(Err(_)), _) => self.directive = Directive::Reset,
             }
             has_changed = true;
         }
@@ -378,7 +381,7 @@ impl Session {
     }
 
     fn now(&self) -> Moment {
-        self.from.thread.clock.now()
+        self.connection.thread.clock.now()
     }
 }
 

@@ -11,11 +11,11 @@ use tokio_util::sync::CancellationToken;
 
 use super::flow::{Flow, Side};
 use super::listeners::Listener;
-use super::pipe::{Due, End};
-use super::proxy::{Shared, Source, Trigger};
+use super::pipe::{Due, StreamEnd};
+use super::proxy::{ConnectionSource, ProxyState, Trigger};
 use crate::clock::Moment;
 use crate::kafka::net::security::Security;
-use crate::kafka::proxy::{Close, Context, Fault, Framer, Observation, Tap};
+use crate::kafka::proxy::{CloseReason, Fault, Framer, ProxyEvent, Tap, TapContext};
 use crate::kafka::wire::frame::FRAME_BYTES_MAX;
 
 /// The default of the brokers' `socket.request.max.bytes`.
@@ -24,7 +24,7 @@ const REQUEST_BYTES_MAX: usize = 100 << 20;
 #[derive(Debug)]
 pub(super) struct Decoder {
     listener: Rc<Listener>,
-    source: Source,
+    source: ConnectionSource,
     requests: Framer,
     responses: Framer,
     tap: Tap,
@@ -38,15 +38,15 @@ pub(super) struct Decoder {
 }
 
 impl Decoder {
-    pub(super) fn new(listener: Rc<Listener>, source: Source, retired: CancellationToken) -> Self {
+    pub(super) fn new(listener: Rc<Listener>, source: ConnectionSource, retired: CancellationToken) -> Self {
         let (requests, responses) = (Framer::new(REQUEST_BYTES_MAX), Framer::new(FRAME_BYTES_MAX));
         let (tap, outgoing) = Default::default();
         let this = Self { listener, source, requests, responses, tap, outgoing, is_closed: false, retired, gate: None };
-        this.observe(Observation::Opened);
+        this.observe(ProxyEvent::Opened);
         this
     }
 
-    fn shared(&self) -> &Shared {
+    fn shared(&self) -> &ProxyState {
         &self.listener.owner.shared
     }
 
@@ -83,7 +83,7 @@ impl Decoder {
     pub(super) fn frames(&mut self, side: Side, bytes: Bytes, now: Moment, rng: &mut ChaCha12Rng) -> Option<Vec<Bytes>> {
         let mut frames = Vec::new();
         let sender = if side == Side::Client { "client" } else { "broker" };
-        let framed = self.framer(side).push(bytes, &mut frames).map_err(|why| Close::Violation(format!("from the {sender}: {why}")));
+        let framed = self.framer(side).push(bytes, &mut frames).map_err(|why| CloseReason::Violation(format!("from the {sender}: {why}")));
         self.with_tap(now, rng, |tap, context| {
             framed?;
             if side == Side::Broker {
@@ -99,13 +99,13 @@ impl Decoder {
         if self.outgoing.is_empty() {
             let arrived = || flow.pop(Side::Client, now).inspect(|_| *has_changed = true);
             let Some(next) = self.with_tap(now, rng, |tap, context| tap.next_response(arrived, context)) else {
-                return Some(Due::End(End::Broken));
+                return Some(Due::StreamEnd(StreamEnd::Reset));
             };
             self.outgoing = next.unwrap_or_default();
         }
         match flow.due(Side::Client, now) {
             _ if !self.outgoing.is_empty() => Some(Due::Bytes(&self.outgoing)),
-            Some(Due::End(end)) if self.tap.next_at(now).is_none() => Some(Due::End(end)),
+            Some(Due::StreamEnd(end)) if self.tap.next_at(now).is_none() => Some(Due::StreamEnd(end)),
             _ => None,
         }
     }
@@ -116,14 +116,14 @@ impl Decoder {
 
     /// Records that the client's connection has closed. Only the first call counts.
     pub(super) fn closed(&mut self, by: Side) {
-        self.tap.in_flight().for_each(|call| self.observe(Observation::Unanswered(call)));
-        self.observe(Observation::Closed { by_client: by == Side::Client });
+        self.tap.in_flight().for_each(|call| self.observe(ProxyEvent::Unanswered(call)));
+        self.observe(ProxyEvent::Closed { by_client: by == Side::Client });
         if !std::mem::replace(&mut self.is_closed, true) && by == Side::Broker {
             self.listener.sentinel.recheck();
         }
     }
 
-    fn observe(&self, observation: Observation<'_>) {
+    fn observe(&self, observation: ProxyEvent<'_>) {
         if !self.is_closed {
             self.shared().observer.observe(self.shared().thread.clock.now(), self.source, observation);
         }
@@ -133,28 +133,28 @@ impl Decoder {
         &mut self,
         now: Moment,
         rng: &mut ChaCha12Rng,
-        work: impl FnOnce(&mut Tap, &mut Context<'_>) -> Result<T, Close>,
+        work: impl FnOnce(&mut Tap, &mut TapContext<'_>) -> Result<T, CloseReason>,
     ) -> Option<T> {
         let (owner, source, is_closed) = (&self.listener.owner, self.source, self.is_closed);
-        let Shared { observer, faults, view, config, .. } = &*owner.shared;
+        let ProxyState { observer, faults, view, config, .. } = &*owner.shared;
         let mut listener = |node, address| owner.port_of(node, address);
-        let mut observe = |observation: Observation<'_>| {
-            if matches!(observation, Observation::Injected(_)) {
+        let mut observe = |observation: ProxyEvent<'_>| {
+            if matches!(observation, ProxyEvent::Injected(_)) {
                 faults.hits.fetch_add(1, Ordering::Relaxed);
             }
             if !is_closed {
                 observer.observe(now, source, observation);
             }
-            if let (Observation::Fired { rule, fault: Fault::Action }, Some(triggers)) = (observation, &config.triggers) {
+            if let (ProxyEvent::Fired { rule, fault: Fault::Action }, Some(triggers)) = (observation, &config.triggers) {
                 let request = self.gate.insert(CancellationToken::new()).clone().drop_guard();
                 // The receiver ends with the load.
                 let _ = triggers.send(Trigger { rule, instance: source.instance.unwrap_or(0), request });
             }
         };
         let (rules, view, phase) = (&mut faults.rules(), &mut view.borrow_mut(), &|| observer.phase(now, source));
-        let outcome = work(&mut self.tap, &mut Context { now, view, rules, phase, rng, listener: &mut listener, observe: &mut observe });
-        if let Err(Close::Violation(why)) = &outcome {
-            observe(Observation::Violation(why));
+        let outcome = work(&mut self.tap, &mut TapContext { now, view, rules, phase, rng, listener: &mut listener, observe: &mut observe });
+        if let Err(CloseReason::Violation(why)) = &outcome {
+            observe(ProxyEvent::Violation(why));
         }
         outcome.ok()
     }
@@ -163,7 +163,7 @@ impl Decoder {
 impl Drop for Decoder {
     fn drop(&mut self) {
         if self.retired.is_cancelled() {
-            self.observe(Observation::Injected(Duration::ZERO));
+            self.observe(ProxyEvent::Injected(Duration::ZERO));
         }
         self.closed(Side::Broker);
     }

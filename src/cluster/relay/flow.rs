@@ -6,7 +6,7 @@ use bytes::Bytes;
 use rand_chacha::ChaCha12Rng;
 
 use super::pace::{self, Lane};
-use super::pipe::{Due, End, Pipe};
+use super::pipe::{Due, Pipe, StreamEnd};
 use crate::clock::Moment;
 use crate::model::{ClientFault, Pace};
 
@@ -32,12 +32,12 @@ impl Side {
 /// What the caller must do with the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
-pub(super) enum Turn {
-    GoOn,
+pub(super) enum Directive {
+    Continue,
     /// Reset both sides.
     Reset,
     /// Close the broker's side without notifying the client.
-    LoseBroker,
+    CloseBroker,
 }
 
 /// A connection's bytes in both directions under a fault.
@@ -46,50 +46,49 @@ pub(super) struct Flow {
     fault: ClientFault,
     from_client: Pipe,
     from_broker: Pipe,
-    has_lost_broker: bool,
+    is_half_open: bool,
 }
 
 impl Flow {
     /// A new connection, opened while `fault` is active.
-    pub(super) fn begin(fault: ClientFault, now: Moment) -> (Self, Turn) {
-        let mut flow =
-            Self { fault: ClientFault::None, from_client: Pipe::default(), from_broker: Pipe::default(), has_lost_broker: false };
-        let turn = flow.meets(fault, now);
-        (flow, turn)
+    pub(super) fn begin(fault: ClientFault, now: Moment) -> (Self, Directive) {
+        let mut flow = Self { fault: ClientFault::None, from_client: Pipe::default(), from_broker: Pipe::default(), is_half_open: false };
+        let directive = flow.apply_initial(fault, now);
+        (flow, directive)
     }
 
     /// Applies a fault that was active before the client was identified. The connection does not become half open: that fault affects only
     /// connections that exist when it is injected.
-    pub(super) fn meets(&mut self, fault: ClientFault, now: Moment) -> Turn {
+    pub(super) fn apply_initial(&mut self, fault: ClientFault, now: Moment) -> Directive {
         match self.change(fault, now) {
-            Turn::LoseBroker => {
-                self.has_lost_broker = false;
-                Turn::GoOn
+            Directive::CloseBroker => {
+                self.is_half_open = false;
+                Directive::Continue
             }
-            turn => turn,
+            directive => directive,
         }
     }
 
     /// Switches to another fault, or to none.
-    pub(super) fn change(&mut self, fault: ClientFault, now: Moment) -> Turn {
+    pub(super) fn change(&mut self, fault: ClientFault, now: Moment) -> Directive {
         if fault == self.fault {
-            return Turn::GoOn;
+            return Directive::Continue;
         }
         self.fault = fault;
-        if self.has_lost_broker {
+        if self.is_half_open {
             // The broker's side is closed, so any change resets the client.
-            return Turn::Reset;
+            return Directive::Reset;
         }
         let is_held = fault == ClientFault::BlackHole;
         self.from_client.hold(is_held, now);
         self.from_broker.hold(is_held, now);
         match fault {
-            ClientFault::Reset => Turn::Reset,
+            ClientFault::Reset => Directive::Reset,
             ClientFault::HalfOpen => {
-                self.has_lost_broker = true;
-                Turn::LoseBroker
+                self.is_half_open = true;
+                Directive::CloseBroker
             }
-            ClientFault::None | ClientFault::Slow(_) | ClientFault::BlackHole => Turn::GoOn,
+            ClientFault::None | ClientFault::Slow(_) | ClientFault::BlackHole => Directive::Continue,
         }
     }
 
@@ -99,25 +98,25 @@ impl Flow {
     }
 
     /// How many bytes may be read from a side now.
-    pub(super) fn takes(&self, side: Side) -> usize {
-        if self.has_lost_broker {
+    pub(super) fn read_capacity(&self, side: Side) -> usize {
+        if self.is_half_open {
             return if side == Side::Client && !self.from_client.is_finished() { DISCARD_BYTES } else { 0 };
         }
         let room = self.pipe(side).room();
-        self.pace().map_or(room, |pace| pace::piece_bytes(pace, room))
+        self.pace().map_or(room, |pace| pace::chunk_bytes(pace, room))
     }
 
     /// Queues bytes received from a side.
-    pub(super) fn take(&mut self, side: Side, bytes: Bytes, now: Moment, lane: &mut Lane, rng: &mut ChaCha12Rng) {
-        if self.has_lost_broker || bytes.is_empty() {
+    pub(super) fn enqueue(&mut self, side: Side, bytes: Bytes, now: Moment, lane: &mut Lane, rng: &mut ChaCha12Rng) {
+        if self.is_half_open || bytes.is_empty() {
             return;
         }
-        let at = self.pace().map_or(now, |pace| lane.passed(now, bytes.len(), pace) + pace::under_way(pace, rng));
+        let at = self.pace().map_or(now, |pace| lane.reserve(now, bytes.len(), pace) + pace::latency(pace, rng));
         self.pipe_mut(side).push(at, bytes);
     }
 
     /// Records that a side has closed or reset its stream.
-    pub(super) fn finish(&mut self, side: Side, end: End, now: Moment) {
+    pub(super) fn finish(&mut self, side: Side, end: StreamEnd, now: Moment) {
         let at = now + self.pace().map_or(Duration::ZERO, |pace| pace.delay);
         self.pipe_mut(side).finish(at, end);
     }
@@ -191,26 +190,26 @@ mod tests {
     const SLOW: ClientFault = ClientFault::Slow(Pace { delay: Duration::from_millis(50), jitter: Duration::ZERO, bytes_per_second: None });
 
     /// A connection on a manual clock.
-    struct Bench {
+    struct Harness {
         clock: Clock,
         flow: Flow,
         lane: Lane,
         rng: ChaCha12Rng,
     }
 
-    impl Bench {
+    impl Harness {
         fn new(fault: ClientFault) -> Self {
             let clock = Clock::manual();
-            let (flow, turn) = Flow::begin(fault, clock.now());
-            assert_eq!(turn, if fault == ClientFault::Reset { Turn::Reset } else { Turn::GoOn });
+            let (flow, directive) = Flow::begin(fault, clock.now());
+            assert_eq!(directive, if fault == ClientFault::Reset { Directive::Reset } else { Directive::Continue });
             Self { clock, flow, lane: Lane::default(), rng: ChaCha12Rng::seed_from_u64(7) }
         }
 
-        fn take(&mut self, side: Side, text: &'static str) {
-            self.flow.take(side, Bytes::from_static(text.as_bytes()), self.clock.now(), &mut self.lane, &mut self.rng);
+        fn enqueue(&mut self, side: Side, text: &'static str) {
+            self.flow.enqueue(side, Bytes::from_static(text.as_bytes()), self.clock.now(), &mut self.lane, &mut self.rng);
         }
 
-        fn change(&mut self, fault: ClientFault) -> Turn {
+        fn change(&mut self, fault: ClientFault) -> Directive {
             self.flow.change(fault, self.clock.now())
         }
 
@@ -228,8 +227,8 @@ mod tests {
                         let written = bytes.len();
                         self.flow.advance(to, written);
                     }
-                    Due::End(end) => {
-                        out.push_str(if end == End::Closed { "." } else { "!" });
+                    Due::StreamEnd(end) => {
+                        out.push_str(if end == StreamEnd::Closed { "." } else { "!" });
                         self.flow.ended(to);
                     }
                 }
@@ -239,91 +238,91 @@ mod tests {
     }
 
     #[test]
-    fn without_a_fault_all_goes_on_at_once_in_both_directions() {
-        let mut bench = Bench::new(ClientFault::None);
-        bench.take(Side::Client, "request");
-        bench.take(Side::Broker, "answer");
-        assert_eq!((bench.out(Side::Broker), bench.out(Side::Client)), ("request".to_owned(), "answer".to_owned()));
-        bench.flow.finish(Side::Broker, End::Closed, bench.clock.now());
-        assert_eq!(bench.out(Side::Client), ".");
-        bench.take(Side::Client, "still heard");
-        assert_eq!(bench.out(Side::Broker), "still heard", "one direction may end before the other");
-        assert!(!bench.flow.is_over());
-        bench.flow.finish(Side::Client, End::Broken, bench.clock.now());
-        assert_eq!((bench.out(Side::Broker), bench.flow.is_over()), ("!".to_owned(), true));
+    fn without_a_fault_bytes_are_forwarded_immediately_in_both_directions() {
+        let mut harness = Harness::new(ClientFault::None);
+        harness.enqueue(Side::Client, "request");
+        harness.enqueue(Side::Broker, "answer");
+        assert_eq!((harness.out(Side::Broker), harness.out(Side::Client)), ("request".to_owned(), "answer".to_owned()));
+        harness.flow.finish(Side::Broker, StreamEnd::Closed, harness.clock.now());
+        assert_eq!(harness.out(Side::Client), ".");
+        harness.enqueue(Side::Client, "still heard");
+        assert_eq!(harness.out(Side::Broker), "still heard", "one direction may end before the other");
+        assert!(!harness.flow.is_over());
+        harness.flow.finish(Side::Client, StreamEnd::Reset, harness.clock.now());
+        assert_eq!((harness.out(Side::Broker), harness.flow.is_over()), ("!".to_owned(), true));
     }
 
     #[test]
-    fn a_delay_holds_up_bytes_and_ends_alike() {
-        let mut bench = Bench::new(SLOW);
-        bench.take(Side::Client, "a");
-        bench.wait(20);
-        bench.take(Side::Client, "b");
-        bench.flow.finish(Side::Client, End::Closed, bench.clock.now());
-        assert_eq!(bench.flow.next_at(bench.clock.now()), Some(bench.clock.now() + Duration::from_millis(30)));
-        bench.wait(30);
-        assert_eq!(bench.out(Side::Broker), "a");
-        bench.wait(20);
-        assert_eq!(bench.out(Side::Broker), "b.");
+    fn a_delay_applies_to_bytes_and_to_the_end_of_the_stream() {
+        let mut harness = Harness::new(SLOW);
+        harness.enqueue(Side::Client, "a");
+        harness.wait(20);
+        harness.enqueue(Side::Client, "b");
+        harness.flow.finish(Side::Client, StreamEnd::Closed, harness.clock.now());
+        assert_eq!(harness.flow.next_at(harness.clock.now()), Some(harness.clock.now() + Duration::from_millis(30)));
+        harness.wait(30);
+        assert_eq!(harness.out(Side::Broker), "a");
+        harness.wait(20);
+        assert_eq!(harness.out(Side::Broker), "b.");
     }
 
     #[test]
-    fn healed_what_is_under_way_arrives_at_once() {
-        let mut bench = Bench::new(SLOW);
-        bench.take(Side::Broker, "late");
-        assert_eq!(bench.out(Side::Client), "");
-        assert_eq!(bench.change(ClientFault::None), Turn::GoOn);
-        assert_eq!(bench.out(Side::Client), "late");
+    fn clearing_a_delay_flushes_the_bytes_in_flight() {
+        let mut harness = Harness::new(SLOW);
+        harness.enqueue(Side::Broker, "late");
+        assert_eq!(harness.out(Side::Client), "");
+        assert_eq!(harness.change(ClientFault::None), Directive::Continue);
+        assert_eq!(harness.out(Side::Client), "late");
     }
 
     #[test]
-    fn a_rate_is_that_of_the_link_and_not_of_one_connection() {
+    fn a_rate_limit_is_shared_by_all_connections_of_a_link() {
         let pace = Pace { delay: Duration::ZERO, jitter: Duration::ZERO, bytes_per_second: NonZeroU64::new(1_000) };
-        let mut bench = Bench::new(ClientFault::Slow(pace));
-        let (mut other, _) = Flow::begin(ClientFault::Slow(pace), bench.clock.now());
-        other.take(Side::Client, Bytes::from(vec![0; 100]), bench.clock.now(), &mut bench.lane, &mut bench.rng);
-        bench.take(Side::Client, "0123456789");
-        bench.wait(100);
-        assert_eq!(bench.out(Side::Broker), "");
-        bench.wait(10);
-        assert_eq!(bench.out(Side::Broker), "0123456789");
+        let mut harness = Harness::new(ClientFault::Slow(pace));
+        let (mut other, _) = Flow::begin(ClientFault::Slow(pace), harness.clock.now());
+        other.enqueue(Side::Client, Bytes::from(vec![0; 100]), harness.clock.now(), &mut harness.lane, &mut harness.rng);
+        harness.enqueue(Side::Client, "0123456789");
+        harness.wait(100);
+        assert_eq!(harness.out(Side::Broker), "");
+        harness.wait(10);
+        assert_eq!(harness.out(Side::Broker), "0123456789");
     }
 
     #[test]
     fn in_a_black_hole_nothing_passes_not_even_an_end_and_nothing_is_lost() {
-        let mut bench = Bench::new(ClientFault::None);
-        bench.take(Side::Client, "before");
-        assert_eq!(bench.change(ClientFault::BlackHole), Turn::GoOn);
-        bench.take(Side::Client, ", within");
-        bench.flow.finish(Side::Broker, End::Broken, bench.clock.now());
-        bench.wait(10_000);
-        assert_eq!((bench.out(Side::Broker), bench.out(Side::Client)), (String::new(), String::new()));
-        assert_eq!(bench.flow.next_at(bench.clock.now()), None);
-        assert_eq!(bench.change(ClientFault::None), Turn::GoOn);
-        assert_eq!((bench.out(Side::Broker), bench.out(Side::Client)), ("before, within".to_owned(), "!".to_owned()));
+        let mut harness = Harness::new(ClientFault::None);
+        harness.enqueue(Side::Client, "before");
+        assert_eq!(harness.change(ClientFault::BlackHole), Directive::Continue);
+        harness.enqueue(Side::Client, ", within");
+        harness.flow.finish(Side::Broker, StreamEnd::Reset, harness.clock.now());
+        harness.wait(10_000);
+        assert_eq!((harness.out(Side::Broker), harness.out(Side::Client)), (String::new(), String::new()));
+        assert_eq!(harness.flow.next_at(harness.clock.now()), None);
+        assert_eq!(harness.change(ClientFault::None), Directive::Continue);
+        assert_eq!((harness.out(Side::Broker), harness.out(Side::Client)), ("before, within".to_owned(), "!".to_owned()));
     }
 
     #[test]
-    fn half_open_is_what_happens_to_connections_that_are_there() {
-        let mut there = Bench::new(ClientFault::None);
-        assert_eq!(there.change(ClientFault::HalfOpen), Turn::LoseBroker);
-        assert!(there.flow.takes(Side::Client) > 0 && there.flow.takes(Side::Broker) == 0);
-        there.take(Side::Client, "into nothing");
-        assert_eq!(there.out(Side::Broker), "");
-        assert_eq!(there.change(ClientFault::HalfOpen), Turn::GoOn);
-        assert_eq!(there.change(ClientFault::None), Turn::Reset, "healed, the client is told");
+    fn half_open_affects_only_existing_connections() {
+        let mut existing = Harness::new(ClientFault::None);
+        assert_eq!(existing.change(ClientFault::HalfOpen), Directive::CloseBroker);
+        assert!(existing.flow.read_capacity(Side::Client) > 0 && existing.flow.read_capacity(Side::Broker) == 0);
+        existing.enqueue(Side::Client, "into nothing");
+        assert_eq!(existing.out(Side::Broker), "");
+        assert_eq!(existing.change(ClientFault::HalfOpen), Directive::Continue);
+        assert_eq!(existing.change(ClientFault::None), Directive::Reset, "healed, the client is told");
 
-        let mut new = Bench::new(ClientFault::HalfOpen);
-        new.take(Side::Client, "passes");
+        let mut new = Harness::new(ClientFault::HalfOpen);
+        new.enqueue(Side::Client, "passes");
         assert_eq!(new.out(Side::Broker), "passes");
-        assert_eq!(new.change(ClientFault::None), Turn::GoOn);
+        assert_eq!(new.change(ClientFault::None), Directive::Continue);
     }
 
     #[test]
-    fn a_reset_is_for_connections_of_before_and_of_after() {
-        assert_eq!(Bench::new(ClientFault::None).change(ClientFault::Reset), Turn::Reset);
-        let mut unnamed = Bench::new(ClientFault::None);
-        assert_eq!(unnamed.flow.meets(ClientFault::Reset, unnamed.clock.now()), Turn::Reset);
-        drop(Bench::new(ClientFault::Reset));
+    fn a_reset_affects_existing_and_new_connections() {
+        assert_eq!(Harness::new(ClientFault::None).change(ClientFault::Reset), Directive::Reset);
+        let mut unnamed = Harness::new(ClientFault::None);
+        assert_eq!(unnamed.flow.apply_initial(ClientFault::Reset, unnamed.clock.now()), Directive::Reset);
+        drop(Harness::new(ClientFault::Reset));
     }
 }

@@ -18,9 +18,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::connection::Connection;
 use super::decoder::Decoder;
-use super::proxy::{Shared, Source};
+use super::proxy::{ConnectionSource, ProxyState};
 use super::sentinel::Sentinel;
-use super::{BACKLOG, REST, bind, listen};
+use super::{BACKLOG, RETRY_BACKOFF, bind, listen};
 use crate::ids::{BrokerId, HostPort};
 
 /// Bounds what a cluster that keeps naming new brokers can cost.
@@ -28,7 +28,7 @@ const ADVERTISED_MAX: usize = 1_000;
 
 #[derive(Debug)]
 pub(super) struct Listeners {
-    pub(super) shared: Rc<Shared>,
+    pub(super) shared: Rc<ProxyState>,
     instance: Option<u32>,
     advertised: RefCell<BTreeMap<(BrokerId, HostPort), u16>>,
     /// Ends the advertised listeners and all connections.
@@ -46,7 +46,7 @@ pub(super) struct Listener {
 }
 
 impl Listeners {
-    pub(super) fn open(shared: Rc<Shared>, instance: Option<u32>, sockets: Vec<std::net::TcpListener>) -> Rc<Self> {
+    pub(super) fn open(shared: Rc<ProxyState>, instance: Option<u32>, sockets: Vec<std::net::TcpListener>) -> Rc<Self> {
         let this = Rc::new(Self { shared, instance, advertised: RefCell::default(), retired: RefCell::default() });
         for ((node, target), socket) in this.shared.config.bootstrap.iter().zip(sockets) {
             // The handle has already read this socket's address, so this cannot fail.
@@ -64,7 +64,7 @@ impl Listeners {
         if advertised.len() >= ADVERTISED_MAX {
             return Err(io::Error::other(format!("the cluster has named more than {ADVERTISED_MAX} addresses")));
         }
-        let socket = listen(self.shared.config.host(), 0).inspect_err(|error| self.shared.thread.note(error))?;
+        let socket = listen(self.shared.config.host(), 0).inspect_err(|error| self.shared.thread.count_fd_error(error))?;
         let port = self.serve(node, self.shared.config.direct.get(&node).unwrap_or(&key.1).clone(), socket, false)?;
         advertised.insert(key, port);
         Ok(port)
@@ -84,7 +84,7 @@ impl Listeners {
         let retired = if is_bootstrap { CancellationToken::new() } else { self.retired.borrow().clone() };
         let (faults, host) = (Arc::clone(&self.shared.faults), self.shared.config.host());
         spawn_local(async move {
-            retired.run_until_cancelled(listener.attend(socket)).await;
+            retired.run_until_cancelled(listener.accept_loop(socket)).await;
             faults.closed_listeners.fetch_add(1, Ordering::Relaxed);
             // Clients keep trying the old port, so nothing else may get it.
             let _held = bind(host, port);
@@ -95,17 +95,17 @@ impl Listeners {
 }
 
 impl Listener {
-    async fn attend(self: Rc<Self>, socket: std::net::TcpListener) {
+    async fn accept_loop(self: Rc<Self>, socket: std::net::TcpListener) {
         let (mut listening, mut accepted) = (TcpListener::from_std(socket), 0);
         loop {
             match listening {
                 Ok(listener) => self.accept_until_refused(listener, &mut accepted).await,
-                Err(error) => self.owner.shared.thread.note(&error),
+                Err(error) => self.owner.shared.thread.count_fd_error(&error),
             }
             let held = bind(self.owner.shared.config.host(), self.port);
             let closed = &self.owner.shared.faults.closed_listeners;
             closed.fetch_add(1, Ordering::Relaxed);
-            sleep(REST).await;
+            sleep(RETRY_BACKOFF).await;
             self.sentinel.until_refusing(false).await;
             closed.fetch_sub(1, Ordering::Relaxed);
             listening = held.and_then(|socket| socket.listen(BACKLOG).and_then(|()| TcpListener::from_std(socket.into())));
@@ -119,8 +119,8 @@ impl Listener {
                     Ok((_, peer)) if self.owner.shared.config.subnet.is_some_and(|subnet| !subnet.contains(peer.ip())) => {}
                     Ok((client, _)) => self.serve(client, std::mem::replace(accepted, *accepted + 1)),
                     Err(error) => {
-                        self.owner.shared.thread.note(&error);
-                        sleep(REST).await;
+                        self.owner.shared.thread.count_fd_error(&error);
+                        sleep(RETRY_BACKOFF).await;
                     }
                 }
             }
@@ -135,7 +135,7 @@ impl Listener {
         let listener = u64::from(instance.unwrap_or(0)) << 17 | u64::from(node.0 as u16) << 1 | u64::from(self.is_bootstrap);
         rng.set_stream(listener << 32 | number);
         let connection = shared.connections.replace(shared.connections.get() + 1);
-        let source = Source { instance: *instance, connection, node, is_bootstrap: self.is_bootstrap };
+        let source = ConnectionSource { instance: *instance, connection, node, is_bootstrap: self.is_bootstrap };
         let decoder = Decoder::new(Rc::clone(self), source, retired.borrow().clone());
         let (target, links, thread) = (self.target.clone(), shared.links.clone(), Rc::clone(&shared.thread));
         let connection = Connection { broker: node, target, links, thread, rng, decoder: Some(decoder) };

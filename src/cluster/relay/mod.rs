@@ -15,7 +15,7 @@
 mod connection;
 mod decoder;
 mod flow;
-mod greeting;
+mod identify;
 mod listeners;
 mod pace;
 mod pipe;
@@ -44,9 +44,9 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::{LocalSet, spawn_local};
 use tokio_util::sync::CancellationToken;
 
-use connection::{Connection, OfThread};
-pub(crate) use proxy::{Observer, Proxy, ProxyConfig, Source, Trigger};
-pub(crate) use subnet::Subnet;
+use connection::{Connection, ThreadState};
+pub(crate) use proxy::{ConnectionSource, Observer, Proxy, ProxyConfig, Trigger};
+pub(crate) use subnet::AppSubnet;
 
 use super::Node;
 use crate::clock::Clock;
@@ -56,9 +56,9 @@ use crate::model::{ClientFault, ClientLinks};
 /// The accept backlog. A whole group may connect at once.
 const BACKLOG: i32 = 4_096;
 /// Pause before retrying a failed accept or connect.
-const REST: Duration = Duration::from_millis(50);
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 /// Client ID suffix of a probe that checks a link as a member of a group: `GROUP-look`.
-pub const LOOKER: &str = greeting::LOOKER;
+pub const LOOKER: &str = identify::PROBE_SUFFIX;
 
 /// One broker's link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,23 +99,23 @@ impl Relay {
     /// The handle, and the function that serves its listeners on the calling thread.
     pub(crate) fn split(legs: &[Leg], clock: &Clock, seed: u64) -> io::Result<(Self, impl AsyncFnOnce() + use<>)> {
         let (mut listeners, mut moves) = (BTreeMap::new(), BTreeMap::new());
-        let mut doors = Vec::with_capacity(legs.len());
+        let mut sockets = Vec::with_capacity(legs.len());
         for leg in legs {
             let socket = listen(Ipv4Addr::LOCALHOST, leg.port)?;
             listeners.insert(leg.broker, socket.local_addr()?);
             let (sender, next) = mpsc::channel(1);
             moves.insert(leg.broker, sender);
-            doors.push((*leg, (socket, next)));
+            sockets.push((*leg, (socket, next)));
         }
         let (links, reader) = watch::channel(Arc::new(ClientLinks::default()));
         let (consumers, names) = watch::channel(BTreeSet::new());
         let (end, refused) = (CancellationToken::new(), Arc::new(AtomicU64::new(0)));
         let (until, clock, counter) = (end.clone(), clock.clone(), Arc::clone(&refused));
         let work = async move || {
-            let thread = Rc::new(OfThread::new(clock, counter, names));
+            let thread = Rc::new(ThreadState::new(clock, counter, names));
             let all = LocalSet::new();
-            for (leg, socket) in doors {
-                all.spawn_local(attend(leg, socket, reader.clone(), Rc::clone(&thread), seed));
+            for (leg, socket) in sockets {
+                all.spawn_local(accept_loop(leg, socket, reader.clone(), Rc::clone(&thread), seed));
             }
             all.run_until(until.cancelled()).await;
         };
@@ -215,7 +215,7 @@ fn bind(host: Ipv4Addr, port: u16) -> io::Result<Socket> {
 type Sockets = (std::net::TcpListener, mpsc::Receiver<std::net::TcpListener>);
 
 /// Accepts connections for a broker.
-async fn attend(leg: Leg, (socket, mut next): Sockets, links: watch::Receiver<Arc<ClientLinks>>, thread: Rc<OfThread>, seed: u64) {
+async fn accept_loop(leg: Leg, (socket, mut next): Sockets, links: watch::Receiver<Arc<ClientLinks>>, thread: Rc<ThreadState>, seed: u64) {
     let Ok(mut listener) = TcpListener::from_std(socket) else { return };
     // Clients keep trying an old port, so nothing else may get it.
     let mut retired = Vec::new();
@@ -241,8 +241,8 @@ async fn attend(leg: Leg, (socket, mut next): Sockets, links: watch::Receiver<Ar
                 spawn_local(connection.serve(client));
             }
             Err(error) => {
-                thread.note(&error);
-                tokio::time::sleep(REST).await;
+                thread.count_fd_error(&error);
+                tokio::time::sleep(RETRY_BACKOFF).await;
             }
         }
     }

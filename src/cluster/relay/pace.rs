@@ -10,9 +10,9 @@ use crate::clock::Moment;
 use crate::model::Pace;
 
 /// Under a rate limit, each chunk takes this long to send, so that a slow link is smooth rather than bursty.
-const PIECE: Duration = Duration::from_millis(20);
+const CHUNK_DURATION: Duration = Duration::from_millis(20);
 /// Smallest chunk that is worth a system call.
-const PIECE_BYTES_MIN: usize = 512;
+const CHUNK_BYTES_MIN: usize = 512;
 
 /// One direction of a link. All its connections share its rate.
 #[derive(Clone, Copy, Debug, Default)]
@@ -24,7 +24,7 @@ pub(super) struct Lane {
 
 impl Lane {
     /// Reserves bandwidth for bytes that arrive now, and returns when they will have been sent.
-    pub(super) fn passed(&mut self, now: Moment, bytes: usize, pace: &Pace) -> Moment {
+    pub(super) fn reserve(&mut self, now: Moment, bytes: usize, pace: &Pace) -> Moment {
         let Some(rate) = pace.bytes_per_second else {
             self.rate = None;
             return now;
@@ -39,7 +39,7 @@ impl Lane {
 }
 
 /// The link's latency: the delay plus or minus uniformly distributed jitter.
-pub(super) fn under_way(pace: &Pace, rng: &mut ChaCha12Rng) -> Duration {
+pub(super) fn latency(pace: &Pace, rng: &mut ChaCha12Rng) -> Duration {
     let jitter_us = u64::try_from(pace.jitter.as_micros()).unwrap_or(u64::MAX);
     if jitter_us == 0 {
         return pace.delay;
@@ -49,10 +49,10 @@ pub(super) fn under_way(pace: &Pace, rng: &mut ChaCha12Rng) -> Duration {
 }
 
 /// How many bytes may be read at once.
-pub(super) fn piece_bytes(pace: &Pace, room: usize) -> usize {
+pub(super) fn chunk_bytes(pace: &Pace, room: usize) -> usize {
     let Some(rate) = pace.bytes_per_second else { return room };
-    let piece = u128::from(rate.get()) * PIECE.as_millis() / 1000;
-    room.min(usize::try_from(piece).unwrap_or(usize::MAX).max(PIECE_BYTES_MIN))
+    let chunk = u128::from(rate.get()) * CHUNK_DURATION.as_millis() / 1000;
+    room.min(usize::try_from(chunk).unwrap_or(usize::MAX).max(CHUNK_BYTES_MIN))
 }
 
 #[cfg(test)]
@@ -70,23 +70,23 @@ mod tests {
     }
 
     #[test]
-    fn a_rate_is_shared_and_never_saved_up() {
+    fn a_rate_is_shared_and_allows_no_burst() {
         let (mut lane, pace, start) = (Lane::default(), pace(0, 0, Some(1_000)), Moment(5_000_000));
-        assert_eq!(lane.passed(start, 100, &pace), start + ms(100));
-        assert_eq!(lane.passed(start, 50, &pace), start + ms(150), "the second piece waits for the first");
+        assert_eq!(lane.reserve(start, 100, &pace), start + ms(100));
+        assert_eq!(lane.reserve(start, 50, &pace), start + ms(150), "the second piece waits for the first");
         let later = start + ms(900);
-        assert_eq!(lane.passed(later, 10, &pace), later + ms(10), "an idle link has saved nothing up");
-        assert_eq!(lane.passed(later, 10, &Pace { bytes_per_second: None, ..pace }), later);
-        lane.passed(later, 100_000, &pace);
+        assert_eq!(lane.reserve(later, 10, &pace), later + ms(10), "an idle link has saved nothing up");
+        assert_eq!(lane.reserve(later, 10, &Pace { bytes_per_second: None, ..pace }), later);
+        lane.reserve(later, 100_000, &pace);
         let faster = Pace { bytes_per_second: NonZeroU64::new(10_000), ..pace };
-        assert_eq!(lane.passed(later, 100, &faster), later + ms(10), "another rate owes nothing of the one before");
+        assert_eq!(lane.reserve(later, 100, &faster), later + ms(10), "another rate owes nothing of the one before");
     }
 
     #[test]
     fn jitter_goes_both_ways_and_repeats_with_its_seed() {
         let draw = |seed| {
             let mut rng = ChaCha12Rng::seed_from_u64(seed);
-            (0..200).map(|_| under_way(&pace(50, 20, None), &mut rng)).collect::<Vec<_>>()
+            (0..200).map(|_| latency(&pace(50, 20, None), &mut rng)).collect::<Vec<_>>()
         };
         let drawn = draw(7);
         assert!(drawn.iter().all(|delay| (ms(30)..=ms(70)).contains(delay)), "{drawn:?}");
@@ -96,11 +96,11 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_link_takes_small_pieces() {
-        for (rate, room, piece) in
+    fn a_slow_link_reads_small_chunks() {
+        for (rate, room, chunk) in
             [(None, 65_536, 65_536), (Some(1_000), 65_536, 512), (Some(1_000_000), 65_536, 20_000), (Some(1_000_000), 7, 7)]
         {
-            assert_eq!(piece_bytes(&pace(0, 0, rate), room), piece, "{rate:?}");
+            assert_eq!(chunk_bytes(&pace(0, 0, rate), room), chunk, "{rate:?}");
         }
     }
 }

@@ -13,11 +13,11 @@ pub(super) const CAPACITY: usize = 256 * 1024;
 
 /// How a stream ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum End {
+pub(super) enum StreamEnd {
     /// An orderly close (FIN).
     Closed,
     /// The connection was reset.
-    Broken,
+    Reset,
 }
 
 /// Data that may be forwarded now.
@@ -26,15 +26,15 @@ pub(super) enum Due<'a> {
     /// Pass the number of bytes written to [`Pipe::advance`].
     Bytes(&'a [u8]),
     /// The end, after all bytes.
-    End(End),
+    StreamEnd(StreamEnd),
 }
 
 /// Bytes in flight.
 #[derive(Debug, Default)]
 pub(super) struct Pipe {
-    pieces: VecDeque<(Moment, Bytes)>,
-    waiting: usize,
-    end: Option<(Moment, End)>,
+    chunks: VecDeque<(Moment, Bytes)>,
+    queued_bytes: usize,
+    end: Option<(Moment, StreamEnd)>,
     /// Due time of the last chunk. No later chunk may be due earlier.
     last_at: Moment,
     /// Forwarding is suspended.
@@ -45,19 +45,19 @@ pub(super) struct Pipe {
 impl Pipe {
     /// How many more bytes it accepts; 0 after the end of the stream.
     pub(super) fn room(&self) -> usize {
-        if self.end.is_some() { 0 } else { CAPACITY.saturating_sub(self.waiting) }
+        if self.end.is_some() { 0 } else { CAPACITY.saturating_sub(self.queued_bytes) }
     }
 
     /// Queues bytes that are due at `at`: at most [`Pipe::room`], or one whole frame.
     pub(super) fn push(&mut self, at: Moment, bytes: Bytes) {
         self.last_at = self.last_at.max(at);
-        self.waiting += bytes.len();
-        self.pieces.push_back((self.last_at, bytes));
+        self.queued_bytes += bytes.len();
+        self.chunks.push_back((self.last_at, bytes));
     }
 
     /// Queues the end of the stream. Only a reset replaces an earlier end.
-    pub(super) fn finish(&mut self, at: Moment, end: End) {
-        if self.end.is_none() || end == End::Broken {
+    pub(super) fn finish(&mut self, at: Moment, end: StreamEnd) {
+        if self.end.is_none() || end == StreamEnd::Reset {
             self.end = Some((self.last_at.max(at), end));
         }
     }
@@ -66,28 +66,28 @@ impl Pipe {
         if self.is_held || self.has_ended {
             return None;
         }
-        match (self.pieces.front(), self.end) {
+        match (self.chunks.front(), self.end) {
             (Some((at, bytes)), _) => (*at <= now).then_some(Due::Bytes(bytes)),
-            (None, Some((at, end))) => (at <= now).then_some(Due::End(end)),
+            (None, Some((at, end))) => (at <= now).then_some(Due::StreamEnd(end)),
             (None, None) => None,
         }
     }
 
     /// Consumes `written` of the bytes that were due.
     pub(super) fn advance(&mut self, written: usize) {
-        let Some((_, bytes)) = self.pieces.front_mut() else { return };
+        let Some((_, bytes)) = self.chunks.front_mut() else { return };
         let written = written.min(bytes.len());
         bytes.advance(written);
-        self.waiting -= written;
+        self.queued_bytes -= written;
         if bytes.is_empty() {
-            self.pieces.pop_front();
+            self.chunks.pop_front();
         }
     }
 
     /// Removes the first chunk, if it is due.
     pub(super) fn pop(&mut self, now: Moment) -> Option<Bytes> {
-        let (_, bytes) = matches!(self.due(now), Some(Due::Bytes(_))).then(|| self.pieces.pop_front())??;
-        self.waiting -= bytes.len();
+        let (_, bytes) = matches!(self.due(now), Some(Due::Bytes(_))).then(|| self.chunks.pop_front())??;
+        self.queued_bytes -= bytes.len();
         Some(bytes)
     }
 
@@ -111,14 +111,14 @@ impl Pipe {
         if self.is_held || self.has_ended {
             return None;
         }
-        let at = self.pieces.front().map(|(at, _)| *at).or(self.end.map(|(at, _)| at))?;
+        let at = self.chunks.front().map(|(at, _)| *at).or(self.end.map(|(at, _)| at))?;
         (at > now).then_some(at)
     }
 
     /// Suspends or resumes forwarding. On resume, all queued data is due immediately.
     pub(super) fn hold(&mut self, is_held: bool, now: Moment) {
         if !is_held {
-            self.pieces.iter_mut().for_each(|(at, _)| *at = now.min(*at));
+            self.chunks.iter_mut().for_each(|(at, _)| *at = now.min(*at));
             self.end = self.end.map(|(at, end)| (now.min(at), end));
             self.last_at = now.min(self.last_at);
         }
@@ -137,11 +137,11 @@ mod tests {
     }
 
     #[test]
-    fn bytes_go_on_in_order_whatever_their_moments_and_the_end_comes_last() {
+    fn bytes_keep_their_order_regardless_of_due_times_and_the_end_comes_last() {
         let mut pipe = Pipe::default();
         pipe.push(Moment(20), bytes("late"));
         pipe.push(Moment(10), bytes("early"));
-        pipe.finish(Moment(5), End::Closed);
+        pipe.finish(Moment(5), StreamEnd::Closed);
         assert_eq!((pipe.due(Moment(19)), pipe.next_at(Moment(19))), (None, Some(Moment(20))));
         assert_eq!(pipe.due(Moment(20)), Some(Due::Bytes(b"late")));
         pipe.advance(2);
@@ -149,22 +149,22 @@ mod tests {
         pipe.advance(2);
         assert_eq!(pipe.due(Moment(20)), Some(Due::Bytes(b"early")));
         pipe.advance(5);
-        assert_eq!(pipe.due(Moment(20)), Some(Due::End(End::Closed)));
+        assert_eq!(pipe.due(Moment(20)), Some(Due::StreamEnd(StreamEnd::Closed)));
         pipe.ended();
         assert_eq!((pipe.due(Moment(99)), pipe.has_ended(), pipe.room()), (None, true, 0));
     }
 
     #[test]
-    fn what_is_held_goes_on_at_once_when_it_is_let_go() {
+    fn held_bytes_are_due_immediately_on_release() {
         let mut pipe = Pipe::default();
         pipe.hold(true, Moment(0));
         pipe.push(Moment(50), bytes("a"));
-        pipe.finish(Moment(60), End::Broken);
+        pipe.finish(Moment(60), StreamEnd::Reset);
         assert_eq!((pipe.due(Moment(90)), pipe.next_at(Moment(0))), (None, None));
         pipe.hold(false, Moment(40));
         assert_eq!(pipe.due(Moment(40)), Some(Due::Bytes(b"a")), "although its own moment is later");
         pipe.advance(1);
-        assert_eq!(pipe.due(Moment(40)), Some(Due::End(End::Broken)));
+        assert_eq!(pipe.due(Moment(40)), Some(Due::StreamEnd(StreamEnd::Reset)));
     }
 
     #[test]
@@ -177,12 +177,12 @@ mod tests {
     }
 
     #[test]
-    fn a_reset_overrules_an_end_in_order_and_not_the_other_way_round() {
+    fn a_reset_overrides_an_orderly_close_but_not_the_reverse() {
         let mut pipe = Pipe::default();
-        pipe.finish(Moment(0), End::Closed);
-        pipe.finish(Moment(0), End::Broken);
-        pipe.finish(Moment(0), End::Closed);
-        assert_eq!(pipe.due(Moment(0)), Some(Due::End(End::Broken)));
+        pipe.finish(Moment(0), StreamEnd::Closed);
+        pipe.finish(Moment(0), StreamEnd::Reset);
+        pipe.finish(Moment(0), StreamEnd::Closed);
+        assert_eq!(pipe.due(Moment(0)), Some(Due::StreamEnd(StreamEnd::Reset)));
     }
 
     proptest! {
@@ -197,9 +197,9 @@ mod tests {
                 match what {
                     0 | 1 => {
                         let count = count.min(pipe.room());
-                        let piece: Vec<u8> = (0..count).map(|_| { next = next.wrapping_add(1); next }).collect();
-                        sent.extend_from_slice(&piece);
-                        pipe.push(Moment(now.0 + later), Bytes::from(piece));
+                        let chunk: Vec<u8> = (0..count).map(|_| { next = next.wrapping_add(1); next }).collect();
+                        sent.extend_from_slice(&chunk);
+                        pipe.push(Moment(now.0 + later), Bytes::from(chunk));
                     }
                     2 => pipe.hold(true, now),
                     3 => pipe.hold(false, now),

@@ -14,15 +14,15 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::LocalSet;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::connection::OfThread;
+use super::connection::ThreadState;
 use super::listeners::Listeners;
 use super::sentinel::Sentinel;
-use super::{Relay, Subnet, listen};
+use super::{AppSubnet, Relay, listen};
 use crate::clock::{Clock, Moment};
 use crate::cluster::{Cluster, Node};
 use crate::ids::{BrokerId, ClientPhase, HostPort};
 use crate::kafka::net::security::Security;
-use crate::kafka::proxy::{Fault, Namespace, Observation, Rule, Rules, View};
+use crate::kafka::proxy::{Fault, Namespace, ProxyEvent, ProxyView, Rule, Rules};
 use crate::model::ClientLinks;
 
 /// Larger than any application's instance count.
@@ -30,7 +30,7 @@ const COMMANDS_MAX: usize = 1_024;
 
 /// The connection that an observation is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Source {
+pub(crate) struct ConnectionSource {
     /// `None`: the clients of a group share their listeners.
     pub(crate) instance: Option<u32>,
     pub(crate) connection: u64,
@@ -40,9 +40,9 @@ pub(crate) struct Source {
 
 /// Called on the proxy's thread, so it must not block.
 pub(crate) trait Observer: Debug + Send + Sync {
-    fn observe(&self, at: Moment, source: Source, observation: Observation<'_>);
+    fn observe(&self, at: Moment, source: ConnectionSource, observation: ProxyEvent<'_>);
 
-    fn phase(&self, _: Moment, _: Source) -> ClientPhase {
+    fn phase(&self, _: Moment, _: ConnectionSource) -> ClientPhase {
         ClientPhase::Steady
     }
 }
@@ -67,7 +67,7 @@ pub(crate) struct ProxyConfig {
     pub(crate) links: Option<watch::Receiver<Arc<ClientLinks>>>,
     pub(crate) seed: u64,
     /// It listens on the gateway of this network, and serves only its containers. `None`: on loopback.
-    pub(crate) subnet: Option<Subnet>,
+    pub(crate) subnet: Option<AppSubnet>,
     /// The port of the first bootstrap server, for a single instance.
     pub(crate) port: Option<u16>,
     pub(crate) namespace: Option<Namespace>,
@@ -102,13 +102,13 @@ impl ProxyConfig {
 struct Unobserved;
 
 impl Observer for Unobserved {
-    fn observe(&self, _: Moment, _: Source, _: Observation<'_>) {}
+    fn observe(&self, _: Moment, _: ConnectionSource, _: ProxyEvent<'_>) {}
 }
 
 impl Relay {
     /// The address and security settings that reach a broker under a group's link faults. A broker that does not advertise the cluster's
     /// proxy gets a temporary `Proxy` like the group's own, which ends when it is dropped.
-    pub(crate) fn entrance(
+    pub(crate) fn route_to(
         cluster: &dyn Cluster,
         node: &Node,
         group: Option<&str>,
@@ -128,7 +128,7 @@ impl Relay {
 
 /// Fault state shared by the handle and the thread.
 #[derive(Debug, Default)]
-pub(super) struct Faults {
+pub(super) struct ProxyFaults {
     rules: Mutex<Rules>,
     /// Faults injected since the last `protocol` step.
     pub(super) hits: AtomicU64,
@@ -136,7 +136,7 @@ pub(super) struct Faults {
     pub(super) closed_listeners: AtomicU64,
 }
 
-impl Faults {
+impl ProxyFaults {
     pub(super) fn rules(&self) -> MutexGuard<'_, Rules> {
         self.rules.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -144,13 +144,13 @@ impl Faults {
 
 /// State shared by all connections of the proxy.
 #[derive(Debug)]
-pub(super) struct Shared {
+pub(super) struct ProxyState {
     pub(super) config: ProxyConfig,
     pub(super) links: watch::Receiver<Arc<ClientLinks>>,
     pub(super) observer: Arc<dyn Observer>,
-    pub(super) faults: Arc<Faults>,
-    pub(super) thread: Rc<OfThread>,
-    pub(super) view: RefCell<View>,
+    pub(super) faults: Arc<ProxyFaults>,
+    pub(super) thread: Rc<ThreadState>,
+    pub(super) view: RefCell<ProxyView>,
     pub(super) connections: Cell<u64>,
     pub(super) sentinels: RefCell<BTreeMap<HostPort, Rc<Sentinel>>>,
 }
@@ -169,7 +169,7 @@ pub(crate) struct Proxy {
     servers: Vec<(Ipv4Addr, u16)>,
     bootstrap: Mutex<BTreeMap<Option<u32>, Vec<HostPort>>>,
     commands: mpsc::Sender<Command>,
-    faults: Arc<Faults>,
+    faults: Arc<ProxyFaults>,
     links: Option<watch::Receiver<Arc<ClientLinks>>>,
     refused: Arc<AtomicU64>,
     end: CancellationToken,
@@ -180,7 +180,7 @@ impl Proxy {
     pub(crate) fn start(config: ProxyConfig, observer: Arc<dyn Observer>, clock: &Clock) -> io::Result<Self> {
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
         let (bootstrap, refused, end) = Default::default();
-        let faults = Arc::new(Faults { rules: Mutex::new(Rules::new(&config.rules)), ..Faults::default() });
+        let faults = Arc::new(ProxyFaults { rules: Mutex::new(Rules::new(&config.rules)), ..ProxyFaults::default() });
         let ports = config.port.into_iter().chain(std::iter::repeat(0)).take(config.bootstrap.len());
         let servers = ports.map(|port| (config.host(), port)).collect();
         let mut proxy = Self { servers, bootstrap, commands, faults, links: config.links.clone(), refused, end, thread: None };
@@ -188,12 +188,12 @@ impl Proxy {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let work = move || {
             // Connections end when the sender of their link faults does.
-            let (_sender, whole) = watch::channel(Arc::default());
-            let links = config.links.clone().unwrap_or(whole);
-            let thread = Rc::new(OfThread::new(clock, refused, watch::channel(BTreeSet::new()).1));
-            let view = RefCell::new(View::new(config.host(), config.namespace.clone(), config.hashes_records));
+            let (_sender, no_faults) = watch::channel(Arc::default());
+            let links = config.links.clone().unwrap_or(no_faults);
+            let thread = Rc::new(ThreadState::new(clock, refused, watch::channel(BTreeSet::new()).1));
+            let view = RefCell::new(ProxyView::new(config.host(), config.namespace.clone(), config.hashes_records));
             let (connections, sentinels) = Default::default();
-            let shared = Shared { config, links, observer, faults, thread, view, connections, sentinels };
+            let shared = ProxyState { config, links, observer, faults, thread, view, connections, sentinels };
             LocalSet::new().block_on(&runtime, end.run_until_cancelled(handle_commands(Rc::new(shared), received)));
         };
         proxy.thread = Some(std::thread::Builder::new().name("chaos-proxy".to_owned()).spawn(work)?);
@@ -265,7 +265,7 @@ impl Drop for Proxy {
     }
 }
 
-async fn handle_commands(shared: Rc<Shared>, mut commands: mpsc::Receiver<Command>) {
+async fn handle_commands(shared: Rc<ProxyState>, mut commands: mpsc::Receiver<Command>) {
     let mut all = Vec::new();
     while let Some(command) = commands.recv().await {
         match command {

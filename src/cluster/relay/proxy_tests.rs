@@ -12,28 +12,28 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::{BACKLOG, Observer, Proxy, ProxyConfig, Source, bind};
+use super::{BACKLOG, ConnectionSource, Observer, Proxy, ProxyConfig, bind};
 use crate::clock::{Clock, Moment};
 use crate::ids::BrokerId;
-use crate::kafka::proxy::{Fault, Observation, Rule};
+use crate::kafka::proxy::{Fault, ProxyEvent, Rule};
 use crate::kafka::wire::frame::{decode_response, encode_request, encode_response};
 
 /// Only turns a hang into a failure.
-const HANG: Duration = Duration::from_secs(60);
+const HANG_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
 struct Violations(Mutex<Vec<String>>);
 
 impl Observer for Violations {
-    fn observe(&self, _: Moment, _: Source, observation: Observation<'_>) {
-        if let Observation::Violation(why) = observation {
+    fn observe(&self, _: Moment, _: ConnectionSource, observation: ProxyEvent<'_>) {
+        if let ProxyEvent::Violation(why) = observation {
             self.0.lock().unwrap().push(why.to_owned());
         }
     }
 }
 
 /// A proxy whose bootstrap server advertises broker 1 at `advertised`, a port that refuses connections until it listens.
-struct Bench {
+struct Harness {
     proxy: Proxy,
     violations: Arc<Violations>,
     server: TcpListener,
@@ -45,7 +45,7 @@ async fn connect(port: u16) -> std::io::Result<TcpStream> {
 }
 
 async fn frame(stream: &mut TcpStream) -> Bytes {
-    let mut frame = vec![0; timeout(HANG, stream.read_u32()).await.unwrap().unwrap() as usize];
+    let mut frame = vec![0; timeout(HANG_TIMEOUT, stream.read_u32()).await.unwrap().unwrap() as usize];
     stream.read_exact(&mut frame).await.unwrap();
     frame.into()
 }
@@ -56,10 +56,10 @@ async fn until_refused(port: u16, is_refused: bool) {
             sleep(Duration::from_millis(10)).await;
         }
     };
-    timeout(HANG, attempts).await.unwrap_or_else(|_| panic!("refused: expected {is_refused}"));
+    timeout(HANG_TIMEOUT, attempts).await.unwrap_or_else(|_| panic!("refused: expected {is_refused}"));
 }
 
-impl Bench {
+impl Harness {
     async fn new() -> Self {
         Self::with(ProxyConfig::default()).await
     }
@@ -84,7 +84,7 @@ impl Bench {
         let mut accepted = JoinSet::new();
         loop {
             tokio::select! {
-                connection = timeout(HANG, self.server.accept()) => {
+                connection = timeout(HANG_TIMEOUT, self.server.accept()) => {
                     let (stream, _) = connection.unwrap().unwrap();
                     accepted.spawn(async { stream.peek(&mut [0]).await.is_ok_and(|count| count > 0).then_some(stream) });
                 }
@@ -114,19 +114,19 @@ impl Bench {
 
 #[tokio::test]
 async fn a_listener_refuses_for_as_long_as_its_broker_does() {
-    let bench = Bench::new().await;
-    let port = bench.advertised_port().await;
+    let harness = Harness::new().await;
+    let port = harness.advertised_port().await;
     until_refused(port, true).await;
-    bench.advertised.listen(BACKLOG).unwrap();
+    harness.advertised.listen(BACKLOG).unwrap();
     until_refused(port, false).await;
-    assert_eq!(bench.advertised_port().await, port);
+    assert_eq!(harness.advertised_port().await, port);
 }
 
 #[tokio::test]
 async fn the_first_connection_after_a_broker_dies_is_refused() {
-    let Bench { proxy, server, .. } = Bench::new().await;
+    let Harness { proxy, server, .. } = Harness::new().await;
     let ports = [0, 1].map(|instance| proxy.bootstrap(Some(instance)).unwrap()[0].port);
-    let (idle, _) = timeout(HANG, server.accept()).await.unwrap().unwrap();
+    let (idle, _) = timeout(HANG_TIMEOUT, server.accept()).await.unwrap().unwrap();
     let broker_port = server.local_addr().unwrap().port();
     drop((server, idle));
     let _reserved = bind(std::net::Ipv4Addr::LOCALHOST, broker_port);
@@ -139,33 +139,33 @@ async fn the_first_connection_after_a_broker_dies_is_refused() {
                 sleep(Duration::from_millis(10)).await;
             }
         };
-        timeout(HANG, closed).await.unwrap();
+        timeout(HANG_TIMEOUT, closed).await.unwrap();
         assert_eq!(connect(port).await.unwrap_err().kind(), ErrorKind::ConnectionRefused);
     }
 }
 
 #[tokio::test]
 async fn after_new_addresses_only_the_bootstrap_servers_remain() {
-    let bench = Bench::new().await;
-    bench.advertised.listen(BACKLOG).unwrap();
-    let old = bench.advertised_port().await;
-    bench.proxy.inject(Some(Rule::always(Fault::NewAddresses))).unwrap();
+    let harness = Harness::new().await;
+    harness.advertised.listen(BACKLOG).unwrap();
+    let old = harness.advertised_port().await;
+    harness.proxy.inject(Some(Rule::always(Fault::NewAddresses))).unwrap();
     until_refused(old, true).await;
-    let new = bench.advertised_port().await;
+    let new = harness.advertised_port().await;
     assert!(new != old && connect(new).await.is_ok());
 }
 
 #[tokio::test]
 async fn a_bad_frame_closes_only_its_connection() {
-    let bench = Bench::new().await;
+    let harness = Harness::new().await;
     let rows: [(&[u8], &str); 3] = [(b"GET / HTTP/1.1\r\n", "the limit is"), (&[0x16, 3, 1, 2, 0], "TLS"), (&[0, 0, 0, 2, 0, 3], "header")];
     for (bytes, part) in rows {
-        let mut client = bench.client().await;
+        let mut client = harness.client().await;
         client.write_all(bytes).await.unwrap();
-        assert_eq!(timeout(HANG, client.read_u8()).await.unwrap().unwrap_err().kind(), ErrorKind::ConnectionReset);
-        assert!(bench.violations.0.lock().unwrap().pop().is_some_and(|why| why.contains(part)), "{part}");
+        assert_eq!(timeout(HANG_TIMEOUT, client.read_u8()).await.unwrap().unwrap_err().kind(), ErrorKind::ConnectionReset);
+        assert!(harness.violations.0.lock().unwrap().pop().is_some_and(|why| why.contains(part)), "{part}");
     }
-    bench.advertised_port().await;
+    harness.advertised_port().await;
 }
 
 fn metadata_request() -> Bytes {
@@ -174,21 +174,23 @@ fn metadata_request() -> Bytes {
 
 #[tokio::test]
 async fn a_held_request_reaches_the_broker_after_its_client_was_reset() {
-    let bench = Bench::with(ProxyConfig { rules: vec![Rule::always(Fault::Hold(Duration::from_millis(50)))], ..Default::default() }).await;
-    let mut client = bench.client().await;
+    let harness =
+        Harness::with(ProxyConfig { rules: vec![Rule::always(Fault::Hold(Duration::from_millis(50)))], ..Default::default() }).await;
+    let mut client = harness.client().await;
     client.write_all(&metadata_request()).await.unwrap();
-    assert_eq!(timeout(HANG, client.read_u8()).await.unwrap().unwrap_err().kind(), ErrorKind::ConnectionReset);
-    assert_eq!(frame(&mut bench.requested().await).await, metadata_request()[4..]);
+    assert_eq!(timeout(HANG_TIMEOUT, client.read_u8()).await.unwrap().unwrap_err().kind(), ErrorKind::ConnectionReset);
+    assert_eq!(frame(&mut harness.requested().await).await, metadata_request()[4..]);
 }
 
 #[tokio::test]
 async fn a_request_waits_for_the_action_that_it_triggers() {
     let (triggers, mut triggered) = tokio::sync::mpsc::unbounded_channel();
-    let bench = Bench::with(ProxyConfig { rules: vec![Rule::always(Fault::Action)], triggers: Some(triggers), ..Default::default() }).await;
-    let mut client = bench.client().await;
+    let harness =
+        Harness::with(ProxyConfig { rules: vec![Rule::always(Fault::Action)], triggers: Some(triggers), ..Default::default() }).await;
+    let mut client = harness.client().await;
     client.write_all(&metadata_request()).await.unwrap();
-    let trigger = timeout(HANG, triggered.recv()).await.unwrap().unwrap();
-    let mut requested = std::pin::pin!(bench.requested());
+    let trigger = timeout(HANG_TIMEOUT, triggered.recv()).await.unwrap().unwrap();
+    let mut requested = std::pin::pin!(harness.requested());
     assert!(timeout(Duration::from_millis(100), &mut requested).await.is_err());
     drop(trigger);
     assert_eq!(frame(&mut requested.await).await, metadata_request()[4..]);

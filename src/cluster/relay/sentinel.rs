@@ -11,7 +11,7 @@ use tokio::sync::{Notify, watch};
 use tokio::task::spawn_local;
 use tokio::time::{sleep, timeout};
 
-use super::REST;
+use super::RETRY_BACKOFF;
 use crate::ids::HostPort;
 
 /// A refused connection fails within one round trip, so a slower broker is unresponsive rather than refusing.
@@ -49,7 +49,7 @@ impl Sentinel {
                 let mut byte = [0];
                 tokio::select! { _ = idle.peek(&mut byte) => {}, () = self.recheck.notified() => {} }
             }
-            sleep(REST).await;
+            sleep(RETRY_BACKOFF).await;
         }
     }
 }

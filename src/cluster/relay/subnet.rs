@@ -3,13 +3,13 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Subnet {
+pub(crate) struct AppSubnet {
     /// This machine's address in it.
     pub(crate) gateway: Ipv4Addr,
     mask: u32,
 }
 
-impl Subnet {
+impl AppSubnet {
     /// From `172.18.0.0/16`. The gateway is the first address by default.
     pub(crate) fn parse(cidr: &str, gateway: Option<&str>) -> Option<Self> {
         let (base, bits) = cidr.split_once('/')?;
@@ -26,9 +26,9 @@ impl Subnet {
 
 #[test]
 fn only_peers_in_the_subnet_are_served() {
-    let subnet = Subnet::parse("172.18.0.0/16", None).unwrap();
+    let subnet = AppSubnet::parse("172.18.0.0/16", None).unwrap();
     assert_eq!(subnet.gateway, Ipv4Addr::new(172, 18, 0, 1));
     let peers = ["172.18.255.3", "172.19.0.2", "192.168.1.7", "::1"].map(|peer| subnet.contains(peer.parse().unwrap()));
     assert_eq!(peers, [true, false, false, false]);
-    assert_eq!(Subnet::parse("fd00::/64", None), None);
+    assert_eq!(AppSubnet::parse("fd00::/64", None), None);
 }

@@ -14,15 +14,15 @@ const ONE: BrokerId = BrokerId(1);
 /// Only turns a hang into a failure.
 const HANG: Duration = Duration::from_secs(60);
 /// How long a test watches for something that must not happen. A slow machine cannot fail such a check.
-const A_WHILE: Duration = Duration::from_millis(150);
+const QUIET_PERIOD: Duration = Duration::from_millis(150);
 
 /// A proxy in front of a listener that acts as a broker.
-struct Bench {
+struct Harness {
     relay: Relay,
     broker: TcpListener,
 }
 
-impl Bench {
+impl Harness {
     async fn new() -> Self {
         let broker = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let leg = Leg { broker: ONE, port: 0, target: broker.local_addr().unwrap() };
@@ -37,8 +37,8 @@ impl Bench {
     async fn pair(&self, client_id: &str) -> (TcpStream, TcpStream) {
         let mut client = self.connect().await;
         let (mut server, _) = timeout(HANG, self.broker.accept()).await.unwrap().unwrap();
-        client.write_all(&greeting(client_id)).await.unwrap();
-        assert_eq!(read(&mut server, greeting(client_id).len()).await, greeting(client_id));
+        client.write_all(&request_header(client_id)).await.unwrap();
+        assert_eq!(read(&mut server, request_header(client_id).len()).await, request_header(client_id));
         (client, server)
     }
 
@@ -52,7 +52,7 @@ fn address(relay: &Relay) -> SocketAddr {
 }
 
 /// The first request of a client, as far as its client id.
-fn greeting(client_id: &str) -> Vec<u8> {
+fn request_header(client_id: &str) -> Vec<u8> {
     let mut bytes = vec![0, 0, 0, 40, 0, 18, 0, 3, 0, 0, 0, 1];
     bytes.extend_from_slice(&u16::try_from(client_id.len()).unwrap().to_be_bytes());
     bytes.extend_from_slice(client_id.as_bytes());
@@ -71,7 +71,7 @@ async fn end(stream: &mut TcpStream) -> Option<Result<usize, ErrorKind>> {
 }
 
 async fn is_silent(stream: &mut TcpStream) -> bool {
-    timeout(A_WHILE, stream.read(&mut [0; 16])).await.is_err()
+    timeout(QUIET_PERIOD, stream.read(&mut [0; 16])).await.is_err()
 }
 
 /// How a new connection ends: the reset may come before or after the client knows that it is connected.
@@ -82,15 +82,15 @@ async fn end_of_new(address: SocketAddr) -> Option<Result<usize, ErrorKind>> {
     }
 }
 
-async fn passes(from: &mut TcpStream, to: &mut TcpStream) {
+async fn assert_forwarded(from: &mut TcpStream, to: &mut TcpStream) {
     from.write_all(b"pass").await.unwrap();
     assert_eq!(read(to, 4).await, b"pass");
 }
 
 #[tokio::test]
-async fn without_a_fault_everything_is_handed_on_whole_and_in_order() {
-    let bench = Bench::new().await;
-    let (client, server) = bench.pair("steady-0").await;
+async fn without_a_fault_all_bytes_are_forwarded_in_order() {
+    let harness = Harness::new().await;
+    let (client, server) = harness.pair("steady-0").await;
     let bytes = |seed: u8| -> Vec<u8> { (0..3_000_000_u32).map(|index| (index.wrapping_mul(31) >> 3) as u8 ^ seed).collect() };
     let exchange = async |stream: TcpStream, sent: Vec<u8>, expected: Vec<u8>| {
         let (mut from, mut to) = stream.into_split();
@@ -111,19 +111,19 @@ async fn without_a_fault_everything_is_handed_on_whole_and_in_order() {
 }
 
 #[tokio::test]
-async fn ends_and_resets_are_handed_on_in_both_directions() {
-    let bench = Bench::new().await;
-    let (mut client, server) = bench.pair("steady-0").await;
+async fn closes_and_resets_are_forwarded_in_both_directions() {
+    let harness = Harness::new().await;
+    let (mut client, server) = harness.pair("steady-0").await;
     drop(server);
     assert_eq!(end(&mut client).await, Some(Ok(0)));
-    let (client, mut server) = bench.pair("steady-0").await;
+    let (client, mut server) = harness.pair("steady-0").await;
     drop(client);
     assert_eq!(end(&mut server).await, Some(Ok(0)));
-    let (mut client, server) = bench.pair("steady-0").await;
+    let (mut client, server) = harness.pair("steady-0").await;
     socket2::SockRef::from(&server).set_linger(Some(Duration::ZERO)).unwrap();
     drop(server);
     assert_eq!(end(&mut client).await, Some(Err(ErrorKind::ConnectionReset)));
-    let (client, mut server) = bench.pair("steady-0").await;
+    let (client, mut server) = harness.pair("steady-0").await;
     socket2::SockRef::from(&client).set_linger(Some(Duration::ZERO)).unwrap();
     drop(client);
     assert_eq!(end(&mut server).await, Some(Err(ErrorKind::ConnectionReset)));
@@ -131,101 +131,101 @@ async fn ends_and_resets_are_handed_on_in_both_directions() {
 
 #[tokio::test]
 async fn a_broker_that_refuses_ends_the_clients_connection_at_once() {
-    let Bench { relay, broker } = Bench::new().await;
+    let Harness { relay, broker } = Harness::new().await;
     drop(broker);
     assert_eq!(end_of_new(address(&relay)).await, Some(Err(ErrorKind::ConnectionReset)));
 }
 
 #[tokio::test]
 async fn a_black_hole_for_one_group_leaves_the_others_alone_and_loses_nothing() {
-    let bench = Bench::new().await;
-    let (mut hurt, mut hurt_server) = bench.pair("a-0").await;
-    let (mut other, mut other_server) = bench.pair("b-0").await;
-    bench.set(Some("a"), ClientFault::BlackHole);
-    hurt.write_all(b"held").await.unwrap();
-    hurt_server.write_all(b"back").await.unwrap();
-    assert!(is_silent(&mut hurt_server).await && is_silent(&mut hurt).await);
-    passes(&mut other, &mut other_server).await;
+    let harness = Harness::new().await;
+    let (mut faulted, mut faulted_server) = harness.pair("a-0").await;
+    let (mut other, mut other_server) = harness.pair("b-0").await;
+    harness.set(Some("a"), ClientFault::BlackHole);
+    faulted.write_all(b"held").await.unwrap();
+    faulted_server.write_all(b"back").await.unwrap();
+    assert!(is_silent(&mut faulted_server).await && is_silent(&mut faulted).await);
+    assert_forwarded(&mut other, &mut other_server).await;
 
     // A new connection's group is unknown until its first request.
-    let mut new = bench.connect().await;
-    let (mut new_server, _) = bench.broker.accept().await.unwrap();
-    new.write_all(&greeting("a-7")).await.unwrap();
+    let mut new = harness.connect().await;
+    let (mut new_server, _) = harness.broker.accept().await.unwrap();
+    new.write_all(&request_header("a-7")).await.unwrap();
     assert!(is_silent(&mut new_server).await);
 
-    bench.set(None, ClientFault::None);
-    assert_eq!((read(&mut hurt_server, 4).await, read(&mut hurt, 4).await), (b"held".to_vec(), b"back".to_vec()));
-    assert_eq!(read(&mut new_server, greeting("a-7").len()).await, greeting("a-7"));
-    assert!(bench.relay.is_whole());
+    harness.set(None, ClientFault::None);
+    assert_eq!((read(&mut faulted_server, 4).await, read(&mut faulted, 4).await), (b"held".to_vec(), b"back".to_vec()));
+    assert_eq!(read(&mut new_server, request_header("a-7").len()).await, request_header("a-7"));
+    assert!(harness.relay.is_whole());
 }
 
 #[tokio::test]
-async fn in_a_black_hole_for_all_a_new_connection_reaches_no_broker_and_an_end_is_not_told() {
-    let bench = Bench::new().await;
-    let (client, mut server) = bench.pair("a-0").await;
-    bench.set(None, ClientFault::BlackHole);
-    let mut new = bench.connect().await;
-    new.write_all(&greeting("a-1")).await.unwrap();
-    let given_up = bench.connect().await;
-    drop((client, given_up));
+async fn a_black_hole_for_all_clients_blocks_new_connections_and_closes() {
+    let harness = Harness::new().await;
+    let (client, mut server) = harness.pair("a-0").await;
+    harness.set(None, ClientFault::BlackHole);
+    let mut new = harness.connect().await;
+    new.write_all(&request_header("a-1")).await.unwrap();
+    let abandoned = harness.connect().await;
+    drop((client, abandoned));
     assert!(is_silent(&mut server).await);
-    assert!(timeout(A_WHILE, bench.broker.accept()).await.is_err());
-    bench.relay.heal();
+    assert!(timeout(QUIET_PERIOD, harness.broker.accept()).await.is_err());
+    harness.relay.heal();
     assert_eq!(end(&mut server).await, Some(Ok(0)));
-    let (mut new_server, _) = timeout(HANG, bench.broker.accept()).await.unwrap().unwrap();
-    assert_eq!(read(&mut new_server, greeting("a-1").len()).await, greeting("a-1"));
-    assert!(timeout(A_WHILE, bench.broker.accept()).await.is_err(), "the other had given up");
+    let (mut new_server, _) = timeout(HANG, harness.broker.accept()).await.unwrap().unwrap();
+    assert_eq!(read(&mut new_server, request_header("a-1").len()).await, request_header("a-1"));
+    assert!(timeout(QUIET_PERIOD, harness.broker.accept()).await.is_err(), "the other had given up");
 }
 
 #[tokio::test]
-async fn a_reset_is_for_connections_of_before_and_of_after() {
-    let bench = Bench::new().await;
-    let (mut hurt, mut hurt_server) = bench.pair("a-0").await;
-    let (mut other, mut other_server) = bench.pair("b-0").await;
-    bench.set(Some("a"), ClientFault::Reset);
+async fn a_reset_affects_existing_and_new_connections() {
+    let harness = Harness::new().await;
+    let (mut faulted, mut faulted_server) = harness.pair("a-0").await;
+    let (mut other, mut other_server) = harness.pair("b-0").await;
+    harness.set(Some("a"), ClientFault::Reset);
     let reset = Some(Err(ErrorKind::ConnectionReset));
-    assert_eq!((end(&mut hurt).await, end(&mut hurt_server).await), (reset, reset));
-    let mut new = bench.connect().await;
-    let (mut new_server, _) = bench.broker.accept().await.unwrap();
-    new.write_all(&greeting("a-1")).await.unwrap();
+    assert_eq!((end(&mut faulted).await, end(&mut faulted_server).await), (reset, reset));
+    let mut new = harness.connect().await;
+    let (mut new_server, _) = harness.broker.accept().await.unwrap();
+    new.write_all(&request_header("a-1")).await.unwrap();
     assert_eq!(end(&mut new).await, reset);
     assert!(matches!(end(&mut new_server).await, Some(Ok(0) | Err(_))), "without a byte of the request");
-    passes(&mut other, &mut other_server).await;
-    bench.set(None, ClientFault::Reset);
-    assert_eq!(end_of_new(address(&bench.relay)).await, reset);
-    bench.relay.heal();
-    let (mut client, mut server) = bench.pair("a-2").await;
-    passes(&mut client, &mut server).await;
+    assert_forwarded(&mut other, &mut other_server).await;
+    harness.set(None, ClientFault::Reset);
+    assert_eq!(end_of_new(address(&harness.relay)).await, reset);
+    harness.relay.heal();
+    let (mut client, mut server) = harness.pair("a-2").await;
+    assert_forwarded(&mut client, &mut server).await;
 }
 
 #[tokio::test]
-async fn a_half_open_connection_has_no_broker_and_does_not_know_it() {
-    let bench = Bench::new().await;
-    let (mut client, mut server) = bench.pair("a-0").await;
-    bench.set(None, ClientFault::HalfOpen);
+async fn a_half_open_connection_is_closed_only_on_the_broker_side() {
+    let harness = Harness::new().await;
+    let (mut client, mut server) = harness.pair("a-0").await;
+    harness.set(None, ClientFault::HalfOpen);
     assert_eq!(end(&mut server).await, Some(Ok(0)));
     client.write_all(&vec![0; 1_000_000]).await.unwrap();
     assert!(is_silent(&mut client).await);
-    let (mut new, mut new_server) = bench.pair("a-0").await;
-    passes(&mut new, &mut new_server).await;
-    bench.relay.heal();
+    let (mut new, mut new_server) = harness.pair("a-0").await;
+    assert_forwarded(&mut new, &mut new_server).await;
+    harness.relay.heal();
     assert_eq!(end(&mut client).await, Some(Err(ErrorKind::ConnectionReset)));
-    passes(&mut new, &mut new_server).await;
+    assert_forwarded(&mut new, &mut new_server).await;
 }
 
 #[tokio::test]
-async fn a_delay_is_felt_each_way_and_a_rate_by_what_is_sent() {
-    let bench = Bench::new().await;
+async fn a_delay_applies_in_each_direction_and_a_rate_limits_throughput() {
+    let harness = Harness::new().await;
     let clock = Clock::real();
-    let (mut client, mut server) = bench.pair("a-0").await;
+    let (mut client, mut server) = harness.pair("a-0").await;
     let delay = Duration::from_millis(40);
-    bench.set(None, ClientFault::Slow(Pace { delay, ..Pace::default() }));
+    harness.set(None, ClientFault::Slow(Pace { delay, ..Pace::default() }));
     let began = clock.now();
-    passes(&mut client, &mut server).await;
-    passes(&mut server, &mut client).await;
+    assert_forwarded(&mut client, &mut server).await;
+    assert_forwarded(&mut server, &mut client).await;
     assert!(clock.now().since(began) >= delay * 2, "{:?}", clock.now().since(began));
 
-    bench.set(None, ClientFault::Slow(Pace { bytes_per_second: 100_000.try_into().ok(), ..Pace::default() }));
+    harness.set(None, ClientFault::Slow(Pace { bytes_per_second: 100_000.try_into().ok(), ..Pace::default() }));
     let began = clock.now();
     client.write_all(&[0; 20_000]).await.unwrap();
     read(&mut server, 20_000).await;
@@ -233,24 +233,24 @@ async fn a_delay_is_felt_each_way_and_a_rate_by_what_is_sent() {
     assert!(took >= Duration::from_millis(190), "{took:?}");
 
     // At the limited rate this would take 200 s, which is longer than `HANG`.
-    bench.relay.heal();
+    harness.relay.heal();
     let bytes = vec![0; 20_000_000];
     tokio::join!(client.write_all(&bytes), read(&mut server, bytes.len())).0.unwrap();
 }
 
 #[tokio::test]
-async fn many_connections_live_side_by_side_and_end_with_the_relay() {
-    let bench = Bench::new().await;
+async fn many_concurrent_connections_work_and_end_with_the_proxy() {
+    let harness = Harness::new().await;
     let mut pairs = Vec::new();
     for number in 0..100 {
-        pairs.push(bench.pair(&format!("steady-{number}")).await);
+        pairs.push(harness.pair(&format!("steady-{number}")).await);
     }
     for (client, server) in &mut pairs {
-        passes(client, server).await;
-        passes(server, client).await;
+        assert_forwarded(client, server).await;
+        assert_forwarded(server, client).await;
     }
-    assert_eq!(bench.relay.refused(), 0);
-    drop(bench.relay);
+    assert_eq!(harness.relay.refused(), 0);
+    drop(harness.relay);
     for (client, server) in &mut pairs {
         assert!(end(client).await.is_some() && end(server).await.is_some());
     }
@@ -265,39 +265,39 @@ async fn a_port_that_is_taken_is_an_error() {
 
 #[tokio::test]
 async fn a_fault_for_a_consumer_affects_only_that_consumer() {
-    let bench = Bench::new().await;
-    bench.relay.set_consumers(["reader", "reader-2"].map(str::to_owned));
-    let (mut first, _first_server) = bench.pair("reader").await;
-    let (mut second, mut second_server) = bench.pair("reader-2").await;
-    bench.set(Some("reader"), ClientFault::Reset);
+    let harness = Harness::new().await;
+    harness.relay.set_consumers(["reader", "reader-2"].map(str::to_owned));
+    let (mut first, _first_server) = harness.pair("reader").await;
+    let (mut second, mut second_server) = harness.pair("reader-2").await;
+    harness.set(Some("reader"), ClientFault::Reset);
     assert_eq!(end(&mut first).await, Some(Err(ErrorKind::ConnectionReset)));
-    passes(&mut second, &mut second_server).await;
-    bench.set(Some("reader-2"), ClientFault::Reset);
+    assert_forwarded(&mut second, &mut second_server).await;
+    harness.set(Some("reader-2"), ClientFault::Reset);
     assert_eq!(end(&mut second).await, Some(Err(ErrorKind::ConnectionReset)));
 }
 
 #[tokio::test]
 async fn a_group_that_is_exempt_from_a_reset_reconnects() {
-    let bench = Bench::new().await;
-    bench.set(None, ClientFault::Reset);
-    bench.set(Some("a"), ClientFault::None);
-    let mut other = bench.connect().await;
-    other.write_all(&greeting("b-0")).await.unwrap();
+    let harness = Harness::new().await;
+    harness.set(None, ClientFault::Reset);
+    harness.set(Some("a"), ClientFault::None);
+    let mut other = harness.connect().await;
+    other.write_all(&request_header("b-0")).await.unwrap();
     assert_eq!(end(&mut other).await, Some(Err(ErrorKind::ConnectionReset)));
-    let mut client = bench.connect().await;
-    client.write_all(&greeting("a-0")).await.unwrap();
-    let (mut server, _) = timeout(HANG, bench.broker.accept()).await.unwrap().unwrap();
-    assert_eq!(read(&mut server, greeting("a-0").len()).await, greeting("a-0"));
-    passes(&mut server, &mut client).await;
+    let mut client = harness.connect().await;
+    client.write_all(&request_header("a-0")).await.unwrap();
+    let (mut server, _) = timeout(HANG, harness.broker.accept()).await.unwrap().unwrap();
+    assert_eq!(read(&mut server, request_header("a-0").len()).await, request_header("a-0"));
+    assert_forwarded(&mut server, &mut client).await;
 }
 
 #[tokio::test]
 async fn a_moved_listener_serves_at_its_new_port_and_the_old_one_refuses() {
-    let bench = Bench::new().await;
-    let old = address(&bench.relay);
-    let new = bench.relay.move_listener(ONE).unwrap();
-    assert_eq!((bench.relay.listener(ONE), new.port == old.port()), (Some(new), false));
-    bench.pair("a-0").await;
+    let harness = Harness::new().await;
+    let old = address(&harness.relay);
+    let new = harness.relay.move_listener(ONE).unwrap();
+    assert_eq!((harness.relay.listener(ONE), new.port == old.port()), (Some(new), false));
+    harness.pair("a-0").await;
     assert_eq!(TcpStream::connect(old).await.unwrap_err().kind(), ErrorKind::ConnectionRefused);
-    assert!(bench.relay.move_listener(BrokerId(2)).is_err());
+    assert!(harness.relay.move_listener(BrokerId(2)).is_err());
 }

@@ -147,7 +147,7 @@ impl Secrets {
         let parts = AccessParts { authority: authority.as_ref().map(Authority::pem), certificate, credentials: credentials.clone() };
         let access = Access { clients: secured(credentials.clone())?, controllers: secured(by_password)?, parts: Some(parts) };
         let valid_until = spec.valid.map(|valid| now + valid);
-        Ok(Self { spec: spec.clone(), authority, credentials, node_password: made_up()?, valid_until, access })
+        Ok(Self { spec: spec.clone(), authority, credentials, node_password: random_password()?, valid_until, access })
     }
 
     pub(super) fn access(&self) -> &Access {
@@ -155,7 +155,7 @@ impl Secrets {
     }
 
     /// The SCRAM user to create once the cluster runs, because SCRAM credentials are stored in the metadata log.
-    pub(super) fn to_enrol(&self) -> Option<&Credentials> {
+    pub(super) fn scram_user(&self) -> Option<&Credentials> {
         self.credentials.as_ref().filter(|credentials| credentials.mechanism != Mechanism::Plain)
     }
 
@@ -178,8 +178,8 @@ fn credentials_of(login: &Login) -> Result<Credentials, ClusterError> {
 
 fn password_of(source: &PasswordSource) -> Result<Secret, ClusterError> {
     let failed = |reason: String| ClusterError::Secret { what: "password", reason };
-    let (found, place) = match source {
-        PasswordSource::MadeUp => return made_up(),
+    let (found, origin) = match source {
+        PasswordSource::MadeUp => return random_password(),
         PasswordSource::Env(name) => {
             let value = std::env::var(name).map_err(|_| failed(format!("environment variable {name} is not set or is not UTF-8")))?;
             (value, format!("environment variable {name}"))
@@ -192,10 +192,10 @@ fn password_of(source: &PasswordSource) -> Result<Secret, ClusterError> {
             )
         }
     };
-    if found.is_empty() { Err(failed(format!("{place} is empty"))) } else { Ok(Secret::new(found)) }
+    if found.is_empty() { Err(failed(format!("{origin} is empty"))) } else { Ok(Secret::new(found)) }
 }
 
-fn made_up() -> Result<Secret, ClusterError> {
+fn random_password() -> Result<Secret, ClusterError> {
     Secret::made_up().map_err(|error| ClusterError::Secret { what: "password", reason: error.to_string() })
 }
 
@@ -214,7 +214,7 @@ mod tests {
         for (text, expected) in [("a b\n", "a b"), ("a b\r\n", "a b"), ("a b", "a b"), ("\na\n", "\na")] {
             std::fs::write(&path, text).unwrap();
             let secrets = Secrets::prepare(&spec(PasswordSource::File(path.clone())), Duration::ZERO).unwrap();
-            assert_eq!(secrets.to_enrol().unwrap().password.expose(), expected);
+            assert_eq!(secrets.scram_user().unwrap().password.expose(), expected);
         }
         std::fs::write(&path, "\n").unwrap();
         for (source, words) in [
@@ -228,9 +228,9 @@ mod tests {
     }
 
     #[test]
-    fn made_up_passwords_differ_and_are_not_shown() {
+    fn generated_passwords_differ_and_are_not_shown() {
         let both = [0, 1].map(|_| Secrets::prepare(&spec(PasswordSource::MadeUp), Duration::ZERO).unwrap());
-        let passwords = both.each_ref().map(|secrets| secrets.to_enrol().unwrap().password.expose().to_owned());
+        let passwords = both.each_ref().map(|secrets| secrets.scram_user().unwrap().password.expose().to_owned());
         assert_ne!(passwords[0], passwords[1]);
         let file = both[0].server_properties(&RunId::new("r1").unwrap(), BrokerId(1)).unwrap();
         let shown = format!("{:?} {file:?}", both[0]);

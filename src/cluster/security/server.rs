@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn a_password_may_have_anything_in_it() {
+    fn special_characters_in_a_password_are_escaped() {
         let clients = Credentials { mechanism: Mechanism::Plain, user: "chaos".into(), password: Secret::new("a\"b\\c ä;€\n") };
         let text = properties(&spec(false, true), None, Some((&clients, &Secret::new("x"))));
         let lines: Vec<&str> = text.expose().lines().collect();
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn clients_show_certificates_where_they_have_no_password() {
+    fn client_certificates_are_required_without_sasl() {
         let certificate = ClientCertificate { chain: "one\ntwo\n".into(), key: Secret::new("key") };
         for (sasl, expected) in [(false, "ssl.client.auth=required\n"), (true, "ssl.client.auth=none\n")] {
             let text = properties(&spec(true, sasl), Some((&certificate, "authority")), None);
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn users_of_scram_are_not_in_the_file_but_for_the_controllers() {
+    fn a_scram_password_is_in_the_file_only_for_the_controller_listener() {
         let clients = Credentials { mechanism: Mechanism::ScramSha512, user: "chaos".into(), password: Secret::new("secret") };
         let text = properties(&spec(false, true), None, Some((&clients, &Secret::new("x"))));
         let with: Vec<&str> = text.expose().lines().filter(|line| line.contains("secret")).collect();

@@ -19,16 +19,16 @@ use crate::model::{RuleAction, RuleSpec};
 use crate::record::apps::ProcessState;
 
 /// From SIGTERM to SIGKILL.
-const STOPS_WITHIN: Duration = Duration::from_secs(10);
+const STOP_GRACE: Duration = Duration::from_secs(10);
 
 /// An added instance that gets no work is stopped after this time.
-const JOINS_WITHIN: Duration = Duration::from_secs(20);
+const JOIN_TIMEOUT: Duration = Duration::from_secs(20);
 
-const MOVED_WITHIN: Duration = Duration::from_secs(20);
-const POLL_EVERY: Duration = Duration::from_millis(20);
+const MOVE_TIMEOUT: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 #[derive(Debug)]
-pub(super) struct Actor {
+pub(super) struct RuleExecutor {
     pub(super) app: Arc<App>,
     pub(super) rules: Vec<RuleSpec>,
     pub(super) witness: Witness,
@@ -39,8 +39,8 @@ pub(super) struct Actor {
     pub(super) prefix: String,
 }
 
-impl Actor {
-    pub(super) async fn follow(self, mut triggers: mpsc::UnboundedReceiver<Trigger>) {
+impl RuleExecutor {
+    pub(super) async fn run(self, mut triggers: mpsc::UnboundedReceiver<Trigger>) {
         let this = Arc::new(self);
         while let Some(trigger) = triggers.recv().await {
             let this = Arc::clone(&this);
@@ -59,12 +59,12 @@ impl Actor {
             RuleAction::Kill => {
                 self.act(instance, Act::Kill).await?;
                 drop(request);
-                self.start_again(instance, delay).await
+                self.restart(instance, delay).await
             }
             RuleAction::Restart => {
                 drop(request);
-                self.act(instance, Act::Stop(STOPS_WITHIN)).await?;
-                self.start_again(instance, delay).await
+                self.act(instance, Act::Stop(STOP_GRACE)).await?;
+                self.restart(instance, delay).await
             }
             RuleAction::Pause => {
                 self.act(instance, Act::Pause).await?;
@@ -78,7 +78,7 @@ impl Actor {
             }
             RuleAction::MoveLeaders => {
                 let topics = self.topics.lock().await;
-                timeout(MOVED_WITHIN, self.move_leaders(&topics)).await.map_err(|_| "the leaders did not move in time")?
+                timeout(MOVE_TIMEOUT, self.move_leaders(&topics)).await.map_err(|_| "the leaders did not move in time")?
             }
             RuleAction::Evict => {
                 let member = self.app.wire.tracker().member(instance).ok_or("the process is not a member of a consumer group")?;
@@ -90,10 +90,10 @@ impl Actor {
 
     async fn act(&self, instance: u32, act: Act) -> Result<(), String> {
         let done = async { Arc::clone(&self.app).act(instance, act)?.await };
-        done.await.map(drop).map_err(|(ActError::NoOp(why) | ActError::Failed(why))| why)
+        done.await.map(drop).map_err(|(ActError::NoOp(reason) | ActError::Failed(reason))| reason)
     }
 
-    async fn start_again(&self, instance: u32, downtime: Duration) -> Result<(), String> {
+    async fn restart(&self, instance: u32, downtime: Duration) -> Result<(), String> {
         self.expire_session(instance).await;
         sleep(downtime).await;
         if self.app.wire.tracker().is_closed() {
@@ -113,7 +113,7 @@ impl Actor {
         };
         let done = async {
             while is_waiting() {
-                sleep(POLL_EVERY).await;
+                sleep(POLL_INTERVAL).await;
             }
         };
         let _ = timeout(within, done).await;
@@ -132,12 +132,12 @@ impl Actor {
         self.app.resize(instance + 1);
         self.act(instance, Act::Start).await?;
         self.wait_for(instance, self.app.spec.start_within, Tracker::has_connected).await;
-        self.wait_for(instance, JOINS_WITHIN, Tracker::has_progressed).await;
+        self.wait_for(instance, JOIN_TIMEOUT, Tracker::has_progressed).await;
         sleep(works_for).await;
         self.app.resize(instance);
         let state = self.app.wire.tracker().state(instance);
         if state == ProcessState::Running {
-            self.act(instance, Act::Stop(STOPS_WITHIN)).await?;
+            self.act(instance, Act::Stop(STOP_GRACE)).await?;
         }
         self.expire_session(instance).await;
         Ok(())
@@ -147,7 +147,7 @@ impl Actor {
         if !group.starts_with(&self.prefix) {
             return Err(format!("the group {group:?} is not the run's; make the application use CHAOS_PREFIX"));
         }
-        let (_, coordinator) = self.witness.find(KeyType::Group, group).await.map_err(|error| error.to_string())?;
+        let (_, coordinator) = self.witness.find_coordinator(KeyType::Group, group).await.map_err(|error| error.to_string())?;
         let removed = self.admin.remove_member(coordinator, group, member, *protocol == GroupProtocol::Consumer).await;
         removed.map_err(|error| error.to_string())
     }
@@ -168,10 +168,10 @@ impl Actor {
         try_join_all(moves.iter().map(elect)).await.map_err(|error| error.to_string())?;
         loop {
             let views = join_all(self.witness.brokers.values().map(|broker| self.witness.admin.metadata_of(broker, Some(topics)))).await;
-            if views.iter().any(Result::is_ok) && views.iter().flatten().all(|view| shows(view, &moves)) {
+            if views.iter().any(Result::is_ok) && views.iter().flatten().all(|view| shows_moves(view, &moves)) {
                 return Ok(());
             }
-            sleep(POLL_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 }
@@ -192,7 +192,7 @@ fn rotated(view: &ClusterView) -> Vec<(TopicName, Vec<Replicas>)> {
     moves
 }
 
-fn shows(view: &ClusterView, moves: &[(TopicName, Vec<Replicas>)]) -> bool {
+fn shows_moves(view: &ClusterView, moves: &[(TopicName, Vec<Replicas>)]) -> bool {
     moves.iter().all(|(topic, partitions)| {
         let leader = |index| view.topic(topic)?.partition(index)?.leader;
         partitions.iter().all(|(index, replicas)| leader(*index) == replicas.first().copied())

@@ -12,8 +12,8 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, sleep_until, timeout};
 
-use super::output::Output;
-use super::process::{Place, Process};
+use super::output::OutputLog;
+use super::process::{AppProcess, LaunchEnv};
 use super::verifiable;
 use crate::clock::{Clock, Moment};
 use crate::cluster::guest::GuestOutput;
@@ -26,13 +26,13 @@ use crate::record::apps::{Exit, ProcessState};
 /// Maximum number of queued actions per process.
 const ACTS_MAX: usize = 16;
 
-const POLL_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A process that has left the process group can keep the output open.
-const LAST_OUTPUT_WITHIN: Duration = Duration::from_secs(1);
+const LAST_OUTPUT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The proxy sees the connections of a process close within this time of its end.
-const CLOSED_WITHIN: Duration = Duration::from_secs(3);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Receives the evidence that an action took effect, or why it did not.
 type Reply = oneshot::Sender<Result<String, String>>;
@@ -41,7 +41,7 @@ type Reply = oneshot::Sender<Result<String, String>>;
 pub(super) struct App {
     pub(super) spec: AppSpec,
     pub(super) wire: Wire,
-    place: Place,
+    env: LaunchEnv,
     output: PathBuf,
     clock: Clock,
     runtime: Handle,
@@ -51,9 +51,9 @@ pub(super) struct App {
 }
 
 impl App {
-    pub(super) fn new(spec: AppSpec, wire: Wire, place: Place, output: &Path, clock: &Clock, runtime: &Handle) -> Self {
+    pub(super) fn new(spec: AppSpec, wire: Wire, env: LaunchEnv, output: &Path, clock: &Clock, runtime: &Handle) -> Self {
         let (size, supervisors, launches) = (spec.count.into(), Mutex::default(), AtomicU32::new(0));
-        Self { spec, wire, place, output: output.to_owned(), clock: clock.clone(), runtime: runtime.clone(), supervisors, size, launches }
+        Self { spec, wire, env, output: output.to_owned(), clock: clock.clone(), runtime: runtime.clone(), supervisors, size, launches }
     }
 
     /// Returns when each instance has connected or exited. One that does neither is left to the verdict.
@@ -61,8 +61,8 @@ impl App {
         (0..self.spec.count).for_each(|instance| drop(Arc::clone(self).act(instance, Act::Start)));
         let is_starting = |instance| !self.wire.tracker().has_connected(instance);
         let started = async {
-            while self.up().into_iter().any(is_starting) {
-                sleep(POLL_EVERY).await;
+            while self.live_instances().into_iter().any(is_starting) {
+                sleep(POLL_INTERVAL).await;
             }
         };
         let _ = timeout(self.spec.start_within, started).await;
@@ -71,47 +71,47 @@ impl App {
     /// Paused instances are killed.
     pub(super) async fn stop_all(self: &Arc<Self>, grace: Duration) {
         let stop = |instance| Arc::clone(self).act(instance, Act::Stop(grace)).or_else(|_| Arc::clone(self).act(instance, Act::Kill)).ok();
-        join_all(self.up().into_iter().filter_map(stop)).await;
+        join_all(self.live_instances().into_iter().filter_map(stop)).await;
     }
 
     pub(super) fn size(&self) -> u32 {
         self.size.load(Ordering::Relaxed)
     }
 
-    fn up(&self) -> Vec<u32> {
+    fn live_instances(&self) -> Vec<u32> {
         let instances: Vec<u32> = lock(&self.supervisors).keys().copied().collect();
         instances.into_iter().filter(|instance| self.wire.tracker().state(*instance) != ProcessState::Exited).collect()
     }
 
     async fn supervise(self: Arc<Self>, instance: u32, started: Reply, acts: mpsc::Receiver<(Act, Reply)>) {
         let mut output =
-            Output::new(self.output.join(format!("{}-{instance}.log", self.spec.name)), self.place.secrets(&self.spec.program));
+            OutputLog::new(self.output.join(format!("{}-{instance}.log", self.spec.name)), self.env.secrets(&self.spec.program));
         let (mut on_exit, launch) = (Vec::new(), self.launches.fetch_add(1, Ordering::Relaxed));
         let launched = match self.wire.bootstrap(Some(instance)) {
             Ok(bootstrap) => {
-                Process::launch(&self.spec, &self.place, (instance, launch), &bootstrap).await.map_err(|error| error.to_string())
+                AppProcess::launch(&self.spec, &self.env, (instance, launch), &bootstrap).await.map_err(|error| error.to_string())
             }
             Err(error) => Err(error.to_string()),
         };
         // A step that was cancelled no longer listens.
         let _ = started.send(launched.as_ref().map(|_| "the process has started".to_owned()).map_err(Clone::clone));
         let code = match launched {
-            Ok(process) => self.follow(instance, process, acts, &mut output, &mut on_exit).await,
-            Err(why) => {
-                output.note(&format!("chaos: cannot start the application: {why}"));
+            Ok(process) => self.monitor(instance, process, acts, &mut output, &mut on_exit).await,
+            Err(reason) => {
+                output.note(&format!("chaos: cannot start the application: {reason}"));
                 None
             }
         };
         let is_planned = self.wire.tracker().state(instance) == ProcessState::Stopping;
         self.wire.tracker().exited(self.clock.now(), Exit { instance, code, is_planned, last_output: output.finish() });
         let ending = code.map_or_else(|| "the process has ended".to_owned(), |code| format!("exited with code {code}"));
-        let confirmed = if is_planned { self.disconnected(instance, ending).await } else { Ok(ending) };
+        let confirmed = if is_planned { self.await_disconnect(instance, ending).await } else { Ok(ending) };
         on_exit.into_iter().for_each(|reply: Reply| _ = reply.send(confirmed.clone()));
     }
 
     /// A command can be a wrapper, such as `docker compose up`, whose end leaves the application running.
-    async fn disconnected(&self, instance: u32, ending: String) -> Result<String, String> {
-        let give_up_at = self.clock.now() + CLOSED_WITHIN;
+    async fn await_disconnect(&self, instance: u32, ending: String) -> Result<String, String> {
+        let deadline = self.clock.now() + CLOSE_TIMEOUT;
         loop {
             let open = self.wire.tracker().open_connections(self.clock.now(), instance);
             if open == 0 {
@@ -120,31 +120,31 @@ impl App {
             if !self.wire.is_undisturbed() {
                 return Ok(format!("{ending}; a fault hides whether its connections have closed"));
             }
-            if self.clock.now() >= give_up_at {
+            if self.clock.now() >= deadline {
                 return Err(format!(
                     "the process has ended, but {open} of its connections are still open; make the command the application itself, or use `image` or `compose`"
                 ));
             }
-            sleep(POLL_EVERY / 5).await;
+            sleep(POLL_INTERVAL / 5).await;
         }
     }
 
     /// Returns the exit code.
-    async fn follow(
+    async fn monitor(
         &self,
         instance: u32,
-        Process { output: mut pieces, mut handle }: Process,
+        AppProcess { output: mut chunks, mut handle }: AppProcess,
         mut acts: mpsc::Receiver<(Act, Reply)>,
-        output: &mut Output,
+        output: &mut OutputLog,
         on_exit: &mut Vec<Reply>,
     ) -> Option<i64> {
-        let read = |output: &mut Output, piece: GuestOutput| {
-            output.write(self.clock.now(), &piece, |line| verifiable::read(line, &self.place.namespace, instance, &self.wire));
+        let read = |output: &mut OutputLog, chunk: GuestOutput| {
+            output.write(self.clock.now(), &chunk, |line| verifiable::read(line, &self.env.namespace, instance, &self.wire));
         };
         let mut kill_at = None;
         let code = loop {
             tokio::select! {
-                Some(piece) = pieces.next() => read(output, piece),
+                Some(chunk) = chunks.next() => read(output, chunk),
                 code = handle.exit_code() => break code,
                 Some((act, reply)) = acts.recv() => {
                     if matches!(act, Act::Kill | Act::Stop(_)) {
@@ -164,7 +164,7 @@ impl App {
             }
         };
         drop(handle);
-        let _ = timeout(LAST_OUTPUT_WITHIN, pieces.map(|piece| read(output, piece)).count()).await;
+        let _ = timeout(LAST_OUTPUT_TIMEOUT, chunks.map(|chunk| read(output, chunk)).count()).await;
         code
     }
 }
@@ -209,13 +209,13 @@ impl Members for App {
 
     fn resize(&self, size: u32) -> (u32, Vec<u32>) {
         self.wire.tracker().resized(self.clock.now(), size);
-        (self.size.swap(size, Ordering::Relaxed), self.up())
+        (self.size.swap(size, Ordering::Relaxed), self.live_instances())
     }
 
     /// Only its processes count. An application that has never connected is left to the verdict.
     fn stable_since(&self, _: Moment) -> Result<(), String> {
-        let (up, tracker) = (self.up(), self.wire.tracker());
-        let starting = up.into_iter().find(|instance| tracker.has_ever_connected() && !tracker.has_connected(*instance));
+        let (live_instances, tracker) = (self.live_instances(), self.wire.tracker());
+        let starting = live_instances.into_iter().find(|instance| tracker.has_ever_connected() && !tracker.has_connected(*instance));
         starting.map_or(Ok(()), |instance| Err(format!("instance {instance} has not connected")))
     }
 }

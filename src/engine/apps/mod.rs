@@ -18,16 +18,16 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, join_all};
 use tokio::sync::mpsc;
 
-use self::actions::Actor;
+use self::actions::RuleExecutor;
 use self::app::App;
-use self::process::Place;
-use self::settle::Handover;
-use super::apart::Thread;
+use self::process::LaunchEnv;
+use self::settle::SharedState;
+use super::dedicated::TaskThread;
 use super::effects::Effects;
 use super::recorder::lock;
 use super::wire::{self, Role, Wire};
 use super::witness::Witness;
-use super::workload::{Awaited, Ending, Setting, Starting, Workload, Workloads};
+use super::workload::{Awaited, Ending, SetupContext, Starting, Workload, Workloads};
 use super::{EngineContext, EngineError, GroupHandle};
 use crate::clock::{Clock, Moment};
 use crate::cluster::bootstrap;
@@ -47,31 +47,31 @@ use crate::record::fact::{GroupInfo, RunStarted};
 const OUTPUT: &str = "apps";
 
 /// The part of the drain that is left after SIGKILL.
-const KILL_WITHIN: Duration = Duration::from_secs(2);
+const KILL_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
 struct Apps<'a> {
     plan: &'a Scenario,
     /// Why the applications started on a cluster that was not ready.
     not_ready: OnceLock<String>,
-    handover: Arc<Handover>,
+    shared: Arc<SharedState>,
     launched: OnceLock<Vec<Arc<App>>>,
-    thread: Mutex<Option<Thread>>,
+    thread: Mutex<Option<TaskThread>>,
     /// Keyed by the application's index in the plan.
     projects: Mutex<BTreeMap<usize, Arc<Project>>>,
 }
 
 /// The applications, and then the flows, checks and helpers around them.
 pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
-    let (handover, mut workloads) = (Arc::<Handover>::default(), Workloads::new());
+    let (shared, mut workloads) = (Arc::<SharedState>::default(), Workloads::new());
     if !plan.apps.is_empty() {
         let (not_ready, launched, thread, projects) = Default::default();
-        workloads.push(Ok(Box::new(Apps { plan, not_ready, handover: Arc::clone(&handover), launched, thread, projects })));
+        workloads.push(Ok(Box::new(Apps { plan, not_ready, shared: Arc::clone(&shared), launched, thread, projects })));
     }
     if plan.effects.is_empty() {
-        handover.drivers_stopped.cancel();
+        shared.drivers_stopped.cancel();
     } else {
-        workloads.push(Ok(Box::new(Effects::new(plan, handover))));
+        workloads.push(Ok(Box::new(Effects::new(plan, shared))));
     }
     workloads
 }
@@ -85,8 +85,8 @@ impl Apps<'_> {
         self.launched.get().map_or(&[], Vec::as_slice)
     }
 
-    async fn create(&self, index: usize, setting: Setting<'_>, output: &Path, thread: &Thread) -> Result<Arc<App>, EngineError> {
-        let (spec, Setting { cluster, clock, .. }) = (&self.plan.apps[index], setting);
+    async fn create(&self, index: usize, context: SetupContext<'_>, output: &Path, thread: &TaskThread) -> Result<Arc<App>, EngineError> {
+        let (spec, SetupContext { cluster, clock, .. }) = (&self.plan.apps[index], context);
         let guests = spec.image.as_ref().and_then(|_| cluster.guests());
         if let Some((host, image)) = guests.as_ref().zip(spec.image.as_ref()) {
             let missing = |error| failed(spec, format!("the image {image} is not available ({error}); pull or build it first"), false);
@@ -113,9 +113,9 @@ impl Apps<'_> {
         }
         // Failing to bind an address is an error of the run, not a crash of the application.
         wire.bootstrap(Some(0))?;
-        let place = Place { guests, project, ..Place::of(self.plan, setting) };
-        let app = Arc::new(App::new(spec.clone(), wire, place, output, clock, &thread.runtime));
-        let actor = Actor {
+        let env = LaunchEnv { guests, project, ..LaunchEnv::of(self.plan, context) };
+        let app = Arc::new(App::new(spec.clone(), wire, env, output, clock, &thread.runtime));
+        let executor = RuleExecutor {
             app: Arc::clone(&app),
             rules,
             witness: Witness::new(cluster, clock),
@@ -123,7 +123,7 @@ impl Apps<'_> {
             topics: Vec::from_iter(self.plan.topics.iter().map(|topic| topic.name.clone())).into(),
             prefix: self.plan.prefix(),
         };
-        thread.runtime.spawn(actor.follow(triggered));
+        thread.runtime.spawn(executor.run(triggered));
         Ok(app)
     }
 }
@@ -159,11 +159,11 @@ impl Workload for Apps<'_> {
         if self.plan.apps.iter().any(AppSpec::is_container) { &[Capability::ClientContainers] } else { &[] }
     }
 
-    fn set_up<'a>(&'a self, setting: Setting<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
+    fn set_up<'a>(&'a self, context: SetupContext<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
         Box::pin(async move {
             for (index, spec) in self.plan.apps.iter().enumerate() {
-                let Some((compose, host)) = spec.compose.as_ref().zip(setting.cluster.guests()) else { continue };
-                let (name, file) = (Project::name(setting.run, index), self.plan.directory().join(&compose.file));
+                let Some((compose, host)) = spec.compose.as_ref().zip(context.cluster.guests()) else { continue };
+                let (name, file) = (Project::name(context.run, index), self.plan.directory().join(&compose.file));
                 let project = Project::create(&host, &name, compose, &file, spec.listen.is_some()).await;
                 lock(&self.projects).insert(index, Arc::new(project.map_err(|reason| failed(spec, reason, false))?));
             }
@@ -171,24 +171,25 @@ impl Workload for Apps<'_> {
         })
     }
 
-    fn prepare<'a>(&'a self, setting: Setting<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
+    fn prepare<'a>(&'a self, context: SetupContext<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
         Box::pin(async move {
-            let (first, output) = (&self.plan.apps[0], setting.folder.join(OUTPUT));
-            let thread = Thread::start("chaos-apps").map_err(|error| failed(first, format!("cannot start a thread: {error}"), false))?;
+            let (first, output) = (&self.plan.apps[0], context.folder.join(OUTPUT));
+            let thread =
+                TaskThread::start("chaos-apps").map_err(|error| failed(first, format!("cannot start a thread: {error}"), false))?;
             let mut apps = Vec::new();
             for index in 0..self.plan.apps.len() {
-                apps.push(self.create(index, setting, &output, &thread).await?);
+                apps.push(self.create(index, context, &output, &thread).await?);
             }
             std::fs::create_dir_all(&output)
                 .map_err(|error| failed(first, format!("cannot create {}: {error}", output.display()), false))?;
-            let witness = || Witness::new(setting.cluster, setting.clock);
-            let brokers = || setting.cluster.nodes().iter().filter(|node| node.client_listener.is_some());
+            let witness = || Witness::new(context.cluster, context.clock);
+            let brokers = || context.cluster.nodes().iter().filter(|node| node.client_listener.is_some());
             let members: Vec<HostPort> =
                 brokers().filter(|node| !node.joins_later).filter_map(|node| node.client_listener.clone()).collect();
             if self.plan.existing.is_none()
-                && let Err(why) = witness().ready(&members).await
+                && let Err(reason) = witness().ready(&members).await
             {
-                self.not_ready.get_or_init(|| format!("the applications started although {why}"));
+                self.not_ready.get_or_init(|| format!("the applications started although {reason}"));
             }
             brokers().for_each(|broker| drop(thread.runtime.spawn(witness().follow_inputs(broker.id, apps.clone()))));
             apps.iter().for_each(|app| drop(thread.runtime.spawn(witness().follow_groups(Arc::clone(app)))));
@@ -217,8 +218,8 @@ impl Workload for Apps<'_> {
         let thread =
             lock(&self.thread).take().ok_or_else(|| failed(&self.plan.apps[0], "it was started before it was prepared".to_owned(), false));
         let wires = self.launched().iter().map(|app| app.wire.clone()).collect();
-        let (apps, handover, settle) = (self.launched().to_vec(), Arc::clone(&self.handover), self.plan.effects.settle);
-        let running = thread.map(|thread| Running { apps, handover, settle, clock: context.clock.clone(), _thread: thread });
+        let (apps, shared, settle) = (self.launched().to_vec(), Arc::clone(&self.shared), self.plan.effects.settle);
+        let running = thread.map(|thread| RunningApps { apps, shared, settle, clock: context.clock.clone(), _thread: thread });
         Box::pin(async { Ok(wire::observed(Box::new(running?), wires, context)) })
     }
 
@@ -238,16 +239,16 @@ impl Workload for Apps<'_> {
 
 /// Dropping it kills the processes that remain.
 #[derive(Debug)]
-struct Running {
+struct RunningApps {
     apps: Vec<Arc<App>>,
-    handover: Arc<Handover>,
+    shared: Arc<SharedState>,
     /// How long the applications may keep working after the load.
     settle: Duration,
     clock: Clock,
-    _thread: Thread,
+    _thread: TaskThread,
 }
 
-impl GroupHandle for Running {
+impl GroupHandle for RunningApps {
     /// An application has no schedule. It gets SIGTERM in the drain, after its drivers have ended and it has settled.
     fn stop_sending(&self, _: Moment) {}
 
@@ -255,12 +256,12 @@ impl GroupHandle for Running {
         Box::pin(async move {
             let mut settled = Vec::new();
             if !drain.is_zero() {
-                self.handover.drivers_stopped.cancelled().await;
+                self.shared.drivers_stopped.cancelled().await;
                 settled = settle::settle(&self.apps, &self.clock, self.settle).await;
             }
-            let grace = drain.saturating_sub(KILL_WITHIN);
-            let _ = tokio::time::timeout(grace + KILL_WITHIN * 3 / 4, join_all(self.apps.iter().map(|app| app.stop_all(grace)))).await;
-            settle::hand_over(&self.apps, settled, &self.handover);
+            let grace = drain.saturating_sub(KILL_TIMEOUT);
+            let _ = tokio::time::timeout(grace + KILL_TIMEOUT * 3 / 4, join_all(self.apps.iter().map(|app| app.stop_all(grace)))).await;
+            settle::publish(&self.apps, settled, &self.shared);
             drop(self);
         })
     }

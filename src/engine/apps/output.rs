@@ -20,19 +20,19 @@ const LAST_LINE_CHARS: usize = 200;
 
 /// How common logging libraries and runtimes mark an error, those closest to the message first. A framework can print a hundred shutdown
 /// lines after the cause.
-const ERROR_MARKS: [&str; 7] = ["Exception: ", "Error: ", "panic: ", "ERROR", "FATAL", "level=error", "\"level\":\"error\""];
+const ERROR_MARKERS: [&str; 7] = ["Exception: ", "Error: ", "panic: ", "ERROR", "FATAL", "level=error", "\"level\":\"error\""];
 
 /// Errors this close together are one series, whose first usually names the cause.
-const ERRORS_WITHIN: Duration = Duration::from_secs(5);
+const ERROR_SERIES_GAP: Duration = Duration::from_secs(5);
 
 /// An excerpt of a line. In a long line it starts at the word that contains `byte`, because a log prefix can be longer than the message.
-fn around(line: &str, byte: usize) -> String {
+fn excerpt(line: &str, byte: usize) -> String {
     let start = line[..byte].rfind(' ').filter(|_| line.chars().count() > LAST_LINE_CHARS).map_or(0, |space| space + 1);
     line[start..].chars().take(LAST_LINE_CHARS).collect()
 }
 
 #[derive(Debug)]
-pub(in crate::engine) struct Output {
+pub(in crate::engine) struct OutputLog {
     path: PathBuf,
     file: Option<File>,
     /// Why the file is incomplete.
@@ -46,7 +46,7 @@ pub(in crate::engine) struct Output {
     written_at: Moment,
 }
 
-impl Output {
+impl OutputLog {
     pub(in crate::engine) fn new(path: PathBuf, mut secrets: Vec<String>) -> Self {
         secrets = secrets.iter().flat_map(|secret| secret.lines()).filter(|line| !line.trim().is_empty()).map(str::to_owned).collect();
         let mut this = Self {
@@ -64,9 +64,9 @@ impl Output {
     }
 
     /// Calls `on_line` for each complete line of standard output.
-    pub(in crate::engine) fn write(&mut self, at: Moment, piece: &GuestOutput, mut on_line: impl FnMut(&str)) {
+    pub(in crate::engine) fn write(&mut self, at: Moment, chunk: &GuestOutput, mut on_line: impl FnMut(&str)) {
         self.written_at = at;
-        let (stream, bytes) = match piece {
+        let (stream, bytes) = match chunk {
             GuestOutput::Out(bytes) => (0, bytes),
             GuestOutput::Err(bytes) => (1, bytes),
         };
@@ -79,7 +79,7 @@ impl Output {
                 if stream == 0 {
                     on_line(&line);
                 }
-                text += &self.keep(&line);
+                text += &self.process_line(&line);
             }
         }
         self.save(&text);
@@ -87,7 +87,7 @@ impl Output {
 
     /// Adds a line of chaos's own.
     pub(in crate::engine) fn note(&mut self, line: &str) {
-        let text = self.keep(line);
+        let text = self.process_line(line);
         self.save(&text);
     }
 
@@ -109,15 +109,15 @@ impl Output {
     }
 
     /// Masks secrets and returns the line to save. Control characters are stripped from the last lines, which are shown in the terminal.
-    fn keep(&mut self, line: &str) -> String {
+    fn process_line(&mut self, line: &str) -> String {
         let line =
             self.secrets.iter().fold(line.trim_end_matches(['\r', '\n']).to_owned(), |line, secret| line.replace(secret, "********"));
         if !line.trim().is_empty() && !super::verifiable::is_event(&line) {
             let plain = console::strip_ansi_codes(&line).replace(char::is_control, " ");
             self.last.push_back(plain.chars().take(LAST_LINE_CHARS).collect());
-            if let Some(mark) = ERROR_MARKS.iter().find_map(|mark| plain.find(mark)) {
-                let first = self.logged_error.take().filter(|(_, at)| self.written_at.since(*at) <= ERRORS_WITHIN).map(|(line, _)| line);
-                self.logged_error = Some((first.unwrap_or_else(|| around(&plain, mark)), self.written_at));
+            if let Some(mark) = ERROR_MARKERS.iter().find_map(|mark| plain.find(mark)) {
+                let first = self.logged_error.take().filter(|(_, at)| self.written_at.since(*at) <= ERROR_SERIES_GAP).map(|(line, _)| line);
+                self.logged_error = Some((first.unwrap_or_else(|| excerpt(&plain, mark)), self.written_at));
             }
             self.last.drain(..self.last.len().saturating_sub(LAST_LINES));
         }
@@ -150,7 +150,7 @@ mod tests {
     #[test]
     fn the_first_line_of_the_last_series_of_errors_is_kept() {
         let folder = tempfile::tempdir().unwrap();
-        let mut output = Output::new(folder.path().join("app-0.log"), Vec::new());
+        let mut output = OutputLog::new(folder.path().join("app-0.log"), Vec::new());
         for (second, line) in [(1, "ERROR at start-up\n"), (20, "ERROR fenced\n"), (21, "state is ERROR\n"), (40, "INFO closed\n")] {
             output.write(Moment(second * 1_000_000), &GuestOutput::Err(line.into()), |_| {});
         }
@@ -164,11 +164,11 @@ mod tests {
     fn output_is_bounded_masked_and_keeps_its_end() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("app-0.log");
-        let (mut output, mut lines) = (Output::new(path.clone(), vec!["hunter2".to_owned()]), 0);
+        let (mut output, mut lines) = (OutputLog::new(path.clone(), vec!["hunter2".to_owned()]), 0);
         let noise = GuestOutput::Out(format!("{}\n", "x".repeat(100_000)).into());
         (0..200).for_each(|_| output.write(Moment(0), &noise, |_| lines += 1));
-        for piece in ["\x1b[31mpassword hun", "ter2\x07\r\nno line end"] {
-            output.write(Moment(0), &GuestOutput::Err(piece.into()), |_| lines += 1);
+        for chunk in ["\x1b[31mpassword hun", "ter2\x07\r\nno line end"] {
+            output.write(Moment(0), &GuestOutput::Err(chunk.into()), |_| lines += 1);
         }
         let last = output.finish();
         assert_eq!((lines, last.len(), &last[8..]), (200, 10, &["password ******** ".to_owned(), "no line end".to_owned()][..]));

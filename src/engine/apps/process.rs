@@ -23,7 +23,7 @@ use crate::cluster::GuestHost;
 use crate::cluster::compose::Project;
 use crate::cluster::guest::{Guest, GuestEnd, GuestOutput, GuestRequest};
 use crate::digits::joined;
-use crate::engine::workload::Setting;
+use crate::engine::workload::SetupContext;
 use crate::ids::HostPort;
 use crate::kafka::net::security::{Credentials, protocol};
 use crate::member::control::Act;
@@ -34,14 +34,14 @@ use crate::plan::Scenario;
 /// Prints a line once it ignores the signals that are meant for the application.
 const WATCHDOG: &str = "trap '' TERM HUP INT; echo; read -r _; kill -KILL 0";
 
-const STATE_WITHIN: Duration = Duration::from_secs(5);
+const STATE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The topics in `CHAOS_TOPICS`. Linux limits a variable to 128 KiB.
 const TOPICS_MAX: usize = 500;
 
 /// What the instances of an application, or the other programs of a run, have in common.
 #[derive(Debug, Default)]
-pub(in crate::engine) struct Place {
+pub(in crate::engine) struct LaunchEnv {
     pub(in crate::engine) run: String,
     pub(in crate::engine) prefix: String,
     /// The proxy adds this to the topics that the program names.
@@ -59,8 +59,8 @@ pub(in crate::engine) struct Place {
     pub(in crate::engine) login: Option<Credentials>,
 }
 
-impl Place {
-    pub(in crate::engine) fn of(plan: &Scenario, Setting { cluster, run, .. }: Setting<'_>) -> Self {
+impl LaunchEnv {
+    pub(in crate::engine) fn of(plan: &Scenario, SetupContext { cluster, run, .. }: SetupContext<'_>) -> Self {
         let hidden = plan.namespace.as_deref().unwrap_or_default();
         let topics = plan.topics.iter().take(TOPICS_MAX).filter_map(|topic| topic.name.as_str().strip_prefix(hidden));
         Self {
@@ -82,13 +82,13 @@ impl Place {
     }
 }
 
-pub(in crate::engine) struct Process {
+pub(in crate::engine) struct AppProcess {
     pub(in crate::engine) output: BoxStream<'static, GuestOutput>,
-    pub(in crate::engine) handle: Handle,
+    pub(in crate::engine) handle: AppHandle,
 }
 
 /// Dropping a local one kills what is left of its process group.
-pub(in crate::engine) enum Handle {
+pub(in crate::engine) enum AppHandle {
     Local { child: Child, group: Pid, _watchdog: Child },
     Container { end: GuestEnd, _input: Pin<Box<dyn AsyncWrite + Send>> },
 }
@@ -120,59 +120,59 @@ pub(in crate::engine) fn check_program(spec: &Program, plan_directory: &Path) ->
 }
 
 /// Replaces the placeholders.
-fn filler<'a>(place: &'a Place, instance: u32, bootstrap: &[HostPort]) -> impl Fn(&str) -> String + use<'a> {
+fn substituter<'a>(env: &'a LaunchEnv, instance: u32, bootstrap: &[HostPort]) -> impl Fn(&str) -> String + use<'a> {
     let (servers, instance) = (joined(bootstrap, ","), instance.to_string());
-    move |text| text.replace("{bootstrap}", &servers).replace("{instance}", &instance).replace("{prefix}", &place.prefix)
+    move |text| text.replace("{bootstrap}", &servers).replace("{instance}", &instance).replace("{prefix}", &env.prefix)
 }
 
 /// The variables of an instance, and its command, with the placeholders filled in.
-fn invocation(spec: &Program, place: &Place, instance: u32, bootstrap: &[HostPort]) -> (Vec<(String, String)>, Vec<String>) {
-    let (fill, servers, instance) = (filler(place, instance, bootstrap), joined(bootstrap, ","), instance.to_string());
-    let mut own = vec![("CHAOS_INSTANCE", instance.as_str()), ("CHAOS_RUN_ID", &place.run)];
+fn invocation(spec: &Program, env: &LaunchEnv, instance: u32, bootstrap: &[HostPort]) -> (Vec<(String, String)>, Vec<String>) {
+    let (substitute, servers, instance) = (substituter(env, instance, bootstrap), joined(bootstrap, ","), instance.to_string());
+    let mut own = vec![("CHAOS_INSTANCE", instance.as_str()), ("CHAOS_RUN_ID", &env.run)];
     own.extend((!bootstrap.is_empty()).then_some(("KAFKA_BOOTSTRAP_SERVERS", servers.as_str())));
-    own.extend(place.project_name.as_deref().map(|name| ("COMPOSE_PROJECT_NAME", name)));
-    own.extend([("CHAOS_PREFIX", place.prefix.as_str()), ("CHAOS_TOPICS", &place.topics)]);
-    if let Some(Credentials { mechanism, user, password }) = place.login.as_ref().filter(|_| !bootstrap.is_empty()) {
+    own.extend(env.project_name.as_deref().map(|name| ("COMPOSE_PROJECT_NAME", name)));
+    own.extend([("CHAOS_PREFIX", env.prefix.as_str()), ("CHAOS_TOPICS", &env.topics)]);
+    if let Some(Credentials { mechanism, user, password }) = env.login.as_ref().filter(|_| !bootstrap.is_empty()) {
         own.extend([("KAFKA_SECURITY_PROTOCOL", protocol(false, true)), ("KAFKA_SASL_MECHANISM", mechanism.name())]);
         own.extend([("KAFKA_SASL_USERNAME", user.as_str()), ("KAFKA_SASL_PASSWORD", password.expose())]);
     }
     let own = own.into_iter().filter(|(name, _)| !spec.env.contains_key(*name)).map(|(name, value)| (name.to_owned(), value.to_owned()));
     (
-        own.chain(spec.env.iter().map(|(name, value)| (name.clone(), fill(value)))).collect(),
-        spec.command.iter().map(|word| fill(word)).collect(),
+        own.chain(spec.env.iter().map(|(name, value)| (name.clone(), substitute(value)))).collect(),
+        spec.command.iter().map(|word| substitute(word)).collect(),
     )
 }
 
-impl Process {
+impl AppProcess {
     /// `launch` is unique in the application, so that a new container need not wait for the removal of its predecessor.
     pub(in crate::engine) async fn launch(
         spec: &AppSpec,
-        place: &Place,
+        env: &LaunchEnv,
         (instance, launch): (u32, u32),
         bootstrap: &[HostPort],
     ) -> io::Result<Self> {
-        let (environment, command) = invocation(&spec.program, place, instance, bootstrap);
+        let (environment, command) = invocation(&spec.program, env, instance, bootstrap);
         let request = GuestRequest {
             group: format!("{}-{instance}.{launch}", spec.name),
             image: spec.image.clone().unwrap_or_default(),
             environment: environment.iter().map(|(name, value)| format!("{name}={value}")).collect(),
         };
-        let guest = match (&place.project, &place.guests) {
-            (Some(project), _) => project.start(&request, &command, &filler(place, instance, bootstrap)).await,
+        let guest = match (&env.project, &env.guests) {
+            (Some(project), _) => project.start(&request, &command, &substituter(env, instance, bootstrap)).await,
             (None, Some(host)) => host.start_application(&request, &command).await,
-            (None, None) => return Self::local(&spec.program, place, &command, environment).await,
+            (None, None) => return Self::local(&spec.program, env, &command, environment).await,
         };
         let Guest { input, output, end } = guest.map_err(io::Error::other)?;
-        Ok(Self { output: until_error(output), handle: Handle::Container { end, _input: input } })
+        Ok(Self { output: until_error(output), handle: AppHandle::Container { end, _input: input } })
     }
 
     /// A program other than an application. Without bootstrap servers, it gets none of Kafka's variables.
-    pub(in crate::engine) async fn launch_local(spec: &Program, place: &Place, bootstrap: &[HostPort]) -> io::Result<Self> {
-        let (environment, command) = invocation(spec, place, 0, bootstrap);
-        Self::local(spec, place, &command, environment).await
+    pub(in crate::engine) async fn launch_local(spec: &Program, env: &LaunchEnv, bootstrap: &[HostPort]) -> io::Result<Self> {
+        let (environment, command) = invocation(spec, env, 0, bootstrap);
+        Self::local(spec, env, &command, environment).await
     }
 
-    async fn local(spec: &Program, place: &Place, command: &[String], environment: Vec<(String, String)>) -> io::Result<Self> {
+    async fn local(spec: &Program, env: &LaunchEnv, command: &[String], environment: Vec<(String, String)>) -> io::Result<Self> {
         let (program, arguments) = command.split_first().ok_or(io::ErrorKind::InvalidInput)?;
         // Its own process group also keeps the terminal's Ctrl-C from the application.
         let mut watchdog =
@@ -182,23 +182,23 @@ impl Process {
         let mut command = Command::new(program);
         command.args(arguments).envs(environment).process_group(group.as_raw_nonzero().get());
         if let Some(directory) = &spec.directory {
-            command.current_dir(place.directory.join(directory));
+            command.current_dir(env.directory.join(directory));
         }
         let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
         let (out, err) = child.stdout.take().zip(child.stderr.take()).ok_or(io::ErrorKind::BrokenPipe)?;
-        let out = ReaderStream::with_capacity(out, 32 << 10).map(|piece| piece.map(GuestOutput::Out));
-        let output = until_error(select(out, ReaderStream::new(err).map(|piece| piece.map(GuestOutput::Err))));
-        Ok(Self { output, handle: Handle::Local { child, group, _watchdog: watchdog } })
+        let out = ReaderStream::with_capacity(out, 32 << 10).map(|chunk| chunk.map(GuestOutput::Out));
+        let output = until_error(select(out, ReaderStream::new(err).map(|chunk| chunk.map(GuestOutput::Err))));
+        Ok(Self { output, handle: AppHandle::Local { child, group, _watchdog: watchdog } })
     }
 }
 
 fn until_error<E: Send + 'static>(
-    pieces: impl futures_util::Stream<Item = Result<GuestOutput, E>> + Send + 'static,
+    chunks: impl futures_util::Stream<Item = Result<GuestOutput, E>> + Send + 'static,
 ) -> BoxStream<'static, GuestOutput> {
-    pieces.scan((), |(), piece| std::future::ready(piece.ok())).fuse().boxed()
+    chunks.scan((), |(), chunk| std::future::ready(chunk.ok())).fuse().boxed()
 }
 
-impl Handle {
+impl AppHandle {
     /// For a pause or its end, returns the evidence.
     pub(in crate::engine) async fn apply(&mut self, act: Act) -> Result<String, String> {
         let state = if act == Act::Pause { "paused" } else { "running" };
@@ -227,7 +227,7 @@ impl Handle {
                         tokio::time::sleep(Duration::from_millis(2)).await;
                     }
                 };
-                let seen = tokio::time::timeout(STATE_WITHIN, changed).await;
+                let seen = tokio::time::timeout(STATE_TIMEOUT, changed).await;
                 seen.map(|()| format!("the kernel reports that the process is {state}")).map_err(|_| format!("the process is not {state}"))
             }
         }
@@ -268,9 +268,10 @@ mod tests {
         let script = "sleep 600 & echo \"$1 $KAFKA_BOOTSTRAP_SERVERS $SERVERS\"; wait";
         let mut spec = spec(&["sh", "-c", script, "sh", "$(id);{instance}"]);
         spec.env.insert("SERVERS".to_owned(), "kafka://{bootstrap}".to_owned());
-        let place = Place { run: "run".to_owned(), prefix: "p-".to_owned(), topics: "p-t".to_owned(), ..Place::default() };
+        let env = LaunchEnv { run: "run".to_owned(), prefix: "p-".to_owned(), topics: "p-t".to_owned(), ..LaunchEnv::default() };
         let spec = AppSpec { program: spec, ..AppSpec::default() };
-        let Process { mut output, mut handle } = Process::launch(&spec, &place, (3, 0), &[HostPort::new("127.0.0.1", 1)]).await.unwrap();
+        let AppProcess { mut output, mut handle } =
+            AppProcess::launch(&spec, &env, (3, 0), &[HostPort::new("127.0.0.1", 1)]).await.unwrap();
         assert_eq!(output.next().await, Some(GuestOutput::Out("$(id);3 127.0.0.1:1 kafka://127.0.0.1:1\n".into())));
         assert_eq!(handle.apply(Act::Pause).await.unwrap(), "the kernel reports that the process is paused");
         drop(handle);

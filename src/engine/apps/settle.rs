@@ -7,12 +7,12 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use super::app::App;
-use crate::audit::flow::Reading;
+use crate::audit::flow::AppProgress;
 use crate::clock::Clock;
 use crate::engine::recorder::lock;
 use crate::ids::TopicPartition;
 
-const POLL_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The applications are idle once no record has waited for this long. It covers the polling delay of log end offsets.
 const QUIET_FOR: Duration = Duration::from_millis(1_500);
@@ -22,19 +22,19 @@ const BUSY_FOR: Duration = Duration::from_secs(12);
 
 /// State shared between the applications and the workload of flows, checks and helpers.
 #[derive(Debug, Default)]
-pub(in crate::engine) struct Handover {
+pub(in crate::engine) struct SharedState {
     /// The helpers that drive the applications have ended.
     pub(in crate::engine) drivers_stopped: CancellationToken,
     /// By application, once all have ended.
-    pub(in crate::engine) readings: Mutex<BTreeMap<String, Reading>>,
+    pub(in crate::engine) readings: Mutex<BTreeMap<String, AppProgress>>,
 }
 
 /// One application's state when the wait ended.
 #[derive(Debug)]
 pub(super) struct Settled {
-    reading: Reading,
+    reading: AppProgress,
     /// Its partitions' end offsets when the load ended, if later records may still be in flight.
-    owed_until: BTreeMap<TopicPartition, i64>,
+    load_end_offsets: BTreeMap<TopicPartition, i64>,
 }
 
 pub(super) async fn settle(apps: &[Arc<App>], clock: &Clock, within: Duration) -> Vec<Settled> {
@@ -50,23 +50,23 @@ pub(super) async fn settle(apps: &[Arc<App>], clock: &Clock, within: Duration) -
         let is_quiet = now.since(busy_at) >= QUIET_FOR;
         if is_quiet || waited >= within || (waited >= BUSY_FOR && !is_busy(Some(waited / 2))) {
             let settled = |(app, ends): (&Arc<App>, _)| Settled {
-                reading: Reading { behind: app.wire.tracker().behind(now, waited / 2), ..Reading::default() },
-                owed_until: if is_quiet { BTreeMap::new() } else { ends },
+                reading: AppProgress { behind: app.wire.tracker().behind(now, waited / 2), ..AppProgress::default() },
+                load_end_offsets: if is_quiet { BTreeMap::new() } else { ends },
             };
             return apps.iter().zip(ends).map(settled).collect();
         }
-        tokio::time::sleep(POLL_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Publishes the final positions. Call it after the applications have exited, so that their last commits are included.
-pub(super) fn hand_over(apps: &[Arc<App>], settled: Vec<Settled>, handover: &Handover) {
-    for (app, Settled { mut reading, owed_until }) in apps.iter().zip(settled) {
+pub(super) fn publish(apps: &[Arc<App>], settled: Vec<Settled>, shared: &SharedState) {
+    for (app, Settled { mut reading, load_end_offsets }) in apps.iter().zip(settled) {
         reading.positions = app.wire.tracker().positions();
-        for (position, end) in reading.positions.iter_mut().filter_map(|(name, position)| Some((position, *owed_until.get(name)?))) {
+        for (position, end) in reading.positions.iter_mut().filter_map(|(name, position)| Some((position, *load_end_offsets.get(name)?))) {
             position.committed = position.committed.min(Some(end));
             position.fetched = position.fetched.min(end);
         }
-        lock(&handover.readings).insert(app.spec.name.clone(), reading);
+        lock(&shared.readings).insert(app.spec.name.clone(), reading);
     }
 }

@@ -10,13 +10,13 @@ use kafka_protocol::protocol::StrBytes;
 use tokio::time::sleep;
 
 use super::app::App;
-use crate::engine::witness::{POLL_EVERY, Witness};
+use crate::engine::witness::{POLL_INTERVAL, Witness};
 use crate::ids::{BrokerId, GroupProtocol, HostPort};
 use crate::kafka::admin::{AdminError, GroupView, KeyType};
 use crate::kafka::wire::error::ErrorCode;
 
 /// A new cluster must first create and load `__consumer_offsets` and `__transaction_state`.
-const READY_WITHIN: Duration = Duration::from_secs(30);
+const READY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Their hashes are consecutive, so they fall on as many different partitions of an internal topic. Reading offsets creates no group.
 const PROBE_IDS: [&str; 5] = ["chaos-ready-0", "chaos-ready-1", "chaos-ready-2", "chaos-ready-3", "chaos-ready-4"];
@@ -25,25 +25,25 @@ impl Witness {
     /// Waits until these brokers issue producer IDs, and groups and transactions have coordinators. A client that meets a cluster which
     /// is still loading takes other paths than it does in production.
     pub(super) async fn ready(&self, brokers: &[HostPort]) -> Result<(), String> {
-        let give_up_at = self.clock.now() + READY_WITHIN;
+        let deadline = self.clock.now() + READY_TIMEOUT;
         loop {
             let ids = try_join_all(brokers.iter().map(|broker| self.issues_producer_id(broker, None)));
-            let why = match tokio::join!(ids, self.coordinates_groups(), self.coordinates_transactions()) {
+            let reason = match tokio::join!(ids, self.coordinates_groups(), self.coordinates_transactions()) {
                 (Ok(_), Ok(()), Ok(())) => return Ok(()),
-                (Err(why), ..) => format!("the cluster issues no producer IDs: {why}"),
-                (_, Err(why), _) => format!("the cluster coordinates no groups: {why}"),
-                (.., Err(why)) => format!("the cluster coordinates no transactions: {why}"),
+                (Err(reason), ..) => format!("the cluster issues no producer IDs: {reason}"),
+                (_, Err(reason), _) => format!("the cluster coordinates no groups: {reason}"),
+                (.., Err(reason)) => format!("the cluster coordinates no transactions: {reason}"),
             };
-            if self.clock.now() >= give_up_at {
-                return Err(why);
+            if self.clock.now() >= deadline {
+                return Err(reason);
             }
-            sleep(POLL_EVERY / 2).await;
+            sleep(POLL_INTERVAL / 2).await;
         }
     }
 
     async fn coordinates_groups(&self) -> Result<(), AdminError> {
         for id in PROBE_IDS {
-            let (_, coordinator) = self.find(KeyType::Group, id).await?;
+            let (_, coordinator) = self.find_coordinator(KeyType::Group, id).await?;
             self.admin.committed(coordinator, id).await?;
         }
         Ok(())
@@ -51,7 +51,7 @@ impl Witness {
 
     async fn coordinates_transactions(&self) -> Result<(), String> {
         for id in PROBE_IDS {
-            let (_, coordinator) = self.find(KeyType::Transaction, id).await.map_err(|error| error.to_string())?;
+            let (_, coordinator) = self.find_coordinator(KeyType::Transaction, id).await.map_err(|error| error.to_string())?;
             self.issues_producer_id(coordinator, Some(id)).await?;
         }
         Ok(())
@@ -60,7 +60,7 @@ impl Witness {
     async fn issues_producer_id(&self, broker: &HostPort, transactional_id: Option<&'static str>) -> Result<(), String> {
         let id = transactional_id.map(|id| StrBytes::from_static_str(id).into());
         let request = InitProducerIdRequest::default().with_transactional_id(id).with_transaction_timeout_ms(1_000);
-        let response = self.admin.ask(broker, &request).await.map_err(|error| error.to_string())?;
+        let response = self.admin.send(broker, &request).await.map_err(|error| error.to_string())?;
         ErrorCode::from_wire(response.error_code).map_or(Ok(()), |code| Err(code.to_string()))
     }
 
@@ -73,7 +73,7 @@ impl Witness {
             {
                 apps.iter().for_each(|app| app.wire.tracker().observe_leader(self.clock.now(), &view, &ends));
             }
-            sleep(POLL_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -83,10 +83,10 @@ impl Witness {
         loop {
             let groups = app.wire.tracker().polled_groups();
             for (at, group) in groups.iter().enumerate() {
-                let asked = self.clock.now();
+                let requested_at = self.clock.now();
                 let coordinator = match coordinators.remove(&group.id) {
                     Some(known) => Some(known),
-                    None => self.find(KeyType::Group, &group.id).await.ok(),
+                    None => self.find_coordinator(KeyType::Group, &group.id).await.ok(),
                 };
                 let mut found = None;
                 if let Some((node, listener)) = coordinator {
@@ -96,10 +96,10 @@ impl Witness {
                     coordinators.extend(is_confirmed.then(|| (group.id.clone(), (node, listener))));
                 }
                 if at == 0 && group.protocol.is_some() {
-                    app.wire.tracker().observe_group((asked, self.clock.now()), found);
+                    app.wire.tracker().observe_group((requested_at, self.clock.now()), found);
                 }
             }
-            sleep(POLL_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -116,9 +116,9 @@ impl Witness {
             Some(GroupProtocol::Consumer) => Some(self.admin.describe_group(at, id, true).await?),
             Some(GroupProtocol::Streams) | None => None,
         };
-        let asked = self.clock.now();
+        let requested_at = self.clock.now();
         let offsets = self.admin.committed(at, id).await?;
-        app.wire.tracker().observe_committed(asked, self.clock.now(), id, offsets);
+        app.wire.tracker().observe_committed(requested_at, self.clock.now(), id, offsets);
         Ok(view)
     }
 }

@@ -11,20 +11,20 @@
 //! the latency. `audit` checks that all records arrive.
 
 mod cursor;
+mod metrics;
 mod positions;
 mod read;
-mod second;
 #[cfg(test)]
 mod tests;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use metrics::SharedMetrics;
 use positions::Positions;
-use second::Gathered;
 
 use crate::clock::Moment;
-use crate::engine::apart::Work;
+use crate::engine::dedicated::Work;
 use crate::engine::workload::{Starting, Workload, Workloads};
 use crate::engine::{EngineContext, EngineError, GroupHandle};
 use crate::ids::{BrokerId, HostPort};
@@ -37,12 +37,12 @@ const QUIET: Duration = Duration::from_secs(1);
 
 /// State shared by a consumer's tasks.
 #[derive(Debug)]
-struct Shared {
+struct ConsumerState {
     spec: ConsumerGroup,
     brokers: Vec<(BrokerId, HostPort)>,
     context: EngineContext,
     positions: Positions,
-    gathered: Gathered,
+    metrics: SharedMetrics,
 }
 
 /// All consumers form one workload, because they share a thread.
@@ -72,22 +72,22 @@ pub fn start(
 ) -> Result<Box<dyn GroupHandle>, EngineError> {
     let name = groups.first().map_or("", |group| &group.name);
     let shared = |group: &ConsumerGroup| {
-        Arc::new(Shared {
+        Arc::new(ConsumerState {
             spec: group.clone(),
             brokers: brokers.to_vec(),
             context: context.clone(),
             positions: Positions::default(),
-            gathered: Gathered::default(),
+            metrics: SharedMetrics::default(),
         })
     };
-    let consumers: Vec<Arc<Shared>> = groups.iter().map(shared).collect();
+    let consumers: Vec<Arc<ConsumerState>> = groups.iter().map(shared).collect();
     let mut work = Work::new();
     for consumer in &consumers {
-        work.clients.push(Box::pin(read::follow(Arc::clone(consumer))));
+        work.clients.push(Box::pin(read::refresh_metadata(Arc::clone(consumer))));
         for (node, listener) in brokers {
             work.clients.push(Box::pin(read::read(Arc::clone(consumer), *node, listener.clone())));
         }
-        work.reporters.push(second::reporter(Arc::clone(consumer)));
+        work.reporters.push(metrics::reporter(Arc::clone(consumer)));
     }
     // Consumers ignore the end of sending: records sent before it must still arrive.
     work.drained = Some(Box::pin(async move { all_quiet(&consumers).await }));
@@ -95,15 +95,15 @@ pub fn start(
 }
 
 /// Waits until no consumer has received a record for `QUIET`.
-async fn all_quiet(consumers: &[Arc<Shared>]) {
+async fn all_quiet(consumers: &[Arc<ConsumerState>]) {
     loop {
-        let last = consumers.iter().map(|consumer| consumer.gathered.last_arrival()).max().unwrap_or(Moment(0));
+        let last = consumers.iter().map(|consumer| consumer.metrics.last_arrival()).max().unwrap_or(Moment(0));
         let Some(consumer) = consumers.first() else { return };
         let clock = &consumer.context.clock;
         // Idle time before this call does not count, because records may still be in flight.
         let quiet_at = last.max(clock.now()) + QUIET;
         tokio::time::sleep_until(clock.instant_of(quiet_at)).await;
-        if consumers.iter().all(|consumer| consumer.gathered.last_arrival() <= last) {
+        if consumers.iter().all(|consumer| consumer.metrics.last_arrival() <= last) {
             return;
         }
     }

@@ -19,7 +19,7 @@ pub(super) struct Positions {
     /// Signalled after each metadata update, since leaders may have changed.
     pub(super) moved: Notify,
     /// Signalled when a fetch error invalidates a leader.
-    pub(super) doubted: Notify,
+    pub(super) invalidated: Notify,
 }
 
 #[derive(Debug)]
@@ -42,7 +42,7 @@ impl Position {
 
 impl Positions {
     /// Applies a broker's metadata for these topics, ignoring stale leader epochs. A recreated topic is read from its beginning.
-    pub(super) fn follow(&self, view: &ClusterView, topics: &[TopicName]) {
+    pub(super) fn apply_metadata(&self, view: &ClusterView, topics: &[TopicName]) {
         let mut positions = lock(&self.by_partition);
         for name in topics {
             let Some((topic, id)) = view.topic(name).map(|topic| (topic, topic.id.unwrap_or(NO_TOPIC_ID))) else { continue };
@@ -82,7 +82,7 @@ impl Positions {
     }
 
     /// The partitions that this broker leads, with their fetch positions.
-    pub(super) fn of(&self, node: BrokerId) -> Vec<(TopicPartition, FetchPosition)> {
+    pub(super) fn led_by(&self, node: BrokerId) -> Vec<(TopicPartition, FetchPosition)> {
         let positions = lock(&self.by_partition);
         let led = positions.iter().filter(|(_, position)| position.leader == Some(node));
         led.map(|(key, position)| (key.clone(), position.to_fetch(key))).collect()
@@ -90,10 +90,17 @@ impl Positions {
 
     /// Applies a response with the high watermark `end`, and returns the new offset. `None`: the response is obsolete, because the
     /// cursor has moved or the topic was recreated since the request.
-    pub(super) fn update(&self, key: &TopicPartition, asked: &FetchPosition, end: i64, change: impl FnOnce(&mut Cursor)) -> Option<i64> {
+    pub(super) fn update(
+        &self,
+        key: &TopicPartition,
+        requested: &FetchPosition,
+        end: i64,
+        change: impl FnOnce(&mut Cursor),
+    ) -> Option<i64> {
         let mut positions = lock(&self.by_partition);
         let position = positions.get_mut(key)?;
-        if (position.topic, position.cursor.offset, position.cursor.last_epoch()) != (asked.from.topic, asked.from.offset, asked.last_epoch)
+        if (position.topic, position.cursor.offset, position.cursor.last_epoch())
+            != (requested.from.topic, requested.from.offset, requested.last_epoch)
         {
             return None;
         }
@@ -103,27 +110,27 @@ impl Positions {
     }
 
     /// Forgets a partition's leader after a failed fetch, unless newer metadata has arrived since the request.
-    pub(super) fn doubt(&self, key: &TopicPartition, asked: &FetchPosition) {
+    pub(super) fn invalidate_leader(&self, key: &TopicPartition, requested: &FetchPosition) {
         if let Some(position) = lock(&self.by_partition).get_mut(key)
-            && (position.topic, position.leader_epoch) == (asked.from.topic, asked.from.leader_epoch)
+            && (position.topic, position.leader_epoch) == (requested.from.topic, requested.from.leader_epoch)
         {
             position.leader = None;
         }
-        self.doubted.notify_one();
+        self.invalidated.notify_one();
     }
 
     /// Whether metadata must be refreshed soon: a leader is missing, or nothing is known yet.
-    pub(super) fn are_doubted(&self) -> bool {
+    pub(super) fn needs_refresh(&self) -> bool {
         let positions = lock(&self.by_partition);
         positions.is_empty() || positions.values().any(|position| position.leader.is_none())
     }
 
     /// The total lag behind the last known high watermarks, and the number of partitions without a leader.
-    pub(super) fn behind(&self) -> (Option<u64>, u64) {
+    pub(super) fn lag(&self) -> (Option<u64>, u64) {
         let positions = lock(&self.by_partition);
-        let behind = positions.values().filter_map(|position| Some((position.end? - position.cursor.offset).max(0).unsigned_abs()));
+        let lag = positions.values().filter_map(|position| Some((position.end? - position.cursor.offset).max(0).unsigned_abs()));
         let is_known = positions.values().any(|position| position.end.is_some());
         let without = positions.values().filter(|position| position.leader.is_none()).count();
-        (is_known.then(|| behind.sum()), without as u64)
+        (is_known.then(|| lag.sum()), without as u64)
     }
 }

@@ -1,6 +1,6 @@
 use super::cursor::Cursor;
+use super::metrics::SharedMetrics;
 use super::positions::Positions;
-use super::second::Gathered;
 use crate::clock::Moment;
 use crate::ids::{BrokerId, LeaderEpoch, TopicId, TopicName, TopicPartition, orders};
 use crate::kafka::admin::{AdminError, ClusterView, Divergence, ErrorCode, FetchPosition, PartitionView, TopicView};
@@ -15,75 +15,75 @@ fn view(id: u128, partitions: &[(i32, i32)]) -> ClusterView {
     ClusterView { topics: vec![topic], ..ClusterView::default() }
 }
 
-fn following(positions: &Positions, view: &ClusterView) {
-    positions.follow(view, &[TopicName::from("orders")]);
+fn apply(positions: &Positions, view: &ClusterView) {
+    positions.apply_metadata(view, &[TopicName::from("orders")]);
 }
 
-fn advance(positions: &Positions, key: &TopicPartition, asked: &FetchPosition, next: i64, end: i64) -> bool {
-    positions.update(key, asked, end, |cursor| cursor.advance(LeaderEpoch(0), next)).is_some()
+fn advance(positions: &Positions, key: &TopicPartition, requested: &FetchPosition, next: i64, end: i64) -> bool {
+    positions.update(key, requested, end, |cursor| cursor.advance(LeaderEpoch(0), next)).is_some()
 }
 
 /// The partitions that a broker leads, with their offsets.
-fn of(positions: &Positions, node: i32) -> Vec<(i32, i64)> {
-    positions.of(BrokerId(node)).iter().map(|(key, asked)| (key.partition.0, asked.from.offset)).collect()
+fn led_by(positions: &Positions, node: i32) -> Vec<(i32, i64)> {
+    positions.led_by(BrokerId(node)).iter().map(|(key, requested)| (key.partition.0, requested.from.offset)).collect()
 }
 
 #[test]
-fn each_partition_is_read_from_its_leader_and_on_from_where_it_was_read_to() {
+fn each_partition_is_fetched_from_its_leader_at_its_position() {
     let positions = Positions::default();
-    assert!(positions.are_doubted(), "nothing is known yet");
-    following(&positions, &view(ORDERS, &[(1, 0), (2, 0), (1, 0)]));
-    assert_eq!((of(&positions, 1), of(&positions, 2)), (vec![(0, 0), (2, 0)], vec![(1, 0)]));
-    let (key, from) = positions.of(BrokerId(2)).remove(0);
+    assert!(positions.needs_refresh(), "nothing is known yet");
+    apply(&positions, &view(ORDERS, &[(1, 0), (2, 0), (1, 0)]));
+    assert_eq!((led_by(&positions, 1), led_by(&positions, 2)), (vec![(0, 0), (2, 0)], vec![(1, 0)]));
+    let (key, from) = positions.led_by(BrokerId(2)).remove(0);
     assert!(advance(&positions, &key, &from, 40, 50));
     assert!(!advance(&positions, &key, &from, 60, 60), "what was asked for before does not count twice");
-    assert_eq!((of(&positions, 2), positions.behind()), (vec![(1, 40)], (Some(10), 0)));
+    assert_eq!((led_by(&positions, 2), positions.lag()), (vec![(1, 40)], (Some(10), 0)));
 }
 
 #[test]
-fn a_leader_that_is_not_one_is_doubted_until_somebody_names_another() {
+fn a_failed_leader_stays_invalid_until_metadata_names_another() {
     let positions = Positions::default();
-    following(&positions, &view(ORDERS, &[(1, 4)]));
-    let (key, from) = positions.of(BrokerId(1)).remove(0);
-    positions.doubt(&key, &from);
-    assert!(positions.are_doubted() && of(&positions, 1).is_empty());
-    assert_eq!(positions.behind(), (None, 1));
-    following(&positions, &view(ORDERS, &[(3, 3)]));
-    assert!(positions.are_doubted(), "an older epoch is not believed");
-    following(&positions, &view(ORDERS, &[(2, 5)]));
-    assert_eq!((of(&positions, 2), positions.are_doubted()), (vec![(0, 0)], false));
+    apply(&positions, &view(ORDERS, &[(1, 4)]));
+    let (key, from) = positions.led_by(BrokerId(1)).remove(0);
+    positions.invalidate_leader(&key, &from);
+    assert!(positions.needs_refresh() && led_by(&positions, 1).is_empty());
+    assert_eq!(positions.lag(), (None, 1));
+    apply(&positions, &view(ORDERS, &[(3, 3)]));
+    assert!(positions.needs_refresh(), "an older epoch is not believed");
+    apply(&positions, &view(ORDERS, &[(2, 5)]));
+    assert_eq!((led_by(&positions, 2), positions.needs_refresh()), (vec![(0, 0)], false));
     // An error from an earlier epoch is ignored.
-    positions.doubt(&key, &from);
-    assert!(!positions.are_doubted());
+    positions.invalidate_leader(&key, &from);
+    assert!(!positions.needs_refresh());
 }
 
 #[test]
-fn partitions_that_are_added_are_read_and_a_topic_that_is_made_anew_from_its_beginning() {
+fn added_partitions_and_recreated_topics_are_read_from_the_beginning() {
     let positions = Positions::default();
-    following(&positions, &view(ORDERS, &[(1, 9)]));
-    let (key, from) = positions.of(BrokerId(1)).remove(0);
+    apply(&positions, &view(ORDERS, &[(1, 9)]));
+    let (key, from) = positions.led_by(BrokerId(1)).remove(0);
     assert!(advance(&positions, &key, &from, 40, 40));
-    following(&positions, &view(ORDERS, &[(1, 9), (1, 0)]));
-    assert_eq!(of(&positions, 1), [(0, 40), (1, 0)]);
-    let old = positions.of(BrokerId(1)).remove(0).1;
-    following(&positions, &view(ORDERS + 1, &[(1, 0)]));
-    assert_eq!(of(&positions, 1), [(0, 0)], "the new topic has no second partition");
+    apply(&positions, &view(ORDERS, &[(1, 9), (1, 0)]));
+    assert_eq!(led_by(&positions, 1), [(0, 40), (1, 0)]);
+    let old = positions.led_by(BrokerId(1)).remove(0).1;
+    apply(&positions, &view(ORDERS + 1, &[(1, 0)]));
+    assert_eq!(led_by(&positions, 1), [(0, 0)], "the new topic has no second partition");
     assert!(!advance(&positions, &orders(0), &old, 50, 50), "what the old topic gave does not count");
 }
 
 #[tokio::test]
-async fn what_a_consumer_gathers_is_told_once() {
-    let gathered = Gathered::default();
-    gathered.arrived(Moment(5), &[4_000, 9_000], 1, 300);
-    gathered.arrived(Moment(9), &[], 0, 60);
-    gathered.code(ErrorCode::NOT_LEADER_OR_FOLLOWER);
-    gathered.truncated();
-    gathered.failed(&AdminError::NoBootstrap);
-    assert_eq!(gathered.last_arrival(), Moment(5), "an answer without records is no arrival");
-    let told = gathered.take();
-    assert_eq!((told.records, told.undated, told.bytes, told.end_to_end_max_us), (3, 1, 360, 9_000));
-    assert_eq!(told.errors, [("6".to_owned(), 1), ("LOG_TRUNCATION".to_owned(), 1), ("refused".to_owned(), 1)].into());
-    assert_eq!(gathered.take(), crate::record::consumers::ConsumerSecond::default());
+async fn consumer_metrics_are_reported_once() {
+    let metrics = SharedMetrics::default();
+    metrics.arrived(Moment(5), &[4_000, 9_000], 1, 300);
+    metrics.arrived(Moment(9), &[], 0, 60);
+    metrics.code(ErrorCode::NOT_LEADER_OR_FOLLOWER);
+    metrics.truncated();
+    metrics.failed(&AdminError::NoBootstrap);
+    assert_eq!(metrics.last_arrival(), Moment(5), "an answer without records is no arrival");
+    let counts = metrics.take();
+    assert_eq!((counts.records, counts.undated, counts.bytes, counts.end_to_end_max_us), (3, 1, 360, 9_000));
+    assert_eq!(counts.errors, [("6".to_owned(), 1), ("LOG_TRUNCATION".to_owned(), 1), ("refused".to_owned(), 1)].into());
+    assert_eq!(metrics.take(), crate::record::consumers::ConsumerSecond::default());
 }
 
 #[test]
@@ -91,18 +91,18 @@ fn stale_metadata_of_a_recreated_topic_causes_no_record_to_be_read_twice() {
     let positions = Positions::default();
     let (old, new) = (view(ORDERS, &[(1, 0)]), view(ORDERS + 1, &[(1, 0)]));
     let [of_old, of_new] = [(&old, 40), (&new, 5)].map(|(view, next)| {
-        following(&positions, view);
-        let (key, asked) = positions.of(BrokerId(1)).remove(0);
-        assert!(advance(&positions, &key, &asked, next, next));
-        asked
+        apply(&positions, view);
+        let (key, requested) = positions.led_by(BrokerId(1)).remove(0);
+        assert!(advance(&positions, &key, &requested, next, next));
+        requested
     });
-    positions.doubt(&orders(0), &of_old);
-    following(&positions, &old);
-    assert_eq!(of(&positions, 1), [(0, 5)], "errors and metadata of the old topic are ignored");
+    positions.invalidate_leader(&orders(0), &of_old);
+    apply(&positions, &old);
+    assert_eq!(led_by(&positions, 1), [(0, 5)], "errors and metadata of the old topic are ignored");
     for (failed, view, offset) in [(of_new, &old, 40), (of_old, &new, 5)] {
-        positions.doubt(&orders(0), &failed);
-        following(&positions, view);
-        assert_eq!(of(&positions, 1), [(0, offset)]);
+        positions.invalidate_leader(&orders(0), &failed);
+        apply(&positions, view);
+        assert_eq!(led_by(&positions, 1), [(0, offset)]);
     }
 }
 

@@ -11,10 +11,10 @@ use tempfile::NamedTempFile;
 
 use super::command::{Command, bytes_of, limit, within_limit};
 use crate::audit::committed::{CommittedReader, Extent};
-use crate::audit::flow::{Readers, Reading, generated_id};
+use crate::audit::flow::{AppProgress, Readers, generated_id};
 use crate::ids::TopicPartition;
-use crate::kafka::wire::log::Entry;
-use crate::kafka::wire::marks::Mark;
+use crate::kafka::wire::log::RecordEntry;
+use crate::kafka::wire::step_marker::StepMarker;
 use crate::model::CheckSpec;
 use crate::record::effects::{CommandKind, CommandResult};
 
@@ -22,44 +22,44 @@ const OUTPUT_BYTES_MAX: u64 = 64 << 20;
 
 /// The data needed to describe each input record.
 #[derive(Clone, Copy)]
-pub(super) struct Context<'a> {
+pub(super) struct InputContext<'a> {
     pub(super) seed: u64,
     /// The command knows the topics without this prefix.
     pub(super) namespace: &'a str,
-    pub(super) readings: &'a BTreeMap<String, Reading>,
+    pub(super) readings: &'a BTreeMap<String, AppProgress>,
 }
 
-pub(super) async fn run(spec: &CheckSpec, mut command: Command, reader: &CommittedReader, context: Context<'_>) -> CommandResult {
+pub(super) async fn run(spec: &CheckSpec, mut command: Command, reader: &CommittedReader, context: InputContext<'_>) -> CommandResult {
     let file = match inputs_file(spec, reader, context).await {
         Ok(file) => file,
-        Err(why) => return CommandResult::unknown(CommandKind::Check, &spec.name, format!("was not started, because {why}")),
+        Err(reason) => return CommandResult::unknown(CommandKind::Check, &spec.name, format!("was not started, because {reason}")),
     };
     let path = file.path().display().to_string();
     command.program.command.iter_mut().for_each(|word| *word = word.replace("{inputs}", &path));
     command.program.env.insert("CHAOS_INPUTS".to_owned(), path);
     let mut bytes = 0;
-    let mut read = |piece: &_| {
-        bytes += bytes_of(piece).len() as u64;
+    let mut read = |chunk: &_| {
+        bytes += bytes_of(chunk).len() as u64;
         within_limit(bytes, OUTPUT_BYTES_MAX).map(|()| true)
     };
     command.run(limit(spec.within), &mut read).await.result(CommandKind::Check, &spec.name)
 }
 
 /// The file contains payloads, so it is kept out of the results and deleted on drop.
-async fn inputs_file(spec: &CheckSpec, reader: &CommittedReader, context: Context<'_>) -> Result<NamedTempFile, String> {
+async fn inputs_file(spec: &CheckSpec, reader: &CommittedReader, context: InputContext<'_>) -> Result<NamedTempFile, String> {
     let unwritable = |error: io::Error| format!("the file of its inputs cannot be written: {error}");
     let file = tempfile::Builder::new().prefix("chaos-inputs-").suffix(".jsonl").tempfile().map_err(unwritable)?;
     let (mut out, mut written) = (BufWriter::new(file.as_file()), Ok(()));
     for topic in &spec.topics {
         let readers = Readers::of(topic, None, context.readings, |_| true);
-        let mut write = |partition: &TopicPartition, entry: &Entry<'_>| {
-            if Mark::of(entry.headers) != Some(Mark::Poison) {
+        let mut write = |partition: &TopicPartition, entry: &RecordEntry<'_>| {
+            if StepMarker::of(entry.headers) != Some(StepMarker::Poison) {
                 written = writeln!(out, "{}", line(partition, entry, &readers, context));
             }
             if written.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         };
         match reader.read(topic, &mut write).await? {
-            Extent::Whole => std::mem::replace(&mut written, Ok(())).map_err(unwritable)?,
+            Extent::Complete => std::mem::replace(&mut written, Ok(())).map_err(unwritable)?,
             Extent::Trimmed => return Err(format!("records of {topic} have been removed")),
             Extent::NoTopic => return Err(format!("the topic {topic} does not exist")),
         }
@@ -69,7 +69,12 @@ async fn inputs_file(spec: &CheckSpec, reader: &CommittedReader, context: Contex
     Ok(file)
 }
 
-fn line(partition: &TopicPartition, entry: &Entry<'_>, readers: &Readers, Context { seed, namespace, .. }: Context<'_>) -> Value {
+fn line(
+    partition: &TopicPartition,
+    entry: &RecordEntry<'_>,
+    readers: &Readers,
+    InputContext { seed, namespace, .. }: InputContext<'_>,
+) -> Value {
     let offset = entry.record.offset;
     let topic = partition.topic.as_str();
     let position = readers.positions.get(partition);
@@ -79,7 +84,7 @@ fn line(partition: &TopicPartition, entry: &Entry<'_>, readers: &Readers, Contex
         "offset": offset,
         "timestamp": entry.record.timestamp_ms,
         "id": generated_id(seed, entry).map(|id| id.to_string()),
-        "is_resent": Mark::of(entry.headers).is_some(),
+        "is_resent": StepMarker::of(entry.headers).is_some(),
         "is_read": position.is_some_and(|of| (of.start..of.committed.unwrap_or(of.fetched)).contains(&offset)),
     });
     for (name, bytes) in [("key", entry.record.key), ("value", entry.record.value)] {

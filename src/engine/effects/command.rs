@@ -9,25 +9,25 @@ use tokio::time::{sleep, timeout};
 
 use crate::clock::Clock;
 use crate::cluster::guest::GuestOutput;
-use crate::engine::apps::output::Output;
-use crate::engine::apps::process::{Place, Process};
+use crate::engine::apps::output::OutputLog;
+use crate::engine::apps::process::{AppProcess, LaunchEnv};
 use crate::ids::HostPort;
 use crate::member::control::Act;
 use crate::model::Program;
 use crate::record::effects::{CommandKind, CommandResult};
 
 /// From SIGTERM to SIGKILL.
-pub(super) const STOP_WITHIN: Duration = Duration::from_secs(15);
+pub(super) const STOP_GRACE: Duration = Duration::from_secs(15);
 
 /// A process that has left the process group can keep the output open.
-const LAST_OUTPUT_WITHIN: Duration = Duration::from_secs(2);
+const LAST_OUTPUT_TIMEOUT: Duration = Duration::from_secs(2);
 
 const LINE_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Debug)]
 pub(super) struct Command {
     pub(super) program: Program,
-    pub(super) place: Arc<Place>,
+    pub(super) env: Arc<LaunchEnv>,
     /// Empty if it does not use Kafka.
     pub(super) bootstrap: Vec<HostPort>,
     pub(super) log: PathBuf,
@@ -35,7 +35,7 @@ pub(super) struct Command {
 }
 
 /// Receives each chunk of output. Returns whether to log it, or why the program must be killed.
-pub(super) type Reader<'a> = dyn FnMut(&GuestOutput) -> Result<bool, String> + Send + 'a;
+pub(super) type ChunkReader<'a> = dyn FnMut(&GuestOutput) -> Result<bool, String> + Send + 'a;
 
 /// When chaos ends a program.
 pub(super) enum Until<F> {
@@ -50,14 +50,14 @@ pub(super) fn limit(within: Duration) -> Until<std::future::Pending<()>> {
 }
 
 #[derive(Debug)]
-pub(super) struct Ended {
+pub(super) struct CommandExit {
     /// The exit code, or why there is none.
     pub(super) exit: Result<i64, String>,
     was_stopped: bool,
     last_output: Vec<String>,
 }
 
-impl Ended {
+impl CommandExit {
     pub(super) fn result(self, kind: CommandKind, name: &str) -> CommandResult {
         let Self { exit, was_stopped, last_output } = self;
         CommandResult { kind, name: name.to_owned(), exit_code: exit.clone().ok(), was_stopped, unknown: exit.err(), last_output }
@@ -71,25 +71,25 @@ impl Ended {
 }
 
 impl Command {
-    pub(super) async fn run(&self, until: Until<impl Future<Output = ()>>, read: &mut Reader<'_>) -> Ended {
-        let mut output = Output::new(self.log.clone(), self.place.secrets(&self.program));
-        let (exit, was_stopped) = match Process::launch_local(&self.program, &self.place, &self.bootstrap).await {
-            Ok(process) => self.follow(process, until, read, &mut output).await,
+    pub(super) async fn run(&self, until: Until<impl Future<Output = ()>>, read: &mut ChunkReader<'_>) -> CommandExit {
+        let mut output = OutputLog::new(self.log.clone(), self.env.secrets(&self.program));
+        let (exit, was_stopped) = match AppProcess::launch_local(&self.program, &self.env, &self.bootstrap).await {
+            Ok(process) => self.monitor(process, until, read, &mut output).await,
             Err(error) => (Err(format!("could not be started: {error}")), false),
         };
-        Ended { exit, was_stopped, last_output: output.finish() }
+        CommandExit { exit, was_stopped, last_output: output.finish() }
     }
 
-    async fn follow(
+    async fn monitor(
         &self,
-        Process { output: mut pieces, mut handle }: Process,
+        AppProcess { output: mut chunks, mut handle }: AppProcess,
         until: Until<impl Future<Output = ()>>,
-        read: &mut Reader<'_>,
-        output: &mut Output,
+        read: &mut ChunkReader<'_>,
+        output: &mut OutputLog,
     ) -> (Result<i64, String>, bool) {
-        let mut take = |piece: GuestOutput| {
-            if read(&piece)? {
-                output.write(self.clock.now(), &piece, |_| {});
+        let mut take = |chunk: GuestOutput| {
+            if read(&chunk)? {
+                output.write(self.clock.now(), &chunk, |_| {});
             }
             Ok::<_, String>(())
         };
@@ -101,36 +101,36 @@ impl Command {
         let (mut stop, mut deadline, mut was_stopped) = (std::pin::pin!(stop), Box::pin(sleep(within)), false);
         let exit = loop {
             tokio::select! {
-                Some(piece) = pieces.next() => if let Err(why) = take(piece) { return (Err(why), was_stopped) },
+                Some(chunk) = chunks.next() => if let Err(reason) = take(chunk) { return (Err(reason), was_stopped) },
                 code = handle.exit_code() => break code.ok_or_else(|| "ended without an exit code".to_owned()),
                 () = &mut stop, if !was_stopped => {
-                    (was_stopped, deadline) = (true, Box::pin(sleep(STOP_WITHIN)));
+                    (was_stopped, deadline) = (true, Box::pin(sleep(STOP_GRACE)));
                     // It fails only if the process has just exited.
-                    let _ = handle.apply(Act::Stop(STOP_WITHIN)).await;
+                    let _ = handle.apply(Act::Stop(STOP_GRACE)).await;
                 }
                 () = &mut deadline => break Err(match was_stopped {
-                    true => format!("did not exit within {} s of SIGTERM, and was killed", STOP_WITHIN.as_secs()),
+                    true => format!("did not exit within {} s of SIGTERM, and was killed", STOP_GRACE.as_secs()),
                     false => format!("did not end within {} s, and was killed; raise `within`", within.as_secs_f64()),
                 }),
             }
         };
         drop(handle);
         let rest = async {
-            while let Some(piece) = pieces.next().await {
-                take(piece)?;
+            while let Some(chunk) = chunks.next().await {
+                take(chunk)?;
             }
             Ok(())
         };
-        (timeout(LAST_OUTPUT_WITHIN, rest).await.unwrap_or(Ok(())).and(exit), was_stopped)
+        (timeout(LAST_OUTPUT_TIMEOUT, rest).await.unwrap_or(Ok(())).and(exit), was_stopped)
     }
 
     /// Passes each line of standard output on, with its number. Only standard error is logged.
-    pub(super) async fn lines(&self, within: Duration, bytes_max: u64, on_line: &mut (dyn FnMut(u64, &[u8]) + Send)) -> Ended {
+    pub(super) async fn lines(&self, within: Duration, bytes_max: u64, on_line: &mut (dyn FnMut(u64, &[u8]) + Send)) -> CommandExit {
         let (mut partial, mut number, mut bytes) = (Vec::new(), 1, 0);
-        let mut read = |piece: &GuestOutput| {
-            let GuestOutput::Out(piece) = piece else { return Ok(true) };
-            bytes += piece.len() as u64;
-            for part in piece.split_inclusive(|byte| *byte == b'\n') {
+        let mut read = |chunk: &GuestOutput| {
+            let GuestOutput::Out(chunk) = chunk else { return Ok(true) };
+            bytes += chunk.len() as u64;
+            for part in chunk.split_inclusive(|byte| *byte == b'\n') {
                 partial.extend_from_slice(part);
                 if part.ends_with(b"\n") {
                     on_line(number, &partial);
@@ -151,8 +151,8 @@ impl Command {
     }
 }
 
-pub(super) fn bytes_of(piece: &GuestOutput) -> &[u8] {
-    let (GuestOutput::Out(bytes) | GuestOutput::Err(bytes)) = piece;
+pub(super) fn bytes_of(chunk: &GuestOutput) -> &[u8] {
+    let (GuestOutput::Out(bytes) | GuestOutput::Err(bytes)) = chunk;
     bytes
 }
 

@@ -6,11 +6,11 @@ use rustc_hash::FxHashSet;
 
 use super::command::{Command, limit};
 use crate::audit::committed::{CommittedReader, Extent};
-use crate::audit::flow::{FlowCheck, Setup, stale_ids};
+use crate::audit::flow::{FlowCheck, FlowSetup, stale_ids};
 use crate::digits::{counted, grouped};
 use crate::engine::workload::Progress;
 use crate::ids::{TopicName, TopicPartition};
-use crate::kafka::wire::log::Entry;
+use crate::kafka::wire::log::RecordEntry;
 use crate::model::{FlowSpec, Guarantee};
 use crate::record::effects::{FlowOutcome, FlowResult};
 
@@ -40,7 +40,7 @@ pub(super) async fn run_before(spec: &FlowSpec, command: &Command) -> Result<(),
 }
 
 /// Rows from an earlier run would hide this run's losses. The command may fail, because the application may not have created its table yet.
-pub(super) async fn stale_in(spec: &FlowSpec, sink: &Command, seed: u64) -> Result<FxHashSet<u64>, String> {
+pub(super) async fn stale_sink_ids(spec: &FlowSpec, sink: &Command, seed: u64) -> Result<FxHashSet<u64>, String> {
     let (mut named, mut generated) = (FxHashSet::default(), 0);
     let mut take = |_, line: &[u8]| generated += usize::from(stale_ids(&spec.output_id, seed, line, &mut named));
     let ended = sink.lines(spec.within, OUTPUT_BYTES_MAX, &mut take).await;
@@ -80,35 +80,35 @@ impl<'a> Counter<'a> {
 
 fn gap(topic: &TopicName, read: Result<Extent, String>) -> Option<String> {
     match read {
-        Ok(Extent::Whole) => None,
+        Ok(Extent::Complete) => None,
         Ok(Extent::Trimmed) => Some(format!("retention, compaction or a deletion has removed records of {topic}")),
         Ok(Extent::NoTopic) => Some(format!("the topic {topic} does not exist; check its name, or create it with --topic or [[topic]]")),
-        Err(why) => Some(why),
+        Err(reason) => Some(reason),
     }
 }
 
-pub(super) async fn check(setup: Setup, reader: &CommittedReader, sink: Option<&Command>, progress: Progress<'_>) -> FlowOutcome {
+pub(super) async fn check(setup: FlowSetup, reader: &CommittedReader, sink: Option<&Command>, progress: Progress<'_>) -> FlowOutcome {
     let spec = &setup.spec.clone();
     let (mut check, mut counter) = (FlowCheck::new(setup), Counter::new(spec, &spec.from, progress));
-    let mut take = |partition: &TopicPartition, entry: &Entry<'_>| {
+    let mut take = |partition: &TopicPartition, entry: &RecordEntry<'_>| {
         counter.count();
         check.input(partition, entry)
     };
     let read = reader.read(&spec.from, &mut take).await;
-    let is_read = matches!(read, Ok(Extent::Whole | Extent::Trimmed));
+    let is_read = matches!(read, Ok(Extent::Complete | Extent::Trimmed));
     let input_gap = match gap(&spec.from, read) {
-        Some(why) if !is_read => return FlowOutcome::unknown(why),
+        Some(reason) if !is_read => return FlowOutcome::unknown(reason),
         other => other,
     };
     if let Some(topic) = spec.output_topic() {
         let mut counter = Counter::new(spec, topic, progress);
-        let mut take = |partition: &TopicPartition, entry: &Entry<'_>| {
+        let mut take = |partition: &TopicPartition, entry: &RecordEntry<'_>| {
             counter.count();
             check.output(&spec.output_id, partition, entry);
             ControlFlow::Continue(())
         };
         let read = reader.read(topic, &mut take).await;
-        gap(topic, read).into_iter().for_each(|why| check.note_gap(why));
+        gap(topic, read).into_iter().for_each(|reason| check.note_gap(reason));
     }
     if let Some(command) = sink {
         let mut counter = Counter::new(spec, "its command's output", progress);
@@ -122,14 +122,14 @@ pub(super) async fn check(setup: Setup, reader: &CommittedReader, sink: Option<&
         }
     }
     if let Some(topic) = &spec.dead_letter {
-        let mut take = |partition: &TopicPartition, entry: &Entry<'_>| {
+        let mut take = |partition: &TopicPartition, entry: &RecordEntry<'_>| {
             check.dead_letter(&spec.input_id, partition, entry);
             ControlFlow::Continue(())
         };
         let read = reader.read(topic, &mut take).await;
         // An application can create this topic with its first dead letter.
-        let read = read.map(|extent| if extent == Extent::NoTopic { Extent::Whole } else { extent });
-        gap(topic, read).into_iter().for_each(|why| check.note_gap(why));
+        let read = read.map(|extent| if extent == Extent::NoTopic { Extent::Complete } else { extent });
+        gap(topic, read).into_iter().for_each(|reason| check.note_gap(reason));
     }
     let (mut outcome, mut unnamed) = check.finish();
     outcome.unknown.extend(input_gap);

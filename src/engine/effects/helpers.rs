@@ -8,12 +8,12 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::command::{Command, Ended, Until, bytes_of};
+use super::command::{Command, CommandExit, Until, bytes_of};
 use crate::cluster::guest::GuestOutput;
 use crate::model::{HelperRole, HelperSpec, Readiness};
 use crate::record::effects::{CommandKind, CommandResult};
 
-const POLL_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Dropping it kills the process.
 #[derive(Debug)]
@@ -21,21 +21,21 @@ pub(super) struct Helper {
     name: String,
     stop: CancellationToken,
     /// The error says why it never started.
-    task: AbortOnDropHandle<Result<Ended, String>>,
+    task: AbortOnDropHandle<Result<CommandExit, String>>,
 }
 
 async fn until_listening(port: u16) {
     while TcpStream::connect(("127.0.0.1", port)).await.is_err() && TcpStream::connect(("::1", port)).await.is_err() {
-        sleep(POLL_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Cancels `seen` when the output contains `text`, even across chunks.
 fn watch_for(text: Option<String>, seen: CancellationToken) -> impl FnMut(&GuestOutput) -> Result<bool, String> {
     let mut recent = Vec::new();
-    move |piece| {
+    move |chunk| {
         if let Some(text) = text.as_ref().filter(|_| !seen.is_cancelled()) {
-            recent.extend_from_slice(bytes_of(piece));
+            recent.extend_from_slice(bytes_of(chunk));
             if memchr::memmem::find(&recent, text.as_bytes()).is_some() {
                 seen.cancel();
             }
@@ -83,7 +83,7 @@ impl Helper {
         self.stop.cancel();
         match self.task.await.map_err(|error| error.to_string()).and_then(|ended| ended) {
             Ok(ended) => ended.result(CommandKind::Helper, &self.name),
-            Err(why) => CommandResult::unknown(CommandKind::Helper, &self.name, why),
+            Err(reason) => CommandResult::unknown(CommandKind::Helper, &self.name, reason),
         }
     }
 }

@@ -18,16 +18,16 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, join_all};
 use rustc_hash::FxHashSet;
 
-use self::command::{Command, STOP_WITHIN};
+use self::command::{Command, STOP_GRACE};
 use self::helpers::Helper;
-use super::apart::Thread;
-use super::apps::process::{Place, check_program};
-use super::apps::settle::Handover;
+use super::apps::process::{LaunchEnv, check_program};
+use super::apps::settle::SharedState;
+use super::dedicated::TaskThread;
 use super::recorder::lock;
-use super::workload::{Progress, Setting, Starting, Workload};
+use super::workload::{Progress, SetupContext, Starting, Workload};
 use super::{EngineContext, EngineError, GroupHandle};
 use crate::audit::committed::CommittedReader;
-use crate::audit::flow::{Readers, Setup};
+use crate::audit::flow::{FlowSetup, Readers};
 use crate::clock::{Clock, Moment, millis};
 use crate::cluster::relay::Proxy;
 use crate::ids::{BrokerId, HostPort, TopicName};
@@ -44,8 +44,8 @@ const OUTPUT: &str = "commands";
 #[derive(Debug)]
 pub(super) struct Effects<'a> {
     plan: &'a Scenario,
-    handover: Arc<Handover>,
-    surroundings: OnceLock<Surroundings>,
+    shared: Arc<SharedState>,
+    commands: OnceLock<CommandContext>,
     services: Mutex<Vec<Helper>>,
     drivers: Mutex<Vec<Helper>>,
     /// The IDs that each flow's sink held before the run.
@@ -54,18 +54,18 @@ pub(super) struct Effects<'a> {
 
 /// State shared by all programs of a run.
 #[derive(Debug)]
-struct Surroundings {
-    place: Arc<Place>,
+struct CommandContext {
+    env: Arc<LaunchEnv>,
     output: PathBuf,
     clock: Clock,
     /// Supervises the helpers.
-    thread: Thread,
+    thread: TaskThread,
 }
 
-impl Surroundings {
+impl CommandContext {
     fn command(&self, log: &str, program: &Program) -> Command {
-        let (log, place) = (self.output.join(format!("{log}.log")), Arc::clone(&self.place));
-        Command { program: program.clone(), place, bootstrap: Vec::new(), log, clock: self.clock.clone() }
+        let (log, env) = (self.output.join(format!("{log}.log")), Arc::clone(&self.env));
+        Command { program: program.clone(), env, bootstrap: Vec::new(), log, clock: self.clock.clone() }
     }
 }
 
@@ -78,16 +78,16 @@ fn emit(facts: &FactSink, clock: &Clock, event: RunEvent) {
 }
 
 impl<'a> Effects<'a> {
-    pub(super) fn new(plan: &'a Scenario, handover: Arc<Handover>) -> Self {
-        let (surroundings, services, drivers, stale) = Default::default();
-        Self { plan, handover, surroundings, services, drivers, stale }
+    pub(super) fn new(plan: &'a Scenario, shared: Arc<SharedState>) -> Self {
+        let (commands, services, drivers, stale) = Default::default();
+        Self { plan, shared, commands, services, drivers, stale }
     }
 
     async fn start_helpers(&self, is_due: fn(&HelperRole) -> bool, started: &Mutex<Vec<Helper>>) -> Result<(), EngineError> {
-        let Some(around) = self.surroundings.get() else { return Ok(()) };
+        let Some(commands) = self.commands.get() else { return Ok(()) };
         for spec in self.plan.effects.helpers.iter().filter(|spec| is_due(&spec.role)) {
-            let helper = Helper::start(spec, around.command(&spec.name, &spec.program), &around.thread.runtime).await;
-            lock(started).push(helper.map_err(|why| failed(&spec.name, why, false))?);
+            let helper = Helper::start(spec, commands.command(&spec.name, &spec.program), &commands.thread.runtime).await;
+            lock(started).push(helper.map_err(|reason| failed(&spec.name, reason, false))?);
         }
         Ok(())
     }
@@ -101,39 +101,45 @@ impl<'a> Effects<'a> {
     async fn verify_flow(
         &self,
         spec: &FlowSpec,
-        around: &Surroundings,
+        commands: &CommandContext,
         reader: &CommittedReader,
         facts: &FactSink,
         progress: Progress<'_>,
     ) {
         let is_fed = |topic: &TopicName| self.plan.producers.iter().any(|group| group.topics.contains(topic));
         let is_end = |topic: &TopicName| is_fed(topic) || [spec.output_topic(), spec.dead_letter.as_ref()].contains(&Some(topic));
-        let readers = Readers::of(&spec.from, spec.app.as_deref(), &lock(&self.handover.readings), is_end);
-        let (apps, began) = (self.apps_of(spec, &readers.apps), around.clock.now());
+        let readers = Readers::of(&spec.from, spec.app.as_deref(), &lock(&self.shared.readings), is_end);
+        let (apps, began) = (self.apps_of(spec, &readers.apps), commands.clock.now());
         let (origin_ms, stale) =
-            (around.clock.unix_us_of(facts.origin()) / 1_000, lock(&self.stale).remove(&spec.name).unwrap_or_default());
-        let setup = Setup { spec: spec.clone(), seed: self.plan.seed, origin_ms, readers, stale };
+            (commands.clock.unix_us_of(facts.origin()) / 1_000, lock(&self.stale).remove(&spec.name).unwrap_or_default());
+        let setup = FlowSetup { spec: spec.clone(), seed: self.plan.seed, origin_ms, readers, stale };
         let (sink, reader) = (
-            spec.command().map(|program| around.command(&spec.name, program)),
-            CommittedReader { patience: spec.within, ..reader.clone() },
+            spec.command().map(|program| commands.command(&spec.name, program)),
+            CommittedReader { stall_timeout: spec.within, ..reader.clone() },
         );
         let outcome = flows::check(setup, &reader, sink.as_ref(), progress).await;
-        let result = flows::result(spec, apps, outcome, millis(around.clock.now().since(began)));
-        emit(facts, &around.clock, RunEvent::Flow(Box::new(result)));
+        let result = flows::result(spec, apps, outcome, millis(commands.clock.now().since(began)));
+        emit(facts, &commands.clock, RunEvent::Flow(Box::new(result)));
     }
 
     /// The check reaches the cluster as an application does, so it needs no certificates.
-    async fn run_check(&self, spec: &CheckSpec, around: &Surroundings, setting: Setting<'_>, reader: &CommittedReader) -> CommandResult {
-        let proxy = Proxy::unobserved(setting.cluster, &spec.name, self.plan.namespace.clone(), setting.clock);
+    async fn run_check(
+        &self,
+        spec: &CheckSpec,
+        commands: &CommandContext,
+        context: SetupContext<'_>,
+        reader: &CommittedReader,
+    ) -> CommandResult {
+        let proxy = Proxy::unobserved(context.cluster, &spec.name, self.plan.namespace.clone(), context.clock);
         let proxy = proxy.and_then(|proxy| Ok((proxy.bootstrap(None)?, proxy)));
         let (bootstrap, _proxy) = match proxy {
             Ok(proxy) => proxy,
             Err(error) => return CommandResult::unknown(CommandKind::Check, &spec.name, format!("could not get its proxy: {error}")),
         };
         let (command, readings) =
-            (Command { bootstrap, ..around.command(&spec.name, &spec.program) }, lock(&self.handover.readings).clone());
+            (Command { bootstrap, ..commands.command(&spec.name, &spec.program) }, lock(&self.shared.readings).clone());
         let namespace = self.plan.namespace.as_deref().unwrap_or_default();
-        checks::run(spec, command, reader, checks::Context { seed: self.plan.seed, namespace, readings: &readings }).await
+        checks::run(spec, command, reader, checks::InputContext { seed: self.plan.seed, namespace, readings: &readings }).await
     }
 }
 
@@ -160,23 +166,23 @@ impl Workload for Effects<'_> {
         Ok(())
     }
 
-    fn set_up<'b>(&'b self, setting: Setting<'b>) -> BoxFuture<'b, Result<(), EngineError>> {
+    fn set_up<'b>(&'b self, context: SetupContext<'b>) -> BoxFuture<'b, Result<(), EngineError>> {
         Box::pin(async move {
-            let (output, of_run) = (setting.folder.join(OUTPUT), |error| failed(&self.plan.name, error, false));
+            let (output, of_run) = (context.folder.join(OUTPUT), |error| failed(&self.plan.name, error, false));
             if self.plan.effects.programs().next().is_some() {
                 std::fs::create_dir_all(&output).map_err(of_run)?;
             }
-            let (place, thread) = (Arc::new(Place::of(self.plan, setting)), Thread::start("chaos-helpers").map_err(of_run)?);
-            let around = self.surroundings.get_or_init(|| Surroundings { place, output, clock: setting.clock.clone(), thread });
+            let (env, thread) = (Arc::new(LaunchEnv::of(self.plan, context)), TaskThread::start("chaos-helpers").map_err(of_run)?);
+            let commands = self.commands.get_or_init(|| CommandContext { env, output, clock: context.clock.clone(), thread });
             self.start_helpers(|role| matches!(role, HelperRole::Service(_)), &self.services).await?;
             for spec in &self.plan.effects.flows {
-                let of_flow = |why| failed(&spec.name, why, true);
+                let of_flow = |reason| failed(&spec.name, reason, true);
                 if let Some(program) = &spec.before {
-                    flows::run_before(spec, &around.command(&format!("{}.before", spec.name), program)).await.map_err(of_flow)?;
+                    flows::run_before(spec, &commands.command(&format!("{}.before", spec.name), program)).await.map_err(of_flow)?;
                 }
                 if let Some(program) = spec.command() {
-                    let sink = around.command(&format!("{}.before", spec.name), program);
-                    let stale = flows::stale_in(spec, &sink, self.plan.seed).await.map_err(of_flow)?;
+                    let sink = commands.command(&format!("{}.before", spec.name), program);
+                    let stale = flows::stale_sink_ids(spec, &sink, self.plan.seed).await.map_err(of_flow)?;
                     lock(&self.stale).insert(spec.name.clone(), stale);
                 }
             }
@@ -185,7 +191,7 @@ impl Workload for Effects<'_> {
     }
 
     /// An application may connect to Kafka only for its first request, and the load waits for that connection.
-    fn prepare<'b>(&'b self, _: Setting<'b>) -> BoxFuture<'b, Result<(), EngineError>> {
+    fn prepare<'b>(&'b self, _: SetupContext<'b>) -> BoxFuture<'b, Result<(), EngineError>> {
         Box::pin(self.start_helpers(|role| matches!(role, HelperRole::Driver(Some(_))), &self.drivers))
     }
 
@@ -204,34 +210,34 @@ impl Workload for Effects<'_> {
             }
             self.start_helpers(|role| *role == HelperRole::Driver(None), &self.drivers).await?;
             let drivers = std::mem::take(&mut *lock(&self.drivers));
-            Ok(Box::new(Driving { drivers, handover: Arc::clone(&self.handover), facts: facts.clone(), clock: clock.clone() }) as _)
+            Ok(Box::new(RunningDrivers { drivers, shared: Arc::clone(&self.shared), facts: facts.clone(), clock: clock.clone() }) as _)
         })
     }
 
     fn longer_drain(&self) -> Duration {
         let has_driver = self.plan.effects.helpers.iter().any(|spec| matches!(spec.role, HelperRole::Driver(_)));
-        self.plan.effects.settle + if has_driver { STOP_WITHIN } else { Duration::ZERO }
+        self.plan.effects.settle + if has_driver { STOP_GRACE } else { Duration::ZERO }
     }
 
-    fn verify<'b>(&'b self, setting: Setting<'b>, facts: &'b FactSink, progress: Progress<'b>) -> BoxFuture<'b, ()> {
+    fn verify<'b>(&'b self, context: SetupContext<'b>, facts: &'b FactSink, progress: Progress<'b>) -> BoxFuture<'b, ()> {
         Box::pin(async move {
-            let Some(around) = self.surroundings.get() else { return };
+            let Some(commands) = self.commands.get() else { return };
             let reader = CommittedReader {
-                clock: around.clock.clone(),
-                security: setting.cluster.access().clients,
-                brokers: setting.cluster.nodes().iter().filter_map(|node| Some((node.id, node.client_listener.clone()?))).collect(),
-                patience: self.plan.audit.within,
+                clock: commands.clock.clone(),
+                security: context.cluster.access().clients,
+                brokers: context.cluster.nodes().iter().filter_map(|node| Some((node.id, node.client_listener.clone()?))).collect(),
+                stall_timeout: self.plan.audit.within,
             };
             for spec in &self.plan.effects.flows {
-                self.verify_flow(spec, around, &reader, facts, progress).await;
+                self.verify_flow(spec, commands, &reader, facts, progress).await;
             }
             for spec in &self.plan.effects.checks {
                 progress(&format!("running the check {}", spec.name));
-                emit(facts, &around.clock, RunEvent::Command(self.run_check(spec, around, setting, &reader).await));
+                emit(facts, &commands.clock, RunEvent::Command(self.run_check(spec, commands, context, &reader).await));
             }
             let services = std::mem::take(&mut *lock(&self.services));
             for service in services.into_iter().rev() {
-                emit(facts, &around.clock, RunEvent::Command(service.stop().await));
+                emit(facts, &commands.clock, RunEvent::Command(service.stop().await));
             }
         })
     }
@@ -239,24 +245,24 @@ impl Workload for Effects<'_> {
 
 /// The drivers during the load.
 #[derive(Debug)]
-struct Driving {
+struct RunningDrivers {
     drivers: Vec<Helper>,
-    handover: Arc<Handover>,
+    shared: Arc<SharedState>,
     facts: FactSink,
     clock: Clock,
 }
 
-impl GroupHandle for Driving {
+impl GroupHandle for RunningDrivers {
     fn stop_sending(&self, _: Moment) {}
 
     fn finish(self: Box<Self>, _: Duration) -> BoxFuture<'static, ()> {
-        let Self { drivers, handover, facts, clock } = *self;
+        let Self { drivers, shared, facts, clock } = *self;
         Box::pin(async move {
             join_all(drivers.into_iter().map(Helper::stop))
                 .await
                 .into_iter()
                 .for_each(|result| emit(&facts, &clock, RunEvent::Command(result)));
-            handover.drivers_stopped.cancel();
+            shared.drivers_stopped.cancel();
         })
     }
 }

@@ -10,8 +10,8 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::clock::{Clock, Moment};
 use crate::cluster::process_usage::ProcessUsage;
-use crate::engine::recorder::figures::{shard_count, thread_number};
 use crate::engine::recorder::lock;
+use crate::engine::recorder::metrics::{shard_count, thread_number};
 use crate::engine::share::Share;
 use crate::kafka::net::exhausted;
 use crate::load::content::Contents;
@@ -70,7 +70,7 @@ impl Generator {
     #[must_use]
     pub fn watch(self: &Arc<Self>, clock: Clock, facts: FactSink) -> GeneratorWatch {
         let stop = CancellationToken::new();
-        let task = tokio::spawn(tell_seconds(Arc::clone(self), clock, facts, stop.clone()));
+        let task = tokio::spawn(report_seconds(Arc::clone(self), clock, facts, stop.clone()));
         GeneratorWatch { stop, task: AbortOnDropHandle::new(task) }
     }
 
@@ -83,7 +83,7 @@ impl Generator {
             shard.reset();
         }
         let usage = ProcessUsage::read("/proc/self").unwrap_or_default();
-        let mut told = GeneratorSecond {
+        let mut metrics = GeneratorSecond {
             second,
             cpu_us_total: usage.cpu_us,
             rss_bytes: usage.rss_bytes,
@@ -92,8 +92,8 @@ impl Generator {
             ..GeneratorSecond::default()
         };
         // Encoding into memory cannot fail. If it did, the histogram would be reported as missing.
-        let _ = told.put_lateness(sum);
-        told
+        let _ = metrics.put_lateness(sum);
+        metrics
     }
 }
 
@@ -105,15 +105,15 @@ impl GeneratorWatch {
     }
 }
 
-async fn tell_seconds(generator: Arc<Generator>, clock: Clock, facts: FactSink, stop: CancellationToken) {
+async fn report_seconds(generator: Arc<Generator>, clock: Clock, facts: FactSink, stop: CancellationToken) {
     let mut sum = LatencyHistogram::new();
     let report = |second, at: Moment, _| {
         let now = clock.now();
-        let mut told = generator.take_second(second, &mut sum);
-        told.wall_set_by_us = clock.wall_set_by_us();
+        let mut metrics = generator.take_second(second, &mut sum);
+        metrics.wall_set_by_us = clock.wall_set_by_us();
         // Cannot saturate: `u64::MAX` microseconds are 500,000 years.
-        told.told_late_us = u64::try_from(now.since(at).as_micros()).unwrap_or(u64::MAX);
-        facts.emit(at, Fact::Generator(Box::new(told)));
+        metrics.told_late_us = u64::try_from(now.since(at).as_micros()).unwrap_or(u64::MAX);
+        facts.emit(at, Fact::Generator(Box::new(metrics)));
     };
     each_second(&clock, clock.now(), facts.origin(), &stop, report).await;
 }
@@ -126,7 +126,7 @@ mod tests {
     use crate::record::sink;
 
     #[tokio::test(start_paused = true)]
-    async fn each_second_is_told_with_its_own_lateness() {
+    async fn each_second_is_reported_with_its_own_lateness() {
         let clock = Clock::real();
         let (facts, mut source) = sink::channel(clock.now() + Duration::from_millis(1_500), 0, 64);
         let generator = Arc::new(Generator::new());
@@ -135,11 +135,11 @@ mod tests {
         generator.late(&[1_000, 7_001]);
         tokio::time::sleep(Duration::from_millis(1_900)).await;
         watch.finish().await;
-        let mut told = Vec::new();
+        let mut metrics = Vec::new();
         while let Some(fact) = source.try_next() {
             let Fact::Generator(second) = fact.fact else { panic!() };
-            told.push((second.second, second.lateness.is_some(), second.lateness_max_us));
+            metrics.push((second.second, second.lateness.is_some(), second.lateness_max_us));
         }
-        assert_eq!(told, [(-2, true, 7_001), (-1, false, 0), (0, false, 0)]);
+        assert_eq!(metrics, [(-2, true, 7_001), (-1, false, 0), (0, false, 0)]);
     }
 }

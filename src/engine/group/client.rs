@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::clock::Moment;
 use crate::engine::recorder::client::ClientRecorder;
-use crate::engine::recorder::tells::Tells;
+use crate::engine::recorder::supported::SupportedMetrics;
 use crate::ids::{PartitionIndex, TopicName};
 use crate::kafka::event::Failure;
 use crate::kafka::net::producer::{Record, TrySendError};
@@ -22,12 +22,12 @@ pub(crate) trait Client: Clone + Send + Sync + 'static {
     /// Completes or fails all records, so that every accepted record has an outcome.
     fn close(&self, timeout: Duration) -> impl Future<Output = ()> + Send;
     /// A snapshot of its state.
-    fn view(&self) -> View;
+    fn view(&self) -> ClientStatus;
 }
 
 /// A snapshot of a client's state, taken once a second.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct View {
+pub(crate) struct ClientStatus {
     /// Time since the last full Metadata response; for librdkafka, the greatest per-topic age. `None`: no response yet, or unknown.
     pub(crate) metadata_age: Option<Duration>,
     /// Partition count of every topic in its cache; `None`: unknown.
@@ -39,10 +39,10 @@ pub(crate) struct View {
 }
 
 /// Creates the clients of a group.
-pub(crate) trait MakeClient: Debug + Send + Sync + 'static {
+pub(crate) trait ClientFactory: Debug + Send + Sync + 'static {
     type Client: Client;
     /// The measurements that its clients support.
-    const TELLS: Tells;
+    const SUPPORTED: SupportedMetrics;
     /// Creates a client that reports to `recorder`. Does no I/O.
-    fn make(&self, client_id: &str, seed: u64, recorder: Arc<ClientRecorder>) -> Self::Client;
+    fn create(&self, client_id: &str, seed: u64, recorder: Arc<ClientRecorder>) -> Self::Client;
 }

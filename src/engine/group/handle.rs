@@ -11,27 +11,27 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::clock::Moment;
 use crate::engine::GroupHandle;
-use crate::engine::group::client::MakeClient;
+use crate::engine::group::client::ClientFactory;
 use crate::engine::group::sender;
-use crate::engine::group::state::{Group, Made};
-use crate::engine::recorder::second::SecondTeller;
+use crate::engine::group::state::{CreatedClient, Group};
+use crate::engine::recorder::second::SecondReporter;
 use crate::engine::recorder::{Blocked, mark};
 use crate::kafka::event::{Failure, RecordTag};
 use crate::record::last;
 use crate::record::second::{second_end, second_of};
 
 /// How long senders may take to end once their clients are closed.
-const LAST_TURN: Duration = Duration::from_secs(1);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
-pub(crate) struct RunningGroup<M: MakeClient> {
+pub(crate) struct RunningGroup<M: ClientFactory> {
     group: Arc<Group<M>>,
     senders: JoinSet<()>,
-    teller: AbortOnDropHandle<SecondTeller>,
-    told_enough: CancellationToken,
+    reporter: AbortOnDropHandle<SecondReporter>,
+    stop_reporting: CancellationToken,
 }
 
-impl<M: MakeClient> RunningGroup<M> {
+impl<M: ClientFactory> RunningGroup<M> {
     /// Starts a group's tasks on the current tokio runtime.
     pub(crate) fn start(group: Group<M>, load_start: Moment) -> Self {
         let group = Arc::new(group);
@@ -40,10 +40,10 @@ impl<M: MakeClient> RunningGroup<M> {
             senders.spawn(sender::run(Arc::clone(&group), Arc::clone(progress)));
         }
         let recorder = Arc::clone(&group.recorder);
-        let teller = SecondTeller::new(recorder, Arc::clone(&group.senders), group.due_counts(), group.active_from);
-        let told_enough = CancellationToken::new();
-        let teller = tokio::spawn(tell_seconds(Arc::clone(&group), teller, load_start, told_enough.clone()));
-        Self { group, senders, teller: AbortOnDropHandle::new(teller), told_enough }
+        let reporter = SecondReporter::new(recorder, Arc::clone(&group.senders), group.due_counts(), group.active_from);
+        let stop_reporting = CancellationToken::new();
+        let reporter = tokio::spawn(report_seconds(Arc::clone(&group), reporter, load_start, stop_reporting.clone()));
+        Self { group, senders, reporter: AbortOnDropHandle::new(reporter), stop_reporting }
     }
 
     #[cfg(test)]
@@ -57,21 +57,21 @@ impl<M: MakeClient> RunningGroup<M> {
         self.group.stop_at(clock.now());
         let _ = tokio::time::timeout_at(clock.instant_of(deadline), all_ended(&mut self.senders)).await;
         self.group.give_up();
-        let cached = self.group.seen().into_iter().filter_map(|client| Some((client.index, client.figures.cached?))).collect();
+        let cached = self.group.snapshots().into_iter().filter_map(|client| Some((client.index, client.metrics.cached?))).collect();
         self.group.close(deadline.since(clock.now())).await;
-        let _ = tokio::time::timeout(LAST_TURN, all_ended(&mut self.senders)).await;
+        let _ = tokio::time::timeout(EXIT_TIMEOUT, all_ended(&mut self.senders)).await;
         self.senders.shutdown().await;
-        fail_what_is_blocked(&self.group);
-        self.told_enough.cancel();
-        let Ok(mut teller) = self.teller.await else { return };
+        fail_blocked_records(&self.group);
+        self.stop_reporting.cancel();
+        let Ok(mut reporter) = self.reporter.await else { return };
         let now = clock.now();
         let steady = self.group.recorder.facts.origin();
-        teller.tell(now, second_of(now, steady), self.group.stop.borrow().end, &clock, &self.group.seen());
-        tell_the_rest(&self.group, now, &teller.counts(), &cached).await;
+        reporter.report(now, second_of(now, steady), self.group.stop.borrow().end, &clock, &self.group.snapshots());
+        emit_final_events(&self.group, now, &reporter.counts(), &cached).await;
     }
 }
 
-impl<M: MakeClient> GroupHandle for RunningGroup<M> {
+impl<M: ClientFactory> GroupHandle for RunningGroup<M> {
     fn stop_sending(&self, end: Moment) {
         self.group.stop_at(end);
     }
@@ -85,36 +85,36 @@ async fn all_ended(tasks: &mut JoinSet<()>) {
     while tasks.join_next().await.is_some() {}
 }
 
-async fn tell_seconds<M: MakeClient>(
+async fn report_seconds<M: ClientFactory>(
     group: Arc<Group<M>>,
-    mut teller: SecondTeller,
+    mut reporter: SecondReporter,
     load_start: Moment,
-    told_enough: CancellationToken,
-) -> SecondTeller {
+    stop_reporting: CancellationToken,
+) -> SecondReporter {
     let steady = group.recorder.facts.origin();
     let mut second = second_of(group.clock.now().max(load_start), steady);
     loop {
         let end = second_end(second, steady);
         tokio::select! {
             () = tokio::time::sleep_until(group.clock.instant_of(end)) => {}
-            () = told_enough.cancelled() => return teller,
+            () = stop_reporting.cancelled() => return reporter,
         }
-        teller = tell_second(&group, teller, end, second).await;
+        reporter = report_second(&group, reporter, end, second).await;
         second += 1;
     }
 }
 
 /// Samples every client and reports the second. This runs on a blocking thread: with thousands of clients it takes milliseconds, which
 /// would delay the senders.
-async fn tell_second<M: MakeClient>(group: &Arc<Group<M>>, mut teller: SecondTeller, at: Moment, second: i64) -> SecondTeller {
+async fn report_second<M: ClientFactory>(group: &Arc<Group<M>>, mut reporter: SecondReporter, at: Moment, second: i64) -> SecondReporter {
     let group = Arc::clone(group);
-    let told = tokio::task::spawn_blocking(move || {
+    let task = tokio::task::spawn_blocking(move || {
         let load_end = group.stop.borrow().end;
-        teller.tell(at, second, load_end, &group.clock, &group.seen());
-        teller
+        reporter.report(at, second, load_end, &group.clock, &group.snapshots());
+        reporter
     });
-    match told.await {
-        Ok(teller) => teller,
+    match task.await {
+        Ok(reporter) => reporter,
         Err(ended) if ended.is_panic() => std::panic::resume_unwind(ended.into_panic()),
         // The runtime is shutting down and will drop this task.
         Err(_) => std::future::pending().await,
@@ -122,7 +122,7 @@ async fn tell_second<M: MakeClient>(group: &Arc<Group<M>>, mut teller: SecondTel
 }
 
 /// Fails the records of senders that were cancelled while blocked. Those records never entered the client.
-fn fail_what_is_blocked<M: MakeClient>(group: &Group<M>) {
+fn fail_blocked_records<M: ClientFactory>(group: &Group<M>) {
     let now = group.clock.now();
     for sender in group.senders.iter() {
         let Some(Blocked { due, sent_at, topic, .. }) = sender.blocked() else { continue };
@@ -135,15 +135,15 @@ fn fail_what_is_blocked<M: MakeClient>(group: &Group<M>) {
 }
 
 /// Emits the final events of every client that was created.
-async fn tell_the_rest<M: MakeClient>(group: &Group<M>, at: Moment, counts: &[(u64, u64)], cached: &BTreeMap<usize, Vec<u32>>) {
-    let of_client = |(index, made): (usize, Made<M::Client>)| {
+async fn emit_final_events<M: ClientFactory>(group: &Group<M>, at: Moment, counts: &[(u64, u64)], cached: &BTreeMap<usize, Vec<u32>>) {
+    let of_client = |(index, created): (usize, CreatedClient<M::Client>)| {
         let first = group.senders.partition_point(|sender| sender.client < index);
         let partitions = cached.get(&index).map(|cached| by_topic(group, cached));
-        made.recorder.finish(at, &counts[first..], partitions.as_ref())
+        created.recorder.finish(at, &counts[first..], partitions.as_ref())
     };
-    last::tell(&group.recorder.facts, at, group.made().into_iter().flat_map(of_client)).await;
+    last::tell(&group.recorder.facts, at, group.created().into_iter().flat_map(of_client)).await;
 }
 
-fn by_topic<M: MakeClient>(group: &Group<M>, cached: &[u32]) -> BTreeMap<String, u32> {
+fn by_topic<M: ClientFactory>(group: &Group<M>, cached: &[u32]) -> BTreeMap<String, u32> {
     group.spec.topics.iter().zip(cached).map(|(topic, partitions)| (topic.to_string(), *partitions)).collect()
 }

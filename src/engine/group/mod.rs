@@ -13,22 +13,22 @@ mod tests;
 use std::sync::Arc;
 
 use crate::engine::EngineContext;
-use crate::engine::group::client::MakeClient;
+use crate::engine::group::client::ClientFactory;
 use crate::engine::group::handle::RunningGroup;
-use crate::engine::group::state::{Group, RunFrame};
+use crate::engine::group::state::{Group, RunSettings};
 use crate::engine::recorder::GroupRecorder;
 use crate::model::ProducerGroup;
 use crate::record::fact::Fact;
 
-/// Starts a group whose clients are created by `make`.
-pub(crate) fn start_group<M: MakeClient>(spec: &ProducerGroup, context: &EngineContext, make: M) -> RunningGroup<M> {
+/// Starts a group whose clients are created by `factory`.
+pub(crate) fn start_group<M: ClientFactory>(spec: &ProducerGroup, context: &EngineContext, factory: M) -> RunningGroup<M> {
     context.facts.emit(context.clock.now(), Fact::GroupStarted { group: spec.name.clone(), warnings: Vec::new() });
-    let recorder = Arc::new(GroupRecorder::new(spec, context.facts.clone(), Arc::clone(&context.ledger), M::TELLS));
-    let frame = RunFrame {
+    let recorder = Arc::new(GroupRecorder::new(spec, context.facts.clone(), Arc::clone(&context.ledger), M::SUPPORTED));
+    let settings = RunSettings {
         clock: context.clock.clone(),
         load_start: context.load_start,
         seed: context.seed,
         generator: Arc::clone(&context.generator),
     };
-    RunningGroup::start(Group::new(spec, frame, recorder, make), context.load_start)
+    RunningGroup::start(Group::new(spec, settings, recorder, factory), context.load_start)
 }

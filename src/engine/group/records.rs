@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::clock::Moment;
-use crate::engine::group::client::MakeClient;
+use crate::engine::group::client::ClientFactory;
 use crate::engine::group::state::Group;
 use crate::engine::recorder::mark;
 use crate::ids::{ProducerIndex, TopicName};
@@ -15,7 +15,7 @@ use crate::load::keys::Keys;
 use crate::load::payload::Payload;
 use crate::load::seed::{Purpose, producer_seed_u64};
 
-enum Source {
+enum RecordSource {
     Binary(Payload, Option<Keys>),
     /// The flag says whether the writer holds the current record. A file yields each record once, but a blocked record is requested twice.
     Content(Box<Writer>, bool),
@@ -25,19 +25,19 @@ pub(super) struct Records {
     slot: u32,
     /// The current record's sequence number.
     pub(super) sequence: u64,
-    source: Source,
+    source: RecordSource,
     steady: Moment,
     steady_wall_us: i64,
 }
 
 impl Records {
-    pub(super) fn new<M: MakeClient>(group: &Group<M>, producer: ProducerIndex, slot: u32) -> Self {
+    pub(super) fn new<M: ClientFactory>(group: &Group<M>, producer: ProducerIndex, slot: u32) -> Self {
         let (name, record) = (&group.spec.name, group.spec.record);
         let source = if let Some(content) = group.generator.contents.get(name) {
-            Source::Content(Box::new(Writer::new(Arc::clone(content), group.seed, producer)), false)
+            RecordSource::Content(Box::new(Writer::new(Arc::clone(content), group.seed, producer)), false)
         } else {
             let seed = producer_seed_u64(group.seed, name, producer, Purpose::Payload);
-            Source::Binary(Payload::new(record.size_bytes, name, producer, seed), record.keys.map(|count| Keys::new(count, seed)))
+            RecordSource::Binary(Payload::new(record.size_bytes, name, producer, seed), record.keys.map(|count| Keys::new(count, seed)))
         };
         let steady = group.recorder.facts.origin();
         Self { slot, sequence: 0, source, steady, steady_wall_us: group.clock.unix_us_of(steady) }
@@ -53,11 +53,11 @@ impl Records {
     ) -> Result<(Record<'a>, Extras<'a>), Failure> {
         let (topic, due_us) = (&topics[self.topic_index(topics)], due.micros_from(self.steady));
         let (key, value, extras) = match &mut self.source {
-            Source::Binary(payload, keys) => {
+            RecordSource::Binary(payload, keys) => {
                 let key = keys.as_mut().map(|keys| keys.key(self.sequence / topics.len() as u64));
                 (key, payload.write(self.sequence, due_us), Extras::default())
             }
-            Source::Content(writer, is_written) => {
+            RecordSource::Content(writer, is_written) => {
                 if !std::mem::replace(is_written, true) {
                     let written = writer.write(self.sequence, (self.steady_wall_us + due_us) / 1_000, Some(due_us));
                     written.map_err(|text| Failure { kind: "SerializationException".to_owned(), code: None, text })?;
@@ -79,7 +79,7 @@ impl Records {
     #[inline]
     pub(super) fn advance(&mut self) {
         self.sequence += 1;
-        if let Source::Content(_, is_written) = &mut self.source {
+        if let RecordSource::Content(_, is_written) = &mut self.source {
             *is_written = false;
         }
     }

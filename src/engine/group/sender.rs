@@ -13,9 +13,9 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::clock::Moment;
-use crate::engine::group::client::{Client, MakeClient};
+use crate::engine::group::client::{Client, ClientFactory};
 use crate::engine::group::records::Records;
-use crate::engine::group::state::{Group, Made, Stop};
+use crate::engine::group::state::{CreatedClient, Group, Stop};
 use crate::engine::recorder::{Blocked, SenderProgress, mark};
 use crate::engine::{BURSTS_PER_TURN, RECORDS_PER_LOOK};
 use crate::kafka::event::{BlockedOn, Failure, RecordTag};
@@ -24,17 +24,17 @@ use crate::load::arrivals::DueTimes;
 use crate::model::Load;
 
 /// A running producer.
-pub(crate) struct Sender<M: MakeClient> {
+pub(crate) struct Sender<M: ClientFactory> {
     group: Arc<Group<M>>,
     progress: Arc<SenderProgress>,
-    made: Made<M::Client>,
+    created: CreatedClient<M::Client>,
     stop: watch::Receiver<Stop>,
     records: Records,
     lateness: Lateness,
 }
 
 /// Runs a producer until no more records are due.
-pub(crate) async fn run<M: MakeClient>(group: Arc<Group<M>>, progress: Arc<SenderProgress>) {
+pub(crate) async fn run<M: ClientFactory>(group: Arc<Group<M>>, progress: Arc<SenderProgress>) {
     let mut stop = group.stop.subscribe();
     let due_times = group.due_times(progress.producer);
     let first = due_times
@@ -43,9 +43,9 @@ pub(crate) async fn run<M: MakeClient>(group: Arc<Group<M>>, progress: Arc<Sende
     if !sleep_until(&group, &mut stop, first).await {
         return;
     }
-    let made = group.client_of(&progress);
+    let created = group.client_of(&progress);
     let records = Records::new(&group, progress.producer, progress.slot);
-    let mut sender = Sender { group, progress, made, stop, records, lateness: Lateness::default() };
+    let mut sender = Sender { group, progress, created, stop, records, lateness: Lateness::default() };
     match (sender.group.spec.load, due_times) {
         (Load::Closed { wait, every }, _) => sender.run_closed(wait, every).await,
         (_, Some(due_times)) => sender.run_open(due_times).await,
@@ -54,7 +54,7 @@ pub(crate) async fn run<M: MakeClient>(group: Arc<Group<M>>, progress: Arc<Sende
 }
 
 /// Sleeps until a record's due time. Returns `false` if the load ends first.
-async fn sleep_until<M: MakeClient>(group: &Group<M>, stop: &mut watch::Receiver<Stop>, due: Moment) -> bool {
+async fn sleep_until<M: ClientFactory>(group: &Group<M>, stop: &mut watch::Receiver<Stop>, due: Moment) -> bool {
     loop {
         if due >= stop.borrow_and_update().end {
             return false;
@@ -66,7 +66,7 @@ async fn sleep_until<M: MakeClient>(group: &Group<M>, stop: &mut watch::Receiver
     }
 }
 
-impl<M: MakeClient> Sender<M> {
+impl<M: ClientFactory> Sender<M> {
     async fn run_open(&mut self, mut due_times: DueTimes) {
         let mut bursts = 0_usize;
         loop {
@@ -99,10 +99,10 @@ impl<M: MakeClient> Sender<M> {
             lateness.note(now.since(due));
             Some(due)
         });
-        self.lateness.tell(&self.group);
+        self.lateness.flush(&self.group);
         if let Some((on, due)) = blocked {
             self.lateness.fell_behind();
-            self.wait_for_room(on, now, due).await;
+            self.send_blocking(on, now, due).await;
         }
     }
 
@@ -114,7 +114,7 @@ impl<M: MakeClient> Sender<M> {
                 return;
             }
             if let Some((on, due)) = self.try_send(now, RECORDS_PER_LOOK, |_| Some(now)) {
-                self.wait_for_room(on, now, due).await;
+                self.send_blocking(on, now, due).await;
             }
             bursts += 1;
             if bursts.is_multiple_of(BURSTS_PER_TURN) {
@@ -129,14 +129,14 @@ impl<M: MakeClient> Sender<M> {
         while !self.is_over(due) {
             let sent_at = due;
             let tag = RecordTag { mark: mark::pack(self.progress.slot, due), number: self.records.sequence, sent_at };
-            let give_up_at = self.group.clock.instant_of(sent_at + wait);
-            let known = self.made.recorder.begin_wait(tag.mark);
+            let deadline = self.group.clock.instant_of(sent_at + wait);
+            let notifier = self.created.recorder.begin_wait(tag.mark);
             if let Some((on, _)) = self.try_send(sent_at, 1, |_| Some(due)) {
-                self.wait_for_room_until(give_up_at, on, tag, wait).await;
+                self.send_blocking_until(deadline, on, tag, wait).await;
             }
-            while let Some(known) = known.as_ref().filter(|_| self.made.recorder.is_waiting(tag.mark)) {
-                if tokio::time::timeout_at(give_up_at, known.notified()).await.is_err() {
-                    self.made.recorder.give_up(self.group.clock.now(), tag);
+            while let Some(notifier) = notifier.as_ref().filter(|_| self.created.recorder.is_waiting(tag.mark)) {
+                if tokio::time::timeout_at(deadline, notifier.notified()).await.is_err() {
+                    self.created.recorder.give_up(self.group.clock.now(), tag);
                 }
             }
             // A sender's marks must be unique, so the next record is due at least one microsecond later.
@@ -164,10 +164,10 @@ impl<M: MakeClient> Sender<M> {
         count: usize,
         mut next_due: impl FnMut(&mut Lateness) -> Option<Moment>,
     ) -> Option<(BlockedOn, Moment)> {
-        let mut send = self.made.client.burst();
+        let mut send = self.created.client.burst();
         for _ in 0..count {
             let due = next_due(&mut self.lateness)?;
-            self.progress.hand_over();
+            self.progress.count_send();
             let record = self.records.current(&self.group.spec.topics, now, due).map_err(TrySendError::Failed);
             match record.and_then(|(record, extras)| send(now, &record, extras)) {
                 Ok(()) => {}
@@ -181,15 +181,15 @@ impl<M: MakeClient> Sender<M> {
 
     fn not_appended(&self, now: Moment, sent_at: Moment, due: Moment, failure: &Failure) {
         let tag = RecordTag { mark: mark::pack(self.progress.slot, due), number: self.records.sequence, sent_at };
-        self.made.recorder.not_appended(now, self.records.topic_index(&self.group.spec.topics), tag, failure);
+        self.created.recorder.not_appended(now, self.records.topic_index(&self.group.spec.topics), tag, failure);
     }
 
     /// Sends the blocked record once the client accepts it.
-    async fn wait_for_room(&mut self, on: BlockedOn, sent_at: Moment, due: Moment) {
+    async fn send_blocking(&mut self, on: BlockedOn, sent_at: Moment, due: Moment) {
         let topics = &self.group.spec.topics;
         self.progress.block(Blocked { due, sent_at, topic: self.records.topic_index(topics), on });
         let result = match self.records.current(topics, sent_at, due) {
-            Ok((record, extras)) => self.made.client.send(&record, extras).await,
+            Ok((record, extras)) => self.created.client.send(&record, extras).await,
             Err(failure) => Err(failure),
         };
         self.progress.unblock();
@@ -199,18 +199,18 @@ impl<M: MakeClient> Sender<M> {
         self.records.advance();
     }
 
-    /// The same, but withdraws the record at `give_up_at`. It has then never entered the client.
-    async fn wait_for_room_until(&mut self, give_up_at: Instant, on: BlockedOn, tag: RecordTag, wait: Duration) {
+    /// The same, but withdraws the record at `deadline`. It has then never entered the client.
+    async fn send_blocking_until(&mut self, deadline: Instant, on: BlockedOn, tag: RecordTag, wait: Duration) {
         let (sent_at, due) = (tag.sent_at, mark::due(tag.mark));
         let topic = self.records.topic_index(&self.group.spec.topics);
-        if tokio::time::timeout_at(give_up_at, self.wait_for_room(on, sent_at, due)).await.is_ok() {
+        if tokio::time::timeout_at(deadline, self.send_blocking(on, sent_at, due)).await.is_ok() {
             return;
         }
         self.progress.unblock();
         let now = self.group.clock.now();
         let text = format!("not accepted by the client within {} s", wait.as_secs_f64());
         let failure = Failure { kind: "TimeoutException".to_owned(), code: None, text };
-        self.made.recorder.taken_back(now, on, topic, tag, &failure);
+        self.created.recorder.send_cancelled(now, on, topic, tag, &failure);
         self.records.advance();
     }
 }
@@ -225,8 +225,8 @@ struct Lateness {
 
 impl Lateness {
     fn note(&mut self, late: Duration) {
-        if let Some(place) = self.values_us.get_mut(self.count).filter(|_| !self.is_behind) {
-            *place = u64::try_from(late.as_micros()).unwrap_or(u64::MAX);
+        if let Some(slot) = self.values_us.get_mut(self.count).filter(|_| !self.is_behind) {
+            *slot = u64::try_from(late.as_micros()).unwrap_or(u64::MAX);
             self.count += 1;
         }
     }
@@ -239,7 +239,7 @@ impl Lateness {
         self.is_behind = false;
     }
 
-    fn tell<M: MakeClient>(&mut self, group: &Group<M>) {
+    fn flush<M: ClientFactory>(&mut self, group: &Group<M>) {
         if self.count > 0 {
             group.generator.late(&self.values_us[..self.count]);
             self.count = 0;

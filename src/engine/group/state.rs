@@ -9,9 +9,9 @@ use tokio::sync::watch;
 
 use crate::clock::{Clock, Moment};
 use crate::engine::generator::Generator;
-use crate::engine::group::client::{Client, MakeClient, View};
+use crate::engine::group::client::{Client, ClientFactory, ClientStatus};
 use crate::engine::recorder::client::{ClientRecorder, Unserved};
-use crate::engine::recorder::second::{ClientFigures, DueCount, SeenClient};
+use crate::engine::recorder::second::{ClientMetrics, ClientSnapshot, DueCount};
 use crate::engine::recorder::{GroupRecorder, SenderProgress, lock, mark};
 use crate::engine::schedule;
 use crate::ids::{ProducerIndex, TopicName};
@@ -29,7 +29,7 @@ pub(crate) struct Stop {
 }
 
 /// A running group.
-pub(crate) struct Group<M: MakeClient> {
+pub(crate) struct Group<M: ClientFactory> {
     pub(crate) spec: ProducerGroup,
     pub(crate) clock: Clock,
     pub(crate) recorder: Arc<GroupRecorder>,
@@ -39,23 +39,23 @@ pub(crate) struct Group<M: MakeClient> {
     pub(crate) active_from: Moment,
     pub(crate) stop: watch::Sender<Stop>,
     pub(crate) senders: Arc<[Arc<SenderProgress>]>,
-    make: M,
-    clients: Box<[ClientPlace<M::Client>]>,
+    factory: M,
+    clients: Box<[ClientSlot<M::Client>]>,
     /// Whether all clients are closed.
     is_closed: AtomicBool,
 }
 
 /// Holds a client once its first record is due.
-type ClientPlace<C> = Mutex<Option<Made<C>>>;
+type ClientSlot<C> = Mutex<Option<CreatedClient<C>>>;
 
 /// A created client and its recorder.
 #[derive(Clone, Debug)]
-pub(crate) struct Made<C> {
+pub(crate) struct CreatedClient<C> {
     pub(crate) client: C,
     pub(crate) recorder: Arc<ClientRecorder>,
 }
 
-impl<M: MakeClient> std::fmt::Debug for Group<M> {
+impl<M: ClientFactory> std::fmt::Debug for Group<M> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Group").field("spec", &self.spec).finish_non_exhaustive()
     }
@@ -63,28 +63,28 @@ impl<M: MakeClient> std::fmt::Debug for Group<M> {
 
 /// The run's settings that a group needs.
 #[derive(Clone, Debug)]
-pub(crate) struct RunFrame {
+pub(crate) struct RunSettings {
     pub(crate) clock: Clock,
     pub(crate) load_start: Moment,
     pub(crate) seed: u64,
     pub(crate) generator: Arc<Generator>,
 }
 
-impl<M: MakeClient> Group<M> {
-    pub(crate) fn new(spec: &ProducerGroup, frame: RunFrame, recorder: Arc<GroupRecorder>, make: M) -> Self {
-        let end = spec.active.until.map_or(Moment(u64::MAX), |until| frame.load_start + until);
+impl<M: ClientFactory> Group<M> {
+    pub(crate) fn new(spec: &ProducerGroup, settings: RunSettings, recorder: Arc<GroupRecorder>, factory: M) -> Self {
+        let end = spec.active.until.map_or(Moment(u64::MAX), |until| settings.load_start + until);
         let (stop, _) = watch::channel(Stop { end, give_up: false });
-        let senders = schedule::senders(spec, frame.generator.share.of(&spec.name, spec.count));
+        let senders = schedule::senders(spec, settings.generator.share.of(&spec.name, spec.count));
         Self {
             spec: spec.clone(),
-            clock: frame.clock,
+            clock: settings.clock,
             recorder,
-            generator: frame.generator,
-            seed: frame.seed,
-            active_from: frame.load_start + spec.active.from,
+            generator: settings.generator,
+            seed: settings.seed,
+            active_from: settings.load_start + spec.active.from,
             stop,
             senders,
-            make,
+            factory,
             clients: (0..schedule::clients(spec)).map(|_| Mutex::new(None)).collect(),
             is_closed: AtomicBool::new(false),
         }
@@ -106,56 +106,56 @@ impl<M: MakeClient> Group<M> {
     }
 
     /// A sender's client, created on first use.
-    pub(crate) fn client_of(&self, sender: &SenderProgress) -> Made<M::Client> {
+    pub(crate) fn client_of(&self, sender: &SenderProgress) -> CreatedClient<M::Client> {
         let mut slot = lock(&self.clients[sender.client]);
-        slot.get_or_insert_with(|| self.make_client(sender.client)).clone()
+        slot.get_or_insert_with(|| self.create_client(sender.client)).clone()
     }
 
-    fn make_client(&self, index: usize) -> Made<M::Client> {
+    fn create_client(&self, index: usize) -> CreatedClient<M::Client> {
         let per_client = schedule::senders_per_client(&self.spec);
         let first = index as u32 * per_client;
         let senders = per_client.min(self.spec.count - first);
         let seed = producer_seed_u64(self.seed, &self.spec.name, ProducerIndex(first), Purpose::Client);
         let recorder = ClientRecorder::new(Arc::clone(&self.recorder), ProducerIndex(first), senders, self.clock.now());
         let recorder = Arc::new(recorder);
-        let client = self.make.make(&format!("{}-{index}", self.spec.name), seed, Arc::clone(&recorder));
-        Made { client, recorder }
+        let client = self.factory.create(&format!("{}-{index}", self.spec.name), seed, Arc::clone(&recorder));
+        CreatedClient { client, recorder }
     }
 
     /// The clients created so far, with their indexes in the group.
-    pub(crate) fn made(&self) -> Vec<(usize, Made<M::Client>)> {
+    pub(crate) fn created(&self) -> Vec<(usize, CreatedClient<M::Client>)> {
         self.clients.iter().enumerate().filter_map(|(index, slot)| Some((index, lock(slot).clone()?))).collect()
     }
 
     /// A snapshot of each client.
-    pub(crate) fn seen(&self) -> Vec<SeenClient> {
-        let of = |(index, made): (usize, Made<M::Client>)| SeenClient {
+    pub(crate) fn snapshots(&self) -> Vec<ClientSnapshot> {
+        let of = |(index, created): (usize, CreatedClient<M::Client>)| ClientSnapshot {
             index,
-            figures: self.figures(made.client.view()),
-            recorder: made.recorder,
+            metrics: self.metrics(created.client.view()),
+            recorder: created.recorder,
         };
-        self.made().into_iter().map(of).collect()
+        self.created().into_iter().map(of).collect()
     }
 
-    fn figures(&self, view: View) -> ClientFigures {
+    fn metrics(&self, view: ClientStatus) -> ClientMetrics {
         let waiting = view.unserved.into_iter().filter_map(|(topic, partition, oldest)| {
             let topic = self.recorder.topic_index(&topic)?;
             Some(Unserved { slot: mark::slot(oldest), topic, partition, due: mark::due(oldest) })
         });
-        ClientFigures {
+        ClientMetrics {
             metadata_age: view.metadata_age,
-            cached: view.partition_counts.map(|counts| self.by_place(&counts)),
+            cached: view.partition_counts.map(|counts| self.by_topic_index(&counts)),
             buffer_free_bytes: view.buffer_free_bytes,
             waiting: waiting.collect(),
         }
     }
 
     /// Partition counts in the order of the group's topics; 0 for missing topics.
-    fn by_place(&self, counts: &[(TopicName, u32)]) -> Vec<u32> {
+    fn by_topic_index(&self, counts: &[(TopicName, u32)]) -> Vec<u32> {
         let mut cached = vec![0; self.spec.topics.len()];
         for (topic, partitions) in counts {
-            if let Some(place) = self.recorder.topic_index(topic).and_then(|index| cached.get_mut(index)) {
-                *place = *partitions;
+            if let Some(entry) = self.recorder.topic_index(topic).and_then(|index| cached.get_mut(index)) {
+                *entry = *partitions;
             }
         }
         cached
@@ -163,7 +163,7 @@ impl<M: MakeClient> Group<M> {
 
     /// Closes all clients, so that every accepted record has an outcome.
     pub(crate) async fn close(&self, timeout: Duration) {
-        join_all(self.made().iter().map(|(_, made)| made.client.close(timeout))).await;
+        join_all(self.created().iter().map(|(_, created)| created.client.close(timeout))).await;
         self.is_closed.store(true, Ordering::Release);
     }
 
@@ -182,13 +182,13 @@ impl<M: MakeClient> Group<M> {
     }
 }
 
-impl<M: MakeClient> Drop for Group<M> {
+impl<M: ClientFactory> Drop for Group<M> {
     /// Clients run in their own tasks, so a group that is dropped early must close them.
     fn drop(&mut self) {
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
         if !self.is_closed.load(Ordering::Acquire) {
-            for (_, made) in self.made() {
-                runtime.spawn(async move { made.client.close(Duration::ZERO).await });
+            for (_, created) in self.created() {
+                runtime.spawn(async move { created.client.close(Duration::ZERO).await });
             }
         }
     }

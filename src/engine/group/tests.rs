@@ -11,10 +11,10 @@ use tokio::sync::watch;
 use super::*;
 use crate::audit::Ledger;
 use crate::clock::{Clock, Moment};
-use crate::engine::group::client::{Client, View};
+use crate::engine::group::client::{Client, ClientStatus};
 use crate::engine::recorder::client::ClientRecorder;
 use crate::engine::recorder::sender::NO_PARTITION;
-use crate::engine::recorder::tells::Tells;
+use crate::engine::recorder::supported::SupportedMetrics;
 use crate::engine::{GroupHandle, fixtures};
 use crate::ids::{PartitionIndex, TopicName};
 use crate::kafka::event::{BatchDelivery, BlockedOn, ClientEvent, ClientObserver, Failure, Outcome, RecordTag, UpdateReason};
@@ -29,23 +29,23 @@ const LATENCY: Duration = Duration::from_millis(3);
 
 /// A fake client's current behaviour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Mood {
+enum Behaviour {
     /// Accepts records and acknowledges them after `LATENCY`.
-    Serves,
+    Acknowledges,
     /// Accepts no records.
     Blocks,
     /// The same, and a blocked `send` does not return even when the client is closed.
     Hangs,
     /// Accepts records but never acknowledges them.
-    IsMute,
+    NeverAcknowledges,
 }
 
 #[derive(Debug)]
 struct Fakes {
     clock: Clock,
     /// Per client id.
-    moods: BTreeMap<String, watch::Receiver<Mood>>,
-    made: Arc<Mutex<BTreeMap<String, Moment>>>,
+    behaviours: BTreeMap<String, watch::Receiver<Behaviour>>,
+    created: Arc<Mutex<BTreeMap<String, Moment>>>,
     values: Arc<Mutex<Vec<Vec<u8>>>>,
     /// How many clients have been closed.
     closed: Arc<AtomicUsize>,
@@ -55,23 +55,23 @@ struct Fakes {
 struct Fake {
     closed_count: Arc<AtomicUsize>,
     clock: Clock,
-    mood: watch::Receiver<Mood>,
+    behaviour: watch::Receiver<Behaviour>,
     closed: watch::Sender<bool>,
     observer: Arc<dyn ClientObserver>,
     values: Arc<Mutex<Vec<Vec<u8>>>>,
     in_flight: Arc<Mutex<Vec<(TopicName, RecordTag)>>>,
 }
 
-impl MakeClient for Fakes {
+impl ClientFactory for Fakes {
     type Client = Fake;
 
-    const TELLS: Tells = Tells::EVERYTHING;
+    const SUPPORTED: SupportedMetrics = SupportedMetrics::ALL;
 
-    fn make(&self, client_id: &str, _seed: u64, recorder: Arc<ClientRecorder>) -> Fake {
-        self.made.lock().unwrap().insert(client_id.to_owned(), self.clock.now());
-        let mood = self.moods.get(client_id).cloned().unwrap_or_else(|| watch::channel(Mood::Serves).1);
+    fn create(&self, client_id: &str, _seed: u64, recorder: Arc<ClientRecorder>) -> Fake {
+        self.created.lock().unwrap().insert(client_id.to_owned(), self.clock.now());
+        let behaviour = self.behaviours.get(client_id).cloned().unwrap_or_else(|| watch::channel(Behaviour::Acknowledges).1);
         let (values, in_flight, closed_count) = (Arc::clone(&self.values), Arc::default(), Arc::clone(&self.closed));
-        Fake { clock: self.clock.clone(), mood, closed: watch::channel(false).0, observer: recorder, values, in_flight, closed_count }
+        Fake { clock: self.clock.clone(), behaviour, closed: watch::channel(false).0, observer: recorder, values, in_flight, closed_count }
     }
 }
 
@@ -80,10 +80,10 @@ impl Fake {
         self.values.lock().unwrap().push(record.value.to_vec());
         let tag = RecordTag { mark: record.mark, number: record.number, sent_at };
         self.in_flight.lock().unwrap().push((record.topic.clone(), tag));
-        let (this, mut mood) = (self.clone(), self.mood.clone());
+        let (this, mut behaviour) = (self.clone(), self.behaviour.clone());
         tokio::spawn(async move {
             tokio::time::sleep(LATENCY).await;
-            if mood.wait_for(|mood| *mood != Mood::IsMute).await.is_err() {
+            if behaviour.wait_for(|behaviour| *behaviour != Behaviour::NeverAcknowledges).await.is_err() {
                 std::future::pending::<()>().await;
             }
             this.complete(tag.mark, &Outcome::Ok { base_offset: 0 });
@@ -92,8 +92,8 @@ impl Fake {
 
     fn complete(&self, mark: u64, outcome: &Outcome) {
         let mut in_flight = self.in_flight.lock().unwrap();
-        let Some(place) = in_flight.iter().position(|(_, tag)| tag.mark == mark) else { return };
-        let (topic, tag) = in_flight.remove(place);
+        let Some(index) = in_flight.iter().position(|(_, tag)| tag.mark == mark) else { return };
+        let (topic, tag) = in_flight.remove(index);
         drop(in_flight);
         let delivery = BatchDelivery { topic: &topic, partition: PartitionIndex(0), records: &[tag], outcome, sends: 1 };
         self.observer.delivered(self.clock.now(), &delivery);
@@ -107,7 +107,7 @@ fn failure(kind: &str) -> Failure {
 impl Client for Fake {
     fn burst(&self) -> impl FnMut(Moment, &Record<'_>, Extras<'_>) -> Result<(), TrySendError> {
         |now, record, _| {
-            if matches!(*self.mood.borrow(), Mood::Blocks | Mood::Hangs) {
+            if matches!(*self.behaviour.borrow(), Behaviour::Blocks | Behaviour::Hangs) {
                 return Err(TrySendError::WouldBlock(BlockedOn::Metadata));
             }
             self.append(now, record);
@@ -116,12 +116,12 @@ impl Client for Fake {
     }
 
     async fn send(&self, record: &Record<'_>, _: Extras<'_>) -> Result<(), Failure> {
-        let (sent_at, mut mood, mut closed) = (self.clock.now(), self.mood.clone(), self.closed.subscribe());
-        if *mood.borrow() == Mood::Hangs {
+        let (sent_at, mut behaviour, mut closed) = (self.clock.now(), self.behaviour.clone(), self.closed.subscribe());
+        if *behaviour.borrow() == Behaviour::Hangs {
             std::future::pending::<()>().await;
         }
         tokio::select! {
-            Ok(_) = mood.wait_for(|mood| *mood != Mood::Blocks) => { self.append(sent_at, record); Ok(()) }
+            Ok(_) = behaviour.wait_for(|behaviour| *behaviour != Behaviour::Blocks) => { self.append(sent_at, record); Ok(()) }
             _ = closed.wait_for(|closed| *closed) => Err(failure("KafkaException")),
         }
     }
@@ -139,11 +139,11 @@ impl Client for Fake {
         }
     }
 
-    fn view(&self) -> View {
+    fn view(&self) -> ClientStatus {
         let in_flight = self.in_flight.lock().unwrap();
-        View {
+        ClientStatus {
             metadata_age: Some(Duration::from_secs(1)),
-            partition_counts: Some(vec![(TopicName::from("orders"), if *self.mood.borrow() == Mood::Blocks { 0 } else { 1 })]),
+            partition_counts: Some(vec![(TopicName::from("orders"), if *self.behaviour.borrow() == Behaviour::Blocks { 0 } else { 1 })]),
             buffer_free_bytes: Some(1_000),
             unserved: in_flight.first().map(|(topic, tag)| (topic.clone(), PartitionIndex(0), tag.mark)).into_iter().collect(),
         }
@@ -151,12 +151,12 @@ impl Client for Fake {
 }
 
 /// A group of two producers; second 0 begins one second after the load.
-struct Rig {
+struct Harness {
     clock: Clock,
     handle: RunningGroup<Fakes>,
     source: FactSource,
-    moods: Vec<watch::Sender<Mood>>,
-    made: Arc<Mutex<BTreeMap<String, Moment>>>,
+    behaviours: Vec<watch::Sender<Behaviour>>,
+    created: Arc<Mutex<BTreeMap<String, Moment>>>,
     values: Arc<Mutex<Vec<Vec<u8>>>>,
     closed: Arc<AtomicUsize>,
     start: Moment,
@@ -170,23 +170,23 @@ fn open(rate_per_second: f64) -> ProducerGroup {
     spec(Load::Open { rate_per_second, arrivals: Arrivals::Constant })
 }
 
-impl Rig {
+impl Harness {
     fn start(spec: &ProducerGroup) -> Self {
         let clock = Clock::real();
         let start = clock.now();
         let (facts, source) = sink::channel(start + Duration::from_secs(1), 0, 100_000);
-        let (moods, receivers): (Vec<_>, Vec<_>) = (0..2).map(|_| watch::channel(Mood::Serves)).unzip();
-        let (made, values, closed) = (Arc::default(), Arc::default(), Arc::<AtomicUsize>::default());
+        let (behaviours, receivers): (Vec<_>, Vec<_>) = (0..2).map(|_| watch::channel(Behaviour::Acknowledges)).unzip();
+        let (created, values, closed) = (Arc::default(), Arc::default(), Arc::<AtomicUsize>::default());
         let fakes = Fakes {
             clock: clock.clone(),
-            moods: receivers.into_iter().enumerate().map(|(index, mood)| (format!("g-{index}"), mood)).collect(),
-            made: Arc::clone(&made),
+            behaviours: receivers.into_iter().enumerate().map(|(index, behaviour)| (format!("g-{index}"), behaviour)).collect(),
+            created: Arc::clone(&created),
             values: Arc::clone(&values),
             closed: Arc::clone(&closed),
         };
         let context = fixtures::context(&clock, start, facts);
         let handle = start_group(spec, &context, fakes);
-        Self { clock, handle, source, moods, made, values, closed, start }
+        Self { clock, handle, source, behaviours, created, values, closed, start }
     }
 
     /// Sleeps until `ms` milliseconds after the start.
@@ -194,29 +194,30 @@ impl Rig {
         tokio::time::sleep_until(self.clock.instant_of(self.start + Duration::from_millis(ms))).await;
     }
 
-    async fn finish(mut self, drain: Duration) -> Told {
+    async fn finish(mut self, drain: Duration) -> Reported {
         Box::new(self.handle).finish(drain).await;
-        let mut told = Told { facts: Vec::new(), seconds: Vec::new(), totals: Vec::new(), values: self.values.lock().unwrap().clone() };
+        let mut reported =
+            Reported { facts: Vec::new(), seconds: Vec::new(), totals: Vec::new(), values: self.values.lock().unwrap().clone() };
         while let Some(stamped) = self.source.try_next() {
             match stamped.fact {
-                Fact::Second(second) => told.seconds.push(*second),
-                Fact::ProducerTotals { totals, .. } => told.totals.push(totals),
-                fact => told.facts.push(fact),
+                Fact::Second(second) => reported.seconds.push(*second),
+                Fact::ProducerTotals { totals, .. } => reported.totals.push(totals),
+                fact => reported.facts.push(fact),
             }
         }
-        told.check();
-        told
+        reported.check();
+        reported
     }
 }
 
-struct Told {
+struct Reported {
     facts: Vec<Fact>,
     seconds: Vec<GroupSecond>,
     totals: Vec<Totals>,
     values: Vec<Vec<u8>>,
 }
 
-impl Told {
+impl Reported {
     /// Checks the invariants of every run.
     fn check(&self) {
         let mut sum = Totals::default();
@@ -265,20 +266,20 @@ fn all_ok(count: u64) -> Totals {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_steady_group_sends_what_is_due_and_has_no_gaps() {
-    let rig = Rig::start(&open(20.0));
-    rig.until(3_000).await;
-    rig.handle.stop_sending(rig.start + Duration::from_millis(3_000));
-    let told = rig.finish(Duration::from_secs(5)).await;
-    assert_eq!(told.totals, [all_ok(60), all_ok(60)]);
-    assert_eq!(told.gaps(), []);
-    let seconds: Vec<(i64, u64)> = told.seconds.iter().map(|second| (second.second, second.stalled_pairs.unwrap())).collect();
+async fn a_steady_group_sends_all_due_records_without_gaps() {
+    let harness = Harness::start(&open(20.0));
+    harness.until(3_000).await;
+    harness.handle.stop_sending(harness.start + Duration::from_millis(3_000));
+    let reported = harness.finish(Duration::from_secs(5)).await;
+    assert_eq!(reported.totals, [all_ok(60), all_ok(60)]);
+    assert_eq!(reported.gaps(), []);
+    let seconds: Vec<(i64, u64)> = reported.seconds.iter().map(|second| (second.second, second.stalled_pairs.unwrap())).collect();
     assert_eq!(seconds[..3], [(-1, 0), (0, 0), (1, 0)]);
     // A record that is due exactly on a boundary may be counted in either second.
-    assert!(told.seconds[..3].iter().all(|second| second.counts.due.abs_diff(40) <= 1));
-    let responses = told.seconds[1].histogram("response_ok").unwrap().unwrap();
+    assert!(reported.seconds[..3].iter().all(|second| second.counts.due.abs_diff(40) <= 1));
+    let responses = reported.seconds[1].histogram("response_ok").unwrap().unwrap();
     assert!(responses.max_us() <= 5_000, "{} us", responses.max_us());
-    let mut sequences: Vec<(u32, u64)> = told
+    let mut sequences: Vec<(u32, u64)> = reported
         .values
         .iter()
         .map(|value| payload::parse(value).map(|identity| (identity.producer.0, identity.sequence.unwrap())).unwrap())
@@ -289,120 +290,121 @@ async fn a_steady_group_sends_what_is_due_and_has_no_gaps() {
 
 #[tokio::test(start_paused = true)]
 async fn a_blocked_producer_delays_no_other_and_skips_nothing() {
-    let rig = Rig::start(&open(20.0));
-    rig.until(1_010).await;
-    rig.moods[0].send_replace(Mood::Blocks);
-    rig.until(2_990).await;
-    let generator = Arc::clone(&rig.handle.group().generator);
-    rig.moods[0].send_replace(Mood::Serves);
-    rig.until(5_000).await;
-    let told = rig.finish(Duration::from_secs(5)).await;
-    assert_eq!(told.totals, [all_ok(100), all_ok(100)]);
+    let harness = Harness::start(&open(20.0));
+    harness.until(1_010).await;
+    harness.behaviours[0].send_replace(Behaviour::Blocks);
+    harness.until(2_990).await;
+    let generator = Arc::clone(&harness.handle.group().generator);
+    harness.behaviours[0].send_replace(Behaviour::Acknowledges);
+    harness.until(5_000).await;
+    let reported = harness.finish(Duration::from_secs(5)).await;
+    assert_eq!(reported.totals, [all_ok(100), all_ok(100)]);
     // The first record due while it was blocked was due at 1,050 ms, which is 50 ms after the start of second 0.
-    assert_eq!(told.gaps(), [(0, 0, 50, Some(1_993))]);
-    let blocked: Vec<u64> = told.seconds.iter().map(|second| second.blocked_metadata.unwrap()).collect();
+    assert_eq!(reported.gaps(), [(0, 0, 50, Some(1_993))]);
+    let blocked: Vec<u64> = reported.seconds.iter().map(|second| second.blocked_metadata.unwrap()).collect();
     assert_eq!(blocked[..4], [0, 1, 0, 0], "still waiting at the end of second 0");
-    assert_eq!((told.seconds[1].stalled_pairs.unwrap(), told.seconds[1].stalled_max_ms.unwrap() / 10), (1, 95));
+    assert_eq!((reported.seconds[1].stalled_pairs.unwrap(), reported.seconds[1].stalled_max_ms.unwrap() / 10), (1, 95));
     let lateness = generator.take_second(0, &mut crate::record::histogram::LatencyHistogram::new());
     assert!(lateness.lateness_max_us < 2_000, "back-pressure is not lateness: {} us", lateness.lateness_max_us);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_producer_that_is_blocked_at_the_end_hangs_and_owes_the_rest() {
-    let rig = Rig::start(&open(10.0));
-    rig.until(990).await;
-    rig.moods[1].send_replace(Mood::Blocks);
-    rig.until(3_000).await;
-    rig.handle.stop_sending(rig.start + Duration::from_millis(3_000));
-    let told = rig.finish(Duration::from_secs(2)).await;
-    assert_eq!(told.totals[0], all_ok(30));
+async fn a_producer_blocked_at_the_end_hangs_and_leaves_due_records_unsent() {
+    let harness = Harness::start(&open(10.0));
+    harness.until(990).await;
+    harness.behaviours[1].send_replace(Behaviour::Blocks);
+    harness.until(3_000).await;
+    harness.handle.stop_sending(harness.start + Duration::from_millis(3_000));
+    let reported = harness.finish(Duration::from_secs(2)).await;
+    assert_eq!(reported.totals[0], all_ok(30));
     // Due at 50, 150, ..., 2,950 ms: ten were acknowledged, one was blocked, and nineteen were never sent.
-    assert_eq!(told.totals[1], Totals { due: 30, sent: 11, ok: 10, failed: 1, indeterminate: 0 });
-    assert_eq!(told.gaps(), [(1, NO_PARTITION.0, 50, None)]);
-    assert_eq!(told.errors(), BTreeMap::from([("failed".to_owned(), 1)]));
+    assert_eq!(reported.totals[1], Totals { due: 30, sent: 11, ok: 10, failed: 1, indeterminate: 0 });
+    assert_eq!(reported.gaps(), [(1, NO_PARTITION.0, 50, None)]);
+    assert_eq!(reported.errors(), BTreeMap::from([("failed".to_owned(), 1)]));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_record_that_is_stuck_at_the_end_was_in_service_since_it_was_handed_over() {
-    let rig = Rig::start(&open(10.0));
-    rig.until(1_010).await;
-    rig.moods[1].send_replace(Mood::Blocks);
-    rig.until(1_500).await;
-    rig.moods[1].send_replace(Mood::Hangs);
-    rig.until(2_000).await;
-    let told = rig.finish(Duration::from_secs(2)).await;
+async fn the_service_time_of_a_stuck_record_starts_at_its_send_call() {
+    let harness = Harness::start(&open(10.0));
+    harness.until(1_010).await;
+    harness.behaviours[1].send_replace(Behaviour::Blocks);
+    harness.until(1_500).await;
+    harness.behaviours[1].send_replace(Behaviour::Hangs);
+    harness.until(2_000).await;
+    let reported = harness.finish(Duration::from_secs(2)).await;
     // Due at 1,050 ms and accepted at 1,500. The next one, due at 1,150 ms, was sent then and blocked forever.
-    assert_eq!(told.totals[1], Totals { due: 20, sent: 12, ok: 11, failed: 1, indeterminate: 0 });
-    let max_us =
-        |series| told.seconds.iter().filter_map(|second| second.histogram(series).unwrap()).map(|latency| latency.max_us()).max().unwrap();
+    assert_eq!(reported.totals[1], Totals { due: 20, sent: 12, ok: 11, failed: 1, indeterminate: 0 });
+    let max_us = |series| {
+        reported.seconds.iter().filter_map(|second| second.histogram(series).unwrap()).map(|latency| latency.max_us()).max().unwrap()
+    };
     let waited_us = max_us("response_bad") - max_us("service_bad");
     assert!(waited_us.abs_diff(350_000) <= 2_000, "{waited_us} us from due to handed over");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_closed_loop_gives_a_record_up_once_per_wait_and_counts_it_once() {
+async fn a_closed_loop_abandons_one_record_per_wait_and_counts_it_once() {
     let mut group = spec(Load::Closed { wait: Duration::from_secs(4), every: Duration::from_millis(100) });
     group.count = 1;
-    let rig = Rig::start(&group);
-    rig.until(2_050).await;
-    rig.moods[0].send_replace(Mood::IsMute);
-    rig.until(15_500).await;
-    rig.moods[0].send_replace(Mood::Serves);
-    rig.until(17_050).await;
-    let told = rig.finish(Duration::from_secs(5)).await;
+    let harness = Harness::start(&group);
+    harness.until(2_050).await;
+    harness.behaviours[0].send_replace(Behaviour::NeverAcknowledges);
+    harness.until(15_500).await;
+    harness.behaviours[0].send_replace(Behaviour::Acknowledges);
+    harness.until(17_050).await;
+    let reported = harness.finish(Duration::from_secs(5)).await;
     // Sent at 2,100 ms and every 4 s after: abandoned at 6,100, 10,100 and 14,100; the fourth is acknowledged at 15,500.
-    let totals = told.totals[0];
+    let totals = reported.totals[0];
     assert_eq!((totals.indeterminate, totals.failed), (3, 0));
     assert_eq!(totals.due, totals.sent);
-    assert_eq!(told.errors(), BTreeMap::from([("indeterminate".to_owned(), 3), ("late_ok".to_owned(), 3)]));
-    assert_eq!(told.gaps(), [(0, 0, 1_100, Some(14_500))]);
+    assert_eq!(reported.errors(), BTreeMap::from([("indeterminate".to_owned(), 3), ("late_ok".to_owned(), 3)]));
+    assert_eq!(reported.gaps(), [(0, 0, 1_100, Some(14_500))]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_closed_loop_takes_a_record_back_that_its_client_does_not_take() {
+async fn a_closed_loop_cancels_a_send_that_stays_blocked() {
     let mut group = spec(Load::Closed { wait: Duration::from_secs(4), every: Duration::from_millis(100) });
     group.count = 1;
-    let rig = Rig::start(&group);
-    rig.until(2_050).await;
-    rig.moods[0].send_replace(Mood::Blocks);
-    rig.until(12_000).await;
-    rig.moods[0].send_replace(Mood::Serves);
-    rig.until(13_050).await;
-    let told = rig.finish(Duration::from_secs(5)).await;
+    let harness = Harness::start(&group);
+    harness.until(2_050).await;
+    harness.behaviours[0].send_replace(Behaviour::Blocks);
+    harness.until(12_000).await;
+    harness.behaviours[0].send_replace(Behaviour::Acknowledges);
+    harness.until(13_050).await;
+    let reported = harness.finish(Duration::from_secs(5)).await;
     // Tried at 2,100, 6,100 and 10,100 ms; the third is accepted at 12,000.
-    let totals = told.totals[0];
+    let totals = reported.totals[0];
     assert_eq!((totals.failed, totals.indeterminate), (2, 0));
-    assert_eq!(told.errors(), BTreeMap::from([("failed".to_owned(), 2)]));
-    assert_eq!(told.gaps(), [(0, NO_PARTITION.0, 1_100, Some(11_003)), (0, 0, 9_100, Some(11_003))]);
-    let blocked: u64 = told.seconds.iter().map(|second| second.blocked_metadata.unwrap()).sum();
+    assert_eq!(reported.errors(), BTreeMap::from([("failed".to_owned(), 2)]));
+    assert_eq!(reported.gaps(), [(0, NO_PARTITION.0, 1_100, Some(11_003)), (0, 0, 9_100, Some(11_003))]);
+    let blocked: u64 = reported.seconds.iter().map(|second| second.blocked_metadata.unwrap()).sum();
     assert!(blocked >= 10, "blocked in each of ten seconds: {blocked}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_lost_at_the_end_is_indeterminate_and_hangs() {
-    let rig = Rig::start(&open(10.0));
-    rig.until(1_990).await;
-    rig.moods[0].send_replace(Mood::IsMute);
-    rig.until(3_000).await;
-    rig.handle.stop_sending(rig.start + Duration::from_millis(3_000));
-    let told = rig.finish(Duration::from_secs(2)).await;
-    assert_eq!(told.totals[0], Totals { due: 30, sent: 30, ok: 20, failed: 0, indeterminate: 10 });
-    assert_eq!(told.gaps(), [(0, 0, 1_000, None)]);
+async fn records_unacknowledged_at_the_end_are_indeterminate_and_count_as_a_hang() {
+    let harness = Harness::start(&open(10.0));
+    harness.until(1_990).await;
+    harness.behaviours[0].send_replace(Behaviour::NeverAcknowledges);
+    harness.until(3_000).await;
+    harness.handle.stop_sending(harness.start + Duration::from_millis(3_000));
+    let reported = harness.finish(Duration::from_secs(2)).await;
+    assert_eq!(reported.totals[0], Totals { due: 30, sent: 30, ok: 20, failed: 0, indeterminate: 10 });
+    assert_eq!(reported.gaps(), [(0, 0, 1_000, None)]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_is_made_when_its_first_record_is_due() {
+async fn a_client_is_created_when_its_first_record_is_due() {
     let mut group = open(2.0);
     group.active = Active { from: Duration::from_secs(2), until: Some(Duration::from_secs(3)) };
-    let rig = Rig::start(&group);
-    let (made, start) = (Arc::clone(&rig.made), rig.start);
-    rig.until(1_999).await;
-    assert!(made.lock().unwrap().is_empty());
-    rig.until(3_500).await;
-    let told = rig.finish(Duration::from_secs(1)).await;
-    let made: Vec<u128> = made.lock().unwrap().values().map(|at| at.since(start).as_millis()).collect();
-    assert_eq!(made, [2_000, 2_250]);
-    assert_eq!(told.totals, [all_ok(2), all_ok(2)]);
+    let harness = Harness::start(&group);
+    let (created, start) = (Arc::clone(&harness.created), harness.start);
+    harness.until(1_999).await;
+    assert!(created.lock().unwrap().is_empty());
+    harness.until(3_500).await;
+    let reported = harness.finish(Duration::from_secs(1)).await;
+    let created: Vec<u128> = created.lock().unwrap().values().map(|at| at.since(start).as_millis()).collect();
+    assert_eq!(created, [2_000, 2_250]);
+    assert_eq!(reported.totals, [all_ok(2), all_ok(2)]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -412,36 +414,36 @@ async fn producers_start_one_after_the_other_over_the_ramp_whatever_their_load()
         let mut group = spec(load);
         (group.count, group.ramp) = (2, Duration::from_secs(4));
         group.active = Active { from: Duration::from_secs(1), until: Some(Duration::from_secs(5)) };
-        let rig = Rig::start(&group);
-        let (made, start) = (Arc::clone(&rig.made), rig.start);
-        rig.until(6_000).await;
-        let told = rig.finish(Duration::from_secs(1)).await;
-        let made: Vec<u128> = made.lock().unwrap().values().map(|at| at.since(start).as_millis()).collect();
-        assert_eq!(made, first_ms);
+        let harness = Harness::start(&group);
+        let (created, start) = (Arc::clone(&harness.created), harness.start);
+        harness.until(6_000).await;
+        let reported = harness.finish(Duration::from_secs(1)).await;
+        let created: Vec<u128> = created.lock().unwrap().values().map(|at| at.since(start).as_millis()).collect();
+        assert_eq!(created, first_ms);
         assert_eq!(
-            told.totals.iter().map(|totals| totals.due).collect::<Vec<_>>(),
-            told.totals.iter().map(|totals| totals.ok).collect::<Vec<_>>()
+            reported.totals.iter().map(|totals| totals.due).collect::<Vec<_>>(),
+            reported.totals.iter().map(|totals| totals.ok).collect::<Vec<_>>()
         );
-        assert!(told.totals[1].due < told.totals[0].due, "{:?}", told.totals);
+        assert!(reported.totals[1].due < reported.totals[0].due, "{:?}", reported.totals);
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn senders_of_a_shared_client_have_their_own_figures() {
+async fn senders_of_a_shared_client_have_their_own_totals() {
     let mut group = open(10.0);
     (group.count, group.share) = (3, NonZeroU32::new(2));
-    let rig = Rig::start(&group);
-    let made = Arc::clone(&rig.made);
-    rig.until(1_000).await;
-    let told = rig.finish(Duration::from_secs(1)).await;
-    assert_eq!(made.lock().unwrap().keys().cloned().collect::<Vec<_>>(), ["g-0", "g-1"]);
-    assert_eq!(told.totals.iter().map(|totals| totals.ok).sum::<u64>(), told.totals.iter().map(|totals| totals.due).sum::<u64>());
-    assert!(told.totals.len() == 3 && told.totals.iter().all(|totals| totals.ok >= 10), "{:?}", told.totals);
+    let harness = Harness::start(&group);
+    let created = Arc::clone(&harness.created);
+    harness.until(1_000).await;
+    let reported = harness.finish(Duration::from_secs(1)).await;
+    assert_eq!(created.lock().unwrap().keys().cloned().collect::<Vec<_>>(), ["g-0", "g-1"]);
+    assert_eq!(reported.totals.iter().map(|totals| totals.ok).sum::<u64>(), reported.totals.iter().map(|totals| totals.due).sum::<u64>());
+    assert!(reported.totals.len() == 3 && reported.totals.iter().all(|totals| totals.ok >= 10), "{:?}", reported.totals);
 }
 
 #[tokio::test(start_paused = true)]
 async fn dropping_a_group_ends_it() {
-    let Rig { handle, clock, start, values, closed, .. } = Rig::start(&open(100.0));
+    let Harness { handle, clock, start, values, closed, .. } = Harness::start(&open(100.0));
     tokio::time::sleep_until(clock.instant_of(start + Duration::from_secs(1))).await;
     drop(handle);
     let sent = values.lock().unwrap().len();
@@ -450,9 +452,9 @@ async fn dropping_a_group_ends_it() {
 }
 
 #[test]
-fn metadata_requests_are_counted_when_sent_and_told_when_they_end() {
+fn metadata_requests_are_counted_when_sent_and_reported_when_they_end() {
     let (facts, mut source) = sink::channel(Moment(0), 0, 64);
-    let recorder = Arc::new(GroupRecorder::new(&open(1.0), facts, Arc::new(Ledger::new(0)), Tells::EVERYTHING));
+    let recorder = Arc::new(GroupRecorder::new(&open(1.0), facts, Arc::new(Ledger::new(0)), SupportedMetrics::ALL));
     let client = crate::engine::recorder::client::ClientRecorder::new(recorder, crate::ids::ProducerIndex(0), 1, Moment(0));
     let sent =
         |reason| ClientEvent::MetadataRequestSent { node: crate::ids::BrokerId(1), reason, full: true, topics: 1, request_bytes: 40 };

@@ -11,8 +11,8 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::clock::{Clock, Moment};
 use crate::cluster::guest::{GuestEnd, GuestRemover};
-use crate::engine::java::book::Book;
-use crate::engine::java::program::{Ear, Program, ProgramError, Voice};
+use crate::engine::java::collector::LineCollector;
+use crate::engine::java::driver::{DriverError, DriverInput, DriverOutput, JavaDriver};
 use crate::engine::java::supply::Supply;
 use crate::engine::recorder::lock;
 use crate::engine::{EngineError, GroupHandle};
@@ -22,13 +22,13 @@ use crate::record::sink::FactSink;
 /// Capacity of the command queue. A group gets only a few commands.
 const COMMANDS_MAX: usize = 16;
 /// Extra time after the drain for the driver to close and write its last line.
-const CLOSE_WITHIN: Duration = Duration::from_secs(4);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(4);
 
-const SUPPLY_EVERY: Duration = Duration::from_millis(20);
+const SUPPLY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A group's start parameters.
 #[derive(Debug)]
-pub(super) struct Start {
+pub(super) struct StartParams {
     pub(super) group: String,
     pub(super) clock: Clock,
     pub(super) facts: FactSink,
@@ -41,12 +41,12 @@ pub(super) struct Start {
 
 /// A running group.
 pub(super) struct JavaHandle {
-    start: Start,
+    start: StartParams,
     commands: mpsc::Sender<String>,
-    reader: AbortOnDropHandle<Option<Book>>,
+    reader: AbortOnDropHandle<Option<LineCollector>>,
     remover: GuestRemover,
     _writer: AbortOnDropHandle<()>,
-    failure: Arc<Failure>,
+    failure: Arc<FailureReporter>,
     failed: Mutex<Option<oneshot::Receiver<EngineError>>>,
 }
 
@@ -58,36 +58,36 @@ impl fmt::Debug for JavaHandle {
 
 /// Reports the first failure.
 #[derive(Debug)]
-struct Failure {
+struct FailureReporter {
     group: String,
-    tell: Mutex<Option<oneshot::Sender<EngineError>>>,
+    sender: Mutex<Option<oneshot::Sender<EngineError>>>,
 }
 
-impl Failure {
-    fn tell(&self, source: ProgramError) {
-        if let Some(tell) = lock(&self.tell).take() {
+impl FailureReporter {
+    fn report(&self, source: DriverError) {
+        if let Some(sender) = lock(&self.sender).take() {
             // The receiver is gone if the run has ended.
-            let _ = tell.send(EngineError::Process { group: self.group.clone(), source: Box::new(source) });
+            let _ = sender.send(EngineError::Process { group: self.group.clone(), source: Box::new(source) });
         }
     }
 }
 
 impl JavaHandle {
     /// Starts the group in the driver, with tasks on the current tokio runtime.
-    pub(super) fn start(program: Program, book: Book, supply: Option<Supply>, start: Start) -> Self {
-        let (tell, failed) = oneshot::channel();
-        let failure = Arc::new(Failure { group: start.group.clone(), tell: Mutex::new(Some(tell)) });
-        let (commands, told) = mpsc::channel(COMMANDS_MAX);
+    pub(super) fn start(driver: JavaDriver, collector: LineCollector, supply: Option<Supply>, start: StartParams) -> Self {
+        let (sender, failed) = oneshot::channel();
+        let failure = Arc::new(FailureReporter { group: start.group.clone(), sender: Mutex::new(Some(sender)) });
+        let (commands, queued) = mpsc::channel(COMMANDS_MAX);
         let first = format!(
             "{}start {} {} {}\n",
             if supply.is_some() { "supplied\n" } else { "" },
-            program.offset.nanos_of(start.active_from),
+            driver.offset.nanos_of(start.active_from),
             start.active_from.micros_from(start.steady),
             start.end.map_or(i64::MAX, |end| end.micros_from(start.active_from))
         );
-        let remover = program.end.remover();
-        let writer = tokio::spawn(write(program.ear, first, told, supply, Arc::clone(&failure)));
-        let reader = tokio::spawn(read(program.voice, program.end, book, Arc::clone(&failure)));
+        let remover = driver.end.remover();
+        let writer = tokio::spawn(write(driver.writer, first, queued, supply, Arc::clone(&failure)));
+        let reader = tokio::spawn(read(driver.reader, driver.end, collector, Arc::clone(&failure)));
         Self {
             start,
             commands,
@@ -99,22 +99,22 @@ impl JavaHandle {
         }
     }
 
-    fn tell(&self, command: String) {
+    fn send_command(&self, command: String) {
         // This fails only if the driver has failed, which is reported elsewhere.
         let _ = self.commands.try_send(command);
     }
 
     async fn end(mut self, drain: Duration) {
-        self.tell(format!("finish {}\n", drain.as_millis()));
-        let within = drain + CLOSE_WITHIN;
+        self.send_command(format!("finish {}\n", drain.as_millis()));
+        let within = drain + CLOSE_TIMEOUT;
         match tokio::time::timeout(within, &mut self.reader).await {
-            Ok(Ok(Some(book))) => {
+            Ok(Ok(Some(collector))) => {
                 let at = self.start.clock.now();
-                last::tell(&self.start.facts, at, book.close(at)).await;
+                last::tell(&self.start.facts, at, collector.close(at)).await;
             }
             // The reader has reported the failure.
             Ok(_) => {}
-            Err(_) => self.failure.tell(ProgramError::NotFinished { within }),
+            Err(_) => self.failure.report(DriverError::NotFinished { within }),
         }
         // If the removal fails, the container is removed with the run, whose label it has.
         let _ = self.remover.remove().await;
@@ -123,7 +123,7 @@ impl JavaHandle {
 
 impl GroupHandle for JavaHandle {
     fn stop_sending(&self, end: Moment) {
-        self.tell(format!("stop {}\n", end.micros_from(self.start.active_from)));
+        self.send_command(format!("stop {}\n", end.micros_from(self.start.active_from)));
     }
 
     fn finish(self: Box<Self>, drain: Duration) -> BoxFuture<'static, ()> {
@@ -146,13 +146,19 @@ impl GroupHandle for JavaHandle {
     }
 }
 
-async fn write(mut ear: Ear, first: String, mut commands: mpsc::Receiver<String>, mut supply: Option<Supply>, failure: Arc<Failure>) {
+async fn write(
+    mut writer: DriverInput,
+    first: String,
+    mut commands: mpsc::Receiver<String>,
+    mut supply: Option<Supply>,
+    failure: Arc<FailureReporter>,
+) {
     let mut command = Some(first);
     while let Some(text) = command {
-        if let Err(error) = ear.tell(&text).await {
+        if let Err(error) = writer.send(&text).await {
             // If the driver has died, the reader has the better error, so let it report first.
-            tokio::time::sleep(CLOSE_WITHIN).await;
-            return failure.tell(error);
+            tokio::time::sleep(CLOSE_TIMEOUT).await;
+            return failure.report(error);
         }
         command = tokio::select! {
             biased;
@@ -167,28 +173,33 @@ async fn next_records(supply: Option<&mut Supply>) -> String {
     let Some(supply) = supply else { return std::future::pending().await };
     loop {
         match supply.lines() {
-            lines if lines.is_empty() => tokio::time::sleep(SUPPLY_EVERY).await,
+            lines if lines.is_empty() => tokio::time::sleep(SUPPLY_INTERVAL).await,
             lines => return lines,
         }
     }
 }
 
 /// Processes the driver's lines up to the last one. `None`: it failed, and the failure was reported.
-async fn read(mut voice: Voice, mut guest: GuestEnd, mut book: Book, failure: Arc<Failure>) -> Option<Book> {
+async fn read(
+    mut reader: DriverOutput,
+    mut guest: GuestEnd,
+    mut collector: LineCollector,
+    failure: Arc<FailureReporter>,
+) -> Option<LineCollector> {
     loop {
-        let entered = match voice.next(&mut guest).await {
+        let processed = match reader.next(&mut guest).await {
             Ok(line) => {
                 let is_last = line.last.is_some();
-                book.enter(line).map(|()| is_last)
+                collector.process_line(line).map(|()| is_last)
             }
             Err(error) => Err(error),
         };
-        match entered {
-            Ok(true) => return Some(book),
+        match processed {
+            Ok(true) => return Some(collector),
             // Yield, so that a burst of lines does not starve the other tasks on this thread.
             Ok(false) => tokio::task::yield_now().await,
             Err(error) => {
-                failure.tell(error);
+                failure.report(error);
                 return None;
             }
         }

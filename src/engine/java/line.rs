@@ -56,23 +56,23 @@ pub(super) struct Line {
 
 /// A kind of error: number, `failed` or `indeterminate`, class, code, first message.
 #[derive(Debug, PartialEq, Eq, Deserialize)]
-pub(super) struct ErrorLine(pub(super) i64, pub(super) Truth, pub(super) String, pub(super) Option<i16>, pub(super) String);
+pub(super) struct ErrorLine(pub(super) i64, pub(super) ErrorOutcome, pub(super) String, pub(super) Option<i16>, pub(super) String);
 
 /// Whether an error means that the records were certainly not written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Truth {
+pub(super) enum ErrorOutcome {
     Failed,
     Indeterminate,
 }
 
 /// A metadata event: kind, client, time, the node or update version, and the index and new partition count of each changed topic.
 #[derive(Debug, PartialEq, Eq, Deserialize)]
-pub(super) struct MetadataLine(pub(super) Told, pub(super) usize, pub(super) i64, pub(super) i32, pub(super) Vec<(usize, u32)>);
+pub(super) struct MetadataLine(pub(super) MetadataKind, pub(super) usize, pub(super) i64, pub(super) i32, pub(super) Vec<(usize, u32)>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Told {
+pub(super) enum MetadataKind {
     /// A Metadata request went to a node.
     Sent,
     /// There is a new snapshot.
@@ -102,7 +102,7 @@ pub(super) struct RecordLine(
 /// The error number of an acknowledged record.
 pub(super) const OK: i64 = 0;
 /// The error number of a record whose sender stopped waiting.
-pub(super) const GIVEN_UP: i64 = -1;
+pub(super) const ABANDONED: i64 = -1;
 
 /// Parses a line.
 pub(super) fn parse(text: &[u8]) -> Result<Line, serde_json::Error> {
@@ -114,21 +114,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_says_what_it_says_and_no_more() {
+    fn a_line_is_parsed_and_absent_fields_are_empty() {
         let text = br#"{"errors":[[1,"indeterminate","TimeoutException",null,"Expiring \"1\""]],"made":[[0,5261]],
             "metadata":[["sent",0,311727,-2,[]],["updated",0,348808,2,[[0,6]]],["cut_off",0,400000,0,[]]],"waits":[[0,0,394874,289497,1]],
             "sent":[[0,1]],"records":[[0,0,3,0,173,823742,0,9]],"late":[[173,2]],"blocked":[],"clients":[[0,null,33554432]],
             "process":[830000,84803584,24],"last":1,"t":[-5,-4]}"#;
         let line = parse(text).unwrap();
-        assert_eq!(line.errors[0], ErrorLine(1, Truth::Indeterminate, "TimeoutException".into(), None, "Expiring \"1\"".into()));
-        assert_eq!(line.metadata[1], MetadataLine(Told::Updated, 0, 348_808, 2, vec![(0, 6)]));
+        assert_eq!(line.errors[0], ErrorLine(1, ErrorOutcome::Indeterminate, "TimeoutException".into(), None, "Expiring \"1\"".into()));
+        assert_eq!(line.metadata[1], MetadataLine(MetadataKind::Updated, 0, 348_808, 2, vec![(0, 6)]));
         assert_eq!(line.records, [RecordLine(0, 0, 3, 0, 173, 823_742, OK, 9)]);
         assert_eq!((line.blocked.as_deref(), line.clients[0], line.t), (Some([].as_slice()), (0, None, Some(33_554_432)), Some((-5, -4))));
         assert_eq!(parse(br#"{"t":[7,9]}"#).unwrap(), Line { t: Some((7, 9)), ..Line::default() });
     }
 
     #[test]
-    fn what_is_malformed_truncated_or_unknown_is_refused() {
+    fn malformed_truncated_and_unknown_input_is_rejected() {
         let good = br#"{"records":[[0,0,3,0,173,823742,0,9]],"t":[1,2]}"#;
         assert!((0..good.len()).all(|length| parse(&good[..length]).is_err()), "a part of a line is no line");
         for bad in [

@@ -3,15 +3,15 @@
 //! A whole group runs in one JVM, in a small driver (`clients/java`) that generates the load from the same schedule and takes its own
 //! timestamps. This module starts the driver, sends it commands and reads its output.
 
-mod book;
+mod clock_offset;
+mod collector;
+mod driver;
 mod handle;
 mod line;
-mod program;
 mod settings;
 mod supply;
 #[cfg(test)]
 pub(super) mod tests;
-mod timeline;
 
 use std::sync::{Arc, Mutex, OnceLock};
 
@@ -21,13 +21,13 @@ use futures_util::future::{BoxFuture, ready};
 use crate::clock::Moment;
 use crate::cluster::guest::{GuestHost, GuestRequest};
 use crate::cluster::java_image::JavaImage;
-use crate::engine::java::book::{Book, Schedule};
-use crate::engine::java::handle::{JavaHandle, Start};
-use crate::engine::java::program::{Program, ProgramError};
+use crate::engine::java::collector::{LineCollector, Schedule};
+use crate::engine::java::driver::{DriverError, JavaDriver};
+use crate::engine::java::handle::{JavaHandle, StartParams};
 use crate::engine::java::supply::Supply;
-use crate::engine::producers::Transactions;
-use crate::engine::recorder::second::SecondTeller;
-use crate::engine::recorder::tells::Tells;
+use crate::engine::producers::TransactionConfig;
+use crate::engine::recorder::second::SecondReporter;
+use crate::engine::recorder::supported::SupportedMetrics;
 use crate::engine::recorder::{GroupRecorder, lock};
 use crate::engine::workload::Starting;
 use crate::engine::{Engine, EngineContext, EngineError, GroupHandle, Stage, schedule};
@@ -48,13 +48,13 @@ const HEAP_BYTES_MAX: u64 = 8 << 30;
 /// The Java client engine. One per group.
 #[derive(Debug, Default)]
 pub struct JavaEngine {
-    prepared: Mutex<Option<Program>>,
+    prepared: Mutex<Option<JavaDriver>>,
     version: OnceLock<String>,
-    transactions: Option<Transactions>,
+    transactions: Option<TransactionConfig>,
 }
 
 impl JavaEngine {
-    pub(super) fn new(transactions: Option<Transactions>) -> Self {
+    pub(super) fn new(transactions: Option<TransactionConfig>) -> Self {
         Self { transactions, ..Self::default() }
     }
 }
@@ -93,10 +93,10 @@ impl Engine for JavaEngine {
 
     fn prepare<'a>(&'a self, group: &'a ProducerGroup, stage: &'a Stage) -> BoxFuture<'a, Result<(), EngineError>> {
         async move {
-            let program = prepare(group, self.transactions.as_ref(), stage).await?;
+            let driver = prepare(group, self.transactions.as_ref(), stage).await?;
             // If it is already set, it is the same version.
-            let _ = self.version.set(program.version.clone());
-            *lock(&self.prepared) = Some(program);
+            let _ = self.version.set(driver.version.clone());
+            *lock(&self.prepared) = Some(driver);
             Ok(())
         }
         .boxed()
@@ -104,14 +104,14 @@ impl Engine for JavaEngine {
 
     fn start<'a>(&'a self, group: &'a ProducerGroup, context: &'a EngineContext) -> Starting<'a> {
         let started = match lock(&self.prepared).take() {
-            Some(program) => Ok(Box::new(start(program, group, context)) as Box<dyn GroupHandle>),
+            Some(driver) => Ok(Box::new(start(driver, group, context)) as Box<dyn GroupHandle>),
             None => Err(EngineError::Process { group: group.name.clone(), source: Box::new(NotPrepared) }),
         };
         ready(started).boxed()
     }
 }
 
-async fn prepare(group: &ProducerGroup, transactions: Option<&Transactions>, stage: &Stage) -> Result<Program, EngineError> {
+async fn prepare(group: &ProducerGroup, transactions: Option<&TransactionConfig>, stage: &Stage) -> Result<JavaDriver, EngineError> {
     let of_engine = |source| EngineError::Container { group: group.name.clone(), source };
     let image = image(&group.name, &stage.guests, &stage.kafka).await?;
     let heap = heap_bytes(group);
@@ -120,15 +120,16 @@ async fn prepare(group: &ProducerGroup, transactions: Option<&Transactions>, sta
     let guest = stage.guests.start(&request).await.map_err(of_engine)?;
     let remover = guest.end.remover();
     let bootstrap = group.bootstrap.as_ref().unwrap_or(&stage.bootstrap);
-    let greeted =
-        Program::greet(guest, settings::text(group, transactions, bootstrap, &stage.access, stage.seed).expose(), &stage.clock).await;
-    match greeted {
-        Ok(program) => Ok(program),
+    let handshake =
+        JavaDriver::handshake(guest, settings::text(group, transactions, bootstrap, &stage.access, stage.seed).expose(), &stage.clock)
+            .await;
+    match handshake {
+        Ok(driver) => Ok(driver),
         Err(error) => {
             // Report the original error. A leftover container is removed with the run.
             let _ = remover.remove().await;
             let (group, source) = (group.name.clone(), Box::new(error));
-            Err(if matches!(*source, ProgramError::Refused(_)) {
+            Err(if matches!(*source, DriverError::Rejected(_)) {
                 EngineError::Config { group, source }
             } else {
                 EngineError::Process { group, source }
@@ -139,9 +140,9 @@ async fn prepare(group: &ProducerGroup, transactions: Option<&Transactions>, sta
 
 /// The measurements available from the Java client's log and metrics. Wait times are per client, so with a shared client they cannot be
 /// attributed.
-fn tells(group: &ProducerGroup, (on_metadata, on_memory): (bool, bool)) -> Tells {
+fn supported_metrics(group: &ProducerGroup, (on_metadata, on_memory): (bool, bool)) -> SupportedMetrics {
     let is_own = schedule::senders_per_client(group) == 1;
-    Tells {
+    SupportedMetrics {
         metadata_requests: true,
         metadata_bytes: false,
         waits_for_metadata: on_metadata && is_own,
@@ -157,30 +158,35 @@ fn heap_bytes(group: &ProducerGroup) -> u64 {
     (HEAP_BASE_BYTES + clients.saturating_mul(buffer.saturating_add(HEAP_PER_CLIENT_BYTES))).min(HEAP_BYTES_MAX)
 }
 
-fn start(program: Program, group: &ProducerGroup, context: &EngineContext) -> JavaHandle {
+fn start(driver: JavaDriver, group: &ProducerGroup, context: &EngineContext) -> JavaHandle {
     let remark = format!(
         "Kafka client {} on {}, maximum heap {} MiB; timestamps are accurate to {} us",
-        program.version,
-        program.java,
-        program.heap_bytes >> 20,
-        program.offset.uncertainty.as_micros().max(1)
+        driver.version,
+        driver.java,
+        driver.heap_bytes >> 20,
+        driver.offset.uncertainty.as_micros().max(1)
     );
     context.facts.emit(context.clock.now(), Fact::GroupStarted { group: group.name.clone(), warnings: vec![remark] });
-    let recorder =
-        Arc::new(GroupRecorder::new(group, context.facts.clone(), Arc::clone(&context.ledger), tells(group, program.tells_waits)));
+    let recorder = Arc::new(GroupRecorder::new(
+        group,
+        context.facts.clone(),
+        Arc::clone(&context.ledger),
+        supported_metrics(group, driver.reports_waits),
+    ));
     let senders = schedule::senders(group, 0..group.count);
     let active_from = context.load_start + group.active.from;
     let due_counts = schedule::due_counts(group, context.seed, &senders);
-    let teller = SecondTeller::new(Arc::clone(&recorder), Arc::clone(&senders), due_counts, active_from);
+    let reporter = SecondReporter::new(Arc::clone(&recorder), Arc::clone(&senders), due_counts, active_from);
     let steady = context.facts.origin();
     let end = group.active.until.map(|until| context.load_start + until);
     let schedule = Schedule {
         active_from,
         end: end.unwrap_or(Moment(u64::MAX)),
-        next_second: Book::first_second(context.clock.now(), context.load_start, steady),
+        next_second: LineCollector::first_second(context.clock.now(), context.load_start, steady),
     };
     let supply = context.generator.contents.get(&group.name).map(|content| Supply::new(content, group, &senders, context));
-    let book = Book::new(recorder, senders, Arc::clone(&context.generator), schedule, teller);
-    let start = Start { group: group.name.clone(), clock: context.clock.clone(), facts: context.facts.clone(), active_from, steady, end };
-    JavaHandle::start(program, book, supply, start)
+    let collector = LineCollector::new(recorder, senders, Arc::clone(&context.generator), schedule, reporter);
+    let start =
+        StartParams { group: group.name.clone(), clock: context.clock.clone(), facts: context.facts.clone(), active_from, steady, end };
+    JavaHandle::start(driver, collector, supply, start)
 }

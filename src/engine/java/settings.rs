@@ -1,7 +1,7 @@
 //! Renders a group's settings for the Java driver: Java properties, terminated by an empty line.
 
 use crate::cluster::Access;
-use crate::engine::producers::Transactions;
+use crate::engine::producers::TransactionConfig;
 use crate::engine::schedule;
 use crate::ids::HostPort;
 use crate::kafka::net::security::Secret;
@@ -12,7 +12,7 @@ use crate::model::{Arrivals, Load, ProducerGroup};
 /// The settings of a group. They may contain credentials.
 pub(super) fn text(
     group: &ProducerGroup,
-    transactions: Option<&Transactions>,
+    transactions: Option<&TransactionConfig>,
     bootstrap: &[HostPort],
     access: &Access,
     seed: u64,
@@ -37,13 +37,13 @@ pub(super) fn text(
     set("ramp", &group.ramp.as_micros().to_string());
     set("size", &group.record.size_bytes.to_string());
     set("keys", &group.record.keys.map_or(0, std::num::NonZeroU32::get).to_string());
-    if let Some(Transactions { spec, id_prefix }) = transactions {
+    if let Some(TransactionConfig { spec, id_prefix }) = transactions {
         java_transaction(spec).into_iter().for_each(|(name, value)| set(name, &value));
         // The driver appends each client's ID.
         set("config.transactional.id", id_prefix);
     }
-    for (place, topic) in group.topics.iter().enumerate() {
-        set(&format!("topic.{place}"), topic.as_str());
+    for (index, topic) in group.topics.iter().enumerate() {
+        set(&format!("topic.{index}"), topic.as_str());
     }
     for (key, value) in &group.config {
         set(&format!("config.{key}"), value);
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn what_it_takes_to_get_in_is_among_them_and_not_shown() {
+    fn credentials_are_included_and_redacted_in_debug_output() {
         let credentials = Credentials { mechanism: Mechanism::ScramSha512, user: "ann".into(), password: Secret::new("pen\"cil") };
         let parts = crate::cluster::AccessParts { authority: Some("authority".into()), certificate: None, credentials: Some(credentials) };
         let text = text(&group(Load::Max), None, &[], &Access { parts: Some(parts), ..Access::default() }, 1);

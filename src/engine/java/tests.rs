@@ -18,26 +18,26 @@ pub(in crate::engine) fn group(load: Load) -> ProducerGroup {
 /// When the group becomes active; second 0 begins then too.
 const START: Moment = Moment(5_000_000);
 
-fn book(load: Load) -> (Book, FactSource) {
-    book_with(load, Arc::new(Ledger::new(0)))
+fn collector(load: Load) -> (LineCollector, FactSource) {
+    collector_with(load, Arc::new(Ledger::new(0)))
 }
 
-fn book_with(load: Load, ledger: Arc<Ledger>) -> (Book, FactSource) {
+fn collector_with(load: Load, ledger: Arc<Ledger>) -> (LineCollector, FactSource) {
     let group = group(load);
     let (facts, source) = sink::channel(START, 0, 256);
-    let recorder = Arc::new(GroupRecorder::new(&group, facts, ledger, tells(&group, (true, true))));
+    let recorder = Arc::new(GroupRecorder::new(&group, facts, ledger, supported_metrics(&group, (true, true))));
     let senders = schedule::senders(&group, 0..group.count);
     let due_counts = schedule::due_counts(&group, 7, &senders);
-    let teller = SecondTeller::new(Arc::clone(&recorder), Arc::clone(&senders), due_counts, START);
+    let reporter = SecondReporter::new(Arc::clone(&recorder), Arc::clone(&senders), due_counts, START);
     let schedule = Schedule { active_from: START, end: Moment(u64::MAX), next_second: 0 };
-    (Book::new(recorder, senders, Arc::new(Generator::new()), schedule, teller), source)
+    (LineCollector::new(recorder, senders, Arc::new(Generator::new()), schedule, reporter), source)
 }
 
-fn enter(book: &mut Book, lines: &[&str]) -> Result<(), ProgramError> {
-    lines.iter().try_for_each(|text| book.enter(line::parse(text.as_bytes()).unwrap()))
+fn feed(collector: &mut LineCollector, lines: &[&str]) -> Result<(), DriverError> {
+    lines.iter().try_for_each(|text| collector.process_line(line::parse(text.as_bytes()).unwrap()))
 }
 
-fn told(mut source: FactSource) -> Vec<Stamped> {
+fn emitted(mut source: FactSource) -> Vec<Stamped> {
     std::iter::from_fn(|| source.try_next()).collect()
 }
 
@@ -52,8 +52,8 @@ fn totals(facts: &[Fact]) -> Vec<Totals> {
 }
 
 #[test]
-fn what_the_program_tells_becomes_the_groups_figures() {
-    let (mut book, source) = book(Load::Open { rate_per_second: 10.0, arrivals: Arrivals::Constant });
+fn driver_output_becomes_the_groups_metrics() {
+    let (mut collector, source) = collector(Load::Open { rate_per_second: 10.0, arrivals: Arrivals::Constant });
     let lines = [
         r#"{"made":[[0,0]],"sent":[[0,1]],"late":[[5,1]],"blocked":[[0,0,0]],"clients":[[0,null,100]],"process":[10000,900,5],"t":[1000,1000]}"#,
         r#"{"metadata":[["sent",0,2000,-1,[]],["updated",0,5000,2,[[0,3]]]],"waits":[[0,0,6000,5900,1]],"t":[7000,7000]}"#,
@@ -63,9 +63,9 @@ fn what_the_program_tells_becomes_the_groups_figures() {
             [1,0,0,150000,150010,320000,0,0]],"metadata":[["sent",0,330000,2,[]],["cut_off",0,340000,0,[]]],"blocked":[],"end":250000,"t":[400000,400000]}"#,
         r#"{"t":[1000000,1000000]}"#,
     ];
-    enter(&mut book, &lines).unwrap();
-    let last = book.close(START + Duration::from_secs(1));
-    let facts = told(source);
+    feed(&mut collector, &lines).unwrap();
+    let last = collector.close(START + Duration::from_secs(1));
+    let facts = emitted(source);
     let second = &seconds(&facts)[0];
     assert_eq!(second.counts, Totals { due: 5, sent: 5, ok: 3, failed: 1, indeterminate: 1 });
     assert_eq!(second.metadata_requests.as_ref().unwrap()["unknown"], 2);
@@ -89,48 +89,48 @@ fn what_the_program_tells_becomes_the_groups_figures() {
 }
 
 #[test]
-fn snapshots_tell_what_has_changed() {
-    let (mut book, source) = book(Load::Max);
+fn snapshots_report_only_changes() {
+    let (mut collector, source) = collector(Load::Max);
     let lines = [
         r#"{"made":[[0,0]],"metadata":[["updated",0,1000,1,[[0,3]]],["updated",0,2000,2,[]],["updated",0,3000,3,[[0,6]]]]}"#,
         r#"{"metadata":[["updated",0,4000,4,[[0,0]]],["updated",0,5000,5,[]],["updated",0,6000,6,[[0,2]]]]}"#,
     ];
-    enter(&mut book, &lines).unwrap();
-    let last = book.close(START + Duration::from_secs(1));
+    feed(&mut collector, &lines).unwrap();
+    let last = collector.close(START + Duration::from_secs(1));
     let change = |fact: &Stamped| match fact.fact {
         Fact::PartitionCount { from, to, .. } => Some((fact.time_us, from, to)),
         _ => None,
     };
-    let changes: Vec<_> = told(source).iter().filter_map(change).collect();
+    let changes: Vec<_> = emitted(source).iter().filter_map(change).collect();
     assert_eq!(changes, [(1_000, 0, 3), (3_000, 3, 6), (4_000, 6, 0), (6_000, 0, 2)]);
     let cached = |fact: &Fact| if let Fact::ProducerTotals { cached_partitions, .. } = fact { cached_partitions.clone() } else { None };
     assert_eq!(last.iter().find_map(cached).unwrap()["orders"], 2);
 }
 
 #[test]
-fn a_record_that_its_sender_gave_up_counts_once() {
-    let (mut book, source) = book(Load::Closed { wait: Duration::from_secs(1), every: Duration::ZERO });
+fn an_abandoned_record_counts_once() {
+    let (mut collector, source) = collector(Load::Closed { wait: Duration::from_secs(1), every: Duration::ZERO });
     let lines = [
         r#"{"made":[[0,0]],"sent":[[0,1]],"records":[[0,0,-1,0,0,1000000,-1,0]],"t":[1000001,1000001]}"#,
         r#"{"sent":[[0,2]],"records":[[0,0,2,0,0,1500000,0,0],[0,0,2,1000001,1000001,1500000,0,0]],"t":[1500001,1500001]}"#,
     ];
-    enter(&mut book, &lines).unwrap();
-    let last = book.close(START + Duration::from_secs(2));
+    feed(&mut collector, &lines).unwrap();
+    let last = collector.close(START + Duration::from_secs(2));
     assert_eq!(totals(&last), [Totals { due: 2, sent: 2, ok: 1, failed: 0, indeterminate: 1 }]);
-    let facts = told(source);
+    let facts = emitted(source);
     let late = |fact: &Stamped| matches!(&fact.fact, Fact::RecordErrors { outcome, count: 1, .. } if outcome == "late_ok");
     assert!(facts.iter().any(late), "{facts:?}");
 }
 
 #[test]
-fn seconds_are_told_when_all_of_them_is_and_a_pause_skips_none() {
-    let (mut book, source) = book(Load::Max);
-    enter(&mut book, &[r#"{"t":[-300,-300]}"#, r#"{"t":[999999,999999]}"#, r#"{"t":[3100000,3100000]}"#]).unwrap();
-    assert_eq!(seconds(&told(source)).iter().map(|second| second.second).collect::<Vec<_>>(), [0, 1, 2]);
+fn seconds_are_reported_when_complete_and_a_pause_skips_none() {
+    let (mut collector, source) = collector(Load::Max);
+    feed(&mut collector, &[r#"{"t":[-300,-300]}"#, r#"{"t":[999999,999999]}"#, r#"{"t":[3100000,3100000]}"#]).unwrap();
+    assert_eq!(seconds(&emitted(source)).iter().map(|second| second.second).collect::<Vec<_>>(), [0, 1, 2]);
 }
 
 #[test]
-fn words_of_what_is_not_there_and_lost_words_are_no_figures() {
+fn unknown_ids_are_errors_and_dropped_events_are_counted() {
     for text in [
         r#"{"sent":[[2,1]]}"#,
         r#"{"made":[[2,0]]}"#,
@@ -141,12 +141,12 @@ fn words_of_what_is_not_there_and_lost_words_are_no_figures() {
         r#"{"records":[[0,0,0,0,0,0,0,0]]}"#,
         r#"{"blocked":[[9,0,0]]}"#,
     ] {
-        let (mut book, _source) = book(Load::Max);
-        assert!(matches!(enter(&mut book, &[text]), Err(ProgramError::Unknown(_))), "{text}");
+        let (mut collector, _source) = collector(Load::Max);
+        assert!(matches!(feed(&mut collector, &[text]), Err(DriverError::Unknown(_))), "{text}");
     }
-    let (mut book, source) = book(Load::Max);
-    enter(&mut book, &[r#"{"untold":3,"metadata_lost":1,"t":[5,5]}"#]).unwrap();
-    assert!(told(source).iter().any(|fact| matches!(fact.fact, Fact::FactsLost { count: 4 })));
+    let (mut collector, source) = collector(Load::Max);
+    feed(&mut collector, &[r#"{"untold":3,"metadata_lost":1,"t":[5,5]}"#]).unwrap();
+    assert!(emitted(source).iter().any(|fact| matches!(fact.fact, Fact::FactsLost { count: 4 })));
 }
 
 #[test]
@@ -162,47 +162,47 @@ fn the_heap_has_room_for_every_clients_buffer() {
 }
 
 #[test]
-fn what_was_handed_over_while_a_second_was_told_is_not_more_than_what_is_due() {
-    let (mut book, source) = book(Load::Open { rate_per_second: 10.0, arrivals: Arrivals::Constant });
+fn records_sent_while_a_second_is_reported_count_as_due() {
+    let (mut collector, source) = collector(Load::Open { rate_per_second: 10.0, arrivals: Arrivals::Constant });
     // Outcomes are complete until 1 s, but the producers have already sent the records due at 1 s and 1.05 s.
-    enter(&mut book, &[r#"{"made":[[0,0],[1,0]],"sent":[[0,11],[1,11]],"t":[1000000,1060000]}"#]).unwrap();
-    let counts = seconds(&told(source))[0].counts;
+    feed(&mut collector, &[r#"{"made":[[0,0],[1,0]],"sent":[[0,11],[1,11]],"t":[1000000,1060000]}"#]).unwrap();
+    let counts = seconds(&emitted(source))[0].counts;
     assert_eq!((counts.due, counts.sent), (22, 22));
 }
 
 #[test]
-fn what_was_handed_over_before_the_program_heard_of_its_end_was_due() {
-    let (mut book, source) = book(Load::Open { rate_per_second: 10.0, arrivals: Arrivals::Constant });
+fn records_sent_before_a_late_stop_command_count_as_due() {
+    let (mut collector, source) = collector(Load::Open { rate_per_second: 10.0, arrivals: Arrivals::Constant });
     // The stop command for 1 s arrives at 1.04 s.
     let lines =
         [r#"{"made":[[0,0],[1,0]],"sent":[[0,11],[1,10]],"t":[1030000,1030000]}"#, r#"{"end":1050000,"t":[1100000,1100000],"last":1}"#];
-    enter(&mut book, &lines).unwrap();
-    let last = book.close(START + Duration::from_secs(2));
+    feed(&mut collector, &lines).unwrap();
+    let last = collector.close(START + Duration::from_secs(2));
     assert_eq!(totals(&last).iter().map(|totals| (totals.due, totals.sent)).collect::<Vec<_>>(), [(11, 11), (10, 10)]);
-    assert_eq!(seconds(&told(source)).iter().map(|second| second.counts.due).sum::<u64>(), 21);
+    assert_eq!(seconds(&emitted(source)).iter().map(|second| second.counts.due).sum::<u64>(), 21);
 }
 
 #[test]
-fn records_of_a_client_that_could_not_be_made_have_failed() {
-    let (mut book, source) = book(Load::Open { rate_per_second: 10.0, arrivals: Arrivals::Constant });
+fn records_fail_if_their_client_cannot_be_created() {
+    let (mut collector, source) = collector(Load::Open { rate_per_second: 10.0, arrivals: Arrivals::Constant });
     let lines = [
         r#"{"errors":[[1,"failed","ConfigException",null,"No resolvable bootstrap urls"]],"sent":[[0,1]],"made":[[0,7]],
             "records":[[0,0,-1,0,7,9,1,0]]}"#,
         r#"{"end":1,"t":[1000000,1000000]}"#,
     ];
-    enter(&mut book, &lines).unwrap();
-    let last = book.close(START + Duration::from_secs(1));
+    feed(&mut collector, &lines).unwrap();
+    let last = collector.close(START + Duration::from_secs(1));
     assert_eq!(totals(&last), [Totals { due: 1, sent: 1, ok: 0, failed: 1, indeterminate: 0 }]);
-    assert!(told(source).iter().any(|fact| matches!(&fact.fact, Fact::RecordErrors { outcome, count: 1, .. } if outcome == "failed")));
+    assert!(emitted(source).iter().any(|fact| matches!(&fact.fact, Fact::RecordErrors { outcome, count: 1, .. } if outcome == "failed")));
 }
 
 #[test]
-fn an_outcome_that_is_older_than_its_record_is_counted_as_such() {
-    let (mut book, source) = book(Load::Max);
+fn an_outcome_dated_before_its_record_is_counted_as_early() {
+    let (mut collector, source) = collector(Load::Max);
     // Completed before its send time, before its due time, and exactly at both.
     let records = r#"{"made":[[0,0]],"sent":[[0,3]],"records":[[0,0,2,0,10,9,0,0],[0,0,2,12,10,11,0,0],[0,0,2,20,20,20,0,0]]}"#;
-    enter(&mut book, &[records, r#"{"t":[1000000,1000000]}"#]).unwrap();
-    let facts = told(source);
+    feed(&mut collector, &[records, r#"{"t":[1000000,1000000]}"#]).unwrap();
+    let facts = emitted(source);
     let early =
         |fact: &Stamped| if let Fact::RecordErrors { outcome, count, .. } = &fact.fact { Some((outcome.clone(), *count)) } else { None };
     assert_eq!(facts.iter().filter_map(early).collect::<Vec<_>>(), [("early".to_owned(), 2)]);
@@ -210,11 +210,11 @@ fn an_outcome_that_is_older_than_its_record_is_counted_as_such() {
 }
 
 #[test]
-fn waits_are_unknown_where_the_client_does_not_tell_or_is_shared() {
+fn waits_are_unknown_if_the_client_is_shared_or_does_not_report_them() {
     let mut group = group(Load::Max);
-    let waits = |group: &ProducerGroup, told| {
-        let tells = tells(group, told);
-        (tells.waits_for_metadata, tells.waits_for_memory)
+    let waits = |group: &ProducerGroup, reports_waits| {
+        let supported = supported_metrics(group, reports_waits);
+        (supported.waits_for_metadata, supported.waits_for_memory)
     };
     assert_eq!(waits(&group, (true, true)), (true, true));
     assert_eq!(waits(&group, (false, true)), (false, true));
@@ -225,7 +225,7 @@ fn waits_are_unknown_where_the_client_does_not_tell_or_is_shared() {
 #[test]
 fn clients_have_recovered_only_when_new_records_are_served_and_none_is_left_behind() {
     let ledger = Arc::new(Ledger::new(0));
-    let (mut book, _source) = book_with(Load::Max, Arc::clone(&ledger));
+    let (mut collector, _source) = collector_with(Load::Max, Arc::clone(&ledger));
     let seconds = [
         (r#""made":[[0,0]],"sent":[[0,1]],"records":[[0,0,0,0,0,9,0,0]]"#, Err("has not reported")),
         (r#""errors":[[1,"failed","TimeoutException",null,"x"]]"#, Err("has no result for a record sent during the wait")),
@@ -237,10 +237,10 @@ fn clients_have_recovered_only_when_new_records_are_served_and_none_is_left_behi
     ];
     let name = group(Load::Max).name;
     for ((line, expected), second) in seconds.into_iter().zip(1..) {
-        enter(&mut book, &[&format!(r#"{{{line},"t":[{second}000000,{second}000000]}}"#)]).unwrap();
+        feed(&mut collector, &[&format!(r#"{{{line},"t":[{second}000000,{second}000000]}}"#)]).unwrap();
         let served = ledger.service.served_since(START + Duration::from_millis(1_500));
         assert_eq!(served.map(drop), expected.map_err(|why| format!("group `{name}` {why}")), "second {second}");
     }
-    enter(&mut book, &[r#"{"records":[[0,0,1,5200000,5200000,6000009,0,4]],"end":6100000,"t":[7000000,7000000]}"#]).unwrap();
+    feed(&mut collector, &[r#"{"records":[[0,0,1,5200000,5200000,6000009,0,4]],"end":6100000,"t":[7000000,7000000]}"#]).unwrap();
     assert_eq!(ledger.service.served_since(START + Duration::from_secs(6)), Err("no producer group is sending".to_owned()));
 }

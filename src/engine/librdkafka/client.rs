@@ -13,13 +13,13 @@ use tokio::sync::Notify;
 use tokio::time::timeout_at;
 
 use crate::clock::{Clock, Moment};
-use crate::engine::group::client::{Client, MakeClient, View};
+use crate::engine::group::client::{Client, ClientFactory, ClientStatus};
 use crate::engine::librdkafka::context::Context;
 use crate::engine::librdkafka::outcome;
 use crate::engine::librdkafka::poller::Pollers;
 use crate::engine::librdkafka::transactions::{self, Transactions};
 use crate::engine::recorder::client::ClientRecorder;
-use crate::engine::recorder::tells::Tells;
+use crate::engine::recorder::supported::SupportedMetrics;
 use crate::kafka::event::{BlockedOn, ClientEvent, ClientObserver, Failure, RecordTag};
 use crate::kafka::net::producer::{Record, TrySendError};
 use crate::kafka::wire::headers::Extras;
@@ -29,7 +29,7 @@ use crate::model::{ProducerGroup, TransactionSpec};
 const BLOCK_MAX_MS: u64 = 60_000;
 
 /// A send to a full queue is retried when an outcome frees space, or after this long.
-const TRY_AGAIN: Duration = Duration::from_millis(10);
+const RETRY_BACKOFF: Duration = Duration::from_millis(10);
 
 /// How long to wait for in-flight requests after the queue was purged.
 const IN_FLIGHT_MAX: Duration = Duration::from_secs(1);
@@ -38,7 +38,7 @@ const IN_FLIGHT_MAX: Duration = Duration::from_secs(1);
 const PURGE_MAX: Duration = Duration::from_secs(2);
 
 /// How long to wait for the final statistics, which arrive once a second.
-const LOOK_MAX: Duration = Duration::from_millis(1_500);
+const STATISTICS_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// How long a record of the group waits for room in a full queue.
 pub(super) fn block_max(group: &ProducerGroup) -> Duration {
@@ -47,7 +47,7 @@ pub(super) fn block_max(group: &ProducerGroup) -> Duration {
 }
 
 /// Creates a group's clients.
-pub(super) struct MakeLibrdkafka {
+pub(super) struct LibrdkafkaFactory {
     pub(super) settings: ClientConfig,
     pub(super) clock: Clock,
     pub(super) block_max: Duration,
@@ -56,7 +56,7 @@ pub(super) struct MakeLibrdkafka {
     pub(super) transactional_prefix: String,
 }
 
-impl std::fmt::Debug for MakeLibrdkafka {
+impl std::fmt::Debug for LibrdkafkaFactory {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("MakeLibrdkafka").field("block_max", &self.block_max).finish_non_exhaustive()
     }
@@ -65,11 +65,11 @@ impl std::fmt::Debug for MakeLibrdkafka {
 /// A client. Clones share it.
 #[derive(Clone, Debug)]
 pub(super) struct LibrdkafkaClient {
-    shared: Arc<Shared>,
+    shared: Arc<SharedClient>,
 }
 
 /// State shared by the senders and the polling thread.
-pub(super) struct Shared {
+pub(super) struct SharedClient {
     clock: Clock,
     recorder: Arc<ClientRecorder>,
     block_max: Duration,
@@ -78,39 +78,39 @@ pub(super) struct Shared {
     /// Set by the polling thread: the client, or the creation error with which every record then fails.
     producer: OnceLock<Result<BaseProducer<Context>, Failure>>,
     /// Wakes senders that wait for the client's creation.
-    made: Notify,
+    created: Notify,
     /// New records are rejected, so that they do not fill the space that a purge frees.
     is_closing: AtomicBool,
     transactions: Option<Transactions>,
 }
 
-impl std::fmt::Debug for Shared {
+impl std::fmt::Debug for SharedClient {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Shared").field("block_max", &self.block_max).finish_non_exhaustive()
     }
 }
 
-impl MakeClient for MakeLibrdkafka {
+impl ClientFactory for LibrdkafkaFactory {
     type Client = LibrdkafkaClient;
-    const TELLS: Tells = Tells::LIBRDKAFKA;
+    const SUPPORTED: SupportedMetrics = SupportedMetrics::LIBRDKAFKA;
 
-    fn make(&self, client_id: &str, _seed: u64, recorder: Arc<ClientRecorder>) -> LibrdkafkaClient {
+    fn create(&self, client_id: &str, _seed: u64, recorder: Arc<ClientRecorder>) -> LibrdkafkaClient {
         let mut settings = self.settings.clone();
         settings.set("client.id", client_id);
         if self.transaction.is_some() {
             settings.set("transactional.id", [&self.transactional_prefix, client_id].concat());
         }
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(SharedClient {
             transactions: self.transaction.map(Transactions::new),
             clock: self.clock.clone(),
             recorder,
             block_max: self.block_max,
             settings,
             producer: OnceLock::new(),
-            made: Notify::new(),
+            created: Notify::new(),
             is_closing: AtomicBool::new(false),
         });
-        self.pollers.watch(Arc::clone(&shared));
+        self.pollers.assign(Arc::clone(&shared));
         LibrdkafkaClient { shared }
     }
 }
@@ -122,8 +122,8 @@ impl Client for LibrdkafkaClient {
 
     async fn send(&self, record: &Record<'_>, extras: Extras<'_>) -> Result<(), Failure> {
         let called = self.shared.clock.now();
-        if !self.shared.is_made() || self.shared.transactions.is_some() {
-            self.shared.wait_until_made(called).await?;
+        if !self.shared.is_created() || self.shared.transactions.is_some() {
+            self.shared.wait_until_created(called).await?;
             self.shared.wait_while(called + self.shared.block_max, Transactions::is_busy).await;
             match self.shared.try_send(called, record, extras) {
                 Ok(()) => return Ok(()),
@@ -143,39 +143,39 @@ impl Client for LibrdkafkaClient {
         self.shared.close(timeout).await;
     }
 
-    fn view(&self) -> View {
-        self.shared.context().map_or_else(View::default, Context::view)
+    fn view(&self) -> ClientStatus {
+        self.shared.context().map_or_else(ClientStatus::default, Context::view)
     }
 }
 
-impl Shared {
+impl SharedClient {
     /// Creates the client. That starts threads and blocks on the first, so call it only on the polling thread.
-    pub(super) fn make(self: &Arc<Self>) {
-        let made = if self.is_closing.load(Ordering::Acquire) {
+    pub(super) fn create(self: &Arc<Self>) {
+        let created = if self.is_closing.load(Ordering::Acquire) {
             Err(closed())
         } else {
             let context = Context::new(self.clock.clone(), Arc::clone(&self.recorder));
-            self.settings.create_with_context(context).map_err(|error: KafkaError| not_made(error.to_string()))
+            self.settings.create_with_context(context).map_err(|error: KafkaError| creation_failed(error.to_string()))
         };
         // Only the polling thread sets it, once.
-        let _ = self.producer.set(made);
-        self.made.notify_waiters();
+        let _ = self.producer.set(created);
+        self.created.notify_waiters();
         if let Some(transactions) = &self.transactions {
             let shared = Arc::clone(self);
             if let Err(error) = std::thread::Builder::new().name("transactions".to_owned()).spawn(move || shared.run_transactions()) {
-                transactions.fail(not_made(format!("cannot start a thread: {error}")));
+                transactions.fail(creation_failed(format!("cannot start a thread: {error}")));
             }
         }
     }
 
     fn run_transactions(self: Arc<Self>) {
-        let Some((transactions, made)) = self.transactions.as_ref().zip(self.producer.get()) else { return };
+        let Some((transactions, created)) = self.transactions.as_ref().zip(self.producer.get()) else { return };
         // Only this thread and the polling thread hold the client.
         let is_abandoned = &|| Arc::strong_count(&self) <= 2;
         let is_closing = &|| self.is_closing.load(Ordering::Acquire) || is_abandoned();
         let (recorder, clock) = (&*self.recorder, &self.clock);
-        match made {
-            Ok(producer) => transactions.run(&transactions::Client { producer, recorder, clock, is_closing, is_abandoned }),
+        match created {
+            Ok(producer) => transactions.run(&transactions::ClientParts { producer, recorder, clock, is_closing, is_abandoned }),
             Err(failure) => transactions.fail(failure.clone()),
         }
     }
@@ -187,7 +187,7 @@ impl Shared {
     }
 
     /// Whether creation has finished, successfully or not.
-    pub(super) fn is_made(&self) -> bool {
+    pub(super) fn is_created(&self) -> bool {
         self.producer.get().is_some()
     }
 
@@ -195,7 +195,7 @@ impl Shared {
     pub(super) fn poll(&self, events_max: usize) -> bool {
         let Some(Ok(producer)) = self.producer.get() else { return false };
         // A zero timeout handles at most one event, because the crate checks it after each.
-        producer.context().turn(events_max, || producer.poll(Duration::ZERO))
+        producer.context().poll_round(events_max, || producer.poll(Duration::ZERO))
     }
 
     fn context(&self) -> Option<&Context> {
@@ -203,12 +203,12 @@ impl Shared {
         Some(producer.context())
     }
 
-    async fn wait_until_made(&self, since: Moment) -> Result<(), Failure> {
+    async fn wait_until_created(&self, since: Moment) -> Result<(), Failure> {
         let until = self.clock.instant_of(since + self.block_max);
         // Register before the check, so that no notification is missed.
-        let made = self.made.notified();
-        if !self.is_made() && timeout_at(until, made).await.is_err() && !self.is_made() {
-            return Err(not_made(format!("the client was not created within {} s", self.block_max.as_secs_f64())));
+        let created = self.created.notified();
+        if !self.is_created() && timeout_at(until, created).await.is_err() && !self.is_created() {
+            return Err(creation_failed(format!("the client was not created within {} s", self.block_max.as_secs_f64())));
         }
         Ok(())
     }
@@ -222,8 +222,8 @@ impl Shared {
 
     fn produce(&self, now: Moment, record: &Record<'_>, extras: Extras<'_>) -> Result<(), TrySendError> {
         // This is not a wait for memory, and this engine does not report waits for metadata.
-        let Some(made) = self.producer.get() else { return Err(TrySendError::WouldBlock(BlockedOn::Metadata)) };
-        let producer = made.as_ref().map_err(|failure| TrySendError::Failed(failure.clone()))?;
+        let Some(created) = self.producer.get() else { return Err(TrySendError::WouldBlock(BlockedOn::Metadata)) };
+        let producer = created.as_ref().map_err(|failure| TrySendError::Failed(failure.clone()))?;
         if self.is_closing.load(Ordering::Acquire) {
             return Err(TrySendError::Failed(closed()));
         }
@@ -249,18 +249,18 @@ impl Shared {
 
     /// Retries until the queue has space, within the group's `max.block.ms`.
     async fn send(&self, sent_at: Moment, record: &Record<'_>, extras: Extras<'_>) -> Result<(), Failure> {
-        let give_up_at = sent_at + self.block_max;
+        let deadline = sent_at + self.block_max;
         loop {
             match self.try_send(sent_at, record, extras) {
                 Ok(()) => return Ok(()),
                 Err(TrySendError::Failed(failure)) => return Err(failure),
-                Err(TrySendError::WouldBlock(_)) if self.clock.now() >= give_up_at => {
+                Err(TrySendError::WouldBlock(_)) if self.clock.now() >= deadline => {
                     return Err(outcome::failure(RDKafkaErrorCode::QueueFull));
                 }
                 Err(TrySendError::WouldBlock(_)) => {
-                    let again_at = self.clock.instant_of(self.clock.now() + TRY_AGAIN);
+                    let retry_at = self.clock.instant_of(self.clock.now() + RETRY_BACKOFF);
                     let Some(context) = self.context() else { continue };
-                    let _ = timeout_at(again_at, context.outcome_known.notified()).await;
+                    let _ = timeout_at(retry_at, context.outcome_known.notified()).await;
                 }
             }
         }
@@ -274,31 +274,31 @@ impl Shared {
         let context = producer.context();
         let queued = PurgeConfig::default().queue().non_blocking();
         let last_transaction = self.wait_while(self.clock.now() + timeout, |transactions| !transactions.has_ended());
-        tokio::join!(self.all_known(context, timeout), last_transaction);
+        tokio::join!(self.wait_for_outcomes(context, timeout), last_transaction);
         if context.outstanding.load(Ordering::Acquire) > 0 {
             producer.purge(queued);
-            self.all_known(context, IN_FLIGHT_MAX).await;
+            self.wait_for_outcomes(context, IN_FLIGHT_MAX).await;
         }
         if context.outstanding.load(Ordering::Acquire) > 0 {
             producer.purge(queued.inflight());
-            self.all_known(context, PURGE_MAX).await;
+            self.wait_for_outcomes(context, PURGE_MAX).await;
         }
         if !timeout.is_zero() {
-            let until = self.clock.instant_of(self.clock.now() + LOOK_MAX);
-            let _ = timeout_at(until, context.looked_at.notified()).await;
+            let until = self.clock.instant_of(self.clock.now() + STATISTICS_TIMEOUT);
+            let _ = timeout_at(until, context.stats_processed.notified()).await;
         }
     }
 
-    async fn all_known(&self, context: &Context, timeout: Duration) {
+    async fn wait_for_outcomes(&self, context: &Context, timeout: Duration) {
         let until = self.clock.now() + timeout;
         while context.outstanding.load(Ordering::Acquire) > 0 && self.clock.now() < until {
-            let again_at = self.clock.instant_of(until.min(self.clock.now() + TRY_AGAIN));
-            let _ = timeout_at(again_at, context.outcome_known.notified()).await;
+            let retry_at = self.clock.instant_of(until.min(self.clock.now() + RETRY_BACKOFF));
+            let _ = timeout_at(retry_at, context.outcome_known.notified()).await;
         }
     }
 }
 
-fn not_made(text: String) -> Failure {
+fn creation_failed(text: String) -> Failure {
     Failure { kind: "ClientCreation".to_owned(), code: None, text }
 }
 

@@ -19,7 +19,7 @@ use rdkafka::producer::ProducerContext;
 use tokio::sync::Notify;
 
 use crate::clock::{Clock, Moment};
-use crate::engine::group::client::View;
+use crate::engine::group::client::ClientStatus;
 use crate::engine::librdkafka::outcome;
 use crate::engine::librdkafka::requests::Requests;
 use crate::engine::librdkafka::statistics::Statistics;
@@ -46,16 +46,16 @@ pub(super) struct Context {
     /// Wakes tasks that wait for queue space or for the last outcome.
     pub(super) outcome_known: Notify,
     /// Signalled once new statistics, and the log lines before them, have been processed.
-    pub(super) looked_at: Notify,
+    pub(super) stats_processed: Notify,
     /// New statistics have arrived and have not been signalled yet.
-    has_looked: AtomicBool,
+    has_new_stats: AtomicBool,
     batch: Mutex<Batch>,
     requests: Mutex<Requests>,
-    seen: Mutex<Option<(Moment, Statistics)>>,
+    last_stats: Mutex<Option<(Moment, Statistics)>>,
     /// The last reported partition counts.
     partition_counts: Mutex<BTreeMap<String, u32>>,
     /// The last statistics could not be parsed, so the previous ones are out of date.
-    is_blind: AtomicBool,
+    is_stale: AtomicBool,
 }
 
 /// Consecutive acknowledged records of one partition.
@@ -76,18 +76,18 @@ impl Context {
             outstanding: AtomicU64::new(0),
             events: AtomicU64::new(0),
             outcome_known: Notify::new(),
-            looked_at: Notify::new(),
-            has_looked: AtomicBool::new(false),
+            stats_processed: Notify::new(),
+            has_new_stats: AtomicBool::new(false),
             batch: Mutex::new(batch),
             requests: Mutex::default(),
-            seen: Mutex::new(None),
+            last_stats: Mutex::new(None),
             partition_counts: Mutex::default(),
-            is_blind: AtomicBool::new(false),
+            is_stale: AtomicBool::new(false),
         }
     }
 
     /// Calls `poll_one` until it handles nothing, at most `events_max` times. Returns whether there may be more.
-    pub(super) fn turn(&self, events_max: usize, poll_one: impl Fn()) -> bool {
+    pub(super) fn poll_round(&self, events_max: usize, poll_one: impl Fn()) -> bool {
         for _ in 0..events_max {
             let before = self.events.load(Ordering::Relaxed);
             poll_one();
@@ -96,7 +96,7 @@ impl Context {
                 return false;
             }
             // Flush now, so that the next event's records do not get this one's time.
-            self.tell(&mut lock(&self.batch));
+            self.report_batch(&mut lock(&self.batch));
         }
         self.flush(false);
         true
@@ -105,20 +105,22 @@ impl Context {
     /// Reports the results of a round of polls. `is_empty`: the queue is drained.
     fn flush(&self, is_empty: bool) {
         if is_empty {
-            lock(&self.requests).settle();
+            lock(&self.requests).reconcile();
         }
-        self.tell_requests();
-        if is_empty && self.has_looked.swap(false, Ordering::AcqRel) {
-            self.looked_at.notify_waiters();
+        self.report_requests();
+        if is_empty && self.has_new_stats.swap(false, Ordering::AcqRel) {
+            self.stats_processed.notify_waiters();
         }
     }
 
     /// A snapshot from the last statistics.
-    pub(super) fn view(&self) -> View {
-        let seen = lock(&self.seen);
-        let Some((at, statistics)) = seen.as_ref().filter(|_| !self.is_blind.load(Ordering::Relaxed)) else { return View::default() };
+    pub(super) fn view(&self) -> ClientStatus {
+        let last_stats = lock(&self.last_stats);
+        let Some((at, statistics)) = last_stats.as_ref().filter(|_| !self.is_stale.load(Ordering::Relaxed)) else {
+            return ClientStatus::default();
+        };
         let age = |ms| Duration::from_millis(ms) + self.clock.now().since(*at);
-        View {
+        ClientStatus {
             metadata_age: statistics.metadata_age_ms.map(age),
             partition_counts: Some(
                 statistics.partition_counts.iter().map(|(topic, count)| (TopicName::from(topic.as_str()), *count)).collect(),
@@ -131,7 +133,7 @@ impl Context {
     fn acknowledged(&self, topic: &str, partition: i32, record: RecordTag) {
         let mut batch = lock(&self.batch);
         if batch.partition.0 != partition || batch.topic.as_str() != topic || batch.records.len() >= BATCH_MAX {
-            self.tell(&mut batch);
+            self.report_batch(&mut batch);
         }
         if batch.records.is_empty() {
             batch.since = self.clock.now();
@@ -143,7 +145,7 @@ impl Context {
         batch.records.push(record);
     }
 
-    fn tell(&self, batch: &mut Batch) {
+    fn report_batch(&self, batch: &mut Batch) {
         if batch.records.is_empty() {
             return;
         }
@@ -151,30 +153,30 @@ impl Context {
         let outcome = Outcome::Ok { base_offset: -1 };
         let (topic, partition, records) = (&batch.topic, batch.partition, &batch.records[..]);
         self.recorder.delivered(batch.since, &BatchDelivery { topic, partition, records, outcome: &outcome, sends: 1 });
-        self.known(batch.records.len());
+        self.completed(batch.records.len());
         batch.records.clear();
     }
 
-    fn lost(&self, topic: &str, partition: i32, record: RecordTag, outcome: &Outcome) {
-        self.tell(&mut lock(&self.batch));
+    fn failed(&self, topic: &str, partition: i32, record: RecordTag, outcome: &Outcome) {
+        self.report_batch(&mut lock(&self.batch));
         let (topic, partition) = (TopicName::from(topic), PartitionIndex(partition));
         let delivery = BatchDelivery { topic: &topic, partition, records: &[record], outcome, sends: 1 };
         self.recorder.delivered(self.clock.now(), &delivery);
-        self.known(1);
+        self.completed(1);
     }
 
-    fn known(&self, records: usize) {
+    fn completed(&self, records: usize) {
         self.outstanding.fetch_sub(records as u64, Ordering::AcqRel);
         self.outcome_known.notify_waiters();
     }
 
-    fn tell_requests(&self) {
+    fn report_requests(&self) {
         let sent = lock(&self.requests).take();
         sent.into_iter().for_each(|(reason, count)| self.recorder.metadata_requests(reason, count));
     }
 
-    fn look(&self, statistics: Statistics) {
-        self.is_blind.store(false, Ordering::Relaxed);
+    fn on_statistics(&self, statistics: Statistics) {
+        self.is_stale.store(false, Ordering::Relaxed);
         lock(&self.requests).counters(&statistics.metadata_requests);
         let now = self.clock.now();
         for (topic, to) in &statistics.partition_counts {
@@ -183,8 +185,8 @@ impl Context {
                 self.partition_count(now, topic, *to);
             }
         }
-        *lock(&self.seen) = Some((now, statistics));
-        self.has_looked.store(true, Ordering::Release);
+        *lock(&self.last_stats) = Some((now, statistics));
+        self.has_new_stats.store(true, Ordering::Release);
     }
 
     /// Handles a log line about a changed partition count.
@@ -196,7 +198,7 @@ impl Context {
             self.partition_count(now, topic, from);
         }
         self.partition_count(now, topic, to);
-        if let Some((_, statistics)) = lock(&self.seen).as_mut() {
+        if let Some((_, statistics)) = lock(&self.last_stats).as_mut() {
             statistics.partition_counts.insert(topic.to_owned(), to);
         }
     }
@@ -215,10 +217,10 @@ impl Context {
     }
 
     /// Handles unparsable statistics: the metrics become unknown, and the request counts, which need every counter, stay unknown.
-    fn cannot_look(&self) {
-        self.is_blind.store(true, Ordering::Relaxed);
+    fn on_bad_statistics(&self) {
+        self.is_stale.store(true, Ordering::Relaxed);
         self.recorder.metadata_requests_unknown();
-        self.has_looked.store(true, Ordering::Release);
+        self.has_new_stats.store(true, Ordering::Release);
     }
 }
 
@@ -244,10 +246,10 @@ impl ClientContext for Context {
     fn stats_raw(&self, statistics: &[u8]) {
         self.events.fetch_add(1, Ordering::Relaxed);
         match Statistics::read(statistics) {
-            Ok(statistics) => self.look(statistics),
+            Ok(statistics) => self.on_statistics(statistics),
             Err(error) => {
                 tracing::warn!(target: "librdkafka", "cannot parse librdkafka statistics; the affected metrics are unknown: {error}");
-                self.cannot_look();
+                self.on_bad_statistics();
             }
         }
     }
@@ -269,7 +271,7 @@ impl ProducerContext for Context {
             Err((error, message)) => {
                 let code = error.rdkafka_error_code().unwrap_or(rdkafka::types::RDKafkaErrorCode::Fail);
                 let outcome = outcome::of_error(code, message.partition());
-                self.lost(message.topic(), message.partition(), *delivery_opaque, &outcome);
+                self.failed(message.topic(), message.partition(), *delivery_opaque, &outcome);
             }
         }
     }
@@ -284,7 +286,7 @@ mod tests {
     use super::*;
     use crate::audit::Ledger;
     use crate::engine::librdkafka::tests::group;
-    use crate::engine::recorder::tells::Tells;
+    use crate::engine::recorder::supported::SupportedMetrics;
     use crate::engine::recorder::{GroupRecorder, mark};
     use crate::ids::ProducerIndex;
     use crate::record::fact::Fact;
@@ -294,18 +296,18 @@ mod tests {
         "brokers": { "b/1": { "req": { "Metadata": 2 } } } }"#;
 
     /// A context with a manual clock, its recorder and its events.
-    struct Stage {
+    struct Fixture {
         clock: Clock,
         recorder: Arc<GroupRecorder>,
         facts: FactSource,
         context: Context,
     }
 
-    impl Stage {
+    impl Fixture {
         fn new() -> Self {
             let clock = Clock::manual();
             let (facts, source) = sink::channel(clock.now(), 0, 20);
-            let recorder = Arc::new(GroupRecorder::new(&group(&[]), facts, Arc::new(Ledger::new(0)), Tells::LIBRDKAFKA));
+            let recorder = Arc::new(GroupRecorder::new(&group(&[]), facts, Arc::new(Ledger::new(0)), SupportedMetrics::LIBRDKAFKA));
             let client = ClientRecorder::new(Arc::clone(&recorder), ProducerIndex(0), 1, clock.now());
             let context = Context::new(clock.clone(), Arc::new(client));
             Self { clock, recorder, facts: source, context }
@@ -319,7 +321,7 @@ mod tests {
         }
 
         /// One round of polls that handles these events in order.
-        fn turn(&self, events: &[&dyn Fn()]) {
+        fn poll_round(&self, events: &[&dyn Fn()]) {
             let next = Cell::new(0);
             let poll_one = || {
                 if let Some(event) = events.get(next.replace(next.get() + 1)) {
@@ -327,7 +329,7 @@ mod tests {
                     event();
                 }
             };
-            assert!(!self.context.turn(64, poll_one));
+            assert!(!self.context.poll_round(64, poll_one));
         }
 
         fn partitions_change(&self, from: u32, to: u32) {
@@ -335,7 +337,7 @@ mod tests {
             self.context.log(RDKafkaLogLevel::Notice, "PARTCNT", &line);
         }
 
-        fn look(&self, partitions: u32) {
+        fn statistics(&self, partitions: u32) {
             let partitions: Vec<String> = (0..partitions).map(|number| format!(r#""{number}": {{ "partition": {number} }}"#)).collect();
             let orders = format!(r#"{{ "metadata_age": 5, "partitions": {{ {} }} }}"#, partitions.join(","));
             let text = format!(r#"{{ "msg_size": 0, "msg_size_max": 9, "brokers": {{}}, "topics": {{ "orders": {orders} }} }}"#);
@@ -343,7 +345,7 @@ mod tests {
         }
 
         /// The reported partition counts and first uses, with times in milliseconds.
-        fn told(&mut self) -> Vec<(i64, String)> {
+        fn reported(&mut self) -> Vec<(i64, String)> {
             let facts = std::iter::from_fn(|| self.facts.try_next());
             facts
                 .filter_map(|stamped| match stamped.fact {
@@ -356,77 +358,77 @@ mod tests {
     }
 
     #[test]
-    fn records_of_one_turn_have_the_times_of_their_own_events() {
-        let stage = Stage::new();
+    fn records_of_one_poll_round_have_the_times_of_their_own_events() {
+        let fixture = Fixture::new();
         // Both go to one partition, and the second is sent after the first was acknowledged.
-        stage.turn(&[&|| stage.acknowledge(0, 10), &|| stage.acknowledge(0, 30)]);
-        let second = stage.recorder.take_second(0);
+        fixture.poll_round(&[&|| fixture.acknowledge(0, 10), &|| fixture.acknowledge(0, 30)]);
+        let second = fixture.recorder.take_second(0);
         let response = second.histogram("response_ok").unwrap().unwrap();
         let median_us = response.quantile_us(0.5).unwrap();
         assert_eq!((response.count(), median_us / 1_000, response.max_us() / 1_000), (2, 10, 30));
     }
 
     #[test]
-    fn partitions_are_new_when_the_log_says_so_and_not_at_the_next_statistics() {
-        let mut stage = Stage::new();
-        stage.turn(&[&|| stage.look(3)]);
-        stage.turn(&[&|| stage.acknowledge(0, 100)]);
-        stage.turn(&[&|| stage.partitions_change(3, 6), &|| stage.acknowledge(4, 50)]);
-        assert_eq!(stage.context.view().partition_counts, Some(vec![(TopicName::from("orders"), 6)]), "known before the next look");
-        stage.clock.advance(Duration::from_millis(550));
-        stage.turn(&[&|| stage.look(6)]);
-        let told = [(0, "0 -> 3"), (100, "uses 0"), (100, "3 -> 6"), (150, "uses 4")];
-        assert_eq!(stage.told(), told.map(|(at, what)| (at, what.to_owned())));
+    fn new_partitions_are_dated_by_the_log_line_and_not_by_the_next_statistics() {
+        let mut fixture = Fixture::new();
+        fixture.poll_round(&[&|| fixture.statistics(3)]);
+        fixture.poll_round(&[&|| fixture.acknowledge(0, 100)]);
+        fixture.poll_round(&[&|| fixture.partitions_change(3, 6), &|| fixture.acknowledge(4, 50)]);
+        assert_eq!(fixture.context.view().partition_counts, Some(vec![(TopicName::from("orders"), 6)]), "known before the next look");
+        fixture.clock.advance(Duration::from_millis(550));
+        fixture.poll_round(&[&|| fixture.statistics(6)]);
+        let reported = [(0, "0 -> 3"), (100, "uses 0"), (100, "3 -> 6"), (150, "uses 4")];
+        assert_eq!(fixture.reported(), reported.map(|(at, what)| (at, what.to_owned())));
     }
 
     #[test]
-    fn statistics_that_overtake_a_line_or_come_after_it_tell_no_count_twice() {
-        let mut stage = Stage::new();
-        stage.turn(&[&|| stage.look(3)]);
-        stage.turn(&[&|| stage.look(6), &|| stage.partitions_change(3, 6)]);
+    fn a_partition_count_is_reported_once_in_any_order_of_statistics_and_log_lines() {
+        let mut fixture = Fixture::new();
+        fixture.poll_round(&[&|| fixture.statistics(3)]);
+        fixture.poll_round(&[&|| fixture.statistics(6), &|| fixture.partitions_change(3, 6)]);
         // The topic is deleted and recreated. The log shows only the deletion.
-        stage.turn(&[&|| stage.partitions_change(6, 0), &|| stage.look(0), &|| stage.look(2)]);
-        assert_eq!(stage.told().into_iter().map(|(_, what)| what).collect::<Vec<_>>(), ["0 -> 3", "3 -> 6", "6 -> 0", "0 -> 2"]);
-        let mut stage = Stage::new();
-        stage.turn(&[&|| stage.partitions_change(3, 6)]);
-        assert_eq!(stage.told().into_iter().map(|(_, what)| what).collect::<Vec<_>>(), ["0 -> 3", "3 -> 6"], "before any statistics");
+        fixture.poll_round(&[&|| fixture.partitions_change(6, 0), &|| fixture.statistics(0), &|| fixture.statistics(2)]);
+        assert_eq!(fixture.reported().into_iter().map(|(_, what)| what).collect::<Vec<_>>(), ["0 -> 3", "3 -> 6", "6 -> 0", "0 -> 2"]);
+        let mut fixture = Fixture::new();
+        fixture.poll_round(&[&|| fixture.partitions_change(3, 6)]);
+        assert_eq!(fixture.reported().into_iter().map(|(_, what)| what).collect::<Vec<_>>(), ["0 -> 3", "3 -> 6"], "before any statistics");
         assert_eq!(partition_change("[thrd:main]: Topic orders is now unknown"), None);
     }
 
     #[test]
-    fn whoever_waits_for_a_look_finds_its_requests_counted() {
-        let stage = Stage::new();
-        let mut looked = std::pin::pin!(stage.context.looked_at.notified());
-        looked.as_mut().enable();
+    fn requests_are_counted_before_new_statistics_are_signalled() {
+        let fixture = Fixture::new();
+        let mut processed = std::pin::pin!(fixture.context.stats_processed.notified());
+        processed.as_mut().enable();
         // More events are queued than one round handles, so log lines may wait behind the statistics.
-        assert!(stage.context.turn(1, || stage.context.stats_raw(TEXT)));
-        assert!(!looked.as_mut().enable(), "nothing is counted yet");
-        stage.turn(&[]);
-        assert!(looked.as_mut().enable());
-        assert_eq!(stage.recorder.take_second(0).metadata_requests.unwrap()["unknown"], 2);
+        assert!(fixture.context.poll_round(1, || fixture.context.stats_raw(TEXT)));
+        assert!(!processed.as_mut().enable(), "nothing is counted yet");
+        fixture.poll_round(&[]);
+        assert!(processed.as_mut().enable());
+        assert_eq!(fixture.recorder.take_second(0).metadata_requests.unwrap()["unknown"], 2);
     }
 
     #[test]
-    fn statistics_that_cannot_be_read_make_figures_unknown() {
-        let Stage { recorder, context, .. } = Stage::new();
-        let look = |text| {
+    fn unparsable_statistics_make_metrics_unknown() {
+        let Fixture { recorder, context, .. } = Fixture::new();
+        let feed = |text| {
             context.stats_raw(text);
             context.flush(true);
         };
-        look(TEXT);
+        feed(TEXT);
         assert_eq!(context.view().buffer_free_bytes, Some(900));
         assert_eq!(recorder.take_second(0).metadata_requests.unwrap()["unknown"], 2);
-        look(b"nonsense");
+        feed(b"nonsense");
         assert_eq!(context.view().buffer_free_bytes, None);
         assert_eq!(recorder.take_second(1).metadata_requests, None);
-        look(TEXT);
+        feed(TEXT);
         assert_eq!(context.view().buffer_free_bytes, Some(900), "it says so again");
         assert_eq!(recorder.take_second(2).metadata_requests, None, "what was missed stays unknown");
     }
 
     #[test]
-    fn lines_of_the_log_and_errors_are_events_too() {
-        let context = Stage::new().context;
+    fn log_lines_and_errors_count_as_events() {
+        let context = Fixture::new().context;
         context.log(RDKafkaLogLevel::Debug, "METADATA", "anything");
         context.log(RDKafkaLogLevel::Warning, "FAIL", "anything");
         context.error(KafkaError::Global(RDKafkaErrorCode::AllBrokersDown), "anything");

@@ -19,9 +19,9 @@ use rdkafka::producer::BaseProducer;
 
 use crate::cluster::Access;
 use crate::engine::group::start_group;
-use crate::engine::librdkafka::client::MakeLibrdkafka;
+use crate::engine::librdkafka::client::LibrdkafkaFactory;
 use crate::engine::librdkafka::poller::Pollers;
-use crate::engine::producers::Transactions;
+use crate::engine::producers::TransactionConfig;
 use crate::engine::workload::Starting;
 use crate::engine::{Engine, EngineContext, EngineError, GroupHandle, schedule};
 use crate::ids::HostPort;
@@ -34,15 +34,15 @@ pub struct LibrdkafkaEngine;
 
 /// The engine with a group's transactions and its cluster's credentials, for which the public unit struct has no room.
 #[derive(Debug)]
-pub(super) struct Configured {
-    transactions: Option<Transactions>,
+pub(super) struct ConfiguredEngine {
+    transactions: Option<TransactionConfig>,
     access: OnceLock<Access>,
 }
 
-static PLAIN: Configured = Configured::new(None);
+static PLAIN: ConfiguredEngine = ConfiguredEngine::new(None);
 
-impl Configured {
-    pub(super) const fn new(transactions: Option<Transactions>) -> Self {
+impl ConfiguredEngine {
+    pub(super) const fn new(transactions: Option<TransactionConfig>) -> Self {
         Self { transactions, access: OnceLock::new() }
     }
 
@@ -51,7 +51,7 @@ impl Configured {
         for (key, value) in self.access.get().into_iter().flat_map(Access::librdkafka_properties) {
             config.set(key, value.expose());
         }
-        if let Some(Transactions { spec, .. }) = &self.transactions {
+        if let Some(TransactionConfig { spec, .. }) = &self.transactions {
             // Each client replaces the ID by its own.
             config.set("transactional.id", &group.name).set("transaction.timeout.ms", spec.timeout.as_millis().to_string());
         }
@@ -73,15 +73,15 @@ impl Engine for LibrdkafkaEngine {
     }
 }
 
-impl Engine for Configured {
+impl Engine for ConfiguredEngine {
     fn set_access(&self, access: &Access) {
         self.access.get_or_init(|| access.clone());
     }
 
     /// Creates a client without bootstrap servers, because only librdkafka knows which settings are compatible.
     fn check(&self, group: &ProducerGroup) -> Result<Vec<String>, EngineError> {
-        let made: Result<BaseProducer, _> = self.settings(group, &[]).create();
-        made.map(|_| Vec::new()).map_err(|source| EngineError::Config { group: group.name.clone(), source: Box::new(source) })
+        let created: Result<BaseProducer, _> = self.settings(group, &[]).create();
+        created.map(|_| Vec::new()).map_err(|source| EngineError::Config { group: group.name.clone(), source: Box::new(source) })
     }
 
     fn version(&self) -> Option<String> {
@@ -92,7 +92,7 @@ impl Engine for Configured {
         let bootstrap = group.bootstrap.as_deref().unwrap_or(&context.bootstrap);
         let clients = context.generator.share.of(&group.name, group.count).len().div_ceil(schedule::senders_per_client(group) as usize);
         let started = Pollers::start(&group.name, clients, &context.clock).map(|pollers| {
-            let make = MakeLibrdkafka {
+            let factory = LibrdkafkaFactory {
                 settings: self.settings(group, bootstrap),
                 transaction: self.transactions.as_ref().map(|of| of.spec),
                 transactional_prefix: self.transactions.as_ref().map(|of| of.id_prefix.clone()).unwrap_or_default(),
@@ -100,7 +100,7 @@ impl Engine for Configured {
                 block_max: client::block_max(group),
                 pollers,
             };
-            Box::new(start_group(group, context, make)) as Box<dyn GroupHandle>
+            Box::new(start_group(group, context, factory)) as Box<dyn GroupHandle>
         });
         ready(started.map_err(|source| EngineError::Thread { group: group.name.clone(), source })).boxed()
     }

@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_was_certainly_not_written_has_failed() {
+    fn only_records_that_were_certainly_not_written_have_failed() {
         for (code, partition, failed) in [
             (Code::MessageTimedOut, -1, true),
             (Code::MessageTimedOut, 3, false),
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_keep_librdkafkas_words() {
+    fn errors_keep_librdkafkas_names_and_messages() {
         let failure = failure(Code::MessageTimedOut);
         assert_eq!((failure.kind.as_str(), failure.code.map(|code| code.0)), ("MessageTimedOut", Some(-192)));
         assert!(failure.text.contains("Local: Message timed out"), "{}", failure.text);

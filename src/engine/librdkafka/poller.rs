@@ -11,7 +11,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::clock::Clock;
-use crate::engine::librdkafka::client::Shared;
+use crate::engine::librdkafka::client::SharedClient;
 use crate::engine::recorder::lock;
 
 /// Maximum threads per group.
@@ -21,19 +21,19 @@ const THREADS_MAX: usize = 4;
 const PAUSE: Duration = Duration::from_millis(1);
 
 /// Maximum events per client and round. An event holds many outcomes, but only one log line.
-const EVENTS_PER_TURN: usize = 64;
+const EVENTS_PER_ROUND: usize = 64;
 
 /// A group's polling threads. They exit once this and all clients are dropped.
 #[derive(Debug)]
 pub(super) struct Pollers {
-    threads: Vec<Arc<Post>>,
+    threads: Vec<Arc<Inbox>>,
     next: Mutex<usize>,
 }
 
 /// A thread's queue of new clients.
 #[derive(Debug, Default)]
-struct Post {
-    arrived: Mutex<Vec<Arc<Shared>>>,
+struct Inbox {
+    arrived: Mutex<Vec<Arc<SharedClient>>>,
     is_closed: AtomicBool,
 }
 
@@ -46,19 +46,19 @@ impl Pollers {
         let cores = thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let mut pollers = Self { threads: Vec::new(), next: Mutex::new(0) };
         for number in 0..clients.clamp(1, cores.min(THREADS_MAX)) {
-            let post = Arc::<Post>::default();
-            pollers.threads.push(Arc::clone(&post));
+            let inbox = Arc::<Inbox>::default();
+            pollers.threads.push(Arc::clone(&inbox));
             let clock = clock.clone();
-            thread::Builder::new().name(format!("poll-{number}-{group}")).spawn(move || run(&post, &clock))?;
+            thread::Builder::new().name(format!("poll-{number}-{group}")).spawn(move || run(&inbox, &clock))?;
         }
         Ok(pollers)
     }
 
     /// Assigns a client to a thread, round-robin.
-    pub(super) fn watch(&self, client: Arc<Shared>) {
+    pub(super) fn assign(&self, client: Arc<SharedClient>) {
         let mut next = lock(&self.next);
-        if let Some(post) = self.threads.get(*next % self.threads.len().max(1)) {
-            lock(&post.arrived).push(client);
+        if let Some(inbox) = self.threads.get(*next % self.threads.len().max(1)) {
+            lock(&inbox.arrived).push(client);
         }
         *next += 1;
     }
@@ -66,16 +66,16 @@ impl Pollers {
 
 impl Drop for Pollers {
     fn drop(&mut self) {
-        self.threads.iter().for_each(|post| post.is_closed.store(true, Ordering::Release));
+        self.threads.iter().for_each(|inbox| inbox.is_closed.store(true, Ordering::Release));
     }
 }
 
-fn run(post: &Post, clock: &Clock) {
-    let mut clients: Vec<Arc<Shared>> = Vec::new();
-    let (mut looked_at, mut longest) = (clock.now(), Duration::ZERO);
+fn run(inbox: &Inbox, clock: &Clock) {
+    let mut clients: Vec<Arc<SharedClient>> = Vec::new();
+    let (mut polled_at, mut longest) = (clock.now(), Duration::ZERO);
     loop {
-        let is_closed = post.is_closed.load(Ordering::Acquire);
-        clients.append(&mut lock(&post.arrived));
+        let is_closed = inbox.is_closed.load(Ordering::Acquire);
+        clients.append(&mut lock(&inbox.arrived));
         // Drop clients that only this thread still holds, so that they are destroyed here.
         clients.retain(|client| Arc::strong_count(client) > 1);
         if clients.is_empty() && is_closed {
@@ -83,18 +83,18 @@ fn run(post: &Post, clock: &Clock) {
             return;
         }
         // Create one client per round, so that the outcomes of the others are not delayed for long.
-        let unmade = clients.iter().find(|client| !client.is_made());
-        if let Some(client) = unmade {
-            client.make();
+        let uncreated = clients.iter().find(|client| !client.is_created());
+        if let Some(client) = uncreated {
+            client.create();
         }
         let now = clock.now();
         if !clients.is_empty() {
-            longest = longest.max(now.since(looked_at));
+            longest = longest.max(now.since(polled_at));
         }
-        looked_at = now;
+        polled_at = now;
         // Not `any`, which would stop at the first client.
-        let has_more = clients.iter().filter(|client| client.poll(EVENTS_PER_TURN)).count() > 0;
-        if !has_more && unmade.is_none() {
+        let has_more = clients.iter().filter(|client| client.poll(EVENTS_PER_ROUND)).count() > 0;
+        if !has_more && uncreated.is_none() {
             thread::sleep(PAUSE);
         }
     }

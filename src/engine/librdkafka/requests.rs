@@ -9,13 +9,13 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use crate::engine::recorder::figures::reason;
+use crate::engine::recorder::metrics::reason;
 
 /// The counts for one broker, keyed by librdkafka's name for it (`127.0.0.1:9092/1`).
 #[derive(Clone, Copy, Debug, Default)]
-struct Broker {
+struct BrokerCounts {
     /// Requests according to the log.
-    asked: u64,
+    logged: u64,
     /// Sum of the counters that have disappeared or been reset.
     ended: u64,
     /// The current counter.
@@ -25,13 +25,13 @@ struct Broker {
 /// One client's requests so far.
 #[derive(Debug, Default)]
 pub(super) struct Requests {
-    brokers: HashMap<String, Broker>,
+    brokers: HashMap<String, BrokerCounts>,
     /// Unreported requests by reason. Negative: a reported request was then skipped.
     pending: BTreeMap<usize, i64>,
     /// Logged requests, minus skipped ones, plus those that only the counters show.
-    told: u64,
+    counted: u64,
     /// New counters have not been compared with the log yet.
-    is_unsettled: bool,
+    is_unreconciled: bool,
 }
 
 impl Requests {
@@ -44,9 +44,9 @@ impl Requests {
         }
     }
 
-    /// Records the current request counters per broker. [`settle`](Self::settle) compares them with the log.
+    /// Records the current request counters per broker. [`reconcile`](Self::reconcile) compares them with the log.
     pub(super) fn counters(&mut self, counters: &BTreeMap<String, u64>) {
-        self.is_unsettled = true;
+        self.is_unreconciled = true;
         for (name, broker) in &mut self.brokers {
             if !counters.contains_key(name) {
                 broker.ended += std::mem::take(&mut broker.current);
@@ -62,14 +62,14 @@ impl Requests {
     }
 
     /// Attributes the excess of the counters over the log to an unknown reason. Call it after all earlier log lines are processed.
-    pub(super) fn settle(&mut self) {
-        if !std::mem::take(&mut self.is_unsettled) {
+    pub(super) fn reconcile(&mut self) {
+        if !std::mem::take(&mut self.is_unreconciled) {
             return;
         }
-        let total: u64 = self.brokers.values().map(|broker| broker.asked.max(broker.ended + broker.current)).sum();
-        let unexplained = total.saturating_sub(self.told);
+        let total: u64 = self.brokers.values().map(|broker| broker.logged.max(broker.ended + broker.current)).sum();
+        let unexplained = total.saturating_sub(self.counted);
         if unexplained > 0 {
-            self.told += unexplained;
+            self.counted += unexplained;
             *self.pending.entry(reason::UNKNOWN).or_default() += i64::try_from(unexplained).unwrap_or(i64::MAX);
         }
     }
@@ -86,32 +86,32 @@ impl Requests {
 
     fn change(&mut self, broker: &str, reason: usize, by: i64) {
         let broker = entry(&mut self.brokers, broker);
-        broker.asked = broker.asked.saturating_add_signed(by);
-        self.told = self.told.saturating_add_signed(by);
+        broker.logged = broker.logged.saturating_add_signed(by);
+        self.counted = self.counted.saturating_add_signed(by);
         *self.pending.entry(reason).or_default() += by;
     }
 }
 
-fn entry<'a>(brokers: &'a mut HashMap<String, Broker>, name: &str) -> &'a mut Broker {
+fn entry<'a>(brokers: &'a mut HashMap<String, BrokerCounts>, name: &str) -> &'a mut BrokerCounts {
     if !brokers.contains_key(name) {
-        brokers.insert(name.to_owned(), Broker::default());
+        brokers.insert(name.to_owned(), BrokerCounts::default());
     }
     brokers.entry(name.to_owned()).or_default()
 }
 
 /// Broker and reason of a line such as `[thrd:main]: 127.0.0.1:9092/1: Request metadata for 1 topic(s): leader query`. `marker` follows the
 /// broker, and the reason follows `colon`.
-fn request<'a>(line: &'a str, words: &str, colon: &str) -> Option<(&'a str, usize)> {
-    let (before, after) = line.split_once(words)?;
+fn request<'a>(line: &'a str, marker: &str, colon: &str) -> Option<(&'a str, usize)> {
+    let (before, after) = line.split_once(marker)?;
     let broker = before.rsplit_once("]: ").map_or(before, |(_, broker)| broker);
-    let why = if colon.is_empty() { after } else { after.split_once(colon)?.1 };
-    Some((broker, reason_of(why)))
+    let text = if colon.is_empty() { after } else { after.split_once(colon)?.1 };
+    Some((broker, reason_of(text)))
 }
 
 /// Maps librdkafka's reason texts. Those of consumers and admin clients do not occur.
-fn reason_of(why: &str) -> usize {
-    let why = why.strip_suffix(": full request already in-transit").unwrap_or(why);
-    match why {
+fn reason_of(text: &str) -> usize {
+    let text = text.strip_suffix(": full request already in-transit").unwrap_or(text);
+    match text {
         "periodic topic and broker list refresh" | "periodic broker list refresh" => reason::AGE,
         "broker down" => reason::DISCONNECT,
         "connected" => reason::CONNECTED,
@@ -128,9 +128,9 @@ mod tests {
         pairs.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect()
     }
 
-    fn look(requests: &mut Requests, pairs: &[(&str, u64)]) {
+    fn feed_counters(requests: &mut Requests, pairs: &[(&str, u64)]) {
         requests.counters(&counters(pairs));
-        requests.settle();
+        requests.reconcile();
     }
 
     #[test]
@@ -139,13 +139,13 @@ mod tests {
         requests.counters(&counters(&[("b/1", 1)]));
         assert_eq!(requests.take(), [], "the queue is not empty yet");
         requests.line("[thrd:main]: b/1: Request metadata for 1 topic(s): leader query");
-        requests.settle();
+        requests.reconcile();
         assert_eq!(requests.take(), [(reason::LEADER_QUERY, 1)]);
     }
 
     #[test]
-    fn lines_of_the_log_have_a_broker_and_a_reason() {
-        for (why, expected) in [
+    fn log_lines_have_a_broker_and_a_reason() {
+        for (text, expected) in [
             ("connected", reason::CONNECTED),
             ("broker down", reason::DISCONNECT),
             ("periodic topic and broker list refresh", reason::AGE),
@@ -153,8 +153,8 @@ mod tests {
             ("something new", reason::UNKNOWN),
         ] {
             let mut requests = Requests::default();
-            requests.line(&format!("[thrd:main]: 127.0.0.1:20001/1: Request metadata for 1 topic(s): {why}"));
-            assert_eq!(requests.take(), [(expected, 1)], "{why}");
+            requests.line(&format!("[thrd:main]: 127.0.0.1:20001/1: Request metadata for 1 topic(s): {text}"));
+            assert_eq!(requests.take(), [(expected, 1)], "{text}");
             assert!(requests.brokers.contains_key("127.0.0.1:20001/1"));
         }
         let mut requests = Requests::default();
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_that_is_held_back_was_none() {
+    fn a_skipped_request_is_not_counted() {
         let mut requests = Requests::default();
         requests.line("[thrd:main]: b/1: Request metadata for brokers only: connected");
         requests.line("[thrd:main]: b/1: Skipping metadata request: connected: full request already in-transit");
@@ -176,24 +176,24 @@ mod tests {
     }
 
     #[test]
-    fn counters_that_went_with_their_broker_are_covered_by_the_log() {
+    fn the_log_covers_counters_that_disappear_with_their_broker() {
         let mut requests = Requests::default();
         requests.line("[thrd:main]: b/bootstrap: Request metadata for brokers only: connected");
         requests.line("[thrd:main]: b/1: Request metadata for 1 topic(s): leader query");
-        look(&mut requests, &[("b/1", 1)]);
+        feed_counters(&mut requests, &[("b/1", 1)]);
         assert_eq!(requests.take().iter().map(|(_, count)| count).sum::<u64>(), 2);
     }
 
     #[test]
-    fn a_request_sent_again_is_counted_though_the_log_does_not_know_it() {
+    fn a_retried_request_is_counted_although_it_is_not_logged() {
         let mut requests = Requests::default();
         requests.line("[thrd:main]: b/1: Request metadata for 1 topic(s): broker down");
-        look(&mut requests, &[("b/1", 2)]);
+        feed_counters(&mut requests, &[("b/1", 2)]);
         assert_eq!(requests.take(), [(reason::DISCONNECT, 1), (reason::UNKNOWN, 1)]);
-        look(&mut requests, &[]);
-        look(&mut requests, &[("b/1", 1)]);
+        feed_counters(&mut requests, &[]);
+        feed_counters(&mut requests, &[("b/1", 1)]);
         assert_eq!(requests.take(), [(reason::UNKNOWN, 1)], "its second life counts on top");
-        look(&mut requests, &[("b/1", 1)]);
+        feed_counters(&mut requests, &[("b/1", 1)]);
         assert_eq!(requests.take(), []);
     }
 }

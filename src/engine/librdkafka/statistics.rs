@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 
 #[derive(Debug, Deserialize)]
-struct Text<'a> {
+struct RawStatistics<'a> {
     msg_size: u64,
     msg_size_max: u64,
     #[serde(borrow)]
@@ -54,7 +54,7 @@ pub(super) struct Statistics {
 impl Statistics {
     /// Parses statistics in the format of librdkafka 2.12.
     pub(super) fn read(text: &[u8]) -> Result<Self, serde_json::Error> {
-        let text: Text<'_> = serde_json::from_slice(text)?;
+        let text: RawStatistics<'_> = serde_json::from_slice(text)?;
         let sent = |broker: &Broker<'_>| broker.req.get("Metadata").copied();
         let count = |topic: &Topic<'_>| {
             let known = topic.partitions.values().filter(|partition| partition.partition >= 0 && !partition.unknown);
@@ -83,7 +83,7 @@ mod tests {
         "tx":631, "txmsgs":4300918 }"#;
 
     #[test]
-    fn the_real_text_is_read() {
+    fn real_statistics_are_parsed() {
         let statistics = Statistics::read(TEXT.as_bytes()).unwrap();
         let expected = Statistics {
             queue_free_bytes: 1_073_741_824 - 704_010,
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn without_an_answer_there_is_no_age() {
+    fn there_is_no_metadata_age_before_the_first_response() {
         let text = |ages: [u64; 2]| {
             let [one, other] = ages.map(|age| format!(r#"{{ "metadata_age": {age}, "partitions": {{}} }}"#));
             format!(r#"{{ "msg_size": 0, "msg_size_max": 1, "brokers": {{}}, "topics": {{ "one": {one}, "other": {other} }} }}"#)
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn another_text_is_refused() {
+    fn other_json_is_rejected() {
         assert!(Statistics::read(b"{\"brokers\":{}}").is_err());
         assert!(Statistics::read(b"nonsense").is_err());
     }

@@ -22,14 +22,14 @@ pub(super) fn group(config: &[(&str, &str)]) -> ProducerGroup {
 }
 
 #[test]
-fn what_librdkafka_itself_refuses_is_the_plans_fault() {
+fn a_configuration_that_librdkafka_rejects_is_a_plan_error() {
     assert!(LibrdkafkaEngine.check(&group(&[("linger.ms", "20"), ("acks", "all")])).is_ok());
     let error = LibrdkafkaEngine.check(&group(&[("enable.idempotence", "true"), ("acks", "1")])).unwrap_err();
     assert!(error.to_string().contains("producers `c`") && error.to_string().contains("acks"), "{error}");
 }
 
 #[test]
-fn every_name_of_the_table_is_one_of_librdkafkas() {
+fn librdkafka_accepts_every_property_in_the_table() {
     for row in crate::properties::producer_config::librdkafka::table() {
         let java = row[0].trim_matches('`');
         let value = match row[2].split([',', ' ']).next().unwrap() {
@@ -79,7 +79,7 @@ async fn run(group: &ProducerGroup, load: Duration, mut is_done: impl FnMut(&[Gr
 }
 
 #[tokio::test]
-async fn records_that_reach_nobody_are_all_accounted_for() {
+async fn records_that_reach_no_broker_are_all_accounted_for() {
     let all_sent = |seconds: &[GroupSecond]| seconds.iter().map(|second| second.counts.sent).sum::<u64>() >= 60;
     let (seconds, totals, errors) = run(&group(&[]), Duration::from_millis(300), all_sent).await;
     let mut sum = Totals::default();
@@ -120,7 +120,7 @@ fn time_and_sleeps_of(name: &str) -> (u64, u64) {
 /// A thread that spins before sleeping would use a millisecond of CPU per sleep, however busy the machine is.
 #[cfg(target_os = "linux")]
 #[tokio::test]
-async fn waiting_for_a_single_client_is_sleeping() {
+async fn polling_an_idle_client_sleeps_and_does_not_spin() {
     let mut group = group(&[]);
     (group.name, group.count) = ("alone".to_owned(), 1);
     let (mut first, mut time_us, mut sleeps) = (None, 0, 0);

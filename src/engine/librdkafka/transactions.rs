@@ -14,11 +14,11 @@ use crate::engine::recorder::client::ClientRecorder;
 use crate::engine::recorder::lock;
 use crate::kafka::event::{BlockedOn, Failure};
 use crate::kafka::net::producer::TrySendError;
-use crate::member::transaction::{ATTEMPT, end, retry};
+use crate::member::transaction::{ATTEMPT_TIMEOUT, end, retry};
 use crate::model::TransactionSpec;
 use crate::record::groups::TransactionOutcome;
 
-const CHECK_EVERY: Duration = Duration::from_millis(5);
+const CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 #[derive(Debug)]
 pub(super) struct Transactions {
@@ -37,7 +37,7 @@ enum State {
 }
 
 /// The parts of a client that the transaction thread needs.
-pub(super) struct Client<'a> {
+pub(super) struct ClientParts<'a> {
     pub(super) producer: &'a BaseProducer<Context>,
     pub(super) recorder: &'a ClientRecorder,
     pub(super) clock: &'a Clock,
@@ -75,21 +75,21 @@ impl Transactions {
         *lock(&self.state) = State::Ended(failure);
     }
 
-    pub(super) fn run(&self, client: &Client<'_>) {
+    pub(super) fn run(&self, client: &ClientParts<'_>) {
         let code = self.cycle(client).err().and_then(|error| error.rdkafka_error_code());
         self.fail(code.map_or_else(super::client::closed, outcome::failure));
     }
 
-    fn cycle(&self, client: &Client<'_>) -> KafkaResult<()> {
-        let Client { producer, recorder, clock, is_closing, is_abandoned } = *client;
-        retry(is_closing, || producer.init_transactions(ATTEMPT))?;
+    fn cycle(&self, client: &ClientParts<'_>) -> KafkaResult<()> {
+        let ClientParts { producer, recorder, clock, is_closing, is_abandoned } = *client;
+        retry(is_closing, || producer.init_transactions(ATTEMPT_TIMEOUT))?;
         for number in 0.. {
             // The broker learns of a transaction only with its first record.
             producer.begin_transaction()?;
             *lock(&self.state) = State::Open(None);
             let is_due = || matches!(*lock(&self.state), State::Open(Some((began, _))) if clock.now() >= began + self.spec.duration);
             while !is_due() && !is_closing() {
-                std::thread::sleep(CHECK_EVERY);
+                std::thread::sleep(CHECK_INTERVAL);
             }
             let State::Open(Some((began, open))) = std::mem::replace(&mut *lock(&self.state), State::Busy) else { break };
             let enter = |outcome| recorder.transaction(Transaction { outcome, duration_us: clock.now().0 - began.0, ..open });

@@ -10,7 +10,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 
 use super::supervisor::{Reply, Supervisor};
-use super::tracker::Tracker;
+use super::tracker::GroupTracker;
 use crate::clock::{Clock, Moment};
 use crate::engine::recorder::lock;
 use crate::kafka::net::security::Secret;
@@ -37,14 +37,14 @@ pub(super) struct Group {
     pub(super) connection: Vec<(&'static str, Secret)>,
     pub(super) clock: Clock,
     pub(super) runtime: Handle,
-    pub(super) tracker: Mutex<Tracker>,
+    pub(super) tracker: Mutex<GroupTracker>,
     /// By member.
     pub(super) supervisors: Mutex<BTreeMap<u32, mpsc::Sender<(Act, Reply)>>>,
     pub(super) size: AtomicU32,
 }
 
 impl Group {
-    pub(super) fn tracker(&self) -> MutexGuard<'_, Tracker> {
+    pub(super) fn tracker(&self) -> MutexGuard<'_, GroupTracker> {
         lock(&self.tracker)
     }
 
@@ -69,14 +69,14 @@ impl Group {
         Settings { group: name, topics, process, on_assign, commit, output, transaction, consumer, producer: with_connection(producer) }
     }
 
-    fn up(&self) -> Vec<u32> {
+    fn live_members(&self) -> Vec<u32> {
         self.tracker().processes.iter().filter(|process| process.state != ProcessState::Exited).map(|process| process.member).collect()
     }
 
     /// Paused members are killed.
     pub(super) async fn stop_all(self: &Arc<Self>, grace: Duration) {
         let stop = |member| Arc::clone(self).act(member, Act::Stop(grace)).or_else(|_| Arc::clone(self).act(member, Act::Kill)).ok();
-        join_all(self.up().into_iter().filter_map(stop)).await;
+        join_all(self.live_members().into_iter().filter_map(stop)).await;
     }
 }
 
@@ -116,7 +116,7 @@ impl Members for Group {
     }
 
     fn resize(&self, size: u32) -> (u32, Vec<u32>) {
-        (self.size.swap(size, Ordering::Relaxed), self.up())
+        (self.size.swap(size, Ordering::Relaxed), self.live_members())
     }
 
     fn stable_since(&self, since: Moment) -> Result<(), String> {

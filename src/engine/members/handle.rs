@@ -7,11 +7,11 @@ use futures_util::future::{BoxFuture, join_all};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::POLL_EVERY;
+use super::POLL_INTERVAL;
 use super::group::Group;
 use crate::audit::consumed::GroupHistory;
 use crate::clock::Moment;
-use crate::engine::apart::Thread;
+use crate::engine::dedicated::TaskThread;
 use crate::engine::{EngineContext, GroupHandle};
 use crate::record::fact::Fact;
 use crate::record::second::each_second;
@@ -23,19 +23,19 @@ const QUIET: Duration = Duration::from_secs(1);
 const GRACE: Duration = Duration::from_secs(5);
 
 /// Time for the exit of a killed member to be seen.
-const KILL_WITHIN: Duration = Duration::from_secs(2);
+const KILL_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
-pub(super) struct Running {
+pub(super) struct RunningGroups {
     groups: Vec<Arc<Group>>,
     context: EngineContext,
     closed: CancellationToken,
     reporting: tokio::task::JoinHandle<()>,
-    _thread: Thread,
+    _thread: TaskThread,
 }
 
-impl Running {
-    pub(super) fn start(thread: Thread, groups: Vec<Arc<Group>>, context: &EngineContext) -> Self {
+impl RunningGroups {
+    pub(super) fn start(thread: TaskThread, groups: Vec<Arc<Group>>, context: &EngineContext) -> Self {
         groups.iter().for_each(|group| group.tracker().begin(context.clock.now(), context.steady, &group.id));
         let closed = CancellationToken::new();
         let reporting = thread.runtime.spawn(report(groups.clone(), context.clone(), closed.clone()));
@@ -52,7 +52,7 @@ impl Running {
             if self.context.ledger.service.has_overdue_records() {
                 sending_at = self.context.clock.now();
             }
-            sleep(POLL_EVERY / 4).await;
+            sleep(POLL_INTERVAL / 4).await;
         }
     }
 }
@@ -65,7 +65,7 @@ async fn report(
     let flush = |group: &Group| group.tracker().events.drain(..).for_each(|(at, event)| facts.emit(at, event.of(&group.spec.name)));
     let samples = closed.run_until_cancelled(async {
         loop {
-            sleep(POLL_EVERY).await;
+            sleep(POLL_INTERVAL).await;
             for group in &groups {
                 group.tracker().take_sample(clock.now());
                 flush(group);
@@ -83,7 +83,7 @@ async fn report(
     }
 }
 
-impl GroupHandle for Running {
+impl GroupHandle for RunningGroups {
     /// Members keep reading: records sent before the end must still arrive.
     fn stop_sending(&self, _: Moment) {}
 
@@ -93,9 +93,9 @@ impl GroupHandle for Running {
             let _ = timeout(drain / 2, self.drained()).await;
             self.groups.iter().for_each(|group| group.tracker().close(self.context.clock.now()));
             let grace = GRACE.min(drain / 2);
-            let _ = timeout(grace + KILL_WITHIN, join_all(self.groups.iter().map(|group| group.stop_all(grace)))).await;
+            let _ = timeout(grace + KILL_TIMEOUT, join_all(self.groups.iter().map(|group| group.stop_all(grace)))).await;
             // The witness reads the last commits.
-            sleep(drain.min(2 * POLL_EVERY)).await;
+            sleep(drain.min(2 * POLL_INTERVAL)).await;
             self.closed.cancel();
             let _ = (&mut self.reporting).await;
         })

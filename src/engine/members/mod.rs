@@ -22,13 +22,13 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, try_join_all};
 
 use self::group::Group;
-use self::handle::Running;
-use self::tracker::Tracker;
-use super::apart::Thread;
+use self::handle::RunningGroups;
+use self::tracker::GroupTracker;
+use super::dedicated::TaskThread;
 use super::recorder::lock;
 use super::wire::{self, Role, Wire};
-use super::witness::{POLL_EVERY, Witness};
-use super::workload::{Setting, Starting, Workload, Workloads};
+use super::witness::{POLL_INTERVAL, Witness};
+use super::workload::{SetupContext, Starting, Workload, Workloads};
 use super::{EngineContext, EngineError, java, registry};
 use crate::cluster::runtime::Capability;
 use crate::cluster::{Access, load_bootstrap};
@@ -45,7 +45,7 @@ use crate::record::fact::{ConsumerInfo, RunStarted};
 const PAUSE_MIN: Duration = Duration::from_millis(500);
 
 /// The time for a group to form is this, plus a share for each member and for loading state.
-const FORM_WITHIN: Duration = Duration::from_secs(70);
+const FORM_TIMEOUT: Duration = Duration::from_secs(70);
 
 #[derive(Debug)]
 struct Groups<'a> {
@@ -57,7 +57,7 @@ struct Groups<'a> {
     /// The proxies of the groups with `observe = "wire"`.
     wires: Mutex<Vec<Wire>>,
     formed: OnceLock<Vec<Arc<Group>>>,
-    thread: Mutex<Option<Thread>>,
+    thread: Mutex<Option<TaskThread>>,
 }
 
 pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
@@ -82,7 +82,7 @@ impl Workload for Groups<'_> {
             registry::engine(spec.engine)?;
             let rejected = |reason| EngineError::ConsumerGroup { group: spec.name.clone(), reason, is_plan_fault: true };
             // `--kafka` can have changed the version since the plan was checked.
-            if let Some(rejection) = consumer_config::examine(spec, &self.plan.cluster.kafka, &self.plan.cluster.config).pop() {
+            if let Some(rejection) = consumer_config::validate(spec, &self.plan.cluster.kafka, &self.plan.cluster.config).pop() {
                 return Err(rejected(rejection.to_string()));
             }
             #[cfg(feature = "librdkafka")]
@@ -98,11 +98,11 @@ impl Workload for Groups<'_> {
         if self.specs.iter().any(|spec| spec.engine == EngineKind::Java) { &[Capability::ClientContainers] } else { &[] }
     }
 
-    fn prepare<'a>(&'a self, setting @ Setting { cluster, clock, .. }: Setting<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
+    fn prepare<'a>(&'a self, context @ SetupContext { cluster, clock, .. }: SetupContext<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
         Box::pin(async move {
             let thread =
-                Thread::start("chaos-members").map_err(|error| failed(&self.specs[0], format!("cannot start a thread: {error}")))?;
-            let groups = try_join_all(self.specs.iter().map(|spec| self.form(spec, setting, &thread))).await?;
+                TaskThread::start("chaos-members").map_err(|error| failed(&self.specs[0], format!("cannot start a thread: {error}")))?;
+            let groups = try_join_all(self.specs.iter().map(|spec| self.form(spec, context, &thread))).await?;
             for broker in cluster.nodes().iter().filter(|node| node.client_listener.is_some()) {
                 thread.runtime.spawn(Witness::new(cluster, clock).follow_leader(broker.id, groups.clone()));
             }
@@ -129,7 +129,7 @@ impl Workload for Groups<'_> {
     fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
         let thread = lock(&self.thread).take().ok_or_else(|| failed(&self.specs[0], "it was started before it was prepared".to_owned()));
         let wires = lock(&self.wires).clone();
-        Box::pin(async { Ok(wire::observed(Box::new(Running::start(thread?, self.formed().to_vec(), context)), wires, context)) })
+        Box::pin(async { Ok(wire::observed(Box::new(RunningGroups::start(thread?, self.formed().to_vec(), context)), wires, context)) })
     }
 }
 
@@ -138,8 +138,8 @@ impl Groups<'_> {
         self.formed.get().map_or(&[], Vec::as_slice)
     }
 
-    async fn form(&self, spec: &GroupSpec, setting: Setting<'_>, thread: &Thread) -> Result<Arc<Group>, EngineError> {
-        let Setting { cluster, clock, workers, .. } = setting;
+    async fn form(&self, spec: &GroupSpec, context: SetupContext<'_>, thread: &TaskThread) -> Result<Arc<Group>, EngineError> {
+        let SetupContext { cluster, clock, workers, .. } = context;
         let (launcher, security): (_, fn(&Access) -> _) = if spec.engine == EngineKind::Java {
             let host = cluster.guests().ok_or_else(|| failed(spec, "this cluster cannot run client containers".to_owned()))?;
             let image = java::image(&spec.name, &host, &self.plan.cluster.kafka).await?;
@@ -177,21 +177,21 @@ impl Groups<'_> {
             connection,
             clock: clock.clone(),
             runtime: thread.runtime.clone(),
-            tracker: Mutex::new(Tracker::new(spec.clone(), &partitions, self.pause_min)),
+            tracker: Mutex::new(GroupTracker::new(spec.clone(), &partitions, self.pause_min)),
             supervisors: Mutex::default(),
             size: spec.count.into(),
         });
         thread.runtime.spawn(Witness::new(cluster, clock).follow_coordinator(Arc::clone(&group)));
         // A member that cannot start is reported as a failure.
         (0..spec.count).for_each(|member| drop(Arc::clone(&group).act(member, Act::Start)));
-        stable(&group).await.map_err(|reason| failed(spec, reason))?;
+        wait_until_stable(&group).await.map_err(|reason| failed(spec, reason))?;
         Ok(group)
     }
 }
 
-async fn stable(group: &Group) -> Result<(), String> {
-    let (began, within) = (group.clock.now(), FORM_WITHIN + Duration::from_secs(2) * group.spec.count + group.spec.on_assign * 4);
-    while let Err(why) = group.stable_since(began) {
+async fn wait_until_stable(group: &Group) -> Result<(), String> {
+    let (began, within) = (group.clock.now(), FORM_TIMEOUT + Duration::from_secs(2) * group.spec.count + group.spec.on_assign * 4);
+    while let Err(reason) = group.stable_since(began) {
         if let Some(failure) = &group.tracker().failure {
             return Err(failure.describe(&group.spec.name));
         }
@@ -202,9 +202,9 @@ async fn stable(group: &Group) -> Result<(), String> {
                 ""
             };
             let seconds = within.as_secs();
-            return Err(format!("not stable after {seconds} s: {why}; check that `on-assign` is below `max.poll.interval.ms`{hint}"));
+            return Err(format!("not stable after {seconds} s: {reason}; check that `on-assign` is below `max.poll.interval.ms`{hint}"));
         }
-        tokio::time::sleep(POLL_EVERY / 4).await;
+        tokio::time::sleep(POLL_INTERVAL / 4).await;
     }
     Ok(())
 }

@@ -11,7 +11,7 @@ const KEPT_LINES: usize = 10;
 const KEPT_BYTES: usize = 200;
 
 #[derive(Debug, Default)]
-pub(super) struct Output {
+pub(super) struct OutputParser {
     line: Vec<u8>,
     last_line: Vec<u8>,
     error_line: Vec<u8>,
@@ -24,21 +24,22 @@ fn printable(line: &[u8]) -> String {
     String::from_utf8_lossy(&line[..line.len().min(KEPT_BYTES)]).replace(char::is_control, " ").trim().to_owned()
 }
 
-impl Output {
+impl OutputParser {
     /// Calls `each` for every complete line. An invalid line does not affect the following ones; the first is returned as the error.
     pub(super) fn events(&mut self, now: Moment, bytes: &[u8], mut each: impl FnMut(Moment, Event)) -> Result<(), String> {
         let mut result = Ok(());
-        for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
-            self.line.extend_from_slice(piece);
+        for chunk in bytes.split_inclusive(|byte| *byte == b'\n') {
+            self.line.extend_from_slice(chunk);
             let parsed = match self.line.trim_ascii() {
                 _ if self.line.len() > LINE_BYTES_MAX => Err(format!("longer than {} MiB", LINE_BYTES_MAX >> 20)),
-                text if text.is_empty() || !piece.ends_with(b"\n") => continue,
+                text if text.is_empty() || !chunk.ends_with(b"\n") => continue,
                 text => Line::parse(text),
             };
             match parsed {
                 Ok(Line { event, clock_us }) => each(clock_us.map_or(now, |clock_us| self.moment(now, clock_us)), event),
-                Err(why) => {
-                    result = result.and(Err(format!("wrote an invalid line ({}): {}", printable(why.as_bytes()), printable(&self.line))));
+                Err(reason) => {
+                    result =
+                        result.and(Err(format!("wrote an invalid line ({}): {}", printable(reason.as_bytes()), printable(&self.line))));
                 }
             }
             std::mem::swap(&mut self.line, &mut self.last_line);
@@ -56,14 +57,14 @@ impl Output {
     /// Takes standard error. Returns whether it confirms a signal.
     pub(super) fn errors(&mut self, bytes: &[u8]) -> bool {
         let mut is_confirmed = false;
-        for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
+        for chunk in bytes.split_inclusive(|byte| *byte == b'\n') {
             // The JVM may have been stopped in the middle of a line.
-            if piece.trim_ascii_end().ends_with(SIGNAL_CONFIRMED) {
+            if chunk.trim_ascii_end().ends_with(SIGNAL_CONFIRMED) {
                 is_confirmed = true;
                 continue;
             }
-            self.error_line.extend(piece.iter().take(KEPT_BYTES.saturating_sub(self.error_line.len())));
-            if piece.ends_with(b"\n") {
+            self.error_line.extend(chunk.iter().take(KEPT_BYTES.saturating_sub(self.error_line.len())));
+            if chunk.ends_with(b"\n") {
                 self.errors.push_back(printable(&std::mem::take(&mut self.error_line)));
                 self.errors.drain(..self.errors.len().saturating_sub(KEPT_LINES));
             }
@@ -71,7 +72,7 @@ impl Output {
         is_confirmed
     }
 
-    pub(super) fn is_cut(&self) -> bool {
+    pub(super) fn has_partial_line(&self) -> bool {
         !self.line.trim_ascii().is_empty()
     }
 

@@ -1,8 +1,8 @@
 //! One partition as a consumer group sees it: its offsets, its owner, what was processed, and when it paused. Pure.
 
-use crate::audit::consumed::Segment;
+use crate::audit::consumed::ProcessedRange;
 use crate::clock::Moment;
-use crate::engine::witness::{Ends, POLL_EVERY, STALE_AFTER};
+use crate::engine::witness::{Ends, POLL_INTERVAL, STALE_AFTER};
 use crate::ids::TopicPartition;
 use crate::record::groups::Pause;
 
@@ -35,7 +35,7 @@ pub(super) struct Partition {
     pub(super) is_owned: bool,
     pub(super) is_new: bool,
     /// Its topic was deleted.
-    pub(super) is_gone: bool,
+    pub(super) is_deleted: bool,
     pub(super) position: i64,
     /// Whether the owner has reported a position. Until then, the position is the committed offset.
     pub(super) is_positioned: bool,
@@ -45,7 +45,7 @@ pub(super) struct Partition {
     pub(super) processed: Option<(usize, Moment)>,
     /// The owner's busy time when it last processed or received this partition.
     pub(super) owner_busy_us: i64,
-    pub(super) segments: Vec<Segment>,
+    pub(super) segments: Vec<ProcessedRange>,
     /// The latest one.
     pub(super) silence: Option<Silence>,
     ends: Option<(Ends, Moment)>,
@@ -65,14 +65,14 @@ impl Partition {
     pub(super) fn observe(&mut self, at: Moment, ends: Ends) -> Option<Moment> {
         // A poll's result may stay true until the next poll.
         if ends.high_watermark <= self.position {
-            (self.unavailable_until, self.backlog_since) = (at + POLL_EVERY, None);
+            (self.unavailable_until, self.backlog_since) = (at + POLL_INTERVAL, None);
         } else {
             self.backlog_since.get_or_insert(at);
             let stays_blocked = self.blocked_since.is_some() && ends.last_stable <= self.position;
             if self.ends.is_some() && self.ends(at).is_none() && !stays_blocked {
                 self.unavailable_until = at;
             } else if ends.last_stable <= self.position {
-                self.blocked_until = at + POLL_EVERY;
+                self.blocked_until = at + POLL_INTERVAL;
             }
         }
         let has_moved = self.ends.replace((ends, at)).is_some_and(|(before, _)| before.last_stable != ends.last_stable);
@@ -86,7 +86,7 @@ impl Partition {
 
     /// Whether unread records were there when the leader last responded.
     pub(super) fn has_backlog(&self) -> bool {
-        !self.is_gone && self.ends.is_some_and(|(ends, _)| ends.high_watermark > self.position)
+        !self.is_deleted && self.ends.is_some_and(|(ends, _)| ends.high_watermark > self.position)
     }
 
     /// The wait that ends at `until`, for a record that was due at `due`. Without that time, it begins when a poll first saw a backlog.

@@ -9,7 +9,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
 use super::group::Group;
-use super::output::Output;
+use super::output::OutputParser;
 use crate::clock::Moment;
 use crate::cluster::guest::GuestOutput;
 use crate::member::control::Act;
@@ -27,7 +27,7 @@ const STARTUP_MAX: Duration = Duration::from_secs(60);
 /// A member that ends the run with this much silence has missed several heartbeats.
 const SILENCE_AT_EXIT_MAX: Duration = Duration::from_secs(4);
 
-const EXIT_WITHIN: Duration = Duration::from_secs(5);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Receives the evidence that an action took effect, or why it did not.
 pub(super) type Reply = oneshot::Sender<Result<String, String>>;
@@ -36,7 +36,7 @@ pub(super) struct Supervisor {
     group: Arc<Group>,
     member: u32,
     process: usize,
-    output: Output,
+    output: OutputParser,
     on_startup: Option<Reply>,
     /// With the state that the signal leads to.
     on_signal: Option<(Reply, &'static str)>,
@@ -55,7 +55,7 @@ impl Supervisor {
     pub(super) async fn run(mut self, acts: mpsc::Receiver<(Act, Reply)>) {
         let ending = match self.group.launcher.launch(&self.group.settings(self.member), self.member, self.process).await {
             Err(error) => format!("could not be started: {error}"),
-            Ok(mut child) => match (self.follow(&mut child, acts).await, timeout(EXIT_WITHIN, child.exit_code()).await) {
+            Ok(mut child) => match (self.monitor(&mut child, acts).await, timeout(EXIT_TIMEOUT, child.exit_code()).await) {
                 (_, Ok(Some(code))) => format!("exited with code {code}"),
                 (Some(error), _) => format!("could not be read: {error}"),
                 (None, _) => "closed its output".to_owned(),
@@ -65,7 +65,7 @@ impl Supervisor {
             self.fail(FailureKind::Crashed, ending.clone());
         }
         let mut tracker = self.group.tracker();
-        tracker.sample.cut_reports += u64::from(self.output.is_cut());
+        tracker.sample.cut_reports += u64::from(self.output.has_partial_line());
         tracker.set_state(self.group.clock.now(), self.process, ProcessState::Exited);
         let started =
             if self.has_failed { Err(format!("the member {ending}")) } else { Ok("it ran until a later step ended it".to_owned()) };
@@ -75,13 +75,13 @@ impl Supervisor {
     }
 
     /// Returns at the end of the output, so that every line written before SIGKILL is counted.
-    async fn follow(&mut self, child: &mut Process, mut acts: mpsc::Receiver<(Act, Reply)>) -> Option<std::io::Error> {
+    async fn monitor(&mut self, child: &mut Process, mut acts: mpsc::Receiver<(Act, Reply)>) -> Option<std::io::Error> {
         let mut ticks = interval(TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let mut is_confirmed = false;
             tokio::select! {
-                piece = child.output.next() => match piece? {
+                chunk = child.output.next() => match chunk? {
                     Ok(GuestOutput::Out(bytes)) => self.read(&bytes),
                     Ok(GuestOutput::Err(bytes)) => is_confirmed = self.output.errors(&bytes),
                     Err(error) => return Some(error),

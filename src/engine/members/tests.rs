@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::output::Output;
-use super::tracker::Tracker;
+use super::output::OutputParser;
+use super::tracker::GroupTracker;
 use crate::clock::Moment;
 use crate::engine::witness::Ends;
 use crate::ids::{BrokerId, PartitionIndex, TopicPartition};
@@ -21,11 +21,11 @@ fn partition() -> TopicPartition {
 }
 
 /// Two running members, of which the first owns the only partition.
-fn tracker() -> Tracker {
+fn tracker() -> GroupTracker {
     let (config, process, on_assign, output, transaction) = Default::default();
     let (name, topics, engine, commit) = ("g".to_owned(), vec!["t".into()], EngineKind::Librdkafka, Commit::Auto);
     let spec = GroupSpec { name, count: 2, topics, engine, config, process, on_assign, commit, output, transaction, bootstrap: None };
-    let mut tracker = Tracker::new(spec, &[partition()], Duration::from_millis(500));
+    let mut tracker = GroupTracker::new(spec, &[partition()], Duration::from_millis(500));
     for member in 0..2 {
         let process = tracker.add_process(at(0), member);
         tracker.report(at(0), process, Event::StartupComplete { version: None });
@@ -35,7 +35,7 @@ fn tracker() -> Tracker {
     tracker
 }
 
-impl Tracker {
+impl GroupTracker {
     fn assign(&mut self, ms: u64, process: usize) {
         self.report(at(ms), process, Event::PartitionsAssigned { partitions: vec![partition()], loading: false });
     }
@@ -148,7 +148,7 @@ fn a_group_is_not_stable_while_it_lists_a_killed_process() {
 
 #[test]
 fn output_survives_split_invalid_and_endless_lines() {
-    let (mut output, mut times) = (Output::default(), Vec::new());
+    let (mut output, mut times) = (OutputParser::default(), Vec::new());
     let mut feed = |ms, text: &str| output.events(at(ms), text.as_bytes(), |at, _| times.push(at));
     assert_eq!(feed(10, "{\"name\":\"heartbeat\",\"clockUs\":0}\r\n\n{\"name\":\"heart"), Ok(()));
     let error = feed(900, "beat\",\"clockUs\":5000}\n\x1b[31mboom\n{\"name\":\"heartbeat\"}\n").unwrap_err();
@@ -156,6 +156,6 @@ fn output_survives_split_invalid_and_endless_lines() {
     assert!(feed(901, &"x".repeat(9 << 20)).unwrap_err().contains("longer than 8 MiB"));
     assert_eq!(feed(902, "{\"name\":\"records_con"), Ok(()));
     assert_eq!(times, [at(10), at(15), at(900)], "a line that arrives late keeps its own time");
-    assert!(output.is_cut() && !output.errors(b"first\nsec") && output.errors(b"ond\nchaos: signal confirmed\n"));
+    assert!(output.has_partial_line() && !output.errors(b"first\nsec") && output.errors(b"ond\nchaos: signal confirmed\n"));
     assert_eq!(output.last_lines()[1..], ["{\"name\":\"records_con", "first", "second"]);
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::PAUSE_MIN;
 use super::partition::{Partition, Silence};
-use crate::audit::consumed::{GroupHistory, History, Segment};
+use crate::audit::consumed::{GroupHistory, PartitionHistory, ProcessedRange};
 use crate::clock::Moment;
 use crate::engine::witness::{Ends, STALE_AFTER};
 use crate::ids::{BrokerId, TopicPartition};
@@ -31,7 +31,7 @@ const BLOCKED_MIN_US: i64 = 2_000_000;
 const ERROR_KINDS_MAX: usize = 32;
 
 #[derive(Debug)]
-pub(super) struct Process {
+pub(super) struct MemberProcess {
     pub(super) member: u32,
     pub(super) state: ProcessState,
     /// Time spent on records, and between records that were already late.
@@ -44,13 +44,13 @@ pub(super) struct Process {
 }
 
 #[derive(Debug)]
-pub(super) struct Tracker {
+pub(super) struct GroupTracker {
     spec: GroupSpec,
     pause_min_us: i64,
     /// The origin of the records' scheduled send times; known once the load starts.
     steady: Option<Moment>,
     pub(super) events: Vec<(Moment, GroupEvent)>,
-    pub(super) processes: Vec<Process>,
+    pub(super) processes: Vec<MemberProcess>,
     pub(super) version: Option<String>,
     pub(super) failure: Option<MemberFailure>,
     pub(super) sample: Sample,
@@ -70,7 +70,7 @@ pub(super) struct Tracker {
     is_closing: bool,
 }
 
-impl Tracker {
+impl GroupTracker {
     pub(super) fn new(spec: GroupSpec, partitions: &[TopicPartition], pause_min: Duration) -> Self {
         let (events, processes, version, failure, sample, written_at, listed, view) = Default::default();
         let (steady, polled_at, committed_at, unstable_at, second, latency, transactions, segments, is_closing) = Default::default();
@@ -111,7 +111,7 @@ impl Tracker {
     }
 
     pub(super) fn add_process(&mut self, at: Moment, member: u32) -> usize {
-        self.processes.push(Process {
+        self.processes.push(MemberProcess {
             member,
             state: ProcessState::Starting,
             busy_us: 0,
@@ -243,7 +243,7 @@ impl Tracker {
             (last.offsets.end, last.times_us[1]) = (offsets.end, at_us);
         } else {
             self.segments += 1;
-            let segment = Segment { offsets, fingerprints: range.fingerprints, times_us: [at_us; 2] };
+            let segment = ProcessedRange { offsets, fingerprints: range.fingerprints, times_us: [at_us; 2] };
             partition.segments.extend((self.segments <= SEGMENTS_MAX).then_some(segment));
         }
         if is_foreign {
@@ -300,11 +300,11 @@ impl Tracker {
 
     /// A broker that does not know a partition yet does not overrule its leader.
     pub(super) fn observe_topics(&mut self, at: Moment, view: &ClusterView) {
-        self.partitions.iter_mut().for_each(|(name, known)| known.is_gone = known.ends(at).is_none() && view.partition(name).is_none());
+        self.partitions.iter_mut().for_each(|(name, known)| known.is_deleted = known.ends(at).is_none() && view.partition(name).is_none());
     }
 
     fn existing(&self) -> impl Iterator<Item = (&TopicPartition, &Partition)> {
-        self.partitions.iter().filter(|(_, partition)| !partition.is_gone)
+        self.partitions.iter().filter(|(_, partition)| !partition.is_deleted)
     }
 
     fn blocked(&mut self, name: &TopicPartition, since: Moment, until: Moment) {
@@ -323,7 +323,7 @@ impl Tracker {
     }
 
     /// `requested_at` and `at` are the times of the request and of its response or failure.
-    pub(super) fn observe_group(&mut self, (asked, at): (Moment, Moment), described: Option<(BrokerId, GroupView)>) {
+    pub(super) fn observe_group(&mut self, (requested_at, at): (Moment, Moment), described: Option<(BrokerId, GroupView)>) {
         let view = described.map(|(node, GroupView { state, epoch, members })| {
             // A killed process and its successor have the same client ID, and can be listed together.
             let of_client = |client: &str| self.process_of(client.strip_prefix(&self.spec.name)?.strip_prefix('-')?.parse().ok()?);
@@ -333,7 +333,7 @@ impl Tracker {
             processes.sort_unstable();
             CoordinatorView { node, state, epoch, processes }
         });
-        let for_us = at.micros_from(self.polled_at.replace(asked).unwrap_or(asked));
+        let for_us = at.micros_from(self.polled_at.replace(requested_at).unwrap_or(requested_at));
         if view != self.view {
             self.events.push((at, GroupEvent::Coordinator { for_us, view: view.clone() }));
             (self.view, self.unstable_at) = (view, at);
@@ -369,7 +369,7 @@ impl Tracker {
 
     /// Whether waiting longer could not reduce the lag.
     pub(super) fn is_drained(&self) -> bool {
-        let is_down = |process: &Process| matches!(process.state, ProcessState::Exited | ProcessState::Paused);
+        let is_down = |process: &MemberProcess| matches!(process.state, ProcessState::Exited | ProcessState::Paused);
         self.processes.iter().all(is_down) || !self.partitions.values().any(Partition::has_backlog)
     }
 
@@ -424,7 +424,7 @@ impl Tracker {
             let last = partition.processed.into_iter().chain(partition.assigned).map(|(_, at)| at).max().unwrap_or(now);
             let (committed, position) = (partition.committed.map(i64::unsigned_abs), partition.position.unsigned_abs());
             let (segments, last_us) = (std::mem::take(&mut partition.segments), last.micros_from(self.steady.unwrap_or(now)));
-            (name.clone(), History { segments, committed, position, last_us })
+            (name.clone(), PartitionHistory { segments, committed, position, last_us })
         };
         GroupHistory {
             partitions: self.partitions.iter_mut().map(history).collect(),

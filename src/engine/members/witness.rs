@@ -6,32 +6,32 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::group::Group;
-use crate::engine::witness::{POLL_EVERY, Witness};
+use crate::engine::witness::{POLL_INTERVAL, Witness};
 use crate::ids::{BrokerId, TopicName, TopicPartition};
 use crate::kafka::admin::{AdminError, KeyType};
 
 /// A new cluster must first create and load `__consumer_offsets`.
-const COORDINATOR_WITHIN: Duration = Duration::from_secs(60);
+const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Witness {
     /// Chooses the group ID and commits offset 0, so that the group starts like one that has been running.
     ///
     /// On a reused cluster, members of an earlier run can remain until their sessions expire. The ID then gets a suffix.
     pub(super) async fn establish(&self, name: &str, partitions: &[TopicPartition]) -> Result<String, AdminError> {
-        let (give_up_at, mut number) = (self.clock.now() + COORDINATOR_WITHIN, 1);
+        let (deadline, mut number) = (self.clock.now() + COORDINATOR_TIMEOUT, 1);
         loop {
             let id = if number == 1 { name.to_owned() } else { format!("{name}+{number}") };
             match self.claim(&id, partitions).await {
                 Ok(true) => return Ok(id),
                 Ok(false) => number += 1,
-                Err(error) if error.is_authorization() || self.clock.now() >= give_up_at => return Err(error),
-                Err(_) => sleep(POLL_EVERY).await,
+                Err(error) if error.is_authorization() || self.clock.now() >= deadline => return Err(error),
+                Err(_) => sleep(POLL_INTERVAL).await,
             }
         }
     }
 
     async fn claim(&self, id: &str, partitions: &[TopicPartition]) -> Result<bool, AdminError> {
-        let (_, coordinator) = self.find(KeyType::Group, id).await?;
+        let (_, coordinator) = self.find_coordinator(KeyType::Group, id).await?;
         // Kafka 3.9 has no consumer protocol.
         let modern = self.admin.describe_group(coordinator, id, true).await;
         let view = if let Ok(view) = modern { view } else { self.admin.describe_group(coordinator, id, false).await? };
@@ -45,22 +45,22 @@ impl Witness {
     pub(super) async fn follow_coordinator(self, group: Arc<Group>) {
         let mut coordinator = None;
         loop {
-            let (asked, mut described) = (self.clock.now(), None);
+            let (requested_at, mut described) = (self.clock.now(), None);
             if coordinator.is_none() {
-                coordinator = self.find(KeyType::Group, &group.id).await.ok();
+                coordinator = self.find_coordinator(KeyType::Group, &group.id).await.ok();
             }
             if let Some((node, listener)) = coordinator {
                 let view = self.admin.describe_group(listener, &group.id, group.spec.uses_consumer_protocol()).await;
                 described = view.ok().map(|view| (node, view));
             }
             coordinator = coordinator.filter(|_| described.is_some());
-            group.tracker().observe_group((asked, self.clock.now()), described);
+            group.tracker().observe_group((requested_at, self.clock.now()), described);
             if let Some((_, listener)) = coordinator
                 && let Ok(offsets) = self.admin.committed(listener, &group.id).await
             {
                 group.tracker().observe_committed(self.clock.now(), &offsets);
             }
-            sleep(POLL_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -77,7 +77,7 @@ impl Witness {
                     group.tracker().observe_topics(self.clock.now(), &view);
                 }
             }
-            sleep(POLL_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 }

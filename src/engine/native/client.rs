@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::clock::{Clock, Moment};
-use crate::engine::group::client::{Client, MakeClient, View};
+use crate::engine::group::client::{Client, ClientFactory, ClientStatus};
 use crate::engine::recorder::client::ClientRecorder;
-use crate::engine::recorder::tells::Tells;
+use crate::engine::recorder::supported::SupportedMetrics;
 use crate::ids::HostPort;
 use crate::kafka::core::config::ProducerConfig;
 use crate::kafka::event::Failure;
@@ -28,9 +28,9 @@ impl Client for Producer {
         Self::close(self, timeout).await;
     }
 
-    fn view(&self) -> View {
+    fn view(&self) -> ClientStatus {
         let view = Self::view(self);
-        View {
+        ClientStatus {
             metadata_age: view.metadata_age,
             partition_counts: Some(view.partition_counts),
             buffer_free_bytes: Some(view.buffer_free_bytes as u64),
@@ -41,7 +41,7 @@ impl Client for Producer {
 
 /// Creates native producers with the cluster's security settings.
 #[derive(Debug)]
-pub(crate) struct MakeProducer {
+pub(crate) struct ProducerFactory {
     pub(crate) config: ProducerConfig,
     pub(crate) bootstrap: Vec<HostPort>,
     pub(crate) security: Security,
@@ -49,11 +49,11 @@ pub(crate) struct MakeProducer {
     pub(crate) views: ViewPool,
 }
 
-impl MakeClient for MakeProducer {
+impl ClientFactory for ProducerFactory {
     type Client = Producer;
-    const TELLS: Tells = Tells::EVERYTHING;
+    const SUPPORTED: SupportedMetrics = SupportedMetrics::ALL;
 
-    fn make(&self, client_id: &str, seed: u64, recorder: Arc<ClientRecorder>) -> Producer {
+    fn create(&self, client_id: &str, seed: u64, recorder: Arc<ClientRecorder>) -> Producer {
         Producer::start(self.config.clone(), self.bootstrap.clone(), self.security.named(client_id), self.clock.clone(), seed, recorder)
             .sharing(self.views.clone())
     }

@@ -6,7 +6,7 @@ use futures_util::FutureExt;
 use futures_util::future::ready;
 
 use crate::engine::group::start_group;
-use crate::engine::native::client::MakeProducer;
+use crate::engine::native::client::ProducerFactory;
 use crate::engine::workload::Starting;
 use crate::engine::{Engine, EngineContext, EngineError, GroupHandle};
 use crate::kafka::core::config::ProducerConfig;
@@ -37,14 +37,14 @@ impl Engine for NativeEngine {
     fn start<'a>(&'a self, group: &'a ProducerGroup, context: &'a EngineContext) -> Starting<'a> {
         let started = Self::config(group).map(|config| {
             let bootstrap = group.bootstrap.clone().unwrap_or_else(|| context.bootstrap.clone());
-            let make = MakeProducer {
+            let factory = ProducerFactory {
                 config,
                 bootstrap,
                 security: context.security.clone(),
                 clock: context.clock.clone(),
                 views: ViewPool::default(),
             };
-            Box::new(start_group(group, context, make)) as Box<dyn GroupHandle>
+            Box::new(start_group(group, context, factory)) as Box<dyn GroupHandle>
         });
         ready(started).boxed()
     }

@@ -11,8 +11,8 @@ use tokio::sync::Notify;
 
 use crate::audit::{Outcomes, PairOutcomes, ProducerEntry};
 use crate::clock::Moment;
-use crate::engine::recorder::figures::Fate;
-use crate::engine::recorder::life::Life;
+use crate::engine::recorder::lifecycle::Lifecycle;
+use crate::engine::recorder::metrics::OutcomeKind;
 use crate::engine::recorder::pair::{Pair, PairFact};
 use crate::engine::recorder::sender::{NO_PARTITION, SenderState};
 use crate::engine::recorder::{GroupRecorder, lock, mark};
@@ -21,7 +21,7 @@ use crate::kafka::event::{BatchDelivery, BlockedOn, ClientEvent, ClientObserver,
 use crate::record::fact::{Fact, Totals};
 
 /// A pair is stalled when its oldest unacknowledged record has been due for longer than this.
-const STALLED: Duration = Duration::from_millis(500);
+const STALLED_AFTER: Duration = Duration::from_millis(500);
 
 /// Observes one client, for all its senders.
 #[derive(Debug)]
@@ -29,12 +29,12 @@ pub struct ClientRecorder {
     pub(super) group: Arc<GroupRecorder>,
     /// The client's first producer. Its senders are numbered from here, and client-wide metrics are attributed to it.
     pub(super) first: ProducerIndex,
-    pub(super) state: Mutex<State>,
+    pub(super) state: Mutex<RecorderState>,
 }
 
 #[derive(Debug)]
-pub(super) struct State {
-    pub(super) life: Life,
+pub(super) struct RecorderState {
+    pub(super) lifecycle: Lifecycle,
     senders: Box<[SenderState]>,
 }
 
@@ -69,10 +69,10 @@ pub(crate) struct Unserved {
 impl ClientRecorder {
     /// An observer for a new client with `senders` senders.
     #[must_use]
-    pub fn new(group: Arc<GroupRecorder>, first: ProducerIndex, senders: u32, made_at: Moment) -> Self {
+    pub fn new(group: Arc<GroupRecorder>, first: ProducerIndex, senders: u32, created_at: Moment) -> Self {
         let waits = group.closed_wait.is_some();
         let senders = (0..senders).map(|_| SenderState::new(waits)).collect();
-        Self { group, first, state: Mutex::new(State { life: Life::new(made_at), senders }) }
+        Self { group, first, state: Mutex::new(RecorderState { lifecycle: Lifecycle::new(created_at), senders }) }
     }
 
     /// Records a failure before the client accepted the record, which is therefore certainly not in the log.
@@ -87,16 +87,16 @@ impl ClientRecorder {
             let pair = sender.pair(topic, NO_PARTITION);
             pair.error(at);
             pair.bad(std::iter::once(mark::due(record.mark)), &mut Vec::new());
-            self.keep(&mut pair.outcomes, Fate::Failed, &[record]);
+            self.keep_for_audit(&mut pair.outcomes, OutcomeKind::Failed, &[record]);
             sender.complete(&[record]);
-            Fate::Failed.count(&mut sender.totals, 1);
-            self.record_latencies(at, Fate::Failed, &[record]);
+            OutcomeKind::Failed.count(&mut sender.totals, 1);
+            self.record_latencies(at, OutcomeKind::Failed, &[record]);
         }
-        lock(&self.group.record_errors).enter(at, "failed", failure, 1);
+        lock(&self.group.record_errors).add(at, "failed", failure, 1);
     }
 
     /// Records that a blocked `send` was cancelled. The client does not report that wait itself.
-    pub(crate) fn taken_back(&self, at: Moment, on: BlockedOn, topic: usize, record: RecordTag, failure: &Failure) {
+    pub(crate) fn send_cancelled(&self, at: Moment, on: BlockedOn, topic: usize, record: RecordTag, failure: &Failure) {
         self.event(at, &ClientEvent::Blocked { on, took: at.since(record.sent_at), satisfied: false });
         self.not_appended(at, topic, record, failure);
     }
@@ -124,13 +124,13 @@ impl ClientRecorder {
             if !sender.waiting.as_mut().is_some_and(|waiting| waiting.give_up(record.mark)) {
                 return;
             }
-            Fate::Indeterminate.count(&mut sender.totals, 1);
-            self.record_latencies(at, Fate::Indeterminate, &[record]);
+            OutcomeKind::Indeterminate.count(&mut sender.totals, 1);
+            self.record_latencies(at, OutcomeKind::Indeterminate, &[record]);
         }
         let wait = self.group.closed_wait.unwrap_or_default();
         let text = format!("no outcome within {} s", wait.as_secs_f64());
         let failure = Failure { kind: "TimeoutException".to_owned(), code: None, text };
-        lock(&self.group.record_errors).enter(at, "indeterminate", &failure, 1);
+        lock(&self.group.record_errors).add(at, "indeterminate", &failure, 1);
     }
 
     /// See [`SenderState::checkpoint`]. Reading the count under the lock keeps outcomes of later records out of it.
@@ -144,11 +144,11 @@ impl ClientRecorder {
         let state = lock(&self.state);
         let failed_since = |slot: usize, topic, partition| {
             let unserved = state.senders.get(slot).and_then(|sender| sender.known_pair(topic, partition)).and_then(Pair::unserved);
-            unserved.map(|due| now.since(due)).filter(|since| *since > STALLED)
+            unserved.map(|due| now.since(due)).filter(|since| *since > STALLED_AFTER)
         };
         for sender in &state.senders {
             for (_, _, pair) in sender.pairs() {
-                if let Some(since) = pair.unserved().map(|due| now.since(due)).filter(|since| *since > STALLED) {
+                if let Some(since) = pair.unserved().map(|due| now.since(due)).filter(|since| *since > STALLED_AFTER) {
                     stalled.add(since);
                 }
             }
@@ -157,17 +157,17 @@ impl ClientRecorder {
             let since = now.since(record.due);
             if failed_since(record.slot, record.topic, record.partition).is_some() {
                 stalled.longest = stalled.longest.max(since);
-            } else if since > STALLED {
+            } else if since > STALLED_AFTER {
                 stalled.add(since);
             }
         }
         stalled
     }
 
-    /// Counts `more` Metadata requests of a third-party client. `reason` is an index into [`figures::REASONS`](super::figures::REASONS).
+    /// Counts `more` Metadata requests of a third-party client. `reason` is an index into [`metrics::REASONS`](super::metrics::REASONS).
     #[cfg(feature = "librdkafka")]
     pub(crate) fn metadata_requests(&self, reason: usize, more: u64) {
-        lock(&self.state).life.count_requests(reason, more, &self.group);
+        lock(&self.state).lifecycle.count_requests(reason, more, &self.group);
     }
 
     /// Marks a third-party client's Metadata request count as unknown, and with it the group's.
@@ -190,23 +190,23 @@ impl ClientRecorder {
     pub(crate) fn finish(&self, at: Moment, counts: &[(u64, u64)], cached: Option<&BTreeMap<String, u32>>) -> Vec<Fact> {
         let mut facts = Vec::new();
         let mut state = lock(&self.state);
-        let State { life, senders } = &mut *state;
-        facts.extend(life.unanswered(at, &self.group, self.first));
+        let RecorderState { lifecycle, senders } = &mut *state;
+        facts.extend(lifecycle.unanswered(at, &self.group, self.first));
         for (slot, (sender, (due, sent))) in senders.iter_mut().zip(counts).enumerate() {
             let producer = self.producer(slot);
-            let mut told = Vec::new();
+            let mut pair_facts = Vec::new();
             for (topic, partition, pair) in sender.pairs_mut() {
-                pair.finish(at, &mut told);
-                facts.extend(told.drain(..).map(|fact| self.pair_fact(producer, &self.group.topics[topic], partition, fact)));
+                pair.finish(at, &mut pair_facts);
+                facts.extend(pair_facts.drain(..).map(|fact| self.pair_fact(producer, &self.group.topics[topic], partition, fact)));
             }
-            self.enter_outcomes(producer, *sent, sender);
+            self.store_outcomes(producer, *sent, sender);
             let totals = Totals { due: *due, sent: *sent, ..sender.totals };
-            facts.push(life.totals(&self.group, producer, slot == 0, totals, cached));
+            facts.push(lifecycle.totals(&self.group, producer, slot == 0, totals, cached));
         }
         facts
     }
 
-    fn enter_outcomes(&self, producer: ProducerIndex, sent: u64, sender: &mut SenderState) {
+    fn store_outcomes(&self, producer: ProducerIndex, sent: u64, sender: &mut SenderState) {
         let pair = |(topic, partition, pair): (usize, PartitionIndex, &mut Pair)| {
             let outcomes = std::mem::take(&mut pair.outcomes);
             (!outcomes.is_empty()).then(|| PairOutcomes { topic: self.group.topics[topic].clone(), partition, outcomes })
@@ -246,9 +246,9 @@ impl ClientRecorder {
     }
 
     /// Records the outcome of one sender's records.
-    fn settle(
+    fn complete(
         &self,
-        state: &mut State,
+        state: &mut RecorderState,
         at: Moment,
         slot: usize,
         delivery: &BatchDelivery<'_>,
@@ -256,42 +256,42 @@ impl ClientRecorder {
         facts: &mut Vec<Fact>,
     ) {
         let Some(topic) = self.group.topic_index(delivery.topic) else { return };
-        let fate = fate_of(delivery.outcome);
+        let kind = kind_of(delivery.outcome);
         let producer = self.producer(slot);
         let Some(sender) = state.senders.get_mut(slot) else { return };
-        let mut told = Vec::new();
+        let mut pair_facts = Vec::new();
         sender.complete(records);
-        if fate == Fate::Ok {
+        if kind == OutcomeKind::Ok {
             let pair = sender.pair(topic, delivery.partition);
             if !pair.is_used() {
                 facts.extend(self.first_used(producer, delivery, records));
             } else if let Some(node) = pair.take_change() {
                 facts.extend(self.after_change(producer, node, delivery, records));
             }
-            sender.ok(at, topic, delivery.partition, records, &mut told);
+            sender.ok(at, topic, delivery.partition, records, &mut pair_facts);
         } else {
-            sender.bad(topic, delivery.partition, records, &mut told);
+            sender.bad(topic, delivery.partition, records, &mut pair_facts);
         }
-        self.keep(&mut sender.pair(topic, delivery.partition).outcomes, fate, records);
-        facts.extend(told.into_iter().map(|(partition, fact)| self.pair_fact(producer, delivery.topic, partition, fact)));
+        self.keep_for_audit(&mut sender.pair(topic, delivery.partition).outcomes, kind, records);
+        facts.extend(pair_facts.into_iter().map(|(partition, fact)| self.pair_fact(producer, delivery.topic, partition, fact)));
         if sender.waiting.is_none() {
-            fate.count(&mut sender.totals, records.len() as u64);
-            self.record_latencies(at, fate, records);
-            self.enter_errors(at, delivery.outcome, "", records.len());
+            kind.count(&mut sender.totals, records.len() as u64);
+            self.record_latencies(at, kind, records);
+            self.record_errors(at, delivery.outcome, "", records.len());
         } else {
-            self.settle_waited(sender, at, fate, delivery.outcome, records);
+            self.complete_awaited(sender, at, kind, delivery.outcome, records);
         }
     }
 
     /// Stores the client's outcome for the audit, also for records whose sender stopped waiting.
-    fn keep(&self, outcomes: &mut Outcomes, fate: Fate, records: &[RecordTag]) {
+    fn keep_for_audit(&self, outcomes: &mut Outcomes, kind: OutcomeKind, records: &[RecordTag]) {
         if !self.group.ledger.admit(records.len() as u64) {
             return;
         }
-        let numbers = match fate {
-            Fate::Ok => &mut outcomes.acknowledged,
-            Fate::Failed => outcomes.failed_mut(),
-            Fate::Indeterminate => outcomes.indeterminate_mut(),
+        let numbers = match kind {
+            OutcomeKind::Ok => &mut outcomes.acknowledged,
+            OutcomeKind::Failed => outcomes.failed_mut(),
+            OutcomeKind::Indeterminate => outcomes.indeterminate_mut(),
         };
         let mut kept = 0;
         numbers.extend(records.iter().filter_map(|record| u32::try_from(record.number).ok()).inspect(|_| kept += 1));
@@ -301,16 +301,16 @@ impl ClientRecorder {
     }
 
     /// `settle` for a closed loop. Abandoned records were already counted, so they are only reported as late.
-    fn settle_waited(&self, sender: &mut SenderState, at: Moment, fate: Fate, outcome: &Outcome, records: &[RecordTag]) {
+    fn complete_awaited(&self, sender: &mut SenderState, at: Moment, kind: OutcomeKind, outcome: &Outcome, records: &[RecordTag]) {
         let Some(waiting) = &mut sender.waiting else { return };
         let counted: Vec<RecordTag> = records.iter().filter(|record| waiting.settle(record.mark)).copied().collect();
-        fate.count(&mut sender.totals, counted.len() as u64);
-        self.record_latencies(at, fate, &counted);
-        self.enter_errors(at, outcome, "", counted.len());
-        self.enter_errors(at, outcome, "late_", records.len() - counted.len());
+        kind.count(&mut sender.totals, counted.len() as u64);
+        self.record_latencies(at, kind, &counted);
+        self.record_errors(at, outcome, "", counted.len());
+        self.record_errors(at, outcome, "late_", records.len() - counted.len());
     }
 
-    fn enter_errors(&self, at: Moment, outcome: &Outcome, prefix: &'static str, count: usize) {
+    fn record_errors(&self, at: Moment, outcome: &Outcome, prefix: &'static str, count: usize) {
         let late = !prefix.is_empty();
         let (name, failure) = match outcome {
             Outcome::Ok { .. } if !late => return,
@@ -322,18 +322,18 @@ impl ClientRecorder {
             Outcome::Indeterminate(failure) => (if late { "late_indeterminate" } else { "indeterminate" }, failure),
         };
         if count > 0 {
-            lock(&self.group.record_errors).enter(at, name, failure, count as u64);
+            lock(&self.group.record_errors).add(at, name, failure, count as u64);
         }
     }
 
     /// Counts records that completed at `at`, with their latencies. A completion before the due or send time means that the client's
     /// timestamps are wrong: the latency is recorded as 0, and the record as `early`.
-    fn record_latencies(&self, at: Moment, fate: Fate, records: &[RecordTag]) {
+    fn record_latencies(&self, at: Moment, kind: OutcomeKind, records: &[RecordTag]) {
         let mut early = 0;
         {
-            let mut figures = self.group.shards.mine();
-            fate.count(&mut figures.totals, records.len() as u64);
-            let (response, service) = figures.latencies(fate);
+            let mut metrics = self.group.shards.local();
+            kind.count(&mut metrics.totals, records.len() as u64);
+            let (response, service) = metrics.latencies(kind);
             // At high rates, consecutive records have the same times.
             let times = |record: &RecordTag| (mark::due(record.mark), record.sent_at);
             for same in records.chunk_by(|left, right| times(left) == times(right)) {
@@ -346,7 +346,7 @@ impl ClientRecorder {
         if early > 0 {
             let text = "completion time precedes the scheduled time or the send() call; latency recorded as 0".to_owned();
             let failure = Failure { kind: "EarlyOutcome".to_owned(), code: None, text };
-            lock(&self.group.record_errors).enter(at, "early", &failure, early);
+            lock(&self.group.record_errors).add(at, "early", &failure, early);
         }
     }
 
@@ -374,7 +374,7 @@ impl ClientRecorder {
     }
 
     /// Records errors and leader or route changes on a partition's pairs, for use with their next outcomes.
-    fn note_on_pairs(&self, state: &mut State, at: Moment, event: &ClientEvent) {
+    fn note_on_pairs(&self, state: &mut RecorderState, at: Moment, event: &ClientEvent) {
         match event {
             ClientEvent::BatchError { partition, .. } => {
                 let Some(topic) = self.group.topic_index(&partition.topic) else { return };
@@ -387,7 +387,7 @@ impl ClientRecorder {
     }
 
     /// Marks a partition's pairs, so that their next acknowledgement is reported as the first after a change.
-    fn note_change(&self, state: &mut State, partition: &TopicPartition, route: Option<BrokerId>) {
+    fn note_change(&self, state: &mut RecorderState, partition: &TopicPartition, route: Option<BrokerId>) {
         let Some(topic) = self.group.topic_index(&partition.topic) else { return };
         for sender in &mut state.senders {
             // A partition has a route only once the client sends to it.
@@ -402,7 +402,7 @@ impl ClientObserver for ClientRecorder {
     fn event(&self, at: Moment, event: &ClientEvent) {
         let mut state = lock(&self.state);
         self.note_on_pairs(&mut state, at, event);
-        let fact = state.life.event(at, event, &self.group, self.first);
+        let fact = state.lifecycle.event(at, event, &self.group, self.first);
         drop(state);
         if let Some(fact) = fact {
             self.group.facts.emit(at, fact);
@@ -414,12 +414,12 @@ impl ClientObserver for ClientRecorder {
         {
             let mut state = lock(&self.state);
             if matches!(delivery.outcome, Outcome::Ok { .. }) {
-                facts.extend(state.life.first_ack(at, &self.group, self.first));
-                self.group.shards.mine().note_partition(delivery.partition);
+                facts.extend(state.lifecycle.first_ack(at, &self.group, self.first));
+                self.group.shards.local().note_partition(delivery.partition);
             }
             for records in delivery.records.chunk_by(|left, right| mark::slot(left.mark) == mark::slot(right.mark)) {
                 if let Some(first) = records.first() {
-                    self.settle(&mut state, at, mark::slot(first.mark), delivery, records, &mut facts);
+                    self.complete(&mut state, at, mark::slot(first.mark), delivery, records, &mut facts);
                 }
             }
         }
@@ -429,11 +429,11 @@ impl ClientObserver for ClientRecorder {
     }
 }
 
-fn fate_of(outcome: &Outcome) -> Fate {
+fn kind_of(outcome: &Outcome) -> OutcomeKind {
     match outcome {
-        Outcome::Ok { .. } => Fate::Ok,
-        Outcome::Failed(_) => Fate::Failed,
-        Outcome::Indeterminate(_) => Fate::Indeterminate,
+        Outcome::Ok { .. } => OutcomeKind::Ok,
+        Outcome::Failed(_) => OutcomeKind::Failed,
+        Outcome::Indeterminate(_) => OutcomeKind::Indeterminate,
     }
 }
 

@@ -10,7 +10,7 @@ use crate::record::sink::FactSink;
 
 /// Unsuccessful records in the current second, by outcome, kind and code.
 #[derive(Debug, Default)]
-pub(crate) struct RecordErrorBook(BTreeMap<(&'static str, String, Option<i16>), Entry>);
+pub(crate) struct RecordErrorCounts(BTreeMap<(&'static str, String, Option<i16>), Entry>);
 
 #[derive(Debug)]
 struct Entry {
@@ -20,9 +20,9 @@ struct Entry {
     last: Moment,
 }
 
-impl RecordErrorBook {
+impl RecordErrorCounts {
     /// Adds `count` records.
-    pub(crate) fn enter(&mut self, at: Moment, outcome: &'static str, failure: &Failure, count: u64) {
+    pub(crate) fn add(&mut self, at: Moment, outcome: &'static str, failure: &Failure, count: u64) {
         let key = (outcome, failure.kind.clone(), failure.code.map(|code| code.0));
         let entry = self.0.entry(key).or_insert_with(|| Entry { text: failure.text.clone(), count: 0, first: at, last: at });
         entry.count += count;
@@ -31,7 +31,7 @@ impl RecordErrorBook {
     }
 
     /// Emits and clears the counts.
-    pub(crate) fn tell(&mut self, group: &str, facts: &FactSink) {
+    pub(crate) fn flush(&mut self, group: &str, facts: &FactSink) {
         for ((outcome, kind, code), entry) in std::mem::take(&mut self.0) {
             let fact = Fact::RecordErrors {
                 group: group.to_owned(),
@@ -60,11 +60,11 @@ pub(crate) struct BatchErrorKey {
 
 /// Batch errors in the current second. The first of each kind is emitted at once to keep its timestamp; the rest are summed.
 #[derive(Debug, Default)]
-pub(crate) struct BatchErrorBook(HashMap<BatchErrorKey, (u64, Moment)>);
+pub(crate) struct BatchErrorCounts(HashMap<BatchErrorKey, (u64, Moment)>);
 
-impl BatchErrorBook {
+impl BatchErrorCounts {
     /// Adds the error of a batch. Returns whether it is the first of its kind, which the caller must emit.
-    pub(crate) fn enter(&mut self, at: Moment, key: BatchErrorKey, records: usize) -> bool {
+    pub(crate) fn add(&mut self, at: Moment, key: BatchErrorKey, records: usize) -> bool {
         let mut is_first = false;
         let (sum, last) = self.0.entry(key).or_insert_with(|| {
             is_first = true;
@@ -78,7 +78,7 @@ impl BatchErrorBook {
     }
 
     /// Emits and clears the sums.
-    pub(crate) fn tell(&mut self, group: &str, facts: &FactSink) {
+    pub(crate) fn flush(&mut self, group: &str, facts: &FactSink) {
         for (key, (records, last)) in self.0.drain().filter(|(_, (records, _))| *records > 0) {
             facts.emit(last, batch_error(group, key, records));
         }
@@ -105,21 +105,21 @@ mod tests {
     use crate::record::sink;
 
     #[test]
-    fn a_storm_of_failures_is_one_fact_per_kind() {
+    fn an_error_storm_is_one_event_per_kind() {
         let (facts, mut source) = sink::channel(Moment(0), 0, 8);
         let failure = Failure { kind: "TimeoutException".into(), code: None, text: "first".into() };
-        let mut book = RecordErrorBook::default();
-        book.enter(Moment(10), "failed", &failure, 3);
-        book.enter(Moment(30), "failed", &Failure { text: "second".into(), ..failure }, 4);
-        book.tell("g", &facts);
-        book.tell("g", &facts);
+        let mut counts = RecordErrorCounts::default();
+        counts.add(Moment(10), "failed", &failure, 3);
+        counts.add(Moment(30), "failed", &Failure { text: "second".into(), ..failure }, 4);
+        counts.flush("g", &facts);
+        counts.flush("g", &facts);
         let Fact::RecordErrors { text, count, first_us, last_us, .. } = source.try_next().unwrap().fact else { panic!() };
         assert_eq!((text.as_str(), count, first_us, last_us), ("first", 7, 10, 30));
         assert!(source.try_next().is_none());
     }
 
     #[test]
-    fn the_first_batch_error_is_told_at_once_and_the_rest_as_a_sum() {
+    fn the_first_batch_error_is_emitted_at_once_and_the_rest_as_a_sum() {
         let (facts, mut source) = sink::channel(Moment(0), 0, 8);
         let key = BatchErrorKey {
             producer: ProducerIndex(0),
@@ -128,13 +128,13 @@ mod tests {
             code: 6,
             retried: true,
         };
-        let mut book = BatchErrorBook::default();
-        assert!(book.enter(Moment(1), key.clone(), 5));
-        assert!(!book.enter(Moment(2), key.clone(), 7));
-        assert!(!book.enter(Moment(3), key.clone(), 8));
-        book.tell("g", &facts);
-        let told = source.try_next().unwrap();
-        assert_eq!((told.time_us, told.fact), (3, batch_error("g", key.clone(), 15)));
-        assert!(book.enter(Moment(4), key, 5));
+        let mut counts = BatchErrorCounts::default();
+        assert!(counts.add(Moment(1), key.clone(), 5));
+        assert!(!counts.add(Moment(2), key.clone(), 7));
+        assert!(!counts.add(Moment(3), key.clone(), 8));
+        counts.flush("g", &facts);
+        let event = source.try_next().unwrap();
+        assert_eq!((event.time_us, event.fact), (3, batch_error("g", key.clone(), 15)));
+        assert!(counts.add(Moment(4), key, 5));
     }
 }

@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_mark_gives_back_what_it_was_made_of() {
+    fn a_mark_unpacks_to_its_slot_and_due_time() {
         for (slot_number, at) in [(0, Moment(0)), (MAX_SENDERS - 1, Moment(DUE_MASK)), (99, Moment(86_400_000_001))] {
             let mark = pack(slot_number, at);
             assert_eq!((slot(mark), due(mark)), (slot_number as usize, at));

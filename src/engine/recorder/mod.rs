@@ -8,14 +8,14 @@
 
 pub(crate) mod client;
 pub(crate) mod errors;
-pub(crate) mod figures;
-pub(crate) mod foreign;
-pub(crate) mod life;
+pub(crate) mod lifecycle;
 pub mod mark;
+pub(crate) mod metrics;
 pub(crate) mod pair;
 pub(crate) mod second;
 pub(crate) mod sender;
-pub(crate) mod tells;
+pub(crate) mod supported;
+pub(crate) mod third_party;
 
 pub use client::ClientRecorder;
 
@@ -26,9 +26,9 @@ use std::time::Duration;
 
 use crate::audit::Ledger;
 use crate::clock::Moment;
-use crate::engine::recorder::errors::{BatchErrorBook, RecordErrorBook};
-use crate::engine::recorder::figures::{Figures, Shards};
-use crate::engine::recorder::tells::Tells;
+use crate::engine::recorder::errors::{BatchErrorCounts, RecordErrorCounts};
+use crate::engine::recorder::metrics::{GroupMetrics, Shards};
+use crate::engine::recorder::supported::SupportedMetrics;
 use crate::ids::{ProducerIndex, TopicName};
 use crate::kafka::event::BlockedOn;
 use crate::model::{Load, ProducerGroup};
@@ -49,25 +49,25 @@ pub struct GroupRecorder {
     pub(crate) facts: FactSink,
     /// Receives each record's outcome.
     pub(crate) ledger: Arc<Ledger>,
-    tells: Tells,
+    supported: SupportedMetrics,
     /// A client's count of Metadata requests was lost.
     requests_unknown: AtomicBool,
     /// How long a closed loop waits for an outcome.
     pub(crate) closed_wait: Option<Duration>,
     pub(crate) shards: Shards,
-    pub(crate) record_errors: Mutex<RecordErrorBook>,
-    pub(crate) batch_errors: Mutex<BatchErrorBook>,
+    pub(crate) record_errors: Mutex<RecordErrorCounts>,
+    pub(crate) batch_errors: Mutex<BatchErrorCounts>,
 }
 
 impl GroupRecorder {
-    pub(crate) fn new(group: &ProducerGroup, facts: FactSink, ledger: Arc<Ledger>, tells: Tells) -> Self {
+    pub(crate) fn new(group: &ProducerGroup, facts: FactSink, ledger: Arc<Ledger>, supported: SupportedMetrics) -> Self {
         Self {
             name: group.name.clone(),
             topics: group.topics.clone(),
             topic_indexes: group.topics.iter().enumerate().map(|(index, topic)| (topic.clone(), index)).collect(),
             facts,
             ledger,
-            tells,
+            supported,
             requests_unknown: AtomicBool::new(false),
             closed_wait: match group.load {
                 Load::Closed { wait, .. } => Some(wait),
@@ -82,24 +82,24 @@ impl GroupRecorder {
     /// A recorder for a group of native producers, which support every metric.
     #[must_use]
     pub fn native(group: &ProducerGroup, facts: FactSink, ledger: Arc<Ledger>) -> Self {
-        Self::new(group, facts, ledger, Tells::EVERYTHING)
+        Self::new(group, facts, ledger, SupportedMetrics::ALL)
     }
 
     /// Returns and resets the outcome counts, histograms and Metadata requests, labelled as `second`. The senders' counts (due, sent, in
     /// flight) stay 0.
     #[must_use]
     pub fn take_second(&self, second: i64) -> GroupSecond {
-        let mut told = GroupSecond { group: self.name.clone(), second, ..GroupSecond::default() };
-        let mut sum = Figures::default();
-        self.shards.take_into(&mut sum, &mut Figures::default());
-        sum.put_into(&mut told, self.tells());
-        told
+        let mut metrics = GroupSecond { group: self.name.clone(), second, ..GroupSecond::default() };
+        let mut sum = GroupMetrics::default();
+        self.shards.take_into(&mut sum, &mut GroupMetrics::default());
+        sum.put_into(&mut metrics, self.supported());
+        metrics
     }
 
     /// The metrics that the group's clients currently support.
-    pub(crate) fn tells(&self) -> Tells {
-        let requests = self.tells.metadata_requests && !self.requests_unknown.load(Ordering::Relaxed);
-        Tells { metadata_requests: requests, ..self.tells }
+    pub(crate) fn supported(&self) -> SupportedMetrics {
+        let requests = self.supported.metadata_requests && !self.requests_unknown.load(Ordering::Relaxed);
+        SupportedMetrics { metadata_requests: requests, ..self.supported }
     }
 
     /// A topic's index in the group's list, if it is there.
@@ -145,7 +145,7 @@ impl SenderProgress {
     }
 
     /// Counts a send. Call it before the client can report the outcome, so that outcomes never exceed sends.
-    pub(crate) fn hand_over(&self) {
+    pub(crate) fn count_send(&self) {
         // One writer: no read-modify-write needed.
         self.sent.store(self.sent.load(Ordering::Relaxed) + 1, Ordering::Release);
     }

@@ -23,7 +23,7 @@ pub(crate) const GAP_MIN: Duration = Duration::from_micros(GAP_MIN_US.unsigned_a
 const MAX_OPEN: usize = 256;
 
 /// Without idempotence, new records can overtake a batch that waits for its retry. This exceeds the default `retry.backoff.max.ms`.
-const RETRIED_WITHIN: Duration = Duration::from_secs(2);
+const RETRY_WINDOW: Duration = Duration::from_secs(2);
 
 /// An event of a pair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,12 +65,12 @@ pub(crate) struct Pair {
     pub(crate) outcomes: Outcomes,
     /// Boxed because it is rarely used.
     #[allow(clippy::box_collection, reason = "there are as many pairs as producers times partitions, and nearly all have none")]
-    open: Option<Box<VecDeque<Open>>>,
+    open: Option<Box<VecDeque<OpenOutage>>>,
 }
 
 /// An outage that has ended, but whose start may still move earlier.
 #[derive(Clone, Copy, Debug)]
-struct Open {
+struct OpenOutage {
     /// The run before it; without records if there was none.
     before: Run,
     /// The earliest due time seen within it.
@@ -79,18 +79,18 @@ struct Open {
     first_ok: Moment,
 }
 
-impl Open {
+impl OpenOutage {
     fn last_ok(&self) -> Option<Moment> {
         (self.before.records > 0).then_some(self.before.last_ok)
     }
 
     /// Whether the batch that had the first error may still arrive, given that a record with this due time has.
     fn awaits_retry(&self, due: Moment) -> bool {
-        due < self.first_ok + RETRIED_WITHIN && self.first_error.is_some_and(|error| self.first_due.is_none_or(|first| first > error))
+        due < self.first_ok + RETRY_WINDOW && self.first_error.is_some_and(|error| self.first_due.is_none_or(|first| first > error))
     }
 
     /// Updates the start from these due times. Returns whether one of them is after the outage.
-    fn see(&mut self, dues: impl Iterator<Item = Moment>) -> bool {
+    fn apply_dues(&mut self, dues: impl Iterator<Item = Moment>) -> bool {
         let last_ok = self.last_ok();
         let mut is_past = false;
         for due in dues {
@@ -142,7 +142,7 @@ impl Pair {
 
     /// Records an acknowledgement of records with these due times.
     pub(crate) fn ok(&mut self, at: Moment, dues: impl Iterator<Item = Moment> + Clone, facts: &mut Vec<PairFact>) {
-        self.see(&dues, facts);
+        self.apply_dues(&dues, facts);
         let last_ok = self.last_ok();
         let mut records = 0;
         let mut first_due = self.unserved.take();
@@ -153,15 +153,15 @@ impl Pair {
             }
         }
         let first_error = self.first_error.take();
-        let is_stretch = match (first_due, last_ok) {
+        let is_outage = match (first_due, last_ok) {
             (Some(first_due), _) => at.since(first_due) >= GAP_MIN,
             (None, Some(last_ok)) => at.since(last_ok) >= GAP_MIN,
             (None, None) => false,
         } || first_error.is_some_and(|error| at.since(error) >= GAP_MIN);
-        if is_stretch {
-            self.open_stretch(Open { before: self.run, first_due, first_error, first_ok: at }, facts);
+        if is_outage {
+            self.open_outage(OpenOutage { before: self.run, first_due, first_error, first_ok: at }, facts);
         }
-        if is_stretch || last_ok.is_none() {
+        if is_outage || last_ok.is_none() {
             self.run = Run { first_ok: at, last_ok: at, records };
         } else {
             self.run.last_ok = at.max(self.run.last_ok);
@@ -171,7 +171,7 @@ impl Pair {
 
     /// Records a failed or indeterminate outcome of records with these due times.
     pub(crate) fn bad(&mut self, dues: impl Iterator<Item = Moment> + Clone, facts: &mut Vec<PairFact>) {
-        self.see(&dues, facts);
+        self.apply_dues(&dues, facts);
         let last_ok = self.last_ok();
         let earliest = dues.filter(|due| is_after(*due, last_ok)).min();
         self.unserved = self.unserved.into_iter().chain(earliest).min();
@@ -197,20 +197,20 @@ impl Pair {
         }
     }
 
-    fn open_stretch(&mut self, stretch: Open, facts: &mut Vec<PairFact>) {
+    fn open_outage(&mut self, outage: OpenOutage, facts: &mut Vec<PairFact>) {
         let open = self.open.get_or_insert_with(|| Box::new(VecDeque::with_capacity(1)));
-        open.push_back(stretch);
+        open.push_back(outage);
         if open.len() > MAX_OPEN {
             self.settle_oldest(facts);
         }
     }
 
     /// Applies due times to the open outages, and settles those that are now complete.
-    fn see(&mut self, dues: &(impl Iterator<Item = Moment> + Clone), facts: &mut Vec<PairFact>) {
+    fn apply_dues(&mut self, dues: &(impl Iterator<Item = Moment> + Clone), facts: &mut Vec<PairFact>) {
         let Some(open) = &mut self.open else { return };
         // A due time after one outage is also after all earlier ones.
-        let past = open.iter_mut().map(|stretch| stretch.see(dues.clone())).take_while(|is_past| *is_past).count();
-        let known = open.iter().take(past).take_while(|stretch| !dues.clone().all(|due| stretch.awaits_retry(due))).count();
+        let past = open.iter_mut().map(|outage| outage.apply_dues(dues.clone())).take_while(|is_past| *is_past).count();
+        let known = open.iter().take(past).take_while(|outage| !dues.clone().all(|due| outage.awaits_retry(due))).count();
         for _ in 0..known {
             self.settle_oldest(facts);
         }
@@ -219,20 +219,20 @@ impl Pair {
     /// Reports the oldest open outage, or merges the runs around it if it was too short. Returns whether one was open.
     fn settle_oldest(&mut self, facts: &mut Vec<PairFact>) -> bool {
         let Some(open) = &mut self.open else { return false };
-        let Some(stretch) = open.pop_front() else {
+        let Some(outage) = open.pop_front() else {
             self.open = None;
             return false;
         };
-        let last_ok = stretch.last_ok();
-        if let Some(first_due) = stretch.first_due.filter(|due| stretch.first_ok.since(*due) >= GAP_MIN) {
+        let last_ok = outage.last_ok();
+        if let Some(first_due) = outage.first_due.filter(|due| outage.first_ok.since(*due) >= GAP_MIN) {
             if last_ok.is_some() {
-                facts.push(PairFact::Run(stretch.before));
+                facts.push(PairFact::Run(outage.before));
             }
-            facts.push(PairFact::Gap { last_ok, first_due, first_error: stretch.first_error, first_ok: Some(stretch.first_ok) });
+            facts.push(PairFact::Gap { last_ok, first_due, first_error: outage.first_error, first_ok: Some(outage.first_ok) });
         } else if last_ok.is_some() {
             let next = open.front_mut().map_or(&mut self.run, |next| &mut next.before);
-            next.first_ok = stretch.before.first_ok;
-            next.records += stretch.before.records;
+            next.first_ok = outage.before.first_ok;
+            next.records += outage.before.records;
         }
         if open.is_empty() {
             self.open = None;
@@ -253,12 +253,12 @@ mod tests {
     }
 
     #[derive(Clone, Copy)]
-    enum Told {
+    enum ScriptStep {
         Ok(u64, &'static [u64]),
         Bad(&'static [u64]),
         Error(u64),
     }
-    use Told::{Bad, Error, Ok};
+    use ScriptStep::{Bad, Error, Ok};
 
     fn gap(last_ok: Option<u64>, first_due: u64, first_error: Option<u64>, first_ok: Option<u64>) -> PairFact {
         PairFact::Gap { last_ok: last_ok.map(ms), first_due: ms(first_due), first_error: first_error.map(ms), first_ok: first_ok.map(ms) }
@@ -268,7 +268,7 @@ mod tests {
         PairFact::Run(Run { first_ok: ms(first_ok), last_ok: ms(last_ok), records })
     }
 
-    fn play(script: &[Told], end: u64) -> Vec<PairFact> {
+    fn play(script: &[ScriptStep], end: u64) -> Vec<PairFact> {
         let (mut pair, mut facts) = (Pair::default(), Vec::new());
         for step in script {
             match *step {
@@ -282,19 +282,19 @@ mod tests {
     }
 
     #[test]
-    fn so_many_stretches_are_open_and_the_oldest_is_settled_then() {
+    fn the_oldest_open_outage_is_settled_at_the_limit() {
         let (mut pair, mut facts) = (Pair::default(), Vec::new());
-        let open = |at: u64| Open { before: Run::default(), first_due: Some(ms(at)), first_error: None, first_ok: ms(at + 900) };
-        for stretch in 0..=MAX_OPEN as u64 {
+        let open = |at: u64| OpenOutage { before: Run::default(), first_due: Some(ms(at)), first_error: None, first_ok: ms(at + 900) };
+        for outage in 0..=MAX_OPEN as u64 {
             assert_eq!(facts.len(), 0);
-            pair.open_stretch(open(stretch * 1_000), &mut facts);
+            pair.open_outage(open(outage * 1_000), &mut facts);
         }
         assert_eq!(facts, [gap(None, 0, None, Some(900))]);
     }
 
     #[test]
-    fn stretches_without_service() {
-        let table: [(&str, &[Told], u64, Vec<PairFact>); 13] = [
+    fn outages_are_detected_from_acks_and_errors() {
+        let table: [(&str, &[ScriptStep], u64, Vec<PairFact>); 13] = [
             ("nothing sent", &[], 1_000, vec![]),
             ("steady", &[Ok(5, &[0]), Ok(55, &[50]), Ok(105, &[100])], 200, vec![run(5, 105, 3)]),
             ("sparse records make gaps by themselves", &[Ok(5, &[0]), Ok(5_005, &[5_000])], 6_000, vec![run(5, 5_005, 2)]),
@@ -348,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn records_without_a_partition_are_served_by_any() {
+    fn an_ack_on_any_partition_ends_the_outage_of_unpartitioned_records() {
         let (mut pair, mut facts) = (Pair::default(), Vec::new());
         pair.bad([ms(10)].into_iter(), &mut facts);
         pair.served(ms(900), None, &mut facts);
@@ -359,7 +359,7 @@ mod tests {
     proptest! {
         /// For any delivery order, every acknowledged record is in exactly one run, runs do not overlap, and gaps lie between them.
         #[test]
-        fn runs_hold_every_ok_once(steps in prop::collection::vec((0_u64..400, prop::collection::vec(0_u64..600, 1..4), 0_u8..4), 1..60)) {
+        fn every_acknowledged_record_is_in_exactly_one_run(steps in prop::collection::vec((0_u64..400, prop::collection::vec(0_u64..600, 1..4), 0_u8..4), 1..60)) {
             let (mut pair, mut facts, mut at, mut oks) = (Pair::default(), Vec::new(), 1_000, 0);
             for (wait, ages, kind) in steps {
                 at += wait;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::audit::service::GroupService;
 use crate::clock::{Clock, Moment, millis};
 use crate::engine::recorder::client::{ClientRecorder, Stalled, Unserved};
-use crate::engine::recorder::figures::Figures;
+use crate::engine::recorder::metrics::GroupMetrics;
 use crate::engine::recorder::sender::NO_PARTITION;
 use crate::engine::recorder::{Blocked, GroupRecorder, SenderProgress, lock};
 use crate::kafka::event::BlockedOn;
@@ -17,7 +17,7 @@ use crate::record::fact::{Fact, GroupSecond, Totals};
 
 /// A snapshot of one client's metrics.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ClientFigures {
+pub(crate) struct ClientMetrics {
     /// Time since the last full Metadata response.
     pub(crate) metadata_age: Option<Duration>,
     /// Partition count of each of the group's topics in its snapshot, 0 for one that is not in it; `None`: unknown.
@@ -30,10 +30,10 @@ pub(crate) struct ClientFigures {
 
 /// A client's snapshot, with its recorder and its index in the group.
 #[derive(Clone, Debug)]
-pub(crate) struct SeenClient {
+pub(crate) struct ClientSnapshot {
     pub(crate) index: usize,
     pub(crate) recorder: Arc<ClientRecorder>,
-    pub(crate) figures: ClientFigures,
+    pub(crate) metrics: ClientMetrics,
 }
 
 /// How a sender's due records are counted.
@@ -47,21 +47,21 @@ pub(crate) enum DueCount {
 
 /// Reports the seconds of one group.
 #[derive(Debug)]
-pub(crate) struct SecondTeller {
+pub(crate) struct SecondReporter {
     group: Arc<GroupRecorder>,
     senders: Arc<[Arc<SenderProgress>]>,
     due_counts: Vec<(DueCount, u64)>,
     /// The origin of the schedules.
     active_from: Moment,
-    sum: Figures,
-    spare: Figures,
-    told: Totals,
+    sum: GroupMetrics,
+    spare: GroupMetrics,
+    reported: Totals,
     /// The end of the previous second, and the start of the latest one in which records were sent.
     previous: Option<Moment>,
     sent_after: Option<Moment>,
 }
 
-impl SecondTeller {
+impl SecondReporter {
     /// `due_counts` has one entry per sender.
     pub(crate) fn new(
         group: Arc<GroupRecorder>,
@@ -71,40 +71,40 @@ impl SecondTeller {
     ) -> Self {
         let due_counts = due_counts.into_iter().map(|count| (count, 0)).collect();
         group.ledger.service.report(&group.name, GroupService::default());
-        let (sum, spare, told) = Default::default();
-        Self { group, senders, due_counts, active_from, sum, spare, told, previous: None, sent_after: None }
+        let (sum, spare, reported) = Default::default();
+        Self { group, senders, due_counts, active_from, sum, spare, reported, previous: None, sent_after: None }
     }
 
     /// Reports everything since the last call as `second`, which ended at `at`. No record is due at or after `end`.
-    pub(crate) fn tell(&mut self, at: Moment, second: i64, end: Moment, clock: &Clock, clients: &[SeenClient]) {
-        self.tell_as_of(|| clock.now(), at, second, end, clients);
+    pub(crate) fn report(&mut self, at: Moment, second: i64, end: Moment, clock: &Clock, clients: &[ClientSnapshot]) {
+        self.report_as_of(|| clock.now(), at, second, end, clients);
     }
 
     /// The same for clients in another process. `now` is called after the send counts are read, and must not precede anything they
     /// reported.
-    pub(crate) fn tell_as_of(&mut self, now: impl FnOnce() -> Moment, at: Moment, second: i64, end: Moment, clients: &[SeenClient]) {
-        let mut told = GroupSecond { group: self.group.name.clone(), second, ..GroupSecond::default() };
+    pub(crate) fn report_as_of(&mut self, now: impl FnOnce() -> Moment, at: Moment, second: i64, end: Moment, clients: &[ClientSnapshot]) {
+        let mut row = GroupSecond { group: self.group.name.clone(), second, ..GroupSecond::default() };
         self.group.shards.take_into(&mut self.sum, &mut self.spare);
-        self.sum.put_into(&mut told, self.group.tells());
+        self.sum.put_into(&mut row, self.group.supported());
         self.sum.reset();
         let sent: u64 = self.senders.iter().map(|sender| sender.sent()).sum();
         let now = now();
         let due = self.count_due(now, end);
-        let Totals { ok, failed, indeterminate, .. } = told.counts;
-        told.counts.sent = sent - self.told.sent;
-        told.counts.due = due - self.told.due;
-        self.told.ok += ok;
-        self.told.failed += failed;
-        self.told.indeterminate += indeterminate;
-        (self.told.sent, self.told.due) = (sent, due);
-        told.in_flight = sent.saturating_sub(self.told.ok + self.told.failed + self.told.indeterminate);
-        let (stalled_pairs, overdue) = self.look_at(now, clients, &mut told);
+        let Totals { ok, failed, indeterminate, .. } = row.counts;
+        row.counts.sent = sent - self.reported.sent;
+        row.counts.due = due - self.reported.due;
+        self.reported.ok += ok;
+        self.reported.failed += failed;
+        self.reported.indeterminate += indeterminate;
+        (self.reported.sent, self.reported.due) = (sent, due);
+        row.in_flight = sent.saturating_sub(self.reported.ok + self.reported.failed + self.reported.indeterminate);
+        let (stalled_pairs, overdue) = self.sample_clients(now, clients, &mut row);
         let (is_idle, sent_after) = (at < self.active_from || at >= end, self.sent_after);
         self.group.ledger.service.report(&self.group.name, GroupService { at: Some(at), is_idle, stalled_pairs, overdue, sent_after });
-        self.sent_after = self.previous.replace(at).filter(|_| told.counts.sent > 0 && !clients.is_empty()).or(sent_after);
-        lock(&self.group.record_errors).tell(&self.group.name, &self.group.facts);
-        lock(&self.group.batch_errors).tell(&self.group.name, &self.group.facts);
-        self.group.facts.emit(at, Fact::Second(Box::new(told)));
+        self.sent_after = self.previous.replace(at).filter(|_| row.counts.sent > 0 && !clients.is_empty()).or(sent_after);
+        lock(&self.group.record_errors).flush(&self.group.name, &self.group.facts);
+        lock(&self.group.batch_errors).flush(&self.group.name, &self.group.facts);
+        self.group.facts.emit(at, Fact::Second(Box::new(row)));
     }
 
     /// Records due and sent so far, per sender.
@@ -127,41 +127,41 @@ impl SecondTeller {
     }
 
     /// Returns the pairs that are known to be stalled, and the overdue records.
-    fn look_at(&self, now: Moment, clients: &[SeenClient], told: &mut GroupSecond) -> (u64, u64) {
-        told.buffer_free_bytes = known(clients, |figures| figures.buffer_free_bytes).and_then(|free| free.into_iter().min());
-        let cached = known(clients, |figures| figures.cached.clone()).map(|cached| cached.concat());
-        told.cached_partitions_min = cached.as_ref().and_then(|cached| cached.iter().copied().min());
-        told.cached_partitions_max = cached.and_then(|cached| cached.into_iter().max());
-        told.metadata_age_max_ms = clients.iter().filter_map(|client| client.figures.metadata_age).max().map(millis);
+    fn sample_clients(&self, now: Moment, clients: &[ClientSnapshot], row: &mut GroupSecond) -> (u64, u64) {
+        row.buffer_free_bytes = from_all(clients, |metrics| metrics.buffer_free_bytes).and_then(|free| free.into_iter().min());
+        let cached = from_all(clients, |metrics| metrics.cached.clone()).map(|cached| cached.concat());
+        row.cached_partitions_min = cached.as_ref().and_then(|cached| cached.iter().copied().min());
+        row.cached_partitions_max = cached.and_then(|cached| cached.into_iter().max());
+        row.metadata_age_max_ms = clients.iter().filter_map(|client| client.metrics.metadata_age).max().map(millis);
         let mut stalls = Stalled::default();
         let (mut on_metadata, mut on_memory, mut overdue) = (0, 0, 0);
         for client in clients {
-            let mut waiting = client.figures.waiting.clone();
+            let mut waiting = client.metrics.waiting.clone();
             let first = self.senders.partition_point(|sender| sender.client < client.index);
             for sender in self.senders[first..].iter().take_while(|sender| sender.client == client.index) {
                 overdue += client.recorder.checkpoint(sender);
                 let Some(Blocked { due, topic, on, .. }) = sender.blocked() else { continue };
                 waiting.push(Unserved { slot: sender.slot as usize, topic, partition: NO_PARTITION, due });
                 // One `send` may wait for metadata and then for memory, and reports that only when it returns.
-                let cached = client.figures.cached.as_ref().and_then(|cached| cached.get(topic));
+                let cached = client.metrics.cached.as_ref().and_then(|cached| cached.get(topic));
                 let is_memory = on == BlockedOn::Memory || cached.is_some_and(|partitions| *partitions > 0);
                 *(if is_memory { &mut on_memory } else { &mut on_metadata }) += 1;
             }
             stalls.merge(client.recorder.stalled(now, &waiting));
         }
-        let tells = self.group.tells();
-        told.blocked_metadata = told.blocked_metadata.map(|ended| ended + on_metadata);
-        told.blocked_memory = told.blocked_memory.map(|ended| ended + on_memory);
-        told.stalled_pairs = tells.unserved.then_some(stalls.pairs);
-        told.stalled_max_ms = tells.unserved.then(|| millis(stalls.longest));
+        let supported = self.group.supported();
+        row.blocked_metadata = row.blocked_metadata.map(|ended| ended + on_metadata);
+        row.blocked_memory = row.blocked_memory.map(|ended| ended + on_memory);
+        row.stalled_pairs = supported.unserved.then_some(stalls.pairs);
+        row.stalled_max_ms = supported.unserved.then(|| millis(stalls.longest));
         (stalls.pairs, overdue)
     }
 }
 
 /// A value from every client; `None` if there are no clients or one lacks it.
-fn known<T>(clients: &[SeenClient], of: impl Fn(&ClientFigures) -> Option<T>) -> Option<Vec<T>> {
+fn from_all<T>(clients: &[ClientSnapshot], of: impl Fn(&ClientMetrics) -> Option<T>) -> Option<Vec<T>> {
     if clients.is_empty() {
         return None;
     }
-    clients.iter().map(|client| of(&client.figures)).collect()
+    clients.iter().map(|client| of(&client.metrics)).collect()
 }

@@ -33,7 +33,7 @@ pub(crate) struct Waiting {
     /// Mark of the awaited record.
     for_mark: Option<u64>,
     /// Marks of abandoned records that have no outcome yet.
-    given_up: Vec<u64>,
+    abandoned: Vec<u64>,
     /// Wakes the sender.
     pub(crate) outcome_known: Arc<Notify>,
 }
@@ -50,16 +50,16 @@ impl SenderState {
             self.pairs.resize_with(topic + 1, Vec::new);
         }
         let pairs = &mut self.pairs[topic];
-        let place = place_of(partition);
-        if pairs.len() <= place {
-            pairs.resize_with(place + 1, || None);
+        let index = index_of(partition);
+        if pairs.len() <= index {
+            pairs.resize_with(index + 1, || None);
         }
-        pairs[place].get_or_insert_default()
+        pairs[index].get_or_insert_default()
     }
 
     /// The pair, if there is one.
     pub(crate) fn known_pair(&self, topic: usize, partition: PartitionIndex) -> Option<&Pair> {
-        self.pairs.get(topic)?.get(place_of(partition))?.as_deref()
+        self.pairs.get(topic)?.get(index_of(partition))?.as_deref()
     }
 
     /// All pairs with their topics and partitions.
@@ -68,14 +68,14 @@ impl SenderState {
             pairs
                 .iter_mut()
                 .enumerate()
-                .filter_map(move |(place, pair)| Some((topic, PartitionIndex(place as i32 - 1), pair.as_deref_mut()?)))
+                .filter_map(move |(index, pair)| Some((topic, PartitionIndex(index as i32 - 1), pair.as_deref_mut()?)))
         })
     }
 
     /// All pairs with their topics and partitions.
     pub(crate) fn pairs(&self) -> impl Iterator<Item = (usize, PartitionIndex, &Pair)> {
         self.pairs.iter().enumerate().flat_map(|(topic, pairs)| {
-            pairs.iter().enumerate().filter_map(move |(place, pair)| Some((topic, PartitionIndex(place as i32 - 1), pair.as_deref()?)))
+            pairs.iter().enumerate().filter_map(move |(index, pair)| Some((topic, PartitionIndex(index as i32 - 1), pair.as_deref()?)))
         })
     }
 
@@ -127,7 +127,7 @@ impl SenderState {
     }
 }
 
-fn place_of(partition: PartitionIndex) -> usize {
+fn index_of(partition: PartitionIndex) -> usize {
     usize::try_from(partition.0 + 1).unwrap_or(0)
 }
 
@@ -147,7 +147,7 @@ impl Waiting {
         let gives_up = self.is_waiting(mark);
         if gives_up {
             self.for_mark = None;
-            self.given_up.push(mark);
+            self.abandoned.push(mark);
         }
         gives_up
     }
@@ -159,9 +159,9 @@ impl Waiting {
             self.outcome_known.notify_one();
             return true;
         }
-        match self.given_up.iter().position(|given_up| *given_up == mark) {
-            Some(place) => {
-                self.given_up.swap_remove(place);
+        match self.abandoned.iter().position(|abandoned| *abandoned == mark) {
+            Some(index) => {
+                self.abandoned.swap_remove(index);
                 false
             }
             None => true,
@@ -174,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_counts_once_whether_or_not_it_was_given_up() {
+    fn a_record_counts_once_whether_or_not_it_was_abandoned() {
         let mut waiting = Waiting::default();
         waiting.begin(1);
         assert!(waiting.settle(1));
@@ -182,6 +182,6 @@ mod tests {
         waiting.begin(2);
         assert!(waiting.give_up(2));
         assert!(!waiting.settle(2), "counted when it was given up");
-        assert!(waiting.given_up.is_empty());
+        assert!(waiting.abandoned.is_empty());
     }
 }

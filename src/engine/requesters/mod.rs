@@ -10,7 +10,7 @@
 //! skipped. It uses one broker until a failure, then backs off and moves to the next. Requester N starts with broker N in the list.
 //! Producers' own Metadata requests (`kafka::core`) are counted separately.
 
-mod figures;
+mod metrics;
 mod requester;
 mod second;
 #[cfg(test)]
@@ -21,11 +21,11 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
-use figures::Gathered;
+use metrics::SharedMetrics;
 use requester::Requester;
 
 use crate::clock::Moment;
-use crate::engine::apart::Work;
+use crate::engine::dedicated::Work;
 use crate::engine::workload::{Starting, Workload, Workloads};
 use crate::engine::{EngineContext, EngineError, GroupHandle};
 use crate::ids::{BrokerId, HostPort, ProducerIndex};
@@ -37,19 +37,19 @@ use crate::record::fact::{RequesterInfo, RunStarted};
 
 /// State shared by the requesters of a group.
 #[derive(Debug)]
-struct Shared {
+struct GroupState {
     spec: RequesterGroup,
     brokers: Vec<(BrokerId, HostPort)>,
-    question: MetadataQuestion,
+    request: MetadataQuestion,
     context: EngineContext,
     /// First moment at which a request may be due.
     active_from: Moment,
     /// No request is due at or after it.
     end: watch::Receiver<Moment>,
-    gathered: Gathered,
+    metrics: SharedMetrics,
 }
 
-impl Shared {
+impl GroupState {
     /// The requesters that this process runs.
     fn indexes(&self) -> Range<u32> {
         self.context.generator.share.of(&self.spec.name, self.spec.count)
@@ -110,19 +110,24 @@ fn work(groups: &[RequesterGroup], brokers: &[(BrokerId, HostPort)], context: &E
     work
 }
 
-fn shared(group: &RequesterGroup, brokers: &[(BrokerId, HostPort)], context: &EngineContext, end: &watch::Receiver<Moment>) -> Arc<Shared> {
+fn shared(
+    group: &RequesterGroup,
+    brokers: &[(BrokerId, HostPort)],
+    context: &EngineContext,
+    end: &watch::Receiver<Moment>,
+) -> Arc<GroupState> {
     let topics = match &group.list {
         TopicList::All => None,
         TopicList::Nothing => Some(&[][..]),
         TopicList::Named(topics) => Some(&topics[..]),
     };
-    Arc::new(Shared {
+    Arc::new(GroupState {
         spec: group.clone(),
         brokers: brokers.to_vec(),
-        question: MetadataQuestion::new(topics),
+        request: MetadataQuestion::new(topics),
         context: context.clone(),
         active_from: context.load_start + group.active.from,
         end: end.clone(),
-        gathered: Gathered::default(),
+        metrics: SharedMetrics::default(),
     })
 }

@@ -6,22 +6,22 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::Shared;
+use super::GroupState;
 use crate::clock::Moment;
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::MetadataRequester;
 use crate::load::arrivals::DueTimes;
 
 /// Connect and request timeouts: the defaults of Kafka's clients.
-const CONNECT_WITHIN: Duration = Duration::from_secs(10);
-const ANSWER_WITHIN: Duration = Duration::from_secs(30);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// Initial and maximum backoff after a failure.
 const BACKOFF: Duration = Duration::from_millis(50);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(super) struct Requester {
-    group: Arc<Shared>,
+    group: Arc<GroupState>,
     client_id: String,
     due_times: DueTimes,
     /// The index of its current broker.
@@ -32,7 +32,7 @@ pub(super) struct Requester {
 }
 
 impl Requester {
-    pub(super) fn new(group: Arc<Shared>, index: u32) -> Self {
+    pub(super) fn new(group: Arc<GroupState>, index: u32) -> Self {
         let (client_id, due_times) = (format!("{}-{index}", group.spec.name), group.due_times(index));
         // Each starts with a different broker, so that a group spreads over all of them.
         Self { group, client_id, due_times, broker: index as usize, connection: None, backoff: BACKOFF, is_behind: false }
@@ -51,7 +51,7 @@ impl Requester {
             }
         }
         if self.connection.is_some() {
-            self.group.gathered.lock().connected(false);
+            self.group.metrics.lock().connected(false);
         }
     }
 
@@ -97,20 +97,20 @@ impl Requester {
         self.is_behind = true;
         let Some((node, mut connection)) = self.connection().await else { return false };
         let sent_at = clock.now();
-        group.gathered.lock().sent(node);
-        let (answer, carried) = connection.ask(&group.question, ANSWER_WITHIN).await;
+        group.metrics.lock().sent(node);
+        let (response, traffic) = connection.ask(&group.request, REQUEST_TIMEOUT).await;
         let now = clock.now();
-        let mut figures = group.gathered.lock();
-        figures.carried(carried.request_bytes, carried.response_bytes);
-        match answer {
-            Ok(answer) => {
-                figures.answered(now.since(sent_at), now.since(due), &answer);
+        let mut metrics = group.metrics.lock();
+        metrics.count_bytes(traffic.request_bytes, traffic.response_bytes);
+        match response {
+            Ok(response) => {
+                metrics.responded(now.since(sent_at), now.since(due), &response);
                 self.backoff = BACKOFF;
                 self.connection = Some(connection);
             }
             Err(error) => {
-                figures.failed(&error);
-                figures.connected(false);
+                metrics.failed(&error);
+                metrics.connected(false);
                 self.broker += 1;
             }
         }
@@ -125,13 +125,13 @@ impl Requester {
             return Some((*node, connection));
         }
         let client = group.context.security.named(&self.client_id);
-        match MetadataRequester::connect(listener, &client, CONNECT_WITHIN, &group.context.clock).await {
+        match MetadataRequester::connect(listener, &client, CONNECT_TIMEOUT, &group.context.clock).await {
             Ok(connection) => {
-                group.gathered.lock().connected(true);
+                group.metrics.lock().connected(true);
                 Some((*node, connection))
             }
             Err(error) => {
-                group.gathered.lock().not_connected(&error);
+                group.metrics.lock().not_connected(&error);
                 None
             }
         }

@@ -2,33 +2,33 @@
 
 use std::sync::Arc;
 
-use super::Shared;
+use super::GroupState;
 use crate::clock::Moment;
-use crate::engine::apart::Reporter;
+use crate::engine::dedicated::Reporter;
 use crate::load::arrivals::DueTimes;
 use crate::record::fact::Fact;
 
 /// Emits the group's metrics for each second.
-pub(super) fn reporter(group: Arc<Shared>) -> Reporter {
+pub(super) fn reporter(group: Arc<GroupState>) -> Reporter {
     let mut due_times: Vec<DueTimes> = group.indexes().map(|index| group.due_times(index)).collect();
     Box::new(move |second, at: Moment, is_last| {
-        let mut told = {
-            let mut figures = group.gathered.lock();
+        let mut counts = {
+            let mut metrics = group.metrics.lock();
             if is_last {
-                figures.give_up();
+                metrics.fail_in_flight();
             }
-            figures.take()
+            metrics.take()
         };
-        told.group.clone_from(&group.spec.name);
-        told.second = second;
+        counts.group.clone_from(&group.spec.name);
+        counts.second = second;
         // Count due requests after sent ones, so that the totals never show more sent than due.
-        told.due = due_by(&group, group.context.clock.now().max(at), &mut due_times);
-        group.context.facts.emit(at, Fact::RequesterSecond(Box::new(told)));
+        counts.due = due_by(&group, group.context.clock.now().max(at), &mut due_times);
+        group.context.facts.emit(at, Fact::RequesterSecond(Box::new(counts)));
     })
 }
 
 /// The number of requests that have become due since the last call.
-fn due_by(group: &Shared, now: Moment, due_times: &mut [DueTimes]) -> u64 {
+fn due_by(group: &GroupState, now: Moment, due_times: &mut [DueTimes]) -> u64 {
     let active_until = group.spec.active.until.map(|until| group.context.load_start + until);
     let end = active_until.map_or(*group.end.borrow(), |until| until.min(*group.end.borrow()));
     // Nothing is due at the end itself.

@@ -13,14 +13,14 @@ use crate::record::histogram::LatencyHistogram;
 use crate::record::sink::{self, FactSource};
 
 /// Two fake brokers and an engine context.
-struct Bench {
+struct Fixture {
     state: FakeState,
     brokers: Vec<FakeBroker>,
     context: EngineContext,
     source: FactSource,
 }
 
-impl Bench {
+impl Fixture {
     async fn new() -> Self {
         let state = fake_state(1);
         state.lock().unwrap().topics.insert("orders".to_owned(), vec![vec![1]; 20]);
@@ -43,7 +43,7 @@ impl Bench {
     }
 
     /// Sums over all seconds, by group. Gauges have their last values.
-    fn told(&mut self) -> BTreeMap<String, RequesterSecond> {
+    fn reported(&mut self) -> BTreeMap<String, RequesterSecond> {
         let mut sums: BTreeMap<String, RequesterSecond> = BTreeMap::new();
         while let Some(stamped) = self.source.try_next() {
             let Fact::RequesterSecond(second) = stamped.fact else { panic!("{stamped:?}") };
@@ -71,39 +71,39 @@ fn group(name: &str, count: u32, rate_per_second: f64, list: TopicList) -> Reque
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_request_that_is_due_is_sent_answered_and_counted_by_node() {
-    let mut bench = Bench::new().await;
+async fn every_due_request_is_sent_completed_and_counted_by_node() {
+    let mut fixture = Fixture::new().await;
     let mut late = group("late", 1, 100.0, TopicList::Nothing);
     late.active = Active { from: Duration::from_millis(100), until: Some(Duration::from_millis(200)) };
-    let handle = bench.start(&[group("storm", 4, 50.0, TopicList::All), late]);
-    let end = bench.context.load_start + Duration::from_millis(400);
+    let handle = fixture.start(&[group("storm", 4, 50.0, TopicList::All), late]);
+    let end = fixture.context.load_start + Duration::from_millis(400);
     handle.stop_sending(end);
-    tokio::time::sleep_until(bench.context.clock.instant_of(end)).await;
+    tokio::time::sleep_until(fixture.context.clock.instant_of(end)).await;
     handle.finish(Duration::from_secs(5)).await;
-    let told = bench.told();
-    let storm = &told["storm"];
+    let reported = fixture.reported();
+    let storm = &reported["storm"];
     // Each of the four sends every 20 ms, starting 5 ms apart. None is due exactly at the end.
     assert_eq!((storm.due, storm.sent, storm.ok, storm.failed), (80, 80, 80, 0), "{storm:?}");
     assert_eq!((storm.in_flight, storm.connected), (0, 0));
     assert_eq!(storm.by_node, BTreeMap::from([("1".to_owned(), 40), ("2".to_owned(), 40)]));
     assert_eq!(storm.errors, BTreeMap::new());
-    let late = &told["late"];
+    let late = &reported["late"];
     assert_eq!((late.due, late.ok), (10, 10));
     assert_eq!((storm.topics_max, storm.partitions_max, late.topics_max), (Some(1), Some(20), Some(0)));
     assert!(storm.response_bytes / storm.ok > late.response_bytes / late.ok, "all topics against none");
-    let asked = bench.state.lock().unwrap().asked.iter().map(|(client, ..)| client.clone()).collect::<Vec<_>>();
-    assert!(asked.contains(&"storm-3".to_owned()) && asked.contains(&"late-0".to_owned()));
+    let clients = fixture.state.lock().unwrap().requests.iter().map(|(client, ..)| client.clone()).collect::<Vec<_>>();
+    assert!(clients.contains(&"storm-3".to_owned()) && clients.contains(&"late-0".to_owned()));
 }
 
 #[tokio::test(start_paused = true)]
-async fn whoever_loses_its_broker_goes_to_the_next_and_skips_nothing() {
-    let mut bench = Bench::new().await;
-    let handle = bench.start(&[group("storm", 2, 50.0, TopicList::Named(vec!["nothing".into()]))]);
+async fn a_requester_that_loses_its_broker_moves_to_the_next_and_skips_nothing() {
+    let mut fixture = Fixture::new().await;
+    let handle = fixture.start(&[group("storm", 2, 50.0, TopicList::Named(vec!["nothing".into()]))]);
     tokio::time::sleep(Duration::from_millis(150)).await;
-    bench.brokers.remove(0).stop().await;
+    fixture.brokers.remove(0).stop().await;
     tokio::time::sleep(Duration::from_millis(300)).await;
     handle.finish(Duration::from_secs(5)).await;
-    let storm = bench.told().remove("storm").unwrap();
+    let storm = fixture.reported().remove("storm").unwrap();
     assert_eq!(storm.due, storm.sent, "{storm:?}");
     assert_eq!(storm.sent, storm.ok + storm.failed);
     assert!(storm.failed >= 1 && storm.errors.contains_key("disconnected"), "{storm:?}");
@@ -112,46 +112,46 @@ async fn whoever_loses_its_broker_goes_to_the_next_and_skips_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_not_answered_by_the_end_is_told_as_failed() {
-    let mut bench = Bench::new().await;
-    bench.brokers.iter().for_each(|broker| broker.freeze(true));
-    let handle = bench.start(&[group("storm", 2, 100.0, TopicList::All)]);
+async fn requests_in_flight_at_the_end_are_reported_as_failed() {
+    let mut fixture = Fixture::new().await;
+    fixture.brokers.iter().for_each(|broker| broker.freeze(true));
+    let handle = fixture.start(&[group("storm", 2, 100.0, TopicList::All)]);
     tokio::time::sleep(Duration::from_millis(200)).await;
     // Frozen brokers do not respond to ApiVersions either, so no request is sent.
     handle.finish(Duration::from_millis(10)).await;
-    let storm = bench.told().remove("storm").unwrap();
+    let storm = fixture.reported().remove("storm").unwrap();
     assert!(storm.due >= 30 && storm.sent == 0, "{storm:?}");
 
-    bench.brokers.iter().for_each(|broker| broker.freeze(false));
-    let handle = bench.start(&[group("storm", 2, 100.0, TopicList::All)]);
+    fixture.brokers.iter().for_each(|broker| broker.freeze(false));
+    let handle = fixture.start(&[group("storm", 2, 100.0, TopicList::All)]);
     tokio::time::sleep(Duration::from_millis(200)).await;
-    bench.brokers.iter().for_each(|broker| broker.freeze(true));
+    fixture.brokers.iter().for_each(|broker| broker.freeze(true));
     tokio::time::sleep(Duration::from_millis(100)).await;
     handle.finish(Duration::from_millis(10)).await;
-    let storm = bench.told().remove("storm").unwrap();
+    let storm = fixture.reported().remove("storm").unwrap();
     assert_eq!((storm.in_flight, storm.failed, storm.errors["unanswered"]), (0, 2, 2), "{storm:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_connection_that_takes_long_is_not_the_generators_lateness() {
+async fn a_slow_connection_does_not_count_as_generator_lateness() {
     const FROZEN: Duration = Duration::from_millis(600);
-    let mut bench = Bench::new().await;
-    bench.brokers.iter().for_each(|broker| broker.freeze_for(FROZEN));
-    let handle = bench.start(&[group("storm", 2, 20.0, TopicList::All)]);
+    let mut fixture = Fixture::new().await;
+    fixture.brokers.iter().for_each(|broker| broker.freeze_for(FROZEN));
+    let handle = fixture.start(&[group("storm", 2, 20.0, TopicList::All)]);
     tokio::time::sleep(FROZEN * 2).await;
     handle.finish(Duration::from_secs(5)).await;
-    let storm = bench.told().remove("storm").unwrap();
+    let storm = fixture.reported().remove("storm").unwrap();
     assert!(storm.ok >= 20 && storm.ok == storm.due, "{storm:?}");
     let mut lateness = LatencyHistogram::new();
-    bench.context.generator.take_second(0, &mut lateness);
+    fixture.context.generator.take_second(0, &mut lateness);
     assert!(lateness.count() >= 1 && lateness.max_us() <= 1_000, "{} us", lateness.max_us());
 }
 
 #[tokio::test]
-async fn dropped_it_ends_at_once_and_tells_nothing_more() {
-    let mut bench = Bench::new().await;
+async fn a_dropped_group_ends_at_once_and_reports_nothing_more() {
+    let mut fixture = Fixture::new().await;
     // No second ends before the drop, however slow the machine is.
-    bench.context.load_start = bench.context.load_start + Duration::from_secs(3_600);
-    drop(start(&[group("storm", 50, 10.0, TopicList::All)], &bench.listeners(), &bench.context).unwrap());
-    assert!(bench.told().is_empty());
+    fixture.context.load_start = fixture.context.load_start + Duration::from_secs(3_600);
+    drop(start(&[group("storm", 50, 10.0, TopicList::All)], &fixture.listeners(), &fixture.context).unwrap());
+    assert!(fixture.reported().is_empty());
 }

@@ -33,7 +33,7 @@ struct Committed {
 
 /// Offsets that an instance skipped or rewound over.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Slip {
+pub(super) struct OffsetJump {
     pub(super) at: Moment,
     pub(super) instance: u32,
     pub(super) offsets: Range<i64>,
@@ -73,9 +73,9 @@ pub(super) struct Backlog {
     /// The lowest fetch offset since the last commit that advanced.
     lowest_fetch: Option<i64>,
     retry: Option<Retry>,
-    rewind: Option<Slip>,
+    rewind: Option<OffsetJump>,
     is_rewind_read: bool,
-    pub(super) jumps: Vec<Slip>,
+    pub(super) jumps: Vec<OffsetJump>,
 }
 
 impl Backlog {
@@ -174,12 +174,12 @@ impl Backlog {
 
     pub(super) fn requested(&mut self, at: Moment, instance: u32, offset: i64, is_new_reader: bool) {
         // The batches of old message formats are not decoded, so there only a new reader's offset can be judged.
-        let owed_from = self.committed.or(self.is_new.then_some(0)).filter(|_| is_new_reader || self.delivered.is_some());
+        let expected_from = self.committed.or(self.is_new.then_some(0)).filter(|_| is_new_reader || self.delivered.is_some());
         // Before its first commit, a member must continue after the records that it has received.
-        let owed_from = owed_from.or(self.delivered.filter(|_| self.is_subscribed && self.has_position && !is_new_reader));
-        let reached = owed_from.map(|from| from.max(self.position.max(self.delivered).unwrap_or(from)));
+        let expected_from = expected_from.or(self.delivered.filter(|_| self.is_subscribed && self.has_position && !is_new_reader));
+        let reached = expected_from.map(|from| from.max(self.position.max(self.delivered).unwrap_or(from)));
         if let Some(reached) = reached.filter(|reached| offset > *reached && self.jumps.len() < JUMPS_MAX) {
-            self.jumps.push(Slip { at, instance, offsets: reached..offset });
+            self.jumps.push(OffsetJump { at, instance, offsets: reached..offset });
         }
         self.retry.take_if(|_| is_new_reader);
         self.is_rewind_read |= self.rewind.as_ref().is_some_and(|rewind| offset < rewind.offsets.end);
@@ -218,7 +218,7 @@ impl Backlog {
         let has_gone_back = self.lowest_fetch.is_some_and(|lowest| lowest <= offset);
         match before.zip(member) {
             Some((before, instance)) if offset < before && !has_gone_back && self.rewind.is_none() => {
-                self.rewind = Some(Slip { at, instance, offsets: offset..before });
+                self.rewind = Some(OffsetJump { at, instance, offsets: offset..before });
             }
             _ if before < Some(offset) => {
                 self.lowest_fetch = None;
@@ -229,7 +229,7 @@ impl Backlog {
     }
 
     /// The first commit that went backwards and was not corrected before it had an effect.
-    pub(super) fn take_rewind(&mut self) -> Option<Slip> {
+    pub(super) fn take_rewind(&mut self) -> Option<OffsetJump> {
         self.rewind.take()
     }
 }

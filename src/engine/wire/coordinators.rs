@@ -20,7 +20,7 @@ use crate::record::groups::{GroupEvent, ProcessState};
 const REBALANCE_IN_PROGRESS: i16 = 27;
 
 /// A member that learns of a rebalance commits its offsets within this time.
-const REVOKES_WITHIN: Duration = Duration::from_secs(5);
+const REVOKE_WINDOW: Duration = Duration::from_secs(5);
 
 impl Tracker {
     pub(super) fn begin_reading(&mut self, at: Moment, index: u32) {
@@ -57,7 +57,7 @@ impl Tracker {
     pub(super) fn coordinator_response(&mut self, at: Moment, index: u32, call: &Call, reply: &Reply, errors: &BTreeSet<i16>) {
         let instance = instance_of(&mut self.instances, index);
         if errors.contains(&REBALANCE_IN_PROGRESS) || matches!(reply.content, Content::Assigned(None)) {
-            instance.rebalancing_until = at + REVOKES_WITHIN;
+            instance.rebalancing_until = at + REVOKE_WINDOW;
         }
         match (&call.body, &reply.content) {
             (Body::Commit(commit), _) => self.commit_response(at, index, commit, errors.is_empty()),
@@ -111,10 +111,10 @@ impl Tracker {
 
     /// A member that reads its own output outside its subscription restores state, as Kafka Streams does, and stops when it has caught up.
     pub(super) fn update_reads(&mut self, now: Moment) {
-        let Self { groups, figures, .. } = self;
+        let Self { groups, metrics, .. } = self;
         let is_member = groups.protocol().is_some();
         let is_exempt = |reads: &super::reads::Reads, name: &TopicPartition| {
-            if reads.is_subscribed(&name.topic) { groups.is_of_others(name) } else { is_member && figures.outputs.contains(&name.topic) }
+            if reads.is_subscribed(&name.topic) { groups.is_of_others(name) } else { is_member && metrics.outputs.contains(&name.topic) }
         };
         self.reads.tick(now, is_exempt, &mut self.outbox);
         self.recovery.has_backlog = self.reads.has_work();
@@ -135,8 +135,14 @@ impl Tracker {
         self.reads.observe_leader(at, view, ends, &mut self.outbox);
     }
 
-    pub(in crate::engine) fn observe_committed(&mut self, asked: Moment, at: Moment, group: &str, offsets: BTreeMap<TopicPartition, i64>) {
-        self.reads.observe_committed(asked..at, group, offsets, &mut self.outbox);
+    pub(in crate::engine) fn observe_committed(
+        &mut self,
+        requested_at: Moment,
+        at: Moment,
+        group: &str,
+        offsets: BTreeMap<TopicPartition, i64>,
+    ) {
+        self.reads.observe_committed(requested_at..at, group, offsets, &mut self.outbox);
     }
 
     pub(in crate::engine) fn observe_group(&mut self, times: (Moment, Moment), found: Option<(BrokerId, Option<GroupView>)>) {

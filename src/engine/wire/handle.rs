@@ -40,8 +40,8 @@ pub(in crate::engine) fn observed(clients: Box<dyn GroupHandle>, wires: Vec<Wire
 
 async fn report(wire: Wire, EngineContext { clock, facts, load_start, steady, ledger, .. }: EngineContext, closed: CancellationToken) {
     let is_app = wire.tracker().outbox.role == Role::App;
-    let serve = |service| is_app.then(|| ledger.service.report(&wire.name, service));
-    serve(GroupService::default());
+    let report_service = |service| is_app.then(|| ledger.service.report(&wire.name, service));
+    report_service(GroupService::default());
     let flush = || {
         let events = wire.tracker().outbox.take(load_start, steady);
         events.into_iter().for_each(|(at, fact)| facts.emit(at, fact));
@@ -58,7 +58,7 @@ async fn report(wire: Wire, EngineContext { clock, facts, load_start, steady, le
         if is_last {
             tracker.finish(at);
         }
-        serve(tracker.take_second(second, at, wire.proxy.is_refusing()));
+        report_service(tracker.take_second(second, at, wire.proxy.is_refusing()));
     });
     tokio::join!(ticks, seconds);
     flush();

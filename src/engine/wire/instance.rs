@@ -10,24 +10,24 @@ use super::writes::{Sent, Writes};
 use crate::clock::Moment;
 use crate::engine::recorder::pair::GAP_MIN;
 use crate::ids::{BrokerId, ProducerIndex, TopicId, TopicName, TopicPartition, UpdateVersion};
-use crate::kafka::proxy::{BatchHeader, Leader, Topic};
+use crate::kafka::proxy::{BatchHeader, PartitionLeader, TopicMetadata};
 use crate::kafka::wire::error::ErrorCode;
 use crate::record::apps::{AppEvent, ProcessState, WireCounts};
 use crate::record::fact::Fact;
 
 /// A client has this long to act on a new leader before a request to the old one is recorded.
-const ROUTE_WITHIN: Duration = Duration::from_secs(1);
+const REROUTE_GRACE: Duration = Duration::from_secs(1);
 
 /// A client that retries without a pause would flood the event stream. Of each kind, one partition writes an event at most this often.
-const EVENTS_EVERY: Duration = Duration::from_millis(50);
+const EVENT_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A stall that is shorter than this when the process ends is an ordinary request in flight.
 pub(super) const OPEN_STALL_MIN: Duration = Duration::from_secs(1);
 
 /// A leader, and how the instance learned of it.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Given {
-    pub(super) leader: Leader,
+pub(super) struct KnownLeader {
+    pub(super) leader: PartitionLeader,
     pub(super) at: Moment,
     pub(super) by: BrokerId,
     /// `None`: by a leader hint.
@@ -72,7 +72,7 @@ pub(super) struct Instance {
     pub(super) lost_coordinator: Option<(BrokerId, Moment)>,
     /// The last response by API and error.
     pub(super) responses: BTreeMap<(i16, Option<i16>), Moment>,
-    pub(super) leaders: BTreeMap<TopicPartition, Given>,
+    pub(super) leaders: BTreeMap<TopicPartition, KnownLeader>,
     topics: BTreeMap<TopicName, (Option<TopicId>, u32)>,
     pairs: BTreeMap<TopicPartition, Pair>,
     troubled: Option<Moment>,
@@ -80,13 +80,13 @@ pub(super) struct Instance {
 
 /// `has_requests`: whether the group's Metadata requests are recorded with the same update versions.
 pub(super) fn leader_seen(
-    who: (String, ProducerIndex),
+    identity: (String, ProducerIndex),
     of: &TopicPartition,
     from: Option<BrokerId>,
-    given: Given,
+    given: KnownLeader,
     has_requests: bool,
 ) -> Fact {
-    let ((group, producer), Leader { node: to, epoch }) = (who, given.leader);
+    let ((group, producer), PartitionLeader { node: to, epoch }) = (identity, given.leader);
     // A source without a matching request is read as a leader hint.
     let node = (has_requests || given.version.is_none()).then_some(given.by);
     let update_version = given.version.filter(|_| has_requests).unwrap_or(UpdateVersion(u64::MAX));
@@ -109,7 +109,7 @@ impl Instance {
         Self { index, ..Self::default() }
     }
 
-    pub(super) fn who(&self, outbox: &Outbox) -> (String, ProducerIndex) {
+    pub(super) fn identity(&self, outbox: &Outbox) -> (String, ProducerIndex) {
         (outbox.name.clone(), ProducerIndex(self.index))
     }
 
@@ -127,7 +127,7 @@ impl Instance {
     }
 
     /// Records a changed partition count of a topic that the instance writes to.
-    pub(super) fn topic(&mut self, at: Moment, by: BrokerId, topic: &Topic, outbox: &mut Outbox) {
+    pub(super) fn topic(&mut self, at: Moment, by: BrokerId, topic: &TopicMetadata, outbox: &mut Outbox) {
         let now = (topic.id, topic.leaders.len() as u32);
         let before = self.topics.insert(topic.name.clone(), now);
         if before != Some(now) && self.writes_to(&topic.name) {
@@ -141,21 +141,21 @@ impl Instance {
     }
 
     fn partition_count(&self, at: Moment, topic: &TopicName, from: u32, node: Option<BrokerId>, outbox: &mut Outbox) {
-        let (Some((topic_id, to)), (group, producer)) = (self.topics.get(topic).copied(), self.who(outbox)) else { return };
+        let (Some((topic_id, to)), (group, producer)) = (self.topics.get(topic).copied(), self.identity(outbox)) else { return };
         let (topic, update_version) = (topic.clone(), Some(self.version));
         outbox.fact(at, Fact::PartitionCount { group, producer, topic, topic_id, from, to, node, reason: None, update_version });
     }
 
     /// Returns the former leader if this is a change. Like a client, it ignores an older epoch and a hint that is not newer.
-    pub(super) fn give(
+    pub(super) fn update_leader(
         &mut self,
         partition: &TopicPartition,
-        given: Given,
+        given: KnownLeader,
         is_new_topic: bool,
         outbox: &mut Outbox,
     ) -> Option<Option<BrokerId>> {
         let known = self.leaders.get(partition).map(|known| known.leader).filter(|_| !is_new_topic);
-        let is_outdated = |known: Leader| match (known.epoch, given.leader.epoch) {
+        let is_outdated = |known: PartitionLeader| match (known.epoch, given.leader.epoch) {
             (Some(known), Some(epoch)) => epoch < known || (epoch == known && given.version.is_none()),
             _ => false,
         };
@@ -163,14 +163,14 @@ impl Instance {
             return None;
         }
         self.leaders.insert(partition.clone(), given);
-        let (from, who) = (known.and_then(|known| known.node), self.who(outbox));
+        let (from, identity) = (known.and_then(|known| known.node), self.identity(outbox));
         if let Some(pair) = self.pairs.get_mut(partition) {
             pair.writes.is_changed = true;
             if from != given.leader.node {
                 pair.writes.troubled(given.at);
                 self.troubled = Some(given.at);
             }
-            outbox.fact(given.at, leader_seen(who, partition, from, given, outbox.role != Role::ForeignProducers));
+            outbox.fact(given.at, leader_seen(identity, partition, from, given, outbox.role != Role::ForeignProducers));
         }
         Some(from)
     }
@@ -193,7 +193,7 @@ impl Instance {
                 self.partition_count(at, &of.topic, 0, None, outbox);
             }
             if let Some(given) = given {
-                outbox.fact(given.at, leader_seen(self.who(outbox), of, None, given, outbox.role != Role::ForeignProducers));
+                outbox.fact(given.at, leader_seen(self.identity(outbox), of, None, given, outbox.role != Role::ForeignProducers));
             }
         }
         let (instance, pair) = (self.index, self.pairs.entry(of.clone()).or_default());
@@ -205,8 +205,8 @@ impl Instance {
             outbox.fact(at, Fact::RouteChanged { group, producer, topic, partition: of.partition, from, to: node });
         }
         let known = given.and_then(|given| Some((given.leader.node?, at.since(given.at))));
-        if let Some((leader, known_for)) = known.filter(|(leader, known_for)| *leader != node && *known_for > ROUTE_WITHIN)
-            && at.since(pair.misrouted_at) >= EVENTS_EVERY
+        if let Some((leader, known_for)) = known.filter(|(leader, known_for)| *leader != node && *known_for > REROUTE_GRACE)
+            && at.since(pair.misrouted_at) >= EVENT_INTERVAL
         {
             pair.misrouted_at = at;
             outbox.event(
@@ -256,7 +256,7 @@ impl Instance {
     pub(super) fn report_silence(&mut self, at: Moment, from: Moment, until: Option<Moment>, outbox: &mut Outbox) {
         let gap = self.after_downtime(Gap::silence(from, until));
         if let Some(partition) = self.pace.partition.as_ref().filter(|_| outbox.role == Role::App) {
-            outbox.gap(at, self.who(outbox), partition, gap);
+            outbox.gap(at, self.identity(outbox), partition, gap);
         }
     }
 
@@ -271,7 +271,7 @@ impl Instance {
         let Some((partition, down)) = self.downtime.take() else { return };
         let until = until.or(down.until);
         if until.is_some_and(|until| until.since(down.from) >= GAP_MIN) {
-            outbox.gap(at, self.who(outbox), &partition, Gap { until, ..down });
+            outbox.gap(at, self.identity(outbox), &partition, Gap { until, ..down });
         }
     }
 
@@ -284,13 +284,13 @@ impl Instance {
             let silence = self.pace.partition.clone().zip(due).map(|(partition, from)| (partition, Gap::silence(from, Some(at))));
             self.downtime = stalls.next().or(silence);
         }
-        stalls.for_each(|(partition, gap)| outbox.gap(at, self.who(outbox), &partition, gap));
+        stalls.for_each(|(partition, gap)| outbox.gap(at, self.identity(outbox), &partition, gap));
     }
 
     pub(super) fn reassigned(&mut self, at: Moment, outbox: &mut Outbox) {
-        let who = self.who(outbox);
+        let identity = self.identity(outbox);
         for (partition, pair) in &mut self.pairs {
-            pair.writes.reassigned(at).into_iter().for_each(|gap| outbox.gap(at, who.clone(), partition, gap));
+            pair.writes.reassigned(at).into_iter().for_each(|gap| outbox.gap(at, identity.clone(), partition, gap));
         }
     }
 
@@ -304,9 +304,9 @@ impl Instance {
     ) {
         let Some(pair) = self.pairs.get_mut(of) else { return };
         pair.writes.failed(at, batch, code.is_retriable());
-        if at.since(pair.error_at) >= EVENTS_EVERY {
+        if at.since(pair.error_at) >= EVENT_INTERVAL {
             pair.error_at = at;
-            let ((group, producer), topic, retried) = (self.who(outbox), of.topic.clone(), code.is_retriable());
+            let ((group, producer), topic, retried) = (self.identity(outbox), of.topic.clone(), code.is_retriable());
             outbox.fact(
                 at,
                 Fact::BatchError { group, producer, topic, partition: of.partition, node, code: code.0, retried, records: batch.records },
@@ -347,7 +347,7 @@ impl Instance {
         outbox: &mut Outbox,
     ) -> Vec<TopicPartition> {
         let stalls = self.take_stalls(at, until);
-        stalls.iter().for_each(|(partition, gap)| outbox.gap(at, self.who(outbox), partition, *gap));
+        stalls.iter().for_each(|(partition, gap)| outbox.gap(at, self.identity(outbox), partition, *gap));
         stalls.into_iter().filter(|(_, gap)| gap.until.is_none()).map(|(partition, _)| partition).collect()
     }
 
@@ -378,6 +378,6 @@ impl Instance {
     /// Forgets a process that is gone, and returns the number of records with an unknown outcome.
     pub(super) fn end(&mut self) -> u64 {
         (self.leaders, self.topics, self.joining_since, self.lost_coordinator) = Default::default();
-        std::mem::take(&mut self.pairs).values().map(|pair| pair.writes.owed).sum()
+        std::mem::take(&mut self.pairs).values().map(|pair| pair.writes.unresolved).sum()
     }
 }

@@ -174,7 +174,12 @@ impl Groups {
     }
 
     /// `None`: the coordinator does not respond. Streams and share groups are not described, so their members are those on the wire.
-    pub(super) fn observe(&mut self, (asked, at): (Moment, Moment), found: Option<(BrokerId, Option<GroupView>)>, outbox: &mut Outbox) {
+    pub(super) fn observe(
+        &mut self,
+        (requested_at, at): (Moment, Moment),
+        found: Option<(BrokerId, Option<GroupView>)>,
+        outbox: &mut Outbox,
+    ) {
         let view = found.map(|(node, described)| {
             let GroupView { state, epoch, members } = described.unwrap_or_else(|| self.view_from_wire(at));
             let known: Vec<usize> = members.keys().filter_map(|id| Some(self.members.get(id)?.process)).collect();
@@ -183,7 +188,7 @@ impl Groups {
             }
             CoordinatorView { node, state, epoch, processes: BTreeSet::from_iter(known).into_iter().collect() }
         });
-        let for_us = at.micros_from(self.polled_at.replace(asked).unwrap_or(asked));
+        let for_us = at.micros_from(self.polled_at.replace(requested_at).unwrap_or(requested_at));
         if view != self.view {
             self.view.clone_from(&view);
             outbox.group(at, GroupEvent::Coordinator { for_us, view });

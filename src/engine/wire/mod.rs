@@ -43,9 +43,9 @@ use super::EngineError;
 use super::recorder::lock;
 use crate::clock::{Clock, Moment};
 use crate::cluster::Cluster;
-use crate::cluster::relay::{Observer, Proxy, ProxyConfig, Source};
+use crate::cluster::relay::{ConnectionSource, Observer, Proxy, ProxyConfig};
 use crate::ids::{BrokerId, ClientPhase, HostPort};
-use crate::kafka::proxy::Observation;
+use crate::kafka::proxy::ProxyEvent;
 use crate::member::control::Control;
 
 /// The proxy of one application or group, and what it has seen.
@@ -57,11 +57,11 @@ pub(super) struct Wire {
 }
 
 impl Observer for Mutex<Tracker> {
-    fn observe(&self, at: Moment, source: Source, observation: Observation<'_>) {
+    fn observe(&self, at: Moment, source: ConnectionSource, observation: ProxyEvent<'_>) {
         lock(self).observe(at, source, observation);
     }
 
-    fn phase(&self, at: Moment, source: Source) -> ClientPhase {
+    fn phase(&self, at: Moment, source: ConnectionSource) -> ClientPhase {
         lock(self).phase(at, source.instance.unwrap_or(0))
     }
 }

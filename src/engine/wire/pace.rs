@@ -21,10 +21,10 @@ const UNPROMPTED_AFTER: Duration = Duration::from_secs(1);
 const UNPROMPTED_MIN: u32 = 10;
 
 /// An application that reads can write for a moment at its start, as when it registers itself, and never again.
-const STARTS_WITHIN: Duration = Duration::from_secs(5);
+const START_UP_WINDOW: Duration = Duration::from_secs(5);
 
 /// A transaction whose end takes longer is stalled.
-const ENDS_WITHIN: Duration = Duration::from_secs(1);
+const END_TXN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// An idle producer does not send this many Metadata and FindCoordinator requests per second for this long.
 const LOOKUPS_PER_SECOND: u64 = 3;
@@ -48,7 +48,7 @@ pub(super) struct Transaction {
 
 impl Transaction {
     pub(super) fn is_held(&self, now: Moment) -> bool {
-        self.held_since.is_some_and(|since| now.since(since) > ENDS_WITHIN)
+        self.held_since.is_some_and(|since| now.since(since) > END_TXN_TIMEOUT)
     }
 }
 
@@ -149,7 +149,7 @@ impl Pace {
     }
 
     fn wrote_only_at_start(&self) -> bool {
-        let is_brief = self.first.zip(self.since).is_some_and(|(first, last)| last.since(first) < STARTS_WITHIN);
+        let is_brief = self.first.zip(self.since).is_some_and(|(first, last)| last.since(first) < START_UP_WINDOW);
         is_brief && self.last_input.is_some() && !self.is_interrupted
     }
 
@@ -181,7 +181,7 @@ impl Pace {
     /// A transaction that cannot begin or end is a stall whatever the rhythm.
     pub(super) fn stalled_since(&self, now: Moment) -> Option<Moment> {
         let late = self.due_since().map(|(from, _)| from).filter(|from| self.rhythm.has_begun() && now.since(*from) > self.allowed());
-        let trying = self.trying_since().filter(|from| !self.is_irregular && now.since(*from) > ENDS_WITHIN);
+        let trying = self.trying_since().filter(|from| !self.is_irregular && now.since(*from) > END_TXN_TIMEOUT);
         late.or(self.held_since(now)).or(trying)
     }
 

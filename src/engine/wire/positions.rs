@@ -3,20 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::read::Read;
+use super::read::PartitionRead;
 use super::tracker::Tracker;
-use crate::audit::flow::Position;
+use crate::audit::flow::ReadPosition;
 use crate::clock::Moment;
 use crate::ids::{TopicName, TopicPartition};
 
 impl Tracker {
-    fn inputs(&self) -> impl Iterator<Item = (&TopicPartition, &Read)> {
-        self.reads.all.iter().filter(|(_, read)| !read.is_exempt && !read.is_gone)
+    fn inputs(&self) -> impl Iterator<Item = (&TopicPartition, &PartitionRead)> {
+        self.reads.all.iter().filter(|(_, read)| !read.is_exempt && !read.is_deleted)
     }
 
     /// Whether it still works on records: on any, or on those that were readable this long ago. One that hangs or has ended does not.
     pub(in crate::engine) fn is_busy(&self, now: Moment, age: Option<Duration>) -> bool {
-        let has_work = |read: &Read| age.map_or_else(|| read.backlog.has_work(), |age| read.backlog.is_behind(now, age));
+        let has_work = |read: &PartitionRead| age.map_or_else(|| read.backlog.has_work(), |age| read.backlog.is_behind(now, age));
         self.instances.values().any(super::instance::Instance::is_running)
             && self.inputs().any(|(_, read)| !read.is_abandoned && has_work(read))
     }
@@ -31,8 +31,8 @@ impl Tracker {
     }
 
     /// For a partition that existed when the application started, only records from its first fetch offset on are expected.
-    pub(in crate::engine) fn positions(&self) -> BTreeMap<TopicPartition, Position> {
-        let position = |Read { backlog, .. }: &Read| Position {
+    pub(in crate::engine) fn positions(&self) -> BTreeMap<TopicPartition, ReadPosition> {
+        let position = |PartitionRead { backlog, .. }: &PartitionRead| ReadPosition {
             start: if backlog.is_new { 0 } else { backlog.origin() },
             committed: if backlog.is_decided_by_commits() { Some(backlog.progress()) } else { backlog.committed },
             fetched: backlog.reached(),

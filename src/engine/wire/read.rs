@@ -18,7 +18,7 @@ const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The application's observed behaviour across all its partitions.
 #[derive(Debug, Default)]
-pub(super) struct Habits {
+pub(super) struct ReadProfile {
     pub(super) commits: Rhythm,
     pub(super) fetches: Rhythm,
     /// The longest wait that a Fetch request allows the broker.
@@ -30,7 +30,7 @@ pub(super) struct Habits {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Read {
+pub(super) struct PartitionRead {
     /// The instance and its generation.
     pub(super) reader: Option<(u32, u32)>,
     pub(super) route: Option<BrokerId>,
@@ -50,7 +50,7 @@ pub(super) struct Read {
     /// It is not the application's input: see [`Reads::tick`](super::reads::Reads::tick).
     pub(super) is_exempt: bool,
     /// Its topic was deleted.
-    pub(super) is_gone: bool,
+    pub(super) is_deleted: bool,
     /// It had not resumed by the end.
     pub(super) is_abandoned: bool,
     /// When its leader last had nothing to read or did not respond, and when an open transaction last hid all unread records.
@@ -64,52 +64,62 @@ pub(super) struct Read {
     pub(super) wait: Wait,
 }
 
-impl Read {
+impl PartitionRead {
     pub(super) fn is_read_by(&self, instance: u32) -> bool {
         self.reader.is_some_and(|(reader, _)| reader == instance)
     }
 
-    pub(super) fn allowed(&self, habits: &Habits) -> Duration {
-        if self.backlog.is_decided_by_commits() { habits.commits.allowed(COMMIT_INTERVAL) } else { habits.fetches.allowed(habits.max_wait) }
+    pub(super) fn allowed(&self, profile: &ReadProfile) -> Duration {
+        if self.backlog.is_decided_by_commits() {
+            profile.commits.allowed(COMMIT_INTERVAL)
+        } else {
+            profile.fetches.allowed(profile.max_wait)
+        }
     }
 
     /// Since when there is doubt that it is still being read. An earlier advance proves little if the reader is behind or does not fetch.
-    pub(super) fn unproven_since(&self, now: Moment, habits: &Habits, ending: Ending) -> Option<Moment> {
+    pub(super) fn unproven_since(&self, now: Moment, profile: &ReadProfile, ending: Ending) -> Option<Moment> {
         let after = if self.is_behind || now > self.active_until { ending.planned } else { ending.steps_ended };
-        self.wait.unproven_since(now, self.allowed(habits), after)
+        self.wait.unproven_since(now, self.allowed(profile), after)
     }
 
     /// An application that commits every N records leaves the last ones uncommitted when its input ends.
-    fn has_only_remainder(&self, now: Moment, habits: &Habits) -> bool {
-        let is_quiet = !self.backlog.has_undelivered() && now.since(self.received_at) > self.allowed(habits) / 2;
-        let is_small = self.backlog.is_decided_by_commits() && Some(self.backlog.unfinished()) < habits.least_commit;
-        is_quiet && is_small && now <= self.active_until && self.wait.stalled_since(now, self.allowed(habits)).is_none()
+    fn has_only_remainder(&self, now: Moment, profile: &ReadProfile) -> bool {
+        let is_quiet = !self.backlog.has_undelivered() && now.since(self.received_at) > self.allowed(profile) / 2;
+        let is_small = self.backlog.is_decided_by_commits() && Some(self.backlog.unfinished()) < profile.least_commit;
+        is_quiet && is_small && now <= self.active_until && self.wait.stalled_since(now, self.allowed(profile)).is_none()
     }
 
     /// Starts or stops the wait, after any change of the offsets.
-    pub(super) fn update(&mut self, at: Moment, name: &TopicPartition, habits: &Habits, outbox: &mut Outbox) {
+    pub(super) fn update(&mut self, at: Moment, name: &TopicPartition, profile: &ReadProfile, outbox: &mut Outbox) {
         if self.is_exempt {
             self.wait = Wait::default();
-        } else if outbox.role == Role::App && self.backlog.has_work() && !self.is_gone && !self.has_only_remainder(at, habits) {
+        } else if outbox.role == Role::App && self.backlog.has_work() && !self.is_deleted && !self.has_only_remainder(at, profile) {
             self.wait.since.get_or_insert(at);
         } else if self.wait.since.is_some() {
-            let stalls = self.wait.advanced(at, self.allowed(habits), false);
+            let stalls = self.wait.advanced(at, self.allowed(profile), false);
             self.report(at, name, stalls, outbox);
         }
     }
 
-    pub(super) fn served(&mut self, at: Moment, since: Moment, name: &TopicPartition, habits: &Habits, outbox: &mut Outbox) {
-        let stalls = self.wait.served(since, self.allowed(habits));
+    pub(super) fn served(&mut self, at: Moment, since: Moment, name: &TopicPartition, profile: &ReadProfile, outbox: &mut Outbox) {
+        let stalls = self.wait.served(since, self.allowed(profile));
         self.report(at, name, stalls, outbox);
     }
 
     /// Returns the length of the wait that this ends, and whether it was undisturbed.
-    pub(super) fn advanced(&mut self, at: Moment, name: &TopicPartition, habits: &Habits, outbox: &mut Outbox) -> Option<(Duration, bool)> {
-        let waited = self.wait.since.map(|since| (at.since(since), habits.disturbed_at < since));
+    pub(super) fn advanced(
+        &mut self,
+        at: Moment,
+        name: &TopicPartition,
+        profile: &ReadProfile,
+        outbox: &mut Outbox,
+    ) -> Option<(Duration, bool)> {
+        let waited = self.wait.since.map(|since| (at.since(since), profile.disturbed_at < since));
         let is_lag = self.is_behind && waited.is_some_and(|(_, is_undisturbed)| is_undisturbed);
-        let stalls = self.wait.advanced(at, self.allowed(habits), is_lag);
+        let stalls = self.wait.advanced(at, self.allowed(profile), is_lag);
         self.report(at, name, stalls, outbox);
-        self.update(at, name, habits, outbox);
+        self.update(at, name, profile, outbox);
         waited
     }
 

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
-use super::instance::{Given, Instance, leader_seen};
+use super::instance::{Instance, KnownLeader, leader_seen};
 use super::outbox::{Outbox, absolute_us};
-use super::read::{Habits, Read};
+use super::read::{PartitionRead, ReadProfile};
 use crate::clock::Moment;
 use crate::engine::witness::Ends;
 use crate::ids::{BrokerId, PartitionIndex, TopicName, TopicPartition};
@@ -31,8 +31,8 @@ const BLOCKED_MIN_US: i64 = 2_000_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Reads {
-    pub(super) all: BTreeMap<TopicPartition, Read>,
-    pub(super) habits: Habits,
+    pub(super) all: BTreeMap<TopicPartition, PartitionRead>,
+    pub(super) profile: ReadProfile,
     /// The application must read every partition of these topics. The value is the partition count, once a leader has been polled.
     subscribed: BTreeMap<TopicName, Option<usize>>,
     /// The topics that it reads and that exist.
@@ -51,7 +51,7 @@ pub(super) struct Reads {
 
 /// A partition in a Fetch request.
 #[derive(Clone, Copy)]
-pub(super) struct Wanted<'a> {
+pub(super) struct FetchedPartition<'a> {
     pub(super) partition: &'a TopicPartition,
     pub(super) offset: Option<i64>,
     pub(super) node: BrokerId,
@@ -68,9 +68,9 @@ pub(super) struct Committer {
 }
 
 impl Reads {
-    fn read(&mut self, name: &TopicPartition) -> &mut Read {
+    fn read(&mut self, name: &TopicPartition) -> &mut PartitionRead {
         self.all.entry(name.clone()).or_insert_with(|| {
-            let mut read = Read::default();
+            let mut read = PartitionRead::default();
             read.backlog.committed = self.looked_up.remove(name);
             self.committers.get(&name.topic).into_iter().flatten().for_each(|group| read.backlog.let_decide(group));
             read
@@ -95,13 +95,13 @@ impl Reads {
     pub(super) fn requested(
         &mut self,
         at: Moment,
-        wanted: &Wanted<'_>,
+        wanted: &FetchedPartition<'_>,
         by: &Instance,
         is_gone: impl Fn((u32, u32)) -> bool,
         outbox: &mut Outbox,
     ) {
-        let Wanted { partition: of, offset, node, max_wait } = *wanted;
-        self.habits.max_wait = self.habits.max_wait.max(max_wait);
+        let FetchedPartition { partition: of, offset, node, max_wait } = *wanted;
+        self.profile.max_wait = self.profile.max_wait.max(max_wait);
         self.first_fetch.get_or_insert(at);
         let (reader, is_member) = ((by.index, by.generation), self.is_subscribed(&of.topic));
         let read = self.read(of);
@@ -145,7 +145,7 @@ impl Reads {
         outbox: &mut Outbox,
     ) {
         let Some(read) = self.all.get_mut(of) else { return };
-        read.served(at, since, of, &self.habits, outbox);
+        read.served(at, since, of, &self.profile, outbox);
         if read.last_ok.replace(at).is_none() {
             let (group, producer) = outbox.reader();
             let due_us = absolute_us(since);
@@ -171,7 +171,7 @@ impl Reads {
             None if is_share => read.backlog.begin_sharing(),
             None => {}
         }
-        read.update(at, of, &self.habits, outbox);
+        read.update(at, of, &self.profile, outbox);
     }
 
     /// These partitions have advanced together. If they are still behind, their readers are busy, and their other partitions only queue.
@@ -180,9 +180,9 @@ impl Reads {
         let mut longest = None;
         for name in names {
             let Some(read) = self.all.get_mut(*name) else { continue };
-            let waited = read.advanced(at, name, &self.habits, outbox);
+            let waited = read.advanced(at, name, &self.profile, outbox);
             longest = longest.max(waited.map(|waited| (waited, read.is_behind, read.backlog.is_decided_by_commits())));
-            read.is_behind = read.backlog.is_behind(at, read.allowed(&self.habits));
+            read.is_behind = read.backlog.is_behind(at, read.allowed(&self.profile));
             busy.extend(read.reader.filter(|_| read.is_behind));
         }
         if !busy.is_empty() {
@@ -195,13 +195,13 @@ impl Reads {
                 } else if read.is_failing {
                     continue;
                 }
-                read.served(at, at, name, &self.habits, outbox);
-                read.advanced(at, name, &self.habits, outbox);
+                read.served(at, at, name, &self.profile, outbox);
+                read.advanced(at, name, &self.profile, outbox);
                 read.is_behind = true;
             }
         }
         if let Some(((wait, is_undisturbed), was_behind, is_commit)) = longest.filter(|_| is_routine) {
-            let rhythm = if is_commit { &mut self.habits.commits } else { &mut self.habits.fetches };
+            let rhythm = if is_commit { &mut self.profile.commits } else { &mut self.profile.fetches };
             rhythm.learn(wait, is_undisturbed);
             if was_behind {
                 rhythm.learn_possible(wait);
@@ -221,7 +221,14 @@ impl Reads {
             .fact(at, Fact::BatchError { group, producer, topic, partition: of.partition, node, code: code.0, retried: true, records: 0 });
     }
 
-    pub(super) fn leader_changed(&self, instance: u32, of: &TopicPartition, from: Option<BrokerId>, given: Given, outbox: &mut Outbox) {
+    pub(super) fn leader_changed(
+        &self,
+        instance: u32,
+        of: &TopicPartition,
+        from: Option<BrokerId>,
+        given: KnownLeader,
+        outbox: &mut Outbox,
+    ) {
         if self.all.get(of).is_some_and(|read| read.is_read_by(instance)) {
             outbox.fact(given.at, leader_seen(outbox.reader(), of, from, given, false));
         }
@@ -229,9 +236,10 @@ impl Reads {
 
     /// Marks the partitions that an instance was reading, from one broker or from all, as disturbed. Returns whether there were any.
     pub(super) fn trouble(&mut self, instance: u32, node: Option<BrokerId>, since: Moment) -> bool {
-        self.habits.disturbed_at = self.habits.disturbed_at.max(since);
-        let is_hit =
-            |read: &&mut Read| since <= read.active_until && read.is_read_by(instance) && node.is_none_or(|node| read.route == Some(node));
+        self.profile.disturbed_at = self.profile.disturbed_at.max(since);
+        let is_hit = |read: &&mut PartitionRead| {
+            since <= read.active_until && read.is_read_by(instance) && node.is_none_or(|node| read.route == Some(node))
+        };
         self.all.values_mut().filter(is_hit).map(|read| read.wait.troubled(since)).count() > 0
     }
 
@@ -248,7 +256,7 @@ impl Reads {
         let mut advanced = Vec::new();
         let mut records = 0;
         for (name, offset) in offsets {
-            let Some(Read { backlog, .. }) = self.all.get_mut(name) else { continue };
+            let Some(PartitionRead { backlog, .. }) = self.all.get_mut(name) else { continue };
             let before = backlog.progress();
             backlog.commit(at, group, *offset, by.member);
             if backlog.is_decided_by_commits() && backlog.progress() > before {
@@ -257,7 +265,7 @@ impl Reads {
             }
         }
         if by.is_routine && records > 0 {
-            self.habits.least_commit = Some(self.habits.least_commit.map_or(records, |least| least.min(records)));
+            self.profile.least_commit = Some(self.profile.least_commit.map_or(records, |least| least.min(records)));
         }
         self.sample.processed += records;
         self.advance(at, &advanced, by.is_routine, outbox);
@@ -269,10 +277,10 @@ impl Reads {
             return;
         }
         let first = self.all.values().filter_map(|read| read.first_received_at).min();
-        if !self.habits.commits.has_begun() {
-            self.habits.commits.learn(first.map_or(Duration::ZERO, |first| at.since(first)), true);
+        if !self.profile.commits.has_begun() {
+            self.profile.commits.learn(first.map_or(Duration::ZERO, |first| at.since(first)), true);
             // Its commit timer may have run since before there was input.
-            self.habits.commits.learn_possible(self.first_fetch.map_or(Duration::ZERO, |first| at.since(first).min(COMMIT_TIMER_MAX)));
+            self.profile.commits.learn_possible(self.first_fetch.map_or(Duration::ZERO, |first| at.since(first).min(COMMIT_TIMER_MAX)));
         }
         for (_, read) in self.all.iter_mut().filter(|(other, _)| other.topic == name.topic) {
             // The fetched records are counted again as they are committed.
@@ -299,7 +307,7 @@ impl Reads {
         for (name, offset) in &commit.offsets {
             let Some(read) = self.all.get_mut(name) else { continue };
             if *offset > read.backlog.progress() && read.attempted.replace(*offset) < Some(*offset) {
-                read.wait.excuse(at, read.allowed(&self.habits));
+                read.wait.excuse(at, read.allowed(&self.profile));
             }
         }
     }
@@ -312,11 +320,11 @@ impl Reads {
         offsets: BTreeMap<TopicPartition, i64>,
         outbox: &mut Outbox,
     ) {
-        let is_news = |(name, offset): &(TopicPartition, i64)| {
+        let is_newer = |(name, offset): &(TopicPartition, i64)| {
             let read = self.all.get(name).filter(|read| poll.start.since(read.commit_sent_at) > COMMIT_SETTLES);
             read.is_some_and(|read| read.backlog.committed_by(group) < Some(*offset))
         };
-        let commit = Commit { group: group.to_owned(), offsets: offsets.into_iter().filter(is_news).collect(), transaction: None };
+        let commit = Commit { group: group.to_owned(), offsets: offsets.into_iter().filter(is_newer).collect(), transaction: None };
         self.committed(poll.end, &commit, Committer::default(), outbox);
     }
 
@@ -339,15 +347,15 @@ impl Reads {
         for (name, read) in &mut self.all {
             let Some(&Ends { high_watermark, last_stable }) = ends.get(name) else {
                 // A broker that does not know a partition yet does not overrule its leader.
-                let is_asked = view.topics.iter().any(|topic| topic.name == name.topic);
-                read.is_gone = is_asked && read.backlog.end(at).is_none() && view.partition(name).is_none();
+                let is_requested = view.topics.iter().any(|topic| topic.name == name.topic);
+                read.is_deleted = is_requested && read.backlog.end(at).is_none() && view.partition(name).is_none();
                 continue;
             };
             let end = if self.reads_committed { last_stable } else { high_watermark };
             let was_unavailable = read.backlog.end(at).is_none();
             read.backlog.observe_end(at, end);
             read.high_watermark = Some(high_watermark);
-            read.is_gone = false;
+            read.is_deleted = false;
             if was_unavailable || (end == high_watermark && !read.backlog.has_work()) {
                 read.unavailable_until = at;
             } else if !read.backlog.has_work() {
@@ -362,7 +370,7 @@ impl Reads {
             if end < high_watermark {
                 read.blocked.get_or_insert((end, at));
             }
-            read.update(at, name, &self.habits, outbox);
+            read.update(at, name, &self.profile, outbox);
         }
     }
 
@@ -374,8 +382,8 @@ impl Reads {
             if read.backlog.end(now).is_none() {
                 read.unavailable_until = now;
             }
-            read.wait.disturbed(self.habits.disturbed_at.min(now));
-            read.update(now, name, &self.habits, outbox);
+            read.wait.disturbed(self.profile.disturbed_at.min(now));
+            read.update(now, name, &self.profile, outbox);
             let stalls = read.wait.take_settled(now);
             read.report(now, name, stalls, outbox);
         }
@@ -386,6 +394,6 @@ impl Reads {
     }
 
     pub(super) fn stalls(&self, now: Moment) -> impl Iterator<Item = Duration> {
-        self.all.values().filter_map(move |read| Some(now.since(read.wait.stalled_since(now, read.allowed(&self.habits))?)))
+        self.all.values().filter_map(move |read| Some(now.since(read.wait.stalled_since(now, read.allowed(&self.profile))?)))
     }
 }

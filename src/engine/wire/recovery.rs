@@ -25,7 +25,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const SOCKET_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// After a timer has fired, the client must still reconnect, rejoin and fetch.
-const RESUMES_WITHIN: Duration = Duration::from_secs(5);
+const RESUME_MARGIN: Duration = Duration::from_secs(5);
 
 /// A routine error for a transaction that closely follows another.
 const CONCURRENT_TRANSACTIONS: i16 = 51;
@@ -74,7 +74,7 @@ impl Tracker {
         // A client can keep requesting a missing topic and still work.
         if errors.iter().any(|code| *code != CONCURRENT_TRANSACTIONS) && api != ApiKey::Metadata as i16 {
             instance.interrupt(at);
-            self.reads.habits.disturbed_at = at;
+            self.reads.profile.disturbed_at = at;
         }
     }
 
@@ -86,7 +86,7 @@ impl Tracker {
 
     fn report_unanswered(&mut self, at: Moment, instance: u32, node: BrokerId, Pending { api, due, .. }: Pending) {
         self.instance(instance).interrupt(at);
-        self.reads.habits.disturbed_at = at;
+        self.reads.profile.disturbed_at = at;
         if self.state(instance) != ProcessState::Exited {
             self.outbox.event(at, AppEvent::Unanswered { instance, api: api_name(api), node, for_us: at.micros_from(due) });
         }
@@ -117,21 +117,21 @@ impl Tracker {
 
     /// By when a client that is only waiting for one of its own timers has recovered from a stall that began at this time.
     fn recovers_by(&self, from: Moment, now: Moment, ending: Ending) -> Moment {
-        let habits = &self.reads.habits;
+        let profile = &self.reads.profile;
         let connections = || self.running().flat_map(|instance| self.connections_of(instance));
         let unanswered = connections().any(|connection| connection.in_flight.unanswered(now).is_some()).then_some(SOCKET_TIMEOUT);
         let timers = [Some(self.recovery.timer), self.groups.session_timeout(), unanswered];
         let timer = timers.into_iter().flatten().fold(REQUEST_TIMEOUT, Duration::max);
-        let rhythms = [&habits.commits, &habits.fetches].into_iter().chain(self.running().map(|instance| &instance.pace.rhythm));
+        let rhythms = [&profile.commits, &profile.fetches].into_iter().chain(self.running().map(|instance| &instance.pace.rhythm));
         let longest_wait = rhythms.map(Rhythm::longest).max().unwrap_or_default();
         let by = from.max(ending.steps_ended) + (timer + longest_wait).max(2 * longest_wait);
-        connections().filter_map(|connection| connection.in_flight.joins_by()).fold(by, Moment::max) + RESUMES_WITHIN
+        connections().filter_map(|connection| connection.in_flight.joins_by()).fold(by, Moment::max) + RESUME_MARGIN
     }
 
     /// Until when the run should continue for this application. `None`: it works, has no process, or its time has run out.
     pub(in crate::engine) fn awaited_until(&mut self, now: Moment, ending: Ending) -> Option<Moment> {
         if self.rules.is_acting() {
-            return Some(now + RESUMES_WITHIN);
+            return Some(now + RESUME_MARGIN);
         }
         let for_rules = self.rules.awaited_until(ending.steps_ended);
         let ending = self.rules.ending(ending, now);
@@ -139,10 +139,10 @@ impl Tracker {
         if self.running().next().is_none() {
             return is_following_rule.then_some(ending.planned);
         }
-        let habits = &self.reads.habits;
-        let reads = self.reads.all.values().filter_map(|read| read.unproven_since(now, habits, ending));
+        let profile = &self.reads.profile;
+        let reads = self.reads.all.values().filter_map(|read| read.unproven_since(now, profile, ending));
         let writes = self.running().filter_map(|instance| Some(self.writing_unproven(instance, now, ending.steps_ended)?.0));
-        let unproven = reads.chain(writes).chain(self.rules.interrupted_since()).chain(self.resends.owed_since()).max();
+        let unproven = reads.chain(writes).chain(self.rules.interrupted_since()).chain(self.resends.pending_since()).max();
         let until = unproven.map(|from| self.recovers_by(from, now, ending).min(ending.planned + self.recovery.grace));
         let Some(until) = until.filter(|until| *until > now.max(ending.planned)) else {
             let for_rules = for_rules.filter(|until| *until > now && self.rules.interrupted_since().is_none());
@@ -198,9 +198,9 @@ impl Tracker {
         let has_process = self.running().next().is_some();
         let mut stalls: BTreeMap<Symptom, Stall> = BTreeMap::new();
         for (name, read) in &mut self.reads.all {
-            let allowed = read.allowed(&self.reads.habits);
+            let allowed = read.allowed(&self.reads.profile);
             let stalled = read.wait.stalled_since(now, allowed).filter(|from| now.since(*from) >= OPEN_STALL_MIN);
-            let unproven = read.unproven_since(now, &self.reads.habits, ending);
+            let unproven = read.unproven_since(now, &self.reads.profile, ending);
             let hung = unproven.filter(|from| is_hang(*from, if stalled.is_some() { OPEN_STALL_MIN } else { allowed }));
             read.is_abandoned |= hung.is_some() || !has_process;
             if let Some(from) = hung {
@@ -248,7 +248,7 @@ impl Tracker {
         if self.outbox.role != super::Role::App {
             return;
         }
-        let from = now - Duration::from_micros(stall.for_us.unsigned_abs()) - RESUMES_WITHIN;
+        let from = now - Duration::from_micros(stall.for_us.unsigned_abs()) - RESUME_MARGIN;
         let instances = self.instances.values().filter(|instance| stall.instance.is_none_or(|index| index == instance.index));
         let mut responses: Vec<_> = instances.flat_map(|instance| &instance.responses).map(|(key, at)| (*at, *key)).collect();
         responses.retain(|(at, (api, error))| *api != ApiKey::ApiVersions as i16 && (error.is_none() || *at >= from));

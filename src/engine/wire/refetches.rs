@@ -10,7 +10,7 @@ use crate::record::apps::AppEvent;
 const ADVANCES_MIN: u32 = 3;
 
 #[derive(Debug)]
-struct Handover {
+struct RebalanceCommit {
     instance: u32,
     committed: i64,
     is_accepted: bool,
@@ -21,7 +21,7 @@ struct Handover {
 
 #[derive(Debug, Default)]
 pub(super) struct Refetches {
-    partitions: BTreeMap<TopicPartition, Handover>,
+    partitions: BTreeMap<TopicPartition, RebalanceCommit>,
 }
 
 impl Refetches {
@@ -30,8 +30,8 @@ impl Refetches {
             Body::Commit(commit) if commit.transaction.is_none() => {
                 for (partition, committed) in commit.offsets.iter().cloned() {
                     self.partitions.remove(&partition);
-                    let handover = Handover { instance, committed, is_accepted: false, position: committed, advances: 0 };
-                    self.partitions.extend((phase == ClientPhase::Rebalance).then_some((partition, handover)));
+                    let tracked = RebalanceCommit { instance, committed, is_accepted: false, position: committed, advances: 0 };
+                    self.partitions.extend((phase == ClientPhase::Rebalance).then_some((partition, tracked)));
                 }
                 None
             }
@@ -46,8 +46,8 @@ impl Refetches {
     pub(super) fn response(&mut self, call: &Call, is_success: bool) {
         let Body::Commit(commit) = &call.body else { return };
         for (partition, offset) in &commit.offsets {
-            if let Some(handover) = self.partitions.get_mut(partition).filter(|handover| handover.committed == *offset) {
-                handover.is_accepted = is_success;
+            if let Some(tracked) = self.partitions.get_mut(partition).filter(|tracked| tracked.committed == *offset) {
+                tracked.is_accepted = is_success;
             }
         }
     }
@@ -58,13 +58,13 @@ impl Refetches {
     }
 
     fn fetched(&mut self, by: u32, phase: ClientPhase, partition: &TopicPartition, offset: i64) -> Option<AppEvent> {
-        let handover = self.partitions.get_mut(partition)?;
-        if by == handover.instance && offset >= handover.position && phase == ClientPhase::Rebalance {
-            handover.advances += u32::from(offset > handover.position);
-            handover.position = offset;
+        let tracked = self.partitions.get_mut(partition)?;
+        if by == tracked.instance && offset >= tracked.position && phase == ClientPhase::Rebalance {
+            tracked.advances += u32::from(offset > tracked.position);
+            tracked.position = offset;
             return None;
         }
-        let Handover { instance, committed, is_accepted, position, advances } = self.partitions.remove(partition)?;
+        let RebalanceCommit { instance, committed, is_accepted, position, advances } = self.partitions.remove(partition)?;
         let is_repeated = is_accepted && advances >= ADVANCES_MIN && offset == committed;
         is_repeated.then(|| AppEvent::Refetched { instance, partition: partition.clone(), from: committed, to: position })
     }

@@ -22,7 +22,7 @@ struct Rejection {
 
 #[derive(Debug, Default)]
 pub(super) struct Resends {
-    owed: FxHashMap<u64, Rejection>,
+    pending: FxHashMap<u64, Rejection>,
 }
 
 fn must_be_retried(code: ErrorCode) -> bool {
@@ -32,7 +32,7 @@ fn must_be_retried(code: ErrorCode) -> bool {
 impl Resends {
     pub(super) fn request(&mut self, call: &Call) {
         if let Body::Produce(produce) = &call.body {
-            produce.records.iter().flatten().for_each(|record| _ = self.owed.remove(record));
+            produce.records.iter().flatten().for_each(|record| _ = self.pending.remove(record));
         }
     }
 
@@ -41,23 +41,23 @@ impl Resends {
         for (partition, error) in replies.iter().filter_map(|one| Some((&one.partition, one.error.filter(|code| must_be_retried(*code))?)))
         {
             let records = produce.batches.iter().zip(&produce.records).filter(|((name, _), _)| name == partition).flat_map(|(_, all)| all);
-            let room = RECORDS_MAX.saturating_sub(self.owed.len());
-            self.owed.extend(records.take(room).map(|record| (*record, Rejection { at, instance, error })));
+            let room = RECORDS_MAX.saturating_sub(self.pending.len());
+            self.pending.extend(records.take(room).map(|record| (*record, Rejection { at, instance, error })));
         }
     }
 
     /// A process that has ended cannot send them.
     pub(super) fn forget(&mut self, instance: u32) {
-        self.owed.retain(|_, rejection| rejection.instance != instance);
+        self.pending.retain(|_, rejection| rejection.instance != instance);
     }
 
-    pub(super) fn owed_since(&self) -> Option<Moment> {
-        self.owed.values().map(|rejection| rejection.at).min()
+    pub(super) fn pending_since(&self) -> Option<Moment> {
+        self.pending.values().map(|rejection| rejection.at).min()
     }
 
     /// The records whose time has run out, dated to the first rejection.
     pub(super) fn take_dropped(&mut self, is_overdue: impl Fn(Moment) -> bool) -> Option<(Moment, AppEvent)> {
-        let dropped: Vec<Rejection> = self.owed.drain().map(|(_, rejection)| rejection).filter(|one| is_overdue(one.at)).collect();
+        let dropped: Vec<Rejection> = self.pending.drain().map(|(_, rejection)| rejection).filter(|one| is_overdue(one.at)).collect();
         let Rejection { at, instance, error } = *dropped.iter().min_by_key(|one| one.at)?;
         Some((at, AppEvent::NotResent { instance, records: dropped.len() as u64, error: error.name() }))
     }

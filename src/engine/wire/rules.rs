@@ -19,11 +19,11 @@ const FIRST_START_UP: Duration = Duration::from_millis(1_500);
 const LATER_START_UP: Duration = Duration::from_millis(300);
 
 /// Requests from this time after a fault show whether the application works again. Earlier ones were decided before it.
-const REACTS_WITHIN: Duration = Duration::from_millis(300);
+const REACTION_TIME: Duration = Duration::from_millis(300);
 
 /// An application must write again after a fault if it had made this many writes, the last one within this time.
 const WRITES_MIN: u32 = 3;
-const WROTE_WITHIN: Duration = Duration::from_secs(3);
+const RECENT_WRITE: Duration = Duration::from_secs(3);
 
 /// The exchanges that are recorded before and after a firing.
 const TRACED_BEFORE: usize = 8;
@@ -59,9 +59,9 @@ pub(super) struct Rules {
     running_actions: u32,
     /// The application has not worked since that fault.
     is_interrupted: bool,
-    owes_write: bool,
+    must_write: bool,
     /// The end of the last recovery.
-    calm_since: Moment,
+    recovered_at: Moment,
     writes: u32,
     wrote_at: Moment,
     occurrences: BTreeMap<(ClientPhase, i16), u8>,
@@ -97,7 +97,7 @@ impl Rules {
             **fired < spec.fault.times.min(FIRINGS_MAX) && !is_past && spec.after.as_ref().is_none_or(has_fired)
         };
         let within = self.specs.iter().zip(&self.fired).filter(is_pending).map(|(spec, _)| spec.within).max()?;
-        Some(steps_ended.max(self.calm_since) + within)
+        Some(steps_ended.max(self.recovered_at) + within)
     }
 }
 
@@ -152,7 +152,7 @@ impl Tracker {
             ClientPhase::StartUp
         } else if instance.joining_since.is_some() || now < instance.rebalancing_until {
             ClientPhase::Rebalance
-        } else if self.rules.is_interrupted || self.resends.owed_since().is_some() {
+        } else if self.rules.is_interrupted || self.resends.pending_since().is_some() {
             ClientPhase::Recovery
         } else if instance.pace.transactions.is_empty() {
             ClientPhase::Steady
@@ -175,7 +175,7 @@ impl Tracker {
             self.progressed(call.sent_at, index, call.sent_at, true);
         }
         if let Some(event) = self.refetches.request(index, call, phase) {
-            self.once(call.sent_at, event);
+            self.emit_once(call.sent_at, event);
         }
         let rules = &mut self.rules;
         let nth = rules.occurrences.entry((phase, call.api)).or_default();
@@ -217,16 +217,16 @@ impl Tracker {
             rules.writes = rules.writes.saturating_add(1);
             rules.wrote_at = at;
         }
-        let Some(ended) = rules.interrupted_since().filter(|ended| !rules.is_acting() && sent_at >= *ended + REACTS_WITHIN) else { return };
-        rules.owes_write &= !is_write;
+        let Some(ended) = rules.interrupted_since().filter(|ended| !rules.is_acting() && sent_at >= *ended + REACTION_TIME) else { return };
+        rules.must_write &= !is_write;
         let is_ready = |one: &Instance| !one.is_running() || (one.lifetime.first_progress.is_some() && one.joining_since.is_none());
-        let mut reads = self.reads.all.values().filter(|read| !read.is_exempt && !read.is_gone);
-        if !rules.owes_write
+        let mut reads = self.reads.all.values().filter(|read| !read.is_exempt && !read.is_deleted);
+        if !rules.must_write
             && self.instances.values().all(is_ready)
             && reads.all(|read| read.received_at > ended || !read.backlog.has_undelivered())
         {
             rules.is_interrupted = false;
-            rules.calm_since = at;
+            rules.recovered_at = at;
             self.outbox.event(at, AppEvent::Recovered);
         }
     }
@@ -245,7 +245,7 @@ impl Tracker {
         };
         rules.last = Some((rule, rules.last.map_or(ends, |(_, ended)| ended.max(ends))));
         rules.is_interrupted = self.closed_at.is_none();
-        rules.owes_write |= rules.writes >= WRITES_MIN && at.since(rules.wrote_at) <= WROTE_WITHIN && !self.recovery.writes_irregularly;
+        rules.must_write |= rules.writes >= WRITES_MIN && at.since(rules.wrote_at) <= RECENT_WRITE && !self.recovery.writes_irregularly;
         rules.occurrences.retain(|(phase, _), _| *phase >= ClientPhase::Transaction);
         rules.recent.drain(..).for_each(|(at, exchange)| self.outbox.event(at, AppEvent::Exchange(exchange)));
         rules.to_trace = TRACED_AFTER;
@@ -258,9 +258,9 @@ impl Tracker {
         if let Some((_, ended)) = self.rules.last.as_mut().filter(|_| self.rules.fired[rule] <= FIRINGS_MAX) {
             *ended = at.max(*ended);
         }
-        self.reads.habits.disturbed_at = self.reads.habits.disturbed_at.max(at);
+        self.reads.profile.disturbed_at = self.reads.profile.disturbed_at.max(at);
         if let Err(why) = outcome {
-            self.once(at, AppEvent::RuleFailed { rule: self.rules.specs[rule].name.clone(), why });
+            self.emit_once(at, AppEvent::RuleFailed { rule: self.rules.specs[rule].name.clone(), why });
         }
     }
 

@@ -19,13 +19,13 @@ use crate::record::histogram::LatencyHistogram;
 const STALLED_AFTER: Duration = Duration::from_millis(500);
 
 /// Injections that end within this time of a recorded one are not recorded again.
-const INJECTIONS_EVERY: Duration = Duration::from_millis(250);
+const INJECTION_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Maximum number of distinct one-time events of each kind.
 const DISTINCT_MAX: usize = 20;
 
 #[derive(Debug, Default)]
-pub(super) struct Figures {
+pub(super) struct WireMetrics {
     /// This field and the next four cover the current second.
     pub(super) totals: Totals,
     round_trips: LatencyHistogram,
@@ -47,7 +47,7 @@ pub(super) struct Figures {
     group: Option<GroupUse>,
 }
 
-impl Figures {
+impl WireMetrics {
     pub(super) fn count_request(&mut self, instance: u32, api: i16) {
         self.has_requests = true;
         *self.requests.entry((instance, api)).or_default() += 1;
@@ -61,17 +61,17 @@ impl Figures {
 }
 
 impl Tracker {
-    pub(super) fn once(&mut self, at: Moment, event: AppEvent) {
-        let alike = self.figures.written.iter().filter(|known| std::mem::discriminant(*known) == std::mem::discriminant(&event));
-        if alike.count() < DISTINCT_MAX && !self.figures.written.contains(&event) {
-            self.figures.written.push(event.clone());
+    pub(super) fn emit_once(&mut self, at: Moment, event: AppEvent) {
+        let same_kind = self.metrics.written.iter().filter(|known| std::mem::discriminant(*known) == std::mem::discriminant(&event));
+        if same_kind.count() < DISTINCT_MAX && !self.metrics.written.contains(&event) {
+            self.metrics.written.push(event.clone());
             self.outbox.event(at, event);
         }
     }
 
     pub(super) fn uses(&mut self, at: Moment, topic: &TopicName) {
-        if !self.figures.topics.contains(topic) {
-            self.figures.topics.insert(topic.clone());
+        if !self.metrics.topics.contains(topic) {
+            self.metrics.topics.insert(topic.clone());
             self.outbox.event(at, AppEvent::Topic { topic: topic.clone() });
         }
     }
@@ -79,9 +79,9 @@ impl Tracker {
     pub(super) fn injected(&mut self, at: Moment, index: u32, lasts: Duration) {
         self.instance(index).counts.injected_faults += 1;
         self.instance(index).interrupt(at);
-        self.reads.habits.disturbed_at = at + lasts;
-        if at + lasts > self.figures.injected_until + INJECTIONS_EVERY {
-            self.figures.injected_until = at + lasts;
+        self.reads.profile.disturbed_at = at + lasts;
+        if at + lasts > self.metrics.injected_until + INJECTION_INTERVAL {
+            self.metrics.injected_until = at + lasts;
             self.outbox.event(at, AppEvent::Injected { for_us: lasts.as_micros() as i64 });
         }
     }
@@ -90,8 +90,8 @@ impl Tracker {
     pub(in crate::engine) fn reported(&mut self, index: u32, topic: TopicName, value: Option<&str>, is_acknowledged: bool) {
         let instance = instance_of(&mut self.instances, index);
         *(if is_acknowledged { &mut instance.counts.reported_acknowledged } else { &mut instance.counts.reported_failed }) += 1;
-        self.figures.totals.failed += u64::from(!is_acknowledged);
-        self.figures.totals.sent += u64::from(!is_acknowledged);
+        self.metrics.totals.failed += u64::from(!is_acknowledged);
+        self.metrics.totals.sent += u64::from(!is_acknowledged);
         if let Some((claims, value)) = self.claims.as_mut().zip(value) {
             claims.reported(index << 16 | instance.generation & 0xffff, topic, value, is_acknowledged);
         }
@@ -102,7 +102,7 @@ impl Tracker {
     }
 
     pub(in crate::engine) fn has_ever_connected(&self) -> bool {
-        self.figures.has_requests
+        self.metrics.has_requests
     }
 
     /// Whether the instance's current process has connected.
@@ -117,13 +117,13 @@ impl Tracker {
         instance.interrupt(at);
         if is_new {
             (instance.generation, instance.stopping_at, instance.has_connected) = (instance.generation + 1, None, false);
-            instance.process = self.figures.processes;
+            instance.process = self.metrics.processes;
             instance.is_reading = false;
             instance.lifetime = Default::default();
             instance.is_removed = false;
             instance.pace.is_irregular = self.recovery.writes_irregularly;
             instance.pace.restart(at, true);
-            self.figures.processes += 1;
+            self.metrics.processes += 1;
         }
         let of_member = match state {
             ProcessState::Running if instance.is_reading => groups::ProcessState::Running,
@@ -166,7 +166,7 @@ impl Tracker {
             self.outbox.event(at, AppEvent::GaveUp { instance: index });
         }
         instance.state = Some(ProcessState::Exited);
-        self.figures.totals.indeterminate += instance.end();
+        self.metrics.totals.indeterminate += instance.end();
         self.outbox.group(at, GroupEvent::Process { process: instance.process, member: index, state: groups::ProcessState::Exited });
         self.abandon_transactions(at, index);
         self.resends.forget(index);
@@ -197,7 +197,7 @@ impl Tracker {
                 instance.end_stalls(at, |_, _| Some(None), &mut self.outbox);
             }
             instance.end_downtime(at, None, &mut self.outbox);
-            self.figures.totals.indeterminate += instance.end();
+            self.metrics.totals.indeterminate += instance.end();
             self.abandon_transactions(at, index);
         }
         self.conclude_reads(self.closed_at.unwrap_or(at), Ending::default(), &|_, _| true);
@@ -209,7 +209,7 @@ impl Tracker {
 
     pub(super) fn take_second(&mut self, second: i64, at: Moment, is_refusing: bool) -> GroupService {
         let (mut metadata, mut is_served) = ([0; 3], false);
-        for ((index, api), count) in std::mem::take(&mut self.figures.requests) {
+        for ((index, api), count) in std::mem::take(&mut self.metrics.requests) {
             self.instance(index).counts.requests.insert(api_name(api), count);
         }
         let mut established: BTreeMap<u32, u64> = BTreeMap::new();
@@ -250,14 +250,14 @@ impl Tracker {
         let stalls: Vec<Duration> = stalls.filter(|stall| *stall > STALLED_AFTER).collect();
         let group = self.group_second(second, metadata, &stalls);
         self.outbox.fact(at, Fact::Second(Box::new(group)));
-        let figures = &mut self.figures;
-        figures.served_after = figures.previous.replace(at).filter(|_| is_served).or(figures.served_after);
+        let metrics = &mut self.metrics;
+        metrics.served_after = metrics.previous.replace(at).filter(|_| is_served).or(metrics.served_after);
         GroupService {
             at: Some(at),
             is_idle: stalls.is_empty(),
             stalled_pairs: stalls.len() as u64,
             overdue: 0,
-            sent_after: figures.served_after,
+            sent_after: metrics.served_after,
         }
     }
 
@@ -269,33 +269,33 @@ impl Tracker {
             return;
         }
         let group = self.groups.describe(self.reads.reads_committed);
-        if self.figures.group.is_none() {
+        if self.metrics.group.is_none() {
             self.outbox.group(at, GroupEvent::Formed { group_id: group.id.clone().unwrap_or_default() });
         }
-        if self.figures.group.replace(group.clone()).as_ref() != Some(&group) {
+        if self.metrics.group.replace(group.clone()).as_ref() != Some(&group) {
             self.outbox.event(at, AppEvent::Group(group));
         }
     }
 
     /// The proxy sees no scheduled send times, so there is no response time. A record is due when it is first seen.
     fn group_second(&mut self, second: i64, [requests, request_bytes, response_bytes]: [u64; 3], stalls: &[Duration]) -> GroupSecond {
-        let figures = &mut self.figures;
-        let counts = Totals { due: figures.totals.sent, ..std::mem::take(&mut figures.totals) };
-        figures.in_flight = (figures.in_flight + counts.sent).saturating_sub(counts.ok + counts.failed + counts.indeterminate);
+        let metrics = &mut self.metrics;
+        let counts = Totals { due: metrics.totals.sent, ..std::mem::take(&mut metrics.totals) };
+        metrics.in_flight = (metrics.in_flight + counts.sent).saturating_sub(counts.ok + counts.failed + counts.indeterminate);
         let mut group = GroupSecond {
             group: self.outbox.name.clone(),
             second,
             counts,
-            in_flight: figures.in_flight,
+            in_flight: metrics.in_flight,
             metadata_requests: Some((requests > 0).then(|| (UNKNOWN_REASON.to_owned(), requests)).into_iter().collect()),
             metadata_request_bytes: Some(request_bytes),
             metadata_response_bytes: Some(response_bytes),
-            partitions_used_max: std::mem::take(&mut figures.partitions_used),
+            partitions_used_max: std::mem::take(&mut metrics.partitions_used),
             stalled_pairs: Some(stalls.len() as u64),
             stalled_max_ms: Some(stalls.iter().max().map_or(0, |stall| stall.as_millis() as u64)),
             ..GroupSecond::default()
         };
-        for (name, histogram) in [("service_ok", &mut figures.round_trips), ("metadata_round_trip", &mut figures.metadata_round_trips)] {
+        for (name, histogram) in [("service_ok", &mut metrics.round_trips), ("metadata_round_trip", &mut metrics.metadata_round_trips)] {
             // Encoding into memory cannot fail.
             let _ = group.put_histogram(name, histogram);
             histogram.reset();

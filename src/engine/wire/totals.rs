@@ -2,7 +2,7 @@
 
 use super::backlog::distance;
 use super::outbox::Outbox;
-use super::read::Read;
+use super::read::PartitionRead;
 use super::reads::Reads;
 use crate::clock::Moment;
 use crate::record::apps::{AppEvent, Progress};
@@ -12,14 +12,14 @@ use crate::record::groups::{FinalOffsets, GroupEvent, Sample};
 const SAMPLED_MAX: usize = 200;
 
 impl Reads {
-    fn judged(&self) -> impl Iterator<Item = &Read> {
-        self.all.values().filter(|read| !read.is_exempt && !read.is_gone)
+    fn input_reads(&self) -> impl Iterator<Item = &PartitionRead> {
+        self.all.values().filter(|read| !read.is_exempt && !read.is_deleted)
     }
 
     fn committed_lag(&self, now: Moment) -> Option<u64> {
-        self.judged().find(|read| read.backlog.committed.is_some())?;
-        let lag = |read: &Read| Some(distance(read.backlog.committed.unwrap_or(read.backlog.origin()), read.backlog.end(now)?));
-        self.judged().map(lag).sum()
+        self.input_reads().find(|read| read.backlog.committed.is_some())?;
+        let lag = |read: &PartitionRead| Some(distance(read.backlog.committed.unwrap_or(read.backlog.origin()), read.backlog.end(now)?));
+        self.input_reads().map(lag).sum()
     }
 
     pub(super) fn sample_group(&mut self, now: Moment, outbox: &mut Outbox) {
@@ -27,7 +27,7 @@ impl Reads {
             return;
         }
         let mut sample = Sample { committed_lag: self.committed_lag(now), ..std::mem::take(&mut self.sample) };
-        sample.lag = self.judged().map(|read| read.unread(now, false)).sum();
+        sample.lag = self.input_reads().map(|read| read.unread(now, false)).sum();
         let again = sample.processed.min(self.recounted);
         sample.processed -= again;
         self.recounted -= again;
@@ -44,15 +44,15 @@ impl Reads {
     }
 
     pub(super) fn progress(&self, now: Moment) -> Option<Progress> {
-        self.judged().next()?;
-        let is_stalled = |read: &Read| read.wait.stalled_since(now, read.allowed(&self.habits)).is_some();
+        self.input_reads().next()?;
+        let is_stalled = |read: &PartitionRead| read.wait.stalled_since(now, read.allowed(&self.profile)).is_some();
         Some(Progress {
             input: self
-                .judged()
+                .input_reads()
                 .map(|read| Some(distance(read.backlog.origin(), read.backlog.end(now)?.max(read.backlog.progress()))))
                 .sum(),
-            done: self.judged().map(|read| read.backlog.done()).sum(),
-            unread: self.judged().map(|read| read.unread(now, is_stalled(read))).sum(),
+            done: self.input_reads().map(|read| read.backlog.done()).sum(),
+            unread: self.input_reads().map(|read| read.unread(now, is_stalled(read))).sum(),
             committed_lag: self.committed_lag(now),
         })
     }
@@ -62,13 +62,13 @@ impl Reads {
         let mut partitions = Vec::new();
         for (name, read) in self.all.iter_mut().filter(|(_, read)| !read.is_exempt) {
             let backlog = &mut read.backlog;
-            if let Some(slip) = backlog.take_rewind() {
-                let (to, from) = (slip.offsets.start, slip.offsets.end);
-                outbox.event(slip.at, AppEvent::CommitRewound { instance: slip.instance, partition: name.clone(), from, to });
+            if let Some(jump) = backlog.take_rewind() {
+                let (to, from) = (jump.offsets.start, jump.offsets.end);
+                outbox.event(jump.at, AppEvent::CommitRewound { instance: jump.instance, partition: name.clone(), from, to });
             }
-            for slip in backlog.jumps.drain(..) {
-                let (from, to) = (slip.offsets.start, slip.offsets.end);
-                outbox.event(slip.at, AppEvent::Jumped { instance: slip.instance, partition: name.clone(), from, to });
+            for jump in backlog.jumps.drain(..) {
+                let (from, to) = (jump.offsets.start, jump.offsets.end);
+                outbox.event(jump.at, AppEvent::Jumped { instance: jump.instance, partition: name.clone(), from, to });
             }
             if let Some((_, since)) = read.blocked.take() {
                 outbox.group(now, GroupEvent::Blocked { partition: name.clone(), for_us: now.micros_from(since) });

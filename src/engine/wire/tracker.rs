@@ -7,21 +7,21 @@ use kafka_protocol::messages::ApiKey;
 use rustc_hash::FxHashMap;
 
 use super::in_flight::InFlight;
-use super::instance::{Given, Instance};
+use super::instance::{Instance, KnownLeader};
 use super::membership::Groups;
 use super::outbox::{Outbox, Role, absolute_us};
-use super::reads::{Reads, Wanted};
+use super::reads::{FetchedPartition, Reads};
 use super::recovery::Recovery;
 use super::refetches::Refetches;
 use super::resends::Resends;
 use super::rules::Rules;
-use super::seconds::Figures;
+use super::seconds::WireMetrics;
 use super::transactions::{Transactions, is_for_transaction_coordinator};
 use crate::audit::apps::AppClaims;
 use crate::clock::Moment;
-use crate::cluster::relay::Source;
+use crate::cluster::relay::ConnectionSource;
 use crate::ids::{BrokerId, ProducerIndex, TopicPartition};
-use crate::kafka::proxy::{Body, Call, Content, Fetch, Observation, PartitionReply, Produce, Reply, Topic};
+use crate::kafka::proxy::{Body, Call, Content, Fetch, PartitionReply, Produce, ProxyEvent, Reply, TopicMetadata};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::api_name;
 use crate::record::apps::{AppEvent, Capped, Client, reader_of};
@@ -69,7 +69,7 @@ pub(in crate::engine) struct Tracker {
     /// `resends` and `refetches` are tracked only if rules are enabled.
     pub(super) resends: Resends,
     pub(super) refetches: Refetches,
-    pub(super) figures: Figures,
+    pub(super) metrics: WireMetrics,
     /// The end of the load.
     pub(super) closed_at: Option<Moment>,
     /// Offset that converts a `Moment` to microseconds since the Unix epoch.
@@ -95,7 +95,7 @@ impl Tracker {
             rules: Rules::default(),
             resends: Resends::default(),
             refetches: Refetches::default(),
-            figures: Figures::default(),
+            metrics: WireMetrics::default(),
             closed_at: None,
             epoch_us,
         }
@@ -105,32 +105,32 @@ impl Tracker {
         instance_of(&mut self.instances, index)
     }
 
-    pub(super) fn observe(&mut self, at: Moment, source: Source, observation: Observation<'_>) {
-        if matches!(observation, Observation::Opened) {
+    pub(super) fn observe(&mut self, at: Moment, source: ConnectionSource, observation: ProxyEvent<'_>) {
+        if matches!(observation, ProxyEvent::Opened) {
             return self.opened(at, source);
         }
         let Some(mut connection) = self.connections.remove(&source.connection) else { return };
-        if let Observation::Request(Call { client_id: Some(id), body, .. }) = observation {
+        if let ProxyEvent::Request(Call { client_id: Some(id), body, .. }) = observation {
             self.identify(at, &mut connection, id, source.is_bootstrap, matches!(body, Body::ApiVersions(_)));
         }
         if let Some(index) = connection.instance {
             match observation {
-                Observation::Opened => {}
-                Observation::Request(call) => self.request(index, &mut connection, call),
-                Observation::Response { call, reply, bytes } => self.response(at, index, &mut connection, (call, reply), bytes),
-                Observation::Unanswered(call) => self.unanswered(at, index, &mut connection, call),
-                Observation::Closed { by_client } => self.closed(at, index, &connection, by_client),
-                Observation::Injected(lasts) => self.injected(at, index, lasts),
-                Observation::Fired { rule, fault } => self.fired(at, (index, connection.node), rule, fault),
-                Observation::Violation(detail) => self.once(at, AppEvent::Violation { instance: index, detail: detail.to_owned() }),
+                ProxyEvent::Opened => {}
+                ProxyEvent::Request(call) => self.request(index, &mut connection, call),
+                ProxyEvent::Response { call, reply, bytes } => self.response(at, index, &mut connection, (call, reply), bytes),
+                ProxyEvent::Unanswered(call) => self.unanswered(at, index, &mut connection, call),
+                ProxyEvent::Closed { by_client } => self.closed(at, index, &connection, by_client),
+                ProxyEvent::Injected(lasts) => self.injected(at, index, lasts),
+                ProxyEvent::Fired { rule, fault } => self.fired(at, (index, connection.node), rule, fault),
+                ProxyEvent::Violation(detail) => self.emit_once(at, AppEvent::Violation { instance: index, detail: detail.to_owned() }),
             }
         }
-        if !matches!(observation, Observation::Closed { .. }) {
+        if !matches!(observation, ProxyEvent::Closed { .. }) {
             self.connections.insert(source.connection, connection);
         }
     }
 
-    fn opened(&mut self, at: Moment, Source { instance, connection, node, is_bootstrap }: Source) {
+    fn opened(&mut self, at: Moment, ConnectionSource { instance, connection, node, is_bootstrap }: ConnectionSource) {
         instance.into_iter().for_each(|index| self.count_connection(index, is_bootstrap));
         let generation = instance.map_or(0, |index| self.instance(index).generation);
         let (client_id, in_flight, session) = Default::default();
@@ -175,12 +175,12 @@ impl Tracker {
     fn client(&mut self, at: Moment, connection: &Connection, software: Option<&(String, String)>) {
         let (software, version) = software.cloned().unzip();
         let client_id = if self.outbox.role == Role::App { connection.client_id.clone() } else { self.outbox.name.clone() };
-        self.once(at, AppEvent::Client(Client { software, version, client_id }));
+        self.emit_once(at, AppEvent::Client(Client { software, version, client_id }));
     }
 
     fn request(&mut self, index: u32, connection: &mut Connection, call: &Call) {
         let at = call.sent_at;
-        self.figures.count_request(index, call.api);
+        self.metrics.count_request(index, call.api);
         connection.in_flight.sent(call, self.groups.rebalance_timeout);
         match &call.body {
             Body::ApiVersions(software) => self.client(at, connection, software.as_ref()),
@@ -203,11 +203,11 @@ impl Tracker {
         let acks = *acks;
         self.recovery.note_timer(produce.timeout);
         if !std::mem::replace(&mut connection.has_produced, true) {
-            self.once(at, AppEvent::Acks { acks });
+            self.emit_once(at, AppEvent::Acks { acks });
         }
         for (partition, _) in batches {
-            if !self.figures.outputs.contains(&partition.topic) {
-                self.figures.outputs.insert(partition.topic.clone());
+            if !self.metrics.outputs.contains(&partition.topic) {
+                self.metrics.outputs.insert(partition.topic.clone());
                 self.uses(at, &partition.topic);
             }
         }
@@ -224,7 +224,7 @@ impl Tracker {
             let age_us = (absolute_us(at) + self.epoch_us).saturating_sub(batch.timestamp_ms.saturating_mul(1_000));
             let sent = instance.sent(at, connection.node, partition, (batch, age_us), &mut self.outbox);
             instance.counts.retried_batches += u64::from(sent.is_retry);
-            self.figures.totals.sent += sent.new_records;
+            self.metrics.totals.sent += sent.new_records;
         }
     }
 
@@ -237,7 +237,7 @@ impl Tracker {
         let Some(instance) = self.instances.get(&index) else { return };
         let is_gone = |(index, generation)| self.instances.get(&index).is_some_and(|one| one.generation != generation || !one.is_up());
         for (partition, offset) in &fetch.offsets {
-            let wanted = Wanted { partition, offset: *offset, node: connection.node, max_wait: fetch.max_wait };
+            let wanted = FetchedPartition { partition, offset: *offset, node: connection.node, max_wait: fetch.max_wait };
             self.reads.requested(at, &wanted, instance, is_gone, &mut self.outbox);
             let is_up = |process| self.instances.values().any(|one| one.process == process && one.is_up());
             self.groups.fetches(at, instance.process, partition, is_up, &mut self.outbox);
@@ -268,28 +268,28 @@ impl Tracker {
             (Body::Produce(produce), _) => self.produced(at, index, connection.node, call.sent_at, produce, partitions),
             (Body::Fetch(fetch), _) => self.fetched(at, index, connection, (call, fetch.max_wait), reply.error, partitions),
             (_, Content::Capped(apis)) => apis.iter().for_each(|&(api, broker_version, offered_version)| {
-                self.once(at, AppEvent::Capped(Capped { api: api_name(api), broker_version, offered_version }));
+                self.emit_once(at, AppEvent::Capped(Capped { api: api_name(api), broker_version, offered_version }));
             }),
             _ => self.coordinator_response(at, index, call, reply, &errors),
         }
         for (partition, leader) in partitions.iter().filter_map(|one| Some((&one.partition, one.hint?))) {
-            self.give(index, partition, Given { leader, at, by: connection.node, version: None }, false);
+            self.update_leader(index, partition, KnownLeader { leader, at, by: connection.node, version: None }, false);
         }
         if self.rules.is_on {
             self.rules_response(at, (index, connection.node), (call, reply), errors.first().copied().map(ErrorCode));
         }
     }
 
-    fn metadata(&mut self, at: Moment, index: u32, by: BrokerId, (call, bytes): (&Call, usize), topics: &[Topic]) {
+    fn metadata(&mut self, at: Moment, index: u32, by: BrokerId, (call, bytes): (&Call, usize), topics: &[TopicMetadata]) {
         let instance = self.instance(index);
         instance.version.0 += 1;
         instance.counts.metadata_response_bytes += bytes as u64;
         let version = Some(instance.version);
-        self.figures.metadata_round_trips.record(at.since(call.sent_at).as_micros() as u64);
+        self.metrics.metadata_round_trips.record(at.since(call.sent_at).as_micros() as u64);
         self.metadata_ended(at, index, by, call, (bytes, "updated"));
         for topic in topics {
             if topic.error == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) {
-                self.once(at, AppEvent::UnknownTopic { topic: topic.name.clone() });
+                self.emit_once(at, AppEvent::UnknownTopic { topic: topic.name.clone() });
             } else if topic.error.is_some() {
                 continue;
             }
@@ -297,7 +297,12 @@ impl Tracker {
             let is_new = instance.topic_id(&topic.name) != topic.id && topic.id.is_some();
             instance.topic(at, by, topic, &mut self.outbox);
             for &(partition, leader) in &topic.leaders {
-                self.give(index, &TopicPartition { topic: topic.name.clone(), partition }, Given { leader, at, by, version }, is_new);
+                self.update_leader(
+                    index,
+                    &TopicPartition { topic: topic.name.clone(), partition },
+                    KnownLeader { leader, at, by, version },
+                    is_new,
+                );
             }
         }
     }
@@ -321,8 +326,8 @@ impl Tracker {
         self.outbox.fact(at, fact);
     }
 
-    fn give(&mut self, index: u32, partition: &TopicPartition, given: Given, is_new_topic: bool) {
-        if let Some(from) = instance_of(&mut self.instances, index).give(partition, given, is_new_topic, &mut self.outbox) {
+    fn update_leader(&mut self, index: u32, partition: &TopicPartition, given: KnownLeader, is_new_topic: bool) {
+        if let Some(from) = instance_of(&mut self.instances, index).update_leader(partition, given, is_new_topic, &mut self.outbox) {
             self.reads.leader_changed(index, partition, from, given, &mut self.outbox);
         }
     }
@@ -346,7 +351,7 @@ impl Tracker {
             if let Some(code) = error.filter(|code| *code != ErrorCode::DUPLICATE_SEQUENCE_NUMBER) {
                 instance.counts.rejected_batches += 1;
                 instance.failed(at, node, sent, code, &mut self.outbox);
-                self.claims.iter_mut().for_each(|claims| claims.doubtful(partition, batch));
+                self.claims.iter_mut().for_each(|claims| claims.indeterminate(partition, batch));
                 continue;
             }
             instance.acknowledged(at, sent_at, partition, &mut self.outbox);
@@ -355,7 +360,7 @@ impl Tracker {
                 continue;
             }
             instance.counts.acknowledged += u64::from(batch.records);
-            self.figures.acknowledged(partition.partition, batch.records, at.since(sent_at));
+            self.metrics.acknowledged(partition.partition, batch.records, at.since(sent_at));
             if let Some((claims, offset)) = self.claims.as_mut().zip(offset) {
                 claims.acknowledged(partition, offset, batch);
             }
@@ -412,7 +417,7 @@ impl Tracker {
         for sent @ (partition, batch) in batches {
             instance.counts.unanswered_batches += 1;
             instance.failed(at, connection.node, sent, ErrorCode::NETWORK_EXCEPTION, &mut self.outbox);
-            self.claims.iter_mut().for_each(|claims| claims.doubtful(partition, batch));
+            self.claims.iter_mut().for_each(|claims| claims.indeterminate(partition, batch));
         }
     }
 
@@ -426,7 +431,7 @@ impl Tracker {
             return;
         }
         instance.counts.lost_connections += 1;
-        self.reads.habits.disturbed_at = at;
+        self.reads.profile.disturbed_at = at;
         if connection.is_of_transactions {
             instance.lost_coordinator.get_or_insert((node, at));
             instance.interrupt(at);

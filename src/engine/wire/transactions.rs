@@ -12,7 +12,7 @@ use crate::record::apps::AppEvent;
 use crate::record::groups::{GroupEvent, TransactionCounts, TransactionOutcome};
 
 /// The default interval at which brokers check for timed-out transactions.
-const ABORTED_WITHIN: Duration = Duration::from_secs(10);
+const ABORT_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub(super) struct Transactions {
@@ -38,7 +38,7 @@ impl Tracker {
         match &call.body {
             Body::InitTransactions { id, timeout } => {
                 instance.transactional_id = Some(id.clone());
-                self.recovery.note_timer(*timeout + ABORTED_WITHIN);
+                self.recovery.note_timer(*timeout + ABORT_CHECK_INTERVAL);
             }
             Body::Commit(Commit { transaction: Some(id), .. }) => _ = instance.pace.transaction(call.sent_at, id),
             Body::EndTransaction { id, commits } => {

@@ -12,7 +12,7 @@ use crate::clock::Moment;
 use crate::engine::recorder::pair::GAP_MIN;
 
 /// Stalls this close together are merged if there is no progress between them.
-const JOINED_WITHIN: Duration = Duration::from_secs(1);
+const MERGE_GAP: Duration = Duration::from_secs(1);
 
 pub(super) type Stalls = Vec<Range<Moment>>;
 
@@ -41,7 +41,7 @@ impl Wait {
     /// request is not a recovery.
     fn ended_before(&self, next: Moment) -> Option<Moment> {
         let worked_until = if self.since.is_some() { self.served_at.min(next) } else { next };
-        self.ended.as_ref().filter(|ended| worked_until.since(ended.end) <= JOINED_WITHIN).map(|ended| ended.start)
+        self.ended.as_ref().filter(|ended| worked_until.since(ended.end) <= MERGE_GAP).map(|ended| ended.start)
     }
 
     fn late_since(&self, now: Moment, allowed: Duration) -> Option<Moment> {
@@ -123,7 +123,7 @@ impl Wait {
     /// Takes the ended trouble once no later stall can extend it.
     pub(super) fn take_settled(&mut self, now: Moment) -> Stalls {
         let next = self.trouble.into_iter().chain(self.since).min().unwrap_or(now);
-        Vec::from_iter(self.ended.take_if(|ended| next.since(ended.end) > JOINED_WITHIN))
+        Vec::from_iter(self.ended.take_if(|ended| next.since(ended.end) > MERGE_GAP))
     }
 
     /// Resets the state. Returns the ended trouble that precedes a stall open since `from`.

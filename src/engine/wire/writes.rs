@@ -45,7 +45,7 @@ pub(super) struct Writes {
     longest_interval: Duration,
     least_age_us: Option<i64>,
     /// Number of sent records that have been neither acknowledged nor resent. Resends are matched by count only.
-    pub(super) owed: u64,
+    pub(super) unresolved: u64,
     failed: VecDeque<u64>,
     /// The base offsets, fingerprints and contents of the last acknowledged batches.
     written: VecDeque<(i64, u64, u32)>,
@@ -74,10 +74,10 @@ impl Writes {
         self.created = self.created.or(waited.map(|waited| at - waited));
         self.waiting_since.get_or_insert(at);
         (self.in_flight, self.fatal_error) = (self.in_flight + 1, None);
-        let repaid = self.owed.min(batch.records.into());
-        self.owed -= repaid;
+        let resent = self.unresolved.min(batch.records.into());
+        self.unresolved -= resent;
         let retried = self.failed.iter().position(|failed| *failed == batch.fingerprint).and_then(|at| self.failed.remove(at));
-        Sent { new_records: u64::from(batch.records) - repaid, is_retry: retried.is_some() }
+        Sent { new_records: u64::from(batch.records) - resent, is_retry: retried.is_some() }
     }
 
     pub(super) fn acknowledged(&mut self, at: Moment) -> Option<Gap> {
@@ -90,9 +90,9 @@ impl Writes {
 
     /// Whether an acknowledged batch is new. An idempotent client may discard a response, send the batch again and get the same offset.
     pub(super) fn is_new(&mut self, offset: i64, batch: &BatchHeader) -> bool {
-        let is_new = !self.written.contains(&(offset, batch.fingerprint, batch.content));
-        self.owed += if is_new { 0 } else { u64::from(batch.records) };
-        self.written.push_front((offset, batch.fingerprint, batch.content));
+        let is_new = !self.written.contains(&(offset, batch.fingerprint, batch.records_crc));
+        self.unresolved += if is_new { 0 } else { u64::from(batch.records) };
+        self.written.push_front((offset, batch.fingerprint, batch.records_crc));
         self.written.truncate(BATCHES_KEPT);
         is_new
     }
@@ -100,7 +100,7 @@ impl Writes {
     /// The batch was rejected or lost its connection.
     pub(super) fn failed(&mut self, at: Moment, batch: &BatchHeader, is_retriable: bool) {
         self.in_flight = self.in_flight.saturating_sub(1);
-        self.owed += u64::from(batch.records);
+        self.unresolved += u64::from(batch.records);
         self.failed.push_front(batch.fingerprint);
         self.failed.truncate(BATCHES_KEPT);
         self.first_error.get_or_insert(at);

@@ -27,7 +27,7 @@ use crate::record::course::Effect;
 pub use crate::compat::fault::{Firing, Next};
 
 /// The next instruction for the caller.
-pub(crate) enum Turn {
+pub(crate) enum Instruction {
     /// Find the target's nodes, and pass them to [`Schedule::resolved`] before anything else. `is_fault`: their roles matter too.
     Resolve {
         target: Target,
@@ -55,7 +55,7 @@ pub(crate) enum Turn {
 }
 
 /// An entry of the queue.
-enum Item {
+enum QueueItem {
     Step(Due, Box<Pending>),
     /// One round of a `repeat`: its steps' due times count from when it is taken.
     Round(Scope, Vec<Timed>),
@@ -83,12 +83,12 @@ struct Pending {
     nodes: Vec<ResolvedNode>,
 }
 
-fn item(due: Due, scope: Scope, line: usize, operation: Operation) -> Item {
-    Item::Step(due, Box::new(Pending { scope, line, operation, nodes: Vec::new() }))
+fn item(due: Due, scope: Scope, line: usize, operation: Operation) -> QueueItem {
+    QueueItem::Step(due, Box::new(Pending { scope, line, operation, nodes: Vec::new() }))
 }
 
 /// Converts steps to queue items whose due times count from `origin`.
-fn items(steps: &[Timed], origin: Moment, scope: Scope) -> impl DoubleEndedIterator<Item = Item> {
+fn items(steps: &[Timed], origin: Moment, scope: Scope) -> impl DoubleEndedIterator<Item = QueueItem> {
     steps.iter().map(move |step| item(Due::At(origin + step.at), scope, step.line, step.operation.clone()))
 }
 
@@ -97,9 +97,9 @@ pub struct Schedule {
     brokers: Vec<BrokerId>,
     /// Brokers that can still join, next first.
     joiners: VecDeque<BrokerId>,
-    queue: VecDeque<Item>,
+    queue: VecDeque<QueueItem>,
     /// Instructions to return before the queue advances.
-    outbox: VecDeque<Turn>,
+    outbox: VecDeque<Instruction>,
     /// The step that waits for [`Schedule::resolved`].
     resolving: Option<Pending>,
     last_number: u32,
@@ -136,36 +136,36 @@ impl Schedule {
     }
 
     /// The next instruction for a run without applications, in which every `if` condition is false.
-    pub(crate) fn turn(&mut self, now: Moment) -> Turn {
-        self.turn_with(now, &|_| false)
+    pub(crate) fn next_instruction(&mut self, now: Moment) -> Instruction {
+        self.next_instruction_with(now, &|_| false)
     }
 
-    pub(crate) fn turn_with(&mut self, now: Moment, holds: &dyn Fn(&Usage) -> bool) -> Turn {
+    pub(crate) fn next_instruction_with(&mut self, now: Moment, holds: &dyn Fn(&Usage) -> bool) -> Instruction {
         loop {
-            if let Some(turn) = self.outbox.pop_front() {
-                return turn;
+            if let Some(instruction) = self.outbox.pop_front() {
+                return instruction;
             }
             if self.resolving.is_some() || !self.acting.is_empty() {
-                break Turn::Idle;
+                break Instruction::Idle;
             }
             let due = match self.queue.front() {
-                Some(Item::Step(Due::At(moment), _)) => *moment,
-                Some(Item::Step(Due::AfterDown(_), step)) if self.unfinished.values().any(|scope| *scope == step.scope) => {
-                    break Turn::Idle;
+                Some(QueueItem::Step(Due::At(moment), _)) => *moment,
+                Some(QueueItem::Step(Due::AfterDown(_), step)) if self.unfinished.values().any(|scope| *scope == step.scope) => {
+                    break Instruction::Idle;
                 }
-                Some(Item::Step(Due::AfterDown(span), _)) => self.acknowledged_at + *span,
+                Some(QueueItem::Step(Due::AfterDown(span), _)) => self.acknowledged_at + *span,
                 _ => now,
             };
             if due > now {
-                break Turn::Until(due);
+                break Instruction::Until(due);
             }
             match self.queue.pop_front() {
-                None => break if self.unfinished.is_empty() { Turn::Done } else { Turn::Idle },
-                Some(Item::Step(_, pending)) if pending.operation.only_if.as_ref().is_some_and(|usage| !holds(usage)) => {}
-                Some(Item::Step(_, pending)) => self.take(*pending),
-                Some(Item::Round(scope, steps)) => items(&steps, now, scope).rev().for_each(|item| self.queue.push_front(item)),
-                Some(Item::End(group)) => {
-                    self.outbox.push_back(Turn::GroupAcknowledged(group));
+                None => break if self.unfinished.is_empty() { Instruction::Done } else { Instruction::Idle },
+                Some(QueueItem::Step(_, pending)) if pending.operation.only_if.as_ref().is_some_and(|usage| !holds(usage)) => {}
+                Some(QueueItem::Step(_, pending)) => self.start_step(*pending),
+                Some(QueueItem::Round(scope, steps)) => items(&steps, now, scope).rev().for_each(|item| self.queue.push_front(item)),
+                Some(QueueItem::End(group)) => {
+                    self.outbox.push_back(Instruction::GroupAcknowledged(group));
                     if let Some(outcome) = self.groups.all_acknowledged(group) {
                         self.finish_group(group, outcome);
                     }
@@ -181,7 +181,7 @@ impl Schedule {
             Ok(nodes) => pending.nodes.extend(nodes),
             Err(error) => return self.unresolved(&pending, error),
         }
-        let Work::EachNode(_, call) = &pending.operation.work else { return self.take(pending) };
+        let Work::EachNode(_, call) = &pending.operation.work else { return self.start_step(pending) };
         if let [node] = pending.nodes[..] {
             return self.fire(&pending, call(node.id));
         }
@@ -196,7 +196,7 @@ impl Schedule {
     fn unresolved(&mut self, pending: &Pending, error: TargetError) {
         let step = self.open(pending, false);
         let number = step.number;
-        self.outbox.push_back(Turn::Unresolved { step, error });
+        self.outbox.push_back(Instruction::Unresolved { step, error });
         self.finished(number, false);
     }
 
@@ -211,7 +211,7 @@ impl Schedule {
     pub fn finished(&mut self, step: StepNumber, is_done: bool) {
         self.acting.remove(&step);
         if !is_done {
-            self.give_up();
+            self.drop_queued();
         }
         self.close(step, is_done);
     }
@@ -222,7 +222,7 @@ impl Schedule {
         self.dropped
     }
 
-    fn take(&mut self, mut pending: Pending) {
+    fn start_step(&mut self, mut pending: Pending) {
         match pending.operation.work.clone() {
             Work::Call(call) => self.fire(&pending, call),
             Work::EachNode(target, _) => self.resolve(target, matches!(pending.operation.kind.effect, Effect::Fault(_)), pending),
@@ -232,7 +232,7 @@ impl Schedule {
                 self.resolve(target, is_fault, pending);
             }
             Work::Resolve { then, .. } => match then(pending.nodes.iter().map(|node| node.id).collect()) {
-                Ok(work) => self.take(Pending { operation: Operation { work, ..pending.operation }, ..pending }),
+                Ok(work) => self.start_step(Pending { operation: Operation { work, ..pending.operation }, ..pending }),
                 Err(error) => self.unresolved(&pending, error),
             },
             Work::Join(call) => {
@@ -248,13 +248,15 @@ impl Schedule {
             }
             Work::Repeat(times, steps) => {
                 let parent = Some(self.begin(&pending));
-                (1..=times).rev().for_each(|round| self.queue.push_front(Item::Round(Scope { parent, round: Some(round) }, steps.clone())));
+                (1..=times)
+                    .rev()
+                    .for_each(|round| self.queue.push_front(QueueItem::Round(Scope { parent, round: Some(round) }, steps.clone())));
             }
         }
     }
 
     fn resolve(&mut self, target: Target, is_fault: bool, pending: Pending) {
-        self.outbox.push_back(Turn::Resolve { target, is_fault });
+        self.outbox.push_back(Instruction::Resolve { target, is_fault });
         self.resolving = Some(pending);
     }
 
@@ -275,8 +277,8 @@ impl Schedule {
         let step = self.open(pending, true);
         let number = step.number;
         self.groups.begin(number);
-        self.queue.push_front(Item::End(number));
-        self.outbox.push_back(Turn::Begin { step, nodes: pending.nodes.clone() });
+        self.queue.push_front(QueueItem::End(number));
+        self.outbox.push_back(Instruction::Begin { step, nodes: pending.nodes.clone() });
         number
     }
 
@@ -287,13 +289,13 @@ impl Schedule {
     fn fire(&mut self, pending: &Pending, call: Call) {
         let step = self.open(pending, false);
         self.acting.insert(step.number);
-        self.outbox.push_back(Turn::Fire(step, call, pending.nodes.clone()));
+        self.outbox.push_back(Instruction::Fire(step, call, pending.nodes.clone()));
     }
 
     /// Drops all queued steps. Groups that have begun still finish.
-    fn give_up(&mut self) {
+    fn drop_queued(&mut self) {
         let before = self.queue.len();
-        self.queue.retain(|item| matches!(item, Item::End(_)));
+        self.queue.retain(|item| matches!(item, QueueItem::End(_)));
         self.dropped += before - self.queue.len();
     }
 
@@ -309,7 +311,7 @@ impl Schedule {
 
     fn finish_group(&mut self, group: StepNumber, outcome: Outcome) {
         let is_done = outcome.is_done();
-        self.outbox.push_back(Turn::GroupFinished(group, outcome));
+        self.outbox.push_back(Instruction::GroupFinished(group, outcome));
         self.close(group, is_done);
     }
 }

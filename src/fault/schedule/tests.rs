@@ -157,16 +157,16 @@ fn a_restart_brings_up_the_node_that_went_down() {
 }
 
 #[test]
-fn what_a_node_was_matters_only_if_it_is_hurt() {
-    for (action, hurts) in [(kill(1), true), (Action::Pause { target: Target::All }, true), (start(1), false)] {
+fn node_roles_are_resolved_only_for_faults() {
+    for (action, is_injection) in [(kill(1), true), (Action::Pause { target: Target::All }, true), (start(1), false)] {
         let zero = Moment(0);
         let next = Schedule::new(&[step(0, action)], BROKERS.to_vec(), vec![], zero).next(zero);
-        assert!(matches!(next, Next::Resolve { is_fault, .. } if is_fault == hurts), "{next:?}");
+        assert!(matches!(next, Next::Resolve { is_fault, .. } if is_fault == is_injection), "{next:?}");
     }
 }
 
 #[test]
-fn time_down_counts_from_the_acknowledgement() {
+fn downtime_counts_from_the_acknowledgement() {
     let mut driver = Driver::new(&[step(0, rolling(&[3], None))]);
     driver.drain();
     driver.sleep(2);
@@ -244,7 +244,7 @@ fn a_repeat_counts_its_steps_from_each_round() {
 }
 
 #[test]
-fn a_link_asks_for_both_ends_and_heals_after_its_time() {
+fn a_link_fault_resolves_both_ends_and_is_repaired_after_its_duration() {
     let lasts = Some(s(12));
     let link = Action::NodeLink { from: Target::Node(BrokerId(1)), to: Target::Controller, act: LinkAct::Cut, lasts };
     let mut driver = Driver::new(&[step(0, link), step(1, kill(3))]);
@@ -316,7 +316,7 @@ fn after_a_failure_nothing_more_fires_and_open_groups_fail() {
 }
 
 #[test]
-fn a_target_that_stands_for_nobody_fails_with_a_number_of_its_own() {
+fn an_unresolved_target_fails_as_a_numbered_step() {
     let mut driver = Driver::new(&[step(0, kill(9)), step(1, kill(1))]);
     assert_eq!(driver.drain(), Next::Done);
     assert_eq!(driver.take_log(), ["0s 1 kill 9: node 9 does not exist"]);
@@ -348,7 +348,7 @@ fn a_late_failure_of_an_observation_stops_what_comes_later() {
 }
 
 #[test]
-fn texts_are_a_plans_words() {
+fn step_descriptions_use_the_terms_of_the_plan() {
     let actions = [
         (Action::Stop { target: Target::Random, grace: s(30) }, "stop (grace 30s)", "random", What::Stop),
         (rolling(&[], None), "rolling (kill, down 4s)", "all", What::Rolling),
@@ -369,7 +369,7 @@ fn texts_are_a_plans_words() {
     ];
     for (action, text, target, what) in actions {
         let mut schedule = Driver::new(&[step(0, action)]).schedule;
-        let Some(Item::Step(_, pending)) = schedule.queue.pop_front() else { panic!("{text} is not queued") };
+        let Some(QueueItem::Step(_, pending)) = schedule.queue.pop_front() else { panic!("{text} is not queued") };
         let info = info(&schedule.open(&pending, false));
         assert_eq!((info.action.as_str(), info.target.as_str(), info.what), (text, target, what));
     }

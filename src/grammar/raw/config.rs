@@ -37,11 +37,11 @@ impl Fields<'_> {
             let key = format!("{prefix}{}", name.get_ref());
             let text = match value.get_ref() {
                 DeValue::String(text) => text.to_string(),
-                DeValue::Boolean(truth) => truth.to_string(),
+                DeValue::Boolean(flag) => flag.to_string(),
                 DeValue::Float(number) => number.as_str().to_owned(),
                 DeValue::Integer(number) => decimal(number),
-                DeValue::Table(below) if !below.is_empty() => {
-                    self.flatten(&format!("{key}."), below, properties);
+                DeValue::Table(nested) if !nested.is_empty() => {
+                    self.flatten(&format!("{key}."), nested, properties);
                     continue;
                 }
                 DeValue::Table(_) | DeValue::Array(_) | DeValue::Datetime(_) => {

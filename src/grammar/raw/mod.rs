@@ -3,9 +3,9 @@
 //! Serde is not used because it stops at the first error. `check` reads every section through [`Fields`] and validates the relations
 //! between values.
 
-mod ceilings;
 mod config;
-mod places;
+mod limits;
+mod partitions;
 mod values;
 
 use std::ops::Range;
@@ -14,10 +14,10 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::problem::{Collector, Problem, list, nearest};
-use super::{Key, Kind, Need, Table};
+use super::{Key, Kind, Presence, Table};
 
 pub(crate) use config::Property;
-pub(crate) use places::OneOrEach;
+pub(crate) use partitions::OneOrEach;
 pub(crate) use values::{IdOrText, TextsOrText};
 
 /// A value with its source span.
@@ -38,16 +38,16 @@ pub(crate) struct Fields<'p> {
     pub(crate) span: Range<usize>,
     pub(crate) problems: &'p Collector,
     /// Keys that an unknown key is probably a misspelling of. They are not also reported as missing.
-    meant: Vec<&'static str>,
+    misspelt: Vec<&'static str>,
 }
 
 impl<'p> Fields<'p> {
     /// Wraps a table and reports its unknown, missing and mutually exclusive keys.
     pub(crate) fn new(grammar: &'static Table, entries: &'p DeTable<'p>, span: Range<usize>, problems: &'p Collector) -> Self {
-        let mut fields = Self { grammar, entries, span, problems, meant: Vec::new() };
+        let mut fields = Self { grammar, entries, span, problems, misspelt: Vec::new() };
         for (key, _) in entries {
             if grammar.key(key.get_ref()).is_none() {
-                fields.meant.extend(fields.meaning_of(key.get_ref()));
+                fields.misspelt.extend(fields.intended_keys(key.get_ref()));
                 problems.push(fields.unknown_key(key.get_ref(), key.span()));
             }
         }
@@ -58,11 +58,11 @@ impl<'p> Fields<'p> {
 
     /// The keys that an unknown key may have meant: the most similar one, or else those of the table's only choice if it covers all
     /// optional keys.
-    fn meaning_of(&self, key: &str) -> Vec<&'static str> {
+    fn intended_keys(&self, key: &str) -> Vec<&'static str> {
         if let Some(near) = nearest(key, &self.grammar.names()) {
             return vec![near];
         }
-        let mut open = self.grammar.keys.iter().filter(|key| matches!(key.need, Need::Optional)).map(|key| key.name);
+        let mut open = self.grammar.keys.iter().filter(|key| matches!(key.presence, Presence::Optional)).map(|key| key.name);
         match self.grammar.choices {
             [choice] if open.all(|key| choice.keys.contains(&key)) => choice.keys.to_vec(),
             _ => Vec::new(),
@@ -80,14 +80,14 @@ impl<'p> Fields<'p> {
     }
 
     fn report_absent_keys(&self) {
-        self.grammar.keys.iter().filter(|key| matches!(key.need, Need::Required)).for_each(|key| self.require(key.name));
+        self.grammar.keys.iter().filter(|key| matches!(key.presence, Presence::Required)).for_each(|key| self.require(key.name));
     }
 
     /// Reports the key if it is absent.
     pub(crate) fn require(&self, key: &'static str) {
-        if !self.has(key) && !self.meant.contains(&key) {
+        if !self.has(key) && !self.misspelt.contains(&key) {
             let message = format!("{} requires `{key}`", self.grammar.name);
-            self.problems.push(Problem::error(self.span.clone(), message).hint(self.instance(key)).absent());
+            self.problems.push(Problem::error(self.span.clone(), message).hint(self.example_hint(key)).absent());
         }
     }
 
@@ -101,7 +101,7 @@ impl<'p> Fields<'p> {
                     self.problems
                         .push(Problem::error(self.key_span(other), message).hint(format!("remove one of them from {}", self.grammar.name)));
                 }
-            } else if choice.required && !choice.keys.iter().any(|key| self.meant.contains(key)) {
+            } else if choice.required && !choice.keys.iter().any(|key| self.misspelt.contains(key)) {
                 let message = format!("{} requires one of {}", self.grammar.name, list(choice.keys));
                 let example = choice.keys.first().and_then(|key| self.grammar.key(key)).map_or("", |key| key.example);
                 self.problems.push(Problem::error(self.span.clone(), message).hint(format!("for example `{example}`")).absent());
@@ -137,7 +137,7 @@ impl<'p> Fields<'p> {
     }
 
     /// A hint with the key's example.
-    fn instance(&self, key: &str) -> String {
+    fn example_hint(&self, key: &str) -> String {
         format!("for example `{}`", self.grammar.key(key).map_or("", |rule| rule.example))
     }
 
@@ -145,7 +145,7 @@ impl<'p> Fields<'p> {
     fn wrong_type(&self, key: &str, kind: &Kind, value: &Value<'p>) {
         let found = found(value);
         let problem = Problem::error(value.span(), format!("`{key}` must be {}, not {found}", kind.what())).label(format!("found {found}"));
-        self.problems.push(problem.hint(self.instance(key)));
+        self.problems.push(problem.hint(self.example_hint(key)));
     }
 }
 

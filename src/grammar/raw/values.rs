@@ -9,7 +9,7 @@ use toml::de::DeValue;
 
 use super::{At, Fields, Value, found};
 use crate::grammar::problem::Problem;
-use crate::grammar::{Key, Kind, Need, Table};
+use crate::grammar::{Key, Kind, Presence, Table};
 use crate::model::units::{self, UnitError};
 
 /// A node id or the name of a role.
@@ -71,7 +71,7 @@ impl<'p> Fields<'p> {
             return Some(value);
         }
         let message = format!("`{key}` must be between \"{}\" and \"{}\"", units::show_size(*min), units::show_size(*max));
-        self.problems.push(Problem::error(span, message).hint(self.instance(key)));
+        self.problems.push(Problem::error(span, message).hint(self.example_hint(key)));
         None
     }
 
@@ -90,7 +90,7 @@ impl<'p> Fields<'p> {
     pub(crate) fn integer(&self, key: &str) -> Option<u64> {
         let (rule, value) = self.lookup(key)?;
         match value {
-            Some(value) => self.whole_number(rule.name, &rule.kind, value),
+            Some(value) => self.bounded_integer(rule.name, &rule.kind, value),
             None => default_of(rule).and_then(|text| text.parse().ok()),
         }
     }
@@ -100,7 +100,7 @@ impl<'p> Fields<'p> {
         let (rule, value) = self.lookup(key)?;
         let value = value?;
         let found = match value.get_ref() {
-            DeValue::Integer(_) => IdOrText::Id(self.whole_number(key, &Kind::Integer { min: 0, max: u64::from(u32::MAX) }, value)?),
+            DeValue::Integer(_) => IdOrText::Id(self.bounded_integer(key, &Kind::Integer { min: 0, max: u64::from(u32::MAX) }, value)?),
             _ => IdOrText::Text(self.string(rule, value)?.value),
         };
         Some(At { value: found, span: value.span() })
@@ -113,7 +113,7 @@ impl<'p> Fields<'p> {
         match value.get_ref() {
             DeValue::Array(items) => {
                 let id = Kind::Integer { min: 0, max: u64::from(u32::MAX) };
-                Some(items.iter().filter_map(|item| Some(At { value: self.whole_number(key, &id, item)?, span: item.span() })).collect())
+                Some(items.iter().filter_map(|item| Some(At { value: self.bounded_integer(key, &id, item)?, span: item.span() })).collect())
             }
             DeValue::String(text) if text == "all" => None,
             _ => {
@@ -153,13 +153,13 @@ impl<'p> Fields<'p> {
     }
 
     /// A list of lists of integers, with the span of each inner list.
-    pub(crate) fn numbers_of_numbers(&self, key: &str) -> Option<Vec<At<Vec<At<u64>>>>> {
+    pub(crate) fn integer_lists(&self, key: &str) -> Option<Vec<At<Vec<At<u64>>>>> {
         let (rule, value) = self.lookup(key)?;
         let Kind::List(Kind::List(number)) = &rule.kind else { return None };
         let items = self.items(rule, value?)?;
         let row = |row: &'p Value<'p>| {
             let numbers = self.items(rule, row)?;
-            let read = |item: &'p Value<'p>| Some(At { value: self.whole_number(key, number, item)?, span: item.span() });
+            let read = |item: &'p Value<'p>| Some(At { value: self.bounded_integer(key, number, item)?, span: item.span() });
             Some(At { value: numbers.iter().map(read).collect::<Option<Vec<_>>>()?, span: row.span() })
         };
         items.iter().map(row).collect()
@@ -197,7 +197,7 @@ impl<'p> Fields<'p> {
         let number = value.get_ref().as_float().map(ToString::to_string).or_else(|| value.get_ref().as_integer().map(ToString::to_string));
         let ratio = number.and_then(|number| number.parse().ok()).filter(|ratio| (0.0..=1.0).contains(ratio));
         if ratio.is_none() {
-            self.problems.push(Problem::error(value.span(), format!("`{key}` must be a number from 0 to 1")).hint(self.instance(key)));
+            self.problems.push(Problem::error(value.span(), format!("`{key}` must be a number from 0 to 1")).hint(self.example_hint(key)));
         }
         ratio
     }
@@ -227,7 +227,7 @@ impl<'p> Fields<'p> {
         }
     }
 
-    pub(crate) fn whole_number(&self, key: &str, kind: &Kind, value: &'p Value<'p>) -> Option<u64> {
+    pub(crate) fn bounded_integer(&self, key: &str, kind: &Kind, value: &'p Value<'p>) -> Option<u64> {
         let DeValue::Integer(number) = value.get_ref() else {
             self.wrong_type(key, kind, value);
             return None;
@@ -242,7 +242,7 @@ impl<'p> Fields<'p> {
                 } else {
                     format!("`{key}` must be between {min} and {max}")
                 };
-                self.problems.push(Problem::error(value.span(), message).hint(self.instance(key)));
+                self.problems.push(Problem::error(value.span(), message).hint(self.example_hint(key)));
                 None
             }
         }
@@ -250,8 +250,8 @@ impl<'p> Fields<'p> {
 }
 
 fn default_of(rule: &Key) -> Option<&'static str> {
-    match rule.need {
-        Need::Default(text) => Some(text),
-        Need::Required | Need::Optional => None,
+    match rule.presence {
+        Presence::Default(text) => Some(text),
+        Presence::Required | Presence::Optional => None,
     }
 }

@@ -5,7 +5,7 @@ use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
 use kafka_protocol::messages::{CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest};
 use kafka_protocol::protocol::StrBytes;
 
-use super::{Admin, AdminError, Failure};
+use super::{Admin, AdminError, AttemptError};
 use crate::ids::HostPort;
 
 /// Kafka's code for any operation or permission in a filter.
@@ -69,8 +69,11 @@ impl Admin {
                 .with_operation(acl.operation as i8)
                 .with_permission_type(acl.permission as i8)
         };
-        self.ask_any(&CreateAclsRequest::default().with_creations(acls.iter().map(creation).collect()), |response| {
-            response.results.iter().try_for_each(|result| Failure::check("CreateAcls", result.error_code, result.error_message.as_ref()))
+        self.send_any(&CreateAclsRequest::default().with_creations(acls.iter().map(creation).collect()), |response| {
+            response
+                .results
+                .iter()
+                .try_for_each(|result| AttemptError::check("CreateAcls", result.error_code, result.error_message.as_ref()))
         })
         .await
     }
@@ -85,10 +88,13 @@ impl Admin {
             .with_host_filter(Some(text(ANY_HOST)))
             .with_operation(acl.operation as i8)
             .with_permission_type(acl.permission as i8);
-        self.ask_any(&DeleteAclsRequest::default().with_filters(vec![filter]), |response| {
+        self.send_any(&DeleteAclsRequest::default().with_filters(vec![filter]), |response| {
             response.filter_results.iter().try_for_each(|result| {
-                Failure::check("DeleteAcls", result.error_code, result.error_message.as_ref())?;
-                result.matching_acls.iter().try_for_each(|acl| Failure::check("DeleteAcls", acl.error_code, acl.error_message.as_ref()))
+                AttemptError::check("DeleteAcls", result.error_code, result.error_message.as_ref())?;
+                result
+                    .matching_acls
+                    .iter()
+                    .try_for_each(|acl| AttemptError::check("DeleteAcls", acl.error_code, acl.error_message.as_ref()))
             })
         })
         .await
@@ -104,8 +110,8 @@ impl Admin {
             .with_host_filter(None)
             .with_operation(ANY)
             .with_permission_type(ANY);
-        let response = self.ask(broker, &request).await?;
-        Failure::check("DescribeAcls", response.error_code, response.error_message.as_ref()).map_err(Failure::into_error)?;
+        let response = self.send(broker, &request).await?;
+        AttemptError::check("DescribeAcls", response.error_code, response.error_message.as_ref()).map_err(AttemptError::into_error)?;
         let own = response.resources.iter().filter(|found| found.pattern_type == LITERAL && found.resource_name.as_str() == acl.name);
         let wanted = (acl.principal.as_str(), ANY_HOST, acl.operation as i8, acl.permission as i8);
         let mut entries = own.flat_map(|found| &found.acls);

@@ -11,7 +11,7 @@ use kafka_protocol::protocol::Request;
 
 use super::describe::{metadata_request, quorum_request, read_metadata, read_quorum};
 use super::offsets::{End, InEpoch, ends_request, read_ends};
-use super::{AdminError, ClusterView, Failure, QuorumView};
+use super::{AdminError, AttemptError, ClusterView, QuorumView};
 use crate::clock::Clock;
 use crate::ids::{HostPort, TopicName, TopicPartition};
 use crate::kafka::net::rpc::{Rpc, RpcError};
@@ -26,7 +26,7 @@ pub struct Caller {
     listener: HostPort,
     identity: Identity,
     /// Timeout for one request, and for connecting.
-    within: Duration,
+    timeout: Duration,
     clock: Clock,
     traffic: Traffic,
     connection: Option<Rpc>,
@@ -35,8 +35,8 @@ pub struct Caller {
 impl Caller {
     /// Creates an unconnected caller whose connections are counted in `traffic`.
     #[must_use]
-    pub fn new(listener: HostPort, client: impl Into<Identity>, within: Duration, clock: Clock, traffic: Traffic) -> Self {
-        Self { listener, identity: client.into(), within, clock, traffic, connection: None }
+    pub fn new(listener: HostPort, client: impl Into<Identity>, timeout: Duration, clock: Clock, traffic: Traffic) -> Self {
+        Self { listener, identity: client.into(), timeout, clock, traffic, connection: None }
     }
 
     /// Connects, unless there is a usable connection.
@@ -55,9 +55,9 @@ impl Caller {
     /// The node did not respond.
     pub async fn metadata(&mut self, topics: &[TopicName]) -> Result<MetadataAnswer, AdminError> {
         let mut connection = self.connected().await?;
-        let answer = connection.call_undecoded(&metadata_request(Some(topics)), self.within).await;
+        let response = connection.call_undecoded(&metadata_request(Some(topics)), self.timeout).await;
         self.connection = Some(connection);
-        let (frame, version) = answer?;
+        let (frame, version) = response?;
         Ok(MetadataAnswer { listener: self.listener.clone(), frame, version })
     }
 
@@ -66,7 +66,7 @@ impl Caller {
     /// # Errors
     /// The node did not respond, or it is not the active controller and cannot reach it.
     pub async fn quorum(&mut self) -> Result<QuorumView, AdminError> {
-        read_quorum(self.ask(&quorum_request()).await?).map_err(Failure::into_error)
+        read_quorum(self.send(&quorum_request()).await?).map_err(AttemptError::into_error)
     }
 
     /// The end offset or error code that the node reports for each of these partitions.
@@ -74,25 +74,25 @@ impl Caller {
     /// # Errors
     /// The node did not respond.
     pub async fn ends(&mut self, end: End, partitions: &[InEpoch]) -> Result<BTreeMap<TopicPartition, Result<i64, ErrorCode>>, AdminError> {
-        Ok(read_ends(self.ask(&ends_request(end, partitions)).await?))
+        Ok(read_ends(self.send(&ends_request(end, partitions)).await?))
     }
 
     /// Sends one request. The connection is not reused if the request fails or is cancelled.
-    pub(super) async fn ask<R: Request>(&mut self, request: &R) -> Result<R::Response, RpcError> {
-        self.ask_up_to(request, i16::MAX).await
+    pub(super) async fn send<R: Request>(&mut self, request: &R) -> Result<R::Response, RpcError> {
+        self.send_up_to(request, i16::MAX).await
     }
 
-    pub(super) async fn ask_up_to<R: Request>(&mut self, request: &R, version_max: i16) -> Result<R::Response, RpcError> {
+    pub(super) async fn send_up_to<R: Request>(&mut self, request: &R, version_max: i16) -> Result<R::Response, RpcError> {
         let mut connection = self.connected().await?;
-        let answer = connection.call_version(request, connection.highest::<R>()?.min(version_max), self.within).await;
+        let response = connection.call_version(request, connection.highest_version::<R>()?.min(version_max), self.timeout).await;
         self.connection = Some(connection);
-        answer
+        response
     }
 
     async fn connected(&mut self) -> Result<Rpc, RpcError> {
         match self.connection.take().and_then(|mut connection| connection.is_usable().then_some(connection)) {
             Some(connection) => Ok(connection),
-            None => Rpc::connect(&self.listener, &self.identity, self.within, &self.clock, &self.traffic).await,
+            None => Rpc::connect(&self.listener, &self.identity, self.timeout, &self.clock, &self.traffic).await,
         }
     }
 }
@@ -122,7 +122,7 @@ impl MetadataAnswer {
     pub fn read(&self) -> Result<ClusterView, AdminError> {
         let malformed = |source| RpcError::Malformed { address: self.listener.clone(), source };
         let response = decode_response::<MetadataRequest>(self.frame.clone(), self.version).map_err(malformed)?;
-        read_metadata(response).map_err(Failure::into_error)
+        read_metadata(response).map_err(AttemptError::into_error)
     }
 }
 
@@ -134,26 +134,26 @@ mod tests {
     use crate::ids::{BrokerId, PartitionIndex};
     use crate::kafka::admin::fake::{FakeBroker, Shared, one_broker};
 
-    fn caller(broker: &FakeBroker, within: Duration) -> Caller {
-        Caller::new(broker.host_port(), "chaos-probe", within, Clock::real(), Traffic::default())
+    fn caller(broker: &FakeBroker, timeout: Duration) -> Caller {
+        Caller::new(broker.host_port(), "chaos-probe", timeout, Clock::real(), Traffic::default())
     }
 
     fn connections(state: &Shared) -> usize {
-        state.lock().unwrap().asked.iter().filter(|(_, api, _)| *api == ApiKey::ApiVersions).count()
+        state.lock().unwrap().requests.iter().filter(|(_, api, _)| *api == ApiKey::ApiVersions).count()
     }
 
     #[tokio::test(start_paused = true)]
-    async fn one_connection_carries_all_questions() {
+    async fn one_connection_carries_all_requests() {
         let (state, broker) = one_broker().await;
         state.lock().unwrap().topics.insert("orders".into(), vec![vec![1], vec![1]]);
         state.lock().unwrap().ends.insert(("orders".into(), 1), (7, 9));
         let mut caller = caller(&broker, Duration::from_secs(2));
         let names: [TopicName; 1] = ["orders".into()];
-        let answer = caller.metadata(&names).await.unwrap();
-        assert_eq!(answer.read().unwrap().topics[0].partitions.len(), 2);
-        assert!(caller.metadata(&names).await.unwrap().is_same(&answer));
+        let response = caller.metadata(&names).await.unwrap();
+        assert_eq!(response.read().unwrap().topics[0].partitions.len(), 2);
+        assert!(caller.metadata(&names).await.unwrap().is_same(&response));
         state.lock().unwrap().epochs.insert(("orders".into(), 1), 4);
-        assert!(!caller.metadata(&names).await.unwrap().is_same(&answer));
+        assert!(!caller.metadata(&names).await.unwrap().is_same(&response));
         assert_eq!(caller.quorum().await.unwrap().leader, BrokerId(1));
         let partition = |index| TopicPartition { topic: "orders".into(), partition: PartitionIndex(index) };
         let ends = caller.ends(End::HighWatermark, &[(partition(0), None), (partition(1), None)]).await.unwrap();
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_connection_whose_question_failed_is_not_used_again() {
+    async fn a_connection_is_not_reused_after_a_failed_request() {
         let (state, broker) = one_broker().await;
         let mut caller = caller(&broker, Duration::from_millis(300));
         caller.connect().await.unwrap();

@@ -12,7 +12,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 
-use super::{Admin, AdminError, Failure};
+use super::{Admin, AdminError, AttemptError};
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::wire::error::ErrorCode;
 
@@ -25,8 +25,8 @@ const BROKER: i8 = 4;
 const SET: i8 = 0;
 const DELETE: i8 = 1;
 /// Config sources in the protocol for values set on the resource itself, as opposed to a default or a file.
-const OF_TOPIC: i8 = 1;
-const OF_BROKER: i8 = 2;
+const DYNAMIC_TOPIC: i8 = 1;
+const DYNAMIC_BROKER: i8 = 2;
 
 /// A resource that has a configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,7 +75,7 @@ impl Admin {
         resource: &ConfigResource,
         names: Option<&[&str]>,
     ) -> Result<BTreeMap<String, ConfigValue>, AdminError> {
-        read_configs(self.ask(broker, &describe_request(resource, names)).await?).map_err(Failure::into_error)
+        read_configs(self.send(broker, &describe_request(resource, names)).await?).map_err(AttemptError::into_error)
     }
 
     /// Queries any broker for the named properties of a topic (`None`: all).
@@ -83,7 +83,7 @@ impl Admin {
     /// # Errors
     /// [`AdminError::Refused`] if the topic does not exist; another error if no broker responded in time.
     pub async fn topic_configs(&self, topic: &TopicName, names: Option<&[&str]>) -> Result<BTreeMap<String, ConfigValue>, AdminError> {
-        self.ask_any(&describe_request(&ConfigResource::Topic(topic.clone()), names), read_configs).await
+        self.send_any(&describe_request(&ConfigResource::Topic(topic.clone()), names), read_configs).await
     }
 
     /// Changes properties of a topic, through any broker.
@@ -91,7 +91,7 @@ impl Admin {
     /// # Errors
     /// [`AdminError::Refused`] if Kafka rejects the change; another error if no broker responded in time.
     pub async fn alter_topic_configs(&self, topic: &TopicName, change: &ConfigChange) -> Result<(), AdminError> {
-        self.ask_any(&alter_request(&ConfigResource::Topic(topic.clone()), change), read_altered).await
+        self.send_any(&alter_request(&ConfigResource::Topic(topic.clone()), change), read_altered).await
     }
 
     /// Changes properties of a broker at run time, through its own listener.
@@ -101,12 +101,12 @@ impl Admin {
     /// respond in time.
     pub async fn alter_broker_configs(&self, broker: BrokerId, listener: &HostPort, change: &ConfigChange) -> Result<(), AdminError> {
         let request = alter_request(&ConfigResource::Broker(broker), change);
-        let give_up_at = self.clock.now() + self.patience;
+        let deadline = self.clock.now() + self.retry_timeout;
         loop {
-            match self.ask(listener, &request).await.map_err(Failure::from).and_then(read_altered) {
+            match self.send(listener, &request).await.map_err(AttemptError::from).and_then(read_altered) {
                 Ok(()) => return Ok(()),
                 // The change is idempotent, so a retry is safe.
-                Err(failure) => self.pause_before_retry(failure, give_up_at).await?,
+                Err(failure) => self.pause_before_retry(failure, deadline).await?,
             }
         }
     }
@@ -124,7 +124,7 @@ impl Admin {
             let resources =
                 topics.iter().flat_map(|topic| describe_request(&ConfigResource::Topic(topic.clone()), Some(&[name])).resources);
             let request = DescribeConfigsRequest::default().with_resources(resources.collect());
-            for result in self.ask_any(&request, |response| Ok(response.results)).await? {
+            for result in self.send_any(&request, |response| Ok(response.results)).await? {
                 let value = result.configs.iter().find(|config| config.name.as_str() == name).and_then(|config| config.value.as_ref());
                 let value = ErrorCode::from_wire(result.error_code).map(Err).or_else(|| value.map(|value| Ok(value.to_string())));
                 values.extend(value.map(|value| (result.resource_name.as_str().into(), value)));
@@ -138,16 +138,16 @@ impl Admin {
         &self,
         broker: BrokerId,
         listener: &HostPort,
-        back: &ConfigChange,
+        original: &ConfigChange,
     ) -> Result<(), AdminError> {
-        let rejection = match self.alter_broker_configs(broker, listener, back).await {
+        let rejection = match self.alter_broker_configs(broker, listener, original).await {
             Err(rejection @ AdminError::Refused { .. }) => rejection,
             other => return other,
         };
-        let names = Vec::from_iter(back.set.keys().chain(&back.unset).map(String::as_str));
+        let names = Vec::from_iter(original.set.keys().chain(&original.unset).map(String::as_str));
         let now = self.configs_of(listener, &ConfigResource::Broker(broker), Some(&names)).await?;
         let own = |name: &str| now.get(name).filter(|value| value.is_own).map(|value| value.value.as_ref());
-        let is_restored = names.iter().all(|name| own(name) == back.set.get(*name).map(Some));
+        let is_restored = names.iter().all(|name| own(name) == original.set.get(*name).map(Some));
         if is_restored { Ok(()) } else { Err(rejection) }
     }
 }
@@ -155,8 +155,8 @@ impl Admin {
 fn describe_request(resource: &ConfigResource, names: Option<&[&str]>) -> DescribeConfigsRequest {
     let (kind, name) = wire_resource(resource);
     let keys = names.map(|names| names.iter().map(|name| text(name)).collect());
-    let asked = DescribeConfigsResource::default().with_resource_type(kind).with_resource_name(name).with_configuration_keys(keys);
-    DescribeConfigsRequest::default().with_resources(vec![asked])
+    let described = DescribeConfigsResource::default().with_resource_type(kind).with_resource_name(name).with_configuration_keys(keys);
+    DescribeConfigsRequest::default().with_resources(vec![described])
 }
 
 fn alter_request(resource: &ConfigResource, change: &ConfigChange) -> IncrementalAlterConfigsRequest {
@@ -170,28 +170,28 @@ fn alter_request(resource: &ConfigResource, change: &ConfigChange) -> Incrementa
     IncrementalAlterConfigsRequest::default().with_resources(vec![resource])
 }
 
-fn read_altered(response: IncrementalAlterConfigsResponse) -> Result<(), Failure> {
-    const ASKED: &str = "IncrementalAlterConfigs";
+fn read_altered(response: IncrementalAlterConfigsResponse) -> Result<(), AttemptError> {
+    const API: &str = "IncrementalAlterConfigs";
     let Some(result) = response.responses.into_iter().next() else {
-        return Err(Failure::Again(AdminError::Incomplete { asked: ASKED, missing: "resource" }));
+        return Err(AttemptError::Transient(AdminError::Incomplete { asked: API, missing: "resource" }));
     };
     match ErrorCode::from_wire(result.error_code) {
-        Some(code) => Err(Failure::refused(ASKED, code, result.error_message.as_ref())),
+        Some(code) => Err(AttemptError::rejected(API, code, result.error_message.as_ref())),
         None => Ok(()),
     }
 }
 
-fn read_configs(response: DescribeConfigsResponse) -> Result<BTreeMap<String, ConfigValue>, Failure> {
-    const ASKED: &str = "DescribeConfigs";
+fn read_configs(response: DescribeConfigsResponse) -> Result<BTreeMap<String, ConfigValue>, AttemptError> {
+    const API: &str = "DescribeConfigs";
     let Some(result) = response.results.into_iter().next() else {
-        return Err(Failure::Final(AdminError::Incomplete { asked: ASKED, missing: "resource" }));
+        return Err(AttemptError::Fatal(AdminError::Incomplete { asked: API, missing: "resource" }));
     };
     if let Some(code) = ErrorCode::from_wire(result.error_code) {
-        return Err(Failure::refused(ASKED, code, result.error_message.as_ref()));
+        return Err(AttemptError::rejected(API, code, result.error_message.as_ref()));
     }
     let configs = result.configs.into_iter().map(|config| {
         let value = config.value.filter(|_| !config.is_sensitive).map(|value| value.to_string());
-        (config.name.to_string(), ConfigValue { value, is_own: matches!(config.config_source, OF_TOPIC | OF_BROKER) })
+        (config.name.to_string(), ConfigValue { value, is_own: matches!(config.config_source, DYNAMIC_TOPIC | DYNAMIC_BROKER) })
     });
     Ok(configs.collect())
 }

@@ -12,7 +12,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 
 use super::view::{BrokerView, ClusterDescription, ClusterView, PartitionView, QuorumView, ReplicaView, TopicView};
-use super::{Admin, AdminError, Failure, is_passing};
+use super::{Admin, AdminError, AttemptError, is_transient};
 use crate::ids::{BrokerId, HostPort, LeaderEpoch, PartitionIndex, TopicId, TopicName};
 use crate::kafka::net::rpc::RpcError;
 use crate::kafka::wire::error::ErrorCode;
@@ -27,7 +27,7 @@ impl Admin {
     /// # Errors
     /// No response within the call timeout, or a top-level error code.
     pub async fn metadata_of(&self, broker: &HostPort, topics: Option<&[TopicName]>) -> Result<ClusterView, AdminError> {
-        read_metadata(self.ask(broker, &metadata_request(topics)).await?).map_err(Failure::into_error)
+        read_metadata(self.send(broker, &metadata_request(topics)).await?).map_err(AttemptError::into_error)
     }
 
     /// The operations that the ACLs allow on each topic, which need not exist, as bits numbered by Kafka's `AclOperation`.
@@ -39,9 +39,9 @@ impl Admin {
             Some((topic.name?.as_str().into(), if is_hidden { 0 } else { reported? }))
         };
         let read = |response: MetadataResponse| Ok(response.topics.into_iter().filter_map(operations).collect());
-        match self.ask_any(&metadata_request(Some(topics)).with_include_topic_authorized_operations(true), read).await {
+        match self.send_any(&metadata_request(Some(topics)).with_include_topic_authorized_operations(true), read).await {
             // Before version 8, only a missing Describe permission can be detected.
-            Err(AdminError::Rpc(RpcError::Unsendable { .. })) => self.ask_any(&metadata_request(Some(topics)), read).await,
+            Err(AdminError::Rpc(RpcError::Unsendable { .. })) => self.send_any(&metadata_request(Some(topics)), read).await,
             other => other,
         }
     }
@@ -51,7 +51,7 @@ impl Admin {
     /// # Errors
     /// No broker responded before the retry timeout.
     pub async fn metadata(&self, topics: Option<&[TopicName]>) -> Result<ClusterView, AdminError> {
-        self.ask_any(&metadata_request(topics), read_metadata).await
+        self.send_any(&metadata_request(topics), read_metadata).await
     }
 
     /// The cluster's id and brokers, including fenced ones if the broker supports that.
@@ -60,9 +60,9 @@ impl Admin {
     /// No broker responded before the retry timeout.
     pub async fn describe_cluster(&self) -> Result<ClusterDescription, AdminError> {
         // Fenced brokers need version 2. Older versions cannot encode the field, so retry without it.
-        match self.ask_any(&cluster_request(true), |response| read_cluster(response, true)).await {
+        match self.send_any(&cluster_request(true), |response| read_cluster(response, true)).await {
             Err(AdminError::Rpc(RpcError::Unsendable { .. })) => {
-                self.ask_any(&cluster_request(false), |response| read_cluster(response, false)).await
+                self.send_any(&cluster_request(false), |response| read_cluster(response, false)).await
             }
             other => other,
         }
@@ -73,11 +73,11 @@ impl Admin {
     /// # Errors
     /// No response within the call timeout, or a top-level error code.
     pub async fn cluster_of(&self, broker: &HostPort) -> Result<ClusterDescription, AdminError> {
-        let (response, includes_fenced) = match self.ask(broker, &cluster_request(true)).await {
-            Err(RpcError::Unsendable { .. }) => (self.ask(broker, &cluster_request(false)).await?, false),
+        let (response, includes_fenced) = match self.send(broker, &cluster_request(true)).await {
+            Err(RpcError::Unsendable { .. }) => (self.send(broker, &cluster_request(false)).await?, false),
             other => (other?, true),
         };
-        read_cluster(response, includes_fenced).map_err(Failure::into_error)
+        read_cluster(response, includes_fenced).map_err(AttemptError::into_error)
     }
 
     /// Describes the metadata quorum through any broker, which forwards the request to the active controller.
@@ -85,7 +85,7 @@ impl Admin {
     /// # Errors
     /// No broker reached an active controller before the retry timeout.
     pub async fn describe_quorum(&self) -> Result<QuorumView, AdminError> {
-        self.ask_any(&quorum_request(), read_quorum).await
+        self.send_any(&quorum_request(), read_quorum).await
     }
 
     /// Describes the metadata quorum through one broker or controller listener, without retries.
@@ -93,7 +93,7 @@ impl Admin {
     /// # Errors
     /// No response within the call timeout, or the node did not reach the active controller.
     pub async fn quorum_of(&self, listener: &HostPort) -> Result<QuorumView, AdminError> {
-        read_quorum(self.ask(listener, &quorum_request()).await?).map_err(Failure::into_error)
+        read_quorum(self.send(listener, &quorum_request()).await?).map_err(AttemptError::into_error)
     }
 
     /// The active controller according to one broker.
@@ -120,22 +120,22 @@ impl Admin {
     }
 }
 
-impl Failure {
+impl AttemptError {
     pub(super) fn into_error(self) -> AdminError {
         match self {
-            Self::Again(error) | Self::Final(error) => error,
+            Self::Transient(error) | Self::Fatal(error) => error,
         }
     }
 
     /// Fails if a response has an error code.
-    pub(super) fn check(asked: &'static str, code: i16, message: Option<&StrBytes>) -> Result<(), Self> {
-        ErrorCode::from_wire(code).map_or(Ok(()), |code| Err(Self::refused(asked, code, message)))
+    pub(super) fn check(api: &'static str, code: i16, message: Option<&StrBytes>) -> Result<(), Self> {
+        ErrorCode::from_wire(code).map_or(Ok(()), |code| Err(Self::rejected(api, code, message)))
     }
 
     /// The failure for a response with an error code.
-    pub(super) fn refused(asked: &'static str, code: ErrorCode, message: Option<&StrBytes>) -> Self {
-        let error = AdminError::Refused { asked, code, message: message.map(ToString::to_string) };
-        if is_passing(code) { Self::Again(error) } else { Self::Final(error) }
+    pub(super) fn rejected(api: &'static str, code: ErrorCode, message: Option<&StrBytes>) -> Self {
+        let error = AdminError::Refused { asked: api, code, message: message.map(ToString::to_string) };
+        if is_transient(code) { Self::Transient(error) } else { Self::Fatal(error) }
     }
 }
 
@@ -144,9 +144,9 @@ pub(super) fn metadata_request(topics: Option<&[TopicName]>) -> MetadataRequest 
     MetadataRequest::default().with_topics(topics.map(|names| names.iter().map(named).collect())).with_allow_auto_topic_creation(false)
 }
 
-pub(super) fn read_metadata(response: MetadataResponse) -> Result<ClusterView, Failure> {
+pub(super) fn read_metadata(response: MetadataResponse) -> Result<ClusterView, AttemptError> {
     if let Some(code) = ErrorCode::from_wire(response.error_code) {
-        return Err(Failure::refused("Metadata", code, None));
+        return Err(AttemptError::rejected("Metadata", code, None));
     }
     let mut brokers: Vec<_> = response.brokers.into_iter().map(metadata_broker).collect();
     brokers.sort_by_key(|broker| broker.id);
@@ -198,9 +198,9 @@ fn cluster_request(include_fenced_brokers: bool) -> DescribeClusterRequest {
     DescribeClusterRequest::default().with_include_fenced_brokers(include_fenced_brokers)
 }
 
-fn read_cluster(response: DescribeClusterResponse, includes_fenced: bool) -> Result<ClusterDescription, Failure> {
+fn read_cluster(response: DescribeClusterResponse, includes_fenced: bool) -> Result<ClusterDescription, AttemptError> {
     if let Some(code) = ErrorCode::from_wire(response.error_code) {
-        return Err(Failure::refused("DescribeCluster", code, response.error_message.as_ref()));
+        return Err(AttemptError::rejected("DescribeCluster", code, response.error_message.as_ref()));
     }
     let view = |broker: DescribeClusterBroker| BrokerView {
         id: BrokerId(broker.broker_id.0),
@@ -221,20 +221,20 @@ pub(super) fn quorum_request() -> DescribeQuorumRequest {
     DescribeQuorumRequest::default().with_topics(vec![topic])
 }
 
-pub(super) fn read_quorum(response: DescribeQuorumResponse) -> Result<QuorumView, Failure> {
-    const ASKED: &str = "DescribeQuorum";
+pub(super) fn read_quorum(response: DescribeQuorumResponse) -> Result<QuorumView, AttemptError> {
+    const API: &str = "DescribeQuorum";
     if let Some(code) = ErrorCode::from_wire(response.error_code) {
-        return Err(Failure::refused(ASKED, code, response.error_message.as_ref()));
+        return Err(AttemptError::rejected(API, code, response.error_message.as_ref()));
     }
     let partition = response.topics.into_iter().flat_map(|topic| topic.partitions).next();
     let Some(partition) = partition else {
-        return Err(Failure::Final(AdminError::Incomplete { asked: ASKED, missing: "partition" }));
+        return Err(AttemptError::Fatal(AdminError::Incomplete { asked: API, missing: "partition" }));
     };
     if let Some(code) = ErrorCode::from_wire(partition.error_code) {
-        return Err(Failure::refused(ASKED, code, partition.error_message.as_ref()));
+        return Err(AttemptError::rejected(API, code, partition.error_message.as_ref()));
     }
     let Some(leader) = known_broker(partition.leader_id) else {
-        return Err(Failure::Again(AdminError::Incomplete { asked: ASKED, missing: "leader" }));
+        return Err(AttemptError::Transient(AdminError::Incomplete { asked: API, missing: "leader" }));
     };
     Ok(QuorumView {
         leader,

@@ -25,7 +25,7 @@ impl Admin {
         broker: &HostPort,
         topics: &[TopicName],
     ) -> Result<BTreeMap<TopicPartition, EligibleReplicas>, AdminError> {
-        Ok(read_eligible(self.ask(broker, &eligible_request(topics)).await?))
+        Ok(read_eligible(self.send(broker, &eligible_request(topics)).await?))
     }
 }
 

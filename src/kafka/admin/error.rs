@@ -65,15 +65,15 @@ impl AdminError {
     pub fn code(&self) -> Option<ErrorCode> {
         match self {
             Self::Refused { code, .. } => Some(*code),
-            Self::Topics { failed } => only(failed.iter().map(|failure| failure.code)),
-            Self::Partitions { failed } => only(failed.iter().map(|failure| failure.code)),
+            Self::Topics { failed } => common_code(failed.iter().map(|failure| failure.code)),
+            Self::Partitions { failed } => common_code(failed.iter().map(|failure| failure.code)),
             _ => None,
         }
     }
 }
 
 /// The common code, if all are equal.
-fn only(mut codes: impl Iterator<Item = ErrorCode>) -> Option<ErrorCode> {
+fn common_code(mut codes: impl Iterator<Item = ErrorCode>) -> Option<ErrorCode> {
     let first = codes.next()?;
     codes.all(|code| code == first).then_some(first)
 }

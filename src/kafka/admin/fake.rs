@@ -43,17 +43,17 @@ pub(crate) struct FakeState {
     /// Ids of the topics created by requests, numbered in creation order.
     pub(crate) topic_ids: BTreeMap<String, u128>,
     /// Number of topics created by requests.
-    pub(crate) topics_made: u128,
+    pub(crate) topics_created: u128,
     /// Leaders of partitions that are not led by their first replica; -1 for none.
     pub(crate) leaders: BTreeMap<(String, i32), i32>,
     /// Partitions being reassigned, with the number of responses that will still list them.
-    pub(crate) moving: BTreeMap<(String, i32), u32>,
+    pub(crate) reassigning: BTreeMap<(String, i32), u32>,
     /// Number of responses for which a reassignment stays in progress.
-    pub(crate) moves_take: u32,
+    pub(crate) reassignment_polls: u32,
     /// Properties by resource type and name.
     pub(crate) configs: BTreeMap<(i8, String), BTreeMap<String, String>>,
     /// Brokers that report only default properties, with the number of responses for which they still will.
-    pub(crate) unheard: BTreeMap<i32, u32>,
+    pub(crate) stale_configs: BTreeMap<i32, u32>,
     /// High watermark and log end of partitions, by topic and index.
     pub(crate) ends: BTreeMap<(String, i32), (i64, i64)>,
     /// Leader epochs of partitions, by topic and index; -1 if absent.
@@ -63,7 +63,7 @@ pub(crate) struct FakeState {
     /// Eligible leader replicas of partitions, by topic and index.
     pub(crate) eligible: BTreeMap<(String, i32), Vec<i32>>,
     /// Brokers that report no topics.
-    pub(crate) blind: BTreeSet<i32>,
+    pub(crate) without_topics: BTreeSet<i32>,
     /// The active controller, if any.
     pub(crate) controller: Option<i32>,
     /// The highest `metadata.version` of each broker that has one.
@@ -72,17 +72,17 @@ pub(crate) struct FakeState {
     pub(crate) level: i16,
     pub(crate) acls: Vec<AclCreation>,
     /// Error codes for the next changes.
-    pub(crate) refusals: VecDeque<i16>,
+    pub(crate) errors: VecDeque<i16>,
     /// Whether the next change is applied but its response is lost.
     pub(crate) loses_response: bool,
     /// Whether the next CreateTopics is applied but its response omits the last topic.
-    pub(crate) leaves_out: bool,
+    pub(crate) omits_topic: bool,
     /// Highest supported version of ApiVersions.
     pub(crate) api_versions_max: i16,
     /// Number of connections accepted by all brokers.
     pub(crate) connections: usize,
     /// Client id, API key and version of each request.
-    pub(crate) asked: Vec<(String, ApiKey, i16)>,
+    pub(crate) requests: Vec<(String, ApiKey, i16)>,
 }
 
 pub(crate) type Shared = Arc<Mutex<FakeState>>;
@@ -102,12 +102,12 @@ pub(crate) async fn one_broker() -> (Shared, FakeBroker) {
 /// A fake broker. Dropping it closes its listener and connections.
 #[derive(Debug)]
 pub(crate) struct FakeBroker {
-    node: Node,
+    node: FakeNode,
     listener: Listener,
 }
 
 #[derive(Clone, Debug)]
-struct Node {
+struct FakeNode {
     id: i32,
     state: Shared,
     is_frozen: Arc<AtomicBool>,
@@ -117,7 +117,7 @@ impl FakeBroker {
     /// Listens on `port` (0: any) and adds the broker to the metadata.
     pub(crate) async fn start(id: i32, port: u16, state: &Shared) -> Self {
         crate::clock::loopback::pace_time();
-        let node = Node { id, state: Arc::clone(state), is_frozen: Arc::default() };
+        let node = FakeNode { id, state: Arc::clone(state), is_frozen: Arc::default() };
         let handler = node.clone();
         let connect = move || {
             handler.state.lock().unwrap().connections += 1;
@@ -160,7 +160,7 @@ impl FakeBroker {
     }
 }
 
-impl Handler for Node {
+impl Handler for FakeNode {
     async fn handle(&mut self, call: Call) -> Reply {
         while self.is_frozen.load(Ordering::Relaxed) {
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -170,7 +170,7 @@ impl Handler for Node {
 }
 
 fn reply(id: i32, call: &Call, state: &mut FakeState) -> Reply {
-    state.asked.push((call.client_id.to_string(), call.api, call.version));
+    state.requests.push((call.client_id.to_string(), call.api, call.version));
     let before = (state.topics.clone(), state.leaders.clone(), state.configs.clone());
     let reply = match call.api {
         ApiKey::ApiVersions => call.negotiate(&with_features(api_versions(state), id, state)),
@@ -237,14 +237,14 @@ fn metadata(id: i32, request: &MetadataRequest, state: &FakeState) -> MetadataRe
     assert!(!request.allow_auto_topic_creation, "asking must not create");
     let brokers = state.brokers.iter().map(|(broker, port)| messages::broker(*broker, "127.0.0.1", *port));
     let names: Vec<String> = match &request.topics {
-        Some(asked) => asked.iter().map(|topic| topic.name.as_ref().unwrap().to_string()).collect(),
-        None if state.blind.contains(&id) => vec![],
+        Some(requested) => requested.iter().map(|topic| topic.name.as_ref().unwrap().to_string()).collect(),
+        None if state.without_topics.contains(&id) => vec![],
         None => state.topics.keys().cloned().collect(),
     };
     let topics = names.iter().map(|name| {
         let id_of = state.topic_ids.get(name).map_or(uuid::Uuid::nil(), |id| uuid::Uuid::from_u128(*id));
         let topic = messages::topic(name).with_topic_id(id_of);
-        match state.topics.get(name).filter(|_| !state.blind.contains(&id)) {
+        match state.topics.get(name).filter(|_| !state.without_topics.contains(&id)) {
             None => topic.with_error_code(3),
             Some(partitions) => {
                 topic.with_partitions(partitions.iter().zip(0..).map(|(replicas, index)| partition(name, index, replicas, state)).collect())
@@ -293,10 +293,10 @@ fn list_offsets(request: ListOffsetsRequest, state: &FakeState) -> ListOffsetsRe
     let sees_all = request.replica_id.0 == -2;
     let topics = request.topics.into_iter().map(|topic| {
         let partitions = topic.partitions.iter().map(|partition| {
-            let answer = ListOffsetsPartitionResponse::default().with_partition_index(partition.partition_index);
+            let response = ListOffsetsPartitionResponse::default().with_partition_index(partition.partition_index);
             match state.ends.get(&(topic.name.to_string(), partition.partition_index)) {
-                Some((high_watermark, log_end)) => answer.with_offset(if sees_all { *log_end } else { *high_watermark }),
-                None => answer.with_error_code(6),
+                Some((high_watermark, log_end)) => response.with_offset(if sees_all { *log_end } else { *high_watermark }),
+                None => response.with_error_code(6),
             }
         });
         let partitions = partitions.collect();
@@ -307,9 +307,9 @@ fn list_offsets(request: ListOffsetsRequest, state: &FakeState) -> ListOffsetsRe
 
 /// Lists only partitions with eligible replicas. The last known ELR is null except for partition 0.
 fn describe_topic_partitions(request: DescribeTopicPartitionsRequest, state: &FakeState) -> DescribeTopicPartitionsResponse {
-    let topics = request.topics.into_iter().map(|asked| {
-        let topic = DescribeTopicPartitionsResponseTopic::default().with_name(Some(asked.name.clone()));
-        let of_topic = state.eligible.iter().filter(|((name, _), _)| name.as_str() == asked.name.as_str());
+    let topics = request.topics.into_iter().map(|requested| {
+        let topic = DescribeTopicPartitionsResponseTopic::default().with_name(Some(requested.name.clone()));
+        let of_topic = state.eligible.iter().filter(|((name, _), _)| name.as_str() == requested.name.as_str());
         let partitions = of_topic.map(|((_, index), eligible)| {
             DescribeTopicPartitionsResponsePartition::default()
                 .with_partition_index(*index)
@@ -324,21 +324,21 @@ fn describe_topic_partitions(request: DescribeTopicPartitionsRequest, state: &Fa
 
 fn create_topics(request: CreateTopicsRequest, state: &mut FakeState) -> CreateTopicsResponse {
     let results = request.topics.into_iter().map(|topic| {
-        let code = state.refusals.pop_front().unwrap_or(if state.topics.contains_key(topic.name.as_str()) { 36 } else { 0 });
+        let code = state.errors.pop_front().unwrap_or(if state.topics.contains_key(topic.name.as_str()) { 36 } else { 0 });
         if code == 0 {
             let counted = vec![vec![1]; usize::try_from(topic.num_partitions).unwrap_or(0)];
             let assigned = topic.assignments.iter().map(|partition| partition.broker_ids.iter().map(|id| id.0).collect());
             let partitions = if topic.assignments.is_empty() { counted } else { assigned.collect() };
             state.topics.insert(topic.name.to_string(), partitions);
-            state.topics_made += 1;
-            state.topic_ids.insert(topic.name.to_string(), state.topics_made);
+            state.topics_created += 1;
+            state.topic_ids.insert(topic.name.to_string(), state.topics_created);
             let config = topic.configs.iter().filter_map(|config| Some((config.name.to_string(), config.value.as_ref()?.to_string())));
             state.configs.insert((2, topic.name.to_string()), config.collect());
         }
         CreatableTopicResult::default().with_name(topic.name).with_error_code(code).with_error_message((code != 0).then(|| text("refused")))
     });
     let mut results: Vec<_> = results.collect();
-    if std::mem::take(&mut state.leaves_out) {
+    if std::mem::take(&mut state.omits_topic) {
         results.pop();
     }
     CreateTopicsResponse::default().with_topics(results)

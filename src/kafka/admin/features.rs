@@ -6,7 +6,7 @@ use kafka_protocol::messages::update_features_request::FeatureUpdateKey;
 use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse, UpdateFeaturesRequest};
 use kafka_protocol::protocol::StrBytes;
 
-use super::{Admin, AdminError, Failure};
+use super::{Admin, AdminError, AttemptError};
 use crate::ids::HostPort;
 
 /// The feature that versions the metadata log and the protocol between nodes.
@@ -48,24 +48,24 @@ impl Features {
 impl Admin {
     /// The features of any broker.
     pub(crate) async fn features(&self) -> Result<Features, AdminError> {
-        self.ask_any(&request(), |response| read(&response)).await
+        self.send_any(&request(), |response| read(&response)).await
     }
 
     /// The features of one broker or controller.
     pub(crate) async fn features_of(&self, listener: &HostPort) -> Result<Features, AdminError> {
-        read(&self.ask(listener, &request()).await?).map_err(Failure::into_error)
+        read(&self.send(listener, &request()).await?).map_err(AttemptError::into_error)
     }
 
     /// Finalizes a level. The controller rejects one that a registered node does not support.
     pub(crate) async fn update_feature(&self, feature: &str, level: i16, is_downgrade: bool) -> Result<(), AdminError> {
-        const ASKED: &str = "UpdateFeatures";
+        const API: &str = "UpdateFeatures";
         let update = FeatureUpdateKey::default()
             .with_feature(StrBytes::from_string(feature.to_owned()))
             .with_max_version_level(level)
             .with_upgrade_type(if is_downgrade { SAFE_DOWNGRADE } else { UPGRADE });
-        self.ask_any(&UpdateFeaturesRequest::default().with_feature_updates(vec![update]), |response| {
-            Failure::check(ASKED, response.error_code, response.error_message.as_ref())?;
-            response.results.iter().try_for_each(|result| Failure::check(ASKED, result.error_code, result.error_message.as_ref()))
+        self.send_any(&UpdateFeaturesRequest::default().with_feature_updates(vec![update]), |response| {
+            AttemptError::check(API, response.error_code, response.error_message.as_ref())?;
+            response.results.iter().try_for_each(|result| AttemptError::check(API, result.error_code, result.error_message.as_ref()))
         })
         .await
     }
@@ -77,8 +77,8 @@ fn request() -> ApiVersionsRequest {
         .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")))
 }
 
-fn read(response: &ApiVersionsResponse) -> Result<Features, Failure> {
-    Failure::check("ApiVersions", response.error_code, None)?;
+fn read(response: &ApiVersionsResponse) -> Result<Features, AttemptError> {
+    AttemptError::check("ApiVersions", response.error_code, None)?;
     Ok(Features {
         supported: response.supported_features.iter().map(|feature| (feature.name.to_string(), feature.max_version)).collect(),
         finalized: response.finalized_features.iter().map(|feature| (feature.name.to_string(), feature.max_version_level)).collect(),

@@ -9,7 +9,7 @@ use kafka_protocol::messages::{FetchRequest, FetchResponse};
 use uuid::Uuid;
 
 use super::describe::wire_name;
-use super::{AdminError, Caller, End, Failure, RpcError};
+use super::{AdminError, AttemptError, Caller, End, RpcError};
 use crate::ids::{LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition};
 use crate::kafka::wire::error::ErrorCode;
 
@@ -77,7 +77,7 @@ pub(crate) struct FetchPosition {
 
 /// The batches of one partition in one response.
 #[derive(Debug)]
-pub(crate) struct Piece {
+pub(crate) struct FetchedBatches {
     pub(crate) log: Bytes,
     /// The first offset and the producer ID of each aborted transaction in them.
     pub(crate) aborted: Vec<(i64, i64)>,
@@ -101,23 +101,28 @@ impl Caller {
         bounds: FetchBounds,
     ) -> Result<Vec<(Fetched, Option<Divergence>)>, AdminError> {
         let version_max = version_max(from);
-        let response = match self.ask_up_to(&request(from, bounds, true), version_max).await {
-            Err(RpcError::Unsendable { .. }) => self.ask_up_to(&request(from, bounds, false), version_max).await,
+        let response = match self.send_up_to(&request(from, bounds, true), version_max).await {
+            Err(RpcError::Unsendable { .. }) => self.send_up_to(&request(from, bounds, false), version_max).await,
             other => other,
         };
-        read(response?, from).map_err(Failure::into_error)
+        read(response?, from).map_err(AttemptError::into_error)
     }
 
     /// Reads one partition; with `is_committed`, only up to its last stable offset. An error of the partition is an error here.
-    pub(crate) async fn fetch_one(&mut self, from: &FetchPosition, bounds: FetchBounds, is_committed: bool) -> Result<Piece, AdminError> {
+    pub(crate) async fn fetch_one(
+        &mut self,
+        from: &FetchPosition,
+        bounds: FetchBounds,
+        is_committed: bool,
+    ) -> Result<FetchedBatches, AdminError> {
         let from = std::slice::from_ref(from);
-        let response = self.ask_up_to(&request(from, bounds, false).with_isolation_level(is_committed.into()), version_max(from)).await?;
-        Failure::check("Fetch", response.error_code, None).map_err(Failure::into_error)?;
+        let response = self.send_up_to(&request(from, bounds, false).with_isolation_level(is_committed.into()), version_max(from)).await?;
+        AttemptError::check("Fetch", response.error_code, None).map_err(AttemptError::into_error)?;
         let partition = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
         let partition = partition.ok_or(AdminError::Incomplete { asked: "Fetch", missing: "partition" })?;
-        Failure::check("Fetch", partition.error_code, None).map_err(Failure::into_error)?;
+        AttemptError::check("Fetch", partition.error_code, None).map_err(AttemptError::into_error)?;
         let aborted = partition.aborted_transactions.iter().flatten().map(|of| (of.first_offset, of.producer_id.0)).collect();
-        Ok(Piece { log: partition.records.unwrap_or_default(), aborted })
+        Ok(FetchedBatches { log: partition.records.unwrap_or_default(), aborted })
     }
 
     pub(crate) async fn end_of(&mut self, end: End, partition: &TopicPartition) -> Result<i64, AdminError> {
@@ -153,11 +158,11 @@ fn request(from: &[FetchPosition], bounds: FetchBounds, validates: bool) -> Fetc
         .with_topics(topics)
 }
 
-fn read(response: FetchResponse, from: &[FetchPosition]) -> Result<Vec<(Fetched, Option<Divergence>)>, Failure> {
+fn read(response: FetchResponse, from: &[FetchPosition]) -> Result<Vec<(Fetched, Option<Divergence>)>, AttemptError> {
     if let Some(code) = ErrorCode::from_wire(response.error_code) {
-        return Err(Failure::refused("Fetch", code, None));
+        return Err(AttemptError::rejected("Fetch", code, None));
     }
-    let mut given: HashMap<(Uuid, TopicName, i32), _> = HashMap::new();
+    let mut results: HashMap<(Uuid, TopicName, i32), _> = HashMap::new();
     // A response has the ID of a topic or its name, and the default for the other.
     for topic in response.responses {
         let name = TopicName::from(topic.topic.as_str());
@@ -171,14 +176,14 @@ fn read(response: FetchResponse, from: &[FetchPosition]) -> Result<Vec<(Fetched,
             let diverging = partition.diverging_epoch;
             let divergence =
                 (diverging.end_offset >= 0).then_some(Divergence { epoch: LeaderEpoch(diverging.epoch), end_offset: diverging.end_offset });
-            given.insert((topic.topic_id, name.clone(), partition.partition_index), (fetched, divergence));
+            results.insert((topic.topic_id, name.clone(), partition.partition_index), (fetched, divergence));
         }
     }
-    let unsaid = || (Fetched { error: Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION), ..Fetched::default() }, None);
+    let missing = || (Fetched { error: Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION), ..Fetched::default() }, None);
     let no_name = TopicName::from("");
     let take = |FetchPosition { name, from, .. }: &FetchPosition| {
-        let by_id = given.remove(&(from.topic.0, no_name.clone(), from.partition.0));
-        by_id.or_else(|| given.remove(&(Uuid::nil(), name.clone(), from.partition.0))).unwrap_or_else(unsaid)
+        let by_id = results.remove(&(from.topic.0, no_name.clone(), from.partition.0));
+        by_id.or_else(|| results.remove(&(Uuid::nil(), name.clone(), from.partition.0))).unwrap_or_else(missing)
     };
     Ok(from.iter().map(take).collect())
 }

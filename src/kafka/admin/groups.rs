@@ -12,7 +12,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 
 use super::describe::wire_name;
-use super::{Admin, AdminError, ErrorCode, Failure, RpcError};
+use super::{Admin, AdminError, AttemptError, ErrorCode, RpcError};
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicPartition};
 
 const UNKNOWN_MEMBER_ID: i16 = 25;
@@ -43,21 +43,21 @@ fn id(group: &str) -> GroupId {
 }
 
 fn check(request: &'static str, code: i16) -> Result<(), AdminError> {
-    ErrorCode::from_wire(code).map_or(Ok(()), |code| Err(Failure::refused(request, code, None).into_error()))
+    ErrorCode::from_wire(code).map_or(Ok(()), |code| Err(AttemptError::rejected(request, code, None).into_error()))
 }
 
 fn only<T>(request: &'static str, mut entries: Vec<T>) -> Result<T, AdminError> {
-    entries.pop().ok_or_else(|| Failure::refused(request, ErrorCode(UNKNOWN_SERVER_ERROR), None).into_error())
+    entries.pop().ok_or_else(|| AttemptError::rejected(request, ErrorCode(UNKNOWN_SERVER_ERROR), None).into_error())
 }
 
 impl Admin {
     /// The first request for a key type makes the cluster create its internal topic.
     pub(crate) async fn coordinator_of(&self, broker: &HostPort, key_type: KeyType, key: &str) -> Result<BrokerId, AdminError> {
         let request = || FindCoordinatorRequest::default().with_key_type(key_type as i8);
-        let (code, node) = match self.ask(broker, &request().with_coordinator_keys(vec![key.to_owned().into()])).await {
+        let (code, node) = match self.send(broker, &request().with_coordinator_keys(vec![key.to_owned().into()])).await {
             // Before version 4, a request has one key.
             Err(RpcError::Unsendable { .. }) => {
-                self.ask(broker, &request().with_key(key.to_owned().into())).await.map(|found| (found.error_code, found.node_id))?
+                self.send(broker, &request().with_key(key.to_owned().into())).await.map(|found| (found.error_code, found.node_id))?
             }
             response => only("FindCoordinator", response?.coordinators).map(|found| (found.error_code, found.node_id))?,
         };
@@ -68,7 +68,7 @@ impl Admin {
     pub(crate) async fn describe_group(&self, coordinator: &HostPort, group: &str, is_kip_848: bool) -> Result<GroupView, AdminError> {
         if is_kip_848 {
             let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![id(group)]);
-            let found = only("ConsumerGroupDescribe", self.ask(coordinator, &request).await?.groups)?;
+            let found = only("ConsumerGroupDescribe", self.send(coordinator, &request).await?.groups)?;
             if found.error_code != GROUP_ID_NOT_FOUND {
                 check("ConsumerGroupDescribe", found.error_code)?;
                 let members = found.members.iter().map(|member| (member.member_id.to_string(), member.client_id.to_string())).collect();
@@ -76,7 +76,7 @@ impl Admin {
             }
         }
         let request = DescribeGroupsRequest::default().with_groups(vec![id(group)]);
-        let found = only("DescribeGroups", self.ask(coordinator, &request).await?.groups)?;
+        let found = only("DescribeGroups", self.send(coordinator, &request).await?.groups)?;
         if found.error_code != GROUP_ID_NOT_FOUND {
             check("DescribeGroups", found.error_code)?;
         }
@@ -86,14 +86,14 @@ impl Admin {
 
     /// The IDs of the groups that a broker coordinates.
     pub(crate) async fn groups_of(&self, broker: &HostPort) -> Result<Vec<String>, AdminError> {
-        let response = self.ask(broker, &ListGroupsRequest::default()).await?;
+        let response = self.send(broker, &ListGroupsRequest::default()).await?;
         check("ListGroups", response.error_code).map(|()| response.groups.iter().map(|group| group.group_id.to_string()).collect())
     }
 
     /// Deletes a group that has no members. One that does not exist counts as deleted.
     pub(crate) async fn delete_group(&self, coordinator: &HostPort, group: &str) -> Result<(), AdminError> {
         let request = DeleteGroupsRequest::default().with_groups_names(vec![id(group)]);
-        let code = only("DeleteGroups", self.ask(coordinator, &request).await?.results)?.error_code;
+        let code = only("DeleteGroups", self.send(coordinator, &request).await?.results)?.error_code;
         if code == GROUP_ID_NOT_FOUND { Ok(()) } else { check("DeleteGroups", code) }
     }
 
@@ -108,10 +108,10 @@ impl Admin {
         let member = StrBytes::from(member.to_owned());
         let (api, code) = if is_kip_848 {
             let request = ConsumerGroupHeartbeatRequest::default().with_group_id(id(group)).with_member_id(member).with_member_epoch(-1);
-            ("ConsumerGroupHeartbeat", self.ask(coordinator, &request).await?.error_code)
+            ("ConsumerGroupHeartbeat", self.send(coordinator, &request).await?.error_code)
         } else {
             let members = vec![MemberIdentity::default().with_member_id(member)];
-            let response = self.ask(coordinator, &LeaveGroupRequest::default().with_group_id(id(group)).with_members(members)).await?;
+            let response = self.send(coordinator, &LeaveGroupRequest::default().with_group_id(id(group)).with_members(members)).await?;
             ("LeaveGroup", response.members.first().map_or(response.error_code, |one| one.error_code))
         };
         if code == UNKNOWN_MEMBER_ID { Ok(()) } else { check(api, code) }
@@ -122,10 +122,10 @@ impl Admin {
         let all_topics = OffsetFetchRequestGroup::default().with_group_id(id(group)).with_topics(None);
         // The topic, partition, error code and offset of each entry.
         let mut entries = Vec::new();
-        match self.ask(coordinator, &OffsetFetchRequest::default().with_groups(vec![all_topics])).await {
+        match self.send(coordinator, &OffsetFetchRequest::default().with_groups(vec![all_topics])).await {
             // Before version 8, a request has one group.
             Err(RpcError::Unsendable { .. }) => {
-                let found = self.ask(coordinator, &OffsetFetchRequest::default().with_group_id(id(group)).with_topics(None)).await?;
+                let found = self.send(coordinator, &OffsetFetchRequest::default().with_group_id(id(group)).with_topics(None)).await?;
                 check("OffsetFetch", found.error_code)?;
                 for topic in found.topics {
                     entries.extend(
@@ -161,7 +161,7 @@ impl Admin {
                 .with_partitions(of_topic.iter().map(entry).collect())
         });
         let response =
-            self.ask(coordinator, &OffsetCommitRequest::default().with_group_id(id(group)).with_topics(topics.collect())).await?;
+            self.send(coordinator, &OffsetCommitRequest::default().with_group_id(id(group)).with_topics(topics.collect())).await?;
         response.topics.iter().flat_map(|topic| &topic.partitions).try_for_each(|entry| check("OffsetCommit", entry.error_code))
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use kafka_protocol::messages::DescribeLogDirsRequest;
 
-use super::{Admin, AdminError, ErrorCode, Failure};
+use super::{Admin, AdminError, AttemptError, ErrorCode};
 use crate::ids::{HostPort, TopicName};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,11 +17,11 @@ pub(crate) struct LogDir {
 impl Admin {
     /// Requires the Describe permission on the cluster.
     pub(crate) async fn log_dirs_of(&self, broker: &HostPort, with_topics: bool) -> Result<Vec<LogDir>, AdminError> {
-        let response = self.ask(broker, &DescribeLogDirsRequest::default().with_topics((!with_topics).then(Vec::new))).await?;
+        let response = self.send(broker, &DescribeLogDirsRequest::default().with_topics((!with_topics).then(Vec::new))).await?;
         // Before version 3, a denial is an empty response.
         let is_denied = response.error_code == 0 && response.results.is_empty();
         let code = if is_denied { ErrorCode::CLUSTER_AUTHORIZATION_FAILED.0 } else { response.error_code };
-        Failure::check("DescribeLogDirs", code, None).map_err(Failure::into_error)?;
+        AttemptError::check("DescribeLogDirs", code, None).map_err(AttemptError::into_error)?;
         let directories = response.results.iter().map(|result| LogDir {
             path: result.log_dir.to_string(),
             topics: result.topics.iter().map(|topic| topic.name.as_str().into()).collect(),

@@ -41,12 +41,12 @@ pub use caller::{Caller, MetadataAnswer};
 pub use configs::{ConfigChange, ConfigResource, ConfigValue};
 pub use error::{AdminError, PartitionFailure, TopicFailure};
 pub(crate) use features::{Features, METADATA_VERSION};
-pub(crate) use fetch::{Divergence, FetchPosition, NO_TOPIC_ID, Piece};
+pub(crate) use fetch::{Divergence, FetchPosition, FetchedBatches, NO_TOPIC_ID};
 pub use fetch::{FetchBounds, FetchFrom, Fetched};
 pub(crate) use groups::{GroupView, KeyType};
 pub use offsets::{End, InEpoch};
 pub use partitions::{Election, Replicas};
-pub(crate) use records::{Batches, Led};
+pub(crate) use records::{LedPartition, MarkedBatches};
 pub use requester::{AnswerCounts, MetadataQuestion, MetadataRequester};
 pub use topics::{NewTopic, Placement};
 pub use view::{BrokerView, ClusterDescription, ClusterView, EligibleReplicas, PartitionView, QuorumView, ReplicaView, TopicView};
@@ -62,7 +62,7 @@ use crate::ids::HostPort;
 /// Timeout of one call including connecting, unless [`Admin::with_call_timeout`] overrides it.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout of a call including all retries, unless [`Admin::with_patience`] overrides it.
-const PATIENCE: Duration = Duration::from_secs(30);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Pause between two attempts.
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 /// Maximum number of idle connections per broker.
@@ -76,16 +76,16 @@ pub struct Admin {
     clock: Clock,
     traffic: Traffic,
     call_timeout: Duration,
-    patience: Duration,
+    retry_timeout: Duration,
     /// Index of the bootstrap address that responded last.
     preferred: AtomicUsize,
     idle: Mutex<HashMap<HostPort, Vec<Rpc>>>,
 }
 
 /// A failed attempt, and whether a retry may help.
-enum Failure {
-    Again(AdminError),
-    Final(AdminError),
+enum AttemptError {
+    Transient(AdminError),
+    Fatal(AdminError),
 }
 
 impl Admin {
@@ -99,7 +99,7 @@ impl Admin {
             clock,
             traffic: Traffic::default(),
             call_timeout: CALL_TIMEOUT,
-            patience: PATIENCE,
+            retry_timeout: RETRY_TIMEOUT,
             preferred: AtomicUsize::new(0),
             idle: Mutex::default(),
         }
@@ -114,8 +114,8 @@ impl Admin {
 
     /// Sets the timeout of a call including all retries (default 30 s). Zero disables retries.
     #[must_use]
-    pub fn with_patience(mut self, patience: Duration) -> Self {
-        self.patience = patience;
+    pub fn with_patience(mut self, retry_timeout: Duration) -> Self {
+        self.retry_timeout = retry_timeout;
         self
     }
 
@@ -127,11 +127,11 @@ impl Admin {
     }
 
     /// Sends one request to one broker. A pooled connection that turns out to be closed is replaced, because the broker may be up again.
-    pub(crate) async fn ask<R: Request>(&self, broker: &HostPort, request: &R) -> Result<R::Response, RpcError> {
-        if let Some(mut kept) = self.take_idle(broker) {
-            match kept.call(request, self.call_timeout).await {
+    pub(crate) async fn send<R: Request>(&self, broker: &HostPort, request: &R) -> Result<R::Response, RpcError> {
+        if let Some(mut pooled) = self.take_idle(broker) {
+            match pooled.call(request, self.call_timeout).await {
                 Err(RpcError::Closed { .. }) => {}
-                other => return self.finish(broker, kept, other),
+                other => return self.finish(broker, pooled, other),
             }
         }
         let mut fresh = self.connect(broker).await?;
@@ -140,9 +140,9 @@ impl Admin {
     }
 
     /// Sends one request over a new connection, for requests that must not be resent silently.
-    async fn ask_fresh<R: Request>(&self, broker: &HostPort, of_version: impl FnOnce(i16) -> R) -> Result<R::Response, RpcError> {
+    async fn send_fresh<R: Request>(&self, broker: &HostPort, of_version: impl FnOnce(i16) -> R) -> Result<R::Response, RpcError> {
         let mut rpc = self.connect(broker).await?;
-        let request = of_version(rpc.highest::<R>()?);
+        let request = of_version(rpc.highest_version::<R>()?);
         rpc.call(&request, self.call_timeout).await
     }
 
@@ -151,17 +151,17 @@ impl Admin {
     }
 
     /// Tries the bootstrap brokers in turn until `read` accepts a response, the retry timeout expires or a failure is final.
-    async fn ask_any<R: Request, T>(&self, request: &R, read: impl Fn(R::Response) -> Result<T, Failure>) -> Result<T, AdminError> {
-        let give_up_at = self.clock.now() + self.patience;
+    async fn send_any<R: Request, T>(&self, request: &R, read: impl Fn(R::Response) -> Result<T, AttemptError>) -> Result<T, AdminError> {
+        let deadline = self.clock.now() + self.retry_timeout;
         let mut turn = 0;
         loop {
             let (index, broker) = self.bootstrap_at(turn).ok_or(AdminError::NoBootstrap)?;
-            match self.ask(broker, request).await.map_err(Failure::from).and_then(&read) {
-                Ok(answer) => {
+            match self.send(broker, request).await.map_err(AttemptError::from).and_then(&read) {
+                Ok(response) => {
                     self.prefer(index);
-                    return Ok(answer);
+                    return Ok(response);
                 }
-                Err(failure) => self.pause_before_retry(failure, give_up_at).await?,
+                Err(failure) => self.pause_before_retry(failure, deadline).await?,
             }
             turn += 1;
         }
@@ -170,9 +170,9 @@ impl Admin {
     fn finish<T>(&self, broker: &HostPort, mut rpc: Rpc, outcome: Result<T, RpcError>) -> Result<T, RpcError> {
         if rpc.is_usable() {
             let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
-            let kept = idle.entry(broker.clone()).or_default();
-            if kept.len() < IDLE_MAX {
-                kept.push(rpc);
+            let pooled = idle.entry(broker.clone()).or_default();
+            if pooled.len() < IDLE_MAX {
+                pooled.push(rpc);
             }
         }
         outcome
@@ -180,8 +180,8 @@ impl Admin {
 
     fn take_idle(&self, broker: &HostPort) -> Option<Rpc> {
         let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
-        let kept = idle.get_mut(broker)?;
-        std::iter::from_fn(|| kept.pop()).find_map(|mut rpc| rpc.is_usable().then_some(rpc))
+        let pooled = idle.get_mut(broker)?;
+        std::iter::from_fn(|| pooled.pop()).find_map(|mut rpc| rpc.is_usable().then_some(rpc))
     }
 
     /// The bootstrap address `turns` positions after the one that responded last.
@@ -195,31 +195,31 @@ impl Admin {
     }
 
     /// Waits before a retry, or returns the error if there will be none.
-    async fn pause_before_retry(&self, failure: Failure, give_up_at: Moment) -> Result<(), AdminError> {
+    async fn pause_before_retry(&self, failure: AttemptError, deadline: Moment) -> Result<(), AdminError> {
         match failure {
-            Failure::Again(_) if self.clock.now() + RETRY_BACKOFF < give_up_at => {
+            AttemptError::Transient(_) if self.clock.now() + RETRY_BACKOFF < deadline => {
                 tokio::time::sleep(RETRY_BACKOFF).await;
                 Ok(())
             }
-            Failure::Again(error) | Failure::Final(error) => Err(error),
+            AttemptError::Transient(error) | AttemptError::Fatal(error) => Err(error),
         }
     }
 }
 
-impl From<RpcError> for Failure {
+impl From<RpcError> for AttemptError {
     fn from(error: RpcError) -> Self {
         match error {
-            RpcError::Unsendable { .. } => Self::Final(error.into()),
+            RpcError::Unsendable { .. } => Self::Fatal(error.into()),
             // A retry with the same password would fail again.
-            RpcError::Handshake { ref source, .. } if source.is_authentication() => Self::Final(error.into()),
+            RpcError::Handshake { ref source, .. } if source.is_authentication() => Self::Fatal(error.into()),
             // Includes `Unsupported`: another broker of a mixed-version cluster may support the request.
-            other => Self::Again(other.into()),
+            other => Self::Transient(other.into()),
         }
     }
 }
 
 /// Whether the error is transient: the controller is moving, overloaded or unreachable.
-fn is_passing(code: ErrorCode) -> bool {
+fn is_transient(code: ErrorCode) -> bool {
     matches!(code, ErrorCode::NOT_LEADER_OR_FOLLOWER | ErrorCode::REQUEST_TIMED_OUT | ErrorCode::NETWORK_EXCEPTION)
         // BROKER_NOT_AVAILABLE, COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_CONTROLLER, THROTTLING_QUOTA_EXCEEDED
         || matches!(code.0, 8 | 14 | 15 | 41 | 89)

@@ -43,7 +43,7 @@ impl Admin {
         broker: &HostPort,
         partitions: &[InEpoch],
     ) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
-        let ends = read_ends(self.ask(broker, &ends_request(End::HighWatermark, partitions).with_isolation_level(1)).await?);
+        let ends = read_ends(self.send(broker, &ends_request(End::HighWatermark, partitions).with_isolation_level(1)).await?);
         Ok(ends.into_iter().filter_map(|(partition, end)| Some((partition, end.ok()?))).collect())
     }
 
@@ -52,8 +52,8 @@ impl Admin {
     /// # Errors
     /// No response within the call timeout.
     pub async fn ends_of(&self, broker: &HostPort, end: End, partitions: &[InEpoch]) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
-        let told = self.ends_or_codes(broker, end, partitions).await?;
-        Ok(told.into_iter().filter_map(|(partition, end)| Some((partition, end.ok()?))).collect())
+        let results = self.ends_or_codes(broker, end, partitions).await?;
+        Ok(results.into_iter().filter_map(|(partition, end)| Some((partition, end.ok()?))).collect())
     }
 
     /// Checks, without retries, whether one broker serves these partitions in these epochs. Returns the high watermark or error code of
@@ -78,18 +78,18 @@ impl Admin {
         if partitions.is_empty() {
             return Ok(BTreeMap::new());
         }
-        Ok(read_ends(self.ask(broker, &ends_request(end, partitions)).await?))
+        Ok(read_ends(self.send(broker, &ends_request(end, partitions)).await?))
     }
 }
 
 pub(super) fn ends_request(end: End, partitions: &[InEpoch]) -> ListOffsetsRequest {
     let mut topics: BTreeMap<&TopicName, Vec<ListOffsetsPartition>> = BTreeMap::new();
     for (partition, epoch) in partitions {
-        let asked = ListOffsetsPartition::default()
+        let requested = ListOffsetsPartition::default()
             .with_partition_index(partition.partition.0)
             .with_current_leader_epoch(epoch.map_or(ANY_EPOCH, |epoch| epoch.0))
             .with_timestamp(if end == End::Start { EARLIEST } else { LATEST });
-        topics.entry(&partition.topic).or_default().push(asked);
+        topics.entry(&partition.topic).or_default().push(requested);
     }
     let topic = |(name, partitions)| ListOffsetsTopic::default().with_name(wire_name(name)).with_partitions(partitions);
     ListOffsetsRequest::default()
@@ -104,11 +104,11 @@ pub(super) fn read_ends(response: ListOffsetsResponse) -> BTreeMap<TopicPartitio
     let mut ends = BTreeMap::new();
     for topic in response.topics {
         let name = TopicName::from(topic.name.as_str());
-        for answer in topic.partitions {
-            let partition = TopicPartition { topic: name.clone(), partition: PartitionIndex(answer.partition_index) };
-            match ErrorCode::from_wire(answer.error_code) {
+        for result in topic.partitions {
+            let partition = TopicPartition { topic: name.clone(), partition: PartitionIndex(result.partition_index) };
+            match ErrorCode::from_wire(result.error_code) {
                 Some(code) => ends.insert(partition, Err(code)),
-                None if answer.offset >= 0 => ends.insert(partition, Ok(answer.offset)),
+                None if result.offset >= 0 => ends.insert(partition, Ok(result.offset)),
                 None => None,
             };
         }

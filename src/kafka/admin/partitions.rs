@@ -11,7 +11,7 @@ use kafka_protocol::protocol::{Request, StrBytes};
 
 use super::describe::wire_name;
 use super::topics::to_wire_ms;
-use super::{Admin, AdminError, Failure, PartitionFailure, is_passing};
+use super::{Admin, AdminError, AttemptError, PartitionFailure, is_transient};
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::wire::error::ErrorCode;
 
@@ -31,20 +31,20 @@ pub enum Election {
 pub type Replicas = (PartitionIndex, Vec<BrokerId>);
 
 /// One partition's index, error code and error message.
-type Outcome = (i32, i16, Option<StrBytes>);
+type PartitionOutcome = (i32, i16, Option<StrBytes>);
 
 /// A request that changes partitions of a topic, and the decoding of its response.
-trait Change: Sync {
-    type Asked: Request + Sync;
+trait PartitionOperation: Sync {
+    type Message: Request + Sync;
     /// Kafka's name of the request.
-    const ASKED: &'static str;
+    const API: &'static str;
     /// The error code that means that the change is already in effect.
-    const ALREADY: Option<ErrorCode>;
+    const ALREADY_APPLIED: Option<ErrorCode>;
 
     /// Builds a request for some of the partitions.
-    fn request(&self, topic: &TopicName, partitions: &[PartitionIndex], timeout_ms: i32) -> Self::Asked;
+    fn request(&self, topic: &TopicName, partitions: &[PartitionIndex], timeout_ms: i32) -> Self::Message;
     /// The results, or the code and message of the whole request.
-    fn results(response: <Self::Asked as Request>::Response) -> Result<Vec<Outcome>, (ErrorCode, Option<StrBytes>)>;
+    fn results(response: <Self::Message as Request>::Response) -> Result<Vec<PartitionOutcome>, (ErrorCode, Option<StrBytes>)>;
 }
 
 impl Admin {
@@ -80,67 +80,72 @@ impl Admin {
         topic: &TopicName,
         partitions: &[PartitionIndex],
     ) -> Result<Vec<PartitionIndex>, AdminError> {
-        let asked = ListPartitionReassignmentsTopics::default()
+        let requested = ListPartitionReassignmentsTopics::default()
             .with_name(wire_name(topic))
             .with_partition_indexes(partitions.iter().map(|partition| partition.0).collect());
         let request =
-            ListPartitionReassignmentsRequest::default().with_topics(Some(vec![asked])).with_timeout_ms(to_wire_ms(self.call_timeout));
-        read_ongoing(self.ask(broker, &request).await?)
+            ListPartitionReassignmentsRequest::default().with_topics(Some(vec![requested])).with_timeout_ms(to_wire_ms(self.call_timeout));
+        read_ongoing(self.send(broker, &request).await?)
     }
 
     /// Retries until every partition has a final result or the retry timeout expires. Returns the changed partitions.
-    async fn change_partitions<C: Change + ?Sized>(
+    async fn change_partitions<C: PartitionOperation + ?Sized>(
         &self,
         change: &C,
         topic: &TopicName,
         mut pending: Vec<PartitionIndex>,
     ) -> Result<Vec<PartitionIndex>, AdminError> {
-        let give_up_at = self.clock.now() + self.patience;
+        let deadline = self.clock.now() + self.retry_timeout;
         let timeout_ms = to_wire_ms(self.call_timeout);
-        let mut settled = Settled::default();
+        let mut done = FinalResults::default();
         let mut turn = 0;
         while !pending.is_empty() {
             let (index, broker) = self.bootstrap_at(turn).ok_or(AdminError::NoBootstrap)?;
-            let failure = match self.ask_fresh(broker, |_| change.request(topic, &pending, timeout_ms)).await {
+            let failure = match self.send_fresh(broker, |_| change.request(topic, &pending, timeout_ms)).await {
                 Ok(response) => {
                     // Turns count from the preferred broker.
                     self.prefer(index);
                     turn = 0;
                     match C::results(response) {
-                        Ok(results) => settled.take::<C>(topic, results, &mut pending),
+                        Ok(results) => done.take::<C>(topic, results, &mut pending),
                         Err((code, message)) => {
-                            settled.sent_before |= code == ErrorCode::REQUEST_TIMED_OUT;
-                            Some(Failure::refused(C::ASKED, code, message.as_ref()))
+                            done.sent_before |= code == ErrorCode::REQUEST_TIMED_OUT;
+                            Some(AttemptError::rejected(C::API, code, message.as_ref()))
                         }
                     }
                 }
                 Err(error) => {
-                    settled.sent_before |= error.is_ambiguous();
-                    Some(Failure::from(error))
+                    done.sent_before |= error.is_ambiguous();
+                    Some(AttemptError::from(error))
                 }
             };
             if let Some(failure) = failure {
-                self.pause_before_retry(failure, give_up_at).await?;
+                self.pause_before_retry(failure, deadline).await?;
             }
             turn += 1;
         }
-        if settled.refused.is_empty() { Ok(settled.changed) } else { Err(AdminError::Partitions { failed: settled.refused }) }
+        if done.rejected.is_empty() { Ok(done.changed) } else { Err(AdminError::Partitions { failed: done.rejected }) }
     }
 }
 
 /// The final results collected so far for the partitions of a change.
 #[derive(Debug, Default)]
-struct Settled {
+struct FinalResults {
     changed: Vec<PartitionIndex>,
-    refused: Vec<PartitionFailure>,
+    rejected: Vec<PartitionFailure>,
     /// Whether an earlier attempt may have applied the pending changes. If so, `ALREADY` counts as success.
     sent_before: bool,
 }
 
-impl Settled {
+impl FinalResults {
     /// Processes one response and removes partitions with a final result from `pending`. Returns the reason to retry the rest.
-    fn take<C: Change + ?Sized>(&mut self, topic: &TopicName, results: Vec<Outcome>, pending: &mut Vec<PartitionIndex>) -> Option<Failure> {
-        let mut passing = Vec::new();
+    fn take<C: PartitionOperation + ?Sized>(
+        &mut self,
+        topic: &TopicName,
+        results: Vec<PartitionOutcome>,
+        pending: &mut Vec<PartitionIndex>,
+    ) -> Option<AttemptError> {
+        let mut transient = Vec::new();
         for (partition, code, message) in results {
             let partition = PartitionIndex(partition);
             if !pending.contains(&partition) {
@@ -148,15 +153,15 @@ impl Settled {
             }
             match ErrorCode::from_wire(code) {
                 None => self.changed.push(partition),
-                Some(code) if Some(code) == C::ALREADY => self.changed.extend(self.sent_before.then_some(partition)),
+                Some(code) if Some(code) == C::ALREADY_APPLIED => self.changed.extend(self.sent_before.then_some(partition)),
                 Some(code) => {
                     let partition = TopicPartition { topic: topic.clone(), partition };
                     let failure = PartitionFailure { partition, code, message: message.map(|text| text.to_string()) };
-                    if is_passing(code) {
-                        passing.push(failure);
+                    if is_transient(code) {
+                        transient.push(failure);
                         continue;
                     }
-                    self.refused.push(failure);
+                    self.rejected.push(failure);
                 }
             }
             pending.retain(|known| *known != partition);
@@ -165,19 +170,19 @@ impl Settled {
             return None;
         }
         // Partitions that are missing from the response may also have been changed.
-        let is_left_out = pending.len() > passing.len();
-        self.sent_before |= is_left_out || passing.iter().any(|failure| failure.code == ErrorCode::REQUEST_TIMED_OUT);
-        Some(Failure::Again(match passing.is_empty() {
-            true => AdminError::Incomplete { asked: C::ASKED, missing: "partition" },
-            false => AdminError::Partitions { failed: passing },
+        let is_omitted = pending.len() > transient.len();
+        self.sent_before |= is_omitted || transient.iter().any(|failure| failure.code == ErrorCode::REQUEST_TIMED_OUT);
+        Some(AttemptError::Transient(match transient.is_empty() {
+            true => AdminError::Incomplete { asked: C::API, missing: "partition" },
+            false => AdminError::Partitions { failed: transient },
         }))
     }
 }
 
-impl Change for Election {
-    type Asked = ElectLeadersRequest;
-    const ASKED: &'static str = "ElectLeaders";
-    const ALREADY: Option<ErrorCode> = Some(NOT_NEEDED);
+impl PartitionOperation for Election {
+    type Message = ElectLeadersRequest;
+    const API: &'static str = "ElectLeaders";
+    const ALREADY_APPLIED: Option<ErrorCode> = Some(NOT_NEEDED);
 
     fn request(&self, topic: &TopicName, partitions: &[PartitionIndex], timeout_ms: i32) -> ElectLeadersRequest {
         let named = TopicPartitions::default()
@@ -192,7 +197,7 @@ impl Change for Election {
             .with_timeout_ms(timeout_ms)
     }
 
-    fn results(response: ElectLeadersResponse) -> Result<Vec<Outcome>, (ErrorCode, Option<StrBytes>)> {
+    fn results(response: ElectLeadersResponse) -> Result<Vec<PartitionOutcome>, (ErrorCode, Option<StrBytes>)> {
         if let Some(code) = ErrorCode::from_wire(response.error_code) {
             return Err((code, None));
         }
@@ -201,10 +206,10 @@ impl Change for Election {
     }
 }
 
-impl Change for [Replicas] {
-    type Asked = AlterPartitionReassignmentsRequest;
-    const ASKED: &'static str = "AlterPartitionReassignments";
-    const ALREADY: Option<ErrorCode> = None;
+impl PartitionOperation for [Replicas] {
+    type Message = AlterPartitionReassignmentsRequest;
+    const API: &'static str = "AlterPartitionReassignments";
+    const ALREADY_APPLIED: Option<ErrorCode> = None;
 
     fn request(&self, topic: &TopicName, partitions: &[PartitionIndex], timeout_ms: i32) -> AlterPartitionReassignmentsRequest {
         let moved = self.iter().filter(|(partition, _)| partitions.contains(partition)).map(|(partition, replicas)| {
@@ -216,7 +221,7 @@ impl Change for [Replicas] {
         AlterPartitionReassignmentsRequest::default().with_topics(vec![moved]).with_timeout_ms(timeout_ms)
     }
 
-    fn results(response: AlterPartitionReassignmentsResponse) -> Result<Vec<Outcome>, (ErrorCode, Option<StrBytes>)> {
+    fn results(response: AlterPartitionReassignmentsResponse) -> Result<Vec<PartitionOutcome>, (ErrorCode, Option<StrBytes>)> {
         if let Some(code) = ErrorCode::from_wire(response.error_code) {
             return Err((code, response.error_message));
         }
@@ -227,7 +232,7 @@ impl Change for [Replicas] {
 
 fn read_ongoing(response: ListPartitionReassignmentsResponse) -> Result<Vec<PartitionIndex>, AdminError> {
     if let Some(code) = ErrorCode::from_wire(response.error_code) {
-        return Err(Failure::refused("ListPartitionReassignments", code, response.error_message.as_ref()).into_error());
+        return Err(AttemptError::rejected("ListPartitionReassignments", code, response.error_message.as_ref()).into_error());
     }
     let ongoing = response.topics.into_iter().flat_map(|topic| topic.partitions);
     Ok(ongoing.map(|partition| PartitionIndex(partition.partition_index)).collect())

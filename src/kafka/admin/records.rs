@@ -12,19 +12,19 @@ use crate::ids::{HostPort, TopicId, TopicPartition};
 use crate::kafka::wire::batch::BatchBuilder;
 use crate::kafka::wire::headers::{Extras, HeaderBuffer};
 use crate::kafka::wire::log::next_unpacked;
-use crate::kafka::wire::marks::{Mark, STEP_HEADER};
 use crate::kafka::wire::produce_request::FIRST_PRODUCE_VERSION_WITH_TOPIC_IDS;
+use crate::kafka::wire::step_marker::{STEP_HEADER, StepMarker};
 
 /// Half of what a broker accepts by default.
 const BATCH_BYTES: usize = 512 << 10;
-const BOUNDS: FetchBounds = FetchBounds { partition_bytes: 4 << 20, bytes: 4 << 20, wait: Duration::ZERO };
+const FETCH_LIMITS: FetchBounds = FetchBounds { partition_bytes: 4 << 20, bytes: 4 << 20, wait: Duration::ZERO };
 
 /// How long a leader waits for its followers; below the admin client's timeout.
 const TIMEOUT_MS: i32 = 4_000;
 
 /// A partition and its leader.
 #[derive(Clone, Debug)]
-pub(crate) struct Led {
+pub(crate) struct LedPartition {
     pub(crate) partition: TopicPartition,
     pub(crate) topic_id: TopicId,
     pub(crate) leader: HostPort,
@@ -32,13 +32,13 @@ pub(crate) struct Led {
 
 /// Batches of marked records.
 #[derive(Debug, Default)]
-pub(crate) struct Batches {
+pub(crate) struct MarkedBatches {
     builders: Vec<BatchBuilder>,
     pub(crate) records: u64,
 }
 
-impl Batches {
-    fn push(&mut self, mark: Mark, unix_ms: i64, key: Option<&[u8]>, value: &[u8], extras: Extras<'_>) {
+impl MarkedBatches {
+    fn push(&mut self, mark: StepMarker, unix_ms: i64, key: Option<&[u8]>, value: &[u8], extras: Extras<'_>) {
         let mut headers = HeaderBuffer::default();
         headers.begin(extras.headers.iter().count() + 1);
         extras.headers.iter().for_each(|(name, value)| headers.push(name, value));
@@ -63,27 +63,31 @@ impl Admin {
     }
 
     /// `None` is a tombstone.
-    pub(crate) fn poison(&self, value: Option<&[u8]>) -> Batches {
-        let (mut batches, extras) = (Batches::default(), Extras { is_tombstone: value.is_none(), ..Extras::default() });
-        batches.push(Mark::Poison, self.unix_ms(), None, value.unwrap_or_default(), extras);
+    pub(crate) fn poison(&self, value: Option<&[u8]>) -> MarkedBatches {
+        let (mut batches, extras) = (MarkedBatches::default(), Extras { is_tombstone: value.is_none(), ..Extras::default() });
+        batches.push(StepMarker::Poison, self.unix_ms(), None, value.unwrap_or_default(), extras);
         batches
     }
 
     /// Copies of the records at the partition's last offsets. Those of steps, and those of transactions, which may be aborted, are left out.
-    pub(crate) async fn copies(&self, Led { partition, topic_id, leader }: &Led, offsets: i64) -> Result<Batches, AdminError> {
+    pub(crate) async fn copies(
+        &self,
+        LedPartition { partition, topic_id, leader }: &LedPartition,
+        offsets: i64,
+    ) -> Result<MarkedBatches, AdminError> {
         let mut caller = Caller::new(leader.clone(), self.identity.clone(), self.call_timeout, self.clock.clone(), self.traffic.clone());
         let end = caller.end_of(End::HighWatermark, partition).await?;
         let mut offset = caller.end_of(End::Start, partition).await?.max(end - offsets);
-        let (mut copies, unreadable) = (Batches::default(), || AdminError::Incomplete { asked: "Fetch", missing: "readable batch" });
+        let (mut copies, unreadable) = (MarkedBatches::default(), || AdminError::Incomplete { asked: "Fetch", missing: "readable batch" });
         while offset < end {
             let from = FetchFrom { topic: *topic_id, partition: partition.partition, leader_epoch: None, offset };
             let mut log =
-                caller.fetch_one(&FetchPosition { name: partition.topic.clone(), from, last_epoch: None }, BOUNDS, false).await?.log;
+                caller.fetch_one(&FetchPosition { name: partition.topic.clone(), from, last_epoch: None }, FETCH_LIMITS, false).await?.log;
             while let Some(batch) = next_unpacked(&mut log).map_err(|_| unreadable())? {
-                for entry in batch.entries().filter(|_| batch.transaction_of.is_none()) {
+                for entry in batch.entries().filter(|_| batch.txn_producer_id.is_none()) {
                     let entry = entry.map_err(|_| unreadable())?;
-                    if (offset..end).contains(&entry.record.offset) && Mark::of(entry.headers).is_none() {
-                        copies.push(Mark::Resent, self.unix_ms(), entry.record.key, entry.value(), entry.extras());
+                    if (offset..end).contains(&entry.record.offset) && StepMarker::of(entry.headers).is_none() {
+                        copies.push(StepMarker::Resent, self.unix_ms(), entry.record.key, entry.value(), entry.extras());
                     }
                 }
                 offset = offset.max(batch.next_offset);
@@ -96,7 +100,11 @@ impl Admin {
     }
 
     /// Returns the offset of the batch, once every in-sync replica has it.
-    pub(crate) async fn produce(&self, Led { partition, topic_id, leader }: &Led, batch: &Bytes) -> Result<i64, AdminError> {
+    pub(crate) async fn produce(
+        &self,
+        LedPartition { partition, topic_id, leader }: &LedPartition,
+        batch: &Bytes,
+    ) -> Result<i64, AdminError> {
         let request = |version| {
             let data = PartitionProduceData::default().with_index(partition.partition.0).with_records(Some(batch.clone()));
             let topic = TopicProduceData::default().with_partition_data(vec![data]);
@@ -106,10 +114,10 @@ impl Admin {
             };
             ProduceRequest::default().with_acks(-1).with_timeout_ms(TIMEOUT_MS).with_topic_data(vec![topic])
         };
-        let response = self.ask_fresh(leader, request).await?;
+        let response = self.send_fresh(leader, request).await?;
         let result = response.responses.iter().flat_map(|topic| &topic.partition_responses).next();
         let result = result.ok_or(AdminError::Incomplete { asked: "Produce", missing: "partition" })?;
-        let refused = |code| Err(AdminError::Refused { asked: "Produce", code, message: None });
-        ErrorCode::from_wire(result.error_code).map_or(Ok(result.base_offset), refused)
+        let rejected = |code| Err(AdminError::Refused { asked: "Produce", code, message: None });
+        ErrorCode::from_wire(result.error_code).map_or(Ok(result.base_offset), rejected)
     }
 }

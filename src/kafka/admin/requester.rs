@@ -54,18 +54,18 @@ impl MetadataRequester {
     ///
     /// # Errors
     /// As [`Rpc::connect`].
-    pub async fn connect(broker: &HostPort, identity: &Identity, within: Duration, clock: &Clock) -> Result<Self, RpcError> {
+    pub async fn connect(broker: &HostPort, identity: &Identity, timeout: Duration, clock: &Clock) -> Result<Self, RpcError> {
         let traffic = Traffic::default();
-        let rpc = Rpc::connect(broker, identity, within, clock, &traffic).await?;
+        let rpc = Rpc::connect(broker, identity, timeout, clock, &traffic).await?;
         // Do not count the handshake as Metadata traffic.
         let _ = traffic.take();
         Ok(Self { rpc, traffic })
     }
 
     /// Sends one request. Returns its traffic even on failure. After an error the connection is unusable.
-    pub async fn ask(&mut self, question: &MetadataQuestion, within: Duration) -> (Result<AnswerCounts, RpcError>, TrafficCounts) {
-        let answer = self.rpc.call(&question.0, within).await;
-        (answer.map(|response| counted(&response)), self.traffic.take())
+    pub async fn ask(&mut self, request: &MetadataQuestion, timeout: Duration) -> (Result<AnswerCounts, RpcError>, TrafficCounts) {
+        let result = self.rpc.call(&request.0, timeout).await;
+        (result.map(|response| counted(&response)), self.traffic.take())
     }
 }
 
@@ -86,25 +86,25 @@ mod tests {
     use super::*;
     use crate::kafka::admin::fake::{FakeBroker, one_broker, shared};
 
-    const WITHIN: Duration = Duration::from_secs(5);
+    const TIMEOUT: Duration = Duration::from_secs(5);
 
     #[tokio::test(start_paused = true)]
-    async fn a_null_list_asks_for_all_an_empty_one_for_none_and_a_name_for_itself() {
+    async fn a_null_topic_list_requests_all_topics_and_an_empty_one_none() {
         let state = shared(1);
         for topic in ["orders", "audit"] {
             state.lock().unwrap().topics.insert(topic.to_owned(), vec![vec![1]; 100]);
         }
         let broker = FakeBroker::start(1, 0, &state).await;
-        let mut requester = MetadataRequester::connect(&broker.host_port(), &"storm-0".into(), WITHIN, &Clock::real()).await.unwrap();
+        let mut requester = MetadataRequester::connect(&broker.host_port(), &"storm-0".into(), TIMEOUT, &Clock::real()).await.unwrap();
         let mut bytes = Vec::new();
         for topics in [None, Some(vec![]), Some(vec!["orders".into()]), Some(vec!["nothing".into()])] {
-            let (answer, carried) = requester.ask(&MetadataQuestion::new(topics.as_deref()), WITHIN).await;
-            assert_eq!(carried.requests.values().sum::<u64>(), 1);
-            bytes.push((carried.response_bytes, answer.unwrap()));
+            let (result, traffic) = requester.ask(&MetadataQuestion::new(topics.as_deref()), TIMEOUT).await;
+            assert_eq!(traffic.requests.values().sum::<u64>(), 1);
+            bytes.push((traffic.response_bytes, result.unwrap()));
         }
         let [all, none, one, unknown] = <[(u64, AnswerCounts); 4]>::try_from(bytes).unwrap();
         assert!(all.0 > one.0 && one.0 > none.0, "{all:?} {one:?} {none:?}");
-        let counts = |answer: &AnswerCounts| (answer.topics, answer.partitions, answer.codes.iter().map(|code| code.0).collect());
+        let counts = |result: &AnswerCounts| (result.topics, result.partitions, result.codes.iter().map(|code| code.0).collect());
         assert_eq!(
             [&all.1, &none.1, &one.1, &unknown.1].map(counts),
             [(2, 200, vec![]), (0, 0, vec![]), (1, 100, vec![]), (1, 0, vec![3])]
@@ -112,12 +112,12 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_request_that_is_not_answered_has_its_cost_too() {
+    async fn a_request_without_a_response_still_counts_as_traffic() {
         let (_, broker) = one_broker().await;
-        let mut requester = MetadataRequester::connect(&broker.host_port(), &"storm-0".into(), WITHIN, &Clock::real()).await.unwrap();
+        let mut requester = MetadataRequester::connect(&broker.host_port(), &"storm-0".into(), TIMEOUT, &Clock::real()).await.unwrap();
         broker.freeze(true);
-        let (answer, carried) = requester.ask(&MetadataQuestion::new(None), Duration::from_millis(50)).await;
-        assert!(matches!(answer, Err(RpcError::TimedOut { .. })));
-        assert!(carried.request_bytes > 0 && carried.response_bytes == 0);
+        let (result, traffic) = requester.ask(&MetadataQuestion::new(None), Duration::from_millis(50)).await;
+        assert!(matches!(result, Err(RpcError::TimedOut { .. })));
+        assert!(traffic.request_bytes > 0 && traffic.response_bytes == 0);
     }
 }

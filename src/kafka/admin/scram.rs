@@ -5,11 +5,11 @@ use kafka_protocol::messages::AlterUserScramCredentialsRequest;
 use kafka_protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
 use kafka_protocol::protocol::StrBytes;
 
-use super::{Admin, AdminError, ErrorCode, Failure, is_passing};
+use super::{Admin, AdminError, AttemptError, ErrorCode, is_transient};
 use crate::kafka::net::security::{Credentials, ScramVerifier};
 
 /// Kafka's name of the request.
-const ASKED: &str = "AlterUserScramCredentials";
+const API: &str = "AlterUserScramCredentials";
 
 impl Admin {
     /// Creates a SCRAM user or changes its password. Only the salted password is sent.
@@ -25,14 +25,14 @@ impl Admin {
             .with_salt(Bytes::from(verifier.salt))
             .with_salted_password(Bytes::from(verifier.salted_password));
         let request = AlterUserScramCredentialsRequest::default().with_upsertions(vec![upsertion]);
-        self.ask_any(&request, |answer| match answer.results.first().map(|result| ErrorCode::from_wire(result.error_code)) {
+        self.send_any(&request, |response| match response.results.first().map(|result| ErrorCode::from_wire(result.error_code)) {
             Some(None) => Ok(()),
             Some(Some(code)) => {
-                let message = answer.results[0].error_message.as_ref().map(ToString::to_string);
-                let error = AdminError::Refused { asked: ASKED, code, message };
-                Err(if is_passing(code) { Failure::Again(error) } else { Failure::Final(error) })
+                let message = response.results[0].error_message.as_ref().map(ToString::to_string);
+                let error = AdminError::Refused { asked: API, code, message };
+                Err(if is_transient(code) { AttemptError::Transient(error) } else { AttemptError::Fatal(error) })
             }
-            None => Err(Failure::Again(AdminError::Incomplete { asked: ASKED, missing: "user" })),
+            None => Err(AttemptError::Transient(AdminError::Incomplete { asked: API, missing: "user" })),
         })
         .await
     }

@@ -24,25 +24,25 @@ async fn dead_address(state: &Shared) -> HostPort {
     address
 }
 
-fn asked(state: &FakeState, api: ApiKey) -> Vec<i16> {
-    state.asked.iter().filter(|(_, key, _)| *key == api).map(|(_, _, version)| *version).collect()
+fn request_versions(state: &FakeState, api: ApiKey) -> Vec<i16> {
+    state.requests.iter().filter(|(_, key, _)| *key == api).map(|(_, _, version)| *version).collect()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_broker_that_refuses_the_newest_api_versions_is_asked_again_in_its_own() {
+async fn api_versions_is_retried_in_the_version_that_the_broker_supports() {
     let state = shared(1);
     state.lock().unwrap().api_versions_max = 3;
     let broker = FakeBroker::start(1, 0, &state).await;
     let versions = admin(&[&broker]).api_versions(&broker.host_port()).await.unwrap();
     assert_eq!(versions.range(18), Some((18, 0, 3)));
-    assert_eq!(asked(&state.lock().unwrap(), ApiKey::ApiVersions), [4, 3]);
+    assert_eq!(request_versions(&state.lock().unwrap(), ApiKey::ApiVersions), [4, 3]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_view_is_the_very_brokers_own() {
+async fn metadata_comes_from_the_queried_broker() {
     let state = shared(2);
     state.lock().unwrap().topics.insert("orders".to_owned(), vec![vec![2, 1], vec![1, 2]]);
-    state.lock().unwrap().blind.insert(2);
+    state.lock().unwrap().without_topics.insert(2);
     state.lock().unwrap().out_of_sync.insert(1);
     let (one, two) = (FakeBroker::start(1, 0, &state).await, FakeBroker::start(2, 0, &state).await);
     let admin = admin(&[&one]);
@@ -57,17 +57,17 @@ async fn a_view_is_the_very_brokers_own() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn connections_are_kept_and_replaced_when_they_died() {
+async fn connections_are_reused_and_replaced_when_closed() {
     let (state, broker) = one_broker().await;
     let admin = admin(&[&broker]);
     let address = broker.host_port();
     for _ in 0..3 {
         admin.metadata_of(&address, None).await.unwrap();
     }
-    assert_eq!(asked(&state.lock().unwrap(), ApiKey::ApiVersions).len(), 1, "one connection served all three");
+    assert_eq!(request_versions(&state.lock().unwrap(), ApiKey::ApiVersions).len(), 1, "one connection served all three");
     let _broker = broker.restart().await;
     admin.metadata_of(&address, None).await.unwrap();
-    assert_eq!(asked(&state.lock().unwrap(), ApiKey::ApiVersions).len(), 2);
+    assert_eq!(request_versions(&state.lock().unwrap(), ApiKey::ApiVersions).len(), 2);
 }
 
 #[tokio::test(start_paused = true)]
@@ -84,25 +84,25 @@ async fn calls_and_connections_are_counted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn any_bootstrap_broker_that_answers_will_do() {
+async fn any_responding_bootstrap_broker_is_used() {
     let (state, broker) = one_broker().await;
     let bootstrap = vec![dead_address(&state).await, broker.host_port()];
     let admin = Admin::new(bootstrap, "chaos-admin", Clock::real());
     let quorum = admin.describe_quorum().await.unwrap();
     assert_eq!((quorum.leader, quorum.high_watermark, quorum.voters.len()), (BrokerId(1), 60, 1));
     assert_eq!(quorum.voters[0].last_fetch_ms, None, "-1 on the wire");
-    assert!(state.lock().unwrap().asked.iter().all(|(client_id, ..)| client_id == "chaos-admin"));
+    assert!(state.lock().unwrap().requests.iter().all(|(client_id, ..)| client_id == "chaos-admin"));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_without_a_controller_is_asked_again_until_patience_is_over() {
+async fn a_request_without_a_controller_is_retried_until_the_timeout() {
     let (state, broker) = one_broker().await;
     state.lock().unwrap().controller = None;
-    let hasty = admin(&[&broker]).with_patience(Duration::ZERO);
-    assert_eq!(hasty.describe_quorum().await.unwrap_err().code(), Some(ErrorCode::NOT_LEADER_OR_FOLLOWER));
+    let impatient = admin(&[&broker]).with_patience(Duration::ZERO);
+    assert_eq!(impatient.describe_quorum().await.unwrap_err().code(), Some(ErrorCode::NOT_LEADER_OR_FOLLOWER));
     let patient = admin(&[&broker]);
     let elected = async {
-        while asked(&state.lock().unwrap(), ApiKey::DescribeQuorum).len() < 3 {
+        while request_versions(&state.lock().unwrap(), ApiKey::DescribeQuorum).len() < 3 {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
         state.lock().unwrap().controller = Some(1);
@@ -111,70 +111,70 @@ async fn a_cluster_without_a_controller_is_asked_again_until_patience_is_over() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn fenced_brokers_are_left_out_where_the_broker_cannot_tell() {
+async fn fenced_brokers_are_omitted_if_the_broker_cannot_report_them() {
     let (state, broker) = one_broker().await;
     let cluster = admin(&[&broker]).describe_cluster().await.unwrap();
     assert_eq!((cluster.cluster_id.as_str(), cluster.brokers.len(), cluster.includes_fenced), ("fake", 1, false));
-    assert_eq!(asked(&state.lock().unwrap(), ApiKey::DescribeCluster), [1]);
+    assert_eq!(request_versions(&state.lock().unwrap(), ApiKey::DescribeCluster), [1]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_broker_says_for_itself_what_it_serves_and_who_may_lead() {
+async fn a_broker_reports_its_served_partitions_and_eligible_replicas() {
     let (state, broker) = one_broker().await;
     state.lock().unwrap().ends.insert(("orders".into(), 0), (40, 45));
     state.lock().unwrap().eligible.extend([(("orders".into(), 0), vec![2]), (("orders".into(), 1), vec![3])]);
     let (admin, address) = (admin(&[&broker]), broker.host_port());
     let [served, refused] = [0, 1].map(|index| TopicPartition { topic: "orders".into(), partition: PartitionIndex(index) });
-    let asked = [(served.clone(), Some(LeaderEpoch(3))), (refused.clone(), None)];
-    let told = admin.served_by(&address, &asked).await.unwrap();
-    assert_eq!(told, [(served.clone(), Ok(40)), (refused, Err(ErrorCode::NOT_LEADER_OR_FOLLOWER))].into());
+    let requested = [(served.clone(), Some(LeaderEpoch(3))), (refused.clone(), None)];
+    let result = admin.served_by(&address, &requested).await.unwrap();
+    assert_eq!(result, [(served.clone(), Ok(40)), (refused, Err(ErrorCode::NOT_LEADER_OR_FOLLOWER))].into());
     assert_eq!(admin.served_by(&address, &[]).await.unwrap(), [].into());
     // The result for orders/1 is incomplete, and the topic `absent` is unknown.
-    let told = admin.eligible_of(&address, &["orders".into(), "absent".into()]).await.unwrap();
-    assert_eq!(told, [(served, EligibleReplicas { elr: vec![BrokerId(2)], last_known: vec![] })].into());
+    let result = admin.eligible_of(&address, &["orders".into(), "absent".into()]).await.unwrap();
+    assert_eq!(result, [(served, EligibleReplicas { elr: vec![BrokerId(2)], last_known: vec![] })].into());
     let cluster = admin.cluster_of(&address).await.unwrap();
     assert_eq!((cluster.brokers.len(), cluster.includes_fenced), (1, false));
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_what_is_still_passing_is_asked_again() {
+async fn only_transient_errors_are_retried() {
     let (state, broker) = one_broker().await;
     // NOT_CONTROLLER for the first topic, INVALID_REPLICATION_FACTOR for the second.
-    state.lock().unwrap().refusals.extend([41, 38, 0]);
+    state.lock().unwrap().errors.extend([41, 38, 0]);
     let error = admin(&[&broker]).create_topics(&[topic("a", 1), topic("b", 1), topic("c", 1)]).await.unwrap_err();
     assert_eq!(error.to_string(), "topic b: INVALID_REPLICATION_FACTOR (38): refused");
     let state = state.lock().unwrap();
     assert_eq!(state.topics.keys().collect::<Vec<_>>(), ["a", "c"]);
-    assert_eq!(asked(&state, ApiKey::CreateTopics).len(), 2);
+    assert_eq!(request_versions(&state, ApiKey::CreateTopics).len(), 2);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_change_reaches_the_only_broker_that_is_the_controller() {
     let states = [shared(3), shared(3), shared(3)];
-    states[..2].iter().for_each(|state| state.lock().unwrap().refusals.extend([41; 200]));
+    states[..2].iter().for_each(|state| state.lock().unwrap().errors.extend([41; 200]));
     let (one, two) = (FakeBroker::start(1, 0, &states[0]).await, FakeBroker::start(2, 0, &states[1]).await);
     let controller = FakeBroker::start(3, 0, &states[2]).await;
     admin(&[&one, &two, &controller]).create_topics(&[topic("orders", 1)]).await.unwrap();
     assert!(states[2].lock().unwrap().topics.contains_key("orders"));
     states[2].lock().unwrap().topics.insert("orders".to_owned(), vec![vec![3]]);
     admin(&[&one, &two, &controller]).elect_leaders(Election::Preferred, &"orders".into(), &[PartitionIndex(0)]).await.unwrap();
-    assert_eq!(asked(&states[2].lock().unwrap(), ApiKey::ElectLeaders).len(), 1);
+    assert_eq!(request_versions(&states[2].lock().unwrap(), ApiKey::ElectLeaders).len(), 1);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_topic_that_an_answer_leaves_out_is_asked_for_again() {
+async fn a_topic_missing_from_the_response_is_retried() {
     let (state, broker) = one_broker().await;
-    state.lock().unwrap().leaves_out = true;
+    state.lock().unwrap().omits_topic = true;
     admin(&[&broker]).create_topics(&[topic("a", 1), topic("b", 1)]).await.unwrap();
-    assert_eq!(asked(&state.lock().unwrap(), ApiKey::CreateTopics).len(), 2);
+    assert_eq!(request_versions(&state.lock().unwrap(), ApiKey::CreateTopics).len(), 2);
     // The first topic fails transiently. The second is created but missing from the response.
-    state.lock().unwrap().leaves_out = true;
-    state.lock().unwrap().refusals.extend([41, 0]);
+    state.lock().unwrap().omits_topic = true;
+    state.lock().unwrap().errors.extend([41, 0]);
     admin(&[&broker]).create_topics(&[topic("c", 1), topic("d", 1)]).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lost_response_counts_as_done_when_the_next_try_finds_it_done() {
+async fn a_retry_after_a_lost_response_accepts_an_applied_change() {
     let (state, broker) = one_broker().await;
     let admin = admin(&[&broker]);
     let orders: TopicName = "orders".into();
@@ -188,7 +188,7 @@ async fn a_lost_response_counts_as_done_when_the_next_try_finds_it_done() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_first_try_that_finds_it_done_is_an_error() {
+async fn an_already_applied_change_fails_on_the_first_attempt() {
     let (_, broker) = one_broker().await;
     let admin = admin(&[&broker]);
     let orders: TopicName = "orders".into();
@@ -213,16 +213,16 @@ async fn failures_name_the_address_and_the_reason() {
     let dead = dead_address(&state).await;
     let frozen = FakeBroker::start(1, 0, &state).await;
     frozen.freeze(true);
-    let hasty = admin(&[]).with_call_timeout(Duration::from_millis(50));
-    let refused = hasty.api_versions(&dead).await.unwrap_err().to_string();
+    let impatient = admin(&[]).with_call_timeout(Duration::from_millis(50));
+    let refused = impatient.api_versions(&dead).await.unwrap_err().to_string();
     assert!(refused.starts_with(&format!("cannot connect to {dead}: ")), "{refused}");
-    let silent = hasty.api_versions(&frozen.host_port()).await.unwrap_err().to_string();
+    let silent = impatient.api_versions(&frozen.host_port()).await.unwrap_err().to_string();
     assert_eq!(silent, format!("{} did not respond to ApiVersions within 50ms", frozen.host_port()));
-    assert!(matches!(hasty.describe_quorum().await, Err(AdminError::NoBootstrap)));
+    assert!(matches!(impatient.describe_quorum().await, Err(AdminError::NoBootstrap)));
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_election_tells_which_partitions_it_changed() {
+async fn an_election_returns_the_partitions_that_it_changed() {
     let (state, broker) = one_broker().await;
     {
         let mut state = state.lock().unwrap();
@@ -243,17 +243,17 @@ async fn an_election_tells_which_partitions_it_changed() {
     assert_eq!(elect(Election::Unclean, &[0, 2]).await.unwrap(), [PartitionIndex(2)]);
     // NOT_CONTROLLER, then a successful election whose response is lost.
     state.lock().unwrap().leaders.insert(("orders".to_owned(), 1), 2);
-    state.lock().unwrap().refusals.push_back(41);
+    state.lock().unwrap().errors.push_back(41);
     state.lock().unwrap().loses_response = true;
     assert_eq!(elect(Election::Preferred, &[1]).await.unwrap(), [PartitionIndex(1)]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_move_is_under_way_until_the_controller_says_no_more() {
+async fn a_reassignment_is_in_progress_while_the_controller_lists_it() {
     let state = shared(1);
     let (broker, _other) = (FakeBroker::start(1, 0, &state).await, FakeBroker::start(2, 0, &state).await);
     state.lock().unwrap().topics.insert("orders".into(), vec![vec![1], vec![1]]);
-    state.lock().unwrap().moves_take = 1;
+    state.lock().unwrap().reassignment_polls = 1;
     let admin = admin(&[&broker]);
     let orders: TopicName = "orders".into();
     let to = |broker| (PartitionIndex(1), vec![BrokerId(broker)]);
@@ -267,7 +267,7 @@ async fn a_move_is_under_way_until_the_controller_says_no_more() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn properties_are_told_and_taken_by_whose_they_are() {
+async fn configs_are_described_and_altered_per_resource() {
     let state = shared(1);
     let (one, two) = (FakeBroker::start(1, 0, &state).await, FakeBroker::start(2, 0, &state).await);
     state.lock().unwrap().topics.insert("orders".into(), vec![vec![1]]);
@@ -279,15 +279,15 @@ async fn properties_are_told_and_taken_by_whose_they_are() {
     };
     let value = |text: &str, is_own| Some(ConfigValue { value: Some(text.to_owned()), is_own });
     admin.alter_topic_configs(&orders, &change(&[("retention.ms", "5")], &[])).await.unwrap();
-    let told = admin.configs_of(&two.host_port(), &ConfigResource::Topic(orders.clone()), Some(&["retention.ms", "none"])).await.unwrap();
-    assert_eq!((told.len(), told.get("retention.ms").cloned()), (1, value("5", true)));
+    let result = admin.configs_of(&two.host_port(), &ConfigResource::Topic(orders.clone()), Some(&["retention.ms", "none"])).await.unwrap();
+    assert_eq!((result.len(), result.get("retention.ms").cloned()), (1, value("5", true)));
     admin.alter_topic_configs(&orders, &change(&[], &["retention.ms"])).await.unwrap();
     assert_eq!(admin.topic_configs(&orders, None).await.unwrap().get("retention.ms").cloned(), value("604800000", false));
 
     let broker = ConfigResource::Broker(BrokerId(2));
     admin.alter_broker_configs(BrokerId(2), &two.host_port(), &change(&[("num.io.threads", "4")], &[])).await.unwrap();
-    let told = admin.configs_of(&two.host_port(), &broker, Some(&["num.io.threads"])).await.unwrap();
-    assert_eq!(told.get("num.io.threads").cloned(), value("4", true));
+    let result = admin.configs_of(&two.host_port(), &broker, Some(&["num.io.threads"])).await.unwrap();
+    assert_eq!(result.get("num.io.threads").cloned(), value("4", true));
     assert_eq!(admin.configs_of(&one.host_port(), &broker, None).await.unwrap_err().code(), Some(ErrorCode(42)));
     assert_eq!(admin.topic_configs(&"absent".into(), None).await.unwrap_err().code(), Some(ErrorCode(3)));
 }

@@ -20,7 +20,7 @@ use kafka_protocol::protocol::{Request, StrBytes};
 use uuid::Uuid;
 
 use super::describe::wire_name;
-use super::{Admin, AdminError, Failure, TopicFailure, is_passing};
+use super::{Admin, AdminError, AttemptError, TopicFailure, is_transient};
 use crate::ids::{BrokerId, TopicId, TopicName};
 use crate::kafka::wire::error::ErrorCode;
 
@@ -50,22 +50,22 @@ pub enum Placement {
 }
 
 /// A change to one topic, with the encoding of its request and the decoding of its response.
-trait Change: Sync {
-    type Asked: Request + Sync;
+trait TopicOperation: Sync {
+    type Message: Request + Sync;
     /// The error code that means that the change is already in effect.
-    const ALREADY: ErrorCode;
+    const ALREADY_APPLIED: ErrorCode;
     /// Kafka's name of the request.
-    const ASKED: &'static str;
+    const API: &'static str;
 
     fn topic(&self) -> &TopicName;
     /// Builds one request for several changes.
-    fn request(changes: &[&Self], timeout_ms: i32, version: i16) -> Self::Asked;
+    fn request(changes: &[&Self], timeout_ms: i32, version: i16) -> Self::Message;
     /// The result for each topic.
-    fn results(response: <Self::Asked as Request>::Response) -> Vec<Outcome>;
+    fn results(response: <Self::Message as Request>::Response) -> Vec<TopicOutcome>;
 }
 
 /// One topic's result on the wire.
-struct Outcome {
+struct TopicOutcome {
     name: WireTopicName,
     code: i16,
     message: Option<StrBytes>,
@@ -74,7 +74,7 @@ struct Outcome {
 }
 
 /// An increase of one topic's partition count.
-struct Growth {
+struct PartitionIncrease {
     topic: TopicName,
     to: u32,
 }
@@ -110,83 +110,84 @@ impl Admin {
     /// [`AdminError::Topics`] if Kafka rejects the request (code 37: the topic already has that many); another error if no broker responded
     /// in time.
     pub async fn create_partitions(&self, topic: &TopicName, to: u32) -> Result<(), AdminError> {
-        self.change(&[Growth { topic: topic.clone(), to }]).await.map(|_| ())
+        self.change(&[PartitionIncrease { topic: topic.clone(), to }]).await.map(|_| ())
     }
 
     /// Retries until every change has a final result or the retry timeout expires. Returns the topic ids that were reported.
-    async fn change<C: Change>(&self, changes: &[C]) -> Result<Vec<TopicId>, AdminError> {
-        let give_up_at = self.clock.now() + self.patience;
+    async fn change<C: TopicOperation>(&self, changes: &[C]) -> Result<Vec<TopicId>, AdminError> {
+        let deadline = self.clock.now() + self.retry_timeout;
         let timeout_ms = to_wire_ms(self.call_timeout);
         let mut pending: Vec<&C> = changes.iter().collect();
-        let (mut ids, mut refused) = (Vec::new(), Vec::new());
+        let (mut ids, mut rejected) = (Vec::new(), Vec::new());
         // Whether an earlier attempt may have applied the pending changes.
         let mut sent_before = false;
         let mut turn = 0;
         while !pending.is_empty() {
             let (index, broker) = self.bootstrap_at(turn).ok_or(AdminError::NoBootstrap)?;
-            let failure = match self.ask_fresh(broker, |version| C::request(&pending, timeout_ms, version)).await {
+            let failure = match self.send_fresh(broker, |version| C::request(&pending, timeout_ms, version)).await {
                 Ok(response) => {
                     // Turns count from the preferred broker.
                     self.prefer(index);
                     turn = 0;
                     let results = C::results(response);
                     ids.extend(results.iter().filter(|result| !result.id.is_nil()).map(|result| TopicId(result.id)));
-                    let passing = settle(results, &mut pending, sent_before, &mut refused);
+                    let transient = apply_results(results, &mut pending, sent_before, &mut rejected);
                     // Topics that are missing from the response may also have been changed.
-                    let is_left_out = pending.len() > passing.len();
-                    sent_before |= is_left_out || passing.iter().any(|failure| failure.code == ErrorCode::REQUEST_TIMED_OUT);
-                    match (pending.is_empty(), passing.is_empty()) {
+                    let is_omitted = pending.len() > transient.len();
+                    sent_before |= is_omitted || transient.iter().any(|failure| failure.code == ErrorCode::REQUEST_TIMED_OUT);
+                    match (pending.is_empty(), transient.is_empty()) {
                         (true, _) => break,
-                        (false, false) => Failure::Again(AdminError::Topics { failed: passing }),
-                        (false, true) => Failure::Again(AdminError::Incomplete { asked: C::ASKED, missing: "topic" }),
+                        (false, false) => AttemptError::Transient(AdminError::Topics { failed: transient }),
+                        (false, true) => AttemptError::Transient(AdminError::Incomplete { asked: C::API, missing: "topic" }),
                     }
                 }
                 Err(error) => {
                     sent_before |= error.is_ambiguous();
-                    Failure::from(error)
+                    AttemptError::from(error)
                 }
             };
-            self.pause_before_retry(failure, give_up_at).await?;
+            self.pause_before_retry(failure, deadline).await?;
             turn += 1;
         }
-        if refused.is_empty() { Ok(ids) } else { Err(AdminError::Topics { failed: refused }) }
+        if rejected.is_empty() { Ok(ids) } else { Err(AdminError::Topics { failed: rejected }) }
     }
 }
 
 /// Processes one response: removes applied and rejected changes from `pending`, and returns the transient failures.
-fn settle<C: Change>(
-    results: Vec<Outcome>,
+fn apply_results<C: TopicOperation>(
+    results: Vec<TopicOutcome>,
     pending: &mut Vec<&C>,
     sent_before: bool,
-    refused: &mut Vec<TopicFailure>,
+    rejected: &mut Vec<TopicFailure>,
 ) -> Vec<TopicFailure> {
-    let mut passing = Vec::new();
-    for Outcome { name, code, message, .. } in results {
+    let mut transient = Vec::new();
+    for TopicOutcome { name, code, message, .. } in results {
         // In ZooKeeper mode a deleted topic keeps its name until its replicas are gone. Only the message says so.
-        let is_being_deleted = code == NewTopic::ALREADY.0 && message.as_ref().is_some_and(|text| text.contains("marked for deletion"));
-        let is_done = |code: &ErrorCode| sent_before && *code == C::ALREADY && !is_being_deleted;
+        let is_being_deleted =
+            code == NewTopic::ALREADY_APPLIED.0 && message.as_ref().is_some_and(|text| text.contains("marked for deletion"));
+        let is_done = |code: &ErrorCode| sent_before && *code == C::ALREADY_APPLIED && !is_being_deleted;
         let failure = ErrorCode::from_wire(code).filter(|code| !is_done(code)).map(|code| TopicFailure {
             topic: TopicName::from(name.as_str()),
             code,
             message: message.map(|text| text.to_string()),
         });
         match failure {
-            Some(failure) if is_passing(failure.code) || is_being_deleted => {
-                passing.push(failure);
+            Some(failure) if is_transient(failure.code) || is_being_deleted => {
+                transient.push(failure);
                 continue;
             }
-            Some(failure) => refused.push(failure),
+            Some(failure) => rejected.push(failure),
             None => {}
         }
         pending.retain(|change| change.topic().as_str() != name.as_str());
     }
-    passing
+    transient
 }
 
-impl Change for NewTopic {
-    type Asked = CreateTopicsRequest;
-    const ALREADY: ErrorCode = ErrorCode::TOPIC_ALREADY_EXISTS;
-    const ASKED: &'static str = "CreateTopics";
+impl TopicOperation for NewTopic {
+    type Message = CreateTopicsRequest;
+    const ALREADY_APPLIED: ErrorCode = ErrorCode::TOPIC_ALREADY_EXISTS;
+    const API: &'static str = "CreateTopics";
 
     fn topic(&self) -> &TopicName {
         &self.name
@@ -196,8 +197,8 @@ impl Change for NewTopic {
         CreateTopicsRequest::default().with_topics(changes.iter().map(|topic| creatable(topic)).collect()).with_timeout_ms(timeout_ms)
     }
 
-    fn results(response: CreateTopicsResponse) -> Vec<Outcome> {
-        let outcome = |result: CreatableTopicResult| Outcome {
+    fn results(response: CreateTopicsResponse) -> Vec<TopicOutcome> {
+        let outcome = |result: CreatableTopicResult| TopicOutcome {
             name: result.name,
             code: result.error_code,
             message: result.error_message,
@@ -230,10 +231,10 @@ fn creatable(topic: &NewTopic) -> CreatableTopic {
     }
 }
 
-impl Change for TopicName {
-    type Asked = DeleteTopicsRequest;
-    const ALREADY: ErrorCode = ErrorCode::UNKNOWN_TOPIC_OR_PARTITION;
-    const ASKED: &'static str = "DeleteTopics";
+impl TopicOperation for TopicName {
+    type Message = DeleteTopicsRequest;
+    const ALREADY_APPLIED: ErrorCode = ErrorCode::UNKNOWN_TOPIC_OR_PARTITION;
+    const API: &'static str = "DeleteTopics";
 
     fn topic(&self) -> &TopicName {
         self
@@ -248,11 +249,11 @@ impl Change for TopicName {
         DeleteTopicsRequest::default().with_topics(named.collect()).with_timeout_ms(timeout_ms)
     }
 
-    fn results(response: DeleteTopicsResponse) -> Vec<Outcome> {
-        let outcome = |result: DeletableTopicResult| Outcome {
+    fn results(response: DeleteTopicsResponse) -> Vec<TopicOutcome> {
+        let outcome = |result: DeletableTopicResult| TopicOutcome {
             name: result.name.unwrap_or_default(),
             // The controller looks the ID up first. An earlier attempt can delete the topic between its two steps.
-            code: if result.error_code == ErrorCode::UNKNOWN_TOPIC_ID.0 { Self::ALREADY.0 } else { result.error_code },
+            code: if result.error_code == ErrorCode::UNKNOWN_TOPIC_ID.0 { Self::ALREADY_APPLIED.0 } else { result.error_code },
             message: result.error_message,
             id: result.topic_id,
         };
@@ -260,27 +261,27 @@ impl Change for TopicName {
     }
 }
 
-impl Change for Growth {
-    type Asked = CreatePartitionsRequest;
-    const ALREADY: ErrorCode = ErrorCode::INVALID_PARTITIONS;
-    const ASKED: &'static str = "CreatePartitions";
+impl TopicOperation for PartitionIncrease {
+    type Message = CreatePartitionsRequest;
+    const ALREADY_APPLIED: ErrorCode = ErrorCode::INVALID_PARTITIONS;
+    const API: &'static str = "CreatePartitions";
 
     fn topic(&self) -> &TopicName {
         &self.topic
     }
 
     fn request(changes: &[&Self], timeout_ms: i32, _: i16) -> CreatePartitionsRequest {
-        let grown = changes.iter().map(|growth| {
+        let grown = changes.iter().map(|increase| {
             CreatePartitionsTopic::default()
-                .with_name(wire_name(&growth.topic))
-                .with_count(i32::try_from(growth.to).unwrap_or(i32::MAX))
+                .with_name(wire_name(&increase.topic))
+                .with_count(i32::try_from(increase.to).unwrap_or(i32::MAX))
                 .with_assignments(None)
         });
         CreatePartitionsRequest::default().with_topics(grown.collect()).with_timeout_ms(timeout_ms)
     }
 
-    fn results(response: CreatePartitionsResponse) -> Vec<Outcome> {
-        let outcome = |result: CreatePartitionsTopicResult| Outcome {
+    fn results(response: CreatePartitionsResponse) -> Vec<TopicOutcome> {
+        let outcome = |result: CreatePartitionsTopicResult| TopicOutcome {
             name: result.name,
             code: result.error_code,
             message: result.error_message,
@@ -304,10 +305,10 @@ mod tests {
         let topic = NewTopic { name: "a".into(), placement: Placement::Assigned(Vec::new()), config: BTreeMap::new() };
         for sent_before in [false, true] {
             let message = Some(StrBytes::from_static_str("Topic 'a' is marked for deletion."));
-            let outcome = Outcome { name: wire_name(&topic.name), code: NewTopic::ALREADY.0, message, id: Uuid::nil() };
-            let (mut pending, mut refused) = (vec![&topic], Vec::new());
-            let passing = settle(vec![outcome], &mut pending, sent_before, &mut refused);
-            assert_eq!((passing.len(), pending.len(), refused.len()), (1, 1, 0));
+            let outcome = TopicOutcome { name: wire_name(&topic.name), code: NewTopic::ALREADY_APPLIED.0, message, id: Uuid::nil() };
+            let (mut pending, mut rejected) = (vec![&topic], Vec::new());
+            let transient = apply_results(vec![outcome], &mut pending, sent_before, &mut rejected);
+            assert_eq!((transient.len(), pending.len(), rejected.len()), (1, 1, 0));
         }
     }
 
@@ -316,6 +317,6 @@ mod tests {
         let topic = TopicName::from("orders");
         let result = DeletableTopicResult::default().with_name(Some(wire_name(&topic))).with_error_code(ErrorCode::UNKNOWN_TOPIC_ID.0);
         let results = TopicName::results(DeleteTopicsResponse::default().with_responses(vec![result]));
-        assert_eq!(results[0].code, <TopicName as Change>::ALREADY.0);
+        assert_eq!(results[0].code, <TopicName as TopicOperation>::ALREADY_APPLIED.0);
     }
 }

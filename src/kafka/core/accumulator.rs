@@ -20,7 +20,7 @@ use crate::kafka::core::config::ProducerConfig;
 use crate::kafka::core::memory::Memory;
 use crate::kafka::core::numbering::Unsettled;
 use crate::kafka::core::sequences::Ticket;
-use crate::kafka::core::topic_queues::{Queue, TopicQueues};
+use crate::kafka::core::topic_queues::{PartitionQueue, TopicQueues};
 use crate::kafka::event::RecordTag;
 use crate::kafka::metadata::{Snapshot, TopicView};
 use crate::kafka::wire::batch::{Packing, single_record_bytes_max_with};
@@ -28,7 +28,7 @@ use crate::kafka::wire::compression::Codec;
 use crate::kafka::wire::headers::Extras;
 
 /// Position of a partition's queue: topic slot, partition.
-pub(super) type Slot = (usize, PartitionIndex);
+pub(super) type QueueSlot = (usize, PartitionIndex);
 
 /// All queues of a client.
 #[derive(Debug)]
@@ -43,7 +43,7 @@ pub struct Accumulator {
     linger: Duration,
     backoff: ExponentialBackoff,
     /// Where the last drain of each node stopped. The next one starts after it, so that no partition starves.
-    last_drained: FxHashMap<BrokerId, Slot>,
+    last_drained: FxHashMap<BrokerId, QueueSlot>,
     /// `partitioner.adaptive.partitioning.enable`
     is_adaptive: bool,
     latencies: NodeLatencies,
@@ -88,7 +88,7 @@ pub enum Appended {
 #[derive(Debug, Default)]
 pub struct ReadyNodes {
     /// Nodes with at least one sendable batch, each with all its non-empty partitions.
-    pub nodes: BTreeMap<BrokerId, Vec<Slot>>,
+    pub nodes: BTreeMap<BrokerId, Vec<QueueSlot>>,
     /// The time until the next batch becomes sendable.
     pub next_check: Option<Duration>,
     /// Topics with batches whose partition has no known leader.
@@ -165,13 +165,13 @@ impl Accumulator {
         let slot = self.slot_of(record.topic);
         let (batch_bytes, topic) = (self.batch_bytes, &mut self.topics[slot]);
         let mut partition = record.partition.unwrap_or_else(|| topic.sticky_partition(view, batch_bytes, random));
-        let mut joined = topic.join(partition, record, extras);
+        let mut joined = topic.try_append(partition, record, extras);
         if joined.is_none() && record.partition.is_none() {
             // The batch that rejected this record is now full, so switch partitions if this one has received enough bytes.
             let other = topic.sticky_partition(view, batch_bytes, random);
             if other != partition {
                 partition = other;
-                joined = topic.join(partition, record, extras);
+                joined = topic.try_append(partition, record, extras);
             }
         }
         let (appended_bytes, wake) = match joined {
@@ -194,11 +194,11 @@ impl Accumulator {
                     batch.pack_with(Packing { codec, expected_ratio: topic.ratio.estimate() });
                 }
                 batch.try_append_with(record.timestamp_ms, record.key, record.value, extras, record.tag);
-                (topic.begin(batch), true)
+                (topic.push_batch(batch), true)
             }
         };
         if record.partition.is_none() {
-            topic.produced(appended_bytes, view, batch_bytes, random);
+            topic.count_sticky_bytes(appended_bytes, view, batch_bytes, random);
         }
         Appended::Done { wake }
     }
@@ -207,7 +207,7 @@ impl Accumulator {
     pub fn ready(&mut self, snapshot: &Snapshot, now: Moment, is_closing: bool, random: &mut impl Rng) -> ReadyNodes {
         let mut ready = ReadyNodes::default();
         let mut sendable: BTreeMap<BrokerId, bool> = BTreeMap::new();
-        let hurry = is_closing || self.memory.is_exhausted();
+        let skip_linger = is_closing || self.memory.is_exhausted();
         for (slot, topic) in self.topics.iter_mut().enumerate() {
             if topic.waiting.is_empty() && topic.sticky.is_none() {
                 continue;
@@ -215,13 +215,13 @@ impl Accumulator {
             let view = snapshot.topic(&topic.name);
             // Use weights only once every partition has had a batch; otherwise those without a queue would never be chosen. Topics that
             // have never used the sticky partitioner need no weights.
-            let weighs = self.is_adaptive
+            let use_weights = self.is_adaptive
                 && topic.sticky.is_some()
                 && topic.partitions.len() > 1
                 && topic.partitions.len() >= view.map_or(0, |view| view.partitions.len());
             let leader_of = |partition| view.filter(|view| view.is_available(partition))?.partition(partition)?.named_leader;
             topic.load.begin(topic.partitions.len());
-            for partition in topic.partitions.keys().take_while(|_| weighs) {
+            for partition in topic.partitions.keys().take_while(|_| use_weights) {
                 let waiting = topic.waiting.get(partition).map_or(0, VecDeque::len);
                 if leader_of(*partition).is_some_and(|leader| waiting == 0 || !self.latencies.is_slow(leader)) {
                     topic.load.add(*partition, waiting);
@@ -242,7 +242,7 @@ impl Accumulator {
                 if sendable.get(&leader) == Some(&true) || topic.partitions.get(partition).is_some_and(|queue| queue.muted) {
                     continue;
                 }
-                let wait = head_wait(head, waiting, hurry, self.linger, &self.backoff, now, random);
+                let wait = head_wait(head, waiting, skip_linger, self.linger, &self.backoff, now, random);
                 if wait.is_zero() {
                     sendable.insert(leader, true);
                 } else {
@@ -254,9 +254,9 @@ impl Accumulator {
         ready
     }
 
-    /// Notes that a node has data waiting, and whether it can be sent now (`can_take`).
-    pub(super) fn note_node(&mut self, node: BrokerId, can_take: bool, now: Moment) {
-        self.latencies.note(node, can_take, now);
+    /// Notes that a node has data waiting, and whether it can be sent now (`can_send`).
+    pub(super) fn note_node(&mut self, node: BrokerId, can_send: bool, now: Moment) {
+        self.latencies.note(node, can_send, now);
     }
 
     /// Takes batches for one node: at most one per partition and at most `request_bytes_max` in total, except that the first may be larger.
@@ -266,7 +266,7 @@ impl Accumulator {
     pub fn drain(
         &mut self,
         node: BrokerId,
-        slots: &[Slot],
+        slots: &[QueueSlot],
         request_bytes_max: usize,
         mute: bool,
         producer: Option<ProducerIdAndEpoch>,
@@ -321,9 +321,9 @@ impl Accumulator {
     pub fn put_back(&mut self, batch: Batch) {
         let slot = self.slot_of(&batch.topic);
         let (queue, batches) = self.topics[slot].open(batch.partition);
-        let place_of = |ticket: Option<Ticket>| ticket.and_then(|ticket| queue.sequences.place_of(ticket));
-        let place = place_of(batch.ticket);
-        let before = |other: &&Batch| place.is_some() && place_of(other.ticket).is_some_and(|other| Some(other) < place);
+        let index_of = |ticket: Option<Ticket>| ticket.and_then(|ticket| queue.sequences.place_of(ticket));
+        let index = index_of(batch.ticket);
+        let before = |other: &&Batch| index.is_some() && index_of(other.ticket).is_some_and(|other| Some(other) < index);
         let position = batches.iter().take_while(before).count();
         batches.insert(position, batch);
     }
@@ -337,22 +337,22 @@ impl Accumulator {
     }
 
     /// The queue of a batch's partition.
-    pub(super) fn queue_of(&mut self, batch: &Batch) -> (Slot, &mut Queue) {
+    pub(super) fn queue_of(&mut self, batch: &Batch) -> (QueueSlot, &mut PartitionQueue) {
         self.queue_in(&batch.topic, batch.partition)
     }
 
     /// The queue of a partition.
-    pub(super) fn queue_in(&mut self, topic: &TopicName, partition: PartitionIndex) -> (Slot, &mut Queue) {
+    pub(super) fn queue_in(&mut self, topic: &TopicName, partition: PartitionIndex) -> (QueueSlot, &mut PartitionQueue) {
         let slot = self.slot_of(topic);
         ((slot, partition), self.topics[slot].partitions.entry(partition).or_default())
     }
 
     /// The queue at a position.
-    pub(super) fn queue_at(&mut self, (slot, partition): Slot) -> Option<&mut Queue> {
+    pub(super) fn queue_at(&mut self, (slot, partition): QueueSlot) -> Option<&mut PartitionQueue> {
         self.topics.get_mut(slot)?.partitions.get_mut(&partition)
     }
 
-    pub(super) fn queues_mut(&mut self) -> impl Iterator<Item = &mut Queue> {
+    pub(super) fn queues_mut(&mut self) -> impl Iterator<Item = &mut PartitionQueue> {
         self.topics.iter_mut().flat_map(|topic| topic.partitions.values_mut())
     }
 
@@ -400,18 +400,18 @@ impl Accumulator {
 #[cfg(test)]
 impl Accumulator {
     /// Chooses a new sticky partition, as if the current one had received enough bytes.
-    pub(super) fn choose_anew(&mut self, topic: &TopicName, view: &TopicView, random: &mut impl Rng) -> PartitionIndex {
+    pub(super) fn switch_sticky(&mut self, topic: &TopicName, view: &TopicView, random: &mut impl Rng) -> PartitionIndex {
         let slot = self.slot_of(topic);
         self.topics[slot].choose_sticky(view, random)
     }
 
     /// Drops the queued batches of a partition of the first topic.
-    pub(super) fn drain_all_of(&mut self, partition: PartitionIndex) {
+    pub(super) fn clear_partition(&mut self, partition: PartitionIndex) {
         self.topics[0].waiting.remove(&partition);
     }
 
     /// Whether a node has exceeded the availability timeout.
-    pub(super) fn lets_wait(&self, node: BrokerId) -> bool {
+    pub(super) fn is_node_slow(&self, node: BrokerId) -> bool {
         self.latencies.is_slow(node)
     }
 }
@@ -420,13 +420,13 @@ impl Accumulator {
 fn head_wait(
     head: &Batch,
     waiting: usize,
-    hurry: bool,
+    skip_linger: bool,
     linger: Duration,
     backoff: &ExponentialBackoff,
     now: Moment,
     random: &mut impl Rng,
 ) -> Duration {
     let retry_wait = head.retry_wait(now, backoff, random);
-    let is_due = hurry || waiting > 1 || head.is_full();
+    let is_due = skip_linger || waiting > 1 || head.is_full();
     if is_due { retry_wait } else { linger.saturating_sub(head.waited(now)) }
 }

@@ -77,12 +77,12 @@ impl NodeLatencies {
         Self { timeout: (!timeout.is_zero()).then_some(timeout), nodes: FxHashMap::default() }
     }
 
-    /// Notes that a node has data waiting, and whether it can be sent now (`can_take`).
-    pub(super) fn note(&mut self, node: BrokerId, can_take: bool, now: Moment) {
+    /// Notes that a node has data waiting, and whether it can be sent now (`can_send`).
+    pub(super) fn note(&mut self, node: BrokerId, can_send: bool, now: Moment) {
         if self.timeout.is_some() {
             let (ready_at, drained_at) = self.nodes.entry(node).or_insert((now, now));
             *ready_at = now;
-            if can_take {
+            if can_send {
                 *drained_at = now;
             }
         }
@@ -122,14 +122,14 @@ mod tests {
     }
 
     #[test]
-    fn without_a_difference_the_choice_is_uniform() {
+    fn equal_queue_lengths_give_a_uniform_choice() {
         for (queues, lengths) in [(3, vec![(0, 2), (1, 2), (2, 2)]), (1, vec![(0, 5)]), (3, Vec::new())] {
             assert_eq!(shares(queues, &lengths), None, "{queues} {lengths:?}");
         }
     }
 
     #[test]
-    fn a_partition_that_is_left_out_is_never_chosen_even_if_the_others_are_alike() {
+    fn an_excluded_partition_is_never_chosen_even_if_the_others_are_equal() {
         assert_eq!(shares(3, &[(0, 1), (2, 1)]), Some(vec![(0, 4), (2, 4)]));
         assert_eq!(shares(2, &[(1, 9)]), Some(vec![(1, 8)]));
     }

@@ -30,9 +30,9 @@ impl ExponentialBackoff {
         if self.is_constant {
             return Duration::from_millis(self.max_ms as u64);
         }
-        let middle_ms = self.initial_ms * 2_f64.powf(f64::from(failures).min(self.exponent_max));
+        let base_ms = self.initial_ms * 2_f64.powf(f64::from(failures).min(self.exponent_max));
         let factor = random.random_range(1.0 - JITTER..1.0 + JITTER);
-        Duration::from_millis((middle_ms * factor).min(self.max_ms) as u64)
+        Duration::from_millis((base_ms * factor).min(self.max_ms) as u64)
     }
 }
 

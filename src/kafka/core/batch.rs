@@ -38,7 +38,7 @@ pub struct Batch {
     pub ticket: Option<Ticket>,
     /// Whether it results from splitting a batch that was too large.
     pub is_part: bool,
-    content: Content,
+    content: BatchContent,
     last_attempt: Moment,
     leader_epoch: Option<LeaderEpoch>,
     /// `attempts` when the newest leader epoch was first seen: a retry to a new leader does not wait.
@@ -55,7 +55,7 @@ pub struct BatchSize {
 }
 
 #[derive(Debug)]
-enum Content {
+enum BatchContent {
     Open(BatchBuilder),
     Closed { bytes: Bytes, stamp: Option<Stamp> },
 }
@@ -82,7 +82,7 @@ impl Batch {
             may_be_written: false,
             ticket: None,
             is_part: false,
-            content: Content::Open(BatchBuilder::new(limit_bytes, expected.bytes)),
+            content: BatchContent::Open(BatchBuilder::new(limit_bytes, expected.bytes)),
             last_attempt: now,
             leader_epoch: None,
             attempts_at_leader_change: None,
@@ -104,24 +104,24 @@ impl Batch {
         extras: Extras<'_>,
         tag: RecordTag,
     ) -> bool {
-        let Content::Open(builder) = &mut self.content else { return false };
-        let taken = builder.try_append_with(timestamp_ms, key, value, extras);
-        if taken {
+        let BatchContent::Open(builder) = &mut self.content else { return false };
+        let appended = builder.try_append_with(timestamp_ms, key, value, extras);
+        if appended {
             self.tags.push(tag);
         }
-        taken
+        appended
     }
 
     /// Stops accepting records, although the batch is not sent yet.
     pub fn close_for_appends(&mut self) {
-        if let Content::Open(builder) = &mut self.content {
+        if let BatchContent::Open(builder) = &mut self.content {
             builder.close_for_appends();
         }
     }
 
     /// Enables compression.
     pub fn pack_with(&mut self, packing: Packing) {
-        if let Content::Open(builder) = &mut self.content {
+        if let BatchContent::Open(builder) = &mut self.content {
             builder.pack_with(packing);
         }
     }
@@ -130,7 +130,7 @@ impl Batch {
     #[must_use]
     pub fn bytes_to_pack(&self) -> Option<usize> {
         match &self.content {
-            Content::Open(builder) if builder.is_packed() => Some(builder.plain_bytes()),
+            BatchContent::Open(builder) if builder.is_packed() => Some(builder.plain_bytes()),
             _ => None,
         }
     }
@@ -140,8 +140,8 @@ impl Batch {
     #[inline]
     pub fn bytes(&self) -> usize {
         match &self.content {
-            Content::Open(builder) => builder.bytes(),
-            Content::Closed { bytes, .. } => bytes.len(),
+            BatchContent::Open(builder) => builder.bytes(),
+            BatchContent::Closed { bytes, .. } => bytes.len(),
         }
     }
 
@@ -156,18 +156,18 @@ impl Batch {
     #[inline]
     pub fn is_full(&self) -> bool {
         match &self.content {
-            Content::Open(builder) => builder.is_full(),
-            Content::Closed { .. } => true,
+            BatchContent::Open(builder) => builder.is_full(),
+            BatchContent::Closed { .. } => true,
         }
     }
 
     /// Closes the batch with this stamp in its header. If it is already closed, replaces the stamp.
     pub fn close(&mut self, stamp: Option<Stamp>) {
-        self.content = match std::mem::replace(&mut self.content, Content::Closed { bytes: Bytes::new(), stamp: None }) {
-            Content::Open(builder) => Content::Closed { bytes: builder.finish(stamp), stamp },
-            Content::Closed { bytes, stamp: old } => match stamp.filter(|_| stamp != old) {
-                Some(new) => Content::Closed { bytes: restamped(bytes, new), stamp },
-                None => Content::Closed { bytes, stamp: old },
+        self.content = match std::mem::replace(&mut self.content, BatchContent::Closed { bytes: Bytes::new(), stamp: None }) {
+            BatchContent::Open(builder) => BatchContent::Closed { bytes: builder.finish(stamp), stamp },
+            BatchContent::Closed { bytes, stamp: old } => match stamp.filter(|_| stamp != old) {
+                Some(new) => BatchContent::Closed { bytes: restamped(bytes, new), stamp },
+                None => BatchContent::Closed { bytes, stamp: old },
             },
         };
     }
@@ -176,8 +176,8 @@ impl Batch {
     #[must_use]
     pub fn content(&self) -> Bytes {
         match &self.content {
-            Content::Closed { bytes, .. } => bytes.clone(),
-            Content::Open(_) => Bytes::new(),
+            BatchContent::Closed { bytes, .. } => bytes.clone(),
+            BatchContent::Open(_) => Bytes::new(),
         }
     }
 

@@ -34,7 +34,7 @@ use crate::kafka::wire::outgoing::OutgoingFrame;
 
 /// A request of this client.
 #[derive(Debug)]
-pub(super) enum Request {
+pub(super) enum RequestKind {
     ApiVersions { version: i16 },
     Metadata { request: UpdateRequest, version: i16, request_bytes: usize },
     InitProducerId { version: i16 },
@@ -47,7 +47,7 @@ pub struct ProducerCore {
     pub(super) config: ProducerConfig,
     pub(super) client_id: StrBytes,
     pub(super) machine: MetadataMachine,
-    pub(super) connections: Connections<Request>,
+    pub(super) connections: Connections<RequestKind>,
     pub(super) accumulator: Accumulator,
     pub(super) random: ChaCha8Rng,
     pub(super) output: Output,
@@ -134,7 +134,7 @@ impl ProducerCore {
     #[inline]
     pub fn use_topic(&mut self, topic: &TopicName, now: Moment) {
         if self.machine.add_topic(topic, now) {
-            self.tell(now, ClientEvent::UpdateRequested { reason: UpdateReason::NewTopic });
+            self.emit(now, ClientEvent::UpdateRequested { reason: UpdateReason::NewTopic });
         }
     }
 
@@ -205,7 +205,7 @@ impl ProducerCore {
         self.expire_batches(now);
         self.close_overdue(now);
         loop {
-            let producer_id_wait = self.pursue_producer_id(now);
+            let producer_id_wait = self.poll_producer_id(now);
             let (sent, ready_wait) = self.send_ready(now);
             let metadata_wait = self.maybe_update(now);
             if !sent {
@@ -237,7 +237,7 @@ impl ProducerCore {
     pub(super) fn begin_connect(&mut self, node: BrokerId, now: Moment) {
         let Some(address) = self.machine.snapshot().address_of(node).cloned() else { return };
         let attempt = self.connections.begin(node, &address, now, &mut self.random);
-        self.tell(now, ClientEvent::Connecting { node });
+        self.emit(now, ClientEvent::Connecting { node });
         self.output.actions.push(Action::Connect(attempt));
     }
 
@@ -246,14 +246,14 @@ impl ProducerCore {
         let Some(connection) = self.connections.current_mut(node, id) else { return };
         let took = now.since(connection.last_attempt);
         self.connections.established(node, now, &mut self.random);
-        self.tell(now, ClientEvent::Connected { node, took });
-        self.ask_api_versions(node, API_VERSIONS_VERSION_MAX, now);
+        self.emit(now, ClientEvent::Connected { node, took });
+        self.send_api_versions(node, API_VERSIONS_VERSION_MAX, now);
     }
 
-    fn ask_api_versions(&mut self, node: BrokerId, version: i16, now: Moment) {
+    fn send_api_versions(&mut self, node: BrokerId, version: i16, now: Moment) {
         let correlation_id = self.correlation_id();
         match encode_api_versions(correlation_id, &self.client_id, version) {
-            Ok(frame) => self.hand_over(node, correlation_id, frame.into(), Request::ApiVersions { version }, now),
+            Ok(frame) => self.send_request(node, correlation_id, frame.into(), RequestKind::ApiVersions { version }, now),
             Err(_) => self.close_connection(node, DisconnectCause::Protocol, now),
         }
     }
@@ -264,7 +264,7 @@ impl ProducerCore {
         id
     }
 
-    pub(super) fn hand_over(&mut self, node: BrokerId, correlation_id: i32, frame: OutgoingFrame, kind: Request, now: Moment) {
+    pub(super) fn send_request(&mut self, node: BrokerId, correlation_id: i32, frame: OutgoingFrame, kind: RequestKind, now: Moment) {
         let Some(connection) = self.connections.get_mut(node) else { return };
         connection.unwritten += 1;
         connection.last_active = now;
@@ -300,7 +300,7 @@ impl ProducerCore {
         let Some(connection) = self.connections.current_mut(node, id) else { return };
         connection.unwritten = connection.unwritten.saturating_sub(1);
         connection.last_active = now;
-        self.complete_unanswered(node, now);
+        self.complete_without_acks(node, now);
     }
 
     /// Handles received bytes that are not a valid frame.
@@ -320,12 +320,12 @@ impl ProducerCore {
         }
         let Some(request) = connection.in_flight.pop_front() else { return };
         match request.kind {
-            Request::ApiVersions { version } => self.on_api_versions(node, frame, version, request.sent_at, now),
-            Request::Metadata { request: update, version, request_bytes } => {
+            RequestKind::ApiVersions { version } => self.on_api_versions(node, frame, version, request.sent_at, now),
+            RequestKind::Metadata { request: update, version, request_bytes } => {
                 self.on_metadata(node, &update, version, request_bytes, request.sent_at, frame, now);
             }
-            Request::InitProducerId { version } => self.on_producer_id(node, version, request.sent_at, frame, now),
-            Request::Produce { version, batches } => self.on_produce(node, version, batches, request.sent_at, frame, now),
+            RequestKind::InitProducerId { version } => self.on_producer_id(node, version, request.sent_at, frame, now),
+            RequestKind::Produce { version, batches } => self.on_produce(node, version, batches, request.sent_at, frame, now),
         }
     }
 
@@ -334,9 +334,9 @@ impl ProducerCore {
             Ok(ApiVersionsAnswer::Versions { versions, throttle_ms }) => {
                 self.throttle(node, throttle_ms, now);
                 self.connections.ready(node, versions, now);
-                self.tell(now, ClientEvent::Ready { node, took: now.since(sent_at) });
+                self.emit(now, ClientEvent::Ready { node, took: now.since(sent_at) });
             }
-            Ok(ApiVersionsAnswer::AskAgain(lower)) => self.ask_api_versions(node, lower, now),
+            Ok(ApiVersionsAnswer::AskAgain(lower)) => self.send_api_versions(node, lower, now),
             Ok(ApiVersionsAnswer::Refused(_)) | Err(_) => self.close_connection(node, DisconnectCause::Protocol, now),
         }
     }
@@ -360,8 +360,8 @@ impl ProducerCore {
     /// the batches.
     fn drop_connection(&mut self, node: BrokerId, cause: DisconnectCause, now: Moment) {
         let in_flight = self.connections.disconnected(node, now, &mut self.random);
-        let metadata_in_flight = in_flight.iter().any(|request| matches!(request.kind, Request::Metadata { .. }));
-        self.tell(now, ClientEvent::Disconnected { node, cause, in_flight: in_flight.len(), metadata_in_flight });
+        let metadata_in_flight = in_flight.iter().any(|request| matches!(request.kind, RequestKind::Metadata { .. }));
+        self.emit(now, ClientEvent::Disconnected { node, cause, in_flight: in_flight.len(), metadata_in_flight });
         let produces = self.fail_other_requests(node, in_flight, cause, now);
         if self.is_update_due(now) {
             self.machine.failed_update(now);
@@ -375,19 +375,19 @@ impl ProducerCore {
     fn fail_other_requests(
         &mut self,
         node: BrokerId,
-        in_flight: VecDeque<InFlightRequest<Request>>,
+        in_flight: VecDeque<InFlightRequest<RequestKind>>,
         cause: DisconnectCause,
         now: Moment,
     ) -> Vec<InFlightBatches> {
         let mut produces = Vec::new();
         for request in in_flight {
             match request.kind {
-                Request::ApiVersions { .. } => {}
-                Request::Metadata { request: update, request_bytes, .. } => {
+                RequestKind::ApiVersions { .. } => {}
+                RequestKind::Metadata { request: update, request_bytes, .. } => {
                     self.on_metadata_lost(node, &update, request_bytes, request.sent_at, cause, now);
                 }
-                Request::InitProducerId { .. } => self.on_producer_id_lost(now),
-                Request::Produce { batches, .. } => produces.push(batches),
+                RequestKind::InitProducerId { .. } => self.on_producer_id_lost(now),
+                RequestKind::Produce { batches, .. } => produces.push(batches),
             }
         }
         produces
@@ -395,22 +395,22 @@ impl ProducerCore {
 
     pub(super) fn request_update(&mut self, reason: UpdateReason, now: Moment) {
         self.machine.request_update(reason);
-        self.tell(now, ClientEvent::UpdateRequested { reason });
+        self.emit(now, ClientEvent::UpdateRequested { reason });
     }
 
-    pub(super) fn tell(&mut self, at: Moment, event: ClientEvent) {
+    pub(super) fn emit(&mut self, at: Moment, event: ClientEvent) {
         self.output.events.push((at, event));
     }
 
     /// Closes all connections and fails all remaining records. Afterwards only the output may be taken.
     pub fn shut_down(&mut self, now: Moment) {
         self.is_closing = true;
-        self.fail_everything(&forced_close(), now);
+        self.fail_all(&forced_close(), now);
         let nodes: Vec<BrokerId> = self.connections.iter().map(|(node, _)| node).collect();
         for node in nodes {
             self.close_connection(node, DisconnectCause::Closing, now);
         }
-        self.tell(now, ClientEvent::Closed);
+        self.emit(now, ClientEvent::Closed);
     }
 
     /// For each partition with queued or in-flight records: the mark of the oldest, and their number.

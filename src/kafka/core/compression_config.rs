@@ -1,6 +1,6 @@
 //! Parses the producer's compression settings.
 
-use crate::kafka::core::config::{ConfigError, bad};
+use crate::kafka::core::config::{ConfigError, bad_value};
 use crate::kafka::wire::compression::Codec;
 
 /// `compression.type` and the levels, which may be set in any order.
@@ -30,7 +30,7 @@ impl CompressionKeys {
             "snappy" => Kind::Snappy,
             "lz4" => Kind::Lz4,
             "zstd" => Kind::Zstd,
-            _ => return Err(bad("compression.type", value, "none, gzip, snappy, lz4 or zstd")),
+            _ => return Err(bad_value("compression.type", value, "none, gzip, snappy, lz4 or zstd")),
         };
         Ok(())
     }
@@ -40,7 +40,7 @@ impl CompressionKeys {
         self.gzip_level = match value.parse() {
             Ok(-1_i64) => None,
             Ok(level @ 1..=9) => u32::try_from(level).ok(),
-            _ => return Err(bad("compression.gzip.level", value, "1 to 9, or -1")),
+            _ => return Err(bad_value("compression.gzip.level", value, "1 to 9, or -1")),
         };
         Ok(())
     }
@@ -49,7 +49,7 @@ impl CompressionKeys {
     pub(super) fn set_zstd_level(&mut self, value: &str) -> Result<(), ConfigError> {
         match value.parse() {
             Ok(level @ -131_072..=22) => self.zstd_level = Some(level),
-            _ => return Err(bad("compression.zstd.level", value, "-131072 to 22")),
+            _ => return Err(bad_value("compression.zstd.level", value, "-131072 to 22")),
         }
         Ok(())
     }
@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn levels_out_of_javas_bounds_are_refused() {
+    fn levels_outside_javas_bounds_are_rejected() {
         let rows = [
             ("compression.gzip.level", "0"),
             ("compression.gzip.level", "10"),
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_built_in_names_its_feature() {
+    fn a_missing_codec_names_its_cargo_feature() {
         let error = codec(&[("compression.type", "zstd")]).err().map(|error| error.to_string());
         let expected = "`compression.type` = zstd is not available in this build; rebuild with `--features zstd`";
         assert_eq!(error.as_deref(), (!cfg!(feature = "zstd")).then_some(expected));

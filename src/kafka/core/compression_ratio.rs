@@ -15,8 +15,8 @@ impl Default for CompressionRatio {
 }
 
 impl CompressionRatio {
-    const WORSE_STEP: f32 = 0.05;
-    const BETTER_STEP: f32 = 0.005;
+    const INCREASE_STEP: f32 = 0.05;
+    const DECREASE_STEP: f32 = 0.005;
 
     /// The current estimate.
     #[must_use]
@@ -26,12 +26,12 @@ impl CompressionRatio {
 
     /// Updates the estimate from a batch's sizes before and after compression, including the header. It rises immediately, by at least one
     /// step, and falls in small steps.
-    pub fn observe(&mut self, plain_bytes: usize, packed_bytes: usize) {
-        let ratio = packed_bytes.saturating_sub(HEADER_BYTES) as f32 / plain_bytes.saturating_sub(HEADER_BYTES).max(1) as f32;
+    pub fn observe(&mut self, plain_bytes: usize, compressed_bytes: usize) {
+        let ratio = compressed_bytes.saturating_sub(HEADER_BYTES) as f32 / plain_bytes.saturating_sub(HEADER_BYTES).max(1) as f32;
         if ratio > self.0 {
-            self.0 = ratio.max(self.0 + Self::WORSE_STEP);
+            self.0 = ratio.max(self.0 + Self::INCREASE_STEP);
         } else if ratio < self.0 {
-            self.0 = ratio.max(self.0 - Self::BETTER_STEP);
+            self.0 = ratio.max(self.0 - Self::DECREASE_STEP);
         }
     }
 }
@@ -47,7 +47,7 @@ mod tests {
     }
 
     #[test]
-    fn it_falls_slowly_and_rises_fast() {
+    fn the_estimate_falls_slowly_and_rises_fast() {
         let near = |value: f32, expected: f32| assert!((value - expected).abs() < 1e-4, "{value} is not {expected}");
         near(after(&[]), 1.0);
         near(after(&[0.2]), 0.995);

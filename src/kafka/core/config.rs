@@ -203,12 +203,12 @@ impl ProducerConfig {
         if properties.contains_key("reconnect.backoff.ms") && !properties.contains_key("reconnect.backoff.max.ms") {
             config.reconnect_backoff_max = config.reconnect_backoff;
         }
-        let least = (config.linger + config.request_timeout).min(TIMEOUT_MAX);
-        if config.delivery_timeout < least {
+        let timeout_min = (config.linger + config.request_timeout).min(TIMEOUT_MAX);
+        if config.delivery_timeout < timeout_min {
             if properties.contains_key("delivery.timeout.ms") {
                 return Err(ConfigError::DeliveryTimeoutTooShort);
             }
-            config.delivery_timeout = least;
+            config.delivery_timeout = timeout_min;
         }
         config.resolve_idempotence(properties.contains_key("enable.idempotence"))?;
         Ok(config)
@@ -216,14 +216,14 @@ impl ProducerConfig {
 
     /// Follows Java's `postProcessAndValidateIdempotenceConfigs`: conflicting settings are an error if idempotence was set explicitly, and
     /// otherwise disable it. Too many requests in flight are always an error.
-    fn resolve_idempotence(&mut self, is_asked_for: bool) -> Result<(), ConfigError> {
+    fn resolve_idempotence(&mut self, is_explicit: bool) -> Result<(), ConfigError> {
         if !self.idempotence {
             return Ok(());
         }
-        if is_asked_for && self.retries == 0 {
+        if is_explicit && self.retries == 0 {
             return Err(ConfigError::IdempotenceWithoutRetries);
         }
-        if is_asked_for && self.acks != Acks::All {
+        if is_explicit && self.acks != Acks::All {
             return Err(ConfigError::IdempotenceWithoutAllAcks);
         }
         if self.in_flight_max > IN_FLIGHT_MAX_WITH_IDEMPOTENCE {
@@ -240,7 +240,7 @@ impl ProducerConfig {
                     "0" => Acks::None,
                     "1" => Acks::Leader,
                     "all" | "-1" => Acks::All,
-                    _ => return Err(bad(key, value, "0, 1 or all")),
+                    _ => return Err(bad_value(key, value, "0, 1 or all")),
                 }
             }
             "linger.ms" => self.linger = millis(key, value)?.min(TIMEOUT_MAX),
@@ -267,14 +267,14 @@ impl ProducerConfig {
             "metadata.max.idle.ms" => {
                 self.metadata_idle_max = millis(key, value)?;
                 if self.metadata_idle_max < Duration::from_secs(5) {
-                    return Err(bad(key, value, "at least 5000"));
+                    return Err(bad_value(key, value, "at least 5000"));
                 }
             }
             "metadata.recovery.strategy" => {
                 self.recovery_strategy = match value.to_ascii_lowercase().as_str() {
                     "none" => RecoveryStrategy::None,
                     "rebootstrap" => RecoveryStrategy::Rebootstrap,
-                    _ => return Err(bad(key, value, "none or rebootstrap")),
+                    _ => return Err(bad_value(key, value, "none or rebootstrap")),
                 }
             }
             "metadata.recovery.rebootstrap.trigger.ms" => self.rebootstrap_trigger = millis(key, value)?,
@@ -290,17 +290,17 @@ impl ProducerConfig {
     }
 }
 
-pub(super) fn bad(key: &str, value: &str, expected: &'static str) -> ConfigError {
+pub(super) fn bad_value(key: &str, value: &str, expected: &'static str) -> ConfigError {
     ConfigError::BadValue { key: key.to_owned(), value: value.to_owned(), expected }
 }
 
 fn millis(key: &str, value: &str) -> Result<Duration, ConfigError> {
-    value.parse().map(Duration::from_millis).map_err(|_| bad(key, value, "a whole number of milliseconds, 0 or more"))
+    value.parse().map(Duration::from_millis).map_err(|_| bad_value(key, value, "a whole number of milliseconds, 0 or more"))
 }
 
 /// Java accepts any number here. Returns `None` for a negative one.
 fn signed_millis(key: &str, value: &str) -> Result<Option<Duration>, ConfigError> {
-    let millis: i64 = value.parse().map_err(|_| bad(key, value, "a whole number of milliseconds"))?;
+    let millis: i64 = value.parse().map_err(|_| bad_value(key, value, "a whole number of milliseconds"))?;
     Ok(u64::try_from(millis).ok().map(Duration::from_millis))
 }
 
@@ -308,24 +308,24 @@ fn buffer_bytes(key: &str, value: &str) -> Result<Option<u32>, ConfigError> {
     match value.parse() {
         Ok(-1_i64) => Ok(None),
         Ok(bytes @ 0..) if bytes <= i64::from(i32::MAX) => Ok(u32::try_from(bytes).ok()),
-        _ => Err(bad(key, value, "a whole number of bytes, or -1 for the operating system's default")),
+        _ => Err(bad_value(key, value, "a whole number of bytes, or -1 for the operating system's default")),
     }
 }
 
 fn bytes(key: &str, value: &str) -> Result<usize, ConfigError> {
-    value.parse().map_err(|_| bad(key, value, "a whole number of bytes, 0 or more"))
+    value.parse().map_err(|_| bad_value(key, value, "a whole number of bytes, 0 or more"))
 }
 
 fn number(key: &str, value: &str) -> Result<u32, ConfigError> {
-    value.parse().map_err(|_| bad(key, value, "a whole number, 0 or more"))
+    value.parse().map_err(|_| bad_value(key, value, "a whole number, 0 or more"))
 }
 
 fn at_least_one(key: &str, value: &str) -> Result<usize, ConfigError> {
-    value.parse().ok().filter(|number| *number > 0).ok_or_else(|| bad(key, value, "a whole number, 1 or more"))
+    value.parse().ok().filter(|number| *number > 0).ok_or_else(|| bad_value(key, value, "a whole number, 1 or more"))
 }
 
 fn boolean(key: &str, value: &str) -> Result<bool, ConfigError> {
-    value.to_ascii_lowercase().parse().map_err(|_| bad(key, value, "true or false"))
+    value.to_ascii_lowercase().parse().map_err(|_| bad_value(key, value, "true or false"))
 }
 
 #[cfg(test)]
@@ -337,14 +337,14 @@ mod tests {
     }
 
     #[test]
-    fn a_default_delivery_timeout_is_raised_and_an_explicit_one_refused() {
+    fn a_default_delivery_timeout_is_raised_and_an_explicit_one_rejected() {
         let raised = read(&[("request.timeout.ms", "200000")]).unwrap();
         assert_eq!(raised.delivery_timeout, Duration::from_millis(200_005));
-        let refused = read(&[("request.timeout.ms", "200000"), ("delivery.timeout.ms", "1000")]);
-        assert_eq!(refused.unwrap_err(), ConfigError::DeliveryTimeoutTooShort);
-        let cut = [("linger.ms", "2147483647"), ("request.timeout.ms", "30000")];
-        assert_eq!(read(&cut).unwrap().delivery_timeout, TIMEOUT_MAX);
-        assert!(read(&[cut[0], cut[1], ("delivery.timeout.ms", "2147483647")]).is_ok());
+        let rejected = read(&[("request.timeout.ms", "200000"), ("delivery.timeout.ms", "1000")]);
+        assert_eq!(rejected.unwrap_err(), ConfigError::DeliveryTimeoutTooShort);
+        let capped = [("linger.ms", "2147483647"), ("request.timeout.ms", "30000")];
+        assert_eq!(read(&capped).unwrap().delivery_timeout, TIMEOUT_MAX);
+        assert!(read(&[capped[0], capped[1], ("delivery.timeout.ms", "2147483647")]).is_ok());
     }
 
     #[test]
@@ -353,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn idempotence_is_on_unless_something_stands_against_it() {
+    fn idempotence_is_on_unless_a_setting_conflicts() {
         type Row = (&'static [(&'static str, &'static str)], Result<bool, ConfigError>);
         let rows: [Row; 12] = [
             (&[], Ok(true)),
@@ -376,7 +376,7 @@ mod tests {
     }
 
     #[test]
-    fn transactions_are_refused_and_not_ignored() {
+    fn transactions_are_rejected_and_not_ignored() {
         let error = read(&[("transactional.id", "t-1")]).unwrap_err();
         assert!(error.to_string().contains("transactions are not supported"), "{error}");
     }
@@ -397,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_without_effect_are_listed_and_bad_values_refused() {
+    fn unused_keys_are_listed_and_bad_values_rejected() {
         assert_eq!(read(&[("client.dns.lookup", "use_all_dns_ips"), ("linger.ms", "1")]).unwrap().unused, ["client.dns.lookup"]);
         assert!(matches!(read(&[("acks", "2")]), Err(ConfigError::BadValue { .. })));
     }

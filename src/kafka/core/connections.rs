@@ -236,11 +236,11 @@ impl<K> Connections<K> {
     }
 
     /// Applies a throttle time from the broker.
-    pub fn throttle(&mut self, node: BrokerId, span: Duration, now: Moment) {
+    pub fn throttle(&mut self, node: BrokerId, throttle_time: Duration, now: Moment) {
         if let Some(connection) = self.nodes.get_mut(&node) {
             // The end never moves back, and outlives a disconnect.
-            connection.throttled_until = connection.throttled_until.max(Some(now + span));
-            connection.in_flight.iter_mut().for_each(|request| request.throttled += span);
+            connection.throttled_until = connection.throttled_until.max(Some(now + throttle_time));
+            connection.in_flight.iter_mut().for_each(|request| request.throttled += throttle_time);
         }
     }
 
@@ -430,7 +430,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_connection_is_ready_but_cannot_be_asked() {
+    fn a_full_connection_is_ready_but_takes_no_request() {
         let mut lab = Lab::new(1);
         lab.make_ready(1, 5);
         assert_eq!(lab.least_loaded(NOW), LeastLoaded { node: None, any_ready: true });
@@ -455,10 +455,10 @@ mod tests {
     fn reconnect_backoff_grows_from_the_disconnect_and_ends_at_ready() {
         let mut lab = Lab::new(1);
         let mut now = NOW;
-        for (least_ms, most_ms) in [(40, 59), (80, 119), (160, 239), (320, 479), (640, 959), (800, 1000), (800, 1000)] {
+        for (min_ms, max_ms) in [(40, 59), (80, 119), (160, 239), (320, 479), (640, 959), (800, 1000), (800, 1000)] {
             lab.fail(1, now);
-            assert!(!lab.connections.can_connect(BrokerId(1), now + Duration::from_millis(least_ms - 1)));
-            now = now + Duration::from_millis(most_ms);
+            assert!(!lab.connections.can_connect(BrokerId(1), now + Duration::from_millis(min_ms - 1)));
+            now = now + Duration::from_millis(max_ms);
             assert!(lab.connections.can_connect(BrokerId(1), now));
         }
         lab.make_ready(1, 0);

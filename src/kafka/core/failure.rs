@@ -177,7 +177,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_batch_fails_in_javas_words() {
+    fn batch_errors_have_javas_messages() {
         let topic = TopicName::from("orders");
         let rows = [
             (6, Some("moved"), "NotLeaderOrFollowerException: moved"),
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn an_id_is_refused_in_javas_words() {
+    fn init_producer_id_errors_have_javas_messages() {
         let rows = [
             (42, "KafkaException: Unexpected error in InitProducerIdResponse; ".to_owned() + ErrorCode(42).default_message()),
             (47, "ProducerFencedException: ".to_owned() + ErrorCode::PRODUCER_FENCED.default_message()),

@@ -11,42 +11,42 @@ use crate::kafka::wire::messages::ProducePartition;
 /// The batches of a Produce request in flight.
 #[derive(Debug)]
 pub(super) struct InFlightBatches {
-    places: Vec<Place>,
+    entries: Vec<InFlightEntry>,
     /// The index after the last matched entry. Responses usually list partitions in request order.
     next: usize,
 }
 
 #[derive(Debug)]
-struct Place {
+struct InFlightEntry {
     topic_id: Option<TopicId>,
     /// `None` once its result has been taken.
-    sent: Option<Sent>,
+    sent: Option<InFlightBatch>,
 }
 
 /// The state of a sent batch when its result arrives.
 #[derive(Debug)]
-pub(super) enum Sent {
+pub(super) enum InFlightBatch {
     /// A batch that awaits its result.
     Waiting(Box<Batch>),
     /// The placeholder of an abandoned batch.
-    GivenUp(GivenUp),
+    Abandoned(Abandoned),
 }
 
 /// The placeholder of a batch that was abandoned in flight.
 #[derive(Debug)]
-pub(super) struct GivenUp {
+pub(super) struct Abandoned {
     pub(super) topic: TopicName,
     pub(super) partition: PartitionIndex,
     /// Its sequence number, if a late response may still acknowledge it.
     pub(super) number: Option<SentNumber>,
 }
 
-impl Sent {
+impl InFlightBatch {
     /// Its topic and partition.
-    pub(super) fn at(&self) -> (&TopicName, PartitionIndex) {
+    pub(super) fn topic_partition(&self) -> (&TopicName, PartitionIndex) {
         match self {
             Self::Waiting(batch) => (&batch.topic, batch.partition),
-            Self::GivenUp(given_up) => (&given_up.topic, given_up.partition),
+            Self::Abandoned(abandoned) => (&abandoned.topic, abandoned.partition),
         }
     }
 }
@@ -54,61 +54,63 @@ impl Sent {
 impl InFlightBatches {
     /// Batches with the ids that their topics were sent under.
     pub(super) fn new(batches: impl IntoIterator<Item = (Option<TopicId>, Batch)>) -> Self {
-        let place = |(topic_id, batch)| Place { topic_id, sent: Some(Sent::Waiting(Box::new(batch))) };
-        Self { places: batches.into_iter().map(place).collect(), next: 0 }
+        let entry = |(topic_id, batch)| InFlightEntry { topic_id, sent: Some(InFlightBatch::Waiting(Box::new(batch))) };
+        Self { entries: batches.into_iter().map(entry).collect(), next: 0 }
     }
 
     /// Takes the batch for a partition's result, matched by topic name, or by topic id if the result has no name.
-    pub(super) fn take(&mut self, answer: &ProducePartition) -> Option<Sent> {
-        let (before, behind) = self.places.split_at(self.next.min(self.places.len()));
-        let found = match behind.iter().position(|place| place.is_meant(answer)) {
+    pub(super) fn take(&mut self, response: &ProducePartition) -> Option<InFlightBatch> {
+        let (before, after) = self.entries.split_at(self.next.min(self.entries.len()));
+        let found = match after.iter().position(|entry| entry.is_for(response)) {
             Some(offset) => before.len() + offset,
-            None => before.iter().position(|place| place.is_meant(answer))?,
+            None => before.iter().position(|entry| entry.is_for(response))?,
         };
         self.next = found + 1;
-        self.places[found].sent.take()
+        self.entries[found].sent.take()
     }
 
     /// The remaining entries, in request order.
-    pub(super) fn into_rest(self) -> impl Iterator<Item = Sent> {
-        self.places.into_iter().filter_map(|place| place.sent)
+    pub(super) fn into_remaining(self) -> impl Iterator<Item = InFlightBatch> {
+        self.entries.into_iter().filter_map(|entry| entry.sent)
     }
 
     /// The batches that await a result.
     pub(super) fn waiting(&self) -> impl Iterator<Item = &Batch> {
-        self.places.iter().filter_map(|place| match &place.sent {
-            Some(Sent::Waiting(batch)) => Some(&**batch),
+        self.entries.iter().filter_map(|entry| match &entry.sent {
+            Some(InFlightBatch::Waiting(batch)) => Some(&**batch),
             _ => None,
         })
     }
 
-    /// Takes the batches that match `is_over`, and leaves placeholders with the sequence numbers from `number_of`. Each batch may have been
+    /// Takes the batches that match `should_abandon`, and leaves placeholders with the sequence numbers from `number_of`. Each batch may have been
     /// written.
-    pub(super) fn give_up(
+    pub(super) fn abandon(
         &mut self,
-        is_over: impl Fn(&Batch) -> bool,
+        should_abandon: impl Fn(&Batch) -> bool,
         mut number_of: impl FnMut(&Batch) -> Option<SentNumber>,
     ) -> Vec<Batch> {
-        let mut given_up = Vec::new();
-        for place in &mut self.places {
-            let Some(Sent::Waiting(mut batch)) = place.sent.take_if(|sent| matches!(sent, Sent::Waiting(batch) if is_over(batch))) else {
+        let mut abandoned = Vec::new();
+        for entry in &mut self.entries {
+            let Some(InFlightBatch::Waiting(mut batch)) =
+                entry.sent.take_if(|sent| matches!(sent, InFlightBatch::Waiting(batch) if should_abandon(batch)))
+            else {
                 continue;
             };
             batch.may_be_written = true;
             let (topic, partition, number) = (batch.topic.clone(), batch.partition, number_of(&batch));
-            place.sent = Some(Sent::GivenUp(GivenUp { topic, partition, number }));
-            given_up.push(*batch);
+            entry.sent = Some(InFlightBatch::Abandoned(Abandoned { topic, partition, number }));
+            abandoned.push(*batch);
         }
-        given_up
+        abandoned
     }
 }
 
-impl Place {
-    fn is_meant(&self, answer: &ProducePartition) -> bool {
+impl InFlightEntry {
+    fn is_for(&self, response: &ProducePartition) -> bool {
         self.sent.as_ref().is_some_and(|sent| {
-            let (topic, partition) = sent.at();
-            partition == answer.partition
-                && if answer.topic.is_empty() { self.topic_id == answer.topic_id } else { topic.as_str() == answer.topic }
+            let (topic, partition) = sent.topic_partition();
+            partition == response.partition
+                && if response.topic.is_empty() { self.topic_id == response.topic_id } else { topic.as_str() == response.topic }
         })
     }
 }
@@ -119,7 +121,7 @@ mod tests {
     use crate::clock::Moment;
     use crate::kafka::core::batch::BatchSize;
 
-    fn answer(topic: &str, partition: i32) -> ProducePartition {
+    fn response(topic: &str, partition: i32) -> ProducePartition {
         ProducePartition {
             topic: topic.to_owned(),
             topic_id: None,
@@ -133,24 +135,24 @@ mod tests {
     }
 
     #[test]
-    fn every_order_of_answers_finds_its_batches_once() {
-        let places = [("a", 0), ("a", 1), ("b", 0), ("b", 1)];
+    fn results_in_any_order_match_their_batches_once() {
+        let entries = [("a", 0), ("a", 1), ("b", 0), ("b", 1)];
         for order in [[0, 1, 2, 3], [3, 2, 1, 0], [2, 0, 3, 1]] {
             let batch = |(topic, partition): (&str, i32)| {
                 (None, Batch::new(TopicName::from(topic), PartitionIndex(partition), 100, BatchSize::default(), 0, Moment(0)))
             };
-            let mut batches = InFlightBatches::new(places.map(batch));
-            let given_up = batches.give_up(|batch| batch.partition == PartitionIndex(1), |_| None);
-            assert!(given_up.len() == 2 && given_up.iter().all(|batch| batch.may_be_written));
+            let mut batches = InFlightBatches::new(entries.map(batch));
+            let abandoned = batches.abandon(|batch| batch.partition == PartitionIndex(1), |_| None);
+            assert!(abandoned.len() == 2 && abandoned.iter().all(|batch| batch.may_be_written));
             assert_eq!(batches.waiting().count(), 2);
             for which in order {
-                let (topic, partition) = places[which];
-                let sent = batches.take(&answer(topic, partition)).unwrap();
-                assert_eq!(sent.at(), (&TopicName::from(topic), PartitionIndex(partition)));
-                assert_eq!(matches!(sent, Sent::GivenUp(_)), partition == 1);
-                assert!(batches.take(&answer(topic, partition)).is_none(), "answered once");
+                let (topic, partition) = entries[which];
+                let sent = batches.take(&response(topic, partition)).unwrap();
+                assert_eq!(sent.topic_partition(), (&TopicName::from(topic), PartitionIndex(partition)));
+                assert_eq!(matches!(sent, InFlightBatch::Abandoned(_)), partition == 1);
+                assert!(batches.take(&response(topic, partition)).is_none(), "answered once");
             }
-            assert_eq!(batches.into_rest().count(), 0);
+            assert_eq!(batches.into_remaining().count(), 0);
         }
     }
 }

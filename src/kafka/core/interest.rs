@@ -37,7 +37,7 @@ impl TopicInterest {
             *at = now;
             return false;
         }
-        self.settle();
+        self.flush_latest();
         self.latest = Some((topic.clone(), now));
         if self.expiry.contains_key(topic) {
             return false;
@@ -48,7 +48,7 @@ impl TopicInterest {
     }
 
     /// Writes the latest use to `expiry`.
-    fn settle(&mut self) {
+    fn flush_latest(&mut self) {
         let Some((topic, at)) = self.latest.take() else { return };
         if let Some(expiry) = self.expiry.get_mut(&topic) {
             *expiry = at + self.idle_max;
@@ -58,7 +58,7 @@ impl TopicInterest {
     /// The stored copy of the name. Equal names then share their allocation and are cheap to compare.
     #[must_use]
     pub fn interned(&self, topic: &TopicName) -> Option<TopicName> {
-        self.expiry.get_key_value(topic).map(|(kept, _)| kept.clone())
+        self.expiry.get_key_value(topic).map(|(stored, _)| stored.clone())
     }
 
     /// Whether no response has included the topic yet.
@@ -69,7 +69,7 @@ impl TopicInterest {
 
     /// Whether to keep the topic while a response is processed. Removes it if it has expired.
     pub fn retain(&mut self, topic: &TopicName, now: Moment) -> bool {
-        self.settle();
+        self.flush_latest();
         let Some(expiry) = self.expiry.get(topic) else { return false };
         if self.new.contains(topic) || *expiry > now {
             return true;
@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_use_counts_for_the_expiry_also_of_topics_that_take_turns() {
+    fn every_use_extends_the_expiry_even_if_topics_alternate() {
         let idle_max = Duration::from_millis(5_000);
         let at = |ms| Moment(1_000_000_000) + Duration::from_millis(ms);
         let (one, other) = (TopicName::from("one"), TopicName::from("other"));

@@ -48,9 +48,9 @@ impl MetadataMachine {
     ///
     /// A hint is dropped if its epoch is not higher than the known one, its broker's address is unknown, or its partition is not in the
     /// snapshot.
-    pub(super) fn take_leader_hints(&mut self, hints: &LeaderHints, random: &mut impl Rng) -> Option<Arc<Snapshot>> {
+    pub(super) fn apply_leader_hints(&mut self, hints: &LeaderHints, random: &mut impl Rng) -> Option<Arc<Snapshot>> {
         let mut nodes = hints.endpoints.clone();
-        let known = self.snapshot().nodes.iter().filter(|(id, _)| !hints.endpoints.iter().any(|(named, _)| named == id));
+        let known = self.snapshot().nodes.iter().filter(|(id, _)| !hints.endpoints.iter().any(|(hinted, _)| hinted == id));
         nodes.extend(known.cloned());
         let leaders: Vec<_> = hints
             .leaders
@@ -73,11 +73,11 @@ impl MetadataMachine {
 
 impl ProducerCore {
     /// Applies a response's new hints and publishes the snapshot without waking waiters.
-    pub(super) fn take_leader_hints(&mut self, node: BrokerId, hints: &LeaderHints, now: Moment) {
+    pub(super) fn apply_leader_hints(&mut self, node: BrokerId, hints: &LeaderHints, now: Moment) {
         if hints.leaders.is_empty() {
             return;
         }
-        if let Some(previous) = self.machine.take_leader_hints(hints, &mut self.random) {
+        if let Some(previous) = self.machine.apply_leader_hints(hints, &mut self.random) {
             self.publish(&previous, Some(node), false, now);
         }
     }

@@ -51,11 +51,11 @@ impl Memory {
 
     /// Reserves memory immediately, unless too little is free or other senders are waiting.
     pub fn try_take(&mut self, bytes: usize) -> bool {
-        let possible = self.waiting.is_empty() && self.free_bytes >= bytes;
-        if possible {
+        let is_available = self.waiting.is_empty() && self.free_bytes >= bytes;
+        if is_available {
             self.free_bytes -= bytes;
         }
-        possible
+        is_available
     }
 
     /// Queues for memory.
@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn memory_goes_to_those_who_waited_first() {
+    fn memory_is_granted_in_queue_order() {
         let mut memory = Memory::new(100);
         assert!(memory.try_take(60));
         let big = memory.queue(50);
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn an_abandoned_place_frees_what_it_was_granted() {
+    fn an_abandoned_ticket_frees_its_granted_memory() {
         let mut memory = Memory::new(100);
         assert!(memory.try_take(100));
         let first = memory.queue(80);

@@ -48,7 +48,7 @@ pub struct MetadataMachine {
     /// Topic-level errors of the last response.
     errors: FxHashMap<TopicName, ErrorCode>,
     /// Invalid or unauthorized topics (17, 29). They stay here if a partial response does not include them.
-    refused: FxHashMap<TopicName, ErrorCode>,
+    rejected: FxHashMap<TopicName, ErrorCode>,
     /// The errors in `rejected` that a waiting `send` has not taken yet.
     recoverable: FxHashMap<TopicName, ErrorCode>,
 }
@@ -102,23 +102,23 @@ impl MetadataMachine {
             need_partial: false,
             seen_epochs: FxHashMap::default(),
             errors: FxHashMap::default(),
-            refused: FxHashMap::default(),
+            rejected: FxHashMap::default(),
             recoverable: FxHashMap::default(),
         };
-        machine.back_to_bootstrap(UpdateReason::Start);
+        machine.reset_to_bootstrap(UpdateReason::Start);
         machine
     }
 
-    fn back_to_bootstrap(&mut self, reason: UpdateReason) {
+    fn reset_to_bootstrap(&mut self, reason: UpdateReason) {
         self.update_version.0 += 1;
         self.snapshot = Arc::new(Snapshot::bootstrap(&self.bootstrap, self.update_version));
-        self.refused.clear();
+        self.rejected.clear();
         self.need_full = Some(reason);
     }
 
     /// Forgets the cluster and goes back to the bootstrap list (KIP-899). Topics of interest, epochs and backoff stay.
     pub fn rebootstrap(&mut self) {
-        self.back_to_bootstrap(UpdateReason::Rebootstrap);
+        self.reset_to_bootstrap(UpdateReason::Rebootstrap);
     }
 
     /// The current metadata.
@@ -184,10 +184,10 @@ impl MetadataMachine {
         if self.is_expired(now) {
             self.equivalent_responses = 0;
         }
-        to_expire.max(self.time_to_allow(now, random))
+        to_expire.max(self.time_to_allow_update(now, random))
     }
 
-    fn time_to_allow(&self, now: Moment, random: &mut impl Rng) -> Duration {
+    fn time_to_allow_update(&self, now: Moment, random: &mut impl Rng) -> Duration {
         let Some(last) = self.last_refresh else { return Duration::ZERO };
         let attempts_wait = self.backoff.wait(self.failed_attempts.saturating_sub(1), random);
         let no_progress_wait = match self.equivalent_responses {
@@ -221,15 +221,15 @@ impl MetadataMachine {
     pub fn accept(
         &mut self,
         request: &UpdateRequest,
-        answer: MetadataAnswer,
+        response: MetadataAnswer,
         now: Moment,
         rebootstrap_allowed: bool,
         random: &mut impl Rng,
     ) -> Accepted {
-        if rebootstrap_allowed && answer.error == Some(ErrorCode::REBOOTSTRAP_REQUIRED) {
+        if rebootstrap_allowed && response.error == Some(ErrorCode::REBOOTSTRAP_REQUIRED) {
             return Accepted::RebootstrapRequired;
         }
-        if answer.brokers.is_empty() {
+        if response.brokers.is_empty() {
             self.failed_update(now);
             return Accepted::Empty;
         }
@@ -243,46 +243,46 @@ impl MetadataMachine {
         }
         self.equivalent_responses += 1;
         let previous = Arc::clone(&self.snapshot);
-        let raised = self.take_topics(request.full, answer, now, random);
+        let raised = self.apply_topics(request.full, response, now, random);
         Accepted::Updated { previous, raised }
     }
 
-    fn take_topics(&mut self, full: bool, answer: MetadataAnswer, now: Moment, random: &mut impl Rng) -> Vec<UpdateReason> {
+    fn apply_topics(&mut self, full: bool, response: MetadataAnswer, now: Moment, random: &mut impl Rng) -> Vec<UpdateReason> {
         let mut raised = Vec::new();
-        let mut taken = TopicMap::default();
-        let mut named = Vec::new();
-        let trusted_epochs = answer.version >= FIRST_VERSION_WITH_TRUSTED_EPOCHS;
+        let mut updated = TopicMap::default();
+        let mut included = Vec::new();
+        let trusted_epochs = response.version >= FIRST_VERSION_WITH_TRUSTED_EPOCHS;
         self.errors.clear();
-        for topic in answer.topics {
-            named.push(topic.name.clone());
+        for topic in response.topics {
+            included.push(topic.name.clone());
             if !self.interest.retain(&topic.name, now) {
                 continue;
             }
             if let Some(error) = topic.error {
                 self.errors.insert(topic.name.clone(), error);
-                self.raise(error, &mut raised);
+                self.request_update_on(error, &mut raised);
             } else {
-                let (name, view) = self.take_topic(topic, trusted_epochs, &mut raised);
-                taken.insert(name, Arc::new(view));
+                let (name, view) = self.apply_topic(topic, trusted_epochs, &mut raised);
+                updated.insert(name, Arc::new(view));
             }
         }
-        let topics = if full { taken } else { self.merged(&named, taken, now) };
-        let mut nodes = answer.brokers;
+        let topics = if full { updated } else { self.merged(&included, updated, now) };
+        let mut nodes = response.brokers;
         nodes.shuffle(random);
-        let cluster_id = answer.cluster_id.map(Arc::from);
-        self.snapshot = self.views.share(Snapshot::new(self.update_version, nodes, cluster_id, answer.controller, topics));
-        self.after_publication(full, &named, now);
+        let cluster_id = response.cluster_id.map(Arc::from);
+        self.snapshot = self.views.share(Snapshot::new(self.update_version, nodes, cluster_id, response.controller, topics));
+        self.finish_update(full, &included, now);
         raised
     }
 
-    fn raise(&mut self, error: ErrorCode, raised: &mut Vec<UpdateReason>) {
+    fn request_update_on(&mut self, error: ErrorCode, raised: &mut Vec<UpdateReason>) {
         if error.invalidates_metadata() {
             raised.push(UpdateReason::MetadataError(error));
             self.request_update(UpdateReason::MetadataError(error));
         }
     }
 
-    fn take_topic(&mut self, topic: TopicAnswer, trusted_epochs: bool, raised: &mut Vec<UpdateReason>) -> (TopicName, TopicView) {
+    fn apply_topic(&mut self, topic: TopicAnswer, trusted_epochs: bool, raised: &mut Vec<UpdateReason>) -> (TopicName, TopicView) {
         let TopicAnswer { name, id, internal, partitions, .. } = topic;
         let name = self.interest.interned(&name).unwrap_or(name);
         let old = self.snapshot.topic(&name).cloned();
@@ -290,60 +290,60 @@ impl MetadataMachine {
         let mut views = Vec::with_capacity(partitions.len());
         for partition in partitions {
             if let Some(error) = partition.error {
-                self.raise(error, raised);
+                self.request_update_on(error, raised);
             }
             let cached = old.as_ref().and_then(|old| old.partition(partition.index));
-            views.extend(self.take_partition(&name, partition, cached, id_changed, trusted_epochs));
+            views.extend(self.apply_partition(&name, partition, cached, id_changed, trusted_epochs));
         }
         views.sort_unstable_by_key(|view| view.index);
         (name, TopicView { id, internal, partitions: views, available: Vec::new() })
     }
 
     /// The epoch rule (KIP-320): an older epoch never replaces a newer one of the same topic id.
-    fn take_partition(
+    fn apply_partition(
         &mut self,
         topic: &TopicName,
-        answer: PartitionAnswer,
+        response: PartitionAnswer,
         cached: Option<&PartitionView>,
         id_changed: bool,
         trusted_epochs: bool,
     ) -> Option<PartitionView> {
         let seen_epochs = self.seen_epochs.entry(topic.clone()).or_default();
-        let Some(epoch) = answer.epoch.filter(|_| trusted_epochs) else {
-            seen_epochs.remove(&answer.index);
+        let Some(epoch) = response.epoch.filter(|_| trusted_epochs) else {
+            seen_epochs.remove(&response.index);
             self.equivalent_responses = 0;
-            return Some(view_of(answer, None));
+            return Some(view_of(response, None));
         };
-        match seen_epochs.get(&answer.index) {
+        match seen_epochs.get(&response.index) {
             Some(seen) if !id_changed && epoch < *seen => return cached.cloned(),
             Some(seen) if !id_changed && epoch == *seen => {}
             _ => {
-                seen_epochs.insert(answer.index, epoch);
+                seen_epochs.insert(response.index, epoch);
                 self.equivalent_responses = 0;
             }
         }
-        Some(view_of(answer, Some(epoch)))
+        Some(view_of(response, Some(epoch)))
     }
 
     /// Merges a partial response: topics that it omits are kept if they are still of interest.
-    fn merged(&mut self, named: &[TopicName], mut taken: TopicMap, now: Moment) -> TopicMap {
+    fn merged(&mut self, included: &[TopicName], mut updated: TopicMap, now: Moment) -> TopicMap {
         let previous = Arc::clone(&self.snapshot);
         for (name, topic) in previous.topics() {
-            if !named.contains(name) && self.interest.retain(name, now) {
-                taken.insert(name.clone(), Arc::clone(topic));
+            if !included.contains(name) && self.interest.retain(name, now) {
+                updated.insert(name.clone(), Arc::clone(topic));
             }
         }
-        taken
+        updated
     }
 
-    fn after_publication(&mut self, full: bool, named: &[TopicName], now: Moment) {
-        let is_refusal = |error: ErrorCode| [ErrorCode::INVALID_TOPIC_EXCEPTION, ErrorCode::TOPIC_AUTHORIZATION_FAILED].contains(&error);
-        let Self { seen_epochs, interest, refused, errors, .. } = self;
-        refused.retain(|topic, _| !full && !named.contains(topic) && interest.retain(topic, now));
-        refused.extend(errors.iter().filter(|(_, error)| is_refusal(**error)).map(|(name, error)| (name.clone(), *error)));
-        self.recoverable = refused.clone();
+    fn finish_update(&mut self, full: bool, included: &[TopicName], now: Moment) {
+        let is_rejection = |error: ErrorCode| [ErrorCode::INVALID_TOPIC_EXCEPTION, ErrorCode::TOPIC_AUTHORIZATION_FAILED].contains(&error);
+        let Self { seen_epochs, interest, rejected, errors, .. } = self;
+        rejected.retain(|topic, _| !full && !included.contains(topic) && interest.retain(topic, now));
+        rejected.extend(errors.iter().filter(|(_, error)| is_rejection(**error)).map(|(name, error)| (name.clone(), *error)));
+        self.recoverable = rejected.clone();
         seen_epochs.retain(|topic, _| interest.retain(topic, now));
-        for topic in named {
+        for topic in included {
             self.interest.answered(topic);
         }
     }
@@ -364,7 +364,7 @@ impl MetadataMachine {
     /// Whether the topic's name is known to be invalid; does not clear anything.
     #[must_use]
     pub fn is_invalid(&self, topic: &TopicName) -> bool {
-        self.refused.get(topic) == Some(&ErrorCode::INVALID_TOPIC_EXCEPTION)
+        self.rejected.get(topic) == Some(&ErrorCode::INVALID_TOPIC_EXCEPTION)
     }
 
     /// The highest accepted leader epoch of a partition, or else the one in the snapshot.
@@ -388,16 +388,16 @@ impl MetadataMachine {
     }
 }
 
-fn view_of(answer: PartitionAnswer, epoch: Option<LeaderEpoch>) -> PartitionView {
+fn view_of(response: PartitionAnswer, epoch: Option<LeaderEpoch>) -> PartitionView {
     // A healthy partition needs one allocation instead of three.
-    let replicas: Arc<[BrokerId]> = answer.replicas.into();
+    let replicas: Arc<[BrokerId]> = response.replicas.into();
     PartitionView {
-        index: answer.index,
-        error: answer.error,
-        named_leader: answer.leader,
+        index: response.index,
+        error: response.error,
+        named_leader: response.leader,
         epoch,
-        isr: if *answer.isr == *replicas { Arc::clone(&replicas) } else { answer.isr.into() },
-        offline: if answer.offline.is_empty() { Arc::default() } else { answer.offline.into() },
+        isr: if *response.isr == *replicas { Arc::clone(&replicas) } else { response.isr.into() },
+        offline: if response.offline.is_empty() { Arc::default() } else { response.offline.into() },
         replicas,
     }
 }

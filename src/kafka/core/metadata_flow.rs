@@ -10,7 +10,7 @@ use kafka_protocol::messages::MetadataRequest;
 
 use crate::clock::Moment;
 use crate::ids::BrokerId;
-use crate::kafka::core::client::{ProducerCore, Request};
+use crate::kafka::core::client::{ProducerCore, RequestKind};
 use crate::kafka::core::config::RecoveryStrategy;
 use crate::kafka::core::metadata::{Accepted, UpdateRequest};
 use crate::kafka::core::output::Publication;
@@ -39,7 +39,7 @@ impl ProducerCore {
         }
         self.refresh_attempt_since.get_or_insert(now);
         let retry_soon = Some(self.config.reconnect_backoff);
-        let Some(node) = self.node_to_ask(now) else { return retry_soon };
+        let Some(node) = self.metadata_node(now) else { return retry_soon };
         if self.connections.can_send(node, now) {
             self.send_metadata_request(node, now);
             return None;
@@ -54,7 +54,7 @@ impl ProducerCore {
         None
     }
 
-    fn node_to_ask(&mut self, now: Moment) -> Option<BrokerId> {
+    fn metadata_node(&mut self, now: Moment) -> Option<BrokerId> {
         let snapshot = Arc::clone(self.machine.snapshot());
         let least_loaded = self.connections.least_loaded(&snapshot.nodes, now, &mut self.random);
         if least_loaded.node.is_some() || least_loaded.any_ready || self.config.recovery_strategy == RecoveryStrategy::None {
@@ -74,9 +74,9 @@ impl ProducerCore {
         });
         let Some((version, frame)) = frame else { return self.close_connection(node, DisconnectCause::Protocol, now) };
         let (topics, request_bytes) = (request.topics.len(), frame.len());
-        self.tell(now, ClientEvent::MetadataRequestSent { node, reason: request.reason, full: request.full, topics, request_bytes });
+        self.emit(now, ClientEvent::MetadataRequestSent { node, reason: request.reason, full: request.full, topics, request_bytes });
         self.metadata_in_flight = true;
-        self.hand_over(node, correlation_id, frame.into(), Request::Metadata { request, version, request_bytes }, now);
+        self.send_request(node, correlation_id, frame.into(), RequestKind::Metadata { request, version, request_bytes }, now);
     }
 
     #[allow(clippy::too_many_arguments, reason = "the parts of one in-flight request and its answer")]
@@ -97,29 +97,29 @@ impl ProducerCore {
                 self.machine.failed_update(now);
                 MetadataOutcome::Malformed
             }
-            Ok(answer) => {
+            Ok(response) => {
                 if version >= FIRST_METADATA_VERSION_THAT_THROTTLES {
-                    self.throttle(node, answer.throttle_ms, now);
+                    self.throttle(node, response.throttle_ms, now);
                 }
-                let heeds = self.config.recovery_strategy == RecoveryStrategy::Rebootstrap;
-                match self.machine.accept(request, answer, now, heeds, &mut self.random) {
+                let may_rebootstrap = self.config.recovery_strategy == RecoveryStrategy::Rebootstrap;
+                match self.machine.accept(request, response, now, may_rebootstrap, &mut self.random) {
                     Accepted::RebootstrapRequired => MetadataOutcome::RebootstrapRequired,
                     Accepted::Empty => MetadataOutcome::Empty,
                     Accepted::Updated { previous, raised } => {
                         self.refresh_attempt_since = None;
                         self.publish(&previous, Some(node), true, now);
                         for reason in raised {
-                            self.tell(now, ClientEvent::UpdateRequested { reason });
+                            self.emit(now, ClientEvent::UpdateRequested { reason });
                         }
                         MetadataOutcome::Updated
                     }
                 }
             }
         };
-        self.tell_request_done(node, request, request_bytes, response_bytes, sent_at, outcome, now);
+        self.emit_request_done(node, request, request_bytes, response_bytes, sent_at, outcome, now);
         match outcome {
             MetadataOutcome::Malformed => self.close_connection(node, DisconnectCause::Protocol, now),
-            MetadataOutcome::RebootstrapRequired => self.rebootstrap_from_scratch(now),
+            MetadataOutcome::RebootstrapRequired => self.close_and_rebootstrap(now),
             _ => {}
         }
     }
@@ -140,11 +140,11 @@ impl ProducerCore {
             DisconnectCause::RequestTimeout => MetadataOutcome::TimedOut,
             _ => MetadataOutcome::Disconnected,
         };
-        self.tell_request_done(node, request, request_bytes, 0, sent_at, outcome, now);
+        self.emit_request_done(node, request, request_bytes, 0, sent_at, outcome, now);
     }
 
     #[allow(clippy::too_many_arguments, reason = "the parts of one in-flight request and its answer")]
-    fn tell_request_done(
+    fn emit_request_done(
         &mut self,
         node: BrokerId,
         request: &UpdateRequest,
@@ -165,7 +165,7 @@ impl ProducerCore {
             outcome,
             update_version: self.machine.update_version(),
         };
-        self.tell(now, event);
+        self.emit(now, event);
     }
 
     /// Publishes the current snapshot and emits an event for each difference from the previous one.
@@ -175,10 +175,10 @@ impl ProducerCore {
         let changes = SnapshotChanges::between(previous, &snapshot);
         self.output.publications.push(Publication { snapshot, wake });
         for CountChange { topic, topic_id, from, to } in changes.partition_counts {
-            self.tell(now, ClientEvent::PartitionCountChanged { topic, topic_id, from, to, node, update_version });
+            self.emit(now, ClientEvent::PartitionCountChanged { topic, topic_id, from, to, node, update_version });
         }
         for LeaderChange { partition, topic_id, from, to, epoch } in changes.leaders {
-            self.tell(now, ClientEvent::LeaderChanged { partition, topic_id, from, to, epoch, node, update_version });
+            self.emit(now, ClientEvent::LeaderChanged { partition, topic_id, from, to, epoch, node, update_version });
         }
     }
 
@@ -187,13 +187,13 @@ impl ProducerCore {
         let previous = Arc::clone(self.machine.snapshot());
         self.machine.rebootstrap();
         self.refresh_attempt_since = Some(now);
-        self.tell(now, ClientEvent::UpdateRequested { reason: UpdateReason::Rebootstrap });
-        self.tell(now, ClientEvent::Rebootstrapped { update_version: self.machine.update_version() });
+        self.emit(now, ClientEvent::UpdateRequested { reason: UpdateReason::Rebootstrap });
+        self.emit(now, ClientEvent::Rebootstrapped { update_version: self.machine.update_version() });
         self.publish(&previous, None, false, now);
     }
 
     /// Closes the connections to all known nodes, then rebootstraps.
-    fn rebootstrap_from_scratch(&mut self, now: Moment) {
+    fn close_and_rebootstrap(&mut self, now: Moment) {
         let nodes: Vec<BrokerId> = self.machine.snapshot().nodes.iter().map(|(node, _)| *node).collect();
         for node in nodes {
             self.close_connection(node, DisconnectCause::Rebootstrap, now);
@@ -212,7 +212,7 @@ impl ProducerCore {
 
     pub(super) fn rebootstrap_if_overdue(&mut self, now: Moment) {
         if self.rebootstrap_at().is_some_and(|at| now >= at) {
-            self.rebootstrap_from_scratch(now);
+            self.close_and_rebootstrap(now);
         }
     }
 }

@@ -6,9 +6,9 @@
 use std::collections::BTreeSet;
 
 use crate::ids::ProducerIdAndEpoch;
-use crate::kafka::core::accumulator::{Accumulator, Slot};
+use crate::kafka::core::accumulator::{Accumulator, QueueSlot};
 use crate::kafka::core::batch::Batch;
-use crate::kafka::core::in_flight::GivenUp;
+use crate::kafka::core::in_flight::Abandoned;
 use crate::kafka::core::sequences::{Resolution, SentNumber, Sequences};
 use crate::kafka::wire::error::ErrorCode;
 
@@ -16,9 +16,9 @@ use crate::kafka::wire::error::ErrorCode;
 #[derive(Debug, Default)]
 pub struct Unsettled {
     /// Partitions with an expired batch that may or may not have been written.
-    unresolved: BTreeSet<Slot>,
+    unresolved: BTreeSet<QueueSlot>,
     /// Partitions whose sequences restart with the next epoch.
-    to_restart: BTreeSet<Slot>,
+    to_restart: BTreeSet<QueueSlot>,
 }
 
 impl Accumulator {
@@ -56,9 +56,9 @@ impl Accumulator {
     }
 
     /// Records that a batch abandoned in flight was acknowledged.
-    pub(super) fn sequence_acked_late(&mut self, given_up: &GivenUp) {
-        if let Some(number) = given_up.number {
-            self.queue_in(&given_up.topic, given_up.partition).1.sequences.acked_late(number);
+    pub(super) fn sequence_acked_late(&mut self, abandoned: &Abandoned) {
+        if let Some(number) = abandoned.number {
+            self.queue_in(&abandoned.topic, abandoned.partition).1.sequences.acked_late(number);
         }
     }
 

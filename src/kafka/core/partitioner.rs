@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn murmur2_is_javas() {
+    fn murmur2_matches_java() {
         let rows = [
             ("", 275_646_681, 0, 9),
             ("a", -1_563_381_124, 1, 4),
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sticky_partition_is_spent_at_one_batch_if_closed_and_at_two_in_any_case() {
+    fn the_sticky_partition_switches_after_one_closed_batch_or_twice_the_size() {
         let sticky = |produced_bytes| Sticky { partition: PartitionIndex(0), produced_bytes };
         assert!(!sticky(99).is_spent(100, true));
         assert!(!sticky(100).is_spent(100, false));

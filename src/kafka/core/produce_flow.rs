@@ -10,11 +10,11 @@ use kafka_protocol::messages::ProduceRequest;
 use crate::clock::Moment;
 use crate::ids::{BrokerId, TopicPartition};
 use crate::kafka::core::batch::Batch;
-use crate::kafka::core::client::{ProducerCore, Request};
+use crate::kafka::core::client::{ProducerCore, RequestKind};
 use crate::kafka::core::config::Acks;
 use crate::kafka::core::connections::Connections;
 use crate::kafka::core::failure::{batch_error, expired};
-use crate::kafka::core::in_flight::{GivenUp, InFlightBatches, Sent};
+use crate::kafka::core::in_flight::{Abandoned, InFlightBatch, InFlightBatches};
 use crate::kafka::core::leader_hints::LeaderHints;
 use crate::kafka::core::output::Delivery;
 use crate::kafka::event::{ClientEvent, DisconnectCause, Failure, Outcome, UpdateReason};
@@ -27,14 +27,14 @@ const REDRAW_WAIT: Duration = Duration::from_millis(1);
 
 /// The result for one batch, from a response or a disconnect.
 #[derive(Debug)]
-struct Reply {
+struct BatchResult {
     error: Option<ErrorCode>,
     message: Option<String>,
     base_offset: i64,
     log_start_offset: Option<i64>,
 }
 
-impl Reply {
+impl BatchResult {
     fn error(code: ErrorCode, message: String) -> Self {
         Self { error: Some(code), message: Some(message), base_offset: -1, log_start_offset: None }
     }
@@ -59,9 +59,9 @@ impl ProducerCore {
         let mut sent = false;
         let mut wait = ready.next_check;
         for (node, slots) in &ready.nodes {
-            let can_take = self.connections.can_send(*node, now) && !self.is_update_due(now);
-            self.accumulator.note_node(*node, can_take, now);
-            if can_take {
+            let can_send = self.connections.can_send(*node, now) && !self.is_update_due(now);
+            self.accumulator.note_node(*node, can_send, now);
+            if can_send {
                 let mute = self.config.in_flight_max == 1;
                 let (producer, bytes_max) = (self.producer_id.current(), self.config.request_bytes_max);
                 let drained = self.accumulator.drain(*node, slots, bytes_max, mute, producer, now, &mut self.random);
@@ -87,7 +87,7 @@ impl ProducerCore {
     fn send_batches(&mut self, node: BrokerId, mut batches: Vec<Batch>, now: Moment) {
         batches.sort_by(|one, other| one.topic.cmp(&other.topic));
         let Some(version) = self.connections.version_for::<ProduceRequest>(node) else {
-            return self.refuse(batches, None, now);
+            return self.fail_unencodable(batches, None, now);
         };
         let correlation_id = self.correlation_id();
         let topic_ids: Vec<_> = batches.iter().map(|batch| self.machine.topic_id(&batch.topic)).collect();
@@ -106,25 +106,25 @@ impl ProducerCore {
         let timeout_ms = i32::try_from(self.config.request_timeout.as_millis()).unwrap_or(i32::MAX);
         let frame = match encode_produce(correlation_id, &self.client_id, version, self.config.acks.on_the_wire(), timeout_ms, &parts) {
             Ok(frame) => frame,
-            Err(error) => return self.refuse(batches, Some(&error.to_string()), now),
+            Err(error) => return self.fail_unencodable(batches, Some(&error.to_string()), now),
         };
         let records = batches.iter().map(|batch| batch.tags.len()).sum();
-        self.tell(now, ClientEvent::ProduceSent { node, batches: batches.len(), records, request_bytes: frame.bytes() });
+        self.emit(now, ClientEvent::ProduceSent { node, batches: batches.len(), records, request_bytes: frame.bytes() });
         for batch in &mut batches {
             batch.sends += 1;
-            if let Some((partition, from)) = self.routes.moved(&batch.topic, batch.partition, node) {
+            if let Some((partition, from)) = self.routes.update(&batch.topic, batch.partition, node) {
                 self.output.events.push((now, ClientEvent::RouteChanged { partition, from, to: node }));
             }
         }
         let batches = InFlightBatches::new(topic_ids.into_iter().zip(batches));
-        self.hand_over(node, correlation_id, frame, Request::Produce { version, batches }, now);
+        self.send_request(node, correlation_id, frame, RequestKind::Produce { version, batches }, now);
     }
 
     /// Fails batches that cannot be encoded for their node.
-    fn refuse(&mut self, batches: Vec<Batch>, words: Option<&str>, now: Moment) {
+    fn fail_unencodable(&mut self, batches: Vec<Batch>, message: Option<&str>, now: Moment) {
         for batch in batches {
             self.accumulator.unmute(&batch.topic, batch.partition);
-            self.give_up(batch, ErrorCode::UNSUPPORTED_VERSION, words.map(str::to_owned), now);
+            self.fail_permanently(batch, ErrorCode::UNSUPPORTED_VERSION, message.map(str::to_owned), now);
         }
     }
 
@@ -137,46 +137,46 @@ impl ProducerCore {
         frame: Bytes,
         now: Moment,
     ) {
-        let Ok(answer) = decode_produce(frame, version) else {
+        let Ok(response) = decode_produce(frame, version) else {
             self.close_connection(node, DisconnectCause::Protocol, now);
             return self.fail_batches(node, batches, DisconnectCause::Protocol, now);
         };
-        self.tell(now, ClientEvent::ProduceDone { node, round_trip: now.since(sent_at) });
+        self.emit(now, ClientEvent::ProduceDone { node, round_trip: now.since(sent_at) });
         if version >= FIRST_PRODUCE_VERSION_THAT_THROTTLES {
-            self.throttle(node, answer.throttle_ms, now);
+            self.throttle(node, response.throttle_ms, now);
         }
-        let mut hints = LeaderHints::new(answer.endpoints);
-        for partition in answer.partitions {
+        let mut hints = LeaderHints::new(response.endpoints);
+        for partition in response.partitions {
             if let Some(sent) = batches.take(&partition) {
-                hints.collect(sent.at(), partition.error, partition.leader);
+                hints.collect(sent.topic_partition(), partition.error, partition.leader);
                 let (error, message, base_offset) = (partition.error, partition.message, partition.base_offset);
-                let reply = Reply { error, message, base_offset, log_start_offset: partition.log_start_offset };
-                self.complete(node, sent, reply, now);
+                let result = BatchResult { error, message, base_offset, log_start_offset: partition.log_start_offset };
+                self.complete(node, sent, result, now);
             }
         }
-        for sent in batches.into_rest() {
+        for sent in batches.into_remaining() {
             self.complete(
                 node,
                 sent,
-                Reply::error(ErrorCode::UNKNOWN_SERVER_ERROR, "The Produce response omits this partition".to_owned()),
+                BatchResult::error(ErrorCode::UNKNOWN_SERVER_ERROR, "The Produce response omits this partition".to_owned()),
                 now,
             );
         }
-        self.take_leader_hints(node, &hints, now);
+        self.apply_leader_hints(node, &hints, now);
     }
 
     /// With `acks=0` a request is done when it is written.
-    pub(super) fn complete_unanswered(&mut self, node: BrokerId, now: Moment) {
+    pub(super) fn complete_without_acks(&mut self, node: BrokerId, now: Moment) {
         if self.config.acks != Acks::None {
             return;
         }
         let Some(connection) = self.connections.get_mut(node) else { return };
-        if !matches!(connection.in_flight.back(), Some(request) if matches!(request.kind, Request::Produce { .. })) {
+        if !matches!(connection.in_flight.back(), Some(request) if matches!(request.kind, RequestKind::Produce { .. })) {
             return;
         }
-        let Some(Request::Produce { batches, .. }) = connection.in_flight.pop_back().map(|request| request.kind) else { return };
-        for sent in batches.into_rest() {
-            self.complete(node, sent, Reply { error: None, message: None, base_offset: -1, log_start_offset: None }, now);
+        let Some(RequestKind::Produce { batches, .. }) = connection.in_flight.pop_back().map(|request| request.kind) else { return };
+        for sent in batches.into_remaining() {
+            self.complete(node, sent, BatchResult { error: None, message: None, base_offset: -1, log_start_offset: None }, now);
         }
     }
 
@@ -186,67 +186,67 @@ impl ProducerCore {
             DisconnectCause::RequestTimeout => (ErrorCode::REQUEST_TIMED_OUT, format!("Disconnected from node {node} due to timeout")),
             _ => (ErrorCode::NETWORK_EXCEPTION, format!("Disconnected from node {node}")),
         };
-        for sent in batches.into_rest() {
-            self.complete(node, sent, Reply::error(code, text.clone()), now);
+        for sent in batches.into_remaining() {
+            self.complete(node, sent, BatchResult::error(code, text.clone()), now);
         }
     }
 
-    fn complete(&mut self, node: BrokerId, sent: Sent, reply: Reply, now: Moment) {
-        let (topic, partition) = sent.at();
+    fn complete(&mut self, node: BrokerId, sent: InFlightBatch, result: BatchResult, now: Moment) {
+        let (topic, partition) = sent.topic_partition();
         self.accumulator.unmute(topic, partition);
         let batch = match sent {
-            Sent::Waiting(batch) => *batch,
-            Sent::GivenUp(given_up) => return self.complete_late(&given_up, reply.error, now),
+            InFlightBatch::Waiting(batch) => *batch,
+            InFlightBatch::Abandoned(abandoned) => return self.complete_late(&abandoned, result.error, now),
         };
-        let base_offset = match reply.error {
-            None => reply.base_offset,
+        let base_offset = match result.error {
+            None => result.base_offset,
             // An earlier attempt wrote this batch, at an offset that the broker no longer remembers.
             Some(ErrorCode::DUPLICATE_SEQUENCE_NUMBER) => -1,
-            Some(code) => return self.complete_badly(node, batch, code, reply, now),
+            Some(code) => return self.complete_with_error(node, batch, code, result, now),
         };
         self.accumulator.sequence_acked(&batch);
         self.finish(batch, Outcome::Ok { base_offset }, now);
     }
 
     /// Handles the result of an abandoned batch. Its records already have their outcome, but sequences and metadata are still updated.
-    fn complete_late(&mut self, given_up: &GivenUp, error: Option<ErrorCode>, now: Moment) {
+    fn complete_late(&mut self, abandoned: &Abandoned, error: Option<ErrorCode>, now: Moment) {
         match error {
-            None | Some(ErrorCode::DUPLICATE_SEQUENCE_NUMBER) => self.accumulator.sequence_acked_late(given_up),
+            None | Some(ErrorCode::DUPLICATE_SEQUENCE_NUMBER) => self.accumulator.sequence_acked_late(abandoned),
             Some(code) if code.invalidates_metadata() => self.request_update(UpdateReason::ProduceError(code), now),
             Some(_) => {}
         }
     }
 
-    fn complete_badly(&mut self, node: BrokerId, mut batch: Batch, code: ErrorCode, reply: Reply, now: Moment) {
+    fn complete_with_error(&mut self, node: BrokerId, mut batch: Batch, code: ErrorCode, result: BatchResult, now: Moment) {
         let is_appended_first = self.config.acks == Acks::All;
-        batch.may_be_written |= leaves_doubt(code) || (is_appended_first && (reply.base_offset >= 0 || leaves_doubt_after_append(code)));
+        batch.may_be_written |= is_ambiguous(code) || (is_appended_first && (result.base_offset >= 0 || is_ambiguous_after_append(code)));
         if code == ErrorCode::MESSAGE_TOO_LARGE && batch.tags.len() > 1 && self.split_and_reenqueue(&batch) {
-            return self.tell_error(node, &batch, code, true, now);
+            return self.emit_error(node, &batch, code, true, now);
         }
         let retried = batch.attempts < self.config.retries
             && !batch.is_expired(now, self.config.delivery_timeout)
-            && (code.is_retriable() || self.accumulator.is_mended_by_sequence(&batch, code, reply.log_start_offset));
-        self.tell_error(node, &batch, code, retried, now);
+            && (code.is_retriable() || self.accumulator.is_mended_by_sequence(&batch, code, result.log_start_offset));
+        self.emit_error(node, &batch, code, retried, now);
         if retried {
             self.accumulator.reenqueue(batch, now);
         } else {
-            self.give_up(batch, code, reply.message, now);
+            self.fail_permanently(batch, code, result.message, now);
         }
         if code.invalidates_metadata() {
             self.request_update(UpdateReason::ProduceError(code), now);
         }
     }
 
-    fn tell_error(&mut self, node: BrokerId, batch: &Batch, code: ErrorCode, retried: bool, now: Moment) {
+    fn emit_error(&mut self, node: BrokerId, batch: &Batch, code: ErrorCode, retried: bool, now: Moment) {
         let partition = TopicPartition { topic: batch.topic.clone(), partition: batch.partition };
-        self.tell(now, ClientEvent::BatchError { partition, node, code, retried, records: batch.tags.len() });
+        self.emit(now, ClientEvent::BatchError { partition, node, code, retried, records: batch.tags.len() });
     }
 
     /// Fails a batch permanently. That leaves a gap in the sequence, unless its retries or its time ran out; then the outcomes of later
     /// batches decide.
-    fn give_up(&mut self, batch: Batch, code: ErrorCode, message: Option<String>, now: Moment) {
+    fn fail_permanently(&mut self, batch: Batch, code: ErrorCode, message: Option<String>, now: Moment) {
         let failure = batch_error(&batch.topic, code, message);
-        if self.config.idempotence && ends_idempotence(code) {
+        if self.config.idempotence && is_fatal_if_idempotent(code) {
             self.producer_id.refuse(failure.clone());
         }
         if code.is_retriable() && batch.is_expired(now, self.config.delivery_timeout) {
@@ -281,7 +281,7 @@ impl ProducerCore {
         }
         let accumulator = &mut self.accumulator;
         for batches in produces_in_flight(&mut self.connections) {
-            overdue.extend(batches.give_up(|batch| batch.is_expired(now, timeout), |batch| accumulator.sequence_expired(batch)));
+            overdue.extend(batches.abandon(|batch| batch.is_expired(now, timeout), |batch| accumulator.sequence_expired(batch)));
         }
         // Partitions stay muted until their requests in flight complete.
         for batch in overdue {
@@ -299,7 +299,7 @@ impl ProducerCore {
             .iter()
             .flat_map(|(_, connection)| &connection.in_flight)
             .filter_map(|request| match &request.kind {
-                Request::Produce { batches, .. } => Some(batches),
+                RequestKind::Produce { batches, .. } => Some(batches),
                 _ => None,
             })
             .flat_map(InFlightBatches::waiting)
@@ -312,13 +312,13 @@ impl ProducerCore {
     }
 
     /// Fails all remaining records.
-    pub(super) fn fail_everything(&mut self, failure: &Failure, now: Moment) {
+    pub(super) fn fail_all(&mut self, failure: &Failure, now: Moment) {
         self.accumulator.forget_sequences();
-        let mut left = self.accumulator.take_all();
+        let mut remaining = self.accumulator.take_all();
         for batches in produces_in_flight(&mut self.connections) {
-            left.extend(batches.give_up(|_| true, |_| None));
+            remaining.extend(batches.abandon(|_| true, |_| None));
         }
-        for batch in left {
+        for batch in remaining {
             self.fail(batch, failure, now);
         }
         self.expiry_check_at = None;
@@ -326,15 +326,15 @@ impl ProducerCore {
 }
 
 /// All Produce requests that await a response.
-fn produces_in_flight(connections: &mut Connections<Request>) -> impl Iterator<Item = &mut InFlightBatches> {
+fn produces_in_flight(connections: &mut Connections<RequestKind>) -> impl Iterator<Item = &mut InFlightBatches> {
     connections.in_flight_mut().filter_map(|request| match &mut request.kind {
-        Request::Produce { batches, .. } => Some(batches),
+        RequestKind::Produce { batches, .. } => Some(batches),
         _ => None,
     })
 }
 
 /// Whether this code is fatal for an idempotent producer, as in Java.
-fn ends_idempotence(code: ErrorCode) -> bool {
+fn is_fatal_if_idempotent(code: ErrorCode) -> bool {
     [
         ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
         ErrorCode::UNSUPPORTED_VERSION,
@@ -346,7 +346,7 @@ fn ends_idempotence(code: ErrorCode) -> bool {
 }
 
 /// Whether a batch that failed with this code may still be in the log, for any `acks`.
-fn leaves_doubt(code: ErrorCode) -> bool {
+fn is_ambiguous(code: ErrorCode) -> bool {
     [
         ErrorCode::REQUEST_TIMED_OUT,
         ErrorCode::NETWORK_EXCEPTION,
@@ -361,6 +361,6 @@ fn leaves_doubt(code: ErrorCode) -> bool {
 /// Whether a broker can return this code for a batch that it has appended. With `acks=all` it appends and then waits for the replicas
 /// (`DelayedProduce`), and returns these codes if it loses the leadership or the replica meanwhile. Apache Kafka's base offset
 /// distinguishes the two cases, but that is not reliable enough to declare a record lost.
-fn leaves_doubt_after_append(code: ErrorCode) -> bool {
+fn is_ambiguous_after_append(code: ErrorCode) -> bool {
     [ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, ErrorCode::NOT_LEADER_OR_FOLLOWER].contains(&code)
 }

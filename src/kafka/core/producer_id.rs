@@ -77,27 +77,27 @@ impl ProducerIdState {
 
     /// Records the id that a broker assigned.
     pub fn given(&mut self, producer: ProducerIdAndEpoch) {
-        if !self.is_refused() {
+        if !self.is_fatal() {
             self.current = Some(producer);
             self.phase = Phase::Settled;
         }
     }
 
-    /// Records a failed attempt. The next one starts after `pause`.
-    pub fn try_again(&mut self, pause: Duration, refresh_first: bool, now: Moment) {
-        if !self.is_refused() {
-            self.phase = Phase::Wanted { not_before: Some(now + pause), refresh_first };
+    /// Records a failed attempt. The next one starts after `backoff`.
+    pub fn try_again(&mut self, backoff: Duration, refresh_first: bool, now: Moment) {
+        if !self.is_fatal() {
+            self.phase = Phase::Wanted { not_before: Some(now + backoff), refresh_first };
         }
     }
 
     /// Enters the fatal state. It is final: later responses and failures do not change it.
     pub fn refuse(&mut self, failure: Failure) {
-        if !self.is_refused() {
+        if !self.is_fatal() {
             self.phase = Phase::Refused(failure);
         }
     }
 
-    fn is_refused(&self) -> bool {
+    fn is_fatal(&self) -> bool {
         matches!(self.phase, Phase::Refused(_))
     }
 
@@ -105,7 +105,7 @@ impl ProducerIdState {
     /// id.
     pub fn bump(&mut self) -> Bumped {
         match self.current {
-            _ if self.is_refused() => Bumped::Refused,
+            _ if self.is_fatal() => Bumped::Refused,
             None => Bumped::NotYet,
             Some(ProducerIdAndEpoch { epoch: i16::MAX, .. }) => {
                 self.current = None;
@@ -126,7 +126,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn epochs_rise_without_asking_and_then_another_id_is_wanted() {
+    fn epochs_are_bumped_locally_until_a_new_id_is_needed() {
         let mut state = ProducerIdState::new(true);
         assert!(!state.lets_produce());
         assert_eq!(state.bump(), Bumped::NotYet);
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_is_final() {
+    fn a_fatal_error_is_final() {
         let failure = |text: &str| Failure { kind: "KafkaException".to_owned(), code: None, text: text.to_owned() };
         let last = ProducerIdAndEpoch { id: 4, epoch: i16::MAX };
         let mut state = ProducerIdState::new(true);
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn without_idempotence_nothing_is_asked_for() {
+    fn without_idempotence_no_id_is_requested() {
         assert!(ProducerIdState::new(false).lets_produce());
     }
 }

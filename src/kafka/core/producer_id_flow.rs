@@ -12,7 +12,7 @@ use kafka_protocol::messages::InitProducerIdRequest;
 
 use crate::clock::Moment;
 use crate::ids::BrokerId;
-use crate::kafka::core::client::{ProducerCore, Request};
+use crate::kafka::core::client::{ProducerCore, RequestKind};
 use crate::kafka::core::connections::ConnectionState;
 use crate::kafka::core::failure;
 use crate::kafka::core::producer_id::{Bumped, Phase};
@@ -22,7 +22,7 @@ use crate::kafka::wire::producer_id::{decode_init_producer_id, encode_init_produ
 
 impl ProducerCore {
     /// Resolves pending sequences and continues obtaining an id. Returns the time until the next check; `None`: wait for an event.
-    pub(super) fn pursue_producer_id(&mut self, now: Moment) -> Option<Duration> {
+    pub(super) fn poll_producer_id(&mut self, now: Moment) -> Option<Duration> {
         self.accumulator.resolve_sequences();
         if self.accumulator.needs_restart() {
             self.bump_epoch(now);
@@ -32,7 +32,7 @@ impl ProducerCore {
             Phase::Refused(failure) => {
                 // This runs on every pass from now on, and most have nothing to fail.
                 if self.expiry_check_at.is_some() {
-                    self.fail_everything(&failure, now);
+                    self.fail_all(&failure, now);
                 }
                 None
             }
@@ -50,7 +50,7 @@ impl ProducerCore {
     fn bump_epoch(&mut self, now: Moment) {
         if let Bumped::To(producer) = self.producer_id.bump() {
             self.accumulator.restart_sequences(producer);
-            self.tell(now, ClientEvent::ProducerEpochBumped { producer });
+            self.emit(now, ClientEvent::ProducerEpochBumped { producer });
         }
     }
 
@@ -71,7 +71,7 @@ impl ProducerCore {
     /// Sends the request as soon as the node can take it. Abandons a node whose connection fails or is not ready in time.
     fn await_node(&mut self, node: BrokerId, until: Moment, now: Moment) -> Option<Duration> {
         if self.connections.can_send(node, now) && !self.is_update_due(now) {
-            self.ask_producer_id(node, now);
+            self.request_producer_id(node, now);
             return None;
         }
         let is_lost = self.connections.get(node).is_none_or(|connection| connection.state == ConnectionState::Disconnected);
@@ -83,34 +83,34 @@ impl ProducerCore {
         [Some(until.since(now)), throttled].into_iter().flatten().min()
     }
 
-    fn ask_producer_id(&mut self, node: BrokerId, now: Moment) {
+    fn request_producer_id(&mut self, node: BrokerId, now: Moment) {
         let Some(version) = self.connections.version_for::<InitProducerIdRequest>(node) else {
-            return self.refuse_producer_id(failure::no_idempotence(node), now);
+            return self.fail_producer_id(failure::no_idempotence(node), now);
         };
         let correlation_id = self.correlation_id();
         match encode_init_producer_id(correlation_id, &self.client_id, version) {
             Ok(frame) => {
                 self.producer_id.phase = Phase::Asked;
-                self.hand_over(node, correlation_id, frame.into(), Request::InitProducerId { version }, now);
+                self.send_request(node, correlation_id, frame.into(), RequestKind::InitProducerId { version }, now);
             }
-            Err(_) => self.refuse_producer_id(failure::no_idempotence(node), now),
+            Err(_) => self.fail_producer_id(failure::no_idempotence(node), now),
         }
     }
 
     /// Enters the fatal state. Fails the waiting records now, because the next pass may be far off.
-    fn refuse_producer_id(&mut self, failure: Failure, now: Moment) {
-        self.fail_everything(&failure, now);
+    fn fail_producer_id(&mut self, failure: Failure, now: Moment) {
+        self.fail_all(&failure, now);
         self.producer_id.refuse(failure);
     }
 
     pub(super) fn on_producer_id(&mut self, node: BrokerId, version: i16, sent_at: Moment, frame: Bytes, now: Moment) {
-        let Ok(answer) = decode_init_producer_id(frame, version) else {
+        let Ok(response) = decode_init_producer_id(frame, version) else {
             self.on_producer_id_lost(now);
             return self.close_connection(node, DisconnectCause::Protocol, now);
         };
-        self.throttle(node, answer.throttle_ms, now);
-        self.tell(now, ClientEvent::ProducerIdAnswered { node, given: answer.given, round_trip: now.since(sent_at) });
-        match answer.given {
+        self.throttle(node, response.throttle_ms, now);
+        self.emit(now, ClientEvent::ProducerIdAnswered { node, given: response.given, round_trip: now.since(sent_at) });
+        match response.given {
             Ok(producer) if producer.is_valid() => {
                 self.producer_id.given(producer);
                 self.accumulator.restart_sequences(producer);
@@ -118,10 +118,10 @@ impl ProducerCore {
             Ok(_) => self.on_producer_id_lost(now),
             Err(code) if code.is_retriable() => self.on_producer_id_lost(now),
             Err(code) if may_be_granted_later(code) => {
-                self.fail_everything(&failure::exception(code, None), now);
+                self.fail_all(&failure::exception(code, None), now);
                 self.on_producer_id_lost(now);
             }
-            Err(code) => self.refuse_producer_id(failure::producer_id_refused(code), now),
+            Err(code) => self.fail_producer_id(failure::producer_id_refused(code), now),
         }
     }
 

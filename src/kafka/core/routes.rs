@@ -10,7 +10,7 @@ pub(super) struct Routes(FxHashMap<TopicName, Vec<Option<BrokerId>>>);
 
 impl Routes {
     /// Notes a request. If its route differs, returns the partition and the previous route. Ignores implausible partition indexes.
-    pub(super) fn moved(
+    pub(super) fn update(
         &mut self,
         topic: &TopicName,
         partition: PartitionIndex,

@@ -22,14 +22,14 @@ pub struct Sequences {
     /// Sequence number of the last acknowledged record.
     last_acked: Option<i32>,
     /// Numbered batches without an outcome, in order. They are in flight or queued for a retry.
-    in_flight: Vec<Numbered>,
+    in_flight: Vec<NumberedBatch>,
     /// The sequence number after an expired batch that may or may not have been written.
     unresolved: Option<i32>,
     next_ticket: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Numbered {
+struct NumberedBatch {
     ticket: Ticket,
     base: i32,
     records: i32,
@@ -68,7 +68,7 @@ fn is_later(one: i32, other: i32) -> bool {
     (1..HALF).contains(&distance)
 }
 
-impl Numbered {
+impl NumberedBatch {
     fn last(&self) -> i32 {
         advanced(self.base, self.records - 1)
     }
@@ -91,7 +91,7 @@ impl Sequences {
             self.restart(current);
         }
         let ticket = self.ticket();
-        let numbered = Numbered { ticket, base: self.next, records: signed(records), is_renumbered: false };
+        let numbered = NumberedBatch { ticket, base: self.next, records: signed(records), is_renumbered: false };
         self.next = advanced(self.next, numbered.records);
         self.in_flight.reserve_exact(1);
         self.in_flight.push(numbered);
@@ -164,19 +164,19 @@ impl Sequences {
         }
     }
 
-    fn forget(&mut self, ticket: Ticket) -> Option<Numbered> {
-        self.place_of(ticket).map(|place| self.in_flight.remove(place))
+    fn forget(&mut self, ticket: Ticket) -> Option<NumberedBatch> {
+        self.place_of(ticket).map(|position| self.in_flight.remove(position))
     }
 
     /// Replaces the batch with smaller ones of the given record counts, which take over its sequence numbers.
     pub fn split(&mut self, ticket: Ticket, records: &[usize]) -> Vec<Ticket> {
-        let Some(place) = self.place_of(ticket) else { return Vec::new() };
-        let mut base = self.in_flight.remove(place).base;
+        let Some(position) = self.place_of(ticket) else { return Vec::new() };
+        let mut base = self.in_flight.remove(position).base;
         let mut tickets = Vec::with_capacity(records.len());
         for (offset, count) in records.iter().enumerate() {
-            let numbered = Numbered { ticket: self.ticket(), base, records: signed(*count), is_renumbered: false };
+            let numbered = NumberedBatch { ticket: self.ticket(), base, records: signed(*count), is_renumbered: false };
             base = advanced(base, numbered.records);
-            self.in_flight.insert(place + offset, numbered);
+            self.in_flight.insert(position + offset, numbered);
             tickets.push(numbered.ticket);
         }
         tickets

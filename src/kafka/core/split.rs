@@ -7,7 +7,7 @@
 use crate::kafka::core::batch::{Batch, BatchSize};
 use crate::kafka::core::client::ProducerCore;
 use crate::kafka::wire::batch::{Packing, single_record_bytes_max_with};
-use crate::kafka::wire::log::{Entry, next_unpacked};
+use crate::kafka::wire::log::{RecordEntry, next_unpacked};
 
 impl ProducerCore {
     /// Replaces a closed batch with its parts at the front of its queue. Returns false, without splitting, if its records cannot be
@@ -34,7 +34,7 @@ fn parts_of(batch: &Batch, batch_bytes: usize, packing: Option<Packing>) -> Opti
     let written = next_unpacked(&mut batch.content()).ok()??;
     let records = written.entries().collect::<Result<Vec<_>, _>>().ok().filter(|records| records.len() == batch.tags.len())?;
     let target_bytes = match batch.is_part {
-        true => records.iter().map(bound).max()?.max(batch.bytes() / 2),
+        true => records.iter().map(record_bytes_max).max()?.max(batch.bytes() / 2),
         false => batch_bytes,
     };
     let parts = divide(batch, &records, target_bytes, records.len(), packing);
@@ -42,13 +42,13 @@ fn parts_of(batch: &Batch, batch_bytes: usize, packing: Option<Packing>) -> Opti
     Some(if is_divided { parts } else { divide(batch, &records, target_bytes, records.len().div_ceil(2), packing) })
 }
 
-fn divide(batch: &Batch, records: &[Entry<'_>], target_bytes: usize, records_max: usize, packing: Option<Packing>) -> Vec<Batch> {
+fn divide(batch: &Batch, records: &[RecordEntry<'_>], target_bytes: usize, records_max: usize, packing: Option<Packing>) -> Vec<Batch> {
     let mut parts: Vec<Batch> = Vec::new();
     for (record, tag) in records.iter().zip(&batch.tags) {
         let append =
             |part: &mut Batch| part.try_append_with(record.record.timestamp_ms, record.record.key, record.value(), record.extras(), *tag);
         if !parts.last_mut().filter(|part| part.tags.len() < records_max).is_some_and(append) {
-            let mut part = part_of(batch, target_bytes.max(bound(record)));
+            let mut part = part_of(batch, target_bytes.max(record_bytes_max(record)));
             if let Some(packing) = packing {
                 part.pack_with(packing);
             }
@@ -62,7 +62,7 @@ fn divide(batch: &Batch, records: &[Entry<'_>], target_bytes: usize, records_max
 }
 
 /// The maximum size of a batch that holds only this record.
-fn bound(entry: &Entry<'_>) -> usize {
+fn record_bytes_max(entry: &RecordEntry<'_>) -> usize {
     single_record_bytes_max_with(entry.record.key, entry.value(), entry.extras())
 }
 
@@ -126,7 +126,7 @@ mod tests {
         }
 
         #[test]
-        fn splitting_again_and_again_comes_to_single_records(sizes in prop::collection::vec(0_usize..400, 2..40)) {
+        fn repeated_splitting_ends_with_single_records(sizes in prop::collection::vec(0_usize..400, 2..40)) {
             let mut left = vec![batch_of(&sizes)];
             for _ in 0..20 {
                 let is_alone = |batch: &Batch| batch.tags.len() == 1;

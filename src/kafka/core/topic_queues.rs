@@ -21,7 +21,7 @@ use crate::kafka::wire::headers::Extras;
 pub(super) struct TopicQueues {
     pub(super) name: TopicName,
     /// Every partition that has had a batch.
-    pub(super) partitions: BTreeMap<PartitionIndex, Queue>,
+    pub(super) partitions: BTreeMap<PartitionIndex, PartitionQueue>,
     /// Never holds an empty queue, so idle partitions cost no time in a turn, and no memory for batches.
     pub(super) waiting: BTreeMap<PartitionIndex, VecDeque<Batch>>,
     pub(super) sticky: Option<Sticky>,
@@ -31,7 +31,7 @@ pub(super) struct TopicQueues {
 
 /// The state of a partition's queue that outlives its batches.
 #[derive(Debug, Default)]
-pub(super) struct Queue {
+pub(super) struct PartitionQueue {
     /// The size of the last drained batch, used to preallocate the next one.
     pub(super) last_size: BatchSize,
     /// Whether a batch is in flight with `max.in.flight.requests.per.connection = 1`.
@@ -66,7 +66,7 @@ impl TopicQueues {
     /// Appends to the last batch of a partition. Returns the bytes added and whether the batch is now full. `None` if there is no batch, or
     /// if it had no room and is now closed.
     #[inline]
-    pub(super) fn join(&mut self, partition: PartitionIndex, record: &Append<'_>, extras: Extras<'_>) -> Option<(usize, bool)> {
+    pub(super) fn try_append(&mut self, partition: PartitionIndex, record: &Append<'_>, extras: Extras<'_>) -> Option<(usize, bool)> {
         let last = self.waiting.get_mut(&partition)?.back_mut()?;
         let before = last.bytes();
         if last.try_append_with(record.timestamp_ms, record.key, record.value, extras, record.tag) {
@@ -77,14 +77,14 @@ impl TopicQueues {
     }
 
     /// Appends a new batch to its partition's queue and returns its size.
-    pub(super) fn begin(&mut self, batch: Batch) -> usize {
+    pub(super) fn push_batch(&mut self, batch: Batch) -> usize {
         let bytes = batch.bytes();
         self.open(batch.partition).1.push_back(batch);
         bytes
     }
 
     /// A partition's state and batches. The caller must add a batch.
-    pub(super) fn open(&mut self, partition: PartitionIndex) -> (&mut Queue, &mut VecDeque<Batch>) {
+    pub(super) fn open(&mut self, partition: PartitionIndex) -> (&mut PartitionQueue, &mut VecDeque<Batch>) {
         // Most queues of a large fleet never hold a second batch.
         (self.partitions.entry(partition).or_default(), self.waiting.entry(partition).or_insert_with(|| VecDeque::with_capacity(1)))
     }
@@ -95,7 +95,7 @@ impl TopicQueues {
     }
 
     #[inline]
-    pub(super) fn produced(&mut self, bytes: usize, view: &TopicView, batch_bytes: usize, random: &mut impl Rng) {
+    pub(super) fn count_sticky_bytes(&mut self, bytes: usize, view: &TopicView, batch_bytes: usize, random: &mut impl Rng) {
         let Some(sticky) = &mut self.sticky else { return };
         sticky.produced_bytes += bytes;
         let sticky = *sticky;

@@ -1,6 +1,6 @@
 //! The cell that publishes snapshots.
 //!
-//! Uses the primitives of `super::parts`, so that `every_order` can run the same code under loom.
+//! Uses the primitives of `super::parts`, so that `loom_tests` can run the same code under loom.
 
 use std::sync::Arc;
 

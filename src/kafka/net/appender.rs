@@ -10,18 +10,18 @@ use crate::kafka::core::partitioner::partition_of_key;
 use crate::kafka::event::{Failure, RecordTag};
 use crate::kafka::metadata::TopicView;
 use crate::kafka::net::producer::Record;
-use crate::kafka::net::shared::Shared;
+use crate::kafka::net::shared::ProducerShared;
 use crate::kafka::wire::batch::single_record_bytes_max_with;
 use crate::kafka::wire::headers::Extras;
 
 /// Keeps the core locked from one record to the next, until the driver has work to do or a record is not appended.
 pub(super) struct Appender<'a> {
-    shared: &'a Shared,
+    shared: &'a ProducerShared,
     core: Option<MutexGuard<'a, ProducerCore>>,
 }
 
 impl<'a> Appender<'a> {
-    pub(super) fn new(shared: &'a Shared) -> Self {
+    pub(super) fn new(shared: &'a ProducerShared) -> Self {
         Self { shared, core: None }
     }
 

@@ -42,7 +42,7 @@ impl TcpConnector {
     async fn open(self, address: HostPort, attempt: u32) -> io::Result<TcpStream> {
         let target = resolve(&address, attempt).await?;
         let socket = if target.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-        exhausted::leave_room(&socket)?;
+        exhausted::check_reserve(&socket)?;
         // Set the buffers before connecting, because the handshake negotiates the window.
         if let Some(bytes) = self.send_buffer_bytes {
             socket.set_send_buffer_size(bytes)?;
@@ -65,7 +65,7 @@ impl Connector for TcpConnector {
     type Stream = TcpStream;
 
     fn connect(&self, address: HostPort, attempt: u32) -> impl Future<Output = io::Result<TcpStream>> + Send + 'static {
-        self.open(address, attempt).inspect_err(exhausted::note)
+        self.open(address, attempt).inspect_err(exhausted::record)
     }
 }
 
@@ -116,7 +116,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn sockets_have_the_buffers_that_were_asked_for() {
+    async fn sockets_have_the_requested_buffer_sizes() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = HostPort::new("127.0.0.1", listener.local_addr().unwrap().port());
         let open = async |send, receive| {

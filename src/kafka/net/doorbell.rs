@@ -1,6 +1,6 @@
 //! Lets senders wake the driver. All rings before its next pass are coalesced into one.
 //!
-//! Uses the primitives of `super::parts`, so that `every_order` can run the same code under loom.
+//! Uses the primitives of `super::parts`, so that `loom_tests` can run the same code under loom.
 
 use std::task::Waker;
 

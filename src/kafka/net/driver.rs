@@ -15,15 +15,15 @@ use crate::clock::{Clock, Moment};
 use crate::ids::HostPort;
 use crate::kafka::core::connections::ConnectAttempt;
 use crate::kafka::core::output::{Action, Output};
-use crate::kafka::net::link::{Connecting, Link, News};
-use crate::kafka::net::shared::Shared;
+use crate::kafka::net::link::{Connecting, Link, LinkEvent};
+use crate::kafka::net::shared::ProducerShared;
 
 /// Starts a connection attempt, given the address and the number of earlier attempts.
 pub(super) type Connect<S> = Box<dyn Fn(HostPort, u32) -> Connecting<S> + Send>;
 
 /// The I/O task of one client.
 pub(super) struct Driver<S> {
-    shared: Arc<Shared>,
+    shared: Arc<ProducerShared>,
     connect: Connect<S>,
     links: Vec<Link<S>>,
     timer: Option<Pin<Box<Sleep>>>,
@@ -31,7 +31,7 @@ pub(super) struct Driver<S> {
 }
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Driver<S> {
-    pub(super) fn new(shared: Arc<Shared>, connect: Connect<S>) -> Self {
+    pub(super) fn new(shared: Arc<ProducerShared>, connect: Connect<S>) -> Self {
         Self { shared, connect, links: Vec::new(), timer: None, timer_at: None }
     }
 
@@ -45,36 +45,36 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Driver<S> {
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<()> {
         loop {
             self.shared.register(context.waker());
-            let mut news = Vec::new();
+            let mut events = Vec::new();
             for link in &mut self.links {
-                link.poll(context, &self.shared.clock, &mut news);
+                link.poll(context, &self.shared.clock, &mut events);
             }
             self.links.retain(|link| !link.is_closed());
-            let (output, next, is_done) = self.decide(news);
-            let must_go_on = !output.actions.is_empty();
-            self.shared.tell(output, |actions| perform(&self.connect, &mut self.links, &self.shared.clock, actions));
+            let (output, next, is_done) = self.run_core(events);
+            let has_actions = !output.actions.is_empty();
+            self.shared.dispatch(output, |actions| perform(&self.connect, &mut self.links, &self.shared.clock, actions));
             if is_done {
                 return Poll::Ready(());
             }
-            if !must_go_on && self.wait_until(next, context).is_pending() && !self.shared.is_woken() {
+            if !has_actions && self.wait_until(next, context).is_pending() && !self.shared.is_woken() {
                 return Poll::Pending;
             }
         }
     }
 
     /// Passes the network events to the core and runs it.
-    fn decide(&mut self, news: Vec<News>) -> (Output, Option<Moment>, bool) {
+    fn run_core(&mut self, events: Vec<LinkEvent>) -> (Output, Option<Moment>, bool) {
         let now = self.shared.clock.now();
         let mut core = self.shared.core();
-        for item in news {
-            match item {
-                News::Connected(node, id) => core.on_connected(node, id, now),
-                News::ConnectFailed(node, id) => core.on_connect_failed(node, id, now),
-                News::Refused(node, id, failure) => core.on_refused(node, id, failure, now),
-                News::Disconnected(node, id) => core.on_disconnected(node, id, now),
-                News::Written(node, id) => core.on_written(node, id, now),
-                News::Frame(node, id, frame) => core.on_frame(node, id, frame, now),
-                News::Malformed(node, id) => core.on_malformed(node, id, now),
+        for event in events {
+            match event {
+                LinkEvent::Connected(node, id) => core.on_connected(node, id, now),
+                LinkEvent::ConnectFailed(node, id) => core.on_connect_failed(node, id, now),
+                LinkEvent::AuthFailed(node, id, failure) => core.on_refused(node, id, failure, now),
+                LinkEvent::Disconnected(node, id) => core.on_disconnected(node, id, now),
+                LinkEvent::Written(node, id) => core.on_written(node, id, now),
+                LinkEvent::Frame(node, id, frame) => core.on_frame(node, id, frame, now),
+                LinkEvent::Malformed(node, id) => core.on_malformed(node, id, now),
             }
         }
         let next = core.turn(now);

@@ -13,17 +13,17 @@ use rustix::process::{Resource, getrlimit};
 /// Maximum number of descriptors reserved for results, logs and the container engine. At most half the limit is reserved.
 const RESERVED_MAX: u64 = 64;
 
-static REFUSED: AtomicU64 = AtomicU64::new(0);
+static FAILURES: AtomicU64 = AtomicU64::new(0);
 
 /// Counts the error if it is caused by descriptor exhaustion.
-pub(super) fn note(error: &io::Error) {
+pub(super) fn record(error: &io::Error) {
     if is_exhaustion(error) {
-        REFUSED.fetch_add(1, Ordering::Relaxed);
+        FAILURES.fetch_add(1, Ordering::Relaxed);
     }
 }
 
 /// Fails with EMFILE if the socket uses a reserved descriptor.
-pub(super) fn leave_room(socket: &impl AsRawFd) -> io::Result<()> {
+pub(super) fn check_reserve(socket: &impl AsRawFd) -> io::Result<()> {
     let is_reserved = is_reserved(socket.as_raw_fd(), getrlimit(Resource::Nofile).current);
     if is_reserved { Err(Errno::MFILE.into()) } else { Ok(()) }
 }
@@ -36,7 +36,7 @@ fn is_reserved(number: i32, limit: Option<u64>) -> bool {
 /// The number of connections that have failed for lack of file descriptors.
 #[must_use]
 pub fn refused() -> u64 {
-    REFUSED.load(Ordering::Relaxed)
+    FAILURES.load(Ordering::Relaxed)
 }
 
 fn is_exhaustion(error: &io::Error) -> bool {
@@ -48,17 +48,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_files_are_not_for_connections() {
+    fn the_last_descriptors_are_reserved() {
         let first = |limit: u64| (0..100_000).find(|number| is_reserved(*number, Some(limit)));
         assert_eq!([first(1_024), first(100), first(26)], [Some(960), Some(50), Some(13)]);
         assert!(!is_reserved(100_000, None));
     }
 
     #[test]
-    fn only_a_lack_of_files_counts() {
+    fn only_descriptor_exhaustion_is_counted() {
         let before = refused();
         for errno in [Errno::CONNREFUSED, Errno::MFILE, Errno::NFILE] {
-            note(&errno.into());
+            record(&errno.into());
         }
         assert_eq!(refused(), before + 2);
     }

@@ -31,10 +31,10 @@ thread_local! {
 }
 
 /// A network event. They are collected so that the core is locked once per pass.
-pub(super) enum News {
+pub(super) enum LinkEvent {
     Connected(BrokerId, ConnectionId),
     ConnectFailed(BrokerId, ConnectionId),
-    Refused(BrokerId, ConnectionId, Failure),
+    AuthFailed(BrokerId, ConnectionId, Failure),
     Disconnected(BrokerId, ConnectionId),
     Written(BrokerId, ConnectionId),
     Frame(BrokerId, ConnectionId, Bytes),
@@ -48,11 +48,11 @@ pub(super) type Connecting<S> = BoxFuture<'static, io::Result<(S, Option<Session
 pub(super) struct Link<S> {
     pub(super) id: ConnectionId,
     node: BrokerId,
-    state: State<S>,
+    state: LinkState<S>,
     outgoing: VecDeque<OutgoingFrame>,
 }
 
-enum State<S> {
+enum LinkState<S> {
     Connecting(Connecting<S>),
     Open(Open<S>),
     Reauthenticating {
@@ -80,88 +80,88 @@ impl<S> Open<S> {
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Link<S> {
     pub(super) fn new(id: ConnectionId, node: BrokerId, connecting: Connecting<S>) -> Self {
-        Self { id, node, state: State::Connecting(connecting), outgoing: VecDeque::new() }
+        Self { id, node, state: LinkState::Connecting(connecting), outgoing: VecDeque::new() }
     }
 
     pub(super) fn is_closed(&self) -> bool {
-        matches!(self.state, State::Closed)
+        matches!(self.state, LinkState::Closed)
     }
 
     /// Queues a request. Re-authentication can start only between frames, so it requires an empty queue.
     pub(super) fn send(&mut self, frame: OutgoingFrame, clock: &Clock) {
-        let is_due = matches!(&self.state, State::Open(Open { session: Some((due, _)), .. }) if clock.now() >= *due);
+        let is_due = matches!(&self.state, LinkState::Open(Open { session: Some((due, _)), .. }) if clock.now() >= *due);
         if is_due
             && self.outgoing.is_empty()
-            && let State::Open(Open { mut stream, mut reader, session: Some((_, session)), .. }) =
-                mem::replace(&mut self.state, State::Closed)
+            && let LinkState::Open(Open { mut stream, mut reader, session: Some((_, session)), .. }) =
+                mem::replace(&mut self.state, LinkState::Closed)
         {
             let (clock, (sender, responses)) = (clock.clone(), mpsc::channel());
             let login = async move {
                 let session = session.renew(&mut stream, &mut reader, move |frame| drop(sender.send(frame))).await;
                 Ok(Open::new(stream, reader, session.map_err(io::Error::other)?, &clock))
             };
-            self.state = State::Reauthenticating { login: Box::pin(login), responses };
+            self.state = LinkState::Reauthenticating { login: Box::pin(login), responses };
         }
         self.outgoing.push_back(frame);
     }
 
-    pub(super) fn poll(&mut self, context: &mut Context<'_>, clock: &Clock, news: &mut Vec<News>) {
+    pub(super) fn poll(&mut self, context: &mut Context<'_>, clock: &Clock, events: &mut Vec<LinkEvent>) {
         let (node, id) = (self.node, self.id);
-        let Poll::Ready(Err(end)) = self.advance(context, clock, news) else { return };
-        news.push(match end {
-            LinkEnd::Malformed => return news.push(News::Malformed(node, id)),
-            LinkEnd::Refused(failure) => News::Refused(node, id, failure),
-            LinkEnd::Lost if matches!(self.state, State::Connecting(_)) => News::ConnectFailed(node, id),
-            LinkEnd::Lost => News::Disconnected(node, id),
+        let Poll::Ready(Err(end)) = self.advance(context, clock, events) else { return };
+        events.push(match end {
+            LinkEnd::Malformed => return events.push(LinkEvent::Malformed(node, id)),
+            LinkEnd::AuthFailed(failure) => LinkEvent::AuthFailed(node, id, failure),
+            LinkEnd::Lost if matches!(self.state, LinkState::Connecting(_)) => LinkEvent::ConnectFailed(node, id),
+            LinkEnd::Lost => LinkEvent::Disconnected(node, id),
         });
-        self.state = State::Closed;
+        self.state = LinkState::Closed;
     }
 
-    fn advance(&mut self, context: &mut Context<'_>, clock: &Clock, news: &mut Vec<News>) -> Poll<Result<(), LinkEnd>> {
+    fn advance(&mut self, context: &mut Context<'_>, clock: &Clock, events: &mut Vec<LinkEvent>) -> Poll<Result<(), LinkEnd>> {
         let (node, id) = (self.node, self.id);
         match &mut self.state {
-            State::Connecting(connecting) => {
+            LinkState::Connecting(connecting) => {
                 let (stream, session) = ready!(connecting.as_mut().poll(context))?;
-                self.state = State::Open(Open::new(stream, FrameReader::default(), session, clock));
-                news.push(News::Connected(node, id));
+                self.state = LinkState::Open(Open::new(stream, FrameReader::default(), session, clock));
+                events.push(LinkEvent::Connected(node, id));
             }
-            State::Reauthenticating { login, responses } => {
+            LinkState::Reauthenticating { login, responses } => {
                 let polled = login.as_mut().poll(context);
-                news.extend(responses.try_iter().map(|frame| News::Frame(node, id, frame)));
-                self.state = State::Open(ready!(polled)?);
+                events.extend(responses.try_iter().map(|frame| LinkEvent::Frame(node, id, frame)));
+                self.state = LinkState::Open(ready!(polled)?);
             }
-            State::Open(_) | State::Closed => {}
+            LinkState::Open(_) | LinkState::Closed => {}
         }
-        let State::Open(Open { stream, reader, is_unflushed, .. }) = &mut self.state else { return Poll::Pending };
+        let LinkState::Open(Open { stream, reader, is_unflushed, .. }) = &mut self.state else { return Poll::Pending };
         // As in Java, read first, so that a failing write does not lose responses that have arrived.
-        poll_read(stream, reader, context, |frame| news.push(News::Frame(node, id, frame)))?;
-        Poll::Ready(poll_write(stream, &mut self.outgoing, is_unflushed, context, || news.push(News::Written(node, id))))
+        poll_read(stream, reader, context, |frame| events.push(LinkEvent::Frame(node, id, frame)))?;
+        Poll::Ready(poll_write(stream, &mut self.outgoing, is_unflushed, context, || events.push(LinkEvent::Written(node, id))))
     }
 }
 
 enum LinkEnd {
     Lost,
-    Refused(Failure),
+    AuthFailed(Failure),
     Malformed,
 }
 
 impl From<io::Error> for LinkEnd {
     fn from(error: io::Error) -> Self {
-        refusal_in(&error).map_or(Self::Lost, Self::Refused)
+        auth_failure_in(&error).map_or(Self::Lost, Self::AuthFailed)
     }
 }
 
 /// The TLS or SASL failure that ended a connection, if that was the cause.
-fn refusal_in(error: &io::Error) -> Option<Failure> {
+fn auth_failure_in(error: &io::Error) -> Option<Failure> {
     let at_connect = error.get_ref().and_then(|inner| inner.downcast_ref::<HandshakeError>());
     match at_connect {
-        Some(refusal) => refusal.is_authentication().then(|| refusal.to_failure()),
-        None => HandshakeError::refusal_in(error).map(|refusal| refusal.to_failure()),
+        Some(cause) => cause.is_authentication().then(|| cause.to_failure()),
+        None => HandshakeError::refusal_in(error).map(|cause| cause.to_failure()),
     }
 }
 
 /// Maximum number of slices per vectored write.
-const PIECES_PER_WRITE: usize = 64;
+const SLICES_PER_WRITE: usize = 64;
 
 fn poll_write<S: AsyncWrite + Unpin>(
     stream: &mut S,
@@ -175,7 +175,7 @@ fn poll_write<S: AsyncWrite + Unpin>(
     }
     while !outgoing.is_empty() {
         let result = {
-            let mut slices = [IoSlice::new(&[]); PIECES_PER_WRITE];
+            let mut slices = [IoSlice::new(&[]); SLICES_PER_WRITE];
             let mut filled = 0;
             for frame in &*outgoing {
                 filled += frame.fill(&mut slices[filled..]);
@@ -265,33 +265,33 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_that_came_before_the_end_is_read_though_a_write_fails() {
+    fn a_received_response_is_read_although_a_write_fails() {
         let outgoing = VecDeque::from([OutgoingFrame::from(bytes::BytesMut::from(&b"a request"[..]))]);
         let clock = Clock::manual();
-        let state = State::Open(Open::new(Reset(b"\0\0\0\x04good"), FrameReader::default(), None, &clock));
+        let state = LinkState::Open(Open::new(Reset(b"\0\0\0\x04good"), FrameReader::default(), None, &clock));
         let mut link = Link { id: ConnectionId(1), node: BrokerId(1), state, outgoing };
-        let mut news = Vec::new();
-        link.poll(&mut Context::from_waker(std::task::Waker::noop()), &clock, &mut news);
-        assert!(matches!(&news[..], [News::Frame(_, _, frame), News::Disconnected(..)] if &frame[..] == b"good"));
+        let mut events = Vec::new();
+        link.poll(&mut Context::from_waker(std::task::Waker::noop()), &clock, &mut events);
+        assert!(matches!(&events[..], [LinkEvent::Frame(_, _, frame), LinkEvent::Disconnected(..)] if &frame[..] == b"good"));
     }
 
     /// A stream that buffers writes until a flush, as TLS may, and initially cannot be flushed.
     #[derive(Default)]
-    struct Holding {
-        held: Vec<u8>,
+    struct Buffering {
+        buffered: Vec<u8>,
         sent: Vec<u8>,
         can_send: bool,
     }
 
-    impl AsyncRead for Holding {
+    impl AsyncRead for Buffering {
         fn poll_read(self: Pin<&mut Self>, _: &mut Context<'_>, _: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
             Poll::Pending
         }
     }
 
-    impl AsyncWrite for Holding {
+    impl AsyncWrite for Buffering {
         fn poll_write(mut self: Pin<&mut Self>, _: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-            self.held.extend_from_slice(bytes);
+            self.buffered.extend_from_slice(bytes);
             Poll::Ready(Ok(bytes.len()))
         }
 
@@ -299,8 +299,8 @@ mod tests {
             if !self.can_send {
                 return Poll::Pending;
             }
-            let held = std::mem::take(&mut self.held);
-            self.sent.extend_from_slice(&held);
+            let buffered = std::mem::take(&mut self.buffered);
+            self.sent.extend_from_slice(&buffered);
             Poll::Ready(Ok(()))
         }
 
@@ -310,9 +310,9 @@ mod tests {
     }
 
     #[test]
-    fn what_a_stream_holds_back_is_flushed_later_though_nothing_more_is_written() {
+    fn buffered_data_is_flushed_later_without_another_write() {
         let mut outgoing = VecDeque::from([OutgoingFrame::from(bytes::BytesMut::from(&b"a request"[..]))]);
-        let (mut stream, mut is_unflushed) = (Holding::default(), false);
+        let (mut stream, mut is_unflushed) = (Buffering::default(), false);
         let mut context = Context::from_waker(std::task::Waker::noop());
         for can_send in [false, true] {
             stream.can_send = can_send;

@@ -7,17 +7,17 @@ mod appender;
 pub mod connector;
 mod doorbell;
 mod driver;
-#[cfg(test)]
-mod every_order;
 pub mod exhausted;
 mod link;
+#[cfg(test)]
+mod loom_tests;
 pub mod producer;
 pub mod rpc;
 pub mod security;
 mod shared;
 pub mod traffic;
 
-/// The doorbell's synchronization primitives. The loom test in `every_order` substitutes its own.
+/// The doorbell's synchronization primitives. The loom test in `loom_tests` substitutes its own.
 mod parts {
     pub(super) use std::sync::atomic::{AtomicBool, Ordering};
 

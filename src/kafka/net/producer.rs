@@ -22,7 +22,7 @@ use crate::kafka::net::appender::Appender;
 use crate::kafka::net::connector::{BrokerConnector, Connector, TcpConnector};
 use crate::kafka::net::driver::{Connect, Driver};
 use crate::kafka::net::security::Identity;
-use crate::kafka::net::shared::Shared;
+use crate::kafka::net::shared::ProducerShared;
 use crate::kafka::wire::headers::Extras;
 
 /// A record to send.
@@ -70,13 +70,13 @@ pub struct ClientView {
 /// pending records fail.
 #[derive(Clone, Debug)]
 pub struct Producer {
-    shared: Arc<Shared>,
+    shared: Arc<ProducerShared>,
     _last_handle: Arc<LastHandle>,
 }
 
 /// Ends the client when the last handle is dropped.
 #[derive(Debug)]
-struct LastHandle(Arc<Shared>);
+struct LastHandle(Arc<ProducerShared>);
 
 impl Drop for LastHandle {
     fn drop(&mut self) {
@@ -126,7 +126,7 @@ impl Producer {
     where
         S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
     {
-        let shared = Arc::new(Shared::new(core, clock, observer));
+        let shared = Arc::new(ProducerShared::new(core, clock, observer));
         tokio::spawn(Driver::new(Arc::clone(&shared), connect).run());
         let last_handle = Arc::new(LastHandle(Arc::clone(&shared)));
         Self { shared, _last_handle: last_handle }
@@ -152,7 +152,7 @@ impl Producer {
         let snapshot = self.shared.cell.load();
         let mut appender = Appender::new(&self.shared);
         move |now, record, extras| {
-            self.refuse_at_once(record).map_err(TrySendError::Failed)?;
+            self.validate(record).map_err(TrySendError::Failed)?;
             let Some(view) = known_topic(&snapshot, record) else { return Err(TrySendError::WouldBlock(BlockedOn::Metadata)) };
             match appender.append(now, now, record, extras, view, None).map_err(TrySendError::Failed)? {
                 None => Ok(()),
@@ -170,17 +170,17 @@ impl Producer {
     }
 
     pub(crate) async fn send_with(&self, record: &Record<'_>, extras: Extras<'_>) -> Result<(), Failure> {
-        self.refuse_at_once(record)?;
+        self.validate(record)?;
         let called_at = self.shared.clock.now();
         let deadline = called_at + self.block_max();
         let view = match self.known_topic(record) {
             Some(view) => view,
-            None => self.blocked(BlockedOn::Metadata, called_at, self.wait_for_topic(record, deadline).await)?,
+            None => self.report_wait(BlockedOn::Metadata, called_at, self.wait_for_topic(record, deadline).await)?,
         };
         let append = |granted| Appender::new(&self.shared).append(called_at, self.shared.clock.now(), record, extras, &view, granted);
         let Some(bytes) = append(None)? else { return Ok(()) };
         let waiting_since = self.shared.clock.now();
-        let granted = self.blocked(BlockedOn::Memory, waiting_since, self.wait_for_memory(bytes, deadline).await)?;
+        let granted = self.report_wait(BlockedOn::Memory, waiting_since, self.wait_for_memory(bytes, deadline).await)?;
         // With memory granted, an append fails only if the client is closing. Unused memory may go to the next waiter.
         let appended = append(Some(granted));
         self.shared.memory_granted.notify_waiters();
@@ -189,7 +189,7 @@ impl Producer {
 
     /// Checks for errors that waiting cannot fix.
     #[inline]
-    fn refuse_at_once(&self, record: &Record<'_>) -> Result<(), Failure> {
+    fn validate(&self, record: &Record<'_>) -> Result<(), Failure> {
         match record.partition {
             _ if self.shared.is_closing() => Err(failure::used_after_close()),
             Some(partition) if partition.0 < 0 => Err(failure::negative_partition(partition)),
@@ -202,7 +202,7 @@ impl Producer {
     }
 
     /// Reports the end of a wait to the observer.
-    fn blocked<T>(&self, on: BlockedOn, since: Moment, result: Result<T, Failure>) -> Result<T, Failure> {
+    fn report_wait<T>(&self, on: BlockedOn, since: Moment, result: Result<T, Failure>) -> Result<T, Failure> {
         let now = self.shared.clock.now();
         let event = ClientEvent::Blocked { on, took: now.since(since), satisfied: result.is_ok() };
         self.shared.observer.event(now, &event);
@@ -219,13 +219,13 @@ impl Producer {
         let topic = record.topic;
         let mut versions = self.shared.cell.watch();
         // Ignore earlier authentication failures; this record triggers its own attempt.
-        let mut refusals = self.shared.refusals.subscribe();
+        let mut auth_failures = self.shared.auth_failures.subscribe();
         if self.shared.core().is_invalid_topic(topic) {
             return Err(failure::invalid_topic(topic));
         }
         let mut is_first = true;
         loop {
-            let asked = {
+            let requested = {
                 let mut core = self.shared.core();
                 // The core may have metadata that is not published yet. Another request would cost an update and a backoff.
                 if let Some(view) = known_topic(core.snapshot(), record).filter(|_| is_first) {
@@ -235,11 +235,11 @@ impl Producer {
             };
             is_first = false;
             self.shared.wake();
-            let updated = timeout_at(self.shared.clock.instant_of(deadline), versions.wait_for(|version| *version > asked));
+            let updated = timeout_at(self.shared.clock.instant_of(deadline), versions.wait_for(|version| *version > requested));
             let is_updated = tokio::select! {
                 () = self.shared.closing.cancelled() => return Err(failure::closed_while_sending()),
-                Ok(()) = refusals.changed() => {
-                    if let Some(failure) = refusals.borrow().clone() {
+                Ok(()) = auth_failures.changed() => {
+                    if let Some(failure) = auth_failures.borrow().clone() {
                         return Err(failure);
                     }
                     continue;
@@ -247,7 +247,7 @@ impl Producer {
                 updated = updated => updated.is_ok(),
             };
             if !is_updated || self.shared.clock.now() >= deadline {
-                return Err(self.topic_missing(record, is_updated));
+                return Err(self.metadata_timeout(record, is_updated));
             }
             if let Some(code) = self.shared.core().take_topic_error(topic) {
                 return Err(failure::topic_error(topic, code));
@@ -260,7 +260,7 @@ impl Producer {
 
     /// The timeout failure. If a response arrived at the deadline (`is_updated`), its error is the cause only if it is retriable, as in
     /// Java.
-    fn topic_missing(&self, record: &Record<'_>, is_updated: bool) -> Failure {
+    fn metadata_timeout(&self, record: &Record<'_>, is_updated: bool) -> Failure {
         let (cause, block_max) = {
             let core = self.shared.core();
             let cause = core.topic_error(record.topic).filter(|cause| !is_updated || cause.is_retriable());
@@ -273,12 +273,12 @@ impl Producer {
     }
 
     async fn wait_for_memory(&self, bytes: usize, deadline: Moment) -> Result<usize, Failure> {
-        let place = Place { shared: &self.shared, ticket: self.shared.core().queue_for_memory(bytes) };
+        let waiter = MemoryWaiter { shared: &self.shared, ticket: self.shared.core().queue_for_memory(bytes) };
         self.shared.wake();
         let granted = async {
             loop {
                 let notified = self.shared.memory_granted.notified();
-                if let Some(granted) = self.shared.core().redeem_memory(place.ticket) {
+                if let Some(granted) = self.shared.core().redeem_memory(waiter.ticket) {
                     return granted;
                 }
                 notified.await;
@@ -328,12 +328,12 @@ fn known_topic<'a>(snapshot: &'a Snapshot, record: &Record<'_>) -> Option<&'a Ar
 }
 
 /// A position in the queue for memory. Dropping it leaves the queue, so that a cancelled `send` does not block others.
-struct Place<'a> {
-    shared: &'a Shared,
+struct MemoryWaiter<'a> {
+    shared: &'a ProducerShared,
     ticket: MemoryTicket,
 }
 
-impl Drop for Place<'_> {
+impl Drop for MemoryWaiter<'_> {
     fn drop(&mut self) {
         self.shared.core().abandon_memory(self.ticket);
         self.shared.memory_granted.notify_waiters();

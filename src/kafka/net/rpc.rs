@@ -154,7 +154,7 @@ pub struct Rpc {
     versions: BrokerVersions,
     traffic: Traffic,
     correlation_id: i32,
-    spent: bool,
+    is_broken: bool,
 }
 
 impl Rpc {
@@ -173,12 +173,12 @@ impl Rpc {
         let deadline = clock.instant_of(clock.now() + timeout);
         let connecting = async {
             let stream = TcpStream::connect((&*address.host, address.port)).await?;
-            exhausted::leave_room(&stream).map(|()| stream)
+            exhausted::check_reserve(&stream).map(|()| stream)
         };
         let stream = match timeout_at(deadline, connecting).await {
             Ok(Ok(stream)) => stream,
             Ok(Err(source)) => {
-                exhausted::note(&source);
+                exhausted::record(&source);
                 return Err(RpcError::Connect { address: address.clone(), source });
             }
             Err(_) => {
@@ -205,7 +205,7 @@ impl Rpc {
             versions: BrokerVersions::default(),
             traffic: traffic.clone(),
             correlation_id: 0,
-            spent: false,
+            is_broken: false,
         };
         rpc.versions = rpc.negotiate(deadline, timeout).await?;
         Ok(rpc)
@@ -222,7 +222,7 @@ impl Rpc {
     pub fn is_usable(&mut self) -> bool {
         let mut byte = [0];
         let mut context = Context::from_waker(Waker::noop());
-        !self.spent
+        !self.is_broken
             && self.stale_at.is_none_or(|at| self.clock.now() < at)
             && Pin::new(&mut self.stream).poll_read(&mut context, &mut ReadBuf::new(&mut byte)).is_pending()
     }
@@ -232,7 +232,7 @@ impl Rpc {
     /// # Errors
     /// Any [`RpcError`]. The connection stays usable only after [`RpcError::Unsupported`] and [`RpcError::Unsendable`].
     pub async fn call<R: Request>(&mut self, request: &R, timeout: Duration) -> Result<R::Response, RpcError> {
-        let version = self.highest::<R>()?;
+        let version = self.highest_version::<R>()?;
         self.call_version(request, version, timeout).await
     }
 
@@ -241,7 +241,7 @@ impl Rpc {
     /// # Errors
     /// As [`Rpc::call`], except that an undecodable response is not an error.
     pub async fn call_undecoded<R: Request>(&mut self, request: &R, timeout: Duration) -> Result<(Bytes, i16), RpcError> {
-        let version = self.highest::<R>()?;
+        let version = self.highest_version::<R>()?;
         let deadline = self.clock.instant_of(self.clock.now() + timeout);
         Ok((self.exchange(request, version, deadline, timeout).await?, version))
     }
@@ -254,12 +254,12 @@ impl Rpc {
         let deadline = self.clock.instant_of(self.clock.now() + timeout);
         let frame = self.exchange(request, version, deadline, timeout).await?;
         decode_response::<R>(frame, version).map_err(|source| {
-            self.spent = true;
+            self.is_broken = true;
             self.malformed(source)
         })
     }
 
-    pub(crate) fn highest<R: Request>(&self) -> Result<i16, RpcError> {
+    pub(crate) fn highest_version<R: Request>(&self) -> Result<i16, RpcError> {
         let unsupported = || RpcError::Unsupported { address: self.address.clone(), api: api_name(R::KEY) };
         self.versions.highest_common::<R>().ok_or_else(unsupported)
     }
@@ -276,9 +276,9 @@ impl Rpc {
                 _ => ApiVersionsRequest::default(),
             };
             let frame = self.exchange(&request, version, deadline, timeout).await?;
-            let refused = is_unsupported_version(&frame);
-            let response: ApiVersionsResponse =
-                decode_response::<ApiVersionsRequest>(frame, if refused { 0 } else { version }).map_err(|source| self.malformed(source))?;
+            let is_rejected = is_unsupported_version(&frame);
+            let response: ApiVersionsResponse = decode_response::<ApiVersionsRequest>(frame, if is_rejected { 0 } else { version })
+                .map_err(|source| self.malformed(source))?;
             match ErrorCode::from_wire(response.error_code) {
                 None => return Ok(BrokerVersions::from_response(&response)),
                 Some(ErrorCode::UNSUPPORTED_VERSION) if version == newest => {
@@ -291,37 +291,37 @@ impl Rpc {
 
     /// Sends a request and waits for its response frame.
     async fn exchange<R: Request>(&mut self, request: &R, version: i16, deadline: Instant, timeout: Duration) -> Result<Bytes, RpcError> {
-        if self.spent {
+        if self.is_broken {
             return Err(self.closed(io::ErrorKind::NotConnected.into()));
         }
         self.correlation_id = self.correlation_id.wrapping_add(1);
-        let asked = self.correlation_id;
-        let frame = encode_request(asked, &self.client_id, version, request)
+        let expected = self.correlation_id;
+        let frame = encode_request(expected, &self.client_id, version, request)
             .map_err(|source| RpcError::Unsendable { address: self.address.clone(), source })?;
         // Unusable until the response arrives, because the caller may drop this future midway.
-        self.spent = true;
+        self.is_broken = true;
         self.traffic.sent(R::KEY, frame.len());
-        let answer = match timeout_at(deadline, self.write_and_read(&frame)).await {
-            Ok(answer) => answer?,
+        let response = match timeout_at(deadline, self.write_and_read(&frame)).await {
+            Ok(response) => response?,
             Err(_) => {
                 return Err(RpcError::TimedOut { address: self.address.clone(), doing: api_name(R::KEY), waited: timeout });
             }
         };
-        let told = correlation_id_of(&answer);
-        if told != Some(asked) {
-            return Err(RpcError::OutOfOrder { address: self.address.clone(), asked, told });
+        let received = correlation_id_of(&response);
+        if received != Some(expected) {
+            return Err(RpcError::OutOfOrder { address: self.address.clone(), asked: expected, told: received });
         }
-        self.spent = false;
-        Ok(answer)
+        self.is_broken = false;
+        Ok(response)
     }
 
     async fn write_and_read(&mut self, frame: &[u8]) -> Result<Bytes, RpcError> {
-        self.stream.write_all(frame).await.map_err(|source| self.ended(source))?;
-        self.stream.flush().await.map_err(|source| self.ended(source))?;
+        self.stream.write_all(frame).await.map_err(|source| self.io_error(source))?;
+        self.stream.flush().await.map_err(|source| self.io_error(source))?;
         let mut chunk = BytesMut::with_capacity(READ_BYTES);
         loop {
             match self.frames.next_frame() {
-                Ok(Some(answer)) => return Ok(answer),
+                Ok(Some(response)) => return Ok(response),
                 Ok(None) => {}
                 Err(source) => return Err(self.unreadable(source)),
             }
@@ -331,16 +331,16 @@ impl Rpc {
                     self.traffic.received(bytes);
                     self.frames.push(&chunk);
                 }
-                Err(source) => return Err(self.ended(source)),
+                Err(source) => return Err(self.io_error(source)),
             }
             chunk.clear();
         }
     }
 
     /// In TLS 1.3, the rejection of a client certificate shows only after the first request.
-    fn ended(&self, source: io::Error) -> RpcError {
+    fn io_error(&self, source: io::Error) -> RpcError {
         match HandshakeError::refusal_in(&source) {
-            Some(refusal) => RpcError::Handshake { address: self.address.clone(), source: refusal },
+            Some(alert) => RpcError::Handshake { address: self.address.clone(), source: alert },
             None => self.closed(source),
         }
     }
@@ -388,15 +388,15 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_request_that_the_broker_does_not_know_leaves_the_connection_usable() {
+    async fn an_unsupported_request_leaves_the_connection_usable() {
         let (mut rpc, _peer) = connected(Reply::silence()).await;
-        let refused = rpc.call(&ApiVersionsRequest::default(), TIMEOUT).await.unwrap_err();
-        assert!(matches!(refused, RpcError::Unsupported { .. }) && !refused.is_ambiguous());
+        let is_rejected = rpc.call(&ApiVersionsRequest::default(), TIMEOUT).await.unwrap_err();
+        assert!(matches!(is_rejected, RpcError::Unsupported { .. }) && !is_rejected.is_ambiguous());
         assert!(rpc.is_usable());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn after_a_failed_call_the_connection_is_spent() {
+    async fn after_a_failed_call_the_connection_is_unusable() {
         let rows: [(&'static [u8], &str); 4] = [
             (&[], "did not respond to Metadata within 1s"),
             (&[0, 0, 0, 4, 0, 0, 0, 9], "responded with correlation id Some(9), expected 2"),
@@ -413,7 +413,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_peer_that_closes_is_told_from_one_that_is_silent() {
+    async fn a_closed_connection_is_distinguished_from_a_timeout() {
         let (mut rpc, _peer) = connected(Reply::close()).await;
         let outcome = rpc.call(&MetadataRequest::default(), TIMEOUT).await;
         assert!(matches!(outcome, Err(RpcError::Closed { .. })), "{outcome:?}");

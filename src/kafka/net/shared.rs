@@ -17,7 +17,7 @@ use crate::kafka::metadata::SnapshotCell;
 use crate::kafka::net::doorbell::Doorbell;
 
 #[derive(Debug)]
-pub(crate) struct Shared {
+pub(crate) struct ProducerShared {
     core: Mutex<ProducerCore>,
     pub(crate) cell: SnapshotCell,
     pub(crate) clock: Clock,
@@ -25,7 +25,7 @@ pub(crate) struct Shared {
     /// Notified when buffer memory is granted to a blocked sender.
     pub(crate) memory_granted: Notify,
     /// The latest authentication failure.
-    pub(crate) refusals: watch::Sender<Option<Failure>>,
+    pub(crate) auth_failures: watch::Sender<Option<Failure>>,
     /// Cancelled when the client starts to close, which ends every blocked `send`.
     pub(crate) closing: CancellationToken,
     /// Cancelled when the driver has stopped.
@@ -35,7 +35,7 @@ pub(crate) struct Shared {
     bell: Doorbell,
 }
 
-impl Shared {
+impl ProducerShared {
     pub(crate) fn new(core: ProducerCore, clock: Clock, observer: Arc<dyn ClientObserver>) -> Self {
         Self {
             cell: SnapshotCell::new((**core.snapshot()).clone()),
@@ -43,7 +43,7 @@ impl Shared {
             clock,
             observer,
             memory_granted: Notify::new(),
-            refusals: watch::Sender::new(None),
+            auth_failures: watch::Sender::new(None),
             closing: CancellationToken::new(),
             finished: CancellationToken::new(),
             close_deadline: AtomicU64::new(0),
@@ -72,7 +72,7 @@ impl Shared {
 
     /// Dispatches the core's output. The core must be unlocked. Snapshots go first, so that observers see the metadata that an event refers
     /// to.
-    pub(crate) fn tell(&self, output: Output, perform: impl FnOnce(Vec<Action>)) {
+    pub(crate) fn dispatch(&self, output: Output, perform: impl FnOnce(Vec<Action>)) {
         for publication in output.publications {
             if publication.wake {
                 self.cell.publish(publication.snapshot);
@@ -81,8 +81,8 @@ impl Shared {
             }
         }
         perform(output.actions);
-        if let Some(refusal) = output.refusal {
-            self.refusals.send_replace(Some(refusal));
+        if let Some(failure) = output.refusal {
+            self.auth_failures.send_replace(Some(failure));
         }
         if output.memory_granted {
             self.memory_granted.notify_waiters();

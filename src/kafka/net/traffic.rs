@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clones_count_together_and_taking_begins_anew() {
+    fn clones_share_the_counts_and_take_resets_them() {
         let traffic = Traffic::default();
         let clone = traffic.clone();
         traffic.sent(3, 40);

@@ -7,16 +7,16 @@ use kafka_protocol::messages::ApiKey;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::protocol::StrBytes;
 
-use super::model::{Body, Commit, Fetch, Membership, View, partition};
-use super::reader::{Reader, millis};
+use super::model::{Body, Commit, Fetch, Membership, ProxyView, partition};
+use super::reader::{FieldReader, millis};
 use super::request::Header;
 use crate::ids::{GroupProtocol, TopicName, TopicPartition};
 use crate::kafka::wire::names::STREAMS_GROUP_HEARTBEAT;
 
 /// Returns `None` for other APIs and for requests that cannot be parsed.
-pub(super) fn request(header: &Header, view: &View) -> Option<Body> {
+pub(super) fn request(header: &Header, view: &ProxyView) -> Option<Body> {
     let version = header.version;
-    let flexible_since = |first: i16| Reader::new(header.rest.clone(), version >= first);
+    let flexible_since = |first: i16| FieldReader::new(header.rest.clone(), version >= first);
     if header.api == STREAMS_GROUP_HEARTBEAT {
         return heartbeat(&mut flexible_since(0)?, GroupProtocol::Streams).map(Body::Member);
     }
@@ -32,7 +32,7 @@ pub(super) fn request(header: &Header, view: &View) -> Option<Body> {
             let mut reader = flexible_since(4)?;
             let group = reader.text()?;
             // A consumer removes only itself, so the list of later versions has one entry.
-            let member = if version >= 3 { reader.array(Reader::text)?.pop()? } else { reader.text()? };
+            let member = if version >= 3 { reader.array(FieldReader::text)?.pop()? } else { reader.text()? };
             Body::Member(Membership { is_leaving: true, ..Membership::new(GroupProtocol::Classic, group, member) })
         }
         ApiKey::ConsumerGroupHeartbeat => Body::Member(consumer_heartbeat(&mut flexible_since(0)?, version, view)?),
@@ -58,24 +58,24 @@ pub(super) fn request(header: &Header, view: &View) -> Option<Body> {
     })
 }
 
-fn topic_names(reader: &mut Reader) -> Option<Vec<TopicName>> {
+fn topic_names(reader: &mut FieldReader) -> Option<Vec<TopicName>> {
     reader.array(|reader| Some(reader.text()?.as_str().into()))
 }
 
-fn partitions_of(topic: &TopicName, reader: &mut Reader) -> Option<Vec<TopicPartition>> {
+fn partitions_of(topic: &TopicName, reader: &mut FieldReader) -> Option<Vec<TopicPartition>> {
     reader.array(|reader| Some(partition(topic, reader.i32()?)))
 }
 
-fn named_partitions(reader: &mut Reader, view: &View) -> Option<Vec<TopicPartition>> {
+fn named_partitions(reader: &mut FieldReader, view: &ProxyView) -> Option<Vec<TopicPartition>> {
     Some(reader.array(|reader| partitions_of(&view.embedded_topic(&reader.text()?), reader))?.concat())
 }
 
-fn partitions_by_id(reader: &mut Reader, view: &View) -> Option<Vec<TopicPartition>> {
+fn partitions_by_id(reader: &mut FieldReader, view: &ProxyView) -> Option<Vec<TopicPartition>> {
     Some(reader.structs(|reader| partitions_of(&view.topic("", reader.uuid()?), reader))?.concat())
 }
 
 /// Other kinds of groups, such as those of Connect workers, read no partitions.
-fn join(reader: &mut Reader, version: i16, view: &View) -> Option<Membership> {
+fn join(reader: &mut FieldReader, version: i16, view: &ProxyView) -> Option<Membership> {
     let group = reader.text()?;
     let session_timeout = Some(millis(reader.i32()?));
     let rebalance_timeout = if version >= 1 { Some(millis(reader.i32()?)) } else { session_timeout };
@@ -83,7 +83,7 @@ fn join(reader: &mut Reader, version: i16, view: &View) -> Option<Membership> {
     let is_static = version >= 5 && !reader.text()?.is_empty();
     reader.text().filter(|kind| kind == "consumer")?;
     let subscriptions = reader.structs(|reader| reader.text().and_then(|_assignor| reader.bytes()))?;
-    let mut subscription = Reader::new(subscriptions.into_iter().next()?, false)?;
+    let mut subscription = FieldReader::new(subscriptions.into_iter().next()?, false)?;
     subscription.skip(2)?;
     let topics = subscription.array(|reader| Some(view.embedded_topic(&reader.text()?)))?;
     // Only a cooperative member lists partitions here. Any other has given up all of them.
@@ -92,19 +92,19 @@ fn join(reader: &mut Reader, version: i16, view: &View) -> Option<Membership> {
 }
 
 /// The partitions in a SyncGroup response.
-pub(super) fn assignment(bytes: Bytes, view: &View) -> Option<Vec<TopicPartition>> {
-    let mut reader = Reader::new(bytes, false)?;
+pub(super) fn assignment(bytes: Bytes, view: &ProxyView) -> Option<Vec<TopicPartition>> {
+    let mut reader = FieldReader::new(bytes, false)?;
     reader.skip(2).map_or(Some(Vec::new()), |()| named_partitions(&mut reader, view))
 }
 
 /// The fields that the heartbeats of consumer, share and streams groups begin with.
-fn heartbeat(reader: &mut Reader, protocol: GroupProtocol) -> Option<Membership> {
+fn heartbeat(reader: &mut FieldReader, protocol: GroupProtocol) -> Option<Membership> {
     let member = Membership::new(protocol, reader.text()?, reader.text()?);
     let epoch = reader.i32()?;
     Some(Membership { epoch: Some(epoch), is_leaving: epoch < 0, ..member })
 }
 
-fn consumer_heartbeat(reader: &mut Reader, version: i16, view: &View) -> Option<Membership> {
+fn consumer_heartbeat(reader: &mut FieldReader, version: i16, view: &ProxyView) -> Option<Membership> {
     let member = heartbeat(reader, GroupProtocol::Consumer)?;
     let is_static = !reader.text()?.is_empty();
     let _rack = reader.text()?;
@@ -118,12 +118,12 @@ fn consumer_heartbeat(reader: &mut Reader, version: i16, view: &View) -> Option<
     Some(Membership { is_static, topics, owned, ..member })
 }
 
-fn share_fetch(reader: &mut Reader, view: &View) -> Option<Fetch> {
+fn share_fetch(reader: &mut FieldReader, view: &ProxyView) -> Option<Fetch> {
     let _group_and_member = (reader.text()?, reader.text()?);
     let epoch = reader.i32()?;
     let max_wait = millis(reader.i32()?);
     reader.skip(16)?;
-    let acknowledgement = |reader: &mut Reader| reader.skip(16).and_then(|()| reader.bytes());
+    let acknowledgement = |reader: &mut FieldReader| reader.skip(16).and_then(|()| reader.bytes());
     let topics = reader.structs(|reader| {
         let topic = view.topic("", reader.uuid()?);
         reader.structs(|reader| {
@@ -138,7 +138,7 @@ fn share_fetch(reader: &mut Reader, view: &View) -> Option<Fetch> {
 /// The group and the topics of an OffsetCommit request of any version.
 pub(super) fn commit(header: &Header) -> Option<(String, Vec<OffsetCommitRequestTopic>)> {
     let version = header.version;
-    let mut reader = Reader::new(header.rest.clone(), version >= 8)?;
+    let mut reader = FieldReader::new(header.rest.clone(), version >= 8)?;
     let group = reader.text()?;
     if version >= 1 {
         let _generation_and_member = (reader.i32()?, reader.text()?);
@@ -157,7 +157,7 @@ pub(super) fn commit(header: &Header) -> Option<(String, Vec<OffsetCommitRequest
     Some((group, committed_topics(&mut reader, version >= 10, after_offset)?))
 }
 
-fn transactional_commit(reader: &mut Reader, version: i16, view: &View) -> Option<Commit> {
+fn transactional_commit(reader: &mut FieldReader, version: i16, view: &ProxyView) -> Option<Commit> {
     let transaction = Some(reader.text()?);
     let group = reader.text()?;
     reader.skip(10)?;
@@ -168,8 +168,8 @@ fn transactional_commit(reader: &mut Reader, version: i16, view: &View) -> Optio
     Some(Commit { group, offsets: offsets(&topics, view), transaction })
 }
 
-fn committed_topics(reader: &mut Reader, has_ids: bool, after_offset: usize) -> Option<Vec<OffsetCommitRequestTopic>> {
-    let entry = |reader: &mut Reader| {
+fn committed_topics(reader: &mut FieldReader, has_ids: bool, after_offset: usize) -> Option<Vec<OffsetCommitRequestTopic>> {
+    let entry = |reader: &mut FieldReader| {
         let entry = OffsetCommitRequestPartition::default().with_partition_index(reader.i32()?).with_committed_offset(reader.i64()?);
         reader.skip(after_offset)?;
         reader.text().map(|_metadata| entry)
@@ -181,7 +181,7 @@ fn committed_topics(reader: &mut Reader, has_ids: bool, after_offset: usize) -> 
     })
 }
 
-pub(super) fn offsets(topics: &[OffsetCommitRequestTopic], view: &View) -> Vec<(TopicPartition, i64)> {
+pub(super) fn offsets(topics: &[OffsetCommitRequestTopic], view: &ProxyView) -> Vec<(TopicPartition, i64)> {
     let mut offsets = Vec::new();
     for topic in topics {
         let name = view.topic(&topic.name, topic.topic_id);
@@ -205,10 +205,10 @@ pub(super) fn first_error(api: i16, version: i16, rest: Bytes) -> Option<i16> {
         Ok(ApiKey::ListOffsets) if version >= 1 => (6, 2, Some((4, if version >= 4 { 20 } else { 16 }))),
         _ => return None,
     };
-    let mut reader = Reader::new(rest, version >= flexible_since)?;
+    let mut reader = FieldReader::new(rest, version >= flexible_since)?;
     reader.skip(if version >= throttled_since { 4 } else { 0 })?;
     let Some((before, after)) = around_error else { return reader.i16() };
-    let code = |reader: &mut Reader| {
+    let code = |reader: &mut FieldReader| {
         reader.skip(before)?;
         reader.i16().filter(|_| reader.skip(after).is_some())
     };

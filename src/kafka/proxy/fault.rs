@@ -12,7 +12,7 @@ use kafka_protocol::messages::txn_offset_commit_response::{TxnOffsetCommitRespon
 use kafka_protocol::messages::*;
 
 use super::errors::error_apis;
-use super::model::{Body, Call, View};
+use super::model::{Body, Call, ProxyView};
 use super::request::{Decoded, has_version};
 use super::response::{LIST_OFFSETS_MAX, REBOOTSTRAP_SINCE, SESSION_ERRORS, SESSIONS_SINCE};
 use crate::ids::PartitionIndex;
@@ -95,7 +95,7 @@ impl Fault {
     }
 
     /// The response that the proxy sends instead of the broker's. With `None`, the broker's response is forwarded, possibly modified.
-    pub(super) fn respond(self, call: &Call, request: Decoded, view: &View) -> Option<Result<Bytes, String>> {
+    pub(super) fn respond(self, call: &Call, request: Decoded, view: &ProxyView) -> Option<Result<Bytes, String>> {
         let (id, version) = (call.correlation_id, call.version);
         macro_rules! failed {
             ($response:ident, $code:expr) => {
@@ -140,7 +140,7 @@ impl Fault {
 
 /// With `hints`, each partition names another broker as its leader. The epoch stays the real one: a client that accepted a higher epoch
 /// would rightly ignore all true metadata afterwards.
-fn rejected(request: ProduceRequest, code: ErrorCode, hints: Option<&View>) -> ProduceResponse {
+fn rejected(request: ProduceRequest, code: ErrorCode, hints: Option<&ProxyView>) -> ProduceResponse {
     let mut response = ProduceResponse::default();
     for topic in request.topic_data {
         let mut partitions = Vec::new();

@@ -31,7 +31,7 @@ pub(crate) use self::framer::Framer;
 pub(crate) use self::model::*;
 pub(crate) use self::namespace::Namespace;
 pub(crate) use self::rules::{Rule, Rules};
-pub(crate) use self::tap::{Close, Context, Tap};
+pub(crate) use self::tap::{CloseReason, Tap, TapContext};
 use crate::clock::Moment;
 use crate::ids::ClientPhase;
 
@@ -43,16 +43,16 @@ pub fn fuzz(data: &[u8]) -> usize {
     let [choice, stream @ ..] = data else { return 0 };
     let (mut rng, mut tap) = (ChaCha12Rng::seed_from_u64(0), Tap::default());
     let namespace = (*choice >= 128).then(|| Namespace("fuzz-".to_owned()));
-    let mut view = View::new(std::net::Ipv4Addr::LOCALHOST, namespace, true);
+    let mut view = ProxyView::new(std::net::Ipv4Addr::LOCALHOST, namespace, true);
     let mut rules = Rules::new(fault::samples().nth(usize::from(*choice % 64)).map(Rule::always).as_slice());
-    let mut context = Context {
+    let mut context = TapContext {
         now: Moment(1),
         view: &mut view,
         rules: &mut rules,
         phase: &|| ClientPhase::Steady,
         rng: &mut rng,
         listener: &mut |_, _| Ok(1),
-        observe: &mut |_: Observation<'_>| {},
+        observe: &mut |_: ProxyEvent<'_>| {},
     };
     let (mut framer, mut frames) = (Framer::new(data.len()), Vec::new());
     let _ = stream.chunks(97).try_for_each(|piece| framer.push(Bytes::copy_from_slice(piece), &mut frames));

@@ -11,11 +11,11 @@ use super::fault::Fault;
 use super::namespace::Namespace;
 use crate::clock::Moment;
 use crate::ids::{BrokerId, GroupProtocol, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition};
+pub(crate) use crate::kafka::wire::batch_header::BatchHeader;
 use crate::kafka::wire::error::ErrorCode;
-pub(crate) use crate::kafka::wire::header::BatchHeader;
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Observation<'a> {
+pub(crate) enum ProxyEvent<'a> {
     Opened,
     Request(&'a Call),
     /// Passed on to the client.
@@ -86,7 +86,7 @@ pub(crate) struct Produce {
     /// The transactional ID.
     pub(crate) transaction: Option<String>,
     pub(crate) batches: Vec<(TopicPartition, BatchHeader)>,
-    /// For each batch, a hash of each record's key and value. Empty unless the [`View`] enables hashing.
+    /// For each batch, a hash of each record's key and value. Empty unless the [`ProxyView`] enables hashing.
     pub(crate) records: Vec<Vec<u64>>,
 }
 
@@ -157,7 +157,7 @@ pub(crate) enum Content {
     Other,
     /// The APIs whose versions were capped: key, the broker's highest version, the proxy's.
     Capped(Vec<(i16, i16, i16)>),
-    Metadata(Vec<Topic>),
+    Metadata(Vec<TopicMetadata>),
     /// From Produce, Fetch, OffsetCommit or OffsetFetch.
     Partitions(Vec<PartitionReply>),
     /// From JoinGroup.
@@ -170,20 +170,20 @@ pub(crate) enum Content {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Topic {
+pub(crate) struct TopicMetadata {
     pub(crate) name: TopicName,
     pub(crate) id: Option<TopicId>,
     pub(crate) error: Option<ErrorCode>,
-    pub(crate) leaders: Vec<(PartitionIndex, Leader)>,
+    pub(crate) leaders: Vec<(PartitionIndex, PartitionLeader)>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Leader {
+pub(crate) struct PartitionLeader {
     pub(crate) node: Option<BrokerId>,
     pub(crate) epoch: Option<LeaderEpoch>,
 }
 
-impl Leader {
+impl PartitionLeader {
     pub(super) fn from_wire(node: i32, epoch: i32) -> Self {
         Self { node: (node >= 0).then_some(BrokerId(node)), epoch: (epoch >= 0).then_some(LeaderEpoch(epoch)) }
     }
@@ -203,14 +203,14 @@ pub(crate) struct PartitionReply {
     pub(crate) records: u64,
     /// The offset after the last fetched record that the consumer must process: neither a marker nor aborted.
     pub(crate) data_end: Option<i64>,
-    pub(crate) hint: Option<Leader>,
+    pub(crate) hint: Option<PartitionLeader>,
 }
 
 /// The metadata that the proxy has forwarded to the clients of one application.
 #[derive(Debug, Default)]
-pub(crate) struct View {
+pub(crate) struct ProxyView {
     pub(super) names: HashMap<Uuid, TopicName>,
-    pub(super) leaders: HashMap<TopicName, BTreeMap<PartitionIndex, Leader>>,
+    pub(super) leaders: HashMap<TopicName, BTreeMap<PartitionIndex, PartitionLeader>>,
     /// As the brokers advertise themselves.
     pub(super) brokers: BTreeMap<i32, MetadataResponseBroker>,
     /// The address of the proxy's listeners, or `None` for loopback.
@@ -219,7 +219,7 @@ pub(crate) struct View {
     pub(super) hashes_records: bool,
 }
 
-impl View {
+impl ProxyView {
     pub(crate) fn new(host: Ipv4Addr, namespace: Option<Namespace>, hashes_records: bool) -> Self {
         Self { host: Some(host), namespace, hashes_records, ..Self::default() }
     }

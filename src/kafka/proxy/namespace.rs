@@ -6,7 +6,7 @@
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::ApiKey;
 
-use crate::kafka::wire::shape::{NameAt, request_names, response_names};
+use crate::kafka::wire::validate::{NameSpan, request_names, response_names};
 
 /// The prefix of Kafka's internal topics.
 const INTERNAL: &str = "__";
@@ -95,7 +95,7 @@ impl Namespace {
     }
 }
 
-fn replaced(frame: Bytes, names: &[NameAt], rename: impl Fn(&[u8], bool) -> Vec<u8>) -> Result<Bytes, String> {
+fn replaced(frame: Bytes, names: &[NameSpan], rename: impl Fn(&[u8], bool) -> Vec<u8>) -> Result<Bytes, String> {
     if names.is_empty() {
         return Ok(frame);
     }
@@ -103,7 +103,7 @@ fn replaced(frame: Bytes, names: &[NameAt], rename: impl Fn(&[u8], bool) -> Vec<
     let mut renamed = BytesMut::with_capacity(frame.len());
     renamed.put_i32(0);
     let mut copied = 0;
-    for NameAt { start, text, is_compact, is_pattern } in names {
+    for NameSpan { start, text, is_compact, is_pattern } in names {
         renamed.put_slice(&body[copied..*start]);
         let name = rename(&body[text.clone()], *is_pattern);
         let length = i16::try_from(name.len()).map_err(|_| "a name is too long")?;

@@ -10,7 +10,7 @@ use uuid::Uuid;
 /// No client names this many topics and partitions in one message.
 const ELEMENTS_MAX: usize = 500_000;
 
-pub(super) struct Reader {
+pub(super) struct FieldReader {
     rest: Bytes,
     is_flexible: bool,
     elements_left: usize,
@@ -20,7 +20,7 @@ pub(super) fn millis(ms: i32) -> Duration {
     Duration::from_millis(ms.max(0).unsigned_abs().into())
 }
 
-impl Reader {
+impl FieldReader {
     /// `rest` begins with the tagged fields of the header if the version is flexible, and else with the body.
     pub(super) fn new(rest: Bytes, is_flexible: bool) -> Option<Self> {
         let mut reader = Self { rest, is_flexible, elements_left: ELEMENTS_MAX };

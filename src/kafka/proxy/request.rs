@@ -11,10 +11,10 @@ use kafka_protocol::protocol::{Message, Request};
 use rustc_hash::FxBuildHasher;
 
 use super::coordination;
-use super::model::{Body, Commit, Fetch, Produce, View, partition};
+use super::model::{Body, Commit, Fetch, Produce, ProxyView, partition};
 use super::reader::millis;
+use crate::kafka::wire::batch_header::produced_batch;
 use crate::kafka::wire::frame::request_body;
-use crate::kafka::wire::header::produced;
 use crate::kafka::wire::log::next_unpacked;
 
 /// The highest version of OffsetCommit whose layout is known.
@@ -62,7 +62,7 @@ fn decode<R: Request>(frame: &Bytes, api: ApiKey, version: i16) -> Result<R, Str
     R::decode(&mut request_body(frame, api, version)?, version).map_err(|error| format!("{error:#}"))
 }
 
-pub(super) fn body(frame: &Bytes, header: &Header, view: &View) -> Result<(Body, Decoded), String> {
+pub(super) fn body(frame: &Bytes, header: &Header, view: &ProxyView) -> Result<(Body, Decoded), String> {
     let version = header.version;
     let plain = |body| (body, Decoded::Other);
     let other = || plain(coordination::request(header, view).unwrap_or(Body::Other));
@@ -92,12 +92,12 @@ pub(super) fn body(frame: &Bytes, header: &Header, view: &View) -> Result<(Body,
     })
 }
 
-fn produce(request: ProduceRequest, view: &View) -> (Body, Decoded) {
+fn produce(request: ProduceRequest, view: &ProxyView) -> (Body, Decoded) {
     let (mut batches, mut records) = (Vec::new(), Vec::new());
     for topic in &request.topic_data {
         let name = view.topic(&topic.name, topic.topic_id);
         for (index, log) in topic.partition_data.iter().filter_map(|data| Some((data.index, data.records.as_ref()?))) {
-            let Some(header) = produced(log) else { continue };
+            let Some(header) = produced_batch(log) else { continue };
             batches.push((partition(&name, index), header));
             records.extend(view.hashes_records.then(|| record_hashes(log.clone())));
         }
@@ -113,7 +113,7 @@ fn record_hashes(mut log: Bytes) -> Vec<u64> {
     batch.records().map_while(Result::ok).map(|record| FxBuildHasher.hash_one((record.key, record.value))).collect()
 }
 
-fn fetch(request: &FetchRequest, view: &View) -> Fetch {
+fn fetch(request: &FetchRequest, view: &ProxyView) -> Fetch {
     let (mut offsets, mut forgotten) = (Vec::new(), Vec::new());
     for topic in &request.topics {
         let name = view.topic(&topic.topic, topic.topic_id);

@@ -8,14 +8,14 @@ use kafka_protocol::protocol::{Message, Request, StrBytes};
 
 use super::coordination;
 use super::fault::Fault;
-use super::model::{Call, Content, Leader, PartitionReply, Reply, Topic, partition};
+use super::model::{Call, Content, PartitionLeader, PartitionReply, Reply, TopicMetadata, partition};
 use super::namespace::Namespace;
 use super::request::has_version;
-use super::tap::Context;
+use super::tap::TapContext;
 use crate::ids::{self, HostPort, PartitionIndex, TopicId, TopicPartition};
+use crate::kafka::wire::batch_header::batch_headers;
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::{decode_response, encode_response};
-use crate::kafka::wire::header::headers;
 
 /// The APIs whose responses hold broker addresses, and the highest versions that the proxy can rewrite.
 pub(super) const REWRITTEN: [(ApiKey, i16); 7] = [
@@ -50,16 +50,16 @@ const GROUP_ERROR_SINCE: i16 = 2;
 /// The state of rewriting one response.
 pub(super) struct Rewrite<'a, 'b> {
     pub(super) call: &'a Call,
-    pub(super) context: &'a mut Context<'b>,
+    pub(super) context: &'a mut TapContext<'b>,
     /// The fault that hit the request, unless it has been applied.
     pub(super) fault: Option<Fault>,
     pub(super) is_changed: bool,
     pub(super) is_injected: bool,
 }
 
-type Outcome = Result<Reply, String>;
+type EditResult = Result<Reply, String>;
 
-fn reply(error_code: i16, content: Content) -> Outcome {
+fn reply(error_code: i16, content: Content) -> EditResult {
     Ok(Reply { error: ErrorCode::from_wire(error_code), content })
 }
 
@@ -74,11 +74,11 @@ fn data_end(log: &[u8], aborted: &[fetch_response::AbortedTransaction]) -> Optio
     coming.sort_unstable_by(|one, other| other.cmp(one));
     let mut open = BTreeSet::new();
     let mut end = None;
-    for batch in headers(log) {
+    for batch in batch_headers(log) {
         while let Some((_, producer)) = coming.pop_if(|(first_offset, _)| *first_offset < batch.next_offset) {
             open.insert(producer);
         }
-        match batch.transaction_of {
+        match batch.txn_producer_id {
             Some(producer) if batch.records == 0 => _ = open.remove(&producer),
             Some(producer) if open.contains(&producer) => {}
             _ if batch.records == 0 => {}
@@ -148,7 +148,7 @@ impl Rewrite<'_, '_> {
     }
 
     /// Versions that the codec lacks pass through. No stable version among them holds an address: see [`REWRITTEN`].
-    fn edit<R: Request>(&mut self, frame: Bytes, edit: fn(&mut Self, &mut R::Response) -> Outcome) -> Result<(Bytes, Reply), String> {
+    fn edit<R: Request>(&mut self, frame: Bytes, edit: fn(&mut Self, &mut R::Response) -> EditResult) -> Result<(Bytes, Reply), String> {
         self.edit_as::<R>(frame, self.call.version, edit)
     }
 
@@ -156,7 +156,7 @@ impl Rewrite<'_, '_> {
         &mut self,
         frame: Bytes,
         version: i16,
-        edit: fn(&mut Self, &mut R::Response) -> Outcome,
+        edit: fn(&mut Self, &mut R::Response) -> EditResult,
     ) -> Result<(Bytes, Reply), String> {
         let correlation_id = self.call.correlation_id;
         if !has_version::<R::Response>(version) {
@@ -184,7 +184,7 @@ impl Rewrite<'_, '_> {
     }
 
     /// The fault's error code, if it is one of these top-level errors and the version has a field for it.
-    fn whole_error(&mut self, codes: &[i16], since: i16) -> Option<i16> {
+    fn top_level_error(&mut self, codes: &[i16], since: i16) -> Option<i16> {
         let fault = self.fault.take_if(|fault| matches!(fault, Fault::Error { code, .. } if codes.contains(&code.0)));
         let Some(Fault::Error { code, .. }) = fault.filter(|_| self.call.version >= since) else { return None };
         self.is_injected = true;
@@ -207,8 +207,8 @@ impl Rewrite<'_, '_> {
     }
 
     /// A leader hint as the client gets it: stale metadata hides it.
-    fn hint(&mut self, of: &TopicPartition, node: &mut messages::BrokerId, epoch: &mut i32) -> Option<Leader> {
-        let leader = Some(Leader::from_wire(node.0, *epoch)).filter(|leader| leader.node.is_some())?;
+    fn hint(&mut self, of: &TopicPartition, node: &mut messages::BrokerId, epoch: &mut i32) -> Option<PartitionLeader> {
+        let leader = Some(PartitionLeader::from_wire(node.0, *epoch)).filter(|leader| leader.node.is_some())?;
         if self.fault == Some(Fault::StaleMetadata) {
             (node.0, *epoch, self.is_injected) = (-1, -1, true);
             return None;
@@ -218,7 +218,7 @@ impl Rewrite<'_, '_> {
         Some(leader)
     }
 
-    fn versions(&mut self, response: &mut ApiVersionsResponse) -> Outcome {
+    fn versions(&mut self, response: &mut ApiVersionsResponse) -> EditResult {
         let mut capped = Vec::new();
         for api in &mut response.api_keys {
             if let Some((_, max)) = REWRITTEN.iter().find(|(key, max)| *key as i16 == api.api_key && api.max_version > *max) {
@@ -235,8 +235,8 @@ impl Rewrite<'_, '_> {
         reply(response.error_code, Content::Capped(capped))
     }
 
-    fn metadata(&mut self, response: &mut MetadataResponse) -> Outcome {
-        if let Some(code) = self.whole_error(&[ErrorCode::REBOOTSTRAP_REQUIRED.0], REBOOTSTRAP_SINCE) {
+    fn metadata(&mut self, response: &mut MetadataResponse) -> EditResult {
+        if let Some(code) = self.top_level_error(&[ErrorCode::REBOOTSTRAP_REQUIRED.0], REBOOTSTRAP_SINCE) {
             *response = MetadataResponse::default().with_error_code(code);
         }
         if let Some(namespace) = &self.context.view.namespace {
@@ -262,12 +262,12 @@ impl Rewrite<'_, '_> {
             let leaders = topic
                 .partitions
                 .iter()
-                .map(|one| (PartitionIndex(one.partition_index), Leader::from_wire(one.leader_id.0, one.leader_epoch)));
+                .map(|one| (PartitionIndex(one.partition_index), PartitionLeader::from_wire(one.leader_id.0, one.leader_epoch)));
             let leaders: Vec<_> = leaders.collect();
             if !is_stale && !leaders.is_empty() {
                 view.leaders.insert(name.clone(), leaders.iter().copied().collect());
             }
-            topics.push(Topic { name, id: id.map(TopicId), error: ErrorCode::from_wire(topic.error_code), leaders });
+            topics.push(TopicMetadata { name, id: id.map(TopicId), error: ErrorCode::from_wire(topic.error_code), leaders });
         }
         reply(response.error_code, Content::Metadata(topics))
     }
@@ -290,7 +290,7 @@ impl Rewrite<'_, '_> {
         self.is_injected = true;
     }
 
-    fn produce(&mut self, response: &mut ProduceResponse) -> Outcome {
+    fn produce(&mut self, response: &mut ProduceResponse) -> EditResult {
         self.throttle(&mut response.throttle_time_ms);
         self.hide_endpoints(&mut response.node_endpoints);
         addresses!(self, response.node_endpoints, node_id)?;
@@ -306,8 +306,8 @@ impl Rewrite<'_, '_> {
         reply(0, Content::Partitions(partitions))
     }
 
-    fn fetch(&mut self, response: &mut FetchResponse) -> Outcome {
-        if let Some(code) = self.whole_error(&SESSION_ERRORS, SESSIONS_SINCE) {
+    fn fetch(&mut self, response: &mut FetchResponse) -> EditResult {
+        if let Some(code) = self.top_level_error(&SESSION_ERRORS, SESSIONS_SINCE) {
             *response = FetchResponse::default().with_error_code(code);
         }
         self.throttle(&mut response.throttle_time_ms);
@@ -322,13 +322,14 @@ impl Rewrite<'_, '_> {
                     *one = failed.with_error_code(one.error_code).with_records(Some(Bytes::new()));
                 }
                 let log = one.records.clone().unwrap_or_default();
-                if let Some(first) = headers(&log).next().filter(|_| self.fault == Some(Fault::CorruptFetch) && !self.is_injected) {
+                if let Some(first) = batch_headers(&log).next().filter(|_| self.fault == Some(Fault::CorruptFetch) && !self.is_injected) {
                     // The last byte of a record is its header count, so the one before it is usually data.
                     let mut corrupt = BytesMut::from(&log[..]);
                     corrupt[first.bytes - 2] ^= 0xff;
                     (one.records, self.is_injected) = (Some(corrupt.freeze()), true);
                 }
-                let (records, end) = headers(&log).fold((0, -1), |(sum, _), batch| (sum + u64::from(batch.records), batch.next_offset));
+                let (records, end) =
+                    batch_headers(&log).fold((0, -1), |(sum, _), batch| (sum + u64::from(batch.records), batch.next_offset));
                 let result = of_partition(partition(&name, one.partition_index), one.error_code, end);
                 let hint = self.hint(&result.partition, &mut one.current_leader.leader_id, &mut one.current_leader.leader_epoch);
                 let data_end = data_end(&log, one.aborted_transactions.as_deref().unwrap_or_default());
@@ -339,7 +340,7 @@ impl Rewrite<'_, '_> {
     }
 
     /// A share consumer processes only the records that it has acquired, whatever else the batches hold.
-    fn share_fetch(&mut self, response: &mut ShareFetchResponse) -> Outcome {
+    fn share_fetch(&mut self, response: &mut ShareFetchResponse) -> EditResult {
         addresses!(self, response.node_endpoints, node_id)?;
         let mut partitions = Vec::new();
         for topic in &response.responses {
@@ -354,7 +355,7 @@ impl Rewrite<'_, '_> {
         reply(response.error_code, Content::Partitions(partitions))
     }
 
-    fn coordinator(&mut self, response: &mut FindCoordinatorResponse) -> Outcome {
+    fn coordinator(&mut self, response: &mut FindCoordinatorResponse) -> EditResult {
         let version = self.call.version;
         let mut locate = |error_code: &mut i16, node: &mut messages::BrokerId, host: &mut StrBytes, port: &mut i32| {
             if self.fail(error_code) {
@@ -371,7 +372,7 @@ impl Rewrite<'_, '_> {
         reply(response.coordinators.first().map_or(response.error_code, |one| one.error_code), Content::Other)
     }
 
-    fn commit(&mut self, response: &mut OffsetCommitResponse) -> Outcome {
+    fn commit(&mut self, response: &mut OffsetCommitResponse) -> EditResult {
         let mut partitions = Vec::new();
         for topic in &response.topics {
             let name = self.context.view.topic(&topic.name, topic.topic_id);
@@ -380,7 +381,7 @@ impl Rewrite<'_, '_> {
         reply(0, Content::Partitions(partitions))
     }
 
-    fn failed_offsets(&mut self, response: &mut ListOffsetsResponse) -> Outcome {
+    fn failed_offsets(&mut self, response: &mut ListOffsetsResponse) -> EditResult {
         let mut code = 0;
         self.fail(&mut code);
         for one in response.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
@@ -390,7 +391,7 @@ impl Rewrite<'_, '_> {
         reply(code, Content::Other)
     }
 
-    fn failed_epochs(&mut self, response: &mut OffsetForLeaderEpochResponse) -> Outcome {
+    fn failed_epochs(&mut self, response: &mut OffsetForLeaderEpochResponse) -> EditResult {
         let mut code = 0;
         self.fail(&mut code);
         for one in response.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
@@ -416,7 +417,7 @@ impl Rewrite<'_, '_> {
         }
     }
 
-    fn offsets(&mut self, response: &mut OffsetFetchResponse) -> Outcome {
+    fn offsets(&mut self, response: &mut OffsetFetchResponse) -> EditResult {
         self.fail_offset_fetch(response);
         let mut partitions = Vec::new();
         for topic in &response.topics {

@@ -34,7 +34,7 @@ impl Rule {
 }
 
 #[derive(Debug)]
-struct Counted {
+struct CountedRule {
     rule: Rule,
     matched: u64,
     fired: u64,
@@ -42,7 +42,7 @@ struct Counted {
     records: Vec<u64>,
 }
 
-impl Counted {
+impl CountedRule {
     fn new(rule: Rule) -> Self {
         Self { rule, matched: 0, fired: 0, records: Vec::new() }
     }
@@ -56,20 +56,20 @@ fn batches(call: &Call) -> &[Vec<u64>] {
 /// The plan's rules in their order, and after them the rule of the last `protocol` step.
 #[derive(Debug, Default)]
 pub(crate) struct Rules {
-    all: Vec<Counted>,
+    all: Vec<CountedRule>,
     planned: usize,
 }
 
 impl Rules {
     pub(crate) fn new(planned: &[Rule]) -> Self {
-        Self { all: planned.iter().copied().map(Counted::new).collect(), planned: planned.len() }
+        Self { all: planned.iter().copied().map(CountedRule::new).collect(), planned: planned.len() }
     }
 
     /// If a step's rule was in force, returns how often it fired.
     pub(crate) fn replace_step_rule(&mut self, rule: Option<Rule>) -> Option<u64> {
         let fired = self.all.get(self.planned).map(|former| former.fired);
         self.all.truncate(self.planned);
-        self.all.extend(rule.map(Counted::new));
+        self.all.extend(rule.map(CountedRule::new));
         fired
     }
 
@@ -81,7 +81,7 @@ impl Rules {
     pub(super) fn choose(&mut self, call: &Call, phase: impl Fn() -> ClientPhase, rng: &mut ChaCha12Rng) -> Option<(Rule, Option<usize>)> {
         let mut chosen = None;
         for at in 0..self.all.len() {
-            let Counted { rule, fired, .. } = self.all[at];
+            let CountedRule { rule, fired, .. } = self.all[at];
             let repeats = |earlier: usize| batches(call).iter().flatten().any(|record| self.all[earlier].records.contains(record));
             let is_in = |wanted| if wanted == ClientPhase::Retry { rule.after.is_some_and(repeats) } else { wanted == phase() };
             let is_match = fired < rule.times

@@ -11,7 +11,7 @@ use kafka_protocol::protocol::Message;
 use rand_chacha::ChaCha12Rng;
 
 use super::fault::Fault;
-use super::model::{Body, Call, Observation, Produce, View};
+use super::model::{Body, Call, Produce, ProxyEvent, ProxyView};
 use super::request::{self, Header};
 use super::response::{REWRITTEN, Rewrite};
 use super::rules::{Rule, Rules};
@@ -25,27 +25,27 @@ use crate::kafka::wire::names::api_name;
 const IN_FLIGHT_MAX: usize = 4_096;
 
 /// The environment of a proxied connection.
-pub(crate) struct Context<'a> {
+pub(crate) struct TapContext<'a> {
     pub(crate) now: Moment,
-    pub(crate) view: &'a mut View,
+    pub(crate) view: &'a mut ProxyView,
     pub(crate) rules: &'a mut Rules,
     /// The phase of the client process, after the request has been observed.
     pub(crate) phase: &'a dyn Fn() -> ClientPhase,
     pub(crate) rng: &'a mut ChaCha12Rng,
     /// Returns the local port that proxies a broker's advertised address.
     pub(crate) listener: &'a mut dyn FnMut(BrokerId, HostPort) -> io::Result<u16>,
-    pub(crate) observe: &'a mut dyn FnMut(Observation<'_>),
+    pub(crate) observe: &'a mut dyn FnMut(ProxyEvent<'_>),
 }
 
 /// Why the connection must end.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Close {
+pub(crate) enum CloseReason {
     Injected,
     Violation(String),
 }
 
 #[derive(Debug)]
-struct Pending {
+struct PendingRequest {
     /// `None`: a SASL token outside the Kafka protocol.
     call: Option<Call>,
     fault: Option<Fault>,
@@ -57,7 +57,7 @@ struct Pending {
 
 #[derive(Debug, Default)]
 pub(crate) struct Tap {
-    pending: VecDeque<Pending>,
+    pending: VecDeque<PendingRequest>,
     has_begun: bool,
     /// Bare tokens that follow a SaslHandshake of version 0.
     tokens: u8,
@@ -87,15 +87,15 @@ impl Tap {
     }
 
     /// Handles a request frame and returns the frame to forward now, if any.
-    pub(crate) fn request(&mut self, mut frame: Bytes, context: &mut Context<'_>) -> Result<Option<Bytes>, Close> {
+    pub(crate) fn request(&mut self, mut frame: Bytes, context: &mut TapContext<'_>) -> Result<Option<Bytes>, CloseReason> {
         if self.tokens > 0 {
             self.tokens -= 1;
-            self.pending.push_back(Pending { call: None, fault: None, response: None, replacement: None });
+            self.pending.push_back(PendingRequest { call: None, fault: None, response: None, replacement: None });
             return Ok(Some(frame));
         }
-        let mut header = request::header(frame.slice(4..)).map_err(Close::Violation)?;
+        let mut header = request::header(frame.slice(4..)).map_err(CloseReason::Violation)?;
         let Header { api, version, correlation_id, .. } = header;
-        let invalid = |why| Close::Violation(format!("a {} request of version {version} is invalid: {why}", api_name(api)));
+        let invalid = |why| CloseReason::Violation(format!("a {} request of version {version} is invalid: {why}", api_name(api)));
         if let Some((_, max)) = REWRITTEN.iter().find(|(key, max)| *key as i16 == api && version > *max) {
             return Err(invalid(format!("the proxy offers versions up to {max}")));
         }
@@ -109,38 +109,38 @@ impl Tap {
         let client_id = is_first.then(|| String::from_utf8_lossy(&header.client_id).into_owned());
         let expects_response = expects_response(&body, &header);
         let call = Call { api, version, correlation_id, client_id, bytes: frame.len(), sent_at: context.now, expects_response, body };
-        (context.observe)(Observation::Request(&call));
+        (context.observe)(ProxyEvent::Request(&call));
         let fault = self.choose(&call, &frame, context);
-        let own = fault.and_then(|fault| fault.respond(&call, decoded, context.view)).transpose().map_err(Close::Violation)?;
-        let mut pending = Pending { call: None, fault, response: None, replacement: None };
+        let own = fault.and_then(|fault| fault.respond(&call, decoded, context.view)).transpose().map_err(CloseReason::Violation)?;
+        let mut pending = PendingRequest { call: None, fault, response: None, replacement: None };
         match (fault, own) {
             (Some(Fault::ErrorAfter { .. }), own @ Some(_)) => pending.replacement = own,
             // The request changes nothing, so it makes no difference that the broker gets it.
             (Some(Fault::ErrorAfter { api, code }), None) => pending.fault = Some(Fault::Error { api, code }),
             (_, own @ Some(_)) => {
-                (context.observe)(Observation::Injected(Duration::ZERO));
+                (context.observe)(ProxyEvent::Injected(Duration::ZERO));
                 (pending.fault, pending.response) = (None, own);
             }
-            (_, None) => pending.response = unsupported_version(&call).transpose().map_err(Close::Violation)?,
+            (_, None) => pending.response = unsupported_version(&call).transpose().map_err(CloseReason::Violation)?,
         }
         let is_forwarded = pending.response.is_none() && !self.is_cut;
         if expects_response {
-            self.pending.push_back(Pending { call: Some(call), ..pending });
+            self.pending.push_back(PendingRequest { call: Some(call), ..pending });
         }
         Ok(is_forwarded.then_some(frame))
     }
 
     /// Applies the faults that end the connection at a request, and returns any other.
-    fn choose(&mut self, call: &Call, frame: &Bytes, context: &mut Context<'_>) -> Option<Fault> {
+    fn choose(&mut self, call: &Call, frame: &Bytes, context: &mut TapContext<'_>) -> Option<Fault> {
         if self.is_lost {
             return None;
         }
         let (Rule { fault, wait, .. }, position) = context.rules.choose(call, context.phase, context.rng)?;
         if let Some(rule) = position {
-            (context.observe)(Observation::Fired { rule, fault });
+            (context.observe)(ProxyEvent::Fired { rule, fault });
         }
         if !wait.is_zero() {
-            (context.observe)(Observation::Injected(wait));
+            (context.observe)(ProxyEvent::Injected(wait));
             self.not_before = self.not_before.max(context.now + wait);
         }
         let silence = match fault {
@@ -156,8 +156,8 @@ impl Tap {
         None
     }
 
-    fn lose(&mut self, silence: Duration, context: &mut Context<'_>) {
-        (context.observe)(Observation::Injected(silence));
+    fn lose(&mut self, silence: Duration, context: &mut TapContext<'_>) {
+        (context.observe)(ProxyEvent::Injected(silence));
         self.is_lost = true;
         self.not_before = context.now + silence;
     }
@@ -166,22 +166,22 @@ impl Tap {
     pub(crate) fn next_response(
         &mut self,
         mut arrived: impl FnMut() -> Option<Bytes>,
-        context: &mut Context<'_>,
-    ) -> Result<Option<Bytes>, Close> {
+        context: &mut TapContext<'_>,
+    ) -> Result<Option<Bytes>, CloseReason> {
         if context.now < self.not_before {
             return Ok(None);
         }
         if self.is_lost {
-            return Err(Close::Injected);
+            return Err(CloseReason::Injected);
         }
         let Some(mut frame) = self.pending.front_mut().and_then(|first| first.response.take()).or_else(&mut arrived) else {
             return Ok(None);
         };
-        let unexpected = || Close::Violation("the broker sent a response that matches no request".to_owned());
+        let unexpected = || CloseReason::Violation("the broker sent a response that matches no request".to_owned());
         let first = self.pending.front_mut().ok_or_else(unexpected)?;
         match first.fault.take_if(|fault| matches!(fault, Fault::Delay { .. } | Fault::LoseResponse(_))) {
             Some(Fault::Delay { delay, .. }) => {
-                (context.observe)(Observation::Injected(delay));
+                (context.observe)(ProxyEvent::Injected(delay));
                 self.not_before = context.now + delay;
                 // No timer is set for a delay that is too short for the clock.
                 if context.now < self.not_before {
@@ -191,7 +191,7 @@ impl Tap {
             }
             Some(Fault::LoseResponse(silence)) => {
                 self.lose(silence, context);
-                return if context.now < self.not_before { Ok(None) } else { Err(Close::Injected) };
+                return if context.now < self.not_before { Ok(None) } else { Err(CloseReason::Injected) };
             }
             _ => {}
         }
@@ -200,21 +200,21 @@ impl Tap {
             return Err(unexpected());
         }
         if let Some(replacement) = first.replacement.take() {
-            (context.observe)(Observation::Injected(Duration::ZERO));
+            (context.observe)(ProxyEvent::Injected(Duration::ZERO));
             frame = replacement;
         }
         let (bytes, fault) = (frame.len(), first.fault);
         let mut rewrite = Rewrite { call, context, fault, is_changed: false, is_injected: false };
-        let (mut frame, reply) = rewrite.response(frame).map_err(Close::Violation)?;
+        let (mut frame, reply) = rewrite.response(frame).map_err(CloseReason::Violation)?;
         if rewrite.is_injected {
             // A broker that throttles a client reads nothing from it for that time (KIP-219).
             let muted = if let Some(Fault::Throttle(time)) = fault { time } else { Duration::ZERO };
             self.not_before = context.now + muted;
-            (context.observe)(Observation::Injected(muted));
+            (context.observe)(ProxyEvent::Injected(muted));
         }
-        (context.observe)(Observation::Response { call, reply: &reply, bytes });
+        (context.observe)(ProxyEvent::Response { call, reply: &reply, bytes });
         if let Some(namespace) = &context.view.namespace {
-            frame = namespace.response(frame, call.api, call.version).map_err(Close::Violation)?;
+            frame = namespace.response(frame, call.api, call.version).map_err(CloseReason::Violation)?;
         }
         self.pending.pop_front();
         Ok(Some(frame))

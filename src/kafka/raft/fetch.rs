@@ -10,7 +10,7 @@ use kafka_protocol::messages::{FetchRequest, FetchResponse, FetchSnapshotRequest
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
-use super::ledger::LogPoint;
+use super::local_log::OffsetAndEpoch;
 use crate::kafka::wire::error::ErrorCode;
 
 /// The metadata log's topic.
@@ -20,7 +20,7 @@ const TOPIC_ID: Uuid = Uuid::from_u128(1);
 /// The size limit of a response, unless a single batch is larger.
 const BYTES_MAX: i32 = 8 * 1024 * 1024;
 /// From this version on, a Fetch carries the known high watermark and returns as soon as that advances.
-const FIRST_FETCH_THAT_WAKES: i16 = 18;
+const HIGH_WATERMARK_SINCE: i16 = 18;
 /// How long a controller may hold a Fetch when it has nothing new. Active controllers write twice a second.
 pub(super) const WAIT: Duration = Duration::from_millis(500);
 /// The wait while a commit is pending, in versions where a commit does not end the Fetch. Short, so that the commit is seen promptly.
@@ -32,11 +32,11 @@ const COMMIT_SOON: Duration = Duration::from_millis(200);
 
 /// The parameters of a Fetch request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct FetchAsk {
+pub(super) struct FetchParams {
     /// Epoch of the active controller.
     pub(super) leader_epoch: i32,
     /// The position to fetch from.
-    pub(super) from: LogPoint,
+    pub(super) from: OffsetAndEpoch,
     /// The known high watermark, if any.
     pub(super) high_watermark: Option<i64>,
     /// How long the oldest uncommitted record has been waiting.
@@ -45,32 +45,32 @@ pub(super) struct FetchAsk {
 
 /// The relevant parts of a Fetch response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct FetchAnswer {
+pub(super) struct FetchResult {
     pub(super) error: Option<ErrorCode>,
     /// The first uncommitted offset, or `None` if the controller does not know it yet.
     pub(super) high_watermark: Option<i64>,
     /// Set if the controller's log diverges from ours: this epoch ends at this offset.
-    pub(super) diverging: Option<LogPoint>,
+    pub(super) diverging: Option<OffsetAndEpoch>,
     /// Set if the offset precedes the log start: a snapshot covers everything before this point.
-    pub(super) snapshot: Option<LogPoint>,
+    pub(super) snapshot: Option<OffsetAndEpoch>,
     /// Record batches. The last may be truncated.
     pub(super) records: Bytes,
 }
 
-pub(super) fn fetch_request(ask: &FetchAsk, version: i16) -> FetchRequest {
-    let wait = match ask.uncommitted_for {
-        Some(_) if version >= FIRST_FETCH_THAT_WAKES => WAIT,
+pub(super) fn fetch_request(params: &FetchParams, version: i16) -> FetchRequest {
+    let wait = match params.uncommitted_for {
+        Some(_) if version >= HIGH_WATERMARK_SINCE => WAIT,
         Some(waiting) if waiting < COMMIT_SOON => COMMIT_WAIT,
         Some(_) => LATE_COMMIT_WAIT,
         None => WAIT,
     };
     let mut partition = FetchPartition::default()
-        .with_current_leader_epoch(ask.leader_epoch)
-        .with_fetch_offset(ask.from.offset)
-        .with_last_fetched_epoch(ask.from.epoch)
+        .with_current_leader_epoch(params.leader_epoch)
+        .with_fetch_offset(params.from.offset)
+        .with_last_fetched_epoch(params.from.epoch)
         .with_partition_max_bytes(BYTES_MAX);
-    if version >= FIRST_FETCH_THAT_WAKES {
-        partition = partition.with_high_watermark(ask.high_watermark.unwrap_or(-1));
+    if version >= HIGH_WATERMARK_SINCE {
+        partition = partition.with_high_watermark(params.high_watermark.unwrap_or(-1));
     }
     let topic = FetchTopic::default().with_topic(topic_name()).with_topic_id(TOPIC_ID).with_partitions(vec![partition]);
     FetchRequest::default()
@@ -80,13 +80,13 @@ pub(super) fn fetch_request(ask: &FetchAsk, version: i16) -> FetchRequest {
 }
 
 /// Converts a Fetch response. Returns `None` if it lacks the partition.
-pub(super) fn fetch_answer(response: FetchResponse) -> Option<FetchAnswer> {
+pub(super) fn fetch_result(response: FetchResponse) -> Option<FetchResult> {
     if let Some(code) = ErrorCode::from_wire(response.error_code) {
-        return Some(FetchAnswer { error: Some(code), ..FetchAnswer::default() });
+        return Some(FetchResult { error: Some(code), ..FetchResult::default() });
     }
     let partition = response.responses.into_iter().flat_map(|topic| topic.partitions).next()?;
-    let point = |epoch: i32, offset: i64| (epoch >= 0 && offset >= 0).then_some(LogPoint { offset, epoch });
-    Some(FetchAnswer {
+    let point = |epoch: i32, offset: i64| (epoch >= 0 && offset >= 0).then_some(OffsetAndEpoch { offset, epoch });
+    Some(FetchResult {
         error: ErrorCode::from_wire(partition.error_code),
         high_watermark: Some(partition.high_watermark).filter(|offset| *offset >= 0),
         diverging: point(partition.diverging_epoch.epoch, partition.diverging_epoch.end_offset),
@@ -97,45 +97,45 @@ pub(super) fn fetch_answer(response: FetchResponse) -> Option<FetchAnswer> {
 
 /// The parameters of a FetchSnapshot request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct SnapshotAsk {
+pub(super) struct SnapshotParams {
     /// Epoch of the active controller.
     pub(super) leader_epoch: i32,
     /// The snapshot ID.
-    pub(super) at: LogPoint,
+    pub(super) at: OffsetAndEpoch,
     /// The byte position to read from.
     pub(super) position: i64,
 }
 
 /// A chunk of a snapshot.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct SnapshotAnswer {
+pub(super) struct SnapshotChunk {
     pub(super) error: Option<ErrorCode>,
     /// The chunk's byte position.
     pub(super) position: i64,
     /// The size of the whole snapshot in bytes.
     pub(super) size: i64,
-    pub(super) piece: Bytes,
+    pub(super) bytes: Bytes,
 }
 
-pub(super) fn snapshot_request(ask: &SnapshotAsk) -> FetchSnapshotRequest {
-    let id = SnapshotId::default().with_end_offset(ask.at.offset).with_epoch(ask.at.epoch);
+pub(super) fn snapshot_request(params: &SnapshotParams) -> FetchSnapshotRequest {
+    let id = SnapshotId::default().with_end_offset(params.at.offset).with_epoch(params.at.epoch);
     let partition =
-        PartitionSnapshot::default().with_current_leader_epoch(ask.leader_epoch).with_snapshot_id(id).with_position(ask.position);
+        PartitionSnapshot::default().with_current_leader_epoch(params.leader_epoch).with_snapshot_id(id).with_position(params.position);
     let topic = TopicSnapshot::default().with_name(topic_name()).with_partitions(vec![partition]);
     FetchSnapshotRequest::default().with_max_bytes(BYTES_MAX).with_topics(vec![topic])
 }
 
 /// Converts a FetchSnapshot response. Returns `None` if it lacks the partition.
-pub(super) fn snapshot_answer(response: FetchSnapshotResponse) -> Option<SnapshotAnswer> {
+pub(super) fn snapshot_chunk(response: FetchSnapshotResponse) -> Option<SnapshotChunk> {
     if let Some(code) = ErrorCode::from_wire(response.error_code) {
-        return Some(SnapshotAnswer { error: Some(code), ..SnapshotAnswer::default() });
+        return Some(SnapshotChunk { error: Some(code), ..SnapshotChunk::default() });
     }
     let partition = response.topics.into_iter().flat_map(|topic| topic.partitions).next()?;
-    Some(SnapshotAnswer {
+    Some(SnapshotChunk {
         error: ErrorCode::from_wire(partition.error_code),
         position: partition.position,
         size: partition.size,
-        piece: partition.unaligned_records,
+        bytes: partition.unaligned_records,
     })
 }
 

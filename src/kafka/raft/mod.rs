@@ -13,7 +13,7 @@
 mod event;
 mod fetch;
 pub mod image;
-mod ledger;
+mod local_log;
 mod machine;
 pub mod record;
 #[cfg(test)]
@@ -23,7 +23,7 @@ mod snapshot;
 mod tail;
 
 pub use event::{ImageReason, LogEntry, TailEvent, TailObserver, TailRecord};
-pub use ledger::Skipped;
+pub use local_log::Skipped;
 #[cfg(test)]
 pub(crate) use tail::fake;
 pub use tail::{Tail, TailConfig};

@@ -14,55 +14,55 @@ use crate::kafka::admin::{Admin, AdminError, QuorumView};
 
 /// The pause between two requests to the same controller.
 const PAUSE: Duration = Duration::from_millis(50);
-/// The pause once the search has lasted for [`LONG`].
+/// The pause once the search has lasted for [`LONG_SEARCH`].
 const LONG_PAUSE: Duration = Duration::from_millis(500);
 /// After this long, an election is unlikely to finish soon.
-const LONG: Duration = Duration::from_secs(30);
+const LONG_SEARCH: Duration = Duration::from_secs(30);
 
 /// A controller's address index and its DescribeQuorum result.
-pub(super) type Heard = (usize, Result<QuorumView, AdminError>);
+pub(super) type QuorumResult = (usize, Result<QuorumView, AdminError>);
 
 /// A running search. Dropping it stops it.
 #[derive(Debug)]
-pub(super) struct Search {
-    answers: mpsc::Receiver<Heard>,
-    _asking: JoinSet<()>,
+pub(super) struct LeaderSearch {
+    results: mpsc::Receiver<QuorumResult>,
+    _tasks: JoinSet<()>,
 }
 
 /// How often each controller is queried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Times {
+pub(super) enum Repeat {
     /// Until the search is dropped.
-    Again,
+    UntilDropped,
     Once,
 }
 
-impl Search {
+impl LeaderSearch {
     /// Starts querying all controllers.
-    pub(super) fn start(controllers: &[HostPort], times: Times, admin: &Arc<Admin>, clock: &Clock) -> Self {
-        let (tx, answers) = mpsc::channel(controllers.len().max(1));
-        let mut asking = JoinSet::new();
-        for (place, address) in controllers.iter().cloned().enumerate() {
+    pub(super) fn start(controllers: &[HostPort], repeat: Repeat, admin: &Arc<Admin>, clock: &Clock) -> Self {
+        let (tx, results) = mpsc::channel(controllers.len().max(1));
+        let mut tasks = JoinSet::new();
+        for (index, address) in controllers.iter().cloned().enumerate() {
             let (tx, admin, clock) = (tx.clone(), Arc::clone(admin), clock.clone());
-            asking.spawn(async move {
+            tasks.spawn(async move {
                 let began = clock.now();
-                while tx.send((place, admin.quorum_of(&address).await)).await.is_ok() && times == Times::Again {
+                while tx.send((index, admin.quorum_of(&address).await)).await.is_ok() && repeat == Repeat::UntilDropped {
                     tokio::time::sleep(pause_after(clock.now().since(began))).await;
                 }
             });
         }
-        Self { answers, _asking: asking }
+        Self { results, _tasks: tasks }
     }
 
     /// The next response, or `None` when there are no more.
-    pub(super) async fn next(&mut self) -> Option<Heard> {
-        self.answers.recv().await
+    pub(super) async fn next(&mut self) -> Option<QuorumResult> {
+        self.results.recv().await
     }
 }
 
 /// The pause before the next request, given the duration of the search so far.
 fn pause_after(searched_for: Duration) -> Duration {
-    if searched_for < LONG { PAUSE } else { LONG_PAUSE }
+    if searched_for < LONG_SEARCH { PAUSE } else { LONG_PAUSE }
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use bytes::{Bytes, BytesMut};
 
 use super::event::LogEntry;
 use super::image::{Change, Image};
-use super::ledger::{LogPoint, Skipped, read, take_in};
+use super::local_log::{OffsetAndEpoch, Skipped, apply_entry, decode_entry};
 use super::record::{ControlRecord, MetadataRecord};
 use crate::kafka::wire::log::{LogError, next_batch};
 
@@ -26,13 +26,13 @@ pub(super) enum SnapshotError {
     NoFooter { size: i64 },
     /// A record cannot be decoded or applied.
     #[error("invalid snapshot record: {reason}")]
-    Refused { reason: String },
+    InvalidRecord { reason: String },
 }
 
 /// A snapshot that is being read.
 #[derive(Debug)]
 pub(super) struct SnapshotReader {
-    at: LogPoint,
+    at: OffsetAndEpoch,
     position: i64,
     rest: BytesMut,
     image: Image,
@@ -42,12 +42,12 @@ pub(super) struct SnapshotReader {
 
 impl SnapshotReader {
     /// Starts reading the snapshot that ends at this point.
-    pub(super) fn new(at: LogPoint) -> Self {
+    pub(super) fn new(at: OffsetAndEpoch) -> Self {
         Self { at, position: 0, rest: BytesMut::new(), image: Image::default(), skipped: Skipped::default(), has_footer: false }
     }
 
     /// The log position at which the snapshot ends.
-    pub(super) fn at(&self) -> LogPoint {
+    pub(super) fn at(&self) -> OffsetAndEpoch {
         self.at
     }
 
@@ -62,19 +62,19 @@ impl SnapshotReader {
     }
 
     /// Adds a chunk and returns whether it was the last.
-    pub(super) fn push(&mut self, position: i64, size: i64, piece: &Bytes) -> Result<bool, SnapshotError> {
+    pub(super) fn push(&mut self, position: i64, size: i64, chunk: &Bytes) -> Result<bool, SnapshotError> {
         if position != self.position {
             return Err(SnapshotError::Position { asked: self.position, told: position });
         }
-        if piece.is_empty() {
+        if chunk.is_empty() {
             return Err(SnapshotError::Empty { position, size });
         }
-        self.position += piece.len() as i64;
-        self.rest.extend_from_slice(piece);
+        self.position += chunk.len() as i64;
+        self.rest.extend_from_slice(chunk);
         let mut rest = std::mem::take(&mut self.rest).freeze();
         while let Some(batch) = next_batch(&mut rest)? {
             for record in batch.records() {
-                self.replay(&read(batch.is_control, &record?))?;
+                self.replay(&decode_entry(batch.is_control, &record?))?;
             }
         }
         self.rest = BytesMut::from(rest);
@@ -92,8 +92,8 @@ impl SnapshotReader {
             LogEntry::Metadata(MetadataRecord::Other { api_key }) => *self.skipped.by_kind.entry(*api_key).or_default() += 1,
             _ => {}
         }
-        match take_in(&mut self.image, entry) {
-            Change::Refused { reason } => Err(SnapshotError::Refused { reason }),
+        match apply_entry(&mut self.image, entry) {
+            Change::Refused { reason } => Err(SnapshotError::InvalidRecord { reason }),
             _ => Ok(()),
         }
     }

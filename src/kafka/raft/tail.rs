@@ -16,11 +16,11 @@ use tokio::task::JoinHandle;
 
 use super::event::TailObserver;
 use super::fetch::{
-    FetchAnswer, FetchAsk, SnapshotAnswer, SnapshotAsk, WAIT, fetch_answer, fetch_request, snapshot_answer, snapshot_request,
+    FetchParams, FetchResult, SnapshotChunk, SnapshotParams, WAIT, fetch_request, fetch_result, snapshot_chunk, snapshot_request,
 };
-use super::ledger::Skipped;
-use super::machine::{Ask, Machine};
-use super::search::{Heard, Search, Times};
+use super::local_log::Skipped;
+use super::machine::{TailAction, TailMachine};
+use super::search::{LeaderSearch, QuorumResult, Repeat};
 use crate::clock::{Clock, Moment};
 use crate::ids::HostPort;
 use crate::kafka::admin::Admin;
@@ -29,7 +29,7 @@ use crate::kafka::net::security::Identity;
 use crate::kafka::net::traffic::Traffic;
 
 /// The timeout of a request, including connecting but excluding the time that the controller may hold it.
-const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// Older versions of Fetch cannot report log divergence.
 const FETCH_VERSION_MIN: i16 = 12;
 
@@ -59,8 +59,8 @@ impl Tail {
     #[must_use]
     pub fn start(config: TailConfig, clock: Clock, traffic: Traffic, observer: Arc<dyn TailObserver>) -> Self {
         let skipped = Arc::default();
-        let follower = Follower::new(config, clock, traffic, observer, Arc::clone(&skipped));
-        Self { task: tokio::spawn(follower.run()), skipped }
+        let tail_task = TailTask::new(config, clock, traffic, observer, Arc::clone(&skipped));
+        Self { task: tokio::spawn(tail_task.run()), skipped }
     }
 
     /// The records skipped since the log was last read from its start or from a snapshot.
@@ -83,79 +83,79 @@ impl Drop for Tail {
 }
 
 /// The state of the tail's task.
-struct Follower {
+struct TailTask {
     config: Arc<TailConfig>,
-    machine: Machine,
-    asker: Asker,
+    machine: TailMachine,
+    fetcher: Fetcher,
     clock: Clock,
     observer: Arc<dyn TailObserver>,
     skipped: Arc<Mutex<Skipped>>,
     admin: Arc<Admin>,
     /// A check for a newer leader that runs alongside the fetches.
-    around: Option<Search>,
+    leader_check: Option<LeaderSearch>,
 }
 
-impl Follower {
+impl TailTask {
     fn new(config: TailConfig, clock: Clock, traffic: Traffic, observer: Arc<dyn TailObserver>, skipped: Arc<Mutex<Skipped>>) -> Self {
         // Requests go only to explicit addresses, so there is no bootstrap list.
         let admin =
-            Admin::new(Vec::new(), config.client.clone(), clock.clone()).with_call_timeout(ANSWER_WITHIN).with_traffic(traffic.clone());
-        let machine = Machine::new(config.controllers.len(), config.tells_history, clock.now());
+            Admin::new(Vec::new(), config.client.clone(), clock.clone()).with_call_timeout(REQUEST_TIMEOUT).with_traffic(traffic.clone());
+        let machine = TailMachine::new(config.controllers.len(), config.tells_history, clock.now());
         let config = Arc::new(config);
-        let asker = Asker { config: Arc::clone(&config), clock: clock.clone(), traffic, connection: None };
-        Self { config, machine, asker, clock, observer, skipped, admin: Arc::new(admin), around: None }
+        let fetcher = Fetcher { config: Arc::clone(&config), clock: clock.clone(), traffic, connection: None };
+        Self { config, machine, fetcher, clock, observer, skipped, admin: Arc::new(admin), leader_check: None }
     }
 
     async fn run(mut self) {
         if self.config.controllers.is_empty() {
-            return self.machine.lost(self.clock.now(), "no controller address is known", &*self.observer);
+            return self.machine.on_leader_lost(self.clock.now(), "no controller address is known", &*self.observer);
         }
         loop {
             match self.machine.next(self.clock.now()) {
-                Ask::Pause(until) => tokio::time::sleep_until(self.clock.instant_of(until)).await,
-                Ask::Look => self.look().await,
-                Ask::Fetch(address, ask) => self.fetch(address, &ask).await,
-                Ask::Snapshot(address, ask) => match self.asker.fetch_snapshot(address, &ask).await {
-                    Ok(answer) => self.machine.snapshot_fetched(self.clock.now(), &answer, &*self.observer),
-                    Err(why) => self.give_up(&why),
+                TailAction::Pause(until) => tokio::time::sleep_until(self.clock.instant_of(until)).await,
+                TailAction::FindLeader => self.find_leader().await,
+                TailAction::Fetch(address, params) => self.fetch(address, &params).await,
+                TailAction::Snapshot(address, params) => match self.fetcher.fetch_snapshot(address, &params).await {
+                    Ok(response) => self.machine.on_snapshot_chunk(self.clock.now(), &response, &*self.observer),
+                    Err(why) => self.drop_leader(&why),
                 },
             }
         }
     }
 
     /// Queries all controllers until one claims leadership.
-    async fn look(&mut self) {
-        self.around = None;
-        let mut search = Search::start(&self.config.controllers, Times::Again, &self.admin, &self.clock);
-        while let Ask::Look = self.machine.next(self.clock.now()) {
-            let Some(heard) = search.next().await else { return };
-            hear(&mut self.machine, heard, &self.config, self.clock.now(), &*self.observer);
+    async fn find_leader(&mut self) {
+        self.leader_check = None;
+        let mut search = LeaderSearch::start(&self.config.controllers, Repeat::UntilDropped, &self.admin, &self.clock);
+        while let TailAction::FindLeader = self.machine.next(self.clock.now()) {
+            let Some(result) = search.next().await else { return };
+            on_quorum_result(&mut self.machine, result, &self.config, self.clock.now(), &*self.observer);
         }
     }
 
-    async fn fetch(&mut self, address: usize, ask: &FetchAsk) {
-        if self.machine.looks_around(self.clock.now()) {
-            self.around = Some(Search::start(&self.config.controllers, Times::Once, &self.admin, &self.clock));
+    async fn fetch(&mut self, address: usize, params: &FetchParams) {
+        if self.machine.take_leader_check(self.clock.now()) {
+            self.leader_check = Some(LeaderSearch::start(&self.config.controllers, Repeat::Once, &self.admin, &self.clock));
         }
-        match self.fetch_or_switch(address, ask).await {
-            Some(Ok(answer)) => self.machine.fetched(self.clock.now(), answer, &*self.observer),
-            Some(Err(why)) => self.give_up(&why),
+        match self.fetch_or_switch(address, params).await {
+            Some(Ok(response)) => self.machine.on_fetch(self.clock.now(), response, &*self.observer),
+            Some(Err(why)) => self.drop_leader(&why),
             None => {}
         }
         self.skipped.lock().unwrap_or_else(PoisonError::into_inner).clone_from(self.machine.skipped());
     }
 
     /// Returns the response, or `None` if the request was abandoned for a newer leader.
-    async fn fetch_or_switch(&mut self, address: usize, ask: &FetchAsk) -> Option<Result<FetchAnswer, String>> {
-        let Self { machine, config, asker, clock, observer, around, .. } = self;
-        let fetching = asker.fetch(address, ask);
+    async fn fetch_or_switch(&mut self, address: usize, params: &FetchParams) -> Option<Result<FetchResult, String>> {
+        let Self { machine, config, fetcher, clock, observer, leader_check, .. } = self;
+        let fetching = fetcher.fetch(address, params);
         tokio::pin!(fetching);
         loop {
             tokio::select! {
-                answer = &mut fetching => return Some(answer),
-                Some(heard) = next_of(around) => {
-                    hear(machine, heard, config, clock.now(), &**observer);
-                    if !machine.still_fetches(address, ask.leader_epoch) {
+                response = &mut fetching => return Some(response),
+                Some(result) = next_of(leader_check) => {
+                    on_quorum_result(machine, result, config, clock.now(), &**observer);
+                    if !machine.still_fetches(address, params.leader_epoch) {
                         return None;
                     }
                 }
@@ -163,26 +163,32 @@ impl Follower {
         }
     }
 
-    fn give_up(&mut self, why: &str) {
-        self.asker.connection = None;
-        self.machine.lost(self.clock.now(), why, &*self.observer);
+    fn drop_leader(&mut self, why: &str) {
+        self.fetcher.connection = None;
+        self.machine.on_leader_lost(self.clock.now(), why, &*self.observer);
     }
 }
 
 /// The next response of a running search, if there is one.
-async fn next_of(search: &mut Option<Search>) -> Option<Heard> {
+async fn next_of(search: &mut Option<LeaderSearch>) -> Option<QuorumResult> {
     search.as_mut()?.next().await
 }
 
-fn hear(machine: &mut Machine, (place, answer): Heard, config: &TailConfig, now: Moment, observer: &dyn TailObserver) {
-    match answer {
-        Ok(quorum) => machine.told(now, place, quorum.leader, quorum.leader_epoch, observer),
-        Err(error) => machine.heard(now, place, format!("{}: {error}", config.controllers[place]), observer),
+fn on_quorum_result(
+    machine: &mut TailMachine,
+    (index, response): QuorumResult,
+    config: &TailConfig,
+    now: Moment,
+    observer: &dyn TailObserver,
+) {
+    match response {
+        Ok(quorum) => machine.on_leader_claim(now, index, quorum.leader, quorum.leader_epoch, observer),
+        Err(error) => machine.on_not_leader(now, index, format!("{}: {error}", config.controllers[index]), observer),
     }
 }
 
 /// Sends requests to the active controller over one connection.
-struct Asker {
+struct Fetcher {
     config: Arc<TailConfig>,
     clock: Clock,
     traffic: Traffic,
@@ -190,20 +196,21 @@ struct Asker {
     connection: Option<(usize, Rpc)>,
 }
 
-impl Asker {
-    async fn fetch(&mut self, address: usize, ask: &FetchAsk) -> Result<FetchAnswer, String> {
+impl Fetcher {
+    async fn fetch(&mut self, address: usize, params: &FetchParams) -> Result<FetchResult, String> {
         let rpc = self.connected(address).await?;
         let version = version_of::<FetchRequest>(rpc, FETCH_VERSION_MIN)?;
-        let answer =
-            rpc.call_version(&fetch_request(ask, version), version, WAIT + ANSWER_WITHIN).await.map_err(|error| error.to_string())?;
-        fetch_answer(answer).ok_or_else(|| "the Fetch response does not contain the metadata partition".to_owned())
+        let response =
+            rpc.call_version(&fetch_request(params, version), version, WAIT + REQUEST_TIMEOUT).await.map_err(|error| error.to_string())?;
+        fetch_result(response).ok_or_else(|| "the Fetch response does not contain the metadata partition".to_owned())
     }
 
-    async fn fetch_snapshot(&mut self, address: usize, ask: &SnapshotAsk) -> Result<SnapshotAnswer, String> {
+    async fn fetch_snapshot(&mut self, address: usize, params: &SnapshotParams) -> Result<SnapshotChunk, String> {
         let rpc = self.connected(address).await?;
         let version = version_of::<FetchSnapshotRequest>(rpc, 0)?;
-        let answer = rpc.call_version(&snapshot_request(ask), version, WAIT + ANSWER_WITHIN).await.map_err(|error| error.to_string())?;
-        snapshot_answer(answer).ok_or_else(|| "the FetchSnapshot response does not contain the metadata partition".to_owned())
+        let response =
+            rpc.call_version(&snapshot_request(params), version, WAIT + REQUEST_TIMEOUT).await.map_err(|error| error.to_string())?;
+        snapshot_chunk(response).ok_or_else(|| "the FetchSnapshot response does not contain the metadata partition".to_owned())
     }
 
     /// Returns the connection to a controller, connecting if necessary.
@@ -213,7 +220,7 @@ impl Asker {
             Some(kept) => kept,
             None => {
                 let to = &self.config.controllers[address];
-                let connecting = Rpc::connect(to, &self.config.client, ANSWER_WITHIN, &self.clock, &self.traffic);
+                let connecting = Rpc::connect(to, &self.config.client, REQUEST_TIMEOUT, &self.clock, &self.traffic);
                 (address, connecting.await.map_err(|error| error.to_string())?)
             }
         };
@@ -222,9 +229,9 @@ impl Asker {
 }
 
 /// The highest common version, if it is at least `minimum`.
-fn version_of<R: Request>(rpc: &Rpc, least: i16) -> Result<i16, String> {
-    let version = rpc.versions().highest_common::<R>().filter(|version| *version >= least);
+fn version_of<R: Request>(rpc: &Rpc, minimum: i16) -> Result<i16, String> {
+    let version = rpc.versions().highest_common::<R>().filter(|version| *version >= minimum);
     version.ok_or_else(|| {
-        format!("the controller and this client have no common version of API key {} (version {least} or later is required)", R::KEY)
+        format!("the controller and this client have no common version of API key {} (version {minimum} or later is required)", R::KEY)
     })
 }

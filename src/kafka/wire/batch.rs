@@ -110,8 +110,9 @@ impl BatchBuilder {
     /// `expected_bytes`.
     #[must_use]
     pub fn new(limit_bytes: usize, expected_bytes: usize) -> Self {
-        let room = (expected_bytes + expected_bytes / 8).max(FIRST_BUFFER_BYTES_MIN).min(limit_bytes.max(HEADER_BYTES)) + HEAD_BYTES_MAX;
-        let mut buffer = Vec::with_capacity(room);
+        let capacity =
+            (expected_bytes + expected_bytes / 8).max(FIRST_BUFFER_BYTES_MIN).min(limit_bytes.max(HEADER_BYTES)) + VARINT_BYTES_MAX;
+        let mut buffer = Vec::with_capacity(capacity);
         buffer.resize(HEADER_BYTES, 0);
         Self { buffer, packing: None, limit_bytes, count: 0, base_timestamp_ms: 0, max_timestamp_ms: 0 }
     }
@@ -176,18 +177,18 @@ impl BatchBuilder {
         if self.count > 0 && self.bytes() + record_bytes > self.limit_bytes {
             return false;
         }
-        let mut head = Head::default();
+        let mut head = VarintBuffer::default();
         head.put((body_bytes as u64) << 1);
         head.put(0);
         head.put(timestamp_delta);
         head.put(offset_delta);
-        self.buffer.reserve(record_bytes + HEAD_BYTES_MAX);
+        self.buffer.reserve(record_bytes + VARINT_BYTES_MAX);
         match key {
             Some(key) => {
                 head.put((key.len() as u64) << 1);
                 head.append_to(&mut self.buffer);
                 self.buffer.extend_from_slice(key);
-                head = Head::default();
+                head = VarintBuffer::default();
             }
             None => head.put(zigzag(-1)),
         }
@@ -208,7 +209,7 @@ impl BatchBuilder {
     pub fn finish(self, stamp: Option<Stamp>) -> Bytes {
         let Self { mut buffer, packing, count, base_timestamp_ms, max_timestamp_ms, .. } = self;
         if let Some(packing) = packing {
-            buffer = packed(&buffer, packing);
+            buffer = compressed(&buffer, packing);
         }
         let length = i32::try_from(buffer.len() - at::LENGTH - 4).unwrap_or(i32::MAX);
         let mut header = [0_u8; HEADER_BYTES];
@@ -231,7 +232,7 @@ impl BatchBuilder {
 }
 
 /// Decompresses the records of a closed batch. Returns `None` on failure.
-pub(super) fn unpacked(batch: Bytes) -> Option<Bytes> {
+pub(super) fn decompressed(batch: Bytes) -> Option<Bytes> {
     const CODEC_BITS: u8 = 0b111;
     let codec_id = batch.get(at::ATTRIBUTES + 1)? & CODEC_BITS;
     if codec_id == 0 {
@@ -247,7 +248,7 @@ pub(super) fn unpacked(batch: Bytes) -> Option<Bytes> {
     Some(plain.freeze())
 }
 
-fn packed(plain: &[u8], packing: Packing) -> Vec<u8> {
+fn compressed(plain: &[u8], packing: Packing) -> Vec<u8> {
     let mut buffer = Vec::with_capacity(packing.estimate(plain.len()));
     buffer.resize(HEADER_BYTES, 0);
     packing.codec.compress(&plain[HEADER_BYTES..], &mut buffer);
@@ -271,21 +272,21 @@ fn varint_u64_bytes(value: u64) -> usize {
 }
 
 /// An upper bound on the consecutive varints of a record: lengths, deltas and attributes.
-const HEAD_BYTES_MAX: usize = 48;
+const VARINT_BYTES_MAX: usize = 48;
 
 /// Varints assembled on the stack and copied as one fixed-size block, which takes a few moves instead of a call per byte.
-struct Head {
-    bytes: [u8; HEAD_BYTES_MAX],
+struct VarintBuffer {
+    bytes: [u8; VARINT_BYTES_MAX],
     length: usize,
 }
 
-impl Default for Head {
+impl Default for VarintBuffer {
     fn default() -> Self {
-        Self { bytes: [0; HEAD_BYTES_MAX], length: 0 }
+        Self { bytes: [0; VARINT_BYTES_MAX], length: 0 }
     }
 }
 
-impl Head {
+impl VarintBuffer {
     #[inline]
     fn put(&mut self, mut value: u64) {
         while value >= 0x80 {
@@ -348,7 +349,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_written_is_read_back(
+        fn written_records_are_read_back(
             records in prop::collection::vec(
                 (0_i64..2_000_000_000_000, prop::option::of(prop::collection::vec(any::<u8>(), 0..40)), prop::collection::vec(any::<u8>(), 0..300)),
                 1..40,

@@ -1,8 +1,8 @@
 //! The layouts of responses about the cluster's features, ACLs and log directories; see `layouts`.
 
 use crate::kafka::wire::layouts::NAMED_RESULTS;
-use crate::kafka::wire::shape::Kind::{Array, Fixed, Struct, Text};
-use crate::kafka::wire::shape::{Field, since, within};
+use crate::kafka::wire::validate::FieldKind::{Array, Fixed, Struct, Text};
+use crate::kafka::wire::validate::{Field, since, within};
 
 pub(super) const UPDATE_FEATURES: &[Field] = &[
     since(0, Fixed(6)), // throttle time ms, error code

@@ -113,7 +113,7 @@ fn limited(from: impl Read, bytes_max: usize) -> io::Result<Vec<u8>> {
 }
 
 fn unsnappy(compressed: &[u8], bytes_max: usize) -> io::Result<Vec<u8>> {
-    let cut_short = || io::Error::new(io::ErrorKind::UnexpectedEof, "a snappy block is truncated");
+    let truncated = || io::Error::new(io::ErrorKind::UnexpectedEof, "a snappy block is truncated");
     let mut plain = Vec::new();
     let mut unpack = |block: &[u8]| {
         if plain.len() + snap::raw::decompress_len(block)? > bytes_max {
@@ -126,12 +126,12 @@ fn unsnappy(compressed: &[u8], bytes_max: usize) -> io::Result<Vec<u8>> {
     if !compressed.starts_with(&SNAPPY_HEADER[..8]) {
         return unpack(compressed).map(|()| plain);
     }
-    let mut rest = compressed.get(SNAPPY_HEADER.len()..).ok_or_else(cut_short)?;
+    let mut rest = compressed.get(SNAPPY_HEADER.len()..).ok_or_else(truncated)?;
     while !rest.is_empty() {
-        let (length, behind) = rest.split_first_chunk::<4>().ok_or_else(cut_short)?;
+        let (length, after) = rest.split_first_chunk::<4>().ok_or_else(truncated)?;
         let length = u32::from_be_bytes(*length) as usize;
-        unpack(behind.get(..length).ok_or_else(cut_short)?)?;
-        rest = &behind[length..];
+        unpack(after.get(..length).ok_or_else(truncated)?)?;
+        rest = &after[length..];
     }
     Ok(plain)
 }
@@ -153,7 +153,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(24))]
 
         #[test]
-        fn what_is_compressed_comes_out_again(words in prop::collection::vec("[a-e]{0,9}", 0..8_000), noise in prop::collection::vec(any::<u8>(), 0..500)) {
+        fn compression_round_trips(words in prop::collection::vec("[a-e]{0,9}", 0..8_000), noise in prop::collection::vec(any::<u8>(), 0..500)) {
             let mut plain = words.concat().into_bytes();
             plain.extend(noise);
             for codec in codecs() {
@@ -166,7 +166,7 @@ mod tests {
         }
 
         #[test]
-        fn foreign_bytes_are_an_error_or_short(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+        fn arbitrary_bytes_fail_or_stay_within_the_limit(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
             let framed = [SNAPPY_HEADER, &bytes[..]].concat();
             for id in 0..8 {
                 for bytes in [&bytes, &framed] {
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn no_more_comes_out_than_allowed() {
+    fn decompression_respects_the_size_limit() {
         for codec in codecs() {
             let mut compressed = Vec::new();
             codec.compress(&vec![0; 1_000_000], &mut compressed);

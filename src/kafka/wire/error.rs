@@ -160,7 +160,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_kafkas() {
+    fn names_match_kafkas() {
         for (code, name) in
             [(6, "NOT_LEADER_OR_FOLLOWER"), (7, "REQUEST_TIMED_OUT"), (3, "UNKNOWN_TOPIC_OR_PARTITION"), (-1, "UNKNOWN_SERVER_ERROR")]
         {
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn every_code_has_the_line_of_its_name() {
+    fn every_code_has_a_row_with_its_name() {
         let mut lines = 0;
         for (line, code) in ERRORS.lines().zip((-1_i16..).filter(|code| *code != 0)) {
             let fields: Vec<&str> = line.split('\t').collect();
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn exceptions_are_javas_also_where_their_names_are_not_the_codes() {
+    fn exception_classes_match_java_even_if_they_differ_from_the_code_name() {
         let rows = [
             (-1, "UnknownServerException"),
             (2, "CorruptRecordException"),
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_code_from_the_future_is_an_unknown_server_error() {
+    fn an_unknown_code_is_an_unknown_server_error() {
         assert_eq!(ErrorCode::from_wire(0), None);
         assert_eq!(ErrorCode::from_wire(6), Some(ErrorCode::NOT_LEADER_OR_FOLLOWER));
         assert_eq!(ErrorCode::from_wire(30_000), Some(ErrorCode::UNKNOWN_SERVER_ERROR));

@@ -4,7 +4,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{ApiKey, RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
 
-use crate::kafka::wire::shape::{check, check_request};
+use crate::kafka::wire::validate::{check, check_request};
 
 /// The largest accepted response. A longer declared length is an error.
 pub const FRAME_BYTES_MAX: usize = 128 * 1024 * 1024;
@@ -135,7 +135,7 @@ mod tests {
     use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 
     #[test]
-    fn frames_are_cut_at_any_byte() {
+    fn frames_are_reassembled_from_any_split() {
         let mut stream = Vec::new();
         for payload in [&b"abcd1"[..], b"wxyz"] {
             stream.extend_from_slice(&i32::try_from(payload.len()).unwrap().to_be_bytes());
@@ -159,7 +159,7 @@ mod tests {
         for length in [-1, 0, 3, i32::MAX] {
             let mut reader = FrameReader::default();
             reader.push(&length.to_be_bytes());
-            assert!(matches!(reader.next_frame(), Err(WireError::FrameLength(told)) if told == length));
+            assert!(matches!(reader.next_frame(), Err(WireError::FrameLength(declared)) if declared == length));
         }
     }
 

@@ -1,7 +1,7 @@
 //! The layouts of the group coordinator's responses; see `layouts`.
 
-use crate::kafka::wire::shape::Kind::{Array, Bytes, Fixed, Name, Struct, Text};
-use crate::kafka::wire::shape::{Field, since, within};
+use crate::kafka::wire::validate::FieldKind::{Array, Bytes, Fixed, Name, Struct, Text};
+use crate::kafka::wire::validate::{Field, since, within};
 
 const COORDINATORS: &[Field] = &[
     since(4, Name),     // key

@@ -1,6 +1,6 @@
 //! The fields of every response that this client reads, by version, from Kafka's message definitions (4.3.0).
 //!
-//! They contain only what `shape` needs for validation: widths, strings and arrays. Tests generate frames from them and check these against
+//! They contain only what `validate` needs for validation: widths, strings and arrays. Tests generate frames from them and check these against
 //! the codec crate.
 
 use kafka_protocol::messages::ApiKey;
@@ -10,8 +10,8 @@ use crate::kafka::wire::group_layouts::{
     CONSUMER_GROUP_DESCRIBE, DELETE_GROUPS, DESCRIBE_GROUPS, FIND_COORDINATOR, LIST_GROUPS, OFFSET_COMMIT, OFFSET_FETCH,
 };
 use crate::kafka::wire::proxy_layouts::response_layout_of;
-use crate::kafka::wire::shape::Kind::{Array, Bytes, Fixed, Name, Optional, Resource, Struct, Text};
-use crate::kafka::wire::shape::{Field, Layout, since, tagged, within};
+use crate::kafka::wire::validate::FieldKind::{Array, Bytes, Fixed, Name, Optional, Resource, Struct, Text};
+use crate::kafka::wire::validate::{Field, Layout, since, tagged, within};
 
 /// The layout of an API's response, or `None` if neither the client nor the proxy decodes it.
 pub(super) fn layout_of(api: ApiKey) -> Option<Layout> {

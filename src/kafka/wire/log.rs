@@ -6,13 +6,15 @@
 use bytes::{Buf, Bytes};
 
 use crate::kafka::wire::batch::{HEADER_BYTES, at};
+use crate::kafka::wire::batch_header::{
+    CONTROL_BIT, MAGIC, MAGIC_AT, PREFIX_BYTES, TRANSACTIONAL_BIT, fingerprint, i16_at, i32_at, i64_at,
+};
 use crate::kafka::wire::compression::decompress;
 use crate::kafka::wire::frame::FRAME_BYTES_MAX;
-use crate::kafka::wire::header::{CONTROL_BIT, MAGIC, MAGIC_AT, PREFIX_BYTES, TRANSACTIONAL_BIT, fingerprint, i16_at, i32_at, i64_at};
 use crate::kafka::wire::headers::{Extras, Headers, varint};
 
 /// The limit on a decompressed batch: hundreds of times the default `message.max.bytes`.
-const UNPACKED_BYTES_MAX: usize = 256 << 20;
+const DECOMPRESSED_BYTES_MAX: usize = 256 << 20;
 /// The attribute bits that identify the codec.
 const CODEC_BITS: i16 = 0b111;
 /// The batch uses `LogAppendTime` instead of the records' timestamps.
@@ -94,7 +96,7 @@ pub struct LogBatch {
     /// Whether it holds control records.
     pub is_control: bool,
     /// The producer ID, if the batch is part of a transaction or ends one.
-    pub(crate) transaction_of: Option<i64>,
+    pub(crate) txn_producer_id: Option<i64>,
     /// See [`BatchHeader`](super::header::BatchHeader).
     pub(crate) fingerprint: u64,
     /// If set, the log append time, which replaces each record's timestamp.
@@ -121,12 +123,12 @@ pub struct LogRecord<'a> {
 
 /// A record with its headers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Entry<'a> {
+pub(crate) struct RecordEntry<'a> {
     pub(crate) record: LogRecord<'a>,
     pub(crate) headers: Headers<'a>,
 }
 
-impl<'a> Entry<'a> {
+impl<'a> RecordEntry<'a> {
     /// The attributes needed, besides key and value, to write the record again.
     pub(crate) fn extras(&self) -> Extras<'a> {
         Extras { headers: self.headers, is_tombstone: self.record.value.is_none() }
@@ -155,7 +157,7 @@ impl LogRecord<'_> {
 /// # Errors
 /// The batch is invalid or compressed. The rest of the data is unusable.
 pub fn next_batch(log: &mut Bytes) -> Result<Option<LogBatch>, LogError> {
-    match next_packed(log)? {
+    match next_raw(log)? {
         Some((batch, 0)) => Ok(Some(batch)),
         Some((batch, codec)) => Err(LogError::Compressed { offset: batch.base_offset, codec }),
         None => Ok(None),
@@ -167,12 +169,12 @@ pub fn next_batch(log: &mut Bytes) -> Result<Option<LogBatch>, LogError> {
 /// # Errors
 /// The batch is invalid. The rest of the data is unusable.
 pub fn next_unpacked(log: &mut Bytes) -> Result<Option<LogBatch>, LogError> {
-    match next_packed(log)? {
+    match next_raw(log)? {
         Some((mut batch, codec)) if codec != 0 => {
             // The codec ID has only three bits.
-            let unpacked = decompress(codec as u8, &batch.records, UNPACKED_BYTES_MAX);
-            let refused = |source: std::io::Error| LogError::Unpack { offset: batch.base_offset, codec, what: source.to_string() };
-            batch.records = unpacked.map_err(refused)?.into();
+            let decompressed = decompress(codec as u8, &batch.records, DECOMPRESSED_BYTES_MAX);
+            let to_error = |source: std::io::Error| LogError::Unpack { offset: batch.base_offset, codec, what: source.to_string() };
+            batch.records = decompressed.map_err(to_error)?.into();
             Ok(Some(batch))
         }
         other => Ok(other.map(|(batch, _)| batch)),
@@ -180,7 +182,7 @@ pub fn next_unpacked(log: &mut Bytes) -> Result<Option<LogBatch>, LogError> {
 }
 
 /// Removes the next batch without decompressing it, and returns it with its codec ID.
-fn next_packed(log: &mut Bytes) -> Result<Option<(LogBatch, i16)>, LogError> {
+fn next_raw(log: &mut Bytes) -> Result<Option<(LogBatch, i16)>, LogError> {
     let Some(prefix) = log.first_chunk::<PREFIX_BYTES>() else { return Ok(None) };
     let (offset, bytes) = (i64_at(prefix, 0), i32_at(prefix, at::LENGTH));
     let length = usize::try_from(bytes).ok().filter(|bytes| (HEADER_BYTES - PREFIX_BYTES..=FRAME_BYTES_MAX).contains(bytes));
@@ -202,7 +204,7 @@ fn next_packed(log: &mut Bytes) -> Result<Option<(LogBatch, i16)>, LogError> {
         next_offset,
         leader_epoch: i32_at(&header, PREFIX_BYTES),
         is_control: attributes & CONTROL_BIT != 0,
-        transaction_of: (attributes & TRANSACTIONAL_BIT != 0).then(|| i64_at(&header, at::PRODUCER_ID)),
+        txn_producer_id: (attributes & TRANSACTIONAL_BIT != 0).then(|| i64_at(&header, at::PRODUCER_ID)),
         fingerprint: fingerprint(&header),
         append_time_ms: (attributes & LOG_APPEND_TIME_BIT != 0).then(|| i64_at(&header, at::MAX_TIMESTAMP)),
         base_timestamp_ms: i64_at(&header, at::BASE_TIMESTAMP),
@@ -226,8 +228,8 @@ fn check(offset: i64, header: &[u8], records: &[u8]) -> Result<(), LogError> {
 }
 
 impl LogBatch {
-    /// Equals the `content` of the produced batch, unless the broker has compressed the records again.
-    pub(crate) fn content(&self) -> u32 {
+    /// Equals the `records_crc` of the produced batch, unless the broker has compressed the records again.
+    pub(crate) fn records_crc(&self) -> u32 {
         crc32c::crc32c(&self.stored)
     }
 
@@ -237,7 +239,7 @@ impl LogBatch {
     }
 
     /// Like `records`, with the headers.
-    pub(crate) fn entries(&self) -> impl Iterator<Item = Result<Entry<'_>, LogError>> {
+    pub(crate) fn entries(&self) -> impl Iterator<Item = Result<RecordEntry<'_>, LogError>> {
         let mut rest = &self.records[..];
         let mut left = self.record_count;
         std::iter::from_fn(move || {
@@ -254,11 +256,11 @@ impl LogBatch {
         })
     }
 
-    fn record<'a>(&self, rest: &mut &'a [u8]) -> Result<Entry<'a>, LogError> {
+    fn record<'a>(&self, rest: &mut &'a [u8]) -> Result<RecordEntry<'a>, LogError> {
         let length = self.varint(rest)?;
         let length = usize::try_from(length).map_err(|_| self.malformed("its length is negative"))?;
-        let (mut record, behind) = rest.split_at_checked(length).ok_or_else(|| self.malformed("it is truncated"))?;
-        *rest = behind;
+        let (mut record, after) = rest.split_at_checked(length).ok_or_else(|| self.malformed("it is truncated"))?;
+        *rest = after;
         if !record.has_remaining() {
             return Err(self.malformed("it is empty"));
         }
@@ -272,7 +274,7 @@ impl LogBatch {
             key: self.nullable(&mut record)?,
             value: self.nullable(&mut record)?,
         };
-        Ok(Entry { record: read, headers: Headers(record) })
+        Ok(RecordEntry { record: read, headers: Headers(record) })
     }
 
     fn nullable<'a>(&self, rest: &mut &'a [u8]) -> Result<Option<&'a [u8]>, LogError> {
@@ -281,8 +283,8 @@ impl LogBatch {
             return Ok(None);
         }
         let length = usize::try_from(length).map_err(|_| self.malformed("a length is negative"))?;
-        let (bytes, behind) = rest.split_at_checked(length).ok_or_else(|| self.malformed("a key or value is truncated"))?;
-        *rest = behind;
+        let (bytes, after) = rest.split_at_checked(length).ok_or_else(|| self.malformed("a key or value is truncated"))?;
+        *rest = after;
         Ok(Some(bytes))
     }
 
@@ -335,7 +337,7 @@ mod tests {
     }
 
     /// Overwrites bytes and recomputes the checksum.
-    fn spoilt(mut bytes: BytesMut, at: usize, with: &[u8]) -> Bytes {
+    fn patched(mut bytes: BytesMut, at: usize, with: &[u8]) -> Bytes {
         bytes[at..at + with.len()].copy_from_slice(with);
         let crc = crc32c::crc32c(&bytes[at::ATTRIBUTES..]);
         bytes[at::CRC..at::CRC + 4].copy_from_slice(&crc.to_be_bytes());
@@ -343,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn batches_are_taken_off_one_by_one_and_an_unfinished_one_waits() {
+    fn batches_are_read_one_by_one_and_an_incomplete_one_remains() {
         let mut log = [&two()[..], &two()[..]].concat();
         log.truncate(log.len() - 1);
         let mut log = Bytes::from(log);
@@ -357,19 +359,19 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_with_a_batch_is_told() {
+    fn an_invalid_batch_is_reported() {
         let rows = [
-            (spoilt(two(), at::LENGTH, &[0, 0, 0, 9]), "the batch at offset 40 has an invalid length of 9 bytes"),
-            (spoilt(two(), at::LENGTH, &[0x7f; 4]), "the batch at offset 40 has an invalid length of 2139062143 bytes"),
-            (spoilt(two(), 16, &[1]), "has message format 1"),
-            (spoilt(two(), at::LAST_OFFSET_DELTA, &[0; 4]), "has 2 records, but its last offset delta is 0"),
-            (spoilt(two(), at::RECORD_COUNT, &[0xff; 4]), "has -1 records"),
-            (spoilt(two(), 0, &[0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff]), "has 2 records"),
+            (patched(two(), at::LENGTH, &[0, 0, 0, 9]), "the batch at offset 40 has an invalid length of 9 bytes"),
+            (patched(two(), at::LENGTH, &[0x7f; 4]), "the batch at offset 40 has an invalid length of 2139062143 bytes"),
+            (patched(two(), 16, &[1]), "has message format 1"),
+            (patched(two(), at::LAST_OFFSET_DELTA, &[0; 4]), "has 2 records, but its last offset delta is 0"),
+            (patched(two(), at::RECORD_COUNT, &[0xff; 4]), "has -1 records"),
+            (patched(two(), 0, &[0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff]), "has 2 records"),
             (batch(&[record(40, 0, None, vec![7; 90])], Compression::Gzip).freeze(), "is compressed with codec 1"),
         ];
-        for (mut log, words) in rows {
+        for (mut log, expected) in rows {
             let error = next_batch(&mut log).unwrap_err();
-            assert!(error.to_string().contains(words), "{words}: {error}");
+            assert!(error.to_string().contains(expected), "{expected}: {error}");
         }
         let mut damaged = two();
         damaged[HEADER_BYTES + 3] ^= 1;
@@ -377,7 +379,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_with_a_record_is_told_and_ends_the_batch() {
+    fn an_invalid_record_is_reported_and_ends_the_batch() {
         let at = HEADER_BYTES;
         let rows: [(usize, &[u8], &str); 6] = [
             (at, &[0x7f], "its length is negative"),
@@ -387,20 +389,20 @@ mod tests {
             (at + 4, &[40], "a key or value is truncated"),
             (at, &[0xff; 10], "a number has more than 64 bits"),
         ];
-        for (at, bytes, words) in rows {
-            let batch = next_batch(&mut spoilt(two(), at, bytes)).unwrap().unwrap();
+        for (at, bytes, expected) in rows {
+            let batch = next_batch(&mut patched(two(), at, bytes)).unwrap().unwrap();
             let read: Vec<_> = batch.records().collect();
             let error = read.last().unwrap().clone().unwrap_err();
-            assert!(error.to_string().contains(words), "{words}: {error}");
+            assert!(error.to_string().contains(expected), "{expected}: {error}");
             assert!(read.len() <= 2);
         }
-        let fewer = next_batch(&mut spoilt(two(), at::RECORD_COUNT, &[0, 0, 0, 1])).unwrap().unwrap();
+        let fewer = next_batch(&mut patched(two(), at::RECORD_COUNT, &[0, 0, 0, 1])).unwrap().unwrap();
         let error = fewer.records().last().unwrap().unwrap_err();
         assert!(error.to_string().contains("after the last record"), "{error}");
     }
 
     #[test]
-    fn compressed_batches_of_topics_are_unpacked_and_broken_ones_told() {
+    fn compressed_batches_are_decompressed_and_corrupt_ones_reported() {
         let written = [record(40, 1_000, Some(b"key".to_vec()), vec![7; 90]), record(41, 1_005, None, vec![8; 90])];
         for codec in [Compression::None, Compression::Gzip, Compression::Snappy] {
             let mut log = batch(&written, codec).freeze();
@@ -408,17 +410,17 @@ mod tests {
             let values: Vec<_> = read.records().map(|record| record.unwrap().value.unwrap().to_vec()).collect();
             assert_eq!(values, [vec![7; 90], vec![8; 90]], "{codec:?}");
         }
-        let mut broken = spoilt(batch(&written, Compression::Gzip), HEADER_BYTES, &[0]);
+        let mut broken = patched(batch(&written, Compression::Gzip), HEADER_BYTES, &[0]);
         let error = next_unpacked(&mut broken).unwrap_err();
         assert!(error.to_string().contains("cannot decompress the batch at offset 40 (codec 1)"), "{error}");
-        let mut unknown = spoilt(two(), at::ATTRIBUTES, &[0, 7]);
+        let mut unknown = patched(two(), at::ATTRIBUTES, &[0, 7]);
         let error = next_unpacked(&mut unknown).unwrap_err();
         assert!(error.to_string().contains("codec 7 is not built in"), "{error}");
     }
 
     proptest! {
         #[test]
-        fn what_the_codec_writes_is_read(
+        fn batches_from_the_codec_crate_are_read(
             records in prop::collection::vec(
                 (0_i64..2_000_000_000_000, prop::option::of(prop::collection::vec(any::<u8>(), 0..40)), prop::collection::vec(any::<u8>(), 0..300)),
                 1..20,

@@ -86,10 +86,10 @@ pub fn encode_metadata(correlation_id: i32, client_id: &StrBytes, version: i16, 
 /// # Errors
 /// [`WireError::Decode`]
 pub fn decode_metadata(frame: Bytes, version: i16) -> Result<MetadataAnswer, WireError> {
-    Ok(metadata_answer(decode_response::<MetadataRequest>(frame, version)?, version))
+    Ok(convert_metadata(decode_response::<MetadataRequest>(frame, version)?, version))
 }
 
-fn metadata_answer(response: MetadataResponse, version: i16) -> MetadataAnswer {
+fn convert_metadata(response: MetadataResponse, version: i16) -> MetadataAnswer {
     MetadataAnswer {
         version,
         error: ErrorCode::from_wire(response.error_code),
@@ -100,22 +100,22 @@ fn metadata_answer(response: MetadataResponse, version: i16) -> MetadataAnswer {
             .iter()
             .map(|broker| (BrokerId(broker.node_id.0), HostPort::new(broker.host.as_str(), u16::try_from(broker.port).unwrap_or(0))))
             .collect(),
-        topics: response.topics.into_iter().filter_map(topic_answer).collect(),
+        topics: response.topics.into_iter().filter_map(convert_topic).collect(),
         throttle_ms: u32::try_from(response.throttle_time_ms).unwrap_or(0),
     }
 }
 
-fn topic_answer(topic: MetadataResponseTopic) -> Option<TopicAnswer> {
+fn convert_topic(topic: MetadataResponseTopic) -> Option<TopicAnswer> {
     Some(TopicAnswer {
         error: ErrorCode::from_wire(topic.error_code),
         name: TopicName::from(topic.name?.0.as_str()),
         id: (!topic.topic_id.is_nil()).then_some(TopicId(topic.topic_id)),
         internal: topic.is_internal,
-        partitions: topic.partitions.iter().map(partition_answer).collect(),
+        partitions: topic.partitions.iter().map(convert_partition).collect(),
     })
 }
 
-fn partition_answer(partition: &MetadataResponsePartition) -> PartitionAnswer {
+fn convert_partition(partition: &MetadataResponsePartition) -> PartitionAnswer {
     let ids = |nodes: &[kafka_protocol::messages::BrokerId]| nodes.iter().map(|node| BrokerId(node.0)).collect();
     PartitionAnswer {
         error: ErrorCode::from_wire(partition.error_code),
@@ -174,14 +174,14 @@ pub struct ProducePartition {
 /// [`WireError::Decode`]
 pub fn decode_produce(frame: Bytes, version: i16) -> Result<ProduceAnswer, WireError> {
     let response = decode_response::<ProduceRequest>(frame, version)?;
-    let mut answer = ProduceAnswer {
+    let mut decoded = ProduceAnswer {
         partitions: Vec::new(),
         endpoints: response.node_endpoints.iter().filter_map(endpoint).collect(),
         throttle_ms: u32::try_from(response.throttle_time_ms).unwrap_or(0),
     };
     for topic in response.responses {
         for partition in topic.partition_responses {
-            answer.partitions.push(ProducePartition {
+            decoded.partitions.push(ProducePartition {
                 topic: topic.name.0.as_str().to_owned(),
                 topic_id: (!topic.topic_id.is_nil()).then_some(TopicId(topic.topic_id)),
                 partition: PartitionIndex(partition.index),
@@ -193,7 +193,7 @@ pub fn decode_produce(frame: Bytes, version: i16) -> Result<ProduceAnswer, WireE
             });
         }
     }
-    Ok(answer)
+    Ok(decoded)
 }
 
 fn endpoint(endpoint: &NodeEndpoint) -> Option<(BrokerId, HostPort)> {

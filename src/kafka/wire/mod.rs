@@ -3,16 +3,15 @@
 //! Message types come from the `kafka-protocol` crate and are not visible outside `kafka`.
 
 pub mod batch;
+pub(crate) mod batch_header;
 mod cluster_layouts;
 pub mod compression;
 pub mod error;
 pub mod frame;
 mod group_layouts;
-pub(crate) mod header;
 pub(crate) mod headers;
 mod layouts;
 pub mod log;
-pub(crate) mod marks;
 pub mod messages;
 pub(crate) mod names;
 pub mod outgoing;
@@ -21,7 +20,8 @@ pub mod producer_id;
 mod proxy_layouts;
 pub mod records;
 mod request_layouts;
-pub(crate) mod shape;
+pub(crate) mod step_marker;
+pub(crate) mod validate;
 pub mod versions;
 
 #[cfg(test)]

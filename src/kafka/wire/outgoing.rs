@@ -10,16 +10,16 @@ use bytes::{Buf, Bytes, BytesMut};
 /// A length-prefixed request. It is empty only once it has been written completely.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OutgoingFrame {
-    pieces: VecDeque<Bytes>,
+    buffers: VecDeque<Bytes>,
     bytes: usize,
 }
 
 impl OutgoingFrame {
     /// Builds a frame from buffers, skipping empty ones.
-    pub fn new(pieces: impl IntoIterator<Item = Bytes>) -> Self {
-        let pieces: VecDeque<Bytes> = pieces.into_iter().filter(|piece| !piece.is_empty()).collect();
-        let bytes = pieces.iter().map(Bytes::len).sum();
-        Self { pieces, bytes }
+    pub fn new(buffers: impl IntoIterator<Item = Bytes>) -> Self {
+        let buffers: VecDeque<Bytes> = buffers.into_iter().filter(|buffer| !buffer.is_empty()).collect();
+        let bytes = buffers.iter().map(Bytes::len).sum();
+        Self { buffers, bytes }
     }
 
     /// Bytes that are still to be written.
@@ -31,8 +31,8 @@ impl OutgoingFrame {
     /// Fills `slices` for a vectored write, as far as they suffice. Returns the number filled.
     pub fn fill<'a>(&'a self, slices: &mut [IoSlice<'a>]) -> usize {
         let mut filled = 0;
-        for (slice, piece) in slices.iter_mut().zip(&self.pieces) {
-            *slice = IoSlice::new(piece);
+        for (slice, buffer) in slices.iter_mut().zip(&self.buffers) {
+            *slice = IoSlice::new(buffer);
             filled += 1;
         }
         filled
@@ -41,13 +41,13 @@ impl OutgoingFrame {
     /// Drops `written` bytes from the front, at most [`OutgoingFrame::bytes`].
     pub fn advance(&mut self, mut written: usize) {
         self.bytes -= written.min(self.bytes);
-        while let Some(piece) = self.pieces.front_mut() {
-            if written < piece.len() {
-                piece.advance(written);
+        while let Some(buffer) = self.buffers.front_mut() {
+            if written < buffer.len() {
+                buffer.advance(written);
                 return;
             }
-            written -= piece.len();
-            self.pieces.pop_front();
+            written -= buffer.len();
+            self.buffers.pop_front();
         }
     }
 
@@ -55,7 +55,7 @@ impl OutgoingFrame {
     #[must_use]
     pub fn to_bytes(&self) -> Bytes {
         let mut whole = BytesMut::with_capacity(self.bytes);
-        self.pieces.iter().for_each(|piece| whole.extend_from_slice(piece));
+        self.buffers.iter().for_each(|buffer| whole.extend_from_slice(buffer));
         whole.freeze()
     }
 }
@@ -73,13 +73,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn whatever_is_written_at_once_all_bytes_go_out_in_order(
-            pieces in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..20), 0..8),
+        fn partial_writes_send_all_bytes_in_order(
+            buffers in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..20), 0..8),
             writes in prop::collection::vec(1_usize..25, 1..200),
             room in 1_usize..5,
         ) {
-            let expected: Vec<u8> = pieces.concat();
-            let mut frame = OutgoingFrame::new(pieces.into_iter().map(Bytes::from));
+            let expected: Vec<u8> = buffers.concat();
+            let mut frame = OutgoingFrame::new(buffers.into_iter().map(Bytes::from));
             let mut out = Vec::new();
             for most in writes {
                 let mut slices = vec![IoSlice::new(&[]); room];

@@ -49,31 +49,32 @@ pub fn encode_produce(
     if version < versions.min || version > versions.max {
         return Err(failed(format!("only versions {} to {} are supported", versions.min, versions.max)));
     }
-    let mut writer = Writer { pieces: Vec::new(), text: BytesMut::with_capacity(256), is_flexible: version >= FIRST_FLEXIBLE_VERSION };
-    writer.text.put_i32(0);
+    let mut writer =
+        ProduceWriter { pieces: Vec::new(), buffer: BytesMut::with_capacity(256), is_flexible: version >= FIRST_FLEXIBLE_VERSION };
+    writer.buffer.put_i32(0);
     RequestHeader::default()
         .with_request_api_key(ApiKey::Produce as i16)
         .with_request_api_version(version)
         .with_correlation_id(correlation_id)
         .with_client_id(Some(client_id.clone()))
-        .encode(&mut writer.text, ProduceRequest::header_version(version))
+        .encode(&mut writer.buffer, ProduceRequest::header_version(version))
         .map_err(|error| failed(format!("{error:#}")))?;
     writer.body(version, acks, timeout_ms, batches);
     writer.finish()
 }
 
-/// Writes fields into `text` and inserts large batches as separate pieces.
-struct Writer {
+/// Writes fields into `buffer` and inserts large batches as separate pieces.
+struct ProduceWriter {
     pieces: Vec<Bytes>,
-    text: BytesMut,
+    buffer: BytesMut,
     is_flexible: bool,
 }
 
-impl Writer {
+impl ProduceWriter {
     fn body(&mut self, version: i16, acks: i16, timeout_ms: i32, batches: &[ProduceBatch<'_>]) {
         self.no_transactional_id();
-        self.text.put_i16(acks);
-        self.text.put_i32(timeout_ms);
+        self.buffer.put_i16(acks);
+        self.buffer.put_i32(timeout_ms);
         self.length(batches.chunk_by(|one, next| one.topic == next.topic).count());
         for topic in batches.chunk_by(|one, next| one.topic == next.topic) {
             self.topic(version, topic);
@@ -84,18 +85,18 @@ impl Writer {
     fn topic(&mut self, version: i16, batches: &[ProduceBatch<'_>]) {
         let Some(first) = batches.first() else { return };
         if version >= FIRST_PRODUCE_VERSION_WITH_TOPIC_IDS {
-            self.text.put_slice(first.topic_id.map_or_else(uuid::Uuid::nil, |id| id.0).as_bytes());
+            self.buffer.put_slice(first.topic_id.map_or_else(uuid::Uuid::nil, |id| id.0).as_bytes());
         } else {
             self.name(first.topic.as_str());
         }
         self.length(batches.len());
         for batch in batches {
-            self.text.put_i32(batch.partition.0);
+            self.buffer.put_i32(batch.partition.0);
             self.length(batch.records.len());
             if batch.records.len() < PIECE_BYTES_MIN {
-                self.text.put_slice(batch.records);
+                self.buffer.put_slice(batch.records);
             } else {
-                self.pieces.push(self.text.split().freeze());
+                self.pieces.push(self.buffer.split().freeze());
                 self.pieces.push(batch.records.clone());
             }
             self.end_of_structure();
@@ -104,7 +105,7 @@ impl Writer {
     }
 
     fn no_transactional_id(&mut self) {
-        if self.is_flexible { self.text.put_u8(0) } else { self.text.put_i16(-1) }
+        if self.is_flexible { self.buffer.put_u8(0) } else { self.buffer.put_i16(-1) }
     }
 
     fn name(&mut self, name: &str) {
@@ -112,39 +113,39 @@ impl Writer {
             self.length(name.len());
         } else {
             // A topic's name has 249 characters at most.
-            self.text.put_i16(i16::try_from(name.len()).unwrap_or(i16::MAX));
+            self.buffer.put_i16(i16::try_from(name.len()).unwrap_or(i16::MAX));
         }
-        self.text.put_slice(name.as_bytes());
+        self.buffer.put_slice(name.as_bytes());
     }
 
     /// Writes the length of an array or byte field. A compact length is one higher, because 0 means null.
     fn length(&mut self, length: usize) {
         if !self.is_flexible {
-            return self.text.put_i32(i32::try_from(length).unwrap_or(i32::MAX));
+            return self.buffer.put_i32(i32::try_from(length).unwrap_or(i32::MAX));
         }
         let mut rest = length + 1;
         while rest >= 0x80 {
-            self.text.put_u8((rest as u8 & 0x7f) | 0x80);
+            self.buffer.put_u8((rest as u8 & 0x7f) | 0x80);
             rest >>= 7;
         }
-        self.text.put_u8(rest as u8);
+        self.buffer.put_u8(rest as u8);
     }
 
     fn end_of_structure(&mut self) {
         if self.is_flexible {
-            self.text.put_u8(0);
+            self.buffer.put_u8(0);
         }
     }
 
     /// The frame, with its length in front.
     fn finish(mut self) -> Result<OutgoingFrame, WireError> {
-        let total: usize = self.pieces.iter().map(Bytes::len).sum::<usize>() + self.text.len();
+        let total: usize = self.pieces.iter().map(Bytes::len).sum::<usize>() + self.buffer.len();
         let length = i32::try_from(total - 4).map_err(|_| WireError::FrameLength(i32::MAX))?;
         // The length prefix is in the first piece, which holds the header and names but never a batch. It is copied if its buffer is
         // shared.
-        let mut first = if self.pieces.is_empty() { self.text.split() } else { BytesMut::from(self.pieces.remove(0)) };
+        let mut first = if self.pieces.is_empty() { self.buffer.split() } else { BytesMut::from(self.pieces.remove(0)) };
         first[..4].copy_from_slice(&length.to_be_bytes());
-        Ok(OutgoingFrame::new([first.freeze()].into_iter().chain(self.pieces).chain([self.text.freeze()])))
+        Ok(OutgoingFrame::new([first.freeze()].into_iter().chain(self.pieces).chain([self.buffer.freeze()])))
     }
 }
 
@@ -164,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn every_version_reads_back_as_it_was_meant() {
+    fn every_version_round_trips() {
         let (orders, other) = (TopicName::from("orders"), TopicName::from("other"));
         let id = TopicId(uuid::Uuid::from_u128(7));
         let records = [Bytes::from(vec![1; 10]), Bytes::from(vec![2; 5_000]), Bytes::from(vec![3; 200_000]), Bytes::from(vec![4; 61])];
@@ -190,8 +191,8 @@ mod tests {
             assert_eq!(topics, expected, "version {version}");
             let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
             let read: Vec<_> = partitions.map(|partition| (partition.index, partition.records.clone().unwrap())).collect();
-            let meant: Vec<_> = batches.iter().map(|batch| (batch.partition.0, batch.records.clone())).collect();
-            assert_eq!(read, meant, "version {version}");
+            let written: Vec<_> = batches.iter().map(|batch| (batch.partition.0, batch.records.clone())).collect();
+            assert_eq!(read, written, "version {version}");
         }
     }
 
@@ -206,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn a_version_that_does_not_exist_is_refused() {
+    fn an_unsupported_version_is_rejected() {
         for version in [2, 14] {
             let error = encode_produce(1, &StrBytes::from_static_str("c"), version, 1, 1, &[]).unwrap_err();
             assert!(error.to_string().contains("only versions 3 to 13 are supported"), "{error}");

@@ -3,8 +3,8 @@
 use kafka_protocol::messages::ApiKey;
 
 use crate::kafka::wire::request_layouts;
-use crate::kafka::wire::shape::Kind::{Array, Bytes, Fixed, Name, Optional, Struct, Text};
-use crate::kafka::wire::shape::{Field, Kind, Layout, since, tagged, within};
+use crate::kafka::wire::validate::FieldKind::{Array, Bytes, Fixed, Name, Optional, Struct, Text};
+use crate::kafka::wire::validate::{Field, FieldKind, Layout, since, tagged, within};
 
 pub(super) fn request_layout_of(api: ApiKey) -> Option<Layout> {
     let (flexible_since, fields) = match api {
@@ -60,7 +60,7 @@ const PRODUCE_REQUEST: &[Field] = &[
     since(0, Array(&Struct(PRODUCED_TOPICS))),
 ];
 
-const WANTED_PARTITIONS: &[Field] = &[
+const FETCH_PARTITIONS: &[Field] = &[
     since(0, Fixed(4)),       // partition
     since(9, Fixed(4)),       // current leader epoch
     since(0, Fixed(8)),       // fetch offset
@@ -71,7 +71,7 @@ const WANTED_PARTITIONS: &[Field] = &[
     tagged(1, 18, Fixed(8)),  // high watermark
 ];
 
-const WANTED_TOPICS: &[Field] = &[within(0, 12, Name), since(13, Fixed(16)), since(0, Array(&Struct(WANTED_PARTITIONS)))];
+const FETCH_TOPICS: &[Field] = &[within(0, 12, Name), since(13, Fixed(16)), since(0, Array(&Struct(FETCH_PARTITIONS)))];
 
 const FORGOTTEN_TOPICS: &[Field] = &[within(7, 12, Name), since(13, Fixed(16)), since(7, Array(&Fixed(4)))];
 
@@ -81,7 +81,7 @@ const FETCH_REQUEST: &[Field] = &[
     tagged(1, 15, Struct(&[since(15, Fixed(12))])), // replica state
     since(0, Fixed(13)),                            // max wait ms, min bytes, max bytes, isolation level
     since(7, Fixed(8)),                             // session id and epoch
-    since(0, Array(&Struct(WANTED_TOPICS))),
+    since(0, Array(&Struct(FETCH_TOPICS))),
     since(7, Array(&Struct(FORGOTTEN_TOPICS))),
     since(11, Text), // rack id
 ];
@@ -142,7 +142,7 @@ const EPOCH_ENDS: &[Field] = &[since(0, Name), since(0, Array(&Struct(&[since(0,
 const OFFSET_FOR_LEADER_EPOCH: &[Field] = &[since(2, Fixed(4)), since(0, Array(&Struct(EPOCH_ENDS)))];
 
 /// Index and error code.
-const PARTITION_ERRORS: Kind = Array(&Struct(&[since(0, Fixed(6))]));
+const PARTITION_ERRORS: FieldKind = Array(&Struct(&[since(0, Fixed(6))]));
 
 const ADDED_TOPICS: &[Field] = &[since(0, Name), since(0, PARTITION_ERRORS)];
 

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use kafka_protocol::records::RecordBatchDecoder;
 
-use crate::kafka::wire::batch::unpacked;
+use crate::kafka::wire::batch::decompressed;
 
 /// A record of a closed batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,7 +19,7 @@ pub struct WrittenRecord {
 /// The records of one batch, in order; `None` if these bytes are not one.
 #[must_use]
 pub fn records_of(batch: Bytes) -> Option<Vec<WrittenRecord>> {
-    let mut batch = unpacked(batch)?;
+    let mut batch = decompressed(batch)?;
     let set = RecordBatchDecoder::decode(&mut batch).ok().filter(|_| batch.is_empty())?;
     let records = set.records.into_iter();
     Some(

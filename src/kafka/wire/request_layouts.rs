@@ -2,8 +2,8 @@
 
 use kafka_protocol::messages::ApiKey;
 
-use crate::kafka::wire::shape::Kind::{Array, Bytes, Fixed, Name, Optional, Pattern, Resource, Struct, Text};
-use crate::kafka::wire::shape::{Field, Kind, Layout, since, within};
+use crate::kafka::wire::validate::FieldKind::{Array, Bytes, Fixed, Name, Optional, Pattern, Resource, Struct, Text};
+use crate::kafka::wire::validate::{Field, FieldKind, Layout, since, within};
 
 pub(super) fn layout_of(api: ApiKey) -> Option<Layout> {
     let (flexible_since, fields) = match api {
@@ -39,15 +39,15 @@ pub(super) fn layout_of(api: ApiKey) -> Option<Layout> {
     Some(Layout { flexible_since, fields })
 }
 
-const INDEXES: Kind = Array(&Fixed(4));
-const NAMED_INDEXES: Kind = Array(&Struct(&[since(0, Name), since(0, INDEXES)]));
-const INDEXES_BY_ID: Kind = Array(&Struct(&[since(0, Fixed(16)), since(0, INDEXES)]));
+const INDEXES: FieldKind = Array(&Fixed(4));
+const NAMED_INDEXES: FieldKind = Array(&Struct(&[since(0, Name), since(0, INDEXES)]));
+const INDEXES_BY_ID: FieldKind = Array(&Struct(&[since(0, Fixed(16)), since(0, INDEXES)]));
 
 /// Assignor and subscription, or member ID and assignment.
-const NAMED_BYTES: Kind = Array(&Struct(&[since(0, Text), since(0, Bytes)]));
+const NAMED_BYTES: FieldKind = Array(&Struct(&[since(0, Text), since(0, Bytes)]));
 
 /// Index, leader epoch and timestamp.
-const TIMESTAMPS: Kind = Array(&Struct(&[since(0, Fixed(4)), since(4, Fixed(4)), since(0, Fixed(8))]));
+const TIMESTAMPS: FieldKind = Array(&Struct(&[since(0, Fixed(4)), since(4, Fixed(4)), since(0, Fixed(8))]));
 
 const LIST_OFFSETS: &[Field] = &[
     since(0, Fixed(4)), // replica id
@@ -57,7 +57,7 @@ const LIST_OFFSETS: &[Field] = &[
 ];
 
 /// Partitions of 12 bytes each: an index, and either two epochs or an offset.
-const TOPICS_WITH_POSITIONS: Kind = Array(&Struct(&[since(0, Name), since(0, Array(&Struct(&[since(0, Fixed(12))])))]));
+const TOPICS_WITH_POSITIONS: FieldKind = Array(&Struct(&[since(0, Name), since(0, Array(&Struct(&[since(0, Fixed(12))])))]));
 
 const OFFSET_FOR_LEADER_EPOCH: &[Field] = &[
     since(3, Fixed(4)), // replica id
@@ -141,9 +141,9 @@ const SHARE_GROUP_HEARTBEAT: &[Field] = &[
 ];
 
 /// First and last offset, and the types of acknowledgement.
-const ACKNOWLEDGEMENTS: Kind = Array(&Struct(&[since(0, Fixed(16)), since(0, Array(&Fixed(1)))]));
+const ACKNOWLEDGEMENTS: FieldKind = Array(&Struct(&[since(0, Fixed(16)), since(0, Array(&Fixed(1)))]));
 
-const ACKNOWLEDGED_TOPICS: Kind =
+const ACKNOWLEDGED_TOPICS: FieldKind =
     Array(&Struct(&[since(0, Fixed(16)), since(0, Array(&Struct(&[since(0, Fixed(4)), since(0, ACKNOWLEDGEMENTS)])))]));
 
 const SHARE_FETCH: &[Field] = &[
@@ -182,7 +182,7 @@ const ADD_OFFSETS_TO_TXN: &[Field] = &[
 ];
 
 /// Index, offset, leader epoch and metadata.
-const OFFSETS: Kind = Array(&Struct(&[since(0, Fixed(12)), since(2, Fixed(4)), since(0, Text)]));
+const OFFSETS: FieldKind = Array(&Struct(&[since(0, Fixed(12)), since(2, Fixed(4)), since(0, Text)]));
 
 const TXN_OFFSET_COMMIT: &[Field] = &[
     since(0, Name),      // transactional id
@@ -230,7 +230,7 @@ const DESCRIBE_CONFIGS: &[Field] = &[
 ];
 
 /// Name, operation and value.
-const CONFIG_CHANGES: Kind = Array(&Struct(&[since(0, Text), since(0, Fixed(1)), since(0, Text)]));
+const CONFIG_CHANGES: FieldKind = Array(&Struct(&[since(0, Text), since(0, Fixed(1)), since(0, Text)]));
 
 const INCREMENTAL_ALTER_CONFIGS: &[Field] =
     &[since(0, Array(&Struct(&[since(0, Resource), since(0, CONFIG_CHANGES)]))), since(0, Fixed(1))];

@@ -17,20 +17,20 @@ use rand_chacha::ChaCha8Rng;
 
 use super::frame::{WireError, decode_response};
 use super::layouts::layout_of;
-use super::shape::{Field, Kind, check};
+use super::validate::{Field, FieldKind, check};
 
 /// Generates random bytes for a layout.
-struct Grower {
+struct Generator {
     bytes: BytesMut,
     random: ChaCha8Rng,
     version: i16,
     is_flexible: bool,
 }
 
-impl Grower {
+impl Generator {
     fn fields(&mut self, fields: &[Field]) {
-        let is_there = |field: &&Field| (field.since..=field.until).contains(&self.version);
-        let (tagged, plain): (Vec<_>, Vec<_>) = fields.iter().filter(is_there).partition(|field| field.tag.is_some());
+        let is_present = |field: &&Field| (field.since..=field.until).contains(&self.version);
+        let (tagged, plain): (Vec<_>, Vec<_>) = fields.iter().filter(is_present).partition(|field| field.tag.is_some());
         plain.into_iter().for_each(|field| self.value(&field.kind));
         if self.is_flexible {
             self.varint(tagged.len() + 1);
@@ -49,18 +49,18 @@ impl Grower {
         }
     }
 
-    fn value(&mut self, kind: &Kind) {
+    fn value(&mut self, kind: &FieldKind) {
         match kind {
-            Kind::Fixed(bytes) => {
+            FieldKind::Fixed(bytes) => {
                 let mut random = vec![0; *bytes];
                 self.random.fill_bytes(&mut random);
                 self.bytes.put_slice(&random);
             }
-            Kind::Resource => {
+            FieldKind::Resource => {
                 self.bytes.put_u8(2);
-                self.value(&Kind::Name);
+                self.value(&FieldKind::Name);
             }
-            Kind::Text | Kind::Name | Kind::Pattern => {
+            FieldKind::Text | FieldKind::Name | FieldKind::Pattern => {
                 let length = self.random.random_range(0..6);
                 if self.is_flexible {
                     self.varint(length + 1);
@@ -69,7 +69,7 @@ impl Grower {
                 }
                 self.bytes.put_bytes(b'x', length);
             }
-            Kind::Bytes => {
+            FieldKind::Bytes => {
                 let length = self.random.random_range(0..6);
                 if self.is_flexible {
                     self.varint(length + 1);
@@ -78,7 +78,7 @@ impl Grower {
                 }
                 self.bytes.put_bytes(b'x', length);
             }
-            Kind::Array(element) => {
+            FieldKind::Array(element) => {
                 let count = self.random.random_range(0..4);
                 if self.is_flexible {
                     self.varint(count + 1);
@@ -87,8 +87,8 @@ impl Grower {
                 }
                 (0..count).for_each(|_| self.value(element));
             }
-            Kind::Struct(fields) => self.fields(fields),
-            Kind::Optional(fields) => {
+            FieldKind::Struct(fields) => self.fields(fields),
+            FieldKind::Optional(fields) => {
                 if self.random.random() {
                     self.bytes.put_i8(1);
                     self.fields(fields);
@@ -108,21 +108,21 @@ impl Grower {
     }
 }
 
-fn grow<R: Request>(version: i16, seed: u64) -> Bytes {
+fn generate<R: Request>(version: i16, seed: u64) -> Bytes {
     let layout = layout_of(ApiKey::try_from(R::KEY).unwrap()).unwrap();
     let is_flexible = R::Response::header_version(version) > 0;
-    let mut grower = Grower { bytes: BytesMut::new(), random: ChaCha8Rng::seed_from_u64(seed), version, is_flexible };
-    grower.fields(&[super::shape::since(0, Kind::Fixed(4))]);
-    grower.is_flexible = version >= layout.flexible_since;
-    grower.fields(layout.fields);
-    grower.bytes.freeze()
+    let mut generator = Generator { bytes: BytesMut::new(), random: ChaCha8Rng::seed_from_u64(seed), version, is_flexible };
+    generator.fields(&[super::validate::since(0, FieldKind::Fixed(4))]);
+    generator.is_flexible = version >= layout.flexible_since;
+    generator.fields(layout.fields);
+    generator.bytes.freeze()
 }
 
 /// Checks that a complete response is consumed fully, and that validation rejects every truncation.
-fn reads_alike<R: Request>(seed: u64) {
+fn check_response_layout<R: Request>(seed: u64) {
     let api = ApiKey::try_from(R::KEY).unwrap();
     for version in <R as Message>::VERSIONS.min..=<R as Message>::VERSIONS.max {
-        let frame = grow::<R>(version, seed);
+        let frame = generate::<R>(version, seed);
         let header_version = R::Response::header_version(version);
         decode_response::<R>(frame.clone(), version).unwrap_or_else(|error| panic!("{error}: {frame:?}"));
         let mut rest = frame.clone();
@@ -136,16 +136,16 @@ fn reads_alike<R: Request>(seed: u64) {
 }
 
 /// The same for a request.
-fn reads_request_alike<R: Request>(seed: u64) {
+fn check_request_layout<R: Request>(seed: u64) {
     let api = ApiKey::try_from(R::KEY).unwrap();
     let layout = super::proxy_layouts::request_layout_of(api).unwrap();
     for version in <R as Message>::VERSIONS.min..=<R as Message>::VERSIONS.max {
-        let mut grower = Grower { bytes: BytesMut::new(), random: ChaCha8Rng::seed_from_u64(seed), version, is_flexible: false };
-        grower.fields(&[super::shape::since(0, Kind::Fixed(8)), super::shape::since(0, Kind::Text)]);
-        grower.is_flexible = R::header_version(version) > 1;
-        grower.fields(&[]);
-        grower.fields(layout.fields);
-        let frame = grower.bytes.freeze();
+        let mut generator = Generator { bytes: BytesMut::new(), random: ChaCha8Rng::seed_from_u64(seed), version, is_flexible: false };
+        generator.fields(&[super::validate::since(0, FieldKind::Fixed(8)), super::validate::since(0, FieldKind::Text)]);
+        generator.is_flexible = R::header_version(version) > 1;
+        generator.fields(&[]);
+        generator.fields(layout.fields);
+        let frame = generator.bytes.freeze();
         let mut body = super::frame::request_body(&frame, api, version).unwrap();
         R::decode(&mut body, version).unwrap_or_else(|error| panic!("{api:?} {version}: {error}"));
         assert!(body.is_empty(), "{api:?} {version}: the codec leaves {} bytes", body.len());
@@ -158,108 +158,108 @@ fn reads_request_alike<R: Request>(seed: u64) {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
     #[test]
-    fn the_proxys_layouts_are_the_codecs(seed in any::<u64>()) {
+    fn the_proxys_layouts_match_the_codec(seed in any::<u64>()) {
         use kafka_protocol::messages::*;
-        reads_request_alike::<ApiVersionsRequest>(seed);
-        reads_request_alike::<MetadataRequest>(seed);
-        reads_request_alike::<ProduceRequest>(seed);
-        reads_request_alike::<FetchRequest>(seed);
-        reads_request_alike::<OffsetCommitRequest>(seed);
-        reads_request_alike::<ListOffsetsRequest>(seed);
-        reads_request_alike::<OffsetFetchRequest>(seed);
-        reads_request_alike::<FindCoordinatorRequest>(seed);
-        reads_request_alike::<JoinGroupRequest>(seed);
-        reads_request_alike::<HeartbeatRequest>(seed);
-        reads_request_alike::<LeaveGroupRequest>(seed);
-        reads_request_alike::<SyncGroupRequest>(seed);
-        reads_request_alike::<DescribeGroupsRequest>(seed);
-        reads_request_alike::<DeleteGroupsRequest>(seed);
-        reads_request_alike::<ConsumerGroupDescribeRequest>(seed);
-        reads_request_alike::<CreateTopicsRequest>(seed);
-        reads_request_alike::<DeleteTopicsRequest>(seed);
-        reads_request_alike::<DeleteRecordsRequest>(seed);
-        reads_request_alike::<CreatePartitionsRequest>(seed);
-        reads_request_alike::<DescribeConfigsRequest>(seed);
-        reads_request_alike::<IncrementalAlterConfigsRequest>(seed);
-        reads_request_alike::<DescribeTopicPartitionsRequest>(seed);
-        reads_request_alike::<InitProducerIdRequest>(seed);
-        reads_request_alike::<OffsetForLeaderEpochRequest>(seed);
-        reads_request_alike::<AddPartitionsToTxnRequest>(seed);
-        reads_request_alike::<AddOffsetsToTxnRequest>(seed);
-        reads_request_alike::<EndTxnRequest>(seed);
-        reads_request_alike::<TxnOffsetCommitRequest>(seed);
-        reads_request_alike::<ConsumerGroupHeartbeatRequest>(seed);
-        reads_request_alike::<ShareGroupHeartbeatRequest>(seed);
-        reads_request_alike::<ShareFetchRequest>(seed);
-        reads_request_alike::<ShareAcknowledgeRequest>(seed);
-        reads_alike::<LeaveGroupRequest>(seed);
-        reads_alike::<OffsetForLeaderEpochRequest>(seed);
-        reads_alike::<AddPartitionsToTxnRequest>(seed);
-        reads_alike::<TxnOffsetCommitRequest>(seed);
-        reads_alike::<JoinGroupRequest>(seed);
-        reads_alike::<SyncGroupRequest>(seed);
-        reads_alike::<HeartbeatRequest>(seed);
-        reads_alike::<ConsumerGroupHeartbeatRequest>(seed);
-        reads_alike::<EndTxnRequest>(seed);
-        reads_alike::<ShareFetchRequest>(seed);
-        reads_alike::<ShareAcknowledgeRequest>(seed);
+        check_request_layout::<ApiVersionsRequest>(seed);
+        check_request_layout::<MetadataRequest>(seed);
+        check_request_layout::<ProduceRequest>(seed);
+        check_request_layout::<FetchRequest>(seed);
+        check_request_layout::<OffsetCommitRequest>(seed);
+        check_request_layout::<ListOffsetsRequest>(seed);
+        check_request_layout::<OffsetFetchRequest>(seed);
+        check_request_layout::<FindCoordinatorRequest>(seed);
+        check_request_layout::<JoinGroupRequest>(seed);
+        check_request_layout::<HeartbeatRequest>(seed);
+        check_request_layout::<LeaveGroupRequest>(seed);
+        check_request_layout::<SyncGroupRequest>(seed);
+        check_request_layout::<DescribeGroupsRequest>(seed);
+        check_request_layout::<DeleteGroupsRequest>(seed);
+        check_request_layout::<ConsumerGroupDescribeRequest>(seed);
+        check_request_layout::<CreateTopicsRequest>(seed);
+        check_request_layout::<DeleteTopicsRequest>(seed);
+        check_request_layout::<DeleteRecordsRequest>(seed);
+        check_request_layout::<CreatePartitionsRequest>(seed);
+        check_request_layout::<DescribeConfigsRequest>(seed);
+        check_request_layout::<IncrementalAlterConfigsRequest>(seed);
+        check_request_layout::<DescribeTopicPartitionsRequest>(seed);
+        check_request_layout::<InitProducerIdRequest>(seed);
+        check_request_layout::<OffsetForLeaderEpochRequest>(seed);
+        check_request_layout::<AddPartitionsToTxnRequest>(seed);
+        check_request_layout::<AddOffsetsToTxnRequest>(seed);
+        check_request_layout::<EndTxnRequest>(seed);
+        check_request_layout::<TxnOffsetCommitRequest>(seed);
+        check_request_layout::<ConsumerGroupHeartbeatRequest>(seed);
+        check_request_layout::<ShareGroupHeartbeatRequest>(seed);
+        check_request_layout::<ShareFetchRequest>(seed);
+        check_request_layout::<ShareAcknowledgeRequest>(seed);
+        check_response_layout::<LeaveGroupRequest>(seed);
+        check_response_layout::<OffsetForLeaderEpochRequest>(seed);
+        check_response_layout::<AddPartitionsToTxnRequest>(seed);
+        check_response_layout::<TxnOffsetCommitRequest>(seed);
+        check_response_layout::<JoinGroupRequest>(seed);
+        check_response_layout::<SyncGroupRequest>(seed);
+        check_response_layout::<HeartbeatRequest>(seed);
+        check_response_layout::<ConsumerGroupHeartbeatRequest>(seed);
+        check_response_layout::<EndTxnRequest>(seed);
+        check_response_layout::<ShareFetchRequest>(seed);
+        check_response_layout::<ShareAcknowledgeRequest>(seed);
     }
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
     #[test]
-    fn the_layouts_are_the_codecs(seed in any::<u64>()) {
-        reads_alike::<ApiVersionsRequest>(seed);
-        reads_alike::<MetadataRequest>(seed);
-        reads_alike::<ProduceRequest>(seed);
-        reads_alike::<InitProducerIdRequest>(seed);
-        reads_alike::<CreateTopicsRequest>(seed);
-        reads_alike::<DeleteRecordsRequest>(seed);
-        reads_alike::<FindCoordinatorRequest>(seed);
-        reads_alike::<DescribeGroupsRequest>(seed);
-        reads_alike::<ConsumerGroupDescribeRequest>(seed);
-        reads_alike::<OffsetFetchRequest>(seed);
-        reads_alike::<OffsetCommitRequest>(seed);
-        reads_alike::<ListGroupsRequest>(seed);
-        reads_alike::<DeleteGroupsRequest>(seed);
-        reads_alike::<DeleteTopicsRequest>(seed);
-        reads_alike::<CreatePartitionsRequest>(seed);
-        reads_alike::<DescribeClusterRequest>(seed);
-        reads_alike::<DescribeQuorumRequest>(seed);
-        reads_alike::<ListOffsetsRequest>(seed);
-        reads_alike::<DescribeTopicPartitionsRequest>(seed);
-        reads_alike::<ElectLeadersRequest>(seed);
-        reads_alike::<AlterPartitionReassignmentsRequest>(seed);
-        reads_alike::<ListPartitionReassignmentsRequest>(seed);
-        reads_alike::<DescribeConfigsRequest>(seed);
-        reads_alike::<IncrementalAlterConfigsRequest>(seed);
-        reads_alike::<FetchRequest>(seed);
-        reads_alike::<FetchSnapshotRequest>(seed);
-        reads_alike::<AlterUserScramCredentialsRequest>(seed);
-        reads_alike::<UpdateFeaturesRequest>(seed);
-        reads_alike::<CreateAclsRequest>(seed);
-        reads_alike::<DeleteAclsRequest>(seed);
-        reads_alike::<DescribeAclsRequest>(seed);
-        reads_alike::<DescribeLogDirsRequest>(seed);
-        reads_alike::<SaslHandshakeRequest>(seed);
-        reads_alike::<SaslAuthenticateRequest>(seed);
+    fn the_layouts_match_the_codec(seed in any::<u64>()) {
+        check_response_layout::<ApiVersionsRequest>(seed);
+        check_response_layout::<MetadataRequest>(seed);
+        check_response_layout::<ProduceRequest>(seed);
+        check_response_layout::<InitProducerIdRequest>(seed);
+        check_response_layout::<CreateTopicsRequest>(seed);
+        check_response_layout::<DeleteRecordsRequest>(seed);
+        check_response_layout::<FindCoordinatorRequest>(seed);
+        check_response_layout::<DescribeGroupsRequest>(seed);
+        check_response_layout::<ConsumerGroupDescribeRequest>(seed);
+        check_response_layout::<OffsetFetchRequest>(seed);
+        check_response_layout::<OffsetCommitRequest>(seed);
+        check_response_layout::<ListGroupsRequest>(seed);
+        check_response_layout::<DeleteGroupsRequest>(seed);
+        check_response_layout::<DeleteTopicsRequest>(seed);
+        check_response_layout::<CreatePartitionsRequest>(seed);
+        check_response_layout::<DescribeClusterRequest>(seed);
+        check_response_layout::<DescribeQuorumRequest>(seed);
+        check_response_layout::<ListOffsetsRequest>(seed);
+        check_response_layout::<DescribeTopicPartitionsRequest>(seed);
+        check_response_layout::<ElectLeadersRequest>(seed);
+        check_response_layout::<AlterPartitionReassignmentsRequest>(seed);
+        check_response_layout::<ListPartitionReassignmentsRequest>(seed);
+        check_response_layout::<DescribeConfigsRequest>(seed);
+        check_response_layout::<IncrementalAlterConfigsRequest>(seed);
+        check_response_layout::<FetchRequest>(seed);
+        check_response_layout::<FetchSnapshotRequest>(seed);
+        check_response_layout::<AlterUserScramCredentialsRequest>(seed);
+        check_response_layout::<UpdateFeaturesRequest>(seed);
+        check_response_layout::<CreateAclsRequest>(seed);
+        check_response_layout::<DeleteAclsRequest>(seed);
+        check_response_layout::<DescribeAclsRequest>(seed);
+        check_response_layout::<DescribeLogDirsRequest>(seed);
+        check_response_layout::<SaslHandshakeRequest>(seed);
+        check_response_layout::<SaslAuthenticateRequest>(seed);
     }
 }
 
 #[test]
-fn what_may_be_left_out_says_whether_it_is_there() {
-    let answer = |there: u8| {
-        let frame = [0, 0, 0, 1, 0, 0, 0, 0, 0, 1, there, 2, b'x', 0, 0, 0, 3, 0, 0];
+fn a_nullable_structure_needs_a_valid_presence_byte() {
+    let decode = |marker: u8| {
+        let frame = [0, 0, 0, 1, 0, 0, 0, 0, 0, 1, marker, 2, b'x', 0, 0, 0, 3, 0, 0];
         decode_response::<DescribeTopicPartitionsRequest>(Bytes::copy_from_slice(&frame), 0)
     };
-    assert_eq!(answer(1).unwrap().next_cursor.unwrap().partition_index, 3);
-    let error = answer(2).unwrap_err();
+    assert_eq!(decode(1).unwrap().next_cursor.unwrap().partition_index, 3);
+    let error = decode(2).unwrap_err();
     assert!(error.to_string().contains("invalid marker byte 2, expected 1 (present) or 255 (null)"), "{error}");
 }
 
 #[test]
-fn a_count_that_no_bytes_bear_out_is_refused_in_words() {
+fn a_count_beyond_the_available_bytes_is_rejected() {
     let rows: [(i16, &[u8], &str); 5] = [
         (8, &[0, 0, 0, 1, 0, 0, 0, 0, 0x7f, 0xff, 0xff, 0xff, 1, 2, 3], "an array declares 2147483647 elements, but only 3 bytes remain"),
         (8, &[0, 0, 0, 1, 0, 0, 0, 0, 0x80, 0, 0, 0], "an array of length -2147483648"),
@@ -267,8 +267,8 @@ fn a_count_that_no_bytes_bear_out_is_refused_in_words() {
         (12, &[0, 0, 0, 1, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x7f], "a number of more than 32 bits"),
         (12, &[0, 0, 0, 1, 1, 9, 0x20, 0], "a tagged field declares 32 bytes, but only 1 remain"),
     ];
-    for (version, frame, words) in rows {
+    for (version, frame, expected) in rows {
         let error = decode_response::<MetadataRequest>(Bytes::copy_from_slice(frame), version).unwrap_err();
-        assert!(matches!(&error, WireError::Decode { reason, .. } if reason == words), "{error}");
+        assert!(matches!(&error, WireError::Decode { reason, .. } if reason == expected), "{error}");
     }
 }

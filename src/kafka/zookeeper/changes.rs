@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::metadata::{Metadata, Topic, Write};
+use super::metadata::{Metadata, TopicZnodes, ZnodeWrite};
 use crate::ids::TopicName;
 use crate::kafka::raft::image::{Broker, Change, PartitionKey, PartitionStep};
 
 /// A change and the write that caused it. A deleted znode leaves no record of its deletion.
-pub(crate) type Written = (Option<Write>, Change);
+pub(crate) type WrittenChange = (Option<ZnodeWrite>, Change);
 
 /// The changes in the order of their writes. Deletions come first, because an expired session causes the elections.
-pub(crate) fn changes(before: &Metadata, after: &Metadata) -> Vec<Written> {
+pub(crate) fn changes(before: &Metadata, after: &Metadata) -> Vec<WrittenChange> {
     let mut changes = of_brokers(before, after);
     if let Some((node, write)) = after.controller.filter(|_| after.controller != before.controller) {
         changes.push((Some(write), Change::ControllerElected { node }));
@@ -27,7 +27,7 @@ pub(crate) fn changes(before: &Metadata, after: &Metadata) -> Vec<Written> {
     changes
 }
 
-fn of_brokers(before: &Metadata, after: &Metadata) -> Vec<Written> {
+fn of_brokers(before: &Metadata, after: &Metadata) -> Vec<WrittenChange> {
     let has = |metadata: &Metadata, broker: &Broker| metadata.brokers.get(&broker.id).is_some_and(|(known, _)| known.epoch == broker.epoch);
     let ended = before.brokers.values().filter(|(broker, _)| !has(after, broker));
     let fenced = |broker: &Broker| Change::BrokerChanged { before: broker.clone(), after: Broker { is_fenced: true, ..broker.clone() } };
@@ -36,8 +36,8 @@ fn of_brokers(before: &Metadata, after: &Metadata) -> Vec<Written> {
     ended.map(|(broker, _)| (None, fenced(broker))).chain(started).collect()
 }
 
-fn of_topic(name: &TopicName, before: Option<&Topic>, after: Option<&Topic>) -> Vec<Written> {
-    let id_of = |topic: Option<&Topic>| topic.and_then(Topic::id).map(|(id, _)| id);
+fn of_topic(name: &TopicName, before: Option<&TopicZnodes>, after: Option<&TopicZnodes>) -> Vec<WrittenChange> {
+    let id_of = |topic: Option<&TopicZnodes>| topic.and_then(TopicZnodes::id).map(|(id, _)| id);
     let is_same = id_of(before) == id_of(after);
     let mut changes = Vec::new();
     if let Some(topic_id) = id_of(before).filter(|_| !is_same) {
@@ -58,7 +58,7 @@ fn of_topic(name: &TopicName, before: Option<&Topic>, after: Option<&Topic>) -> 
     changes
 }
 
-fn of_configs(before: &Metadata, after: &Metadata) -> Vec<Written> {
+fn of_configs(before: &Metadata, after: &Metadata) -> Vec<WrittenChange> {
     let mut changes = Vec::new();
     for (resource, config) in &after.configs {
         let ((is, write), was) = (config.as_ref(), before.configs.get(resource).map(|config| &config.0));

@@ -11,9 +11,9 @@ use futures_util::{FutureExt, StreamExt, stream};
 use tokio::time::{sleep, timeout};
 use zookeeper_client::{AddWatchMode, Client, Error, EventType};
 
-use super::metadata::{Metadata, Write, Znode};
-use super::path::Path;
-use super::{Ensemble, ReadError, Status, status};
+use super::metadata::{Metadata, Znode, ZnodeWrite};
+use super::path::ZnodePath;
+use super::{Ensemble, ReadError, ServerStatus, status};
 use crate::ids::TopicName;
 use crate::kafka::raft::image::{ConfigKind, ConfigResource};
 
@@ -29,27 +29,27 @@ const BATCH_MAX: usize = 4_096;
 
 /// What to read in addition to the brokers and the controller.
 #[derive(Clone, Debug)]
-pub(crate) struct Scope {
+pub(crate) struct ZnodeScope {
     /// `None` means all topics.
     pub(crate) topics: Option<BTreeSet<TopicName>>,
     /// The dynamic properties of brokers and of those topics. A secured cluster may deny them.
     pub(crate) configs: bool,
 }
 
-impl Scope {
-    pub(super) fn includes(&self, path: &Path) -> bool {
+impl ZnodeScope {
+    pub(super) fn includes(&self, path: &ZnodePath) -> bool {
         let has = |topic: &TopicName| self.topics.as_ref().is_none_or(|topics| topics.contains(topic));
         match path {
-            Path::ClusterId | Path::Controller | Path::ControllerEpoch | Path::Broker(_) => true,
-            Path::Topic(topic) | Path::State(topic, _) | Path::Deletion(topic) => has(topic),
-            Path::Config(ConfigResource { kind: ConfigKind::Topic, name }) => self.configs && has(&name.as_str().into()),
-            Path::Config(_) => self.configs,
+            ZnodePath::ClusterId | ZnodePath::Controller | ZnodePath::ControllerEpoch | ZnodePath::Broker(_) => true,
+            ZnodePath::Topic(topic) | ZnodePath::State(topic, _) | ZnodePath::Deletion(topic) => has(topic),
+            ZnodePath::Config(ConfigResource { kind: ConfigKind::Topic, name }) => self.configs && has(&name.as_str().into()),
+            ZnodePath::Config(_) => self.configs,
         }
     }
 }
 
 /// Calls `observe` with the first reading, after every change, and after every failure. Runs until it is dropped.
-pub(crate) async fn follow(ensemble: Ensemble, scope: Scope, mut observe: impl FnMut(Result<&Metadata, ReadError>)) {
+pub(crate) async fn follow(ensemble: Ensemble, scope: ZnodeScope, mut observe: impl FnMut(Result<&Metadata, ReadError>)) {
     loop {
         let Err(error) = session(&ensemble, &scope, &mut observe).await;
         let is_transient = matches!(error, ReadError::Unreachable(_) | ReadError::NoQuorum | ReadError::Disconnected);
@@ -61,7 +61,7 @@ pub(crate) async fn follow(ensemble: Ensemble, scope: Scope, mut observe: impl F
 /// Ends with the connection: ZooKeeper does not replay the notifications that a client misses while it reconnects.
 async fn session(
     ensemble: &Ensemble,
-    scope: &Scope,
+    scope: &ZnodeScope,
     observe: &mut impl FnMut(Result<&Metadata, ReadError>),
 ) -> Result<Infallible, ReadError> {
     let client = connect(ensemble).await?;
@@ -76,11 +76,11 @@ async fn session(
             if event.event_type == EventType::Session {
                 return Err(ReadError::Disconnected);
             }
-            paths.extend(Path::parse(&event.path).filter(|path| scope.includes(path)));
+            paths.extend(ZnodePath::parse(&event.path).filter(|path| scope.includes(path)));
         }
         // One transaction writes both.
-        if paths.contains(&Path::Controller) {
-            paths.insert(Path::ControllerEpoch);
+        if paths.contains(&ZnodePath::Controller) {
+            paths.insert(ZnodePath::ControllerEpoch);
         }
         if !paths.is_empty() {
             read(&client, paths.into_iter().collect(), &mut metadata).await?;
@@ -98,14 +98,14 @@ async fn connect(ensemble: &Ensemble) -> Result<Client, ReadError> {
     };
     // The client's error does not say why a server failed.
     let statuses = join_all(ensemble.servers.iter().map(status)).await;
-    if statuses.contains(&Ok(Status::NotServing)) && !statuses.contains(&Ok(Status::Serving)) {
+    if statuses.contains(&Ok(ServerStatus::NotServing)) && !statuses.contains(&Ok(ServerStatus::Serving)) {
         return Err(ReadError::NoQuorum);
     }
     Err(ReadError::Unreachable(statuses.into_iter().find_map(Result::err).unwrap_or(reason)))
 }
 
-async fn read_all(client: &Client, scope: &Scope) -> Result<Metadata, ReadError> {
-    let mut paths = vec![Path::ClusterId, Path::Controller, Path::ControllerEpoch];
+async fn read_all(client: &Client, scope: &ZnodeScope) -> Result<Metadata, ReadError> {
+    let mut paths = vec![ZnodePath::ClusterId, ZnodePath::Controller, ZnodePath::ControllerEpoch];
     paths.extend(children(client, "/brokers/ids", scope).await?.ok_or(ReadError::NoKafka)?);
     let configs: &[&str] = if scope.configs { &["/config/topics", "/config/brokers"] } else { &[] };
     for parent in [&["/admin/delete_topics", "/brokers/topics"], configs].concat() {
@@ -115,15 +115,15 @@ async fn read_all(client: &Client, scope: &Scope) -> Result<Metadata, ReadError>
     read(client, paths, &mut metadata).await?;
     let mut states = Vec::new();
     for (name, topic) in &metadata.topics {
-        states.extend(topic.indexes().map(|index| Path::State(name.clone(), index)));
+        states.extend(topic.indexes().map(|index| ZnodePath::State(name.clone(), index)));
     }
     read(client, states, &mut metadata).await?;
     Ok(metadata)
 }
 
 /// The children that are in scope, or `None` if the parent does not exist.
-async fn children(client: &Client, parent: &str, scope: &Scope) -> Result<Option<Vec<Path>>, ReadError> {
-    let path = |name: &String| Path::parse(&format!("{parent}/{name}")).filter(|path| scope.includes(path));
+async fn children(client: &Client, parent: &str, scope: &ZnodeScope) -> Result<Option<Vec<ZnodePath>>, ReadError> {
+    let path = |name: &String| ZnodePath::parse(&format!("{parent}/{name}")).filter(|path| scope.includes(path));
     match client.list_children(parent).await {
         Ok(names) => Ok(Some(names.iter().filter_map(path).collect())),
         Err(Error::NoNode) => Ok(None),
@@ -131,7 +131,7 @@ async fn children(client: &Client, parent: &str, scope: &Scope) -> Result<Option
     }
 }
 
-async fn read(client: &Client, paths: Vec<Path>, metadata: &mut Metadata) -> Result<(), ReadError> {
+async fn read(client: &Client, paths: Vec<ZnodePath>, metadata: &mut Metadata) -> Result<(), ReadError> {
     let mut responses = stream::iter(paths).map(|path| get(client, path)).buffered(IN_FLIGHT_MAX);
     while let Some(response) = responses.next().await {
         let (path, znode) = response?;
@@ -140,11 +140,11 @@ async fn read(client: &Client, paths: Vec<Path>, metadata: &mut Metadata) -> Res
     Ok(())
 }
 
-async fn get(client: &Client, path: Path) -> Result<(Path, Option<Znode>), ReadError> {
+async fn get(client: &Client, path: ZnodePath) -> Result<(ZnodePath, Option<Znode>), ReadError> {
     let text = path.to_string();
     match client.get_data(&text).await {
         Ok((data, stat)) => {
-            let write = Write { zxid: stat.mzxid, unix_ms: stat.mtime };
+            let write = ZnodeWrite { zxid: stat.mzxid, unix_ms: stat.mtime };
             Ok((path, Some(Znode { data, created_zxid: stat.czxid, version: stat.version, write })))
         }
         Err(Error::NoNode) => Ok((path, None)),

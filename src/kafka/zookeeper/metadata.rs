@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 use uuid::Uuid;
 
 use super::ReadError;
-use super::path::Path;
+use super::path::ZnodePath;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicId, TopicName};
 use crate::kafka::raft::image::{Broker, ConfigResource, Image, Partition};
 use crate::kafka::raft::record::{BrokerRegistration, MetadataRecord, PartitionRecord};
@@ -20,7 +20,7 @@ const SECRET_NAMES: [&str; 4] = ["password", "jaas", "secret", ".key"];
 
 /// The last write to a znode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Write {
+pub(crate) struct ZnodeWrite {
     pub(crate) zxid: i64,
     /// By the clock of ZooKeeper's leader.
     pub(crate) unix_ms: i64,
@@ -31,30 +31,30 @@ pub(super) struct Znode {
     pub(super) data: Vec<u8>,
     pub(super) created_zxid: i64,
     pub(super) version: i32,
-    pub(super) write: Write,
+    pub(super) write: ZnodeWrite,
 }
 
 /// The dynamic properties of a topic or broker.
-type Config = (BTreeMap<String, String>, Write);
+type Config = (BTreeMap<String, String>, ZnodeWrite);
 
 /// A snapshot of the cluster's znodes. Clones share unchanged topics.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Metadata {
     pub(crate) cluster_id: Option<String>,
-    pub(super) controller: Option<(BrokerId, Write)>,
+    pub(super) controller: Option<(BrokerId, ZnodeWrite)>,
     pub(crate) controller_epoch: Option<LeaderEpoch>,
     /// The brokers that have a session. A broker's epoch is the zxid that created its znode.
-    pub(super) brokers: BTreeMap<BrokerId, (Broker, Write)>,
-    pub(super) topics: BTreeMap<TopicName, Arc<Topic>>,
+    pub(super) brokers: BTreeMap<BrokerId, (Broker, ZnodeWrite)>,
+    pub(super) topics: BTreeMap<TopicName, Arc<TopicZnodes>>,
     pub(super) configs: BTreeMap<ConfigResource, Arc<Config>>,
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Topic {
+pub(super) struct TopicZnodes {
     assignment: Option<Assignment>,
-    states: BTreeMap<PartitionIndex, (StateJson, i32, Write)>,
+    states: BTreeMap<PartitionIndex, (StateJson, i32, ZnodeWrite)>,
     /// Brokers forget a topic before its znodes are removed, so it counts as deleted from this marker on.
-    pub(super) deletion: Option<Write>,
+    pub(super) deletion: Option<ZnodeWrite>,
 }
 
 #[derive(Clone, Debug)]
@@ -63,7 +63,7 @@ struct Assignment {
     id: Option<TopicId>,
     json: TopicJson,
     created_zxid: i64,
-    write: Write,
+    write: ZnodeWrite,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -105,9 +105,9 @@ struct ConfigJson {
     config: BTreeMap<String, String>,
 }
 
-impl Topic {
+impl TopicZnodes {
     /// Its ID and the write of its assignment, unless it is deleted or has no ID.
-    pub(super) fn id(&self) -> Option<(TopicId, Write)> {
+    pub(super) fn id(&self) -> Option<(TopicId, ZnodeWrite)> {
         let assignment = self.assignment.as_ref().filter(|_| self.deletion.is_none())?;
         Some((assignment.id?, assignment.write))
     }
@@ -118,7 +118,7 @@ impl Topic {
     }
 
     /// A partition, once the controller has written its state. The version of that znode is the partition epoch.
-    pub(super) fn partition(&self, index: PartitionIndex) -> Option<(Partition, Write)> {
+    pub(super) fn partition(&self, index: PartitionIndex) -> Option<(Partition, ZnodeWrite)> {
         let Assignment { json, created_zxid, write: assigned, .. } = self.assignment.as_ref()?;
         // An older state belongs to a deleted topic of the same name.
         let (state, version, write) = self.states.get(&index).filter(|(_, _, write)| write.zxid > *created_zxid)?;
@@ -149,29 +149,29 @@ impl Metadata {
     }
 
     /// Applies a znode's content. `None` means that it does not exist.
-    pub(super) fn set(&mut self, path: &Path, znode: Option<&Znode>) -> Result<(), ReadError> {
+    pub(super) fn set(&mut self, path: &ZnodePath, znode: Option<&Znode>) -> Result<(), ReadError> {
         self.decode(path, znode).map_err(|reason| ReadError::Malformed { path: path.to_string(), reason })
     }
 
-    fn decode(&mut self, path: &Path, znode: Option<&Znode>) -> Result<(), String> {
+    fn decode(&mut self, path: &ZnodePath, znode: Option<&Znode>) -> Result<(), String> {
         match path {
-            Path::ClusterId => self.cluster_id = json::<ClusterJson>(znode)?.map(|(json, _)| json.id),
-            Path::Controller => self.controller = json::<ControllerJson>(znode)?.map(|(json, znode)| (json.brokerid, znode.write)),
-            Path::ControllerEpoch => self.controller_epoch = json(znode)?.map(|(epoch, _)| epoch),
-            Path::Broker(id) => {
+            ZnodePath::ClusterId => self.cluster_id = json::<ClusterJson>(znode)?.map(|(json, _)| json.id),
+            ZnodePath::Controller => self.controller = json::<ControllerJson>(znode)?.map(|(json, znode)| (json.brokerid, znode.write)),
+            ZnodePath::ControllerEpoch => self.controller_epoch = json(znode)?.map(|(epoch, _)| epoch),
+            ZnodePath::Broker(id) => {
                 let broker = json(znode)?.map(|(BrokerJson { rack }, znode)| (broker(*id, znode.created_zxid, rack), znode.write));
                 put(&mut self.brokers, *id, broker);
             }
-            Path::Topic(name) => {
+            ZnodePath::Topic(name) => {
                 let assignment = json(znode)?.map(|(json, znode)| assignment(json, znode)).transpose()?;
                 self.edit(name, |topic| topic.assignment = assignment);
             }
-            Path::State(name, index) => {
+            ZnodePath::State(name, index) => {
                 let state = json(znode)?.map(|(json, znode)| (json, znode.version, znode.write));
                 self.edit(name, |topic| put(&mut topic.states, *index, state));
             }
-            Path::Deletion(name) => self.edit(name, |topic| topic.deletion = znode.map(|znode| znode.write)),
-            Path::Config(resource) => {
+            ZnodePath::Deletion(name) => self.edit(name, |topic| topic.deletion = znode.map(|znode| znode.write)),
+            ZnodePath::Config(resource) => {
                 let properties = json(znode.filter(|znode| !znode.data.is_empty()))?.map(|(ConfigJson { mut config }, znode)| {
                     config.retain(|name, _| !SECRET_NAMES.iter().any(|part| name.contains(part)));
                     Arc::new((config, znode.write))
@@ -182,7 +182,7 @@ impl Metadata {
         Ok(())
     }
 
-    fn edit(&mut self, name: &TopicName, edit: impl FnOnce(&mut Topic)) {
+    fn edit(&mut self, name: &TopicName, edit: impl FnOnce(&mut TopicZnodes)) {
         let topic = Arc::make_mut(self.topics.entry(name.clone()).or_default());
         edit(topic);
         if topic.assignment.is_none() && topic.states.is_empty() && topic.deletion.is_none() {

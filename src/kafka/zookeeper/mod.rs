@@ -20,9 +20,9 @@ mod tests;
 use std::fmt;
 
 pub(crate) use changes::changes;
-pub(crate) use follow::{Scope, follow};
+pub(crate) use follow::{ZnodeScope, follow};
 pub(crate) use metadata::Metadata;
-pub(crate) use status::{Status, status};
+pub(crate) use status::{ServerStatus, status};
 
 use crate::ids::HostPort;
 

@@ -9,7 +9,7 @@ use crate::kafka::raft::image::{ConfigKind, ConfigResource};
 const DEFAULT_BROKER: &str = "<default>";
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Path {
+pub(super) enum ZnodePath {
     ClusterId,
     /// Ephemeral: its owner is the controller.
     Controller,
@@ -25,7 +25,7 @@ pub(super) enum Path {
     Config(ConfigResource),
 }
 
-impl Path {
+impl ZnodePath {
     /// `None` for all other znodes, including those that hold credentials.
     pub(super) fn parse(path: &str) -> Option<Self> {
         let config = |kind, name: &str| Self::Config(ConfigResource { kind, name: name.to_owned() });
@@ -45,7 +45,7 @@ impl Path {
     }
 }
 
-impl fmt::Display for Path {
+impl fmt::Display for ZnodePath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::ClusterId => f.write_str("/cluster/id"),

@@ -1,8 +1,8 @@
 //! Znodes in the format of Kafka 3.9, for tests.
 
 use super::Metadata;
-use super::metadata::{Write, Znode};
-use super::path::Path;
+use super::metadata::{Znode, ZnodeWrite};
+use super::path::ZnodePath;
 
 /// The UUID 7.
 const TOPIC_ID: &str = "AAAAAAAAAAAAAAAAAAAABw";
@@ -18,13 +18,13 @@ impl Metadata {
 
     /// Creates or replaces a znode. Its time in milliseconds equals the zxid.
     pub(crate) fn write(mut self, zxid: i64, path: &str, data: &str) -> Self {
-        let znode = Znode { data: data.into(), created_zxid: zxid, version: 9, write: Write { zxid, unix_ms: zxid } };
-        self.set(&Path::parse(path).unwrap(), Some(&znode)).unwrap();
+        let znode = Znode { data: data.into(), created_zxid: zxid, version: 9, write: ZnodeWrite { zxid, unix_ms: zxid } };
+        self.set(&ZnodePath::parse(path).unwrap(), Some(&znode)).unwrap();
         self
     }
 
     pub(crate) fn delete(mut self, path: &str) -> Self {
-        self.set(&Path::parse(path).unwrap(), None).unwrap();
+        self.set(&ZnodePath::parse(path).unwrap(), None).unwrap();
         self
     }
 

@@ -9,19 +9,19 @@ use tokio::time::timeout;
 
 use crate::ids::HostPort;
 
-const RESPONSE_WITHIN: Duration = Duration::from_secs(1);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 const RESPONSE_BYTES_MAX: u64 = 4_096;
 
 /// The state of a server that responds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Status {
+pub(crate) enum ServerStatus {
     Serving,
     /// It is starting, or is not part of a majority.
     NotServing,
 }
 
 /// The server's state, or why it is unknown.
-pub(crate) async fn status(server: &HostPort) -> Result<Status, String> {
+pub(crate) async fn status(server: &HostPort) -> Result<ServerStatus, String> {
     let request = async {
         let mut stream = TcpStream::connect((&*server.host, server.port)).await?;
         stream.write_all(b"srvr").await?;
@@ -29,18 +29,18 @@ pub(crate) async fn status(server: &HostPort) -> Result<Status, String> {
         stream.take(RESPONSE_BYTES_MAX).read_to_end(&mut response).await?;
         io::Result::Ok(response)
     };
-    match timeout(RESPONSE_WITHIN, request).await {
+    match timeout(RESPONSE_TIMEOUT, request).await {
         Ok(Ok(response)) => parse(&String::from_utf8_lossy(&response)).map_err(|why| format!("{server}: {why}")),
         Ok(Err(error)) => Err(format!("{server}: {error}")),
-        Err(_) => Err(format!("{server}: no response within {} s", RESPONSE_WITHIN.as_secs())),
+        Err(_) => Err(format!("{server}: no response within {} s", RESPONSE_TIMEOUT.as_secs())),
     }
 }
 
-pub(super) fn parse(response: &str) -> Result<Status, &'static str> {
+pub(super) fn parse(response: &str) -> Result<ServerStatus, &'static str> {
     match response {
         "" => Err("the connection was closed"),
-        _ if response.contains("\nMode: ") => Ok(Status::Serving),
-        _ if response.contains("not currently serving requests") => Ok(Status::NotServing),
+        _ if response.contains("\nMode: ") => Ok(ServerStatus::Serving),
+        _ if response.contains("not currently serving requests") => Ok(ServerStatus::NotServing),
         _ => Err("unexpected response to `srvr`"),
     }
 }

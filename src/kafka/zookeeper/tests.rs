@@ -5,8 +5,8 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
-use super::metadata::{Write, Znode};
-use super::path::Path;
+use super::metadata::{Znode, ZnodeWrite};
+use super::path::ZnodePath;
 use super::*;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex};
 use crate::kafka::raft::image::Change;
@@ -14,7 +14,7 @@ use crate::kafka::raft::image::Change;
 const TOPIC: &str = "/brokers/topics/orders";
 
 fn summary(before: &Metadata, after: &Metadata) -> Vec<String> {
-    let line = |(write, change): (Option<Write>, Change)| {
+    let line = |(write, change): (Option<ZnodeWrite>, Change)| {
         let text = match change {
             Change::BrokerChanged { after, .. } => format!("broker {} fenced: {}", after.id, after.is_fenced),
             Change::BrokerRegistered { after, .. } => format!("broker {} in epoch {}", after.id, after.epoch),
@@ -35,14 +35,14 @@ fn summary(before: &Metadata, after: &Metadata) -> Vec<String> {
 fn only_the_paths_of_metadata_are_known() {
     let state = "/brokers/topics/a.b/partitions/12/state";
     for path in ["/controller", "/brokers/ids/7", state, "/admin/delete_topics/a", "/config/topics/a", "/config/brokers/<default>"] {
-        assert_eq!(Path::parse(path).unwrap().to_string(), path);
+        assert_eq!(ZnodePath::parse(path).unwrap().to_string(), path);
     }
     for path in ["", "/", "/config/users/alice", "/delegation_token/tokens/1", "/brokers/ids/x", "/brokers/topics/a/partitions/1"] {
-        assert_eq!(Path::parse(path), None, "{path}");
+        assert_eq!(ZnodePath::parse(path), None, "{path}");
     }
-    let scope = Scope { topics: Some(["a".into()].into()), configs: false };
+    let scope = ZnodeScope { topics: Some(["a".into()].into()), configs: false };
     let included = ["/controller", "/brokers/topics/a", "/brokers/topics/b", "/config/topics/a", "/config/brokers/1"];
-    assert_eq!(included.map(|path| scope.includes(&Path::parse(path).unwrap())), [true, true, false, false, false]);
+    assert_eq!(included.map(|path| scope.includes(&ZnodePath::parse(path).unwrap())), [true, true, false, false, false]);
 }
 
 #[test]
@@ -92,8 +92,8 @@ fn changed_properties_are_reported_without_secrets() {
 #[test]
 fn a_malformed_znode_is_named_but_not_quoted() {
     for data in [r#"{"partitions":"made-up"}"#, r#"{"partitions":{},"topic_id":"made-up"}"#, ""] {
-        let znode = Znode { data: data.into(), created_zxid: 1, version: 0, write: Write { zxid: 1, unix_ms: 1 } };
-        let error = Metadata::default().set(&Path::Topic("orders".into()), Some(&znode)).unwrap_err().to_string();
+        let znode = Znode { data: data.into(), created_zxid: 1, version: 0, write: ZnodeWrite { zxid: 1, unix_ms: 1 } };
+        let error = Metadata::default().set(&ZnodePath::Topic("orders".into()), Some(&znode)).unwrap_err().to_string();
         assert!(error.starts_with("/brokers/topics/orders is not in Kafka's format") && !error.contains("made-up"), "{error}");
     }
 }
@@ -111,7 +111,7 @@ async fn first_error(response: &'static str) -> ReadError {
         }
     };
     let (tx, mut rx) = tokio::sync::mpsc::channel(1);
-    let reader = follow(ensemble, Scope { topics: None, configs: false }, |reading| drop(tx.try_send(reading.unwrap_err())));
+    let reader = follow(ensemble, ZnodeScope { topics: None, configs: false }, |reading| drop(tx.try_send(reading.unwrap_err())));
     tokio::select! {
         () = serve => panic!("the listener failed"),
         () = reader => panic!("the reader ended"),
@@ -124,6 +124,6 @@ async fn a_missing_quorum_differs_from_a_wrong_port() {
     assert_eq!(first_error("This ZooKeeper instance is not currently serving requests\n").await, ReadError::NoQuorum);
     let error = first_error("").await.to_string();
     assert!(error.starts_with("no server accepts a session: 127.0.0.1:") && error.ends_with("the connection was closed"), "{error}");
-    assert_eq!(status::parse("Zookeeper version: 3.8.4\nZxid: 0x1c\nMode: follower\n"), Ok(Status::Serving));
+    assert_eq!(status::parse("Zookeeper version: 3.8.4\nZxid: 0x1c\nMode: follower\n"), Ok(ServerStatus::Serving));
     assert!(status::parse("HTTP/1.1 400 Bad Request").is_err());
 }

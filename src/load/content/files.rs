@@ -15,11 +15,11 @@ const TEXT_BYTES_MAX: u64 = 1 << 20;
 /// The size limit of a file that is held in memory: one in UTF-16, or one that is copied to pods.
 const COPY_BYTES_MAX: u64 = 64 << 20;
 
-const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
+const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
 
 /// Locates the files that a plan names.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Files {
+pub(crate) struct PlanFiles {
     /// Relative paths start here.
     pub(crate) directory: PathBuf,
     /// In-memory copies that replace the files, by their path in the plan.
@@ -28,7 +28,7 @@ pub(crate) struct Files {
 
 /// The bytes of a file, without a byte order mark.
 #[derive(Clone, Debug)]
-pub(super) enum Source {
+pub(super) enum FileSource {
     /// A file and the offset of its first content byte.
     File(Arc<File>, u64),
     Memory(Arc<[u8]>),
@@ -37,22 +37,22 @@ pub(super) enum Source {
 /// Reads a source from an offset on, independently of other readers.
 #[derive(Debug)]
 pub(super) struct Reader {
-    pub(super) source: Source,
+    pub(super) source: FileSource,
     pub(super) offset: u64,
 }
 
 impl Read for Reader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let count = match &self.source {
-            Source::File(file, start) => file.read_at(buffer, start + self.offset)?,
-            Source::Memory(bytes) => bytes.get(self.offset as usize..).unwrap_or_default().read(buffer)?,
+            FileSource::File(file, start) => file.read_at(buffer, start + self.offset)?,
+            FileSource::Memory(bytes) => bytes.get(self.offset as usize..).unwrap_or_default().read(buffer)?,
         };
         self.offset += count as u64;
         Ok(count)
     }
 }
 
-impl Source {
+impl FileSource {
     fn read_all(self, bytes_max: u64) -> io::Result<Vec<u8>> {
         let mut bytes = Vec::new();
         if (Reader { source: self, offset: 0 }).take(bytes_max + 1).read_to_end(&mut bytes)? as u64 > bytes_max {
@@ -62,15 +62,15 @@ impl Source {
     }
 }
 
-impl Files {
-    pub(super) fn open(&self, name: &str) -> Result<Source, ContentError> {
+impl PlanFiles {
+    pub(super) fn open(&self, name: &str) -> Result<FileSource, ContentError> {
         let hint = "name a readable file in UTF-8; a relative path starts at the plan's directory";
         self.source(name).map_err(|error| ContentError::new(self.directory.join(name).display(), format!("cannot be read: {error}"), hint))
     }
 
-    fn source(&self, name: &str) -> io::Result<Source> {
+    fn source(&self, name: &str) -> io::Result<FileSource> {
         if let Some(copy) = self.copies.get(name) {
-            return Ok(Source::Memory(Arc::clone(copy)));
+            return Ok(FileSource::Memory(Arc::clone(copy)));
         }
         let path = self.directory.join(name);
         // Opening a pipe could block forever.
@@ -82,11 +82,11 @@ impl Files {
         let unit = match mark {
             [0xff, 0xfe, _] => u16::from_le_bytes,
             [0xfe, 0xff, _] => u16::from_be_bytes,
-            _ => return Ok(Source::File(file, if mark == UTF8_MARK { 3 } else { 0 })),
+            _ => return Ok(FileSource::File(file, if mark == UTF8_BOM { 3 } else { 0 })),
         };
-        let bytes = Source::File(file, 2).read_all(COPY_BYTES_MAX).map_err(|error| io::Error::other(format!("as UTF-16, {error}")))?;
+        let bytes = FileSource::File(file, 2).read_all(COPY_BYTES_MAX).map_err(|error| io::Error::other(format!("as UTF-16, {error}")))?;
         let text = String::from_utf16(&Vec::from_iter(bytes.as_chunks().0.iter().map(|pair| unit(*pair)))).map_err(io::Error::other)?;
-        Ok(Source::Memory(text.into_bytes().into()))
+        Ok(FileSource::Memory(text.into_bytes().into()))
     }
 
     /// A template or a schema, with Unix line ends.

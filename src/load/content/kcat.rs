@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde::de::{Deserializer, Visitor};
 use serde_json::Value;
 
-use super::replay::Stored;
+use super::replay::FileRecord;
 
 /// A string, as bytes.
 struct Raw(Vec<u8>);
@@ -53,17 +53,17 @@ struct Dump<T> {
 }
 
 impl<T: Into<Raw>> Dump<T> {
-    fn stored(self) -> Stored {
+    fn stored(self) -> FileRecord {
         let bytes = |field: Option<T>| field.map(|field| field.into().0);
         let mut parts = self.headers.into_iter().map(bytes);
         let headers = std::iter::from_fn(|| Some((parts.next()?.unwrap_or_default(), parts.next()?))).collect();
         let value = bytes(self.payload);
-        Stored { key: bytes(self.key), is_tombstone: value.is_none(), value: value.unwrap_or_default(), headers }
+        FileRecord { key: bytes(self.key), is_tombstone: value.is_none(), value: value.unwrap_or_default(), headers }
     }
 }
 
 /// `None` if this is not such a record.
-pub(super) fn read(json: &[u8]) -> Option<Stored> {
+pub(super) fn read(json: &[u8]) -> Option<FileRecord> {
     let as_bytes = serde_json::from_slice::<Dump<Raw>>(json).map(Dump::stored);
     as_bytes.or_else(|_| serde_json::from_slice::<Dump<Value>>(json).map(Dump::stored)).ok()
 }

@@ -15,7 +15,7 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 
 use self::avro::Encoder;
-pub(crate) use self::files::Files;
+pub(crate) use self::files::PlanFiles;
 use self::replay::Replay;
 pub(crate) use self::writer::{Writer, Written};
 use crate::ids::ProducerIndex;
@@ -47,7 +47,7 @@ impl ContentError {
 pub(crate) type Contents = BTreeMap<String, Arc<Content>>;
 
 #[derive(Debug)]
-enum Values {
+enum ValueSource {
     Template(Template),
     Replay(Replay),
 }
@@ -60,33 +60,33 @@ pub(crate) struct Content {
     topics: u64,
     keys: Option<NonZeroU32>,
     spec: ContentSpec,
-    values: Values,
+    values: ValueSource,
     avro: Option<Encoder>,
     /// Zero until it is fetched from a schema registry, unless the plan fixes it.
     pub(crate) schema_id: u32,
 }
 
 impl Content {
-    pub(crate) fn load(group: &ProducerGroup, spec: &ContentSpec, files: &Files) -> Result<Self, ContentError> {
+    pub(crate) fn load(group: &ProducerGroup, spec: &ContentSpec, files: &PlanFiles) -> Result<Self, ContentError> {
         let avro = spec.avro.as_ref().map(|avro| Encoder::new(&avro.schema_file, &files.text(&avro.schema_file)?)).transpose()?;
-        let template = |place: &str, text: &str| {
+        let template = |location: &str, text: &str| {
             let template = Template::parse(text).map_err(|error| {
-                let before = &text[..error.place.start];
+                let before = &text[..error.span.start];
                 let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
-                ContentError::new(format!("{place}:{}:{column}", before.matches('\n').count() + 1), error.message, error.hint)
+                ContentError::new(format!("{location}:{}:{column}", before.matches('\n').count() + 1), error.message, error.hint)
             })?;
-            let is_json = avro.is_some() || place.to_ascii_lowercase().ends_with(".json") || looks_like_json(text);
-            Ok::<_, ContentError>((Values::Template(template), is_json.then(|| place.to_owned())))
+            let is_json = avro.is_some() || location.to_ascii_lowercase().ends_with(".json") || looks_like_json(text);
+            Ok::<_, ContentError>((ValueSource::Template(template), is_json.then(|| location.to_owned())))
         };
-        let (values, json_place) = match &spec.value {
+        let (values, json_location) = match &spec.value {
             ValueSpec::Template(text) => template("record.template", text)?,
             ValueSpec::TemplateFile(path) => template(path, files.text(path)?.trim_end_matches('\n'))?,
-            ValueSpec::File(path, format) => (Values::Replay(Replay::open(path, *format, files.open(path)?, avro.as_ref())?), None),
+            ValueSpec::File(path, format) => (ValueSource::Replay(Replay::open(path, *format, files.open(path)?, avro.as_ref())?), None),
         };
         let schema_id = spec.avro.as_ref().map_or(0, |avro| if let SchemaId::Fixed(id) = avro.id { id } else { 0 });
         let (producers, topics, keys) = (group.count, group.topics.len().max(1) as u64, group.record.keys);
         let content = Self { group: group.name.clone(), producers, topics, keys, spec: spec.clone(), values, avro, schema_id };
-        json_place.map_or(Ok(()), |place| content.check_samples(&place))?;
+        json_location.map_or(Ok(()), |location| content.check_samples(&location))?;
         Ok(content)
     }
 
@@ -97,23 +97,23 @@ impl Content {
 
     /// The number of records in a replayed file.
     pub(crate) fn records(&self) -> Option<u64> {
-        if let Values::Replay(replay) = &self.values { Some(replay.records) } else { None }
+        if let ValueSource::Replay(replay) = &self.values { Some(replay.records) } else { None }
     }
 
-    fn check_samples(&self, place: &str) -> Result<(), ContentError> {
+    fn check_samples(&self, location: &str) -> Result<(), ContentError> {
         let mut writer = Writer::new(self, 1, ProducerIndex(0));
         for sequence in 0..SAMPLES {
-            let text = writer.text(sequence, SAMPLE_UNIX_MS).map_err(|why| ContentError::new(place, why, "check the template"))?;
+            let text = writer.text(sequence, SAMPLE_UNIX_MS).map_err(|why| ContentError::new(location, why, "check the template"))?;
             if let Err(error) = serde_json::from_slice::<serde::de::IgnoredAny>(text) {
                 let hint = "put quotes around a placeholder that is text, as in \"{id}\", and check the commas";
                 return Err(ContentError::new(
-                    format!("{place}:{}", error.line()),
+                    format!("{location}:{}", error.line()),
                     format!("invalid JSON: {}", json_problem(&error)),
                     hint,
                 ));
             }
             if let Some(avro) = &self.avro {
-                avro.encode(text, 0, &mut Vec::new()).map_err(|why| ContentError::new(place, why, avro::HINT))?;
+                avro.encode(text, 0, &mut Vec::new()).map_err(|why| ContentError::new(location, why, avro::HINT))?;
             }
         }
         Ok(())

@@ -7,7 +7,7 @@ use crate::load::payload::{GOLDEN, mix};
 use crate::model::template::{Piece, Template};
 
 /// The placeholder values of one record.
-pub(super) struct Values<'a> {
+pub(super) struct Placeholders<'a> {
     pub(super) id: &'a [u8; ID_BYTES],
     pub(super) counter: u64,
     pub(super) unix_ms: i64,
@@ -15,7 +15,7 @@ pub(super) struct Values<'a> {
     pub(super) random: u64,
 }
 
-impl Values<'_> {
+impl Placeholders<'_> {
     #[inline]
     fn draw(&mut self) -> u64 {
         self.random = self.random.wrapping_add(GOLDEN);

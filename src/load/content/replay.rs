@@ -6,10 +6,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 
 use super::avro::{self, Encoder};
-use super::files::Source;
-use super::scan::{Position, Scanner, compact};
+use super::files::FileSource;
+use super::scan::{ScanPosition, Scanner, compact};
 use super::{ContentError, json_problem, kcat};
-use crate::kafka::wire::marks::STEP_HEADER;
+use crate::kafka::wire::step_marker::STEP_HEADER;
 use crate::load::id::ID_HEADER;
 use crate::model::FileFormat;
 
@@ -18,7 +18,7 @@ const INDEX_EVERY: u64 = 1_024;
 
 /// A record as a file holds it.
 #[derive(Debug, Default)]
-pub(super) struct Stored {
+pub(super) struct FileRecord {
     pub(super) key: Option<Vec<u8>>,
     pub(super) value: Vec<u8>,
     pub(super) is_tombstone: bool,
@@ -27,9 +27,9 @@ pub(super) struct Stored {
 
 #[derive(Debug)]
 pub(super) struct Replay {
-    source: Source,
+    source: FileSource,
     format: FileFormat,
-    index: Vec<Position>,
+    index: Vec<ScanPosition>,
     /// At least 1.
     pub(super) records: u64,
 }
@@ -48,14 +48,14 @@ impl FileFormat {
     }
 }
 
-fn detect(path: &str, source: &Source) -> FileFormat {
+fn detect(path: &str, source: &FileSource) -> FileFormat {
     let first = |is_json| {
         let mut record = Vec::new();
-        Scanner::new(source.clone(), is_json, Position::default()).next(&mut record).map_or(Vec::new(), |_| record)
+        Scanner::new(source.clone(), is_json, ScanPosition::default()).next(&mut record).map_or(Vec::new(), |_| record)
     };
     let has_json_name = [".json", ".jsonl", ".ndjson"].iter().any(|ending| path.to_ascii_lowercase().ends_with(ending));
     // An array on one line can be longer than any record.
-    let is_array = Scanner::new(source.clone(), true, Position::default()).peek() == Ok(Some(b'['));
+    let is_array = Scanner::new(source.clone(), true, ScanPosition::default()).peek() == Ok(Some(b'['));
     if !has_json_name && !is_array && !matches!(first(false).trim_ascii_start().first(), Some(b'{' | b'[')) {
         return FileFormat::Lines;
     }
@@ -63,7 +63,7 @@ fn detect(path: &str, source: &Source) -> FileFormat {
 }
 
 /// Turns `stored.value` from the file's text into the record.
-fn decode(format: FileFormat, stored: &mut Stored) -> Result<(), String> {
+fn decode(format: FileFormat, stored: &mut FileRecord) -> Result<(), String> {
     match format {
         FileFormat::Lines => {}
         FileFormat::Json => compact(&mut stored.value),
@@ -87,10 +87,10 @@ fn check_json(text: &[u8]) -> Result<(), String> {
 
 impl Replay {
     /// Checks every record.
-    pub(super) fn open(path: &str, format: Option<FileFormat>, source: Source, avro: Option<&Encoder>) -> Result<Self, ContentError> {
+    pub(super) fn open(path: &str, format: Option<FileFormat>, source: FileSource, avro: Option<&Encoder>) -> Result<Self, ContentError> {
         let format = format.unwrap_or_else(|| detect(path, &source));
-        let mut scanner = Scanner::new(source.clone(), format.is_json(), Position::default());
-        let (mut replay, mut stored) = (Self { source, format, index: Vec::new(), records: 0 }, Stored::default());
+        let mut scanner = Scanner::new(source.clone(), format.is_json(), ScanPosition::default());
+        let (mut replay, mut stored) = (Self { source, format, index: Vec::new(), records: 0 }, FileRecord::default());
         loop {
             let position = scanner.position;
             let found = scanner.next(&mut stored.value);
@@ -110,24 +110,24 @@ impl Replay {
     }
 
     /// With more producers than records, some share one.
-    pub(super) fn cursor(&self, producer: u32, producers: u32) -> Cursor {
+    pub(super) fn cursor(&self, producer: u32, producers: u32) -> ReplayCursor {
         let bound = |producer: u32| (u128::from(self.records) * u128::from(producer) / u128::from(producers)) as u64;
-        Cursor { part: bound(producer)..bound(producer + 1).max(bound(producer) + 1), start: None, scanner: None, left: 0 }
+        ReplayCursor { part: bound(producer)..bound(producer + 1).max(bound(producer) + 1), start: None, scanner: None, left: 0 }
     }
 }
 
 /// One producer's position in the file.
 #[derive(Debug)]
-pub(super) struct Cursor {
+pub(super) struct ReplayCursor {
     part: Range<u64>,
-    start: Option<Position>,
+    start: Option<ScanPosition>,
     scanner: Option<Scanner>,
     /// The number of records left in the part.
     left: u64,
 }
 
-impl Cursor {
-    pub(super) fn next(&mut self, replay: &Replay, stored: &mut Stored) -> Result<(), String> {
+impl ReplayCursor {
+    pub(super) fn next(&mut self, replay: &Replay, stored: &mut FileRecord) -> Result<(), String> {
         let scanner = match &mut self.scanner {
             Some(scanner) if self.left > 0 => scanner,
             scanner => {

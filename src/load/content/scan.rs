@@ -2,7 +2,7 @@
 
 use std::io::{BufRead, BufReader, Read};
 
-use super::files::{Reader, Source};
+use super::files::{FileSource, Reader};
 
 const RECORD_BYTES_MAX: usize = 16 << 20;
 
@@ -11,7 +11,7 @@ const BUFFER_BYTES: usize = 8 << 10;
 
 /// A position from which scanning can resume.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Position {
+pub(super) struct ScanPosition {
     offset: u64,
     /// The number of line ends before it.
     lines: u64,
@@ -31,7 +31,7 @@ enum State {
 pub(super) struct Scanner {
     reader: BufReader<Reader>,
     is_json: bool,
-    pub(super) position: Position,
+    pub(super) position: ScanPosition,
     /// The line on which the last record begins, from 1.
     pub(super) line: u64,
 }
@@ -73,7 +73,7 @@ pub(super) fn compact(json: &mut Vec<u8>) {
 }
 
 impl Scanner {
-    pub(super) fn new(source: Source, is_json: bool, position: Position) -> Self {
+    pub(super) fn new(source: FileSource, is_json: bool, position: ScanPosition) -> Self {
         let reader = BufReader::with_capacity(BUFFER_BYTES, Reader { source, offset: position.offset });
         Self { reader, is_json, position, line: 0 }
     }

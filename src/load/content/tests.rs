@@ -26,7 +26,8 @@ fn load(spec: &ContentSpec, producers: u32, files: &[(&str, &[u8])]) -> Result<C
         config: [].into(),
         bootstrap: None,
     };
-    Content::load(&group, spec, &Files { directory: folder.path().to_owned(), ..Files::default() }).map_err(|error| error.to_string())
+    Content::load(&group, spec, &PlanFiles { directory: folder.path().to_owned(), ..PlanFiles::default() })
+        .map_err(|error| error.to_string())
 }
 
 fn values(content: &Content, seed: u64, producer: u32, count: u64) -> Vec<String> {
@@ -62,7 +63,7 @@ fn a_template_depends_only_on_the_seed_and_covers_its_ranges() {
 }
 
 #[test]
-fn files_as_people_save_them_give_the_same_records() {
+fn encodings_line_ends_and_json_layouts_give_the_same_records() {
     let lines = "{\"a\":1,\"b\":\"x ]} \\\" y\"}\n{\"a\":[2]}\n";
     let utf16 = Vec::from_iter("\u{feff}".encode_utf16().chain(lines.encode_utf16()).flat_map(u16::to_le_bytes));
     let pretty = "{\r\n  \"a\": 1,\r\n  \"b\": \"x ]} \\\" y\"\r\n}\r\n\r\n{\n  \"a\": [\n    2\n  ]\n}";

@@ -4,11 +4,11 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use super::render;
-use super::replay::{Cursor, Stored};
-use super::{Content, Values};
+use super::replay::{FileRecord, ReplayCursor};
+use super::{Content, ValueSource};
 use crate::ids::ProducerIndex;
 use crate::kafka::wire::headers::{Extras, HeaderBuffer};
-use crate::load::id::{self, Author, ID_BYTES, ID_HEADER, RecordId};
+use crate::load::id::{self, ID_BYTES, ID_HEADER, ProducerKey, RecordId};
 use crate::load::keys::Keys;
 use crate::load::payload::mix;
 use crate::load::seed::{Purpose, group_hash, producer_seed_u64};
@@ -26,13 +26,13 @@ pub(crate) struct Written<'a> {
 #[derive(Debug)]
 pub(crate) struct Writer<C = Arc<Content>> {
     content: C,
-    author: Author,
+    author: ProducerKey,
     producer: ProducerIndex,
     seed: u64,
     keys: Option<Keys>,
-    cursor: Option<Cursor>,
+    cursor: Option<ReplayCursor>,
     id: [u8; ID_BYTES],
-    record: Stored,
+    record: FileRecord,
     /// The values of the plan's headers.
     own_headers: Vec<Vec<u8>>,
     encoded: Vec<u8>,
@@ -43,13 +43,13 @@ impl<C: Deref<Target = Content>> Writer<C> {
     pub(crate) fn new(content: C, plan_seed: u64, producer: ProducerIndex) -> Self {
         let seed = producer_seed_u64(plan_seed, &content.group, producer, Purpose::Payload);
         Self {
-            author: Author::new(group_hash(&content.group), plan_seed, producer),
+            author: ProducerKey::new(group_hash(&content.group), plan_seed, producer),
             producer,
             seed,
             keys: content.keys.map(|count| Keys::new(count, seed)),
             cursor: None,
             id: [0; ID_BYTES],
-            record: Stored::default(),
+            record: FileRecord::default(),
             own_headers: vec![Vec::new(); content.spec.headers.len()],
             encoded: Vec::new(),
             headers: HeaderBuffer::default(),
@@ -62,23 +62,23 @@ impl<C: Deref<Target = Content>> Writer<C> {
     pub(crate) fn text(&mut self, sequence: u64, unix_ms: i64) -> Result<&[u8], String> {
         let Self { record, .. } = self;
         let Content { spec, producers, topics, values, .. } = &*self.content;
-        if let Values::Replay(replay) = values {
+        if let ValueSource::Replay(replay) = values {
             self.cursor.get_or_insert_with(|| replay.cursor(self.producer.0, *producers)).next(replay, record)?;
         }
         self.id = RecordId { author: self.author, sequence }.text();
         let counter = sequence * u64::from(*producers) + u64::from(self.producer.0);
-        let mut filling = render::Values { id: &self.id, counter, unix_ms, random: mix(self.seed ^ mix(sequence)) };
+        let mut placeholders = render::Placeholders { id: &self.id, counter, unix_ms, random: mix(self.seed ^ mix(sequence)) };
         if let Some(template) = &spec.key {
-            filling.render(template, &[], record.key.get_or_insert_default());
+            placeholders.render(template, &[], record.key.get_or_insert_default());
         } else if let Some(keys) = &mut self.keys {
             keys.key(sequence / topics).clone_into(record.key.get_or_insert_default());
         }
         let key = record.key.as_deref().unwrap_or_default();
-        if let Values::Template(template) = values {
-            filling.render(template, key, &mut record.value);
+        if let ValueSource::Template(template) = values {
+            placeholders.render(template, key, &mut record.value);
         }
         for ((_, template), value) in spec.headers.iter().zip(&mut self.own_headers) {
-            filling.render(template, key, value);
+            placeholders.render(template, key, value);
         }
         Ok(&record.value)
     }
@@ -108,7 +108,7 @@ impl<C: Deref<Target = Content>> Writer<C> {
 
     #[inline]
     pub(crate) fn written(&self) -> Written<'_> {
-        let Stored { key, value, is_tombstone, .. } = &self.record;
+        let FileRecord { key, value, is_tombstone, .. } = &self.record;
         let extras = Extras { headers: self.headers.headers(), is_tombstone: *is_tombstone };
         Written { key: key.as_deref(), value, extras, id: Some(&self.id).filter(|_| self.content.spec.has_id_header) }
     }

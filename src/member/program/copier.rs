@@ -16,7 +16,7 @@ use crate::clock::Moment;
 use crate::ids::TopicName;
 use crate::load::payload::COPY_KEY_PREFIX;
 use crate::member::protocol::{Event, Settings};
-use crate::member::transaction::{self, ATTEMPT, retry};
+use crate::member::transaction::{self, ATTEMPT_TIMEOUT, retry};
 use crate::model::TransactionSpec;
 use crate::record::groups::TransactionOutcome;
 
@@ -43,14 +43,14 @@ pub(super) struct Copier {
     group: String,
     topic: TopicName,
     spec: Option<TransactionSpec>,
-    open: Option<Open>,
+    open: Option<OpenTransaction>,
     /// Transactions begun so far.
     count: u64,
     /// The outcome of the last transaction, until `must_rewind` has acted on it.
     last: Option<TransactionOutcome>,
 }
 
-struct Open {
+struct OpenTransaction {
     began: Moment,
     offsets: Offsets,
     commits: bool,
@@ -65,7 +65,7 @@ fn never() -> bool {
 fn connect(config: &ClientConfig) -> KafkaResult<Arc<ThreadedProducer<Deliveries>>> {
     let producer: ThreadedProducer<_> = config.create_with_context(Deliveries::default())?;
     if config.get("transactional.id").is_some() {
-        retry(&never, || producer.init_transactions(ATTEMPT))?;
+        retry(&never, || producer.init_transactions(ATTEMPT_TIMEOUT))?;
     }
     Ok(Arc::new(producer))
 }
@@ -80,7 +80,7 @@ impl Copier {
     pub(super) fn copy(&mut self, records: &[BorrowedMessage<'_>], offsets: &Offsets) -> KafkaResult<()> {
         let mut result = Ok(());
         if let (Some(spec), None) = (self.spec, &self.open) {
-            self.open = Some(Open { began: self.host.clock.now(), offsets: Offsets::new(), commits: !spec.aborts(self.count) });
+            self.open = Some(OpenTransaction { began: self.host.clock.now(), offsets: Offsets::new(), commits: !spec.aborts(self.count) });
             self.count += 1;
             result = self.producer.begin_transaction();
         }
@@ -112,7 +112,7 @@ impl Copier {
 
     /// Ends the open transaction, if any, together with the offsets of its input.
     pub(super) fn end(&mut self, consumer: &Consumer, may_commit: bool) {
-        let Some(Open { began, offsets, commits }) = self.open.take() else { return };
+        let Some(OpenTransaction { began, offsets, commits }) = self.open.take() else { return };
         let outcome = match list(&offsets).ok().filter(|_| commits && may_commit) {
             Some(offsets) => {
                 self.host.committing();

@@ -29,10 +29,10 @@ use crate::model::Commit;
 /// librdkafka has no batches. The member forms them, with Java's property and default.
 const MAX_POLL_RECORDS: (&str, usize) = ("max.poll.records", 500);
 
-const COMMITTED_WITHIN: Duration = Duration::from_secs(30);
-const COMMIT_EVERY: Duration = Duration::from_millis(5);
-const POLL: Duration = Duration::from_millis(50);
-const POSITIONS_EVERY: Duration = Duration::from_millis(250);
+const COMMITTED_TIMEOUT: Duration = Duration::from_secs(30);
+const COMMIT_INTERVAL: Duration = Duration::from_millis(5);
+const POLL_TIMEOUT: Duration = Duration::from_millis(50);
+const POSITIONS_INTERVAL: Duration = Duration::from_millis(250);
 
 type Consumer = BaseConsumer<Callbacks>;
 
@@ -88,7 +88,7 @@ impl<'a> Member<'a> {
             batch.clear();
             if self.host.clock.now() >= positions_at && !self.host.is_stopping() {
                 self.consumer.context().report_positions(&self.consumer.position()?);
-                positions_at = self.host.clock.now() + POSITIONS_EVERY;
+                positions_at = self.host.clock.now() + POSITIONS_INTERVAL;
             }
         }
         Ok(())
@@ -97,7 +97,7 @@ impl<'a> Member<'a> {
     /// A rebalance ends the batch, and the records of revoked partitions are left to their next owner.
     fn poll(&self, batch: &mut Vec<BorrowedMessage<'a>>, limit: usize) -> KafkaResult<()> {
         while batch.len() < limit {
-            match self.consumer.poll(if batch.is_empty() { POLL } else { Duration::ZERO }) {
+            match self.consumer.poll(if batch.is_empty() { POLL_TIMEOUT } else { Duration::ZERO }) {
                 Some(Ok(record)) => batch.push(record),
                 Some(Err(error @ KafkaError::MessageConsumptionFatal(_))) => return Err(error),
                 Some(Err(error)) => {
@@ -167,7 +167,7 @@ impl<'a> Member<'a> {
 
     /// One commit is in flight at a time. A commit for every batch would queue without limit behind a slow coordinator.
     fn commit_in_background(&self) {
-        while self.host.sleep(COMMIT_EVERY) {
+        while self.host.sleep(COMMIT_INTERVAL) {
             let uncommitted = self.consumer.context().state().uncommitted.take();
             if let Some(offsets) = uncommitted {
                 self.host.committed(&self.consumer.commit(&offsets, CommitMode::Sync), &offsets);
@@ -191,13 +191,13 @@ impl<'a> Member<'a> {
             return Ok(true);
         }
         while !self.host.is_stopping() && self.consumer.assignment()?.count() > 0 {
-            let committed = self.consumer.committed(COMMITTED_WITHIN);
+            let committed = self.consumer.committed(COMMITTED_TIMEOUT);
             if let Some(committed) = committed.ok().filter(|all| all.elements().iter().all(|entry| entry.error().is_ok())) {
                 let mut offsets = self.consumer.context().state().first_polled.clone();
                 offsets.extend(positions(&committed).into_iter().map(|entry| (entry.partition, entry.offset)));
                 return self.seek(&offsets).map(|()| false);
             }
-            self.host.sleep(POLL);
+            self.host.sleep(POLL_TIMEOUT);
         }
         Ok(false)
     }

@@ -9,31 +9,31 @@ use crate::model::Window;
 
 /// Windows and groups that many metrics have in common.
 #[derive(Clone, Copy)]
-struct Scope {
+struct MetricScope {
     windows: Windows,
     /// The default window.
-    usual: &'static Window,
+    default_window: &'static Window,
     groups: Groups,
 }
 
-const RUN: Scope = Scope { windows: Windows::Any, usual: &Window::Run, groups: Groups::Producers };
-const BASELINE: Scope = Scope { windows: Windows::Any, usual: &Window::Baseline, groups: Groups::Producers };
-const ANY_STEPS: Scope = Scope { windows: Windows::Any, usual: &Window::Steps, groups: Groups::Producers };
-const STEPS: Scope = Scope { windows: Windows::OfSteps, usual: &Window::Steps, groups: Groups::Producers };
-const WHOLE: Scope = Scope { windows: Windows::Run, usual: &Window::Run, groups: Groups::Producers };
-const WHOLE_RUN: Scope = Scope { groups: Groups::None, ..WHOLE };
-const REQ_RUN: Scope = Scope { groups: Groups::Requesters, ..RUN };
-const REQ_BASELINE: Scope = Scope { groups: Groups::Requesters, ..BASELINE };
-const REQ_WHOLE: Scope = Scope { groups: Groups::Requesters, ..WHOLE };
-const CONSUMERS: Scope = Scope { windows: Windows::Phases, usual: &Window::Baseline, groups: Groups::Consumers };
-const CONSUMERS_RUN: Scope = Scope { usual: &Window::Run, ..CONSUMERS };
-const CLUSTER: Scope = Scope { groups: Groups::None, ..BASELINE };
-const CLUSTER_STEPS: Scope = Scope { groups: Groups::None, ..STEPS };
-const GENERATOR: Scope = Scope { windows: Windows::Phases, usual: &Window::Baseline, groups: Groups::None };
+const RUN: MetricScope = MetricScope { windows: Windows::Any, default_window: &Window::Run, groups: Groups::Producers };
+const BASELINE: MetricScope = MetricScope { windows: Windows::Any, default_window: &Window::Baseline, groups: Groups::Producers };
+const ANY_STEPS: MetricScope = MetricScope { windows: Windows::Any, default_window: &Window::Steps, groups: Groups::Producers };
+const STEPS: MetricScope = MetricScope { windows: Windows::OfSteps, default_window: &Window::Steps, groups: Groups::Producers };
+const WHOLE: MetricScope = MetricScope { windows: Windows::Run, default_window: &Window::Run, groups: Groups::Producers };
+const WHOLE_RUN: MetricScope = MetricScope { groups: Groups::None, ..WHOLE };
+const REQ_RUN: MetricScope = MetricScope { groups: Groups::Requesters, ..RUN };
+const REQ_BASELINE: MetricScope = MetricScope { groups: Groups::Requesters, ..BASELINE };
+const REQ_WHOLE: MetricScope = MetricScope { groups: Groups::Requesters, ..WHOLE };
+const CONSUMERS: MetricScope = MetricScope { windows: Windows::Phases, default_window: &Window::Baseline, groups: Groups::Consumers };
+const CONSUMERS_RUN: MetricScope = MetricScope { default_window: &Window::Run, ..CONSUMERS };
+const CLUSTER: MetricScope = MetricScope { groups: Groups::None, ..BASELINE };
+const CLUSTER_STEPS: MetricScope = MetricScope { groups: Groups::None, ..STEPS };
+const GENERATOR: MetricScope = MetricScope { windows: Windows::Phases, default_window: &Window::Baseline, groups: Groups::None };
 
-fn row(metric: MetricId, name: &'static str, unit: Unit, scope: Scope, about: &'static str) -> MetricRow {
-    let Scope { windows, usual, groups } = scope;
-    MetricRow { metric, name, unit, windows, window: usual.clone(), groups, about }
+fn row(metric: MetricId, name: &'static str, unit: Unit, scope: MetricScope, about: &'static str) -> MetricRow {
+    let MetricScope { windows, default_window, groups } = scope;
+    MetricRow { metric, name, unit, windows, window: default_window.clone(), groups, about }
 }
 
 /// Statistics of a distribution, each with the suffix of its metric's name.
@@ -51,7 +51,13 @@ fn name(family: &str, member: &str) -> &'static str {
 }
 
 /// One row for each statistic of a distribution of times.
-fn times<P: Copy>(metric: impl Fn(P) -> MetricId, family: &str, points: Points<P>, scope: Scope, about: &'static str) -> Vec<MetricRow> {
+fn times<P: Copy>(
+    metric: impl Fn(P) -> MetricId,
+    family: &str,
+    points: Points<P>,
+    scope: MetricScope,
+    about: &'static str,
+) -> Vec<MetricRow> {
     points.iter().map(|(point, member)| row(metric(*point), name(family, member), Ms, scope, about)).collect()
 }
 
@@ -140,8 +146,8 @@ fn producer_requests() -> Vec<MetricRow> {
     ]
 }
 
-fn request_rates(asker: Asker, family: &str, run: Scope, baseline: Scope) -> Vec<MetricRow> {
-    let of = |asked, member, unit, scope, about| row(Requests(asker, asked), name(family, member), unit, scope, about);
+fn request_rates(client_kind: Asker, family: &str, run: MetricScope, baseline: MetricScope) -> Vec<MetricRow> {
+    let of = |measure, member, unit, scope, about| row(Requests(client_kind, measure), name(family, member), unit, scope, about);
     vec![
         of(Asked::PerSecond, "per-second", PerSecond, baseline, "Metadata request rate"),
         of(Asked::PerSecondMax, "per-second.max", Count, run, "peak Metadata requests of any group in one second"),
@@ -155,14 +161,14 @@ fn request_rates(asker: Asker, family: &str, run: Scope, baseline: Scope) -> Vec
     ]
 }
 
-fn request_costs(asker: Asker, family: &str, run: Scope, baseline: Scope) -> Vec<MetricRow> {
-    let of = |asked, member, unit, scope, about| row(Requests(asker, asked), name(family, member), unit, scope, about);
+fn request_costs(client_kind: Asker, family: &str, run: MetricScope, baseline: MetricScope) -> Vec<MetricRow> {
+    let of = |measure, member, unit, scope, about| row(Requests(client_kind, measure), name(family, member), unit, scope, about);
     let mut rows = vec![
         of(Asked::RequestBytes, "request-bytes", Bytes, run, "total size of Metadata requests"),
         of(Asked::ResponseBytes, "response-bytes", Bytes, run, "total size of Metadata responses"),
         of(Asked::ResponseBytesPerSecond, "response-bytes-per-second", BytesPerSecond, baseline, "Metadata response throughput"),
     ];
-    let round_trip = |at| Requests(asker, Asked::RoundTrip(at));
+    let round_trip = |at| Requests(client_kind, Asked::RoundTrip(at));
     rows.extend(times(round_trip, &format!("{family}.round-trip"), P50_P99_MAX, baseline, "Metadata request round-trip time"));
     rows
 }

@@ -86,7 +86,7 @@ fn config(fields: &Fields<'_>, context: Context<'_>) -> BTreeMap<String, String>
         fields.problems.push(problem.hint(format!("remove it; names that begin with `{prefix}` are reserved")));
         false
     });
-    properties::values(&properties::examined(fields, others, Scope::Broker, context.kafka, Severity::Error))
+    properties::values(&properties::validated(fields, others, Scope::Broker, context.kafka, Severity::Error))
 }
 
 fn disk(fields: &Fields<'_>, layout: Layout) -> Option<SmallDisk> {
@@ -107,10 +107,10 @@ fn memory(fields: &Fields<'_>) -> (u64, u64) {
     if let (Some(memory), Some(heap)) = (memory, heap)
         && heap >= memory
     {
-        let place = if fields.has("heap") { "heap" } else { "memory" };
+        let blamed_key = if fields.has("heap") { "heap" } else { "memory" };
         let message = format!("a heap of {} does not fit in the node's memory limit of {}", show_size(heap), show_size(memory));
         let hint = "set `memory` to about twice `heap`";
-        fields.problems.push(Problem::error(fields.span_of(place), message).hint(hint));
+        fields.problems.push(Problem::error(fields.span_of(blamed_key), message).hint(hint));
     }
     (memory.unwrap_or_default(), heap.unwrap_or_default())
 }

@@ -15,7 +15,7 @@ pub(super) fn read(group: &ProducerGroup, producers: &Fields<'_>, prefix: &str, 
         // A value without escapes appears verbatim in the plan.
         let start = text.get(span.clone()).and_then(|written| written.find(source)).map(|at| span.start + at);
         Template::parse(source).unwrap_or_else(|error| {
-            let span = start.map_or(span, |start| start + error.place.start..start + error.place.end);
+            let span = start.map_or(span, |start| start + error.span.start..start + error.span.end);
             fields.problems.push(Problem::error(span, error.message).hint(error.hint));
             Template::default()
         })

@@ -6,36 +6,36 @@ use crate::grammar::raw::{At, Fields};
 use crate::model::{MetricId, Window, Windows};
 use crate::record::course::Effect;
 
-use super::extent::{Extent, Places};
+use super::extent::{Extent, StepParts};
 use crate::step::scene::Scene;
 
 pub(super) struct PlanWindows<'a> {
     /// `None` if a step is invalid, in which case windows are not checked against the steps.
     steps: Option<&'a [Timed]>,
-    places: Places,
+    parts: StepParts,
 }
 
 impl<'a> PlanWindows<'a> {
     pub(super) fn of(steps: Option<&'a [Timed]>) -> Self {
-        Self { steps, places: Places::of(steps.unwrap_or_default()) }
+        Self { steps, parts: StepParts::of(steps.unwrap_or_default()) }
     }
 
     /// The window of an expectation, or the metric's default window if none is given.
     pub(super) fn read(&self, fields: &Fields<'_>, metric: Option<MetricId>, scene: &Scene<'_>) -> Option<Window> {
         let Some(text) = fields.text("window") else {
-            return metric.filter(|_| !fields.has("window")).and_then(|metric| self.usual(fields, metric, scene));
+            return metric.filter(|_| !fields.has("window")).and_then(|metric| self.default_window(fields, metric, scene));
         };
         let window = self.known(&text, scene)?;
         let Some(metric) = metric.filter(|metric| !metric.info().windows.know(&window)) else { return Some(window) };
         let problem = Problem::error(text.span, format!("`{}` is not measured over `{window}`", metric.name()));
-        scene.report(problem.hint(measured_over(metric.info().windows)));
+        scene.report(problem.hint(window_hint(metric.info().windows)));
         None
     }
 
     /// The metric's default window, if the plan has it.
-    fn usual(&self, fields: &Fields<'_>, metric: MetricId, scene: &Scene<'_>) -> Option<Window> {
+    fn default_window(&self, fields: &Fields<'_>, metric: MetricId, scene: &Scene<'_>) -> Option<Window> {
         let info = metric.info();
-        if info.window != Window::Steps || self.steps.is_none() || !self.places.is_empty() {
+        if info.window != Window::Steps || self.steps.is_none() || !self.parts.is_empty() {
             return Some(info.window.clone());
         }
         let message = format!("`{}` is measured over steps, but the plan has no step that changes the cluster", info.name);
@@ -57,7 +57,7 @@ impl<'a> PlanWindows<'a> {
             let window = self.known(text, scene)?;
             let Some(metric) = metric.filter(|metric| !metric.info().windows.can_leave_out(&window)) else { return Some(window) };
             let problem = Problem::error(text.span.clone(), format!("`{}` does not support excluding `{window}`", metric.name()));
-            scene.report(problem.hint(leaves_out(metric.info().windows)));
+            scene.report(problem.hint(except_hint(metric.info().windows)));
             None
         };
         let windows: Vec<Window> = texts.iter().filter_map(exception).collect();
@@ -72,23 +72,23 @@ impl<'a> PlanWindows<'a> {
 
     /// Each exception must exclude something, and together they must not exclude the whole window.
     fn check_exceptions(&self, texts: &[At<&str>], windows: &[Window], (metric, from): (MetricId, &Window), scene: &Scene<'_>) {
-        let whole = self.places.extent(from);
-        let mut left_out = Extent::default();
+        let outer = self.parts.extent(from);
+        let mut excluded = Extent::default();
         for (text, window) in texts.iter().zip(windows) {
-            let extent = self.places.extent(window);
+            let extent = self.parts.extent(window);
             // An outage is excluded by the step in which it began, and may extend into the windows of other steps.
-            let may_reach = is_of_outages(metric) && from.is_of_steps() && window.is_of_steps();
-            if !may_reach && extent.is_apart_from(&whole) {
+            let may_reach = is_outage_metric(metric) && from.is_of_steps() && window.is_of_steps();
+            if !may_reach && extent.is_disjoint(&outer) {
                 let problem =
                     Problem::error(text.span.clone(), format!("`{window}` is not part of `{from}`, so excluding it has no effect"));
                 scene.report(problem.hint("remove it from `except`, or choose another `window`"));
             }
-            left_out.add(extent);
+            excluded.add(extent);
         }
-        if let Some(last) = texts.last().filter(|_| whole.is_within(&left_out)) {
+        if let Some(last) = texts.last().filter(|_| outer.is_subset(&excluded)) {
             let names: Vec<String> = windows.iter().map(|window| format!("`{window}`")).collect();
             let message = format!("excluding {} leaves the window `{from}` empty", names.join(", "));
-            scene.report(Problem::error(last.span.clone(), message).hint(leaves_out(metric.info().windows)));
+            scene.report(Problem::error(last.span.clone(), message).hint(except_hint(metric.info().windows)));
         }
     }
 
@@ -108,11 +108,11 @@ impl<'a> PlanWindows<'a> {
                     None => Err(problem(format!("step {number} does not exist")).hint(describe(steps))),
                 }
             }
-            Window::Steps if self.places.is_empty() => {
+            Window::Steps if self.parts.is_empty() => {
                 Err(problem("the plan has no step that changes the cluster".to_owned()).hint("add a `[[step]]`, or choose another window"))
             }
-            Window::Action(action) if !self.places.actions().contains(action.as_str()) => {
-                let known = Window::NAMES.into_iter().chain(["step 1"]).chain(self.places.actions());
+            Window::Action(action) if !self.parts.actions().contains(action.as_str()) => {
+                let known = Window::NAMES.into_iter().chain(["step 1"]).chain(self.parts.actions());
                 Err(problem(format!("unknown window `{action}`")).did_you_mean(action, known))
             }
             _ => Ok(()),
@@ -122,7 +122,7 @@ impl<'a> PlanWindows<'a> {
     }
 }
 
-fn is_of_outages(metric: MetricId) -> bool {
+fn is_outage_metric(metric: MetricId) -> bool {
     matches!(metric, MetricId::Outage(_) | MetricId::OutageStalled | MetricId::OutageHang)
 }
 
@@ -140,7 +140,7 @@ fn describe(steps: &[Timed]) -> String {
 /// The maximum number of steps listed in a hint.
 const STEPS_SHOWN_MAX: usize = 5;
 
-fn measured_over(windows: Windows) -> String {
+fn window_hint(windows: Windows) -> String {
     let names = match windows {
         Windows::Any => return "this metric supports every window".to_owned(),
         Windows::OfSteps => return "this metric supports `steps`, `step 1`, or an action such as `kill`".to_owned(),
@@ -150,7 +150,7 @@ fn measured_over(windows: Windows) -> String {
     format!("this metric supports {names}")
 }
 
-fn leaves_out(windows: Windows) -> &'static str {
+fn except_hint(windows: Windows) -> &'static str {
     match windows {
         Windows::Any => "`except` must list parts of the window, such as a step",
         Windows::OfSteps => "this metric is measured over steps, so `except` can only list steps",

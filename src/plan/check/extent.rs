@@ -10,7 +10,7 @@ use crate::record::course::Effect;
 
 /// A step that changes the cluster, or one part of it if it has parts. The parts cover the step's whole duration.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Place {
+struct StepPart {
     /// The step's number in the plan, from 1.
     step: usize,
     /// The actions from the top-level step down to this part.
@@ -19,31 +19,31 @@ struct Place {
 
 /// All step parts, in execution order.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Places(Vec<Place>);
+pub(super) struct StepParts(Vec<StepPart>);
 
 /// The phases and step parts that a window covers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Extent {
     phases: BTreeSet<&'static str>,
-    places: BTreeSet<Place>,
+    step_parts: BTreeSet<StepPart>,
 }
 
-impl Places {
+impl StepParts {
     pub(super) fn of(steps: &[Timed]) -> Self {
-        let mut places = Self::default();
-        steps.iter().zip(1..).for_each(|(step, number)| places.add(step, number, &[]));
-        places
+        let mut step_parts = Self::default();
+        steps.iter().zip(1..).for_each(|(step, number)| step_parts.add(step, number, &[]));
+        step_parts
     }
 
-    fn add(&mut self, step: &Timed, number: usize, above: &[&'static str]) {
+    fn add(&mut self, step: &Timed, number: usize, ancestors: &[&'static str]) {
         let Operation { kind, parts, work, .. } = &step.operation;
-        let place = |actions: Vec<&'static str>| Place { step: number, actions };
-        let own = [above, &[kind.name]].concat();
+        let step_part = |actions: Vec<&'static str>| StepPart { step: number, actions };
+        let own = [ancestors, &[kind.name]].concat();
         match work {
             _ if kind.effect == Effect::Wait => {}
             Work::Repeat(_, steps) => steps.iter().for_each(|step| self.add(step, number, &own)),
-            _ if parts.is_empty() => self.0.push(place(own)),
-            _ => self.0.extend(parts.iter().map(|part| place([&own[..], &[part.name]].concat()))),
+            _ if parts.is_empty() => self.0.push(step_part(own)),
+            _ => self.0.extend(parts.iter().map(|part| step_part([&own[..], &[part.name]].concat()))),
         }
     }
 
@@ -53,7 +53,7 @@ impl Places {
 
     /// Every action that occurs in the steps.
     pub(super) fn actions(&self) -> BTreeSet<&'static str> {
-        self.0.iter().flat_map(|place| &place.actions).copied().collect()
+        self.0.iter().flat_map(|step_part| &step_part.actions).copied().collect()
     }
 
     pub(super) fn extent(&self, window: &Window) -> Extent {
@@ -64,27 +64,27 @@ impl Places {
             Window::Run => &["warm-up", "baseline", "after"],
             Window::Steps | Window::Step(_) | Window::Action(_) => &[],
         };
-        let holds = |place: &&Place| match window {
+        let covers = |step_part: &&StepPart| match window {
             Window::WarmUp | Window::Baseline => false,
             Window::After | Window::Run | Window::Steps => true,
-            Window::Step(number) => usize::try_from(*number) == Ok(place.step),
-            Window::Action(action) => place.actions.contains(&action.as_str()),
+            Window::Step(number) => usize::try_from(*number) == Ok(step_part.step),
+            Window::Action(action) => step_part.actions.contains(&action.as_str()),
         };
-        Extent { phases: phases.iter().copied().collect(), places: self.0.iter().filter(holds).cloned().collect() }
+        Extent { phases: phases.iter().copied().collect(), step_parts: self.0.iter().filter(covers).cloned().collect() }
     }
 }
 
 impl Extent {
     pub(super) fn add(&mut self, other: Self) {
         self.phases.extend(other.phases);
-        self.places.extend(other.places);
+        self.step_parts.extend(other.step_parts);
     }
 
-    pub(super) fn is_apart_from(&self, other: &Self) -> bool {
-        self.phases.is_disjoint(&other.phases) && self.places.is_disjoint(&other.places)
+    pub(super) fn is_disjoint(&self, other: &Self) -> bool {
+        self.phases.is_disjoint(&other.phases) && self.step_parts.is_disjoint(&other.step_parts)
     }
 
-    pub(super) fn is_within(&self, other: &Self) -> bool {
-        self.phases.is_subset(&other.phases) && self.places.is_subset(&other.places)
+    pub(super) fn is_subset(&self, other: &Self) -> bool {
+        self.phases.is_subset(&other.phases) && self.step_parts.is_subset(&other.step_parts)
     }
 }

@@ -46,21 +46,22 @@ pub(super) fn read(
         topics,
         commit,
     };
-    let place = |key: &str| {
+    let span_of = |key: &str| {
         properties.iter().find(|property| property.key == key).map_or(fields.key_span("config"), |property| property.key_span.clone())
     };
-    for rejection in consumer_config::examine(&group, &cluster.kafka, &cluster.config) {
-        scene.report(Problem::error(place(&rejection.key), rejection.message).hint(rejection.hint));
+    for rejection in consumer_config::validate(&group, &cluster.kafka, &cluster.config) {
+        scene.report(Problem::error(span_of(&rejection.key), rejection.message).hint(rejection.hint));
     }
     let mut racks = cluster.racks.iter().chain(cluster.config.get("broker.rack"));
     if let Some(rack) = group.property("client.rack").filter(|rack| racks.all(|one| one != rack)) {
-        let problem = Problem::warning(place("client.rack"), format!("no broker is in rack `{rack}`, so the group fetches from leaders"));
+        let problem = Problem::warning(span_of("client.rack"), format!("no broker is in rack `{rack}`, so the group fetches from leaders"));
         scene.report(problem.hint("list it in [cluster] `racks`"));
     }
     if group.uses_consumer_protocol() && group.property("group.instance.id").is_some() && scene.members.killed.contains(&group.name) {
         let message = "with the consumer protocol, a killed static member crashes if it returns before its session expires";
-        scene
-            .report(Problem::warning(place("group.instance.id"), message).hint("use `stop`, or wait for \"groups-stable\" before `start`"));
+        scene.report(
+            Problem::warning(span_of("group.instance.id"), message).hint("use `stop`, or wait for \"groups-stable\" before `start`"),
+        );
     }
     if commit == Commit::Transaction && !fields.has("output") {
         let problem = Problem::error(fields.span_of("commit"), "a transactional group requires `output`");

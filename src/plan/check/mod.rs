@@ -65,13 +65,13 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     let mut scene = Scene::new(root.problems, &source.text, layout, &cluster.spec);
     scene.has_producers = !producer_fields.is_empty() || !app_fields.is_empty();
     if let Some(ExistingSpec { brokers, controllers, .. }) = existing.clone() {
-        scene.nodes = nodes::Nodes::of(brokers, controllers).with_zookeeper(cluster.spec.uses_zookeeper);
+        scene.nodes = nodes::NodeStates::of(brokers, controllers).with_zookeeper(cluster.spec.uses_zookeeper);
     }
     scene.has_pods = node_map.pods.is_some();
     let topics = topics::read(&root.tables("topic"), &mut scene);
     scene.topics.complete &= root.has("topic") == root.is_list("topic");
     let group_fields = root.tables("consumer-groups");
-    scene.members = members::Members::of(&group_fields, &producer_fields, &app_fields);
+    scene.members = members::MemberStates::of(&group_fields, &producer_fields, &app_fields);
     let mut observed = apps::observed(&producer_fields, &group_fields);
     scene.proxied = app_fields.iter().filter_map(|fields| Some(fields.text("name")?.value.to_owned())).chain(observed.clone()).collect();
     let step_fields = root.tables("step");

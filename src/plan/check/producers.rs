@@ -81,7 +81,7 @@ fn missing<'p>(fields: &Fields<'p>, topics: &[At<&str>], scene: &Scene<'_>) -> V
         if !topics.iter().any(|topic| topic.value == name.value) {
             let problem = Problem::error(name.span.clone(), format!("`{}` is not among the group's `topics`", name.value));
             scene.report(problem.hint("`missing` marks entries of `topics` that intentionally do not exist; list the topic in both"));
-        } else if scene.topics.is_ever_made(name.value) {
+        } else if scene.topics.is_ever_created(name.value) {
             let problem = Problem::error(name.span.clone(), format!("`{}` is listed in `missing`, but the plan creates it", name.value));
             scene.report(problem.hint("remove it from `missing`"));
         } else {

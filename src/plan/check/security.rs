@@ -13,8 +13,8 @@ pub(super) fn read(cluster: &Fields<'_>) -> Option<SecuritySpec> {
     let fields = cluster.table("security")?;
     let protocol = fields.choice("protocol")?;
     let (tls, sasl) = (protocol != "SASL_PLAINTEXT", protocol != "SSL");
-    refuse_without(&fields, sasl, &["mechanism", "user", "password"], "`protocol = \"SSL\"` does not use SASL");
-    refuse_without(&fields, tls, &["valid"], "`protocol = \"SASL_PLAINTEXT\"` does not use certificates");
+    reject_unless(&fields, sasl, &["mechanism", "user", "password"], "`protocol = \"SSL\"` does not use SASL");
+    reject_unless(&fields, tls, &["valid"], "`protocol = \"SASL_PLAINTEXT\"` does not use certificates");
     if fields.duration("valid").is_some_and(|valid| valid.is_zero()) {
         let problem = Problem::error(fields.span_of("valid"), "`valid` must be greater than 0");
         fields.problems.push(problem.hint("use `valid = \"2min\"` or more, so that the cluster starts before its certificates expire"));
@@ -27,9 +27,9 @@ pub(super) fn read(cluster: &Fields<'_>) -> Option<SecuritySpec> {
     Some(SecuritySpec { tls, login, valid: fields.duration("valid").filter(|_| fields.has("valid")) })
 }
 
-fn refuse_without(fields: &Fields<'_>, has: bool, keys: &[&str], why: &str) {
-    for key in keys.iter().filter(|key| !has && fields.has(key)) {
-        fields.problems.push(Problem::error(fields.key_span(key), format!("`{key}` does not apply: {why}")).hint("remove this key"));
+fn reject_unless(fields: &Fields<'_>, applies: bool, keys: &[&str], reason: &str) {
+    for key in keys.iter().filter(|key| !applies && fields.has(key)) {
+        fields.problems.push(Problem::error(fields.key_span(key), format!("`{key}` does not apply: {reason}")).hint("remove this key"));
     }
 }
 

@@ -41,16 +41,16 @@ fn reject_unsupported(fields: &Fields<'_>, spec: &ClusterConfig) {
 }
 
 fn check_properties(fields: &Fields<'_>, spec: &mut ClusterConfig) {
-    let place = fields.span_of("metadata");
+    let span = fields.span_of("metadata");
     spec.config.retain(|name, _| {
         let is_set_by_run = name == CONNECT || SET_BY_RUN.iter().any(|prefix| name.starts_with(prefix));
         if is_set_by_run {
-            fields.problems.push(Problem::note(place.clone(), format!("`{name}` is ignored: brokers connect to the run's ZooKeeper")));
+            fields.problems.push(Problem::note(span.clone(), format!("`{name}` is ignored: brokers connect to the run's ZooKeeper")));
         }
         !is_set_by_run
     });
     if spec.config.contains_key("broker.session.timeout.ms") && !spec.config.contains_key("zookeeper.session.timeout.ms") {
         let message = "`broker.session.timeout.ms` has no effect in ZooKeeper mode; sessions expire after `zookeeper.session.timeout.ms`";
-        fields.problems.push(Problem::warning(place, message).hint("set that property in `config`; its default is 18000"));
+        fields.problems.push(Problem::warning(span, message).hint("set that property in `config`; its default is 18000"));
     }
 }

@@ -1,6 +1,6 @@
 //! The keys of `[[apps]]`, and `observe`.
 
-use crate::grammar::Need::{Default, Optional, Required};
+use crate::grammar::Presence::{Default, Optional, Required};
 use crate::grammar::{Key, Kind, NAME, OneOf, PATH, Table, arguments, key};
 use crate::model::MEMBERS_MAX;
 

@@ -1,6 +1,6 @@
 //! `[[consumers]]`.
 
-use crate::grammar::Need::Required;
+use crate::grammar::Presence::Required;
 use crate::grammar::{Kind, NAME, TOPIC_NAME, Table, key};
 
 pub(super) static CONSUMERS: Table = Table {

@@ -1,7 +1,7 @@
 //! The keys of `[[flow]]`, `[[check]]` and `[[helper]]`.
 
 use super::apps::{DIRECTORY, ENV, PORT, TEXT};
-use crate::grammar::Need::{Default, Optional, Required};
+use crate::grammar::Presence::{Default, Optional, Required};
 use crate::grammar::{Kind, NAME, OneOf, TOPIC_NAME, Table, arguments, key};
 
 const COMMAND: Kind = Kind::List(&TEXT);

@@ -1,6 +1,6 @@
 //! The tables for existing clusters, and `[[abort-if]]`.
 
-use crate::grammar::Need::{Optional, Required};
+use crate::grammar::Presence::{Optional, Required};
 use crate::grammar::{Key, Kind, NAME, NODE_ID, Table, arguments, key};
 
 const TEXT: Kind = Kind::Text { what: "a string", pattern: "" };

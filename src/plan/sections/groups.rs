@@ -1,6 +1,6 @@
 //! The keys of `[[consumer-groups]]` and `transaction`.
 
-use crate::grammar::Need::{Default, Optional, Required};
+use crate::grammar::Presence::{Default, Optional, Required};
 use crate::grammar::{Key, Kind, NAME, TOPIC_NAME, Table, arguments, config_file, key};
 use crate::model::{Commit, MEMBERS_MAX};
 

@@ -21,7 +21,7 @@ use self::groups::{BOOTSTRAP, GROUPS, TRANSACTION_KEY};
 use self::record::RECORD;
 use self::requesters::REQUESTERS;
 use self::security::SECURITY;
-use crate::grammar::Need::{Default, Optional, Required};
+use crate::grammar::Presence::{Default, Optional, Required};
 use crate::grammar::{
     ASSIGNMENT, KAFKA_IMAGE, KAFKA_VERSION, Key, Kind, NAME, OneOf, PARTITIONS, PATH, REPLICATION, TOPIC_NAME, Table, arguments,
     config_file, key,

@@ -1,6 +1,6 @@
 //! The keys of a producer group's `record`.
 
-use crate::grammar::Need::{Default, Optional, Required};
+use crate::grammar::Presence::{Default, Optional, Required};
 use crate::grammar::{Kind, OneOf, PATH, Table, arguments, key};
 
 const TEMPLATE: Kind = Kind::Text { what: "a template in quotes", pattern: "" };

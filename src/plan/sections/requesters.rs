@@ -1,7 +1,7 @@
 //! `[[requesters]]`.
 
 use super::ACTIVE;
-use crate::grammar::Need::{Default, Optional, Required};
+use crate::grammar::Presence::{Default, Optional, Required};
 use crate::grammar::{Kind, NAME, Table, key};
 
 pub(super) static REQUESTERS: Table = Table {

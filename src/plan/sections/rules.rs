@@ -1,6 +1,6 @@
 //! The keys of `[[rule]]`.
 
-use crate::grammar::Need::{Default, Optional, Required};
+use crate::grammar::Presence::{Default, Optional, Required};
 use crate::grammar::{Kind, NAME, Table, arguments, key};
 use crate::ids::ClientPhase;
 use crate::model::RuleAction;

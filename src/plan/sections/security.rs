@@ -1,6 +1,6 @@
 //! `[cluster.security]`.
 
-use crate::grammar::Need::{Default, Optional, Required};
+use crate::grammar::Presence::{Default, Optional, Required};
 use crate::grammar::{Kind, NAME, OneOf, Table, key};
 
 pub(super) static SECURITY: Table = Table {

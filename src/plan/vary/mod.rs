@@ -146,31 +146,31 @@ pub(crate) fn variants(plan_path: &str, text: &str, changes: &[Change]) -> Resul
         let why = "a secret cannot be varied, because values appear in variant names, directory names and reports".to_owned();
         return Err(VaryError::Unfit { change: change.to_string(), why });
     }
-    stored_cells(plan_path, text, changes)
+    stored_variants(plan_path, text, changes)
 }
 
 /// The variants of a stored comparison. Format 1 allowed secrets to vary, and such a comparison must still resume.
-pub(crate) fn stored_cells(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
-    cells_with(plan_path, text, changes, Aliases::Remove)
+pub(crate) fn stored_variants(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
+    variants_with(plan_path, text, changes, Aliases::Remove)
 }
 
 /// The variants with the texts that the first release gave them: it left other spellings of a varied property in place.
-pub(crate) fn released_cells(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
-    cells_with(plan_path, text, changes, Aliases::Keep)
+pub(crate) fn released_variants(plan_path: &str, text: &str, changes: &[Change]) -> Result<Vec<Variant>, VaryError> {
+    variants_with(plan_path, text, changes, Aliases::Keep)
 }
 
-fn cells_with(plan_path: &str, text: &str, changes: &[Change], aliases: Aliases) -> Result<Vec<Variant>, VaryError> {
+fn variants_with(plan_path: &str, text: &str, changes: &[Change], aliases: Aliases) -> Result<Vec<Variant>, VaryError> {
     let axes = axes(changes)?;
     let count = count(&axes)?;
-    let (mut cells, mut misses, mut problems) = (Vec::new(), BTreeSet::new(), Vec::new());
+    let (mut variants, mut misses, mut problems) = (Vec::new(), BTreeSet::new(), Vec::new());
     for combination in 0..count {
         let chosen = chosen(&axes, combination);
         match patched(text, &axes, &chosen, aliases) {
-            Ok(varied) => match cell(plan_path, &varied, &axes, &chosen) {
-                Ok(cell) => cells.push(cell),
+            Ok(varied) => match variant(plan_path, &varied, &axes, &chosen) {
+                Ok(variant) => variants.push(variant),
                 Err(found) => problems.push(found),
             },
-            Err(nowhere) => misses.extend(nowhere),
+            Err(not_found) => misses.extend(not_found),
         }
     }
     if !misses.is_empty() {
@@ -179,7 +179,7 @@ fn cells_with(plan_path: &str, text: &str, changes: &[Change], aliases: Aliases)
     if !problems.is_empty() {
         return Err(VaryError::Invalid { problems });
     }
-    Ok(cells)
+    Ok(variants)
 }
 
 /// The unchecked text of each variant. It has none for invalid changes, which [`variants`] reports.
@@ -200,7 +200,7 @@ fn axes(changes: &[Change]) -> Result<Vec<Axis>, VaryError> {
     for change in changes {
         let (Change::Vary(text) | Change::Along(text)) = change;
         let unreadable = |why: &str| VaryError::Unreadable { change: change.to_string(), why: why.to_owned() };
-        let unfit = |why: String| VaryError::Unfit { change: change.to_string(), why };
+        let rejected = |why: String| VaryError::Unfit { change: change.to_string(), why };
         let (path, values) = split(text).ok_or_else(|| unreadable("missing `=` after the path"))?;
         let varied = Varied {
             path: path::read(path).map_err(unreadable)?,
@@ -208,22 +208,22 @@ fn axes(changes: &[Change]) -> Result<Vec<Axis>, VaryError> {
         };
         let path = varied.path.to_string();
         if seen.contains(&path) {
-            return Err(unfit(format!("`{path}` is already varied")));
+            return Err(rejected(format!("`{path}` is already varied")));
         }
         seen.push(path);
         match change {
             Change::Vary(_) => {
                 let texts: Vec<&str> = varied.values.iter().map(|value| value.text.as_str()).collect();
                 if let Some(twice) = texts.iter().enumerate().find_map(|(at, text)| texts[..at].contains(text).then_some(text)) {
-                    return Err(unfit(format!("the value `{twice}` is listed twice; use --repeat to run each variant more than once")));
+                    return Err(rejected(format!("the value `{twice}` is listed twice; use --repeat to run each variant more than once")));
                 }
                 axes.push(Axis(vec![varied]));
             }
             Change::Along(_) => {
-                let axis = axes.last_mut().ok_or_else(|| unfit("--along must follow a --vary".to_owned()))?;
+                let axis = axes.last_mut().ok_or_else(|| rejected("--along must follow a --vary".to_owned()))?;
                 let (wanted, found) = (axis.0[0].values.len(), varied.values.len());
                 if wanted != found {
-                    return Err(unfit(format!("found {found} values, but the paired key `{}` has {wanted}", axis.0[0].path)));
+                    return Err(rejected(format!("found {found} values, but the paired key `{}` has {wanted}", axis.0[0].path)));
                 }
                 axis.0.push(varied);
             }
@@ -285,16 +285,16 @@ fn settings<'a>(axes: &'a [Axis], chosen: &'a [usize]) -> impl Iterator<Item = (
 fn patched(text: &str, axes: &[Axis], chosen: &[usize], aliases: Aliases) -> Result<String, Vec<String>> {
     let mut document = text.parse::<DocumentMut>().map_err(|error| vec![format!("cannot edit the plan: {}", error.message())])?;
     let set = |(path, value): (&KeyPath, &KeyValue)| {
-        patch::set(&mut document, path, value, aliases).err().map(|miss| format!("cannot vary `{path}`: {}", miss.words()))
+        patch::set(&mut document, path, value, aliases).err().map(|miss| format!("cannot vary `{path}`: {}", miss.message()))
     };
     let misses: Vec<String> = settings(axes, chosen).filter_map(set).collect();
     if misses.is_empty() { Ok(document.to_string()) } else { Err(misses) }
 }
 
-fn cell(plan_path: &str, text: &str, axes: &[Axis], chosen: &[usize]) -> Result<Variant, Problems> {
+fn variant(plan_path: &str, text: &str, axes: &[Axis], chosen: &[usize]) -> Result<Variant, Problems> {
     // A key with a single value does not distinguish variants.
-    let telling = axes.iter().zip(chosen).filter(|(axis, _)| axis.0[0].values.len() > 1);
-    let name = telling.map(|(axis, index)| axis.0[0].values[*index].text.clone()).collect::<Vec<_>>().join(", ");
+    let distinguishing = axes.iter().zip(chosen).filter(|(axis, _)| axis.0[0].values.len() > 1);
+    let name = distinguishing.map(|(axis, index)| axis.0[0].values[*index].text.clone()).collect::<Vec<_>>().join(", ");
     let shown = if name.is_empty() { plan_path.to_owned() } else { format!("{plan_path} with {name}") };
     let mut checked = super::read(&shown, text)?;
     plan_path.clone_into(&mut checked.plan.source.path);

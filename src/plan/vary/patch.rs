@@ -2,7 +2,7 @@
 
 use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, RawString, TableLike, Value};
 
-use super::path::{KeyPath, Segment};
+use super::path::{KeyPath, PathSegment};
 use super::value::KeyValue;
 use crate::grammar::problem::nearest;
 use crate::grammar::{Kind, Table};
@@ -15,17 +15,17 @@ const NAMES_SHOWN_MAX: usize = 12;
 
 /// Why a path does not lead to a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Miss {
+pub(super) enum PathError {
     /// The path does not exist. The message lists the alternatives.
-    Nowhere(String),
+    NotFound(String),
     /// The path ends at a table or a list instead of a key.
-    NoKey(String),
+    NotAKey(String),
 }
 
-impl Miss {
-    pub(super) fn words(&self) -> &str {
+impl PathError {
+    pub(super) fn message(&self) -> &str {
         match self {
-            Self::Nowhere(words) | Self::NoKey(words) => words,
+            Self::NotFound(message) | Self::NotAKey(message) => message,
         }
     }
 }
@@ -39,26 +39,32 @@ pub(super) enum Aliases {
 }
 
 /// Sets every key that the path matches.
-pub(super) fn set(document: &mut DocumentMut, path: &KeyPath, value: &KeyValue, aliases: Aliases) -> Result<(), Miss> {
+pub(super) fn set(document: &mut DocumentMut, path: &KeyPath, value: &KeyValue, aliases: Aliases) -> Result<(), PathError> {
     set_in(&PLAN, document.as_table_mut(), &path.0, value, aliases)
 }
 
-fn set_in(rules: &'static Table, table: &mut dyn TableLike, path: &[Segment], value: &KeyValue, aliases: Aliases) -> Result<(), Miss> {
+fn set_in(
+    rules: &'static Table,
+    table: &mut dyn TableLike,
+    path: &[PathSegment],
+    value: &KeyValue,
+    aliases: Aliases,
+) -> Result<(), PathError> {
     let Some((first, rest)) = path.split_first() else {
-        return Err(Miss::NoKey(format!("the path ends at {}; append one of its keys: {}", rules.name, names(&rules.names()))));
+        return Err(PathError::NotAKey(format!("the path ends at {}; append one of its keys: {}", rules.name, names(&rules.names()))));
     };
     let Some(key) = rules.key(first.text()) else {
         return Err(unknown(&format!("{} has no key", rules.name), first.text(), &rules.names()));
     };
     match &key.kind {
         Kind::Config { .. } if rest.is_empty() && !value.is_table() => {
-            Err(Miss::NoKey(format!("the path ends at a table of properties; append `.\"PROPERTY\"` after `{}`", key.name)))
+            Err(PathError::NotAKey(format!("the path ends at a table of properties; append `.\"PROPERTY\"` after `{}`", key.name)))
         }
         Kind::Config { .. } if !rest.is_empty() => {
             // Property names contain dots, and may be quoted or not.
-            let property = rest.iter().map(Segment::text).collect::<Vec<_>>().join(".");
+            let property = rest.iter().map(PathSegment::text).collect::<Vec<_>>().join(".");
             let scope = scope_of(rules, key.name, table).filter(|_| aliases == Aliases::Remove);
-            let properties = below(table, key.name)?;
+            let properties = nested_table(table, key.name)?;
             if let Some(scope) = scope {
                 let name = scope.canonical(&property, "").0;
                 remove(properties, "", &|other, is_nested| (is_nested || other != property) && scope.canonical(other, "").0 == name);
@@ -66,13 +72,13 @@ fn set_in(rules: &'static Table, table: &mut dyn TableLike, path: &[Segment], va
             put(properties, &property, value.property(&property));
             Ok(())
         }
-        Kind::Table(inner) if !rest.is_empty() || !value.is_table() => set_in(inner, below(table, key.name)?, rest, value, aliases),
+        Kind::Table(inner) if !rest.is_empty() || !value.is_table() => set_in(inner, nested_table(table, key.name)?, rest, value, aliases),
         Kind::Tables(inner) => set_in_list(inner, key.name, table.get_mut(key.name), rest, value, aliases),
         _ if rest.is_empty() => {
             put(table, key.name, if matches!(key.kind, Kind::Text { .. }) { value.string() } else { value.plain() });
             Ok(())
         }
-        _ => Err(Miss::Nowhere(format!("`{}` is a value and has no nested keys", key.name))),
+        _ => Err(PathError::NotFound(format!("`{}` is a value and has no nested keys", key.name))),
     }
 }
 
@@ -106,9 +112,9 @@ fn remove(table: &mut dyn TableLike, prefix: &str, is_replaced: &dyn Fn(&str, bo
 }
 
 /// The table under a key, which is created if it is absent.
-fn below<'t>(table: &'t mut dyn TableLike, key: &str) -> Result<&'t mut dyn TableLike, Miss> {
+fn nested_table<'t>(table: &'t mut dyn TableLike, key: &str) -> Result<&'t mut dyn TableLike, PathError> {
     let item = table.entry(key).or_insert_with(|| Item::Value(Value::InlineTable(InlineTable::new())));
-    item.as_table_like_mut().ok_or_else(|| Miss::Nowhere(format!("`{key}` is not a table in this plan")))
+    item.as_table_like_mut().ok_or_else(|| PathError::NotFound(format!("`{key}` is not a table in this plan")))
 }
 
 /// Sets a key, keeping the whitespace and comment of the previous value.
@@ -136,24 +142,24 @@ fn set_in_list(
     rules: &'static Table,
     key: &str,
     list: Option<&mut Item>,
-    path: &[Segment],
+    path: &[PathSegment],
     value: &KeyValue,
     aliases: Aliases,
-) -> Result<(), Miss> {
+) -> Result<(), PathError> {
     let mut entries = list.map(entries).unwrap_or_default();
     let known: Vec<String> = entries.iter().enumerate().map(|(index, entry)| name_of(*entry, index)).collect();
     let known: Vec<&str> = known.iter().map(String::as_str).collect();
     let Some((which, rest)) = path.split_first() else {
-        return Err(Miss::NoKey(format!("the path ends at a list; append `.*` or one of {} after `{key}`", names(&known))));
+        return Err(PathError::NotAKey(format!("the path ends at a list; append `.*` or one of {} after `{key}`", names(&known))));
     };
     if entries.is_empty() {
-        return Err(Miss::Nowhere(format!("the plan has no `{key}`")));
+        return Err(PathError::NotFound(format!("the plan has no `{key}`")));
     }
     let chosen: Vec<usize> = match which {
-        Segment::Every => (0..entries.len()).collect(),
-        Segment::Word(word) => {
-            let by_place = || word.parse().ok().filter(|place| *place < entries.len());
-            let found = known.iter().position(|name| name == word).or_else(by_place);
+        PathSegment::Wildcard => (0..entries.len()).collect(),
+        PathSegment::Word(word) => {
+            let by_index = || word.parse().ok().filter(|index| *index < entries.len());
+            let found = known.iter().position(|name| name == word).or_else(by_index);
             vec![found.ok_or_else(|| unknown(&format!("`{key}` has no entry"), word, &known))?]
         }
     };
@@ -180,12 +186,12 @@ fn name_of(entry: &dyn TableLike, index: usize) -> String {
     entry.get("name").and_then(Item::as_str).map_or_else(|| index.to_string(), str::to_owned)
 }
 
-fn unknown(what: &str, word: &str, known: &[&str]) -> Miss {
+fn unknown(what: &str, word: &str, known: &[&str]) -> PathError {
     let hint = match nearest(word, known) {
         Some(near) => format!("did you mean `{near}`? Expected one of {}", names(known)),
         None => format!("expected one of {}", names(known)),
     };
-    Miss::Nowhere(format!("{what} `{word}`: {hint}"))
+    PathError::NotFound(format!("{what} `{word}`: {hint}"))
 }
 
 /// Lists the first few names in backticks.
@@ -230,7 +236,7 @@ at = "4s"
 repeat = { times = 2, steps = [{ at = "0s", start = { broker = 2 } }] }
 "#;
 
-    fn set_to(path: &str, value: &str) -> Result<String, Miss> {
+    fn set_to(path: &str, value: &str) -> Result<String, PathError> {
         let mut document: DocumentMut = PLAN.parse().unwrap();
         set(&mut document, &path::read(path).unwrap(), &value::list(value).unwrap()[0], Aliases::Remove)?;
         Ok(document.to_string())
@@ -312,7 +318,7 @@ repeat = { times = 2, steps = [{ at = "0s", start = { broker = 2 } }] }
     }
 
     #[test]
-    fn what_leads_nowhere_is_told_with_what_there_is() {
+    fn an_unknown_path_is_reported_with_the_alternatives() {
         let rows = [
             ("produsers.*.count", "the plan has no key `produsers`: did you mean `producers`? Expected one of `name`,"),
             ("producers.stedy.count", "`producers` has no entry `stedy`: did you mean `steady`? Expected one of `steady`, `other`"),
@@ -326,8 +332,8 @@ repeat = { times = 2, steps = [{ at = "0s", start = { broker = 2 } }] }
             ("phases.recovery.x", "`recovery` is a value and has no nested keys"),
         ];
         for (path, expected) in rows {
-            let miss = set_to(path, "5").unwrap_err();
-            assert!(miss.words().starts_with(expected), "{path}: {}", miss.words());
+            let error = set_to(path, "5").unwrap_err();
+            assert!(error.message().starts_with(expected), "{path}: {}", error.message());
         }
     }
 }

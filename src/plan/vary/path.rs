@@ -4,22 +4,22 @@ use std::fmt;
 
 /// A path to a key of a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct KeyPath(pub(super) Vec<Segment>);
+pub(super) struct KeyPath(pub(super) Vec<PathSegment>);
 
 /// A part of a path, between two dots.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Segment {
+pub(super) enum PathSegment {
     /// `*`: every entry of a list.
-    Every,
+    Wildcard,
     /// A key, or the name or zero-based index of a list entry.
     Word(String),
 }
 
-impl Segment {
+impl PathSegment {
     /// As it was written, without quotes.
     pub(super) fn text(&self) -> &str {
         match self {
-            Self::Every => "*",
+            Self::Wildcard => "*",
             Self::Word(word) => word,
         }
     }
@@ -31,7 +31,7 @@ impl fmt::Display for KeyPath {
         for (index, segment) in self.0.iter().enumerate() {
             let dot = if index == 0 { "" } else { "." };
             match segment {
-                Segment::Word(word) if !is_bare(word) => write!(f, "{dot}\"{word}\"")?,
+                PathSegment::Word(word) if !is_bare(word) => write!(f, "{dot}\"{word}\"")?,
                 segment => write!(f, "{dot}{}", segment.text())?,
             }
         }
@@ -47,12 +47,12 @@ pub(super) fn read(text: &str) -> Result<KeyPath, &'static str> {
         let (segment, after) = match rest.chars().next() {
             Some(quote @ ('"' | '\'')) => {
                 let (word, after) = rest[1..].split_once(quote).ok_or("missing closing quote")?;
-                (Segment::Word(word.to_owned()), after)
+                (PathSegment::Word(word.to_owned()), after)
             }
             _ => {
                 let end = rest.find('.').unwrap_or(rest.len());
                 let word = rest[..end].trim();
-                (if word == "*" { Segment::Every } else { Segment::Word(word.to_owned()) }, &rest[end..])
+                (if word == "*" { PathSegment::Wildcard } else { PathSegment::Word(word.to_owned()) }, &rest[end..])
             }
         };
         if segment.text().is_empty() {
@@ -71,8 +71,8 @@ pub(super) fn read(text: &str) -> Result<KeyPath, &'static str> {
 mod tests {
     use super::*;
 
-    fn word(text: &str) -> Segment {
-        Segment::Word(text.to_owned())
+    fn word(text: &str) -> PathSegment {
+        PathSegment::Word(text.to_owned())
     }
 
     #[test]
@@ -81,7 +81,7 @@ mod tests {
             ("phases.recovery", vec![word("phases"), word("recovery")]),
             (
                 r#"producers.*.config."metadata.max.age.ms""#,
-                vec![word("producers"), Segment::Every, word("config"), word("metadata.max.age.ms")],
+                vec![word("producers"), PathSegment::Wildcard, word("config"), word("metadata.max.age.ms")],
             ),
             (" topic . 'a.b' . partitions ", vec![word("topic"), word("a.b"), word("partitions")]),
             ("step.0.at", vec![word("step"), word("0"), word("at")]),
@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_path_is_refused() {
+    fn malformed_paths_are_rejected() {
         for text in ["", ".", "a.", ".a", "a..b", "a.\"b", "\"a\"b", "a.\"\""] {
             assert!(read(text).is_err(), "{text}");
         }

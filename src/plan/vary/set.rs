@@ -16,10 +16,10 @@ pub(crate) fn set(text: &str, assignments: &[String]) -> Result<(String, Vec<Str
     for assignment in assignments {
         let hidden = masked(assignment);
         let change = format!("--set '{}'", hidden.as_ref().unwrap_or(assignment));
-        let unfit = |why: &str| VaryError::Unfit { change: change.clone(), why: why.to_owned() };
-        let malformed = |why: &str| unfit(&format!("{why}\n  write PATH=VALUE, for example --set producers.*.config.linger.ms=20"));
+        let rejected = |why: &str| VaryError::Unfit { change: change.clone(), why: why.to_owned() };
+        let malformed = |why: &str| rejected(&format!("{why}\n  write PATH=VALUE, for example --set producers.*.config.linger.ms=20"));
         if hidden.is_some() {
-            return Err(unfit("a secret cannot be set on the command line; use `[cluster.security]`, or put it in the plan"));
+            return Err(rejected("a secret cannot be set on the command line; use `[cluster.security]`, or put it in the plan"));
         }
         if assignment.contains(char::is_control) {
             return Err(malformed("the argument contains a line break or another control character"));
@@ -29,7 +29,7 @@ pub(crate) fn set(text: &str, assignments: &[String]) -> Result<(String, Vec<Str
         // Unlike in `--vary`, a comma is part of the value, and the value may be empty.
         let is_single = value::list(value).is_some_and(|values| values.len() == 1);
         let value = if is_single { value.to_owned() } else { toml::Value::from(value).to_string() };
-        patch::set(&mut document, &path, &KeyValue::read(&value), patch::Aliases::Remove).map_err(|miss| unfit(miss.words()))?;
+        patch::set(&mut document, &path, &KeyValue::read(&value), patch::Aliases::Remove).map_err(|error| rejected(error.message()))?;
         applied.retain(|(earlier, _)| *earlier != path.to_string());
         applied.push((path.to_string(), value));
     }

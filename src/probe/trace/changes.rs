@@ -7,17 +7,17 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
+use super::comparison::PartitionVersion;
 use super::diagnosis::Diagnosis;
-use super::roll::{Following, Node, Roll, Speaker};
-use super::sighting::{Sighting, View};
-use super::survey::Version;
-use super::words;
+use super::membership::{ClusterMembers, FetchState, Speaker, TracedNode};
+use super::observation::{Sighting, View};
+use super::text;
 use crate::digits::counted;
 use crate::ids::{BrokerId, HostPort, TopicPartition};
 use crate::kafka::admin::{ErrorCode, PartitionView, TopicView};
 
 /// The maximum number of topic and partition changes listed individually. One broker failure can cause thousands.
-const TOLD_MAX: usize = 50;
+const LISTED_MAX: usize = 50;
 
 /// The subject of a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -58,7 +58,7 @@ impl Change {
             return self.text.clone();
         }
         let verb = if self.shown_by.len() == 1 { "reports" } else { "report" };
-        format!("{} {verb} {}", words::brokers(&self.shown_by), self.text)
+        format!("{} {verb} {}", text::brokers(&self.shown_by), self.text)
     }
 }
 
@@ -67,16 +67,16 @@ impl Change {
 pub fn changes(before: (&Sighting, &Diagnosis), after: (&Sighting, &Diagnosis)) -> Vec<Change> {
     let (diagnosed_before, diagnosed) = (before.1, after.1);
     let (before, after) = (before.0, after.0);
-    let (roll_before, roll) = (Roll::of(before), Roll::of(after));
+    let (members_before, members) = (ClusterMembers::of(before), ClusterMembers::of(after));
     let of_all = |about, text| Change { about, shown_by: vec![], text };
-    let mut told: Vec<Change> = quorum(before, after).map(|text| of_all(Subject::Quorum, text)).into_iter().collect();
-    told.extend(nodes(&roll_before, &roll, before, after).into_iter().map(|text| of_all(Subject::Node, text)));
-    told.extend(shown(before, after, &roll));
-    told.extend(served(before, after).into_iter().map(|text| of_all(Subject::Served, text)));
+    let mut found: Vec<Change> = quorum(before, after).map(|text| of_all(Subject::Quorum, text)).into_iter().collect();
+    found.extend(nodes(&members_before, &members, before, after).into_iter().map(|text| of_all(Subject::Node, text)));
+    found.extend(metadata_changes(before, after, &members));
+    found.extend(availability_changes(before, after).into_iter().map(|text| of_all(Subject::Served, text)));
     if !diagnosed.is_same(diagnosed_before) {
-        told.push(of_all(Subject::Diagnosis, format!("now: {}", diagnosed.sentence)));
+        found.push(of_all(Subject::Diagnosis, format!("now: {}", diagnosed.sentence)));
     }
-    told
+    found
 }
 
 fn arrow(what: &str, before: &str, after: &str) -> Option<String> {
@@ -96,116 +96,116 @@ fn joined(parts: &[Option<String>]) -> Option<String> {
     (!parts.is_empty()).then(|| parts.join(", "))
 }
 
-fn nodes(roll_before: &Roll<'_>, roll: &Roll<'_>, before: &Sighting, after: &Sighting) -> Vec<String> {
+fn nodes(members_before: &ClusterMembers<'_>, members: &ClusterMembers<'_>, before: &Sighting, after: &Sighting) -> Vec<String> {
     let yes_no = |state: Option<bool>| state.map_or("unknown", |state| if state { "yes" } else { "no" });
-    let answers = |node: &Node<'_>| match node.voice.map(|voice| &voice.view) {
+    let responds = |node: &TracedNode<'_>| match node.voice.map(|voice| &voice.view) {
         Some(Ok(_)) => "yes".to_owned(),
-        Some(Err(unheard)) => unheard.summary(),
+        Some(Err(failure)) => failure.summary(),
         None => "not queried".to_owned(),
     };
-    let difference = |node: &Node<'_>| {
-        let was = roll_before.node(node.id)?;
-        let follows = [was.follows(before.quorum().is_some()), node.follows(after.quorum().is_some())].map(following);
+    let difference = |node: &TracedNode<'_>| {
+        let was = members_before.node(node.id)?;
+        let follows = [was.fetch_state(before.quorum().is_some()), node.fetch_state(after.quorum().is_some())].map(fetch_state_text);
         let parts = [
-            arrow("responds", &answers(was), &answers(node)),
+            arrow("responds", &responds(was), &responds(node)),
             arrow("fenced", yes_no(was.is_fenced), yes_no(node.is_fenced)),
             arrow("fetching the metadata log", follows[0], follows[1]),
         ];
         Some(format!("node {}: {}", node.id, joined(&parts)?))
     };
-    roll.nodes().iter().filter_map(difference).collect()
+    members.nodes().iter().filter_map(difference).collect()
 }
 
-fn following(state: Option<Following>) -> &'static str {
+fn fetch_state_text(state: Option<FetchState>) -> &'static str {
     match state {
-        Some(Following::Close) => "yes",
-        Some(Following::Behind) => "behind",
-        Some(Following::Not) => "no",
+        Some(FetchState::CaughtUp) => "yes",
+        Some(FetchState::Lagging) => "behind",
+        Some(FetchState::Stopped) => "no",
         None => "unknown",
     }
 }
 
 /// Changes in the brokers' metadata, grouped by the brokers that report the same change.
-fn shown(before: &Sighting, after: &Sighting, roll: &Roll<'_>) -> Vec<Change> {
+fn metadata_changes(before: &Sighting, after: &Sighting, members: &ClusterMembers<'_>) -> Vec<Change> {
     let views_before: BTreeMap<&HostPort, &View> = before.views().collect();
     let mut by_text: BTreeMap<(Subject, String), BTreeSet<Speaker>> = BTreeMap::new();
     for (address, view) in after.views() {
         let Some(was) = views_before.get(address) else { continue };
-        for told in of_view(was, view) {
-            by_text.entry(told).or_default().insert(roll.speaker(address));
+        for difference in view_changes(was, view) {
+            by_text.entry(difference).or_default().insert(members.speaker(address));
         }
     }
-    let left_out = by_text.len().saturating_sub(TOLD_MAX);
+    let omitted = by_text.len().saturating_sub(LISTED_MAX);
     let change = |((about, text), speakers): (_, BTreeSet<Speaker>)| Change { about, shown_by: speakers.into_iter().collect(), text };
-    let mut told: Vec<Change> = by_text.into_iter().take(TOLD_MAX).map(change).collect();
-    if left_out > 0 {
-        let text = format!("and {}", counted(left_out, "similar change"));
-        told.push(Change { about: Subject::Partition, shown_by: vec![], text });
+    let mut found: Vec<Change> = by_text.into_iter().take(LISTED_MAX).map(change).collect();
+    if omitted > 0 {
+        let text = format!("and {}", counted(omitted, "similar change"));
+        found.push(Change { about: Subject::Partition, shown_by: vec![], text });
     }
-    told
+    found
 }
 
-fn of_view(before: &View, after: &View) -> Vec<(Subject, String)> {
-    let listed = |view: &View| words::ids(&view.brokers.iter().map(|broker| broker.id).collect::<Vec<BrokerId>>());
+fn view_changes(before: &View, after: &View) -> Vec<(Subject, String)> {
+    let listed = |view: &View| text::ids(&view.brokers.iter().map(|broker| broker.id).collect::<Vec<BrokerId>>());
     let lists = arrow("brokers", &listed(before), &listed(after)).map(|text| (Subject::Brokers, text));
-    let mut told: Vec<(Subject, String)> = lists.into_iter().collect();
-    let is_alike =
+    let mut found: Vec<(Subject, String)> = lists.into_iter().collect();
+    let is_unchanged =
         before.topics.len() == after.topics.len() && before.topics.iter().zip(&after.topics).all(|(was, is)| Arc::ptr_eq(was, is));
-    if is_alike {
-        return told;
+    if is_unchanged {
+        return found;
     }
     let known = |view: &'_ View| -> BTreeMap<_, _> {
         view.topics.iter().filter(|topic| topic.error.is_none()).map(|topic| (topic.name.clone(), Arc::clone(topic))).collect()
     };
     let (was, is) = (known(before), known(after));
     let gone = was.keys().filter(|name| !is.contains_key(*name));
-    told.extend(gone.map(|name| (Subject::Topic, format!("{name}: deleted"))));
+    found.extend(gone.map(|name| (Subject::Topic, format!("{name}: deleted"))));
     for (name, topic) in &is {
         match was.get(name) {
-            None => told.push((Subject::Topic, format!("{name}: created with {}", counted(topic.partitions.len(), "partition")))),
+            None => found.push((Subject::Topic, format!("{name}: created with {}", counted(topic.partitions.len(), "partition")))),
             Some(old) if old == topic => {}
-            Some(old) => told.extend(of_topic(old, topic)),
+            Some(old) => found.extend(topic_changes(old, topic)),
         }
     }
-    told
+    found
 }
 
-fn of_topic(before: &TopicView, after: &TopicView) -> Vec<(Subject, String)> {
+fn topic_changes(before: &TopicView, after: &TopicView) -> Vec<(Subject, String)> {
     let id = |topic: &TopicView| topic.id.map_or_else(|| "none".to_owned(), |id| id.0.to_string());
     let count = |topic: &TopicView| topic.partitions.len().to_string();
     let parts = [arrow("id", &id(before), &id(after)), arrow("partitions", &count(before), &count(after))];
     let whole = joined(&parts).map(|text| (Subject::Topic, format!("{}: {text}", after.name)));
     let of_partition = |is: &PartitionView| {
         let was = before.partitions.iter().find(|was| was.partition == is.partition)?;
-        let version = |view| Version { speakers: [].into(), topic_id: None, view: Some(view) };
-        let text = arrow("", &words::version(&version(was), &version(is)), &words::version(&version(is), &version(was)))?;
+        let version = |view| PartitionVersion { speakers: [].into(), topic_id: None, view: Some(view) };
+        let text = arrow("", &text::version(&version(was), &version(is)), &text::version(&version(is), &version(was)))?;
         Some((Subject::Partition, format!("{}/{}:{text}", after.name, is.partition)))
     };
     whole.into_iter().chain(after.partitions.iter().filter_map(of_partition)).collect()
 }
 
 /// Partitions that their leaders have started to reject, or serve again.
-fn served(before: &Sighting, after: &Sighting) -> Vec<String> {
-    let (was, is) = (refused(before), refused(after));
-    let newly = is.iter().filter(|(partition, refusal)| was.get(*partition) != Some(*refusal));
-    let mut told: Vec<String> = newly.map(|(partition, (leader, code))| format!("{partition}: broker {leader} returns {code}")).collect();
+fn availability_changes(before: &Sighting, after: &Sighting) -> Vec<String> {
+    let (was, is) = (rejected(before), rejected(after));
+    let newly = is.iter().filter(|(partition, error)| was.get(*partition) != Some(*error));
+    let mut found: Vec<String> = newly.map(|(partition, (leader, code))| format!("{partition}: broker {leader} returns {code}")).collect();
     let again =
         |partition: &&&TopicPartition| after.served.values().flatten().any(|served| served.get(**partition).is_some_and(Result::is_ok));
     let ended: Vec<&TopicPartition> = was.keys().filter(|partition| !is.contains_key(*partition)).collect();
-    told.extend(ended.iter().filter(again).map(|partition| format!("{partition}: available again")));
-    let left_out = told.len().saturating_sub(TOLD_MAX);
-    told.truncate(TOLD_MAX);
-    if left_out > 0 {
-        told.push(format!("and {}", counted(left_out, "similar change")));
+    found.extend(ended.iter().filter(again).map(|partition| format!("{partition}: available again")));
+    let omitted = found.len().saturating_sub(LISTED_MAX);
+    found.truncate(LISTED_MAX);
+    if omitted > 0 {
+        found.push(format!("and {}", counted(omitted, "similar change")));
     }
-    told
+    found
 }
 
-fn refused(sighting: &Sighting) -> BTreeMap<TopicPartition, (BrokerId, ErrorCode)> {
-    let mut refused = BTreeMap::new();
+fn rejected(sighting: &Sighting) -> BTreeMap<TopicPartition, (BrokerId, ErrorCode)> {
+    let mut rejected = BTreeMap::new();
     for (leader, served) in &sighting.served {
-        let codes = served.iter().flatten().filter_map(|(partition, told)| Some((partition.clone(), (*leader, told.err()?))));
-        refused.extend(codes);
+        let codes = served.iter().flatten().filter_map(|(partition, result)| Some((partition.clone(), (*leader, result.err()?))));
+        rejected.extend(codes);
     }
-    refused
+    rejected
 }

@@ -184,8 +184,8 @@ impl Finding {
     /// Whether both have the same cause, nodes and partitions. The text is ignored, because it can contain durations.
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {
-        let place = |finding: &Self| (finding.cause, finding.partition_count);
-        place(self) == place(other) && self.nodes == other.nodes && self.partitions == other.partitions
+        let key = |finding: &Self| (finding.cause, finding.partition_count);
+        key(self) == key(other) && self.nodes == other.nodes && self.partitions == other.partitions
     }
 }
 

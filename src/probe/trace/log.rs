@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::timeout_at;
 
-use super::sighting::{ControllerLog, Heard, Silence, Unheard};
+use super::observation::{ControllerLog, Heard, Silence, Unheard};
 use crate::clock::{Clock, Moment};
 use crate::ids::HostPort;
 use crate::kafka::net::security::Security;
@@ -20,13 +20,13 @@ use crate::probe::CLIENT_ID;
 
 /// Tails the active controller's log until it is dropped.
 #[derive(Debug)]
-pub(super) struct LogReader {
+pub(super) struct MetadataLogReader {
     _tail: Tail,
-    held: watch::Receiver<Held>,
+    state: watch::Receiver<LogState>,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Held {
+struct LogState {
     /// The committed part of the log, which is all that brokers apply.
     log: Option<ControllerLog>,
     /// Uncommitted records, in offset order. The tail bounds their number.
@@ -35,7 +35,7 @@ struct Held {
     lost: Option<String>,
 }
 
-impl Held {
+impl LogState {
     fn current(&self) -> Option<ControllerLog> {
         let log = self.log.as_ref().filter(|_| self.lost.is_none())?;
         Some(ControllerLog { pending: self.pending.len(), ..log.clone() })
@@ -58,26 +58,26 @@ impl Held {
     }
 }
 
-impl LogReader {
+impl MetadataLogReader {
     pub(super) fn start(controllers: Vec<HostPort>, security: &Security, clock: Clock) -> Self {
-        let (tell, held) = watch::channel(Held::default());
+        let (sender, state) = watch::channel(LogState::default());
         let config = TailConfig { controllers, client: security.named(CLIENT_ID), tells_history: false };
-        Self { _tail: Tail::start(config, clock, Traffic::default(), Arc::new(Keeper(tell))), held }
+        Self { _tail: Tail::start(config, clock, Traffic::default(), Arc::new(ImageUpdater(sender))), state }
     }
 
     /// The current log. Waits for the initial read, at most until `until`.
     pub(super) async fn current(&self, clock: &Clock, until: Moment) -> Heard<ControllerLog> {
-        let mut held = self.held.clone();
+        let mut state = self.state.clone();
         let began = clock.now();
         // The channel cannot close, because the tail runs until it is dropped.
-        let _ = timeout_at(clock.instant_of(until), held.wait_for(|held| held.current().is_some())).await;
-        let held = held.borrow();
-        held.current().ok_or_else(|| not_read(&held, until.since(began)))
+        let _ = timeout_at(clock.instant_of(until), state.wait_for(|state| state.current().is_some())).await;
+        let state = state.borrow();
+        state.current().ok_or_else(|| not_read(&state, until.since(began)))
     }
 }
 
-fn not_read(held: &Held, waited: Duration) -> Unheard {
-    match &held.lost {
+fn not_read(state: &LogState, waited: Duration) -> Unheard {
+    match &state.lost {
         Some(why) => Unheard { why: Silence::Unreachable, detail: why.clone() },
         None => Unheard { why: Silence::Silent, detail: format!("not fully read within {:.1} s", waited.as_secs_f64()) },
     }
@@ -85,33 +85,33 @@ fn not_read(held: &Held, waited: Duration) -> Unheard {
 
 /// Applies the tail's events to the image.
 #[derive(Debug)]
-struct Keeper(watch::Sender<Held>);
+struct ImageUpdater(watch::Sender<LogState>);
 
-impl TailObserver for Keeper {
+impl TailObserver for ImageUpdater {
     fn event(&self, _at: Moment, event: &TailEvent<'_>) {
         match event {
             // This image includes uncommitted records. The committed state kept here is still valid.
             TailEvent::Image { why: ImageReason::Truncated, .. } => {}
-            TailEvent::Image { image, offset, controller, .. } => self.0.send_modify(|held| {
+            TailEvent::Image { image, offset, controller, .. } => self.0.send_modify(|state| {
                 let log = ControllerLog { image: Arc::new((*image).clone()), offset: *offset, controller: *controller, pending: 0 };
-                *held = Held { log: Some(log), ..Held::default() };
+                *state = LogState { log: Some(log), ..LogState::default() };
             }),
             TailEvent::Record(record) => {
                 if let LogEntry::Metadata(metadata) = &record.entry
                     && *metadata != MetadataRecord::NoOp
                 {
-                    self.0.send_modify(|held| held.pending.push_back((record.offset, metadata.clone())));
+                    self.0.send_modify(|state| state.pending.push_back((record.offset, metadata.clone())));
                 }
             }
-            TailEvent::Committed { high_watermark, .. } => self.0.send_modify(|held| held.commit(*high_watermark)),
-            TailEvent::Truncated { to_offset, .. } => self.0.send_modify(|held| held.truncate(*to_offset)),
-            TailEvent::Followed { controller: Some(controller), .. } => self.0.send_modify(|held| {
-                held.lost = None;
-                if let Some(log) = &mut held.log {
+            TailEvent::Committed { high_watermark, .. } => self.0.send_modify(|state| state.commit(*high_watermark)),
+            TailEvent::Truncated { to_offset, .. } => self.0.send_modify(|state| state.truncate(*to_offset)),
+            TailEvent::Followed { controller: Some(controller), .. } => self.0.send_modify(|state| {
+                state.lost = None;
+                if let Some(log) = &mut state.log {
                     log.controller = *controller;
                 }
             }),
-            TailEvent::Followed { controller: None, detail, .. } => self.0.send_modify(|held| held.lost = Some((*detail).to_owned())),
+            TailEvent::Followed { controller: None, detail, .. } => self.0.send_modify(|state| state.lost = Some((*detail).to_owned())),
         }
     }
 }
@@ -138,67 +138,67 @@ mod tests {
     }
 
     /// A log that has been read to offset 7 and has no topics.
-    fn read() -> (Keeper, watch::Receiver<Held>, Moment) {
-        let (tell, held) = watch::channel(Held::default());
-        let (keeper, at) = (Keeper(tell), Clock::real().now());
-        keeper.event(at, &TailEvent::Image { image: &Image::default(), offset: 7, controller: BrokerId(3), why: ImageReason::First });
-        (keeper, held, at)
+    fn read() -> (ImageUpdater, watch::Receiver<LogState>, Moment) {
+        let (sender, state) = watch::channel(LogState::default());
+        let (updater, at) = (ImageUpdater(sender), Clock::real().now());
+        updater.event(at, &TailEvent::Image { image: &Image::default(), offset: 7, controller: BrokerId(3), why: ImageReason::First });
+        (updater, state, at)
     }
 
-    fn names(held: &watch::Receiver<Held>) -> Vec<String> {
-        held.borrow().log.iter().flat_map(|log| log.image.topics().values()).map(|topic| topic.name.to_string()).collect()
+    fn names(state: &watch::Receiver<LogState>) -> Vec<String> {
+        state.borrow().log.iter().flat_map(|log| log.image.topics().values()).map(|topic| topic.name.to_string()).collect()
     }
 
     #[test]
-    fn the_image_is_kept_up_to_date_and_not_believed_while_nobody_leads() {
-        let (keeper, held, at) = read();
-        let current = || held.borrow().current();
+    fn the_image_stays_current_and_is_withheld_without_a_leader() {
+        let (updater, state, at) = read();
+        let current = || state.borrow().current();
         let first = current().unwrap();
-        keeper.event(at, &TailEvent::Record(&record(8, MetadataRecord::NoOp)));
-        keeper.event(at, &committed(9));
+        updater.event(at, &TailEvent::Record(&record(8, MetadataRecord::NoOp)));
+        updater.event(at, &committed(9));
         assert!(Arc::ptr_eq(&first.image, &current().unwrap().image), "nothing changed");
-        keeper.event(at, &TailEvent::Record(&topic(9, "orders")));
-        keeper.event(at, &committed(10));
+        updater.event(at, &TailEvent::Record(&topic(9, "orders")));
+        updater.event(at, &committed(10));
         let now = current().unwrap();
-        assert_eq!((now.offset, now.controller, names(&held)), (9, BrokerId(3), vec!["orders".to_owned()]));
+        assert_eq!((now.offset, now.controller, names(&state)), (9, BrokerId(3), vec!["orders".to_owned()]));
         assert!(first.image.topics().is_empty(), "what was handed out stays as it was");
-        keeper.event(at, &TailEvent::Followed { controller: None, epoch: None, detail: "nobody leads" });
+        updater.event(at, &TailEvent::Followed { controller: None, epoch: None, detail: "nobody leads" });
         assert_eq!(current(), None);
-        keeper.event(at, &TailEvent::Followed { controller: Some(BrokerId(1)), epoch: None, detail: "" });
+        updater.event(at, &TailEvent::Followed { controller: Some(BrokerId(1)), epoch: None, detail: "" });
         assert_eq!(current().unwrap().controller, BrokerId(1));
     }
 
     #[test]
-    fn what_is_not_committed_is_not_said() {
-        let (keeper, held, at) = read();
-        keeper.event(at, &TailEvent::Record(&topic(8, "orders")));
-        keeper.event(at, &TailEvent::Record(&topic(9, "payments")));
-        assert_eq!(names(&held), [""; 0]);
-        let pending = || held.borrow().current().unwrap().pending;
+    fn uncommitted_records_are_not_in_the_image() {
+        let (updater, state, at) = read();
+        updater.event(at, &TailEvent::Record(&topic(8, "orders")));
+        updater.event(at, &TailEvent::Record(&topic(9, "payments")));
+        assert_eq!(names(&state), [""; 0]);
+        let pending = || state.borrow().current().unwrap().pending;
         assert_eq!(pending(), 2);
-        keeper.event(at, &committed(9));
-        assert_eq!((names(&held), pending()), (vec!["orders".to_owned()], 1));
+        updater.event(at, &committed(9));
+        assert_eq!((names(&state), pending()), (vec!["orders".to_owned()], 1));
         // A new active controller does not have the second record.
-        keeper.event(at, &TailEvent::Truncated { to_offset: 9, records: 1 });
+        updater.event(at, &TailEvent::Truncated { to_offset: 9, records: 1 });
         let uncommitted = Image::default();
-        keeper.event(at, &TailEvent::Image { image: &uncommitted, offset: 8, controller: BrokerId(1), why: ImageReason::Truncated });
-        keeper.event(at, &TailEvent::Record(&topic(9, "returns")));
-        keeper.event(at, &committed(10));
-        assert_eq!((names(&held), pending()), (vec!["orders".to_owned(), "returns".to_owned()], 0));
+        updater.event(at, &TailEvent::Image { image: &uncommitted, offset: 8, controller: BrokerId(1), why: ImageReason::Truncated });
+        updater.event(at, &TailEvent::Record(&topic(9, "returns")));
+        updater.event(at, &committed(10));
+        assert_eq!((names(&state), pending()), (vec!["orders".to_owned(), "returns".to_owned()], 0));
         // Committed records are truncated too, so there is no result until the log has been reread.
-        keeper.event(at, &TailEvent::Truncated { to_offset: 5, records: 5 });
-        assert_eq!(held.borrow().current(), None);
+        updater.event(at, &TailEvent::Truncated { to_offset: 5, records: 5 });
+        assert_eq!(state.borrow().current(), None);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_log_that_nobody_serves_is_waited_for_no_longer_than_told() {
+    async fn waiting_for_an_unreachable_log_ends_at_the_deadline() {
         let clock = Clock::real();
         crate::clock::loopback::pace_time();
         let (_socket, closed) = crate::clock::loopback::closed_port();
-        let reader = LogReader::start(vec![closed.clone()], &Security::plaintext(), clock.clone());
+        let reader = MetadataLogReader::start(vec![closed.clone()], &Security::plaintext(), clock.clone());
         let began = clock.now();
-        let told = reader.current(&clock, began + Duration::from_millis(200)).await;
-        assert!(told.unwrap_err().detail.contains(&closed.to_string()), "whom it asked");
+        let result = reader.current(&clock, began + Duration::from_millis(200)).await;
+        assert!(result.unwrap_err().detail.contains(&closed.to_string()), "whom it asked");
         assert_eq!(clock.now().since(began), Duration::from_millis(200));
     }
 }

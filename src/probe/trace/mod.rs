@@ -3,31 +3,31 @@
 //!
 //! Only the queries use the network. Everything else is a pure function of the observation.
 
-mod ask;
 mod changes;
+mod comparison;
 mod diagnose;
 mod diagnosis;
 mod hidden;
 mod log;
-mod picture;
-mod roll;
+mod membership;
+mod observation;
+mod requests;
 mod round;
 mod rows;
-mod share;
-mod sighting;
-mod survey;
+mod shared_topics;
+mod snapshot;
 #[cfg(test)]
 pub(crate) mod tests;
+mod text;
 mod tracer;
-mod words;
 mod zookeeper;
 
 pub use changes::{Change, Subject, changes};
 pub use diagnose::diagnose;
 pub use diagnosis::{Cause, Diagnosis, Finding, NoLeader, Outcome};
-pub use picture::Picture;
-pub use roll::{Role, Speaker};
+pub use membership::{Role, Speaker};
+pub use observation::{ControllerLog, Heard, Scope, Served, Sighting, Silence, Unheard, View, Voice};
 pub use rows::{AddressRow, ControllerRow, FindingRow, LoggedRow, NodeRow, PartitionRow, QuorumRow, VersionRow};
-pub use sighting::{ControllerLog, Heard, Scope, Served, Sighting, Silence, Unheard, View, Voice};
+pub use snapshot::Picture;
 pub use tracer::Tracer;
-pub(crate) use zookeeper::{Observation, Report, ZooKeeperRow};
+pub(crate) use zookeeper::{Observation, TraceReport, ZooKeeperRow};

@@ -7,9 +7,9 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, FutureExt};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 
-use super::ask::{Asker, Bounds, QuorumAnswer, ViewAnswer, trusted};
-use super::share::SharedTopics;
-use super::sighting::{Heard, Sighting, Silence, Unheard, View, Voice};
+use super::observation::{Heard, Sighting, Silence, Unheard, View, Voice};
+use super::requests::{Deadlines, QuorumResponse, TraceClient, ViewResponse, most_listed_address};
+use super::shared_topics::SharedTopics;
 use crate::ids::HostPort;
 use crate::kafka::admin::{ClusterDescription, ClusterView, QuorumView};
 use crate::kafka::raft::image::Image;
@@ -18,93 +18,93 @@ use crate::kafka::raft::image::Image;
 pub(super) const ADDRESSES_MAX: usize = 100;
 
 pub(super) struct Round<'a> {
-    asker: &'a Asker,
+    client: &'a TraceClient,
     /// The metadata log as it was before the round.
     log: Option<&'a Image>,
-    bounds: Bounds,
-    views: FuturesUnordered<BoxFuture<'a, ViewAnswer>>,
-    quorums: FuturesUnordered<BoxFuture<'a, QuorumAnswer>>,
-    pub(super) asked: BTreeSet<HostPort>,
-    left_out: BTreeSet<HostPort>,
-    heard: BTreeMap<HostPort, (Heard<View>, Heard<ClusterDescription>)>,
-    told: BTreeMap<HostPort, Heard<QuorumView>>,
+    deadlines: Deadlines,
+    views: FuturesUnordered<BoxFuture<'a, ViewResponse>>,
+    quorums: FuturesUnordered<BoxFuture<'a, QuorumResponse>>,
+    pub(super) queried: BTreeSet<HostPort>,
+    skipped: BTreeSet<HostPort>,
+    view_results: BTreeMap<HostPort, (Heard<View>, Heard<ClusterDescription>)>,
+    quorum_results: BTreeMap<HostPort, Heard<QuorumView>>,
 }
 
 impl<'a> Round<'a> {
-    pub(super) fn new(asker: &'a Asker, log: Option<&'a Image>, bounds: Bounds) -> Self {
+    pub(super) fn new(client: &'a TraceClient, log: Option<&'a Image>, deadlines: Deadlines) -> Self {
         Self {
-            asker,
+            client,
             log,
-            bounds,
+            deadlines,
             views: FuturesUnordered::new(),
             quorums: FuturesUnordered::new(),
-            asked: BTreeSet::new(),
-            left_out: BTreeSet::new(),
-            heard: BTreeMap::new(),
-            told: BTreeMap::new(),
+            queried: BTreeSet::new(),
+            skipped: BTreeSet::new(),
+            view_results: BTreeMap::new(),
+            quorum_results: BTreeMap::new(),
         }
     }
 
     /// Queries the addresses that have not been queried yet.
-    pub(super) fn ask_all(&mut self, addresses: impl IntoIterator<Item = HostPort>) {
+    pub(super) fn query_all(&mut self, addresses: impl IntoIterator<Item = HostPort>) {
         for address in addresses {
-            if self.asked.contains(&address) {
+            if self.queried.contains(&address) {
                 continue;
             }
-            if self.asked.len() >= ADDRESSES_MAX {
-                self.left_out.insert(address);
+            if self.queried.len() >= ADDRESSES_MAX {
+                self.skipped.insert(address);
                 continue;
             }
-            self.asked.insert(address.clone());
-            self.views.push(self.asker.view(address.clone(), self.log, self.bounds).boxed());
-            self.quorums.push(self.asker.quorum(address, self.bounds.forwarding, self.bounds.quorum).boxed());
+            self.queried.insert(address.clone());
+            self.views.push(self.client.view(address.clone(), self.log, self.deadlines).boxed());
+            self.quorums.push(self.client.quorum(address, self.deadlines.forwarding, self.deadlines.quorum).boxed());
         }
     }
 
     /// Collects Metadata responses until none is in flight, and queries the brokers that they name.
-    pub(super) async fn hear_views(&mut self, topics: &mut SharedTopics) {
+    pub(super) async fn collect_views(&mut self, topics: &mut SharedTopics) {
         while !self.views.is_empty() {
             tokio::select! {
                 Some((address, view, cluster)) = self.views.next() => {
-                    self.ask_all(named(view.as_ref().ok(), cluster.as_ref().ok()));
-                    self.heard.insert(address, (view.map(|view| topics.share(view)), cluster));
+                    self.query_all(named_addresses(view.as_ref().ok(), cluster.as_ref().ok()));
+                    self.view_results.insert(address, (view.map(|view| topics.share(view)), cluster));
                 }
-                Some((address, told)) = self.quorums.next() => self.hear_quorum(address, told),
+                Some((address, result)) = self.quorums.next() => self.store_quorum(address, result),
             }
         }
     }
 
     /// Repeats DescribeQuorum if a node timed out. Whether it has fetched since then distinguishes a dead node from one that only this host
     /// cannot reach.
-    pub(super) fn ask_again_behind(&mut self, sighting: &Sighting) {
-        let is_silent = |voice: &Voice| matches!(&voice.view, Err(unheard) if unheard.why == Silence::Silent);
+    pub(super) fn repeat_quorum_query(&mut self, sighting: &Sighting) {
+        let is_silent = |voice: &Voice| matches!(&voice.view, Err(failure) if failure.why == Silence::Silent);
         if sighting.voices.iter().any(is_silent)
-            && let Some(address) = trusted(sighting)
+            && let Some(address) = most_listed_address(sighting)
         {
-            self.quorums.push(self.asker.quorum(address.clone(), self.bounds.again, self.bounds.whole).boxed());
+            self.quorums.push(self.client.quorum(address.clone(), self.deadlines.retry, self.deadlines.round).boxed());
         }
     }
 
-    pub(super) async fn hear_quorums(&mut self) {
-        while let Some((address, told)) = self.quorums.next().await {
-            self.hear_quorum(address, told);
+    pub(super) async fn collect_quorums(&mut self) {
+        while let Some((address, result)) = self.quorums.next().await {
+            self.store_quorum(address, result);
         }
     }
 
     /// Keeps the later of two results, except that a failure never replaces a response.
-    fn hear_quorum(&mut self, address: HostPort, told: Heard<QuorumView>) {
-        if told.is_ok() || !self.told.contains_key(&address) {
-            self.told.insert(address, told);
+    fn store_quorum(&mut self, address: HostPort, result: Heard<QuorumView>) {
+        if result.is_ok() || !self.quorum_results.contains_key(&address) {
+            self.quorum_results.insert(address, result);
         }
     }
 
     /// The observation so far.
     pub(super) fn sighting(&mut self, bootstrap: &[HostPort]) -> Sighting {
         let not_yet = || Unheard::not_asked("not queried yet");
-        let heard = mem::take(&mut self.heard).into_iter();
-        let voices = heard.map(|(address, (view, cluster))| Voice { address, view, cluster, quorum: Err(not_yet()) });
+        let view_results = mem::take(&mut self.view_results).into_iter();
+        let voices = view_results.map(|(address, (view, cluster))| Voice { address, view, cluster, quorum: Err(not_yet()) });
         Sighting {
-            scope: self.asker.scope.clone(),
+            scope: self.client.scope.clone(),
             ended_at: Duration::ZERO,
             took: Duration::ZERO,
             bootstrap: bootstrap.to_vec(),
@@ -115,7 +115,7 @@ impl<'a> Round<'a> {
             served: BTreeMap::new(),
             eligible: Err(not_yet()),
             topics_left_out: 0,
-            brokers_left_out: self.left_out.len(),
+            brokers_left_out: self.skipped.len(),
             partitions_left_out: 0,
         }
     }
@@ -123,16 +123,16 @@ impl<'a> Round<'a> {
     /// Adds the DescribeQuorum responses, once all have arrived.
     pub(super) fn add_quorums(&mut self, sighting: &mut Sighting) {
         for voice in &mut sighting.voices {
-            if let Some(told) = self.told.remove(&voice.address) {
-                voice.quorum = told;
+            if let Some(result) = self.quorum_results.remove(&voice.address) {
+                voice.quorum = result;
             }
         }
     }
 }
 
 /// The addresses that a broker's responses name.
-fn named(view: Option<&ClusterView>, cluster: Option<&ClusterDescription>) -> Vec<HostPort> {
-    let shown = view.into_iter().flat_map(|view| &view.brokers);
+fn named_addresses(view: Option<&ClusterView>, cluster: Option<&ClusterDescription>) -> Vec<HostPort> {
+    let listed = view.into_iter().flat_map(|view| &view.brokers);
     let registered = cluster.into_iter().flat_map(|cluster| &cluster.brokers);
-    shown.chain(registered).map(|broker| broker.listener.clone()).collect()
+    listed.chain(registered).map(|broker| broker.listener.clone()).collect()
 }

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::roll::{Role, Speaker};
+use super::membership::{Role, Speaker};
 use crate::ids::{BrokerId, PartitionIndex, TopicId, TopicName};
 use crate::record::layer::Layer;
 

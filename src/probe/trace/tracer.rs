@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::ask::{Asker, Bounds};
-use super::log::LogReader;
-use super::roll::Roll;
+use super::comparison;
+use super::log::MetadataLogReader;
+use super::membership::ClusterMembers;
+use super::observation::{Scope, Sighting};
+use super::requests::{Deadlines, TraceClient};
 use super::round::{ADDRESSES_MAX, Round};
-use super::share::SharedTopics;
-use super::sighting::{Scope, Sighting};
-use super::survey;
-use super::zookeeper::{Observation, Reader, Znodes};
+use super::shared_topics::SharedTopics;
+use super::zookeeper::{Observation, ZnodeReader, Znodes};
 use crate::clock::Clock;
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{InEpoch, Security};
@@ -29,7 +29,7 @@ const ELIGIBLE_TOPICS_MAX: usize = 100;
 /// Observes one cluster on demand. It keeps its connections and the discovered brokers between rounds.
 #[derive(Debug)]
 pub struct Tracer {
-    asker: Asker,
+    client: TraceClient,
     bootstrap: Vec<HostPort>,
     controllers: Vec<HostPort>,
     /// The security settings of all listeners.
@@ -38,17 +38,17 @@ pub struct Tracer {
     known: BTreeSet<HostPort>,
     topics: SharedTopics,
     /// Reads the metadata log from the first round on. `None` if no controller listener was given.
-    log: Option<LogReader>,
-    zookeeper: Option<Reader>,
+    log: Option<MetadataLogReader>,
+    zookeeper: Option<ZnodeReader>,
 }
 
 impl Tracer {
     /// Creates a tracer from bootstrap brokers and optional controller listeners, which share one security configuration.
     #[must_use]
     pub fn new(bootstrap: Vec<HostPort>, controllers: Vec<HostPort>, scope: Scope, security: Security, clock: Clock) -> Self {
-        let asker = Asker::new(scope, &security, clock);
+        let client = TraceClient::new(scope, &security, clock);
         Self {
-            asker,
+            client,
             bootstrap,
             controllers,
             security,
@@ -61,7 +61,7 @@ impl Tracer {
 
     /// Starts to read the controller's layers from ZooKeeper. Must be called on a Tokio runtime.
     pub(crate) fn with_zookeeper(mut self, ensemble: Option<Ensemble>) -> Self {
-        self.zookeeper = ensemble.map(|ensemble| Reader::start(ensemble, &self.asker.scope));
+        self.zookeeper = ensemble.map(|ensemble| ZnodeReader::start(ensemble, &self.client.scope));
         self
     }
 
@@ -77,42 +77,46 @@ impl Tracer {
 
     /// Runs one round, including the znodes.
     pub(crate) async fn observe(&mut self, within: Duration) -> Observation {
-        let Self { asker, bootstrap, controllers, security, known, topics, log, zookeeper } = self;
-        let read_znodes = async |until| Some(zookeeper.as_ref()?.current(&asker.clock, until).await);
-        let began = asker.clock.now();
-        let bounds = Bounds::of(began, within);
+        let Self { client, bootstrap, controllers, security, known, topics, log, zookeeper } = self;
+        let read_znodes = async |until| Some(zookeeper.as_ref()?.current(&client.clock, until).await);
+        let began = client.clock.now();
+        let deadlines = Deadlines::of(began, within);
         if log.is_none() && !controllers.is_empty() {
-            *log = Some(LogReader::start(controllers.clone(), security, asker.clock.clone()));
+            *log = Some(MetadataLogReader::start(controllers.clone(), security, client.clock.clone()));
         }
         // Read first, because a later reading could include commits made after a broker responded, which would make it look stale.
-        let log_before = asker.log(log.as_ref(), bounds.log_before).await.ok().map(|log| log.image);
-        let before = read_znodes(bounds.log_before).await.and_then(Result::ok);
+        let log_before = client.log(log.as_ref(), deadlines.log_before).await.ok().map(|log| log.image);
+        let before = read_znodes(deadlines.log_before).await.and_then(Result::ok);
         let log_before = log_before.or_else(|| before.as_ref().map(|metadata| Arc::new(metadata.image())));
-        let mut round = Round::new(asker, log_before.as_deref(), bounds);
-        round.ask_all(bootstrap.iter().chain(known.iter()).cloned());
-        let told_by_controllers = join_all(controllers.iter().map(|address| asker.quorum(address.clone(), bounds.question, bounds.views)));
-        let ((), told_by_controllers) = tokio::join!(round.hear_views(topics), told_by_controllers);
+        let mut round = Round::new(client, log_before.as_deref(), deadlines);
+        round.query_all(bootstrap.iter().chain(known.iter()).cloned());
+        let controller_results =
+            join_all(controllers.iter().map(|address| client.quorum(address.clone(), deadlines.request, deadlines.views)));
+        let ((), controller_results) = tokio::join!(round.collect_views(topics), controller_results);
         topics.end_round();
 
         let mut sighting = round.sighting(bootstrap);
-        round.ask_again_behind(&sighting);
-        let (questions, partitions_left_out) = questions(&sighting);
+        round.repeat_quorum_query(&sighting);
+        let (by_leader, partitions_left_out) = partitions_to_query(&sighting);
         // ZooKeeper mode has no eligible leader replicas.
-        let (worth, topics_left_out) = if zookeeper.is_some() { (Vec::new(), 0) } else { topics_worth(&sighting) };
-        let (served, eligible, ()) =
-            tokio::join!(asker.served(&sighting, questions, bounds), asker.eligible(&sighting, &worth, bounds), round.hear_quorums());
+        let (elr_topics, topics_left_out) = if zookeeper.is_some() { (Vec::new(), 0) } else { topics_needing_elr(&sighting) };
+        let (served, eligible, ()) = tokio::join!(
+            client.served(&sighting, by_leader, deadlines),
+            client.eligible(&sighting, &elr_topics, deadlines),
+            round.collect_quorums()
+        );
         // Read again last, because the first reading may be older than a broker's response.
-        let log = asker.log(log.as_ref(), bounds.quorum).await;
-        let znodes = zookeeper.as_ref().zip(read_znodes(bounds.quorum).await);
+        let log = client.log(log.as_ref(), deadlines.quorum).await;
+        let znodes = zookeeper.as_ref().zip(read_znodes(deadlines.quorum).await);
         let znodes = znodes.map(|(reader, after)| Znodes { ensemble: reader.ensemble.clone(), before, after });
         round.add_quorums(&mut sighting);
         let room = ADDRESSES_MAX.saturating_sub(known.len());
-        known.extend(round.asked.into_iter().take(room));
-        let ended = asker.clock.now();
+        known.extend(round.queried.into_iter().take(room));
+        let ended = client.clock.now();
         let sighting = Sighting {
-            ended_at: asker.clock.unix_time_of(ended),
+            ended_at: client.clock.unix_time_of(ended),
             took: ended.since(began),
-            controllers: told_by_controllers,
+            controllers: controller_results,
             log,
             log_before: log_before.clone(),
             served,
@@ -126,35 +130,36 @@ impl Tracer {
 }
 
 /// The partitions to query on each leader, and the number skipped because of the limit.
-fn questions(sighting: &Sighting) -> (BTreeMap<BrokerId, Vec<InEpoch>>, usize) {
-    let mut questions = survey::led(sighting, &Roll::of(sighting));
-    let mut left_out = 0;
-    for partitions in questions.values_mut() {
-        left_out += partitions.len().saturating_sub(SERVED_MAX);
+fn partitions_to_query(sighting: &Sighting) -> (BTreeMap<BrokerId, Vec<InEpoch>>, usize) {
+    let mut by_leader = comparison::partitions_by_leader(sighting, &ClusterMembers::of(sighting));
+    let mut skipped = 0;
+    for partitions in by_leader.values_mut() {
+        skipped += partitions.len().saturating_sub(SERVED_MAX);
         partitions.truncate(SERVED_MAX);
     }
-    (questions, left_out)
+    (by_leader, skipped)
 }
 
 /// The topics whose eligible leader replicas are needed: the requested one, or those with a notable partition. Also returns the number
 /// skipped because of the limit.
-fn topics_worth(sighting: &Sighting) -> (Vec<TopicName>, usize) {
-    let roll = Roll::of(sighting);
-    let notable = survey::partitions(sighting, &roll).filter(|surveyed| sighting.scope.topic.is_some() || surveyed.is_notable(sighting));
-    let mut names: Vec<TopicName> = notable.map(|surveyed| surveyed.partition.topic).collect();
+fn topics_needing_elr(sighting: &Sighting) -> (Vec<TopicName>, usize) {
+    let members = ClusterMembers::of(sighting);
+    let notable =
+        comparison::partitions(sighting, &members).filter(|compared| sighting.scope.topic.is_some() || compared.is_notable(sighting));
+    let mut names: Vec<TopicName> = notable.map(|compared| compared.partition.topic).collect();
     names.dedup();
-    let left_out = names.len().saturating_sub(ELIGIBLE_TOPICS_MAX);
+    let skipped = names.len().saturating_sub(ELIGIBLE_TOPICS_MAX);
     names.truncate(ELIGIBLE_TOPICS_MAX);
-    (names, left_out)
+    (names, skipped)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::probe::trace::tests::world::{healthy, partition, topic, view_of};
+    use crate::probe::trace::tests::fixture::{healthy, partition, topic, view_of};
 
     #[test]
-    fn topics_beyond_the_bound_are_counted() {
+    fn topics_beyond_the_limit_are_counted() {
         let mut sighting = healthy();
         let unhealthy = |index: usize| {
             let mut view = partition(0);
@@ -162,10 +167,10 @@ mod tests {
             topic(&format!("topic-{index:03}"), vec![view])
         };
         view_of(&mut sighting, 1).topics.extend((0..ELIGIBLE_TOPICS_MAX + 7).map(|index| unhealthy(index).into()));
-        let (worth, left_out) = topics_worth(&sighting);
-        assert_eq!((worth.len(), left_out, worth[0].to_string()), (ELIGIBLE_TOPICS_MAX, 7, "topic-000".to_owned()));
+        let (elr_topics, skipped) = topics_needing_elr(&sighting);
+        assert_eq!((elr_topics.len(), skipped, elr_topics[0].to_string()), (ELIGIBLE_TOPICS_MAX, 7, "topic-000".to_owned()));
         sighting.scope.topic = Some("orders".into());
         view_of(&mut sighting, 1).topics.truncate(1);
-        assert_eq!(topics_worth(&sighting), (vec!["orders".into()], 0));
+        assert_eq!(topics_needing_elr(&sighting), (vec!["orders".into()], 0));
     }
 }

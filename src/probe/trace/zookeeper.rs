@@ -1,6 +1,6 @@
 //! A trace of a cluster in ZooKeeper mode: the znodes take the place of the metadata log.
 //!
-//! The public [`Sighting`] and [`Picture`] cannot gain fields, so [`Observation`] and [`Report`] wrap them with the ZooKeeper data.
+//! The public [`Sighting`] and [`Picture`] cannot gain fields, so [`Observation`] and [`TraceReport`] wrap them with the ZooKeeper data.
 
 use std::sync::Arc;
 
@@ -12,17 +12,17 @@ use tokio_util::task::AbortOnDropHandle;
 use super::changes::{Change, Subject, changes};
 use super::diagnose::diagnose_with;
 use super::diagnosis::Diagnosis;
-use super::picture::Picture;
-use super::sighting::{ControllerLog, Scope, Sighting};
+use super::observation::{ControllerLog, Scope, Sighting};
+use super::snapshot::Picture;
 use crate::clock::{Clock, Moment};
 use crate::ids::BrokerId;
 use crate::kafka::zookeeper::{self, Ensemble, Metadata, ReadError};
 
-pub(super) type Reading = Result<Arc<Metadata>, Unusable>;
+pub(super) type ZnodeResult = Result<Arc<Metadata>, ZnodeError>;
 
 /// Why the znodes cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Unusable {
+pub(super) enum ZnodeError {
     #[error(transparent)]
     Read(#[from] ReadError),
     #[error("not fully read within the time limit")]
@@ -36,26 +36,26 @@ pub(super) enum Unusable {
 
 /// Follows the znodes until it is dropped.
 #[derive(Debug)]
-pub(super) struct Reader {
+pub(super) struct ZnodeReader {
     pub(super) ensemble: Ensemble,
-    latest: watch::Receiver<Reading>,
+    latest: watch::Receiver<ZnodeResult>,
     _task: AbortOnDropHandle<()>,
 }
 
-impl Reader {
+impl ZnodeReader {
     pub(super) fn start(ensemble: Ensemble, scope: &Scope) -> Self {
-        let (sender, latest) = watch::channel(Err(Unusable::Incomplete));
-        let scope = zookeeper::Scope { topics: scope.topic.clone().map(|topic| [topic].into()), configs: false };
+        let (sender, latest) = watch::channel(Err(ZnodeError::Incomplete));
+        let scope = zookeeper::ZnodeScope { topics: scope.topic.clone().map(|topic| [topic].into()), configs: false };
         let task = tokio::spawn(zookeeper::follow(ensemble.clone(), scope, move |reading| {
-            drop(sender.send_replace(reading.map(|metadata| Arc::new(metadata.clone())).map_err(Unusable::Read)));
+            drop(sender.send_replace(reading.map(|metadata| Arc::new(metadata.clone())).map_err(ZnodeError::Read)));
         }));
         Self { ensemble, latest, _task: AbortOnDropHandle::new(task) }
     }
 
     /// The latest reading. Waits for the first one until the deadline.
-    pub(super) async fn current(&self, clock: &Clock, until: Moment) -> Reading {
+    pub(super) async fn current(&self, clock: &Clock, until: Moment) -> ZnodeResult {
         let mut latest = self.latest.clone();
-        let _ = timeout_at(clock.instant_of(until), latest.wait_for(|reading| !matches!(reading, Err(Unusable::Incomplete)))).await;
+        let _ = timeout_at(clock.instant_of(until), latest.wait_for(|reading| !matches!(reading, Err(ZnodeError::Incomplete)))).await;
         latest.borrow().clone()
     }
 }
@@ -65,7 +65,7 @@ impl Reader {
 pub(super) struct Znodes {
     pub(super) ensemble: Ensemble,
     pub(super) before: Option<Arc<Metadata>>,
-    pub(super) after: Reading,
+    pub(super) after: ZnodeResult,
 }
 
 impl Znodes {
@@ -83,7 +83,7 @@ pub(crate) struct Observation {
 
 /// The output of a trace.
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct Report {
+pub(crate) struct TraceReport {
     #[serde(flatten)]
     pub(crate) picture: Picture,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -107,9 +107,9 @@ impl Observation {
             let id = after.as_ref().ok().and_then(|metadata| metadata.cluster_id.clone());
             let ids: Vec<&String> = sighting.views().filter_map(|(_, view)| view.cluster_id.as_ref()).collect();
             if let Some(id) = id.filter(|id| !ids.is_empty() && !ids.contains(&id)) {
-                *after = Err(Unusable::OtherCluster(id));
+                *after = Err(ZnodeError::OtherCluster(id));
             } else if sighting.quorum().is_some() {
-                *after = Err(Unusable::KRaft);
+                *after = Err(ZnodeError::KRaft);
             }
             sighting.log_before = before.as_ref().filter(|_| after.is_ok()).map(|metadata| Arc::new(metadata.image()));
             if let Ok(metadata) = after {
@@ -122,13 +122,13 @@ impl Observation {
 
     /// The znodes, unless the brokers turned out to run in KRaft mode.
     fn znodes(&self) -> Option<&Znodes> {
-        self.znodes.as_ref().filter(|znodes| !matches!(znodes.after, Err(Unusable::KRaft)))
+        self.znodes.as_ref().filter(|znodes| !matches!(znodes.after, Err(ZnodeError::KRaft)))
     }
 
     pub(crate) fn diagnose(&self) -> Diagnosis {
         let mut diagnosis = diagnose_with(&self.sighting, self.znodes());
         if self.znodes.is_some() && self.znodes().is_none() {
-            diagnosis.unknown.push(format!("ZooKeeper ({})", Unusable::KRaft));
+            diagnosis.unknown.push(format!("ZooKeeper ({})", ZnodeError::KRaft));
         }
         diagnosis
     }
@@ -143,7 +143,7 @@ impl Observation {
         })
     }
 
-    pub(crate) fn report(&self, diagnosis: &Diagnosis) -> Report {
+    pub(crate) fn report(&self, diagnosis: &Diagnosis) -> TraceReport {
         let (mut picture, zookeeper) = (Picture::of(&self.sighting, diagnosis), self.row());
         if zookeeper.is_some() {
             // ZooKeeper has no log offset, no record of a controlled shutdown, and no epoch for a broker without a session.
@@ -152,7 +152,7 @@ impl Observation {
                 (node.stopping, node.broker_epoch) = (None, node.broker_epoch.filter(|_| node.fenced == Some(false)));
             }
         }
-        Report { picture, zookeeper }
+        TraceReport { picture, zookeeper }
     }
 
     /// What has changed since an earlier round.

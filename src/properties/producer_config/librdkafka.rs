@@ -18,9 +18,9 @@ pub const ALWAYS: [(&str, &str, &str); 4] = [
 
 /// How a value is converted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Carry {
+enum Conversion {
     /// An integer within librdkafka's bounds, unchanged.
-    Whole(i64, i64),
+    Integer(i64, i64),
     /// Bytes become KiB, rounded up.
     Kibibytes(i64),
     /// Java's -1 (the system default) becomes 0. Other values must be from 0 to this maximum.
@@ -35,83 +35,113 @@ enum Carry {
 
 /// The mapping of one Java property.
 #[derive(Clone, Copy, Debug)]
-struct Row {
+struct Mapping {
     java: &'static str,
     /// librdkafka's names, each of which gets the value.
-    theirs: &'static [&'static str],
+    rdkafka: &'static [&'static str],
     /// Additional properties that are set with it.
     with: &'static [(&'static str, &'static str)],
-    carry: Carry,
-    remark: &'static str,
+    conversion: Conversion,
+    note: &'static str,
 }
 
-const fn row(java: &'static str, theirs: &'static [&'static str], carry: Carry, remark: &'static str) -> Row {
-    Row { java, theirs, with: &[], carry, remark }
+const fn row(java: &'static str, rdkafka: &'static [&'static str], conversion: Conversion, note: &'static str) -> Mapping {
+    Mapping { java, rdkafka, with: &[], conversion, note }
 }
 
 const INT_MAX: i64 = i32::MAX as i64;
 const HOUR_MS: i64 = 3_600_000;
 
 /// Sorted by Java name.
-const ROWS: &[Row] = &[
-    row("acks", &["acks"], Carry::Words(&["all", "-1", "0", "1"]), ""),
-    row("batch.size", &["batch.size"], Carry::Whole(1, INT_MAX), "per partition; librdkafka also applies `batch.num.messages` (10,000)"),
-    Row {
+const ROWS: &[Mapping] = &[
+    row("acks", &["acks"], Conversion::Words(&["all", "-1", "0", "1"]), ""),
+    row(
+        "batch.size",
+        &["batch.size"],
+        Conversion::Integer(1, INT_MAX),
+        "per partition; librdkafka also applies `batch.num.messages` (10,000)",
+    ),
+    Mapping {
         java: "buffer.memory",
-        theirs: &["queue.buffering.max.kbytes"],
+        rdkafka: &["queue.buffering.max.kbytes"],
         with: &[("queue.buffering.max.messages", "0")],
-        carry: Carry::Kibibytes(INT_MAX * 1_024),
-        remark: "converted to KiB; the limit of 100,000 records is disabled to match Java",
+        conversion: Conversion::Kibibytes(INT_MAX * 1_024),
+        note: "converted to KiB; the limit of 100,000 records is disabled to match Java",
     },
-    row("client.dns.lookup", &["client.dns.lookup"], Carry::Words(&["use_all_dns_ips"]), ""),
-    row("compression.type", &["compression.type"], Carry::Words(&["none", "gzip", "snappy", "lz4", "zstd"]), ""),
-    row("connections.max.idle.ms", &["connections.max.idle.ms"], Carry::Whole(1, INT_MAX), "0 would disable the timeout in librdkafka"),
-    row("delivery.timeout.ms", &["message.timeout.ms"], Carry::Whole(1, INT_MAX), "measured from the `produce` call, including retries"),
-    row("enable.idempotence", &["enable.idempotence"], Carry::Words(&["true", "false"]), "disabled by default in librdkafka"),
-    row("enable.metrics.push", &["enable.metrics.push"], Carry::Words(&["true", "false"]), ""),
-    row("linger.ms", &["linger.ms"], Carry::Whole(0, 900_000), ""),
-    row("max.block.ms", &[], Carry::ByEngine, "limits the wait for space in a full queue; librdkafka waits for metadata after queueing"),
+    row("client.dns.lookup", &["client.dns.lookup"], Conversion::Words(&["use_all_dns_ips"]), ""),
+    row("compression.type", &["compression.type"], Conversion::Words(&["none", "gzip", "snappy", "lz4", "zstd"]), ""),
+    row(
+        "connections.max.idle.ms",
+        &["connections.max.idle.ms"],
+        Conversion::Integer(1, INT_MAX),
+        "0 would disable the timeout in librdkafka",
+    ),
+    row(
+        "delivery.timeout.ms",
+        &["message.timeout.ms"],
+        Conversion::Integer(1, INT_MAX),
+        "measured from the `produce` call, including retries",
+    ),
+    row("enable.idempotence", &["enable.idempotence"], Conversion::Words(&["true", "false"]), "disabled by default in librdkafka"),
+    row("enable.metrics.push", &["enable.metrics.push"], Conversion::Words(&["true", "false"]), ""),
+    row("linger.ms", &["linger.ms"], Conversion::Integer(0, 900_000), ""),
+    row(
+        "max.block.ms",
+        &[],
+        Conversion::ByEngine,
+        "limits the wait for space in a full queue; librdkafka waits for metadata after queueing",
+    ),
     row(
         "max.in.flight.requests.per.connection",
         &["max.in.flight.requests.per.connection"],
-        Carry::Whole(1, 1_000_000),
+        Conversion::Integer(1, 1_000_000),
         "effectively unlimited by default in librdkafka",
     ),
-    row("max.request.size", &["message.max.bytes"], Carry::Whole(1_000, 1_000_000_000), ""),
+    row("max.request.size", &["message.max.bytes"], Conversion::Integer(1_000, 1_000_000_000), ""),
     row(
         "metadata.max.age.ms",
         &["topic.metadata.refresh.interval.ms"],
-        Carry::Whole(10, HOUR_MS),
+        Conversion::Integer(10, HOUR_MS),
         "librdkafka's `metadata.max.age.ms` controls cache expiry and is three times this value",
     ),
-    row("metadata.recovery.rebootstrap.trigger.ms", &["metadata.recovery.rebootstrap.trigger.ms"], Carry::Whole(0, INT_MAX), ""),
-    row("metadata.recovery.strategy", &["metadata.recovery.strategy"], Carry::Words(&["rebootstrap", "none"]), "converted to lower case"),
-    row("partitioner.adaptive.partitioning.enable", &[], Carry::Only("false"), "librdkafka has no adaptive partitioning"),
-    row("partitioner.availability.timeout.ms", &[], Carry::Only("0"), "librdkafka has no adaptive partitioning"),
-    row("partitioner.ignore.keys", &[], Carry::Only("false"), ""),
+    row("metadata.recovery.rebootstrap.trigger.ms", &["metadata.recovery.rebootstrap.trigger.ms"], Conversion::Integer(0, INT_MAX), ""),
+    row(
+        "metadata.recovery.strategy",
+        &["metadata.recovery.strategy"],
+        Conversion::Words(&["rebootstrap", "none"]),
+        "converted to lower case",
+    ),
+    row("partitioner.adaptive.partitioning.enable", &[], Conversion::Only("false"), "librdkafka has no adaptive partitioning"),
+    row("partitioner.availability.timeout.ms", &[], Conversion::Only("0"), "librdkafka has no adaptive partitioning"),
+    row("partitioner.ignore.keys", &[], Conversion::Only("false"), ""),
     row(
         "receive.buffer.bytes",
         &["socket.receive.buffer.bytes"],
-        Carry::MinusOneIsZero(100_000_000),
+        Conversion::MinusOneIsZero(100_000_000),
         "-1 is converted to 0, the system default",
     ),
-    row("reconnect.backoff.max.ms", &["reconnect.backoff.max.ms"], Carry::Whole(0, HOUR_MS), ""),
-    row("reconnect.backoff.ms", &["reconnect.backoff.ms"], Carry::Whole(0, HOUR_MS), "librdkafka adds jitter of -25% to +50%"),
+    row("reconnect.backoff.max.ms", &["reconnect.backoff.max.ms"], Conversion::Integer(0, HOUR_MS), ""),
+    row("reconnect.backoff.ms", &["reconnect.backoff.ms"], Conversion::Integer(0, HOUR_MS), "librdkafka adds jitter of -25% to +50%"),
     row(
         "request.timeout.ms",
         &["request.timeout.ms", "socket.timeout.ms"],
-        Carry::Whole(10, 300_000),
+        Conversion::Integer(10, 300_000),
         "sets both the broker-side timeout and the client-side timeout",
     ),
-    row("retries", &["retries"], Carry::Whole(0, INT_MAX), ""),
-    row("retry.backoff.max.ms", &["retry.backoff.max.ms"], Carry::Whole(1, 300_000), ""),
-    row("retry.backoff.ms", &["retry.backoff.ms"], Carry::Whole(1, 300_000), ""),
-    row("security.protocol", &["security.protocol"], Carry::Words(&["plaintext"]), "`[cluster.security]` sets TLS and SASL"),
-    row("send.buffer.bytes", &["socket.send.buffer.bytes"], Carry::MinusOneIsZero(100_000_000), "-1 is converted to 0, the system default"),
+    row("retries", &["retries"], Conversion::Integer(0, INT_MAX), ""),
+    row("retry.backoff.max.ms", &["retry.backoff.max.ms"], Conversion::Integer(1, 300_000), ""),
+    row("retry.backoff.ms", &["retry.backoff.ms"], Conversion::Integer(1, 300_000), ""),
+    row("security.protocol", &["security.protocol"], Conversion::Words(&["plaintext"]), "`[cluster.security]` sets TLS and SASL"),
+    row(
+        "send.buffer.bytes",
+        &["socket.send.buffer.bytes"],
+        Conversion::MinusOneIsZero(100_000_000),
+        "-1 is converted to 0, the system default",
+    ),
     row(
         "socket.connection.setup.timeout.ms",
         &["socket.connection.setup.timeout.ms"],
-        Carry::Whole(1_000, INT_MAX),
+        Conversion::Integer(1_000, INT_MAX),
         "constant in librdkafka, which has no equivalent of `socket.connection.setup.timeout.max.ms`",
     ),
 ];
@@ -119,42 +149,42 @@ const ROWS: &[Row] = &[
 /// A group's properties in librdkafka's names and units. Those without an equivalent are omitted; the plan check rejects them.
 #[must_use]
 pub fn translate(config: &BTreeMap<String, String>) -> Vec<(String, String)> {
-    let mut theirs = Vec::new();
+    let mut rdkafka = Vec::new();
     for (row, value) in config.iter().filter_map(|(key, value)| Some((find(key)?, value))) {
-        if let Ok(value) = carry(row, value) {
-            theirs.extend(row.theirs.iter().map(|name| ((*name).to_owned(), value.clone())));
-            theirs.extend(row.with.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())));
+        if let Ok(value) = convert(row, value) {
+            rdkafka.extend(row.rdkafka.iter().map(|name| ((*name).to_owned(), value.clone())));
+            rdkafka.extend(row.with.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())));
         }
     }
     // librdkafka's own names are more specific, so they replace what a Java property has set.
     for (key, value) in config.iter().filter(|(key, _)| librdkafka_names::own(key).is_some()) {
-        theirs.retain(|(name, _)| name != key);
-        theirs.push((key.clone(), value.trim().to_owned()));
+        rdkafka.retain(|(name, _)| name != key);
+        rdkafka.push((key.clone(), value.trim().to_owned()));
     }
-    theirs
+    rdkafka
 }
 
 /// The documented table: Java name, librdkafka name, accepted values and a remark.
 #[must_use]
 pub fn table() -> Vec<[String; 4]> {
-    let shown = |row: &Row| {
-        let names: Vec<String> = row.theirs.iter().map(|name| format!("`{name}`")).collect();
-        let theirs = match row.carry {
-            Carry::Only(_) => "-".to_owned(),
-            Carry::ByEngine => "implemented by chaos".to_owned(),
+    let shown = |row: &Mapping| {
+        let names: Vec<String> = row.rdkafka.iter().map(|name| format!("`{name}`")).collect();
+        let rdkafka = match row.conversion {
+            Conversion::Only(_) => "-".to_owned(),
+            Conversion::ByEngine => "implemented by chaos".to_owned(),
             _ => names.join(" and "),
         };
-        [format!("`{}`", row.java), theirs, takes(row.carry), row.remark.to_owned()]
+        [format!("`{}`", row.java), rdkafka, accepted_values(row.conversion), row.note.to_owned()]
     };
     ROWS.iter().map(shown).collect()
 }
 
 /// Checks that librdkafka supports a property and value that are valid in Java.
-pub(super) fn examine(key: &str, value: &str) -> Option<Finding> {
+pub(super) fn validate(key: &str, value: &str) -> Option<Finding> {
     let Some(row) = find(key) else { return unavailable(key) };
-    let Err(takes) = carry(row, value) else { return None };
-    let hint = if row.remark.is_empty() { "docs/clients.md lists the supported values".to_owned() } else { row.remark.to_owned() };
-    let message = format!("librdkafka does not support `{key}` = \"{}\"; it accepts {takes}", value.trim());
+    let Err(accepted) = convert(row, value) else { return None };
+    let hint = if row.note.is_empty() { "docs/clients.md lists the supported values".to_owned() } else { row.note.to_owned() };
+    let message = format!("librdkafka does not support `{key}` = \"{}\"; it accepts {accepted}", value.trim());
     Some(Finding { key: key.to_owned(), about_value: true, severity: Severity::Error, message, hint })
 }
 
@@ -164,35 +194,35 @@ pub(super) fn unavailable(key: &str) -> Option<Finding> {
     find(key).is_none().then(|| about_key(key, Severity::Error, format!("librdkafka has no equivalent of `{key}`"), hint))
 }
 
-fn find(key: &str) -> Option<&'static Row> {
+fn find(key: &str) -> Option<&'static Mapping> {
     ROWS.binary_search_by(|row| row.java.cmp(key)).ok().and_then(|index| ROWS.get(index))
 }
 
 /// The value in librdkafka's form, or else a description of the accepted values.
-fn carry(row: &Row, value: &str) -> Result<String, String> {
+fn convert(row: &Mapping, value: &str) -> Result<String, String> {
     let value = value.trim();
     let number = value.parse::<i64>().ok();
-    let carried = match row.carry {
-        Carry::Whole(least, most) => number.filter(|number| (least..=most).contains(number)).map(|number| number.to_string()),
-        Carry::Kibibytes(most) => {
-            number.filter(|bytes| (1..=most).contains(bytes)).map(|bytes| bytes.unsigned_abs().div_ceil(1_024).to_string())
+    let converted = match row.conversion {
+        Conversion::Integer(min, max) => number.filter(|number| (min..=max).contains(number)).map(|number| number.to_string()),
+        Conversion::Kibibytes(max) => {
+            number.filter(|bytes| (1..=max).contains(bytes)).map(|bytes| bytes.unsigned_abs().div_ceil(1_024).to_string())
         }
-        Carry::MinusOneIsZero(most) => number.filter(|bytes| (-1..=most).contains(bytes)).map(|bytes| bytes.max(0).to_string()),
-        Carry::Words(words) => Some(value.to_ascii_lowercase()).filter(|word| words.contains(&word.as_str())),
-        Carry::Only(only) => value.eq_ignore_ascii_case(only).then(|| value.to_owned()),
-        Carry::ByEngine => Some(value.to_owned()),
+        Conversion::MinusOneIsZero(max) => number.filter(|bytes| (-1..=max).contains(bytes)).map(|bytes| bytes.max(0).to_string()),
+        Conversion::Words(words) => Some(value.to_ascii_lowercase()).filter(|word| words.contains(&word.as_str())),
+        Conversion::Only(only) => value.eq_ignore_ascii_case(only).then(|| value.to_owned()),
+        Conversion::ByEngine => Some(value.to_owned()),
     };
-    carried.ok_or_else(|| takes(row.carry))
+    converted.ok_or_else(|| accepted_values(row.conversion))
 }
 
-fn takes(carry: Carry) -> String {
-    match carry {
-        Carry::Whole(least, most) => format!("{least} to {most}"),
-        Carry::Kibibytes(most) => format!("1 to {most}"),
-        Carry::MinusOneIsZero(most) => format!("-1 to {most}"),
-        Carry::Words(words) => words.join(", "),
-        Carry::Only(only) => format!("{only} only"),
-        Carry::ByEngine => "any".to_owned(),
+fn accepted_values(conversion: Conversion) -> String {
+    match conversion {
+        Conversion::Integer(min, max) => format!("{min} to {max}"),
+        Conversion::Kibibytes(max) => format!("1 to {max}"),
+        Conversion::MinusOneIsZero(max) => format!("-1 to {max}"),
+        Conversion::Words(words) => words.join(", "),
+        Conversion::Only(only) => format!("{only} only"),
+        Conversion::ByEngine => "any".to_owned(),
     }
 }
 
@@ -207,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_are_sorted_and_are_properties_of_javas_that_a_plan_may_set() {
+    fn rows_are_sorted_and_name_java_properties_that_a_plan_may_set() {
         assert!(ROWS.windows(2).all(|pair| pair[0].java < pair[1].java));
         for row in ROWS {
             let setting = settings().iter().find(|setting| setting.name == row.java).unwrap_or_else(|| panic!("{}", row.java));
@@ -216,8 +246,8 @@ mod tests {
     }
 
     #[test]
-    fn names_and_units_are_carried_over() {
-        for (java, value, theirs) in [
+    fn names_and_units_are_converted() {
+        for (java, value, rdkafka) in [
             ("acks", "all", "acks=all"),
             ("buffer.memory", "33554433", "queue.buffering.max.kbytes=32769 queue.buffering.max.messages=0"),
             ("delivery.timeout.ms", "120000", "message.timeout.ms=120000"),
@@ -229,21 +259,22 @@ mod tests {
             ("partitioner.ignore.keys", "false", ""),
             ("max.block.ms", "60000", ""),
         ] {
-            assert_eq!(translated(&[(java, value)]).join(" "), theirs, "{java}");
+            assert_eq!(translated(&[(java, value)]).join(" "), rdkafka, "{java}");
         }
         let both = translated(&[("request.timeout.ms", "30000"), ("socket.timeout.ms", "500")]);
         assert_eq!(both, ["request.timeout.ms=30000", "socket.timeout.ms=500"]);
     }
 
     #[test]
-    fn what_has_no_counterpart_is_refused() {
-        let said = |key, value| examine(key, value).map(|finding| (finding.about_value, format!("{} | {}", finding.message, finding.hint)));
-        assert_eq!(said("linger.ms", "5"), None);
-        let no_counterpart = said("metadata.max.idle.ms", "300000").unwrap();
+    fn properties_without_a_counterpart_are_rejected() {
+        let finding_for =
+            |key, value| validate(key, value).map(|finding| (finding.about_value, format!("{} | {}", finding.message, finding.hint)));
+        assert_eq!(finding_for("linger.ms", "5"), None);
+        let no_counterpart = finding_for("metadata.max.idle.ms", "300000").unwrap();
         assert_eq!((no_counterpart.0, &no_counterpart.1[..56]), (false, "librdkafka has no equivalent of `metadata.max.idle.ms` |"));
-        let out_of_bounds = said("socket.connection.setup.timeout.ms", "500").unwrap();
+        let out_of_bounds = finding_for("socket.connection.setup.timeout.ms", "500").unwrap();
         assert!(out_of_bounds.0 && out_of_bounds.1.contains("it accepts 1000 to 2147483647"), "{}", out_of_bounds.1);
-        assert!(said("partitioner.ignore.keys", "true").unwrap().1.contains("it accepts false only"));
-        assert!(said("compression.type", "zstd").is_none());
+        assert!(finding_for("partitioner.ignore.keys", "true").unwrap().1.contains("it accepts false only"));
+        assert!(finding_for("compression.type", "zstd").is_none());
     }
 }

@@ -112,18 +112,18 @@ pub fn classify(name: &str) -> Support {
 /// Checks a group's properties for this engine: each one alone, then their combinations.
 #[must_use]
 pub fn examine(config: &BTreeMap<String, String>, engine: EngineKind) -> Vec<Finding> {
-    let mut findings: Vec<Finding> = config.iter().filter_map(|(key, value)| examine_one(key, value, engine)).collect();
+    let mut findings: Vec<Finding> = config.iter().filter_map(|(key, value)| validate_one(key, value, engine)).collect();
     // librdkafka has no such rule.
     if engine != EngineKind::Librdkafka {
         findings.extend(delivery_timeout_too_short(config));
     }
-    findings.extend(unfit_for_idempotence(config, engine));
+    findings.extend(idempotence_conflicts(config, engine));
     findings.extend(zstd_not_built_in(config, engine));
     findings.extend(
         [
-            never_reached(config, "retry.backoff.ms", "retry.backoff.max.ms"),
-            never_reached(config, "reconnect.backoff.ms", "reconnect.backoff.max.ms"),
-            never_reached(config, "socket.connection.setup.timeout.ms", "socket.connection.setup.timeout.max.ms"),
+            initial_above_max(config, "retry.backoff.ms", "retry.backoff.max.ms"),
+            initial_above_max(config, "reconnect.backoff.ms", "reconnect.backoff.max.ms"),
+            initial_above_max(config, "socket.connection.setup.timeout.ms", "socket.connection.setup.timeout.max.ms"),
         ]
         .into_iter()
         .flatten(),
@@ -160,7 +160,7 @@ pub(super) fn unavailable(key: &str, engine: EngineKind) -> Option<Finding> {
     Some(about_key(key, Severity::Error, message, hint))
 }
 
-fn examine_one(key: &str, value: &str, engine: EngineKind) -> Option<Finding> {
+fn validate_one(key: &str, value: &str, engine: EngineKind) -> Option<Finding> {
     let support = if holds_secret(key) { keys::SECRET } else { classify(key) };
     if let Support::Refused(instead) = support {
         return Some(about_key(key, Severity::Error, format!("`{key}` cannot be set here"), instead.to_owned()));
@@ -168,12 +168,12 @@ fn examine_one(key: &str, value: &str, engine: EngineKind) -> Option<Finding> {
     if let Some(finding) = unavailable(key, engine) {
         return Some(finding);
     }
-    let Some(setting) = setting(key) else { return wrong_value(librdkafka_names::own(key)?, value, "librdkafka") };
-    if let Some(finding) = wrong_value(setting, value, "the Java producer") {
+    let Some(setting) = setting(key) else { return invalid_value(librdkafka_names::own(key)?, value, "librdkafka") };
+    if let Some(finding) = invalid_value(setting, value, "the Java producer") {
         return Some(finding);
     }
     if engine == EngineKind::Librdkafka {
-        return librdkafka::examine(key, value);
+        return librdkafka::validate(key, value);
     }
     match setting.support {
         Support::NotYet { like } if engine == EngineKind::Native && like.is_none_or(|like| !like.eq_ignore_ascii_case(value.trim())) => {
@@ -188,10 +188,10 @@ fn examine_one(key: &str, value: &str, engine: EngineKind) -> Option<Finding> {
     }
 }
 
-fn wrong_value(setting: &Setting, value: &str, client: &str) -> Option<Finding> {
+fn invalid_value(setting: &Setting, value: &str, client: &str) -> Option<Finding> {
     let value = value.trim();
     let bounds = format!("{client} has the same limits");
-    let (takes, hint) = match setting.value {
+    let (requirement, hint) = match setting.value {
         Value::Whole { min, max } => match value.parse::<i64>() {
             Ok(number) if (min..=max).contains(&number) => return None,
             Ok(_) if max == i64::MAX => (format!("must be at least {min}"), bounds),
@@ -217,7 +217,7 @@ fn wrong_value(setting: &Setting, value: &str, client: &str) -> Option<Finding> 
         }
         Value::Text => return None,
     };
-    let message = format!("`{}` {takes}", setting.name);
+    let message = format!("`{}` {requirement}", setting.name);
     Some(about_value(setting.name, Severity::Error, message, hint))
 }
 
@@ -231,25 +231,25 @@ fn delivery_timeout_too_short(config: &BTreeMap<String, String>) -> Option<Findi
     let delivery = number(config, "delivery.timeout.ms")?;
     let linger = number(config, "linger.ms").unwrap_or(5);
     let request = number(config, "request.timeout.ms").unwrap_or(30_000);
-    let least = linger.saturating_add(request).min(i64::from(i32::MAX));
+    let minimum = linger.saturating_add(request).min(i64::from(i32::MAX));
     let message = format!("`delivery.timeout.ms` is less than `linger.ms` + `request.timeout.ms` = {linger} + {request}");
-    let hint = format!("raise it to at least {least}, or lower `request.timeout.ms`");
-    (delivery >= 0 && delivery < least).then(|| about_value("delivery.timeout.ms", Severity::Error, message, hint))
+    let hint = format!("raise it to at least {minimum}, or lower `request.timeout.ms`");
+    (delivery >= 0 && delivery < minimum).then(|| about_value("delivery.timeout.ms", Severity::Error, message, hint))
 }
 
 /// As in Java, `acks` and `retries` conflict only with explicit idempotence, but the in-flight limit also applies by default.
-fn unfit_for_idempotence(config: &BTreeMap<String, String>, engine: EngineKind) -> Vec<Finding> {
-    let said = config.get("enable.idempotence").map(|said| said.trim().to_ascii_lowercase());
-    let (asked, off) = (said.as_deref() == Some("true"), said.as_deref() == Some("false"));
+fn idempotence_conflicts(config: &BTreeMap<String, String>, engine: EngineKind) -> Vec<Finding> {
+    let explicit = config.get("enable.idempotence").map(|explicit| explicit.trim().to_ascii_lowercase());
+    let (is_requested, off) = (explicit.as_deref() == Some("true"), explicit.as_deref() == Some("false"));
     // librdkafka has it off by default.
-    let off = off || engine == EngineKind::Librdkafka && !asked;
+    let off = off || engine == EngineKind::Librdkafka && !is_requested;
     let error = |key: &str, message, hint: &str| about_value(key, Severity::Error, message, hint.to_owned());
     let mut findings = Vec::new();
-    if let Some(acks) = config.get("acks").map(|acks| acks.trim()).filter(|acks| asked && matches!(*acks, "0" | "1")) {
+    if let Some(acks) = config.get("acks").map(|acks| acks.trim()).filter(|acks| is_requested && matches!(*acks, "0" | "1")) {
         let message = format!("`enable.idempotence` = true requires `acks` = \"all\", not {acks}");
         findings.push(error("acks", message, "set `acks` = \"all\", or remove `enable.idempotence`"));
     }
-    if asked && number(config, "retries") == Some(0) {
+    if is_requested && number(config, "retries") == Some(0) {
         let message = "`enable.idempotence` = true requires `retries` greater than 0".to_owned();
         findings.push(error("retries", message, "remove `retries` or `enable.idempotence`"));
     }
@@ -270,7 +270,7 @@ fn zstd_not_built_in(config: &BTreeMap<String, String>, engine: EngineKind) -> O
 }
 
 /// An initial delay above its maximum. Java warns, and uses the maximum.
-fn never_reached(config: &BTreeMap<String, String>, first: &str, ceiling: &str) -> Option<Finding> {
+fn initial_above_max(config: &BTreeMap<String, String>, first: &str, ceiling: &str) -> Option<Finding> {
     let (low, high) = (number(config, first)?, number(config, ceiling)?);
     let message = format!("`{first}` = {low} exceeds `{ceiling}` = {high}, so the maximum applies from the first attempt");
     let hint = format!("raise `{ceiling}`, or lower `{first}`");
@@ -297,7 +297,7 @@ mod tests {
         }
     }
 
-    fn said(pairs: &[(&str, &str)]) -> Vec<String> {
+    fn messages(pairs: &[(&str, &str)]) -> Vec<String> {
         let config = pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
         let line = |finding: Finding| format!("{:?}: {} | {}", finding.severity, finding.message, finding.hint);
         examine(&config, EngineKind::Native).into_iter().map(line).collect()
@@ -321,9 +321,9 @@ mod tests {
         for (key, value) in
             [("enable.metrics.push", "false"), ("compression.type", "none"), ("acks", "-1"), ("security.protocol", "plaintext")]
         {
-            assert!(said(&[(key, value)]).is_empty(), "{key}");
+            assert!(messages(&[(key, value)]).is_empty(), "{key}");
         }
-        insta::assert_snapshot!(said(&[("enable.metrics.push", "true"), ("client.dns.lookup", "resolve_canonical_bootstrap_servers_only"), ("sasl.mechanism", "PLAIN")]).join("\n"), @r#"
+        insta::assert_snapshot!(messages(&[("enable.metrics.push", "true"), ("client.dns.lookup", "resolve_canonical_bootstrap_servers_only"), ("sasl.mechanism", "PLAIN")]).join("\n"), @r#"
         Warning: the native producer ignores `client.dns.lookup`: it tries a host's addresses in turn and does not resolve canonical names | the producer behaves as if the value were "use_all_dns_ips"
         Warning: the native producer ignores `enable.metrics.push`: it does not push client metrics to brokers (KIP-714) | the producer behaves as if the value were "false"
         Warning: the native producer ignores `sasl.mechanism`: it uses the SASL settings in `[cluster.security]` | remove the property; it has no effect
@@ -344,7 +344,7 @@ mod tests {
             ("zzz", "1"),
             ("client.id", "me"),
         ];
-        insta::assert_snapshot!(said(&pairs).join("\n"), @r#"
+        insta::assert_snapshot!(messages(&pairs).join("\n"), @r#"
         Error: `acks` must be one of all, -1, 0, 1 | for example "all"
         Error: `client.id` cannot be set here | client IDs are derived from the group name: NAME-0, NAME-1 and so on
         Error: `compression.gzip.level` must be -1 or between 1 and 9 | the Java producer has the same limits
@@ -365,24 +365,24 @@ mod tests {
             vec![("retries", "0")],
             vec![("max.in.flight.requests.per.connection", "6"), ("enable.idempotence", "false")],
         ] {
-            assert!(said(&fits).is_empty(), "{fits:?}");
+            assert!(messages(&fits).is_empty(), "{fits:?}");
         }
         let all = [("enable.idempotence", "true"), ("acks", "1"), ("retries", "0"), ("max.in.flight.requests.per.connection", "6")];
-        insta::assert_snapshot!(said(&all).join("\n"), @r#"
+        insta::assert_snapshot!(messages(&all).join("\n"), @r#"
         Error: `enable.idempotence` = true requires `acks` = "all", not 1 | set `acks` = "all", or remove `enable.idempotence`
         Error: `enable.idempotence` = true requires `retries` greater than 0 | remove `retries` or `enable.idempotence`
         Error: idempotence (enabled by default) allows at most 5 in-flight requests, not 6 | use 5 or fewer, or set `enable.idempotence` = false
         "#);
-        insta::assert_snapshot!(said(&[("transactional.id", "t-1")]).join("\n"), @r#"
+        insta::assert_snapshot!(messages(&[("transactional.id", "t-1")]).join("\n"), @r#"
         Error: `transactional.id` cannot be set here | use `transaction = {}` with the librdkafka or java engine
         "#);
     }
 
     #[test]
     fn zstd_needs_a_build_that_has_it() {
-        let found = said(&[("compression.type", "zstd")]);
+        let found = messages(&[("compression.type", "zstd")]);
         assert_eq!(found.is_empty(), cfg!(feature = "zstd"), "{found:?}");
-        assert!(said(&[("compression.type", "lz4"), ("compression.lz4.level", "9"), ("compression.gzip.level", "-1")]).is_empty());
+        assert!(messages(&[("compression.type", "lz4"), ("compression.lz4.level", "9"), ("compression.gzip.level", "-1")]).is_empty());
         let java = BTreeMap::from([("compression.type".to_owned(), "zstd".to_owned())]);
         assert!(examine(&java, EngineKind::Java).is_empty());
     }
@@ -395,12 +395,12 @@ mod tests {
 
     #[test]
     fn values_must_fit_each_other() {
-        assert!(said(&[("delivery.timeout.ms", "30005")]).is_empty());
-        insta::assert_snapshot!(said(&[("delivery.timeout.ms", "30004")]).join("\n"), @r#"
+        assert!(messages(&[("delivery.timeout.ms", "30005")]).is_empty());
+        insta::assert_snapshot!(messages(&[("delivery.timeout.ms", "30004")]).join("\n"), @r#"
         Error: `delivery.timeout.ms` is less than `linger.ms` + `request.timeout.ms` = 5 + 30000 | raise it to at least 30005, or lower `request.timeout.ms`
         "#);
-        assert!(said(&[("request.timeout.ms", "200000")]).is_empty(), "without delivery.timeout.ms Java stretches its default");
-        insta::assert_snapshot!(said(&[("retry.backoff.ms", "5000"), ("retry.backoff.max.ms", "1000")]).join("\n"), @r#"
+        assert!(messages(&[("request.timeout.ms", "200000")]).is_empty(), "without delivery.timeout.ms Java stretches its default");
+        insta::assert_snapshot!(messages(&[("retry.backoff.ms", "5000"), ("retry.backoff.max.ms", "1000")]).join("\n"), @r#"
         Warning: `retry.backoff.ms` = 5000 exceeds `retry.backoff.max.ms` = 1000, so the maximum applies from the first attempt | raise `retry.backoff.max.ms`, or lower `retry.backoff.ms`
         "#);
     }

@@ -12,10 +12,10 @@ use crate::model::is_script_setting;
 pub(crate) const RELEASES: [&str; 4] = ["3.9.2", "4.0.2", "4.3.0", "4.4.0"];
 
 /// Read by the standard authorizer, so the broker does not define them.
-pub(crate) const OF_AUTHORIZER: [&str; 2] = ["super.users", "allow.everyone.if.no.acl.found"];
+pub(crate) const AUTHORIZER_PROPERTIES: [&str; 2] = ["super.users", "allow.everyone.if.no.acl.found"];
 
 #[derive(Debug)]
-struct Row {
+struct CatalogRow {
     scope: Scope,
     name: &'static str,
     /// Kafka's type, in lower case.
@@ -25,9 +25,9 @@ struct Row {
     releases: &'static str,
 }
 
-static CATALOG: LazyLock<Vec<Row>> = LazyLock::new(|| include_str!("catalog.txt").lines().filter_map(Row::parse).collect());
+static CATALOG: LazyLock<Vec<CatalogRow>> = LazyLock::new(|| include_str!("catalog.txt").lines().filter_map(CatalogRow::parse).collect());
 
-impl Row {
+impl CatalogRow {
     fn parse(line: &'static str) -> Option<Self> {
         let [scope, name, kind, allowed, releases] = line.split(' ').collect::<Vec<_>>()[..] else { return None };
         Some(Self { scope: if scope == "topic" { Scope::Topic } else { Scope::Broker }, name, kind, allowed, releases })
@@ -77,13 +77,16 @@ fn series(version: &str) -> Vec<u32> {
     version.split('.').take(2).filter_map(|part| part.parse().ok()).collect()
 }
 
-fn rows(scope: Scope, name: &str) -> impl Iterator<Item = &'static Row> {
+fn rows(scope: Scope, name: &str) -> impl Iterator<Item = &'static CatalogRow> {
     CATALOG.iter().filter(move |row| row.scope == scope && row.name == name)
 }
 
 /// Whether something other than the broker's own configuration reads this name, so that no definition of it exists.
 pub(crate) fn is_external(name: &str) -> bool {
-    is_script_setting(name) || OF_AUTHORIZER.contains(&name) || name.starts_with("listener.name.") || name.starts_with("config.providers")
+    is_script_setting(name)
+        || AUTHORIZER_PROPERTIES.contains(&name)
+        || name.starts_with("listener.name.")
+        || name.starts_with("config.providers")
 }
 
 /// Whether some release has this broker property and does not treat it as a password.
@@ -98,7 +101,7 @@ pub(crate) fn is_password(name: &str) -> bool {
 
 /// An enumerated value, or a list of them, in Kafka's letter case. Other values are unchanged.
 pub(crate) fn respelled(scope: Scope, name: &str, value: &str) -> String {
-    let words: Vec<&str> = rows(scope, name).flat_map(Row::words).collect();
+    let words: Vec<&str> = rows(scope, name).flat_map(CatalogRow::words).collect();
     let word = |item: &str| words.iter().copied().find(|word| word.eq_ignore_ascii_case(item.trim()));
     value.split(',').map(word).collect::<Option<Vec<_>>>().map_or_else(|| value.to_owned(), |items| items.join(","))
 }

@@ -27,14 +27,14 @@ pub(super) fn pair_row(pair: &AuditPair) -> Vec<String> {
 
 pub(super) fn partition_row(log: &AuditPartition) -> Vec<String> {
     let mut row = vec![log.topic.to_string(), log.partition.to_string()];
-    if let Some(why) = &log.unread {
+    if let Some(reason) = &log.unread {
         row.extend(std::iter::repeat_n(String::new(), 9));
-        row.push(why.clone());
+        row.push(reason.clone());
         return row;
     }
     row.extend([log.log_start_offset, log.end_offset].map(|offset| offset.to_string()));
-    let figures = [log.records, log.control_records, log.missing_offsets, log.foreign, log.corrupt, log.unchecked];
-    row.extend(figures.map(|figure| figure.to_string()));
+    let counts = [log.records, log.control_records, log.missing_offsets, log.foreign, log.corrupt, log.unchecked];
+    row.extend(counts.map(|count| count.to_string()));
     let epoch = |start: &EpochStart| format!("{}@{}", start.epoch.0, start.start_offset);
     row.extend([log.epochs.iter().map(epoch).collect::<Vec<_>>().join(" "), String::new()]);
     row

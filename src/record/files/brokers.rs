@@ -16,20 +16,20 @@ pub(super) struct BrokerRows {
 }
 
 impl BrokerRows {
-    pub(super) fn row(&mut self, seen: &BrokerSecond) -> [String; 13] {
-        let usage = seen.usage.unwrap_or_default();
-        let before = self.last.insert(seen.node, (seen.second, usage));
+    pub(super) fn row(&mut self, sample: &BrokerSecond) -> [String; 13] {
+        let usage = sample.usage.unwrap_or_default();
+        let before = self.last.insert(sample.node, (sample.second, usage));
         // Differences are valid only between consecutive seconds.
-        let before = before.filter(|(second, _)| second + 1 == seen.second).map(|(_, usage)| usage).unwrap_or_default();
-        let led = seen.led.as_ref();
+        let before = before.filter(|(second, _)| second + 1 == sample.second).map(|(_, usage)| usage).unwrap_or_default();
+        let led = sample.led.as_ref();
         [
-            seen.second.to_string(),
-            seen.node.to_string(),
-            cell(seen.state.as_ref()),
+            sample.second.to_string(),
+            sample.node.to_string(),
+            cell(sample.state.as_ref()),
             cell(cpu_percent(&before, &usage)),
             cell(usage.memory_bytes),
-            cell(rise(before.rx_bytes_total, usage.rx_bytes_total)),
-            cell(rise(before.tx_bytes_total, usage.tx_bytes_total)),
+            cell(increase(before.rx_bytes_total, usage.rx_bytes_total)),
+            cell(increase(before.tx_bytes_total, usage.tx_bytes_total)),
             cell(led.map(|led| led.leaders)),
             cell(led.map(|led| led.under_replicated)),
             cell(led.map(|led| led.probed.len())),
@@ -41,7 +41,7 @@ impl BrokerRows {
 }
 
 /// The increase of a total. `None` if it decreased, which means that it was reset.
-fn rise(before: Option<u64>, now: Option<u64>) -> Option<u64> {
+fn increase(before: Option<u64>, now: Option<u64>) -> Option<u64> {
     now?.checked_sub(before?)
 }
 
@@ -60,9 +60,9 @@ fn sum(led: &Led, of: impl Fn(&LogEnd) -> Option<i64>) -> Option<i64> {
 /// The number of uncommitted records in the probed partitions that have followers. `None` if any is unknown, or if there are no such
 /// partitions: without followers, a lag of 0 would wrongly suggest that replication keeps up.
 fn uncommitted(led: &Led) -> Option<i64> {
-    let mut followed = led.probed.iter().filter(|end| end.replicas != Some(1)).peekable();
-    followed.peek()?;
-    followed.map(|end| end.replicas.and(end.log_end_offset?.checked_sub(end.high_watermark?))).sum()
+    let mut replicated = led.probed.iter().filter(|end| end.replicas != Some(1)).peekable();
+    replicated.peek()?;
+    replicated.map(|end| end.replicas.and(end.log_end_offset?.checked_sub(end.high_watermark?))).sum()
 }
 
 #[cfg(test)]
@@ -119,9 +119,9 @@ mod tests {
     }
 
     #[test]
-    fn what_is_unknown_has_no_difference() {
-        assert_eq!(rise(EARLIER.rx_bytes_total, Some(150)), Some(50));
-        assert_eq!(rise(EARLIER.tx_bytes_total, Some(150)), None);
-        assert_eq!(rise(Some(150), None), None);
+    fn an_unknown_total_has_no_increase() {
+        assert_eq!(increase(EARLIER.rx_bytes_total, Some(150)), Some(50));
+        assert_eq!(increase(EARLIER.tx_bytes_total, Some(150)), None);
+        assert_eq!(increase(Some(150), None), None);
     }
 }

@@ -53,13 +53,13 @@ pub(super) struct FactsFile {
     /// A reusable buffer for the current line.
     line: Vec<u8>,
     /// Bytes left before the size limit.
-    room: u64,
+    bytes_left: u64,
 }
 
 impl FactsFile {
     pub(super) fn create(path: PathBuf, gzip: bool) -> Result<Self> {
         let file = File::create(&path).map_err(RecordError::io("create", &path))?;
-        Ok(Self { path, writer: BufWriter::with_capacity(256 * 1024, Destination { file, gzip }), line: Vec::new(), room: BYTES_MAX })
+        Ok(Self { path, writer: BufWriter::with_capacity(256 * 1024, Destination { file, gzip }), line: Vec::new(), bytes_left: BYTES_MAX })
     }
 
     pub(super) fn write(&mut self, stamped: &Stamped) -> Result<()> {
@@ -67,8 +67,8 @@ impl FactsFile {
         let line = Line { stamped, format: matches!(stamped.fact, Fact::RunStarted(_)).then_some(FORMAT) };
         serde_json::to_writer(&mut self.line, &line).map_err(|source| RecordError::Json { path: self.path.clone(), source })?;
         self.line.push(b'\n');
-        self.room = self
-            .room
+        self.bytes_left = self
+            .bytes_left
             .checked_sub(self.line.len() as u64)
             .ok_or_else(|| RecordError::TooLong { path: self.path.clone(), bytes_max: BYTES_MAX })?;
         self.writer.write_all(&self.line).map_err(RecordError::io("write", &self.path))
@@ -84,12 +84,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_that_would_be_too_much_is_refused_whole() {
+    fn a_line_that_exceeds_the_size_limit_is_not_written_at_all() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("facts.jsonl");
         let mut file = FactsFile::create(path.clone(), false).unwrap();
         let fact = Stamped { time_us: 1, worker: 0, fact: Fact::FactsLost { count: 7 } };
-        file.room = 120;
+        file.bytes_left = 120;
         file.write(&fact).unwrap();
         let error = std::iter::repeat_with(|| file.write(&fact)).take(120).find_map(Result::err).unwrap();
         assert!(error.to_string().contains("reached the size limit"), "{error}");

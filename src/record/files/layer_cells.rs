@@ -83,20 +83,20 @@ impl<'a> Row<'a> {
         }
     }
 
-    fn put_shown(&mut self, shows: &'a BrokerShows) {
-        let error_words = |error: &Option<i16>| error.map_or_else(String::new, |code| format!(": error {code}"));
+    fn put_metadata(&mut self, shows: &'a BrokerShows) {
+        let error_text = |error: &Option<i16>| error.map_or_else(String::new, |code| format!(": error {code}"));
         match shows {
             BrokerShows::Nothing { why } => self.what = format!("no answer: {why}"),
             BrokerShows::Brokers { brokers } => self.what = format!("brokers {}", joined(brokers, " ")),
             BrokerShows::Topic { topic, topic_id, partition_count, error } => {
                 (self.topic, self.topic_id, self.partition_count) = (Some(topic), *topic_id, Some(*partition_count));
-                self.what = format!("topic{}", error_words(error));
+                self.what = format!("topic{}", error_text(error));
             }
             BrokerShows::Partition { topic, topic_id, partition, leader, leader_epoch, isr, offline, error } => {
                 (self.topic, self.topic_id, self.partition) = (Some(topic), *topic_id, Some(*partition));
                 (self.leader, self.leader_epoch, self.isr) = (*leader, *leader_epoch, isr);
                 let offline = if offline.is_empty() { String::new() } else { format!(", offline {}", joined(offline, " ")) };
-                self.what = format!("partition{offline}{}", error_words(error));
+                self.what = format!("partition{offline}{}", error_text(error));
             }
         }
     }
@@ -160,19 +160,19 @@ pub(super) fn rows_of<'a>(stamped: &'a Stamped, mut take: impl FnMut(&Row<'a>)) 
         Fact::BrokerShows { node, not_before_us, shows } => {
             let mut row = Row::new(time_us, Layer::BrokerCache);
             (row.node, row.not_before_us) = (Some(*node), *not_before_us);
-            row.put_shown(shows);
+            row.put_metadata(shows);
             take(&row);
         }
         Fact::Servable { node, topic, partition, leader_epoch, not_before_us, error, high_watermark } => {
             let high_watermark = high_watermark.map_or_else(String::new, |at| format!(", high watermark {at}"));
-            let answer = error.map_or_else(|| "serves".to_owned(), |code| format!("refuses: error {code}"));
+            let result = error.map_or_else(|| "serves".to_owned(), |code| format!("refuses: error {code}"));
             take(&Row {
                 not_before_us: *not_before_us,
                 node: Some(*node),
                 topic: Some(topic),
                 partition: Some(*partition),
                 leader_epoch: Some(*leader_epoch),
-                what: format!("{answer}{high_watermark}"),
+                what: format!("{result}{high_watermark}"),
                 ..Row::new(time_us, Layer::Servable)
             });
         }
@@ -183,7 +183,7 @@ pub(super) fn rows_of<'a>(stamped: &'a Stamped, mut take: impl FnMut(&Row<'a>)) 
 fn image_rows<'a>(time_us: i64, image: &'a ControllerImage, mut take: impl FnMut(&Row<'a>)) {
     let row = || Row { offset: Some(image.offset), ..Row::new(time_us, Layer::Detected) };
     for state in &image.brokers {
-        take(&Row { node: Some(state.broker), what: format!("image: {}", broker_words(state)), ..row() });
+        take(&Row { node: Some(state.broker), what: format!("image: {}", broker_text(state)), ..row() });
     }
     for state in &image.partitions {
         take(&Row { what: format!("image{}", remarks(state)), ..row() }.partition(state));
@@ -195,9 +195,9 @@ fn record_row(time_us: i64, record: &ControllerRecord) -> Row<'_> {
         Row { offset: Some(record.offset), controller_time_us: Some(record.controller_time_us), ..Row::new(time_us, Layer::Detected) };
     match &record.change {
         ControllerChange::BrokerRegistered(state) => {
-            Row { node: Some(state.broker), what: format!("registered: {}", broker_words(state)), ..row }
+            Row { node: Some(state.broker), what: format!("registered: {}", broker_text(state)), ..row }
         }
-        ControllerChange::BrokerChanged(state) => Row { node: Some(state.broker), what: broker_words(state), ..row },
+        ControllerChange::BrokerChanged(state) => Row { node: Some(state.broker), what: broker_text(state), ..row },
         ControllerChange::BrokerUnregistered { broker } => Row { node: Some(*broker), what: "unregistered".to_owned(), ..row },
         ControllerChange::TopicMade { topic, topic_id } => {
             Row { topic: Some(topic), topic_id: Some(*topic_id), what: "topic made".to_owned(), ..row }
@@ -221,14 +221,14 @@ fn record_row(time_us: i64, record: &ControllerRecord) -> Row<'_> {
 }
 
 /// `fenced, broker epoch 311`.
-fn broker_words(state: &BrokerState) -> String {
-    let state_words = match (state.is_fenced, state.in_controlled_shutdown) {
+fn broker_text(state: &BrokerState) -> String {
+    let state_text = match (state.is_fenced, state.in_controlled_shutdown) {
         (true, false) => "fenced",
         (true, true) => "fenced, in controlled shutdown",
         (false, true) => "in controlled shutdown",
         (false, false) => "unfenced",
     };
-    format!("{state_words}, broker epoch {}", state.broker_epoch)
+    format!("{state_text}, broker epoch {}", state.broker_epoch)
 }
 
 /// Details that have no column of their own.

@@ -56,14 +56,14 @@ impl LayerRows {
 mod tests {
     use super::*;
     use crate::record::layer::{BrokerShows, ControllerChange};
-    use crate::record::sample::layers::{Part, fenced, registered, topic_id};
+    use crate::record::sample::layers::{PartitionSpec, fenced, registered, topic_id};
     use crate::record::sample::{Pair, Sample};
 
     #[test]
     fn each_layer_has_its_cells() {
         const ID: &str = "00000000-0000-0000-0000-000000000007";
-        let (pair, moved) = (Pair("steady", 0, 3), Part(3, 3, 5, &[1, 3]));
-        let lost = Part(3, 0, 6, &[]);
+        let (pair, moved) = (Pair("steady", 0, 3), PartitionSpec(3, 3, 5, &[1, 3]));
+        let lost = PartitionSpec(3, 0, 6, &[]);
         let topic = crate::ids::TopicName::from("orders");
         let removed = ControllerChange::TopicRemoved { topic: topic.clone(), topic_id: topic_id() };
         let unknown = BrokerShows::Topic { topic, topic_id: None, partition_count: 0, error: Some(3) };
@@ -119,10 +119,11 @@ mod tests {
 
     #[test]
     fn an_image_has_a_row_per_broker_and_partition() {
-        let rows: Vec<_> = empty().image(&[Part(0, 1, 4, &[1, 2])], -1_000).facts.iter().flat_map(|f| LayerRows::default().of(f)).collect();
-        let words: Vec<&str> = rows.iter().filter(|row| row[4] == "detected").map(|row| row[19].as_str()).collect();
+        let rows: Vec<_> =
+            empty().image(&[PartitionSpec(0, 1, 4, &[1, 2])], -1_000).facts.iter().flat_map(|f| LayerRows::default().of(f)).collect();
+        let descriptions: Vec<&str> = rows.iter().filter(|row| row[4] == "detected").map(|row| row[19].as_str()).collect();
         assert_eq!(
-            words,
+            descriptions,
             ["image: unfenced, broker epoch 5", "image: unfenced, broker epoch 5", "image: unfenced, broker epoch 5", "image"]
         );
     }
@@ -137,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_is_of_the_latest_step_without_parts_that_changes_something() {
+    fn a_row_belongs_to_the_latest_leaf_step_that_changes_something() {
         let stream = empty()
             .committed(3, 9_000)
             .child(1, None, None, "rolling", "all", 10_000)

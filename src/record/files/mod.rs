@@ -133,7 +133,7 @@ impl Files {
                 self.latency.write_second(second)
             }
             Fact::MetadataRequest { .. } => metadata::row(stamped, &mut self.metadata_budget).map_or(Ok(()), |row| self.metadata.row(row)),
-            Fact::Broker(seen) => self.brokers.row(self.broker_rows.row(seen)),
+            Fact::Broker(sample) => self.brokers.row(self.broker_rows.row(sample)),
             Fact::RequesterSecond(second) => self.requesters.row(requesters::row(stamped.worker, second)?),
             Fact::ConsumerSecond(second) => self.consumers.row(consumers::row(stamped.worker, second)?),
             Fact::AuditPair(pair) => self.audit_pairs.row(audit::pair_row(pair)),

@@ -19,13 +19,13 @@ fn sample() -> Sample {
         .second("steady", -1, |second| second.counts.failed = 1)
         .second("steady", 0, |second| second.metadata_requests = Some(reasons.map(|(reason, count)| (reason.to_owned(), count)).into()))
         .second("a, b", 1, |second| second.histograms.clear())
-        .second("foreign", 1, |second| *second = counts_alone(second, Some(3)))
-        .second("silent", 1, |second| *second = counts_alone(second, None))
+        .second("foreign", 1, |second| *second = counts_only(second, Some(3)))
+        .second("silent", 1, |second| *second = counts_only(second, None))
         .request("steady", 0, "age", 1_500)
-        .broker(2, 1, |seen| leads(seen, 1_000, [Some(40), Some(7)]))
-        .broker(2, 2, |seen| leads(seen, 1_500, [Some(45), None]))
-        .broker(2, 3, |seen| seen.state = Some("exited".into()))
-        .broker(2, 5, |seen| leads(seen, 9_000, [Some(45), Some(9)]))
+        .broker(2, 1, |broker| leads(broker, 1_000, [Some(40), Some(7)]))
+        .broker(2, 2, |broker| leads(broker, 1_500, [Some(45), None]))
+        .broker(2, 3, |broker| broker.state = Some("exited".into()))
+        .broker(2, 5, |broker| leads(broker, 9_000, [Some(45), Some(9)]))
         .broker(4, 5, |_| {})
         .at(10_000, kill())
         .at(10_100, Fact::StepAcknowledged { step: StepNumber(1) })
@@ -41,7 +41,7 @@ fn sample() -> Sample {
 }
 
 /// A second of a client that reports at most its number of Metadata requests.
-fn counts_alone(second: &GroupSecond, requests: Option<u64>) -> GroupSecond {
+fn counts_only(second: &GroupSecond, requests: Option<u64>) -> GroupSecond {
     GroupSecond {
         group: second.group.clone(),
         second: second.second,
@@ -78,11 +78,11 @@ fn not_leader() -> Fact {
 }
 
 /// A broker that runs and leads three partitions, two of them probed.
-fn leads(seen: &mut BrokerSecond, cpu_ms: u64, high_watermarks: [Option<i64>; 2]) {
-    let bytes = 1_000 * u64::try_from(seen.second).unwrap();
-    seen.state = Some("running".into());
-    seen.usage = Some(Usage {
-        read_at_us: seen.second * 1_000_000 + 3,
+fn leads(broker: &mut BrokerSecond, cpu_ms: u64, high_watermarks: [Option<i64>; 2]) {
+    let bytes = 1_000 * u64::try_from(broker.second).unwrap();
+    broker.state = Some("running".into());
+    broker.usage = Some(Usage {
+        read_at_us: broker.second * 1_000_000 + 3,
         cpu_us_total: Some(cpu_ms * 1000),
         memory_bytes: Some(340_000_000),
         rx_bytes_total: Some(bytes * 2),
@@ -94,7 +94,7 @@ fn leads(seen: &mut BrokerSecond, cpu_ms: u64, high_watermarks: [Option<i64>; 2]
         replicas: Some(if partition == 0 { 3 } else { 1 }),
         ..LogEnd::sample(partition, high_watermark, Some(50))
     };
-    seen.led = Some(Led { leaders: 3, under_replicated: 1, probed: high_watermarks.into_iter().zip(0..).map(end).collect() });
+    broker.led = Some(Led { leaders: 3, under_replicated: 1, probed: high_watermarks.into_iter().zip(0..).map(end).collect() });
 }
 
 fn timeouts(count: u64, first_ms: i64, last_ms: i64) -> Fact {
@@ -278,7 +278,7 @@ fn metadata_rows_are_bounded_per_second_and_the_rest_is_counted() {
 const ROWS_MAX: usize = METADATA_ROWS_PER_SECOND_MAX as usize;
 
 #[test]
-fn every_file_can_be_made_again_from_the_facts() {
+fn every_file_can_be_regenerated_from_the_events() {
     let (root, first) = written(&sample());
     let facts: Vec<Stamped> = FactReader::open(root.path()).unwrap().map(Result::unwrap).collect();
     assert_eq!(facts, sample().facts);

@@ -8,13 +8,13 @@ use crate::record::fact::Fact;
 use crate::record::layer::{BrokerShows, BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState, ProbeSecond};
 
 /// The time between the last observation of an old state and the first observation of the new one.
-pub(crate) const LOOK_MS: i64 = 10;
+pub(crate) const POLL_MS: i64 = 10;
 
 /// A partition's state: index, leader (0: none), epoch, ISR.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Part(pub(crate) i32, pub(crate) i32, pub(crate) i32, pub(crate) &'static [i32]);
+pub(crate) struct PartitionSpec(pub(crate) i32, pub(crate) i32, pub(crate) i32, pub(crate) &'static [i32]);
 
-impl Part {
+impl PartitionSpec {
     pub(crate) fn state(self) -> PartitionState {
         PartitionState {
             topic: TopicName::from("orders"),
@@ -30,7 +30,7 @@ impl Part {
         }
     }
 
-    pub(crate) fn made(self) -> ControllerChange {
+    pub(crate) fn created(self) -> ControllerChange {
         ControllerChange::PartitionMade(self.state())
     }
 
@@ -77,7 +77,7 @@ pub(crate) fn registered(broker: i32) -> ControllerChange {
 
 impl Sample {
     /// The initial image of the metadata log: brokers 1 to 3, these partitions, offset 500, controller 1.
-    pub(crate) fn image(self, parts: &[Part], at_ms: i64) -> Self {
+    pub(crate) fn image(self, parts: &[PartitionSpec], at_ms: i64) -> Self {
         let image = ControllerImage {
             offset: 500,
             controller: Some(BrokerId(1)),
@@ -93,14 +93,14 @@ impl Sample {
         self.late_record(offset, change, at_ms - 5, at_ms)
     }
 
-    pub(crate) fn late_record(self, offset: i64, change: ControllerChange, made_ms: i64, at_ms: i64) -> Self {
-        let record = ControllerRecord { offset, controller_epoch: LeaderEpoch(3), controller_time_us: made_ms * 1000, change };
+    pub(crate) fn late_record(self, offset: i64, change: ControllerChange, written_ms: i64, at_ms: i64) -> Self {
+        let record = ControllerRecord { offset, controller_epoch: LeaderEpoch(3), controller_time_us: written_ms * 1000, change };
         self.at(at_ms, Fact::ControllerRecord(Box::new(record)))
     }
 
     /// The record at this offset is committed.
     pub(crate) fn committed(self, offset: i64, at_ms: i64) -> Self {
-        self.at(at_ms, Fact::ControllerCommitted { high_watermark: offset + 1, not_before_us: Some((at_ms - LOOK_MS) * 1000) })
+        self.at(at_ms, Fact::ControllerCommitted { high_watermark: offset + 1, not_before_us: Some((at_ms - POLL_MS) * 1000) })
     }
 
     pub(crate) fn followed(self, node: Option<i32>, at_ms: i64) -> Self {
@@ -114,12 +114,12 @@ impl Sample {
 
     /// A node has the record at this offset.
     pub(crate) fn fetched(self, node: i32, offset: i64, at_ms: i64) -> Self {
-        let not_before_us = Some((at_ms - LOOK_MS) * 1000);
+        let not_before_us = Some((at_ms - POLL_MS) * 1000);
         self.at(at_ms, Fact::NodeFetched { node: BrokerId(node), is_voter: true, log_end_offset: offset + 1, not_before_us })
     }
 
     pub(crate) fn shows(self, node: i32, shows: BrokerShows, at_ms: i64) -> Self {
-        self.at(at_ms, Fact::BrokerShows { node: BrokerId(node), not_before_us: Some((at_ms - LOOK_MS) * 1000), shows })
+        self.at(at_ms, Fact::BrokerShows { node: BrokerId(node), not_before_us: Some((at_ms - POLL_MS) * 1000), shows })
     }
 
     /// A broker stops responding to the probes.
@@ -127,7 +127,7 @@ impl Sample {
         self.shows(node, BrokerShows::Nothing { why: "timed out".to_owned() }, at_ms)
     }
 
-    pub(crate) fn shows_partition(self, node: i32, part: Part, at_ms: i64) -> Self {
+    pub(crate) fn shows_partition(self, node: i32, part: PartitionSpec, at_ms: i64) -> Self {
         let state = part.state();
         let shows = BrokerShows::Partition {
             topic: state.topic,
@@ -147,13 +147,13 @@ impl Sample {
         self.shows(node, BrokerShows::Topic { topic: TopicName::from("orders"), topic_id, partition_count, error: None }, at_ms)
     }
 
-    pub(crate) fn serves(self, node: i32, part: Part, error: Option<i16>, at_ms: i64) -> Self {
+    pub(crate) fn serves(self, node: i32, part: PartitionSpec, error: Option<i16>, at_ms: i64) -> Self {
         let fact = Fact::Servable {
             node: BrokerId(node),
             topic: TopicName::from("orders"),
             partition: PartitionIndex(part.0),
             leader_epoch: LeaderEpoch(part.2),
-            not_before_us: Some((at_ms - LOOK_MS) * 1000),
+            not_before_us: Some((at_ms - POLL_MS) * 1000),
             error,
             high_watermark: None,
         };
@@ -161,7 +161,7 @@ impl Sample {
     }
 
     /// A producer's cache shows this leader and epoch, received from `from_node`.
-    pub(crate) fn learned(self, pair: Pair, part: Part, from_node: i32, version: u64, at_ms: i64) -> Self {
+    pub(crate) fn learned(self, pair: Pair, part: PartitionSpec, from_node: i32, version: u64, at_ms: i64) -> Self {
         let fact = Fact::LeaderSeen {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
@@ -194,15 +194,15 @@ impl Sample {
     }
 
     /// A producer's Metadata request completes.
-    pub(crate) fn asked(self, pair: Pair, asked: Asked, at_ms: i64) -> Self {
-        let mut stream = self.request(pair.0, pair.1, asked.reason, at_ms);
+    pub(crate) fn requested(self, pair: Pair, requested: CompletedRequest, at_ms: i64) -> Self {
+        let mut stream = self.request(pair.0, pair.1, requested.reason, at_ms);
         if let Some(Fact::MetadataRequest { node, outcome, round_trip_us, update_version, .. }) =
             stream.facts.last_mut().map(|stamped| &mut stamped.fact)
         {
-            *node = BrokerId(asked.node);
-            asked.outcome.clone_into(outcome);
-            *round_trip_us = asked.took_ms * 1000;
-            *update_version = UpdateVersion(asked.version);
+            *node = BrokerId(requested.node);
+            requested.outcome.clone_into(outcome);
+            *round_trip_us = requested.took_ms * 1000;
+            *update_version = UpdateVersion(requested.version);
         }
         stream
     }
@@ -243,7 +243,7 @@ impl Sample {
     }
 
     /// A node rejects a batch with this error code.
-    pub(crate) fn refused(self, pair: Pair, node: i32, code: i16, at_ms: i64) -> Self {
+    pub(crate) fn rejected(self, pair: Pair, node: i32, code: i16, at_ms: i64) -> Self {
         let fact = Fact::BatchError {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
@@ -272,7 +272,7 @@ impl Sample {
     /// Seconds `from..until` of probing, each with this number of Metadata requests and this CPU time.
     pub(crate) fn probes(mut self, from: i64, until: i64, requests: u64, cpu_us: u64, fast_ms: u64) -> Self {
         for second in from..until {
-            let figures = ProbeSecond {
+            let metrics = ProbeSecond {
                 second,
                 requests: [("Metadata".to_owned(), requests)].into(),
                 request_bytes: requests * 40,
@@ -281,7 +281,7 @@ impl Sample {
                 fast_ms,
                 unsettled: None,
             };
-            self = self.at((second + 1) * 1000, Fact::ProbeSecond(Box::new(figures)));
+            self = self.at((second + 1) * 1000, Fact::ProbeSecond(Box::new(metrics)));
         }
         self
     }
@@ -289,7 +289,7 @@ impl Sample {
 
 /// A completed Metadata request.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Asked {
+pub(crate) struct CompletedRequest {
     pub(crate) node: i32,
     pub(crate) reason: &'static str,
     pub(crate) outcome: &'static str,
@@ -298,8 +298,8 @@ pub(crate) struct Asked {
 }
 
 /// A request that succeeded in 1 ms.
-pub(crate) fn answered(node: i32, reason: &'static str, version: u64) -> Asked {
-    Asked { node, reason, outcome: "updated", took_ms: 1, version }
+pub(crate) fn succeeded(node: i32, reason: &'static str, version: u64) -> CompletedRequest {
+    CompletedRequest { node, reason, outcome: "updated", took_ms: 1, version }
 }
 
 impl LogEnd {

@@ -2,7 +2,7 @@
 
 mod audit;
 pub(crate) mod layers;
-pub(crate) mod scenes;
+pub(crate) mod scenarios;
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -163,7 +163,7 @@ impl Sample {
             latency.record(3_000);
             latency.encode().unwrap()
         });
-        let mut figures = GroupSecond {
+        let mut metrics = GroupSecond {
             group: group.to_owned(),
             second,
             counts: Totals { due: 100, sent: 100, ok: 100, failed: 0, indeterminate: 0 },
@@ -182,24 +182,24 @@ impl Sample {
             ..GroupSecond::default()
         };
         for name in ["response_ok", "service_ok"] {
-            figures.histograms.insert(name.to_owned(), latency.clone());
-            figures.histogram_max_us.insert(name.to_owned(), 3_000);
+            metrics.histograms.insert(name.to_owned(), latency.clone());
+            metrics.histogram_max_us.insert(name.to_owned(), 3_000);
         }
-        change(&mut figures);
-        self.at((second + 1) * 1000, Fact::Second(Box::new(figures)))
+        change(&mut metrics);
+        self.at((second + 1) * 1000, Fact::Second(Box::new(metrics)))
     }
 
     /// A second of load with this number of Metadata requests. Each has 40 bytes and gets a 400-byte response in 5 ms.
-    pub(crate) fn asking(self, group: &str, second: i64, requests: u32) -> Self {
+    pub(crate) fn metadata_second(self, group: &str, second: i64, requests: u32) -> Self {
         let mut round_trip = LatencyHistogram::new();
         round_trip.record_n(5_000, requests);
-        self.second(group, second, |figures| {
+        self.second(group, second, |metrics| {
             let count = u64::from(requests);
-            figures.metadata_requests = Some(BTreeMap::from([("disconnect".to_owned(), count)]));
-            (figures.metadata_request_bytes, figures.metadata_response_bytes) = (Some(40 * count), Some(400 * count));
+            metrics.metadata_requests = Some(BTreeMap::from([("disconnect".to_owned(), count)]));
+            (metrics.metadata_request_bytes, metrics.metadata_response_bytes) = (Some(40 * count), Some(400 * count));
             if count > 0 {
-                figures.histograms.insert("metadata_round_trip".to_owned(), round_trip.encode().unwrap());
-                figures.histogram_max_us.insert("metadata_round_trip".to_owned(), 5_000);
+                metrics.histograms.insert("metadata_round_trip".to_owned(), round_trip.encode().unwrap());
+                metrics.histogram_max_us.insert("metadata_round_trip".to_owned(), 5_000);
             }
         })
     }
@@ -216,7 +216,7 @@ impl Sample {
         times.record_n(4_000, 99);
         times.record(9_000);
         for second in from..until {
-            let mut figures = RequesterSecond {
+            let mut metrics = RequesterSecond {
                 group: group.to_owned(),
                 second,
                 due: 100,
@@ -230,9 +230,9 @@ impl Sample {
                 by_node: BTreeMap::from([("1".to_owned(), 50), ("2".to_owned(), 50)]),
                 ..RequesterSecond::default()
             };
-            figures.put_times(&times, &times).unwrap();
-            change(&mut figures);
-            self = self.at((second + 1) * 1000, Fact::RequesterSecond(Box::new(figures)));
+            metrics.put_times(&times, &times).unwrap();
+            change(&mut metrics);
+            self = self.at((second + 1) * 1000, Fact::RequesterSecond(Box::new(metrics)));
         }
         self
     }
@@ -250,11 +250,11 @@ impl Sample {
         times.record(9_000);
         for second in from..until {
             let (group, behind) = (group.to_owned(), Some(5));
-            let mut figures =
+            let mut metrics =
                 ConsumerSecond { group, second, records: 100, undated: 1, bytes: 20_000, behind, ..ConsumerSecond::default() };
-            figures.put_times(&times).unwrap();
-            change(&mut figures);
-            self = self.at((second + 1) * 1000, Fact::ConsumerSecond(Box::new(figures)));
+            metrics.put_times(&times).unwrap();
+            change(&mut metrics);
+            self = self.at((second + 1) * 1000, Fact::ConsumerSecond(Box::new(metrics)));
         }
         self
     }
@@ -264,31 +264,31 @@ impl Sample {
         let mut lateness = LatencyHistogram::new();
         lateness.record_n(lateness_us, 100);
         for second in from..until {
-            let mut figures = GeneratorSecond {
+            let mut metrics = GeneratorSecond {
                 second,
                 cpu_us_total: u64::try_from((second + 10) * 100_000).unwrap(),
                 rss_bytes: 40_000_000,
                 threads: 3,
                 ..GeneratorSecond::default()
             };
-            figures.put_lateness(&lateness).unwrap();
-            self = self.at((second + 1) * 1000, Fact::Generator(Box::new(figures)));
+            metrics.put_lateness(&lateness).unwrap();
+            self = self.at((second + 1) * 1000, Fact::Generator(Box::new(metrics)));
         }
         self
     }
 
     /// A second of a generator with nothing due.
     pub(crate) fn generator_second(self, second: i64, change: impl FnOnce(&mut GeneratorSecond)) -> Self {
-        let mut figures = GeneratorSecond { second, ..GeneratorSecond::default() };
-        change(&mut figures);
-        self.at((second + 1) * 1000, Fact::Generator(Box::new(figures)))
+        let mut metrics = GeneratorSecond { second, ..GeneratorSecond::default() };
+        change(&mut metrics);
+        self.at((second + 1) * 1000, Fact::Generator(Box::new(metrics)))
     }
 
     /// One second of a node, with every value unknown unless `change` sets it.
     pub(crate) fn broker(self, node: i32, second: i64, change: impl FnOnce(&mut BrokerSecond)) -> Self {
-        let mut seen = BrokerSecond { second, node: BrokerId(node), state: None, usage: None, led: None };
-        change(&mut seen);
-        self.at((second + 1) * 1000, Fact::Broker(Box::new(seen)))
+        let mut broker = BrokerSecond { second, node: BrokerId(node), state: None, usage: None, led: None };
+        change(&mut broker);
+        self.at((second + 1) * 1000, Fact::Broker(Box::new(broker)))
     }
 
     pub(crate) fn request(self, group: &str, producer: u32, reason: &str, at_ms: i64) -> Self {

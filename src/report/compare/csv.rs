@@ -35,21 +35,21 @@ pub fn compare_csv(findings: &ComparisonFindings) -> Result<String> {
         "drift",
     ]));
     table.write_record(header)?;
-    for figure in &findings.figures {
-        for (cell, of_cell) in findings.cells.iter().zip(&figure.cells) {
-            let mut row = named(figure);
-            row.push(cell.name.clone());
-            row.extend(settings(findings, cell));
-            row.extend([of_cell.runs.to_string(), of_cell.unknown.to_string()]);
-            let numbers = [of_cell.median, of_cell.mean, of_cell.standard_deviation, of_cell.min, of_cell.max];
+    for metric in &findings.figures {
+        for (variant, stats) in findings.cells.iter().zip(&metric.cells) {
+            let mut row = metric_columns(metric);
+            row.push(variant.name.clone());
+            row.extend(settings(findings, variant));
+            row.extend([stats.runs.to_string(), stats.unknown.to_string()]);
+            let numbers = [stats.median, stats.mean, stats.standard_deviation, stats.min, stats.max];
             row.extend(numbers.map(number));
-            row.extend(ends(of_cell.interval));
-            row.push(of_cell.interval.map_or_else(String::new, |interval| word(&interval.of)));
-            row.extend([also(figure), number(of_cell.trend), drift_tags(figure, &[&cell.name])]);
+            row.extend(bounds(stats.interval));
+            row.push(stats.interval.map_or_else(String::new, |interval| json_name(&interval.of)));
+            row.extend([aliases(metric), number(stats.trend), drift_tags(metric, &[&variant.name])]);
             table.write_record(row)?;
         }
     }
-    content(table)
+    into_text(table)
 }
 
 /// `differences.csv`: each variant compared with the first.
@@ -63,68 +63,68 @@ pub fn differences_csv(findings: &ComparisonFindings) -> Result<String> {
     header.extend(strings(["basis", "difference", "low", "high", "p", "p_adjusted", "p_permutation", "judgement"]));
     header.extend(strings(["smallest_detectable", "runs_needed", "apart", "also", "drift"]));
     table.write_record(header)?;
-    for figure in &findings.figures {
-        for (cell, difference) in findings.cells.iter().skip(1).zip(&figure.differences) {
-            let mut row = named(figure);
-            row.extend([findings.cells[0].name.clone(), cell.name.clone()]);
-            row.extend(settings(findings, cell));
-            row.extend([word(&difference.basis), number(difference.difference)]);
-            row.extend(ends(difference.interval));
+    for metric in &findings.figures {
+        for (variant, difference) in findings.cells.iter().skip(1).zip(&metric.differences) {
+            let mut row = metric_columns(metric);
+            row.extend([findings.cells[0].name.clone(), variant.name.clone()]);
+            row.extend(settings(findings, variant));
+            row.extend([json_name(&difference.basis), number(difference.difference)]);
+            row.extend(bounds(difference.interval));
             row.extend([difference.p, difference.p_adjusted, difference.p_permutation].map(number));
-            row.extend(judged(difference.judgement));
-            row.extend([also(figure), drift_tags(figure, &[&findings.cells[0].name, &cell.name])]);
+            row.extend(judgement_columns(difference.judgement));
+            row.extend([aliases(metric), drift_tags(metric, &[&findings.cells[0].name, &variant.name])]);
             table.write_record(row)?;
         }
     }
-    content(table)
+    into_text(table)
 }
 
 /// `runs.csv`: every run, including excluded ones, with its settings and metrics.
 ///
 /// # Errors
 /// If the CSV writer fails.
-pub fn runs_csv(cells: &[CellRuns]) -> Result<String> {
+pub fn runs_csv(variants: &[CellRuns]) -> Result<String> {
     let mut names: Vec<&FigureName> = Vec::new();
     let mut seen = BTreeSet::new();
-    for figure in cells.iter().flat_map(|cell| &cell.runs).flat_map(|run| &run.figures) {
-        if seen.insert(&figure.name) {
-            names.push(&figure.name);
+    for metric in variants.iter().flat_map(|variant| &variant.runs).flat_map(|run| &run.figures) {
+        if seen.insert(&metric.name) {
+            names.push(&metric.name);
         }
     }
-    let keys: Vec<&String> = cells.first().map_or_else(Vec::new, |cell| cell.settings.iter().map(|(key, _)| key).collect());
+    let keys: Vec<&String> = variants.first().map_or_else(Vec::new, |variant| variant.settings.iter().map(|(key, _)| key).collect());
     let mut table = Writer::from_writer(Vec::new());
     let mut header = strings(["order", "run", "cell", "control"]);
     header.extend(keys.iter().map(|key| (*key).clone()));
     header.extend(strings(["started_at", "verdict", "unconfirmed", "plan_sha256"]));
     header.extend(names.iter().map(ToString::to_string));
     table.write_record(header)?;
-    let mut runs: Vec<_> = cells.iter().flat_map(|cell| cell.runs.iter().map(move |run| (cell, run))).collect();
+    let mut runs: Vec<_> = variants.iter().flat_map(|variant| variant.runs.iter().map(move |run| (variant, run))).collect();
     runs.sort_by_key(|(_, run)| run.order);
-    for (cell, run) in runs {
-        let mut row = vec![run.order.to_string(), run.name.clone(), cell.name.clone(), cell.is_control.to_string()];
-        row.extend(keys.iter().map(|key| setting(&cell.settings, key)));
+    for (variant, run) in runs {
+        let mut row = vec![run.order.to_string(), run.name.clone(), variant.name.clone(), variant.is_control.to_string()];
+        row.extend(keys.iter().map(|key| setting(&variant.settings, key)));
         let unconfirmed = run.unconfirmed.clone().unwrap_or_default();
         row.extend([run.started_at.clone(), run.verdict.word().to_owned(), unconfirmed, run.plan_sha256.clone()]);
-        let values: BTreeMap<&FigureName, Option<f64>> = run.figures.iter().map(|figure| (&figure.name, figure.value)).collect();
+        let values: BTreeMap<&FigureName, Option<f64>> = run.figures.iter().map(|metric| (&metric.name, metric.value)).collect();
         row.extend(names.iter().map(|name| number(values.get(name).copied().flatten())));
         table.write_record(row)?;
     }
-    content(table)
+    into_text(table)
 }
 
-fn named(figure: &FigureFinding) -> Vec<String> {
-    let FigureName { metric, group, window } = &figure.name;
+fn metric_columns(finding: &FigureFinding) -> Vec<String> {
+    let FigureName { metric, group, window } = &finding.name;
     let group = group.clone().unwrap_or_default();
-    vec![metric.clone(), group, window.clone(), figure.unit.name().to_owned(), figure.is_main.to_string()]
+    vec![metric.clone(), group, window.clone(), finding.unit.name().to_owned(), finding.is_main.to_string()]
 }
 
 /// The metric's aliases, separated by `; `.
-fn also(figure: &FigureFinding) -> String {
-    figure.also.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
+fn aliases(metric: &FigureFinding) -> String {
+    metric.also.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
 }
 
 /// The columns `judgement`, `smallest_detectable`, `runs_needed` and `apart`.
-fn judged(judgement: Judgement) -> [String; 4] {
+fn judgement_columns(judgement: Judgement) -> [String; 4] {
     let (name, detectable, needed, apart) = match judgement {
         Judgement::Difference => ("difference", None, None, None),
         Judgement::NoDifferenceShown { smallest_detectable } => ("no-difference-shown", Some(smallest_detectable), None, None),
@@ -139,19 +139,19 @@ fn judged(judgement: Judgement) -> [String; 4] {
 }
 
 /// Varied keys, as columns.
-fn keys(cells: &[CellFinding]) -> Vec<String> {
-    cells.first().map_or_else(Vec::new, |cell| cell.settings.iter().map(|(key, _)| key.clone()).collect())
+fn keys(variants: &[CellFinding]) -> Vec<String> {
+    variants.first().map_or_else(Vec::new, |variant| variant.settings.iter().map(|(key, _)| key.clone()).collect())
 }
 
-fn settings(findings: &ComparisonFindings, cell: &CellFinding) -> Vec<String> {
-    keys(&findings.cells).iter().map(|key| setting(&cell.settings, key)).collect()
+fn settings(findings: &ComparisonFindings, variant: &CellFinding) -> Vec<String> {
+    keys(&findings.cells).iter().map(|key| setting(&variant.settings, key)).collect()
 }
 
 fn setting(settings: &[(String, String)], key: &str) -> String {
     settings.iter().find(|(known, _)| known == key).map_or_else(String::new, |(_, value)| value.clone())
 }
 
-fn ends(interval: Option<Interval>) -> [String; 2] {
+fn bounds(interval: Option<Interval>) -> [String; 2] {
     [interval.map(|interval| interval.low), interval.map(|interval| interval.high)].map(number)
 }
 
@@ -162,15 +162,15 @@ fn number(value: Option<f64>) -> String {
 }
 
 /// A value's name in JSON, which the tables also use.
-fn word(value: &impl Serialize) -> String {
+fn json_name(value: &impl Serialize) -> String {
     serde_json::to_value(value).ok().and_then(|value| value.as_str().map(str::to_owned)).unwrap_or_default()
 }
 
-fn strings<const N: usize>(words: [&str; N]) -> Vec<String> {
-    words.map(str::to_owned).to_vec()
+fn strings<const N: usize>(names: [&str; N]) -> Vec<String> {
+    names.map(str::to_owned).to_vec()
 }
 
-fn content(table: Writer<Vec<u8>>) -> Result<String> {
-    let bytes = table.into_inner().map_err(|refused| csv::Error::from(refused.into_error()))?;
+fn into_text(table: Writer<Vec<u8>>) -> Result<String> {
+    let bytes = table.into_inner().map_err(|error| csv::Error::from(error.into_error()))?;
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }

@@ -12,27 +12,27 @@ struct CompareFile<'a> {
     #[serde(flatten)]
     findings: &'a ComparisonFindings,
     /// One point per variant.
-    curve: Vec<Point<'a>>,
+    curve: Vec<CurvePoint<'a>>,
 }
 
 /// One variant on the curve.
 #[derive(Debug, Serialize)]
-pub(super) struct Point<'a> {
+pub(super) struct CurvePoint<'a> {
     pub(super) cell: &'a str,
     settings: &'a [(String, String)],
     /// Time until the last producer's cache showed a change.
-    pub(super) seen_ms: Option<Value>,
+    pub(super) seen_ms: Option<MedianEstimate>,
     /// The longest outage.
-    pub(super) outage_ms: Option<Value>,
+    pub(super) outage_ms: Option<MedianEstimate>,
     /// Measured in the baseline window, or calculated if that is too short.
-    pub(super) metadata_requests_per_second_per_1000_clients: Option<Value>,
+    pub(super) metadata_requests_per_second_per_1000_clients: Option<MedianEstimate>,
     /// Mean over brokers in the baseline window, in percent of one core.
-    pub(super) broker_cpu_percent: Option<Value>,
+    pub(super) broker_cpu_percent: Option<MedianEstimate>,
 }
 
 /// The median and confidence interval over a variant's runs.
 #[derive(Debug, Serialize)]
-pub(super) struct Value {
+pub(super) struct MedianEstimate {
     pub(super) median: f64,
     pub(super) low: Option<f64>,
     pub(super) high: Option<f64>,
@@ -47,34 +47,34 @@ pub fn compare_json(findings: &ComparisonFindings) -> Result<String, serde_json:
 }
 
 /// Each variant's cost and benefit.
-pub(super) fn curve(findings: &ComparisonFindings) -> Vec<Point<'_>> {
-    (0..findings.cells.len()).map(|cell| point(findings, cell)).collect()
+pub(super) fn curve(findings: &ComparisonFindings) -> Vec<CurvePoint<'_>> {
+    (0..findings.cells.len()).map(|variant| point(findings, variant)).collect()
 }
 
-fn point(findings: &ComparisonFindings, cell: usize) -> Point<'_> {
-    let value = |metric: &str, window: &str| of_cell(&findings.figure(metric, window)?.cells[cell]);
+fn point(findings: &ComparisonFindings, variant: usize) -> CurvePoint<'_> {
+    let value = |metric: &str, window: &str| estimate(&findings.metric(metric, window)?.cells[variant]);
     let rate =
-        findings.figure(LONG_RUN_RATE, "run").or_else(|| findings.figure("metadata-requests.per-second-per-1000-clients", "baseline"));
-    Point {
-        cell: &findings.cells[cell].name,
-        settings: &findings.cells[cell].settings,
-        seen_ms: value(seen_by(findings), "steps"),
+        findings.metric(LONG_RUN_RATE, "run").or_else(|| findings.metric("metadata-requests.per-second-per-1000-clients", "baseline"));
+    CurvePoint {
+        cell: &findings.cells[variant].name,
+        settings: &findings.cells[variant].settings,
+        seen_ms: value(propagation_metric(findings), "steps"),
         outage_ms: value("outage.max", "steps"),
-        metadata_requests_per_second_per_1000_clients: rate.and_then(|rate| of_cell(&rate.cells[cell])),
+        metadata_requests_per_second_per_1000_clients: rate.and_then(|rate| estimate(&rate.cells[variant])),
         broker_cpu_percent: value("broker.cpu-percent", "baseline"),
     }
 }
 
 /// The metric for the time to see a change. All variants must use the same one to form a curve. Partition growth takes precedence.
-fn seen_by(findings: &ComparisonFindings) -> &'static str {
+fn propagation_metric(findings: &ComparisonFindings) -> &'static str {
     let is_known = |metric: &str| {
-        let figures = findings.figures.iter().filter(|figure| figure.is_called(|name| name.metric == metric && name.window == "steps"));
-        figures.flat_map(|figure| &figure.cells).any(|cell| cell.median.is_some())
+        let matching = findings.figures.iter().filter(|finding| finding.is_called(|name| name.metric == metric && name.window == "steps"));
+        matching.flat_map(|finding| &finding.cells).any(|variant| variant.median.is_some())
     };
     ["growth.cached.max", "layer.client-cache.max"].into_iter().find(|metric| is_known(metric)).unwrap_or("growth.cached.max")
 }
 
-fn of_cell(figure: &CellFigure) -> Option<Value> {
-    let [low, high] = [figure.interval.map(|interval| interval.low), figure.interval.map(|interval| interval.high)];
-    Some(Value { median: figure.median?, low, high })
+fn estimate(stats: &CellFigure) -> Option<MedianEstimate> {
+    let [low, high] = [stats.interval.map(|interval| interval.low), stats.interval.map(|interval| interval.high)];
+    Some(MedianEstimate { median: stats.median?, low, high })
 }

@@ -50,8 +50,8 @@ pub(super) fn opening(findings: &ComparisonFindings, overview: &Overview<'_>, st
     }
     lines.push(String::new());
     lines.extend(paragraph(&overview.sentence, 4));
-    let room = (HEIGHT - 2).saturating_sub(lines.len());
-    lines.extend(paragraph(&overview.notes.join(" "), room).iter().map(|line| style.faint(line)));
+    let lines_left = (HEIGHT - 2).saturating_sub(lines.len());
+    lines.extend(paragraph(&overview.notes.join(" "), lines_left).iter().map(|line| style.faint(line)));
     lines
 }
 

@@ -6,7 +6,7 @@ use crate::analyze::compare::model::{CellRuns, FigureName, RunFigure, RunFigures
 use crate::analyze::compare::{Options, alerts, compare};
 use crate::analyze::findings::Verdict;
 
-fn figure(metric: &str, window: &str, unit: Unit, value: Option<f64>) -> RunFigure {
+fn run_metric(metric: &str, window: &str, unit: Unit, value: Option<f64>) -> RunFigure {
     let name = FigureName { metric: metric.to_owned(), group: None, window: window.to_owned() };
     RunFigure { is_main: name.is_main(), name, unit, value, about: String::new() }
 }
@@ -14,48 +14,48 @@ fn figure(metric: &str, window: &str, unit: Unit, value: Option<f64>) -> RunFigu
 /// A run with this outage and Metadata request rate.
 fn run(order: u32, outage_ms: f64, requests: Option<f64>) -> RunFigures {
     let figures = vec![
-        figure("outage.max", "steps", Unit::Ms, Some(outage_ms)),
-        figure("metadata-requests.per-second-per-1000-clients", "baseline", Unit::PerSecond, requests),
-        figure("latency.max", "baseline", Unit::Ms, Some(40.0 + outage_ms / 1e6)),
+        run_metric("outage.max", "steps", Unit::Ms, Some(outage_ms)),
+        run_metric("metadata-requests.per-second-per-1000-clients", "baseline", Unit::PerSecond, requests),
+        run_metric("latency.max", "baseline", Unit::Ms, Some(40.0 + outage_ms / 1e6)),
     ];
     RunFigures { name: format!("{order:03}"), plan_sha256: "aa".to_owned(), ..RunFigures::sample(order, figures) }
 }
 
 /// Two variants with `runs` runs each. Outages are similar, and request rates differ a hundredfold. One run of the second variant has no
 /// rate.
-fn cells(runs: u32) -> Vec<CellRuns> {
+fn variants(runs: u32) -> Vec<CellRuns> {
     let outages = [9_000.0, 12_980.0, 9_040.0, 13_020.0, 9_010.0, 12_990.0, 9_020.0, 13_010.0];
-    let of_cell = |name: &str, first: u32, requests: f64| {
-        let at = |place: u32| {
-            let known = (first == 1 || place != 1).then_some(requests + f64::from(place % 3) / 10.0);
-            run(first + 2 * place, outages[(place + first) as usize % outages.len()], known)
+    let variant_runs = |name: &str, first: u32, requests: f64| {
+        let at = |index: u32| {
+            let known = (first == 1 || index != 1).then_some(requests + f64::from(index % 3) / 10.0);
+            run(first + 2 * index, outages[(index + first) as usize % outages.len()], known)
         };
         let settings = vec![("metadata.max.age.ms".to_owned(), name.to_owned())];
         CellRuns { name: name.to_owned(), settings, is_control: false, runs: (0..runs).map(at).collect() }
     };
-    vec![of_cell("5s", 1, 200.0), of_cell("600s", 2, 2.0)]
+    vec![variant_runs("5s", 1, 200.0), variant_runs("600s", 2, 2.0)]
 }
 
-pub(super) fn found(runs: u32) -> ComparisonFindings {
-    compare(&cells(runs), Options::default())
+pub(super) fn sample_findings(runs: u32) -> ComparisonFindings {
+    compare(&variants(runs), Options::default())
 }
 
 #[test]
-fn the_page_tells_what_differs_and_what_does_not() {
-    let page = text::render(&found(8), false);
+fn the_page_shows_what_differs_and_what_does_not() {
+    let page = text::render(&sample_findings(8), false);
     assert_eq!(page, include_str!("sample.txt"));
 }
 
 #[test]
-fn the_page_of_few_runs_says_so() {
-    let page = text::render(&found(3), false);
+fn the_page_reports_too_few_runs() {
+    let page = text::render(&sample_findings(3), false);
     assert!(page.contains("no, no overlap  5 runs"), "{page}");
     assert!(page.contains("of the mean, by Student's t"), "{page}");
 }
 
 #[test]
-fn the_page_keeps_its_width_with_many_cells() {
-    let mut many = cells(6);
+fn the_page_keeps_its_width_with_many_variants() {
+    let mut many = variants(6);
     for copy in 0..6 {
         let mut cell = many[1].clone();
         cell.name = format!("max-age={copy}00s");
@@ -69,62 +69,62 @@ fn the_page_keeps_its_width_with_many_cells() {
 
 #[test]
 fn colour_is_only_where_it_is_allowed() {
-    let found = found(8);
-    assert!(!text::render(&found, false).contains('\u{1b}') && text::render(&found, true).contains('\u{1b}'));
+    let findings = sample_findings(8);
+    assert!(!text::render(&findings, false).contains('\u{1b}') && text::render(&findings, true).contains('\u{1b}'));
 }
 
 #[test]
-fn tables_have_a_row_per_figure_and_cell() {
-    let found = found(8);
-    let table = csv::compare_csv(&found).unwrap();
+fn tables_have_a_row_per_metric_and_variant() {
+    let findings = sample_findings(8);
+    let table = csv::compare_csv(&findings).unwrap();
     let rows: Vec<&str> = table.lines().collect();
     assert_eq!(rows.len(), 1 + 3 * 2);
     let header = "metric,group,window,unit,main,cell,metadata.max.age.ms,runs,unknown,median,mean,standard_deviation,min,max,low,high,interval_of,also,trend,drift";
     assert_eq!(rows[0], header);
     assert_eq!(rows[1], "outage.max,,steps,ms,true,5s,5s,8,0,11010,11008.75,2128.799,9000,13020,9000,13020,median,,-1335.833,");
     assert!(rows[4].starts_with("metadata-requests.per-second-per-1000-clients,,baseline,per second,true,600s,600s,7,1,2"), "{}", rows[4]);
-    let table = csv::differences_csv(&found).unwrap();
+    let table = csv::differences_csv(&findings).unwrap();
     let rows: Vec<&str> = table.lines().collect();
     assert_eq!(rows.len(), 1 + 3);
     assert!(rows[1].contains(",no-difference-shown,") && rows[2].ends_with(",difference,,,,,"), "{table}");
 }
 
 #[test]
-fn a_figure_with_other_names_stands_once_and_tells_them() {
-    let mut cells = cells(8);
-    for run in cells.iter_mut().flat_map(|cell| &mut cell.runs) {
-        let mut again = run.figures[0].clone();
-        again.name.window = "kill".to_owned();
-        run.figures.push(again);
+fn a_metric_with_aliases_appears_once_and_lists_them() {
+    let mut variants = variants(8);
+    for run in variants.iter_mut().flat_map(|cell| &mut cell.runs) {
+        let mut alias = run.figures[0].clone();
+        alias.name.window = "kill".to_owned();
+        run.figures.push(alias);
     }
-    let found = compare(&cells, Options::default());
-    let page = text::render(&found, false);
+    let findings = compare(&variants, Options::default());
+    let page = text::render(&findings, false);
     assert!(page.contains("outage.max (steps) has the same values as outage.max (kill)"), "{page}");
-    assert_eq!(csv::compare_csv(&found).unwrap().lines().count(), 1 + 3 * 2);
-    assert!(csv::differences_csv(&found).unwrap().lines().nth(1).unwrap().ends_with(",outage.max (kill),"));
-    assert!(csv::runs_csv(&cells).unwrap().lines().next().unwrap().ends_with(",outage.max (kill)"), "every run has all its figures");
-    let file: serde_json::Value = serde_json::from_str(&json::compare_json(&found).unwrap()).unwrap();
+    assert_eq!(csv::compare_csv(&findings).unwrap().lines().count(), 1 + 3 * 2);
+    assert!(csv::differences_csv(&findings).unwrap().lines().nth(1).unwrap().ends_with(",outage.max (kill),"));
+    assert!(csv::runs_csv(&variants).unwrap().lines().next().unwrap().ends_with(",outage.max (kill)"), "every run has all its figures");
+    let file: serde_json::Value = serde_json::from_str(&json::compare_json(&findings).unwrap()).unwrap();
     assert_eq!((&file["figures"][0]["also"][0]["window"], &file["curve"][0]["outage_ms"]["median"]), (&"kill".into(), &11_010.0.into()));
 }
 
 #[test]
 fn drift_is_a_column_of_every_table() {
-    let mut found = found(8);
-    assert!(!text::render(&found, false).contains("  drift"));
-    found.figures[0].drift = vec![Drift::Trend { change: 300.0 }, Drift::TrendOfCell { cell: "600s".to_owned(), change: 1.0 }];
-    assert!(text::render(&found, false).contains("  drift\n") && text::render(&found, false).contains("trend, trend-of-cell\n"));
-    let (cells, differences) = (csv::compare_csv(&found).unwrap(), csv::differences_csv(&found).unwrap());
-    let rows: Vec<&str> = cells.lines().collect();
-    assert!(rows[1].ends_with(",trend") && rows[2].ends_with(",\"trend, trend-of-cell\"") && rows[3].ends_with(','), "{cells}");
+    let mut findings = sample_findings(8);
+    assert!(!text::render(&findings, false).contains("  drift"));
+    findings.figures[0].drift = vec![Drift::Trend { change: 300.0 }, Drift::TrendOfCell { cell: "600s".to_owned(), change: 1.0 }];
+    assert!(text::render(&findings, false).contains("  drift\n") && text::render(&findings, false).contains("trend, trend-of-cell\n"));
+    let (variants, differences) = (csv::compare_csv(&findings).unwrap(), csv::differences_csv(&findings).unwrap());
+    let rows: Vec<&str> = variants.lines().collect();
+    assert!(rows[1].ends_with(",trend") && rows[2].ends_with(",\"trend, trend-of-cell\"") && rows[3].ends_with(','), "{variants}");
     assert!(differences.lines().nth(1).unwrap().ends_with(",\"trend, trend-of-cell\""), "{differences}");
-    let file: serde_json::Value = serde_json::from_str(&json::compare_json(&found).unwrap()).unwrap();
+    let file: serde_json::Value = serde_json::from_str(&json::compare_json(&findings).unwrap()).unwrap();
     assert_eq!(file["figures"][0]["drift"][0]["by"], "trend");
     assert!(file["figures"][0]["cells"][0]["trend"].is_number());
 }
 
 #[test]
-fn runs_have_a_column_per_figure_and_empty_cells_where_it_is_unknown() {
-    let table = csv::runs_csv(&cells(3)).unwrap();
+fn runs_have_a_column_per_metric_and_empty_fields_for_unknown_values() {
+    let table = csv::runs_csv(&variants(3)).unwrap();
     let rows: Vec<&str> = table.lines().collect();
     let header = "order,run,cell,control,metadata.max.age.ms,started_at,verdict,unconfirmed,plan_sha256,outage.max (steps),\
 metadata-requests.per-second-per-1000-clients (baseline),latency.max (baseline)";
@@ -135,8 +135,8 @@ metadata-requests.per-second-per-1000-clients (baseline),latency.max (baseline)"
 }
 
 #[test]
-fn the_file_for_programs_holds_all_and_the_curve() {
-    let file: serde_json::Value = serde_json::from_str(&json::compare_json(&found(8)).unwrap()).unwrap();
+fn the_json_has_all_findings_and_the_curve() {
+    let file: serde_json::Value = serde_json::from_str(&json::compare_json(&sample_findings(8)).unwrap()).unwrap();
     assert_eq!(file["basis"], "runs");
     assert_eq!(file["figures"][1]["differences"][0]["judgement"]["is"], "difference");
     assert_eq!(file["runs"].as_array().unwrap().len(), 16);
@@ -149,12 +149,12 @@ fn the_file_for_programs_holds_all_and_the_curve() {
 #[test]
 fn the_same_findings_give_the_same_bytes() {
     let files = || {
-        let found = found(8);
+        let findings = sample_findings(8);
         [
-            text::render(&found, true),
-            csv::compare_csv(&found).unwrap(),
-            csv::differences_csv(&found).unwrap(),
-            json::compare_json(&found).unwrap(),
+            text::render(&findings, true),
+            csv::compare_csv(&findings).unwrap(),
+            csv::differences_csv(&findings).unwrap(),
+            json::compare_json(&findings).unwrap(),
         ]
     };
     assert_eq!(files(), files());
@@ -162,23 +162,23 @@ fn the_same_findings_give_the_same_bytes() {
 
 #[test]
 fn nothing_to_compare_gives_a_short_page_and_headers() {
-    let found = compare(&[], Options::default());
-    assert_eq!(text::render(&found, false), "0 variants, 0 runs\n\nThere is nothing to compare.\n");
-    assert_eq!([csv::compare_csv(&found).unwrap().lines().count(), csv::runs_csv(&[]).unwrap().lines().count()], [1, 1]);
+    let findings = compare(&[], Options::default());
+    assert_eq!(text::render(&findings, false), "0 variants, 0 runs\n\nThere is nothing to compare.\n");
+    assert_eq!([csv::compare_csv(&findings).unwrap().lines().count(), csv::runs_csv(&[]).unwrap().lines().count()], [1, 1]);
 }
 
 /// Adds a metric whose value depends on the variant and the run.
-fn add(cells: &mut [CellRuns], metric: &str, window: &str, unit: Unit, value: impl Fn(u32, u32) -> Option<f64>) {
-    for (variant, cell) in (0..).zip(cells) {
+fn add(variants: &mut [CellRuns], metric: &str, window: &str, unit: Unit, value: impl Fn(u32, u32) -> Option<f64>) {
+    for (variant, cell) in (0..).zip(variants) {
         for (at, run) in (0..).zip(&mut cell.runs) {
-            run.figures.push(figure(metric, window, unit, value(variant, at)));
+            run.figures.push(run_metric(metric, window, unit, value(variant, at)));
         }
     }
 }
 
 /// The default output with single spaces, after checking that it fits.
-fn screen_of(cells: &[CellRuns]) -> String {
-    let screen = screen::render(&compare(cells, Options::default()), &alerts(cells), false);
+fn screen_of(variants: &[CellRuns]) -> String {
+    let screen = screen::render(&compare(variants, Options::default()), &alerts(variants), false);
     assert!(screen.lines().count() <= 29 && screen.lines().all(|line| line.chars().count() <= 100), "{screen}");
     screen.split_whitespace().collect::<Vec<_>>().join(" ")
 }
@@ -186,11 +186,11 @@ fn screen_of(cells: &[CellRuns]) -> String {
 #[test]
 fn too_few_runs_still_show_the_key_metrics() {
     for runs in [1, 3] {
-        let mut cells = cells(runs);
-        add(&mut cells, "latency.p99", "baseline", Unit::Ms, |_, at| Some(10.0 + f64::from(at)));
-        add(&mut cells, "records.failed", "run", Unit::Count, |_, _| Some(0.0));
-        add(&mut cells, "metadata-requests.total", "run", Unit::Count, |_, _| Some(7.0));
-        let screen = screen_of(&cells);
+        let mut variants = variants(runs);
+        add(&mut variants, "latency.p99", "baseline", Unit::Ms, |_, at| Some(10.0 + f64::from(at)));
+        add(&mut variants, "records.failed", "run", Unit::Count, |_, _| Some(0.0));
+        add(&mut variants, "metadata-requests.total", "run", Unit::Count, |_, _| Some(7.0));
+        let screen = screen_of(&variants);
         for part in ["longest outage 13.0 s", "p99 latency", "failed records 0 0", "requests per run 7 7", "Too few runs", "(--repeat 5)"] {
             assert!(screen.contains(part), "{part} is not in {screen}");
         }
@@ -200,11 +200,11 @@ fn too_few_runs_still_show_the_key_metrics() {
 
 #[test]
 fn a_loss_in_one_run_is_at_the_top_even_if_that_run_is_excluded() {
-    let mut cells = cells(6);
-    assert!(screen_of(&cells).contains("unknown in 12 runs without a complete audit"));
-    add(&mut cells, "records.lost", "run", Unit::Count, |variant, at| Some(if (variant, at) == (1, 2) { 17.0 } else { 0.0 }));
-    cells[1].runs[2].verdict = Verdict::Unknown;
-    let screen = screen_of(&cells);
+    let mut variants = variants(6);
+    assert!(screen_of(&variants).contains("unknown in 12 runs without a complete audit"));
+    add(&mut variants, "records.lost", "run", Unit::Count, |variant, at| Some(if (variant, at) == (1, 2) { 17.0 } else { 0.0 }));
+    variants[1].runs[2].verdict = Verdict::Unknown;
+    let screen = screen_of(&variants);
     assert!(
         screen.starts_with("2 variants of metadata.max.age.ms, 11 runs Records lost: 17 in variant 600s (1 of 6 runs) Median"),
         "{screen}"
@@ -214,13 +214,13 @@ fn a_loss_in_one_run_is_at_the_top_even_if_that_run_is_excluded() {
 #[test]
 fn rewording_the_warning_of_a_loss_does_not_clear_the_runs() {
     for lost in [0.0, 17.0] {
-        let mut cells = cells(6);
-        add(&mut cells, "records.lost", "run", Unit::Count, |variant, at| Some(if (variant, at) == (1, 2) { lost } else { 0.0 }));
-        cells[1].runs[2].verdict = Verdict::Unknown;
-        let (mut found, mut alerts) = (compare(&cells, Options::default()), alerts(&cells));
-        assert_eq!(found.released_alerts(), alerts);
-        found.warnings.iter_mut().chain(&mut alerts).for_each(|warning| *warning = warning.replace("Records lost", "Missing"));
-        let screen = screen::render(&found, &alerts, false);
+        let mut variants = variants(6);
+        add(&mut variants, "records.lost", "run", Unit::Count, |variant, at| Some(if (variant, at) == (1, 2) { lost } else { 0.0 }));
+        variants[1].runs[2].verdict = Verdict::Unknown;
+        let (mut findings, mut alerts) = (compare(&variants, Options::default()), alerts(&variants));
+        assert_eq!(findings.released_alerts(), alerts);
+        findings.warnings.iter_mut().chain(&mut alerts).for_each(|warning| *warning = warning.replace("Records lost", "Missing"));
+        let screen = screen::render(&findings, &alerts, false);
         assert_eq!(screen.contains("No records were lost"), lost == 0.0, "{screen}");
         assert_eq!(screen.contains("11 runs\nMissing: 17"), lost > 0.0, "{screen}");
     }
@@ -228,11 +228,11 @@ fn rewording_the_warning_of_a_loss_does_not_clear_the_runs() {
 
 #[test]
 fn lower_throughput_and_a_metric_without_a_label_are_costs() {
-    let mut cells = cells(8);
-    add(&mut cells, "records.ok-per-second", "baseline", Unit::PerSecond, |variant, _| Some(f64::from(900 - 400 * variant)));
-    add(&mut cells, "blocked.memory", "run", Unit::Ms, |variant, _| Some(f64::from(5 + 400 * variant)));
-    add(&mut cells, "growth.cached.max", "steps", Unit::Ms, |variant, _| (variant == 0).then_some(70.0));
-    let screen = screen_of(&cells);
+    let mut variants = variants(8);
+    add(&mut variants, "records.ok-per-second", "baseline", Unit::PerSecond, |variant, _| Some(f64::from(900 - 400 * variant)));
+    add(&mut variants, "blocked.memory", "run", Unit::Ms, |variant, _| Some(f64::from(5 + 400 * variant)));
+    add(&mut variants, "growth.cached.max", "steps", Unit::Ms, |variant, _| (variant == 0).then_some(70.0));
+    let screen = screen_of(&variants);
     let costs = "but lowers the throughput in records from 900/s to 500/s and raises the blocked.memory from 5 ms to 405 ms.";
     assert!(screen.contains(costs) && screen.contains("new partitions 70 ms unknown not compared"), "{screen}");
 }
@@ -240,7 +240,7 @@ fn lower_throughput_and_a_metric_without_a_label_are_costs() {
 #[test]
 fn any_number_of_variants_differences_and_warnings_fits_the_screen() {
     for name in ["v".to_owned(), "long name ".repeat(30), "x".repeat(300)] {
-        let mut many = cells(7);
+        let mut many = variants(7);
         many.resize(14, many[1].clone());
         for (at, cell) in many.iter_mut().enumerate() {
             (cell.name, cell.settings) = (format!("{name}{at}"), vec![(name.clone(), at.to_string())]);
@@ -258,11 +258,11 @@ fn any_number_of_variants_differences_and_warnings_fits_the_screen() {
 
 #[test]
 fn names_stay_text_in_markdown() {
-    let mut cells = cells(8);
-    cells[1].name = "<b>|\n[x](y)".to_owned();
-    cells[1].runs[0].verdict = Verdict::Fail;
-    add(&mut cells, "records.lost", "run", Unit::Count, |variant, _| Some(f64::from(variant)));
-    let text = markdown::render(&compare(&cells, Options::default()), &[], true);
+    let mut variants = variants(8);
+    variants[1].name = "<b>|\n[x](y)".to_owned();
+    variants[1].runs[0].verdict = Verdict::Fail;
+    add(&mut variants, "records.lost", "run", Unit::Count, |variant, _| Some(f64::from(variant)));
+    let text = markdown::render(&compare(&variants, Options::default()), &[], true);
     assert!(text.contains(r"| Median over runs | 5s | \<b\>\| \[x\](y) | Result |") && text.contains("#### Differences"), "{text}");
     assert!(!text.contains("<b>") && !text.contains("[x]"), "{text}");
 }

@@ -39,25 +39,25 @@ pub(crate) fn with_alerts(findings: &ComparisonFindings, alerts: &[String], colo
     let overview = Overview::of(findings, alerts);
     let mut lines = screen::opening(findings, &overview, style);
     for Titled { title, table, notes } in tables(findings) {
-        part(&mut lines, style, title, table.lines(style));
-        lines.extend(notes.iter().flat_map(|note| hanging(note)).map(|line| style.faint(&line)));
+        push_section(&mut lines, style, title, table.lines(style));
+        lines.extend(notes.iter().flat_map(|note| bullet(note)).map(|line| style.faint(&line)));
     }
-    let warnings = findings.warnings.iter().flat_map(|warning| hanging(warning)).map(|line| style.warning(&line));
-    part(&mut lines, style, "Warnings", warnings.collect());
+    let warnings = findings.warnings.iter().flat_map(|warning| bullet(warning)).map(|line| style.warning(&line));
+    push_section(&mut lines, style, "Warnings", warnings.collect());
     lines.join("\n") + "\n"
 }
 
 /// The full tables, each with its notes.
 pub(super) fn tables(findings: &ComparisonFindings) -> Vec<Titled> {
-    let mut shown: Vec<&FigureFinding> = findings.figures.iter().filter(|figure| is_shown(findings, figure)).collect();
-    shown.sort_by_key(|figure| !figure.is_main && figure.name.metric != LONG_RUN_RATE);
+    let mut shown: Vec<&FigureFinding> = findings.figures.iter().filter(|metric| is_shown(findings, metric)).collect();
+    shown.sort_by_key(|metric| !metric.is_main && metric.name.metric != LONG_RUN_RATE);
     shown.truncate(SHOWN_MAX);
     if shown.is_empty() {
         return Vec::new();
     }
-    let mut tables: Vec<Titled> = blocks(findings, &shown).iter().map(|cells| medians(findings, &shown, cells)).collect();
+    let mut tables: Vec<Titled> = blocks(findings, &shown).iter().map(|variants| medians(findings, &shown, variants)).collect();
     if let Some(last) = tables.last_mut() {
-        last.notes.extend(notes(&shown).map(str::to_owned).chain(same(&shown)));
+        last.notes.extend(notes(&shown).map(str::to_owned).chain(alias_notes(&shown)));
         let omitted = findings.figures.len() - shown.len();
         last.notes.extend((omitted > 0).then(|| format!("compare.csv and differences.csv have {}", counted(omitted, "more metric"))));
     }
@@ -65,87 +65,87 @@ pub(super) fn tables(findings: &ComparisonFindings) -> Vec<Titled> {
     tables
 }
 
-fn medians(findings: &ComparisonFindings, shown: &[&FigureFinding], cells: &[usize]) -> Titled {
+fn medians(findings: &ComparisonFindings, shown: &[&FigureFinding], variants: &[usize]) -> Titled {
     let mut table = Table::new(&["<metric"]).within(WIDTH);
-    cells.iter().for_each(|cell| table.column(findings.cells[*cell].name.clone()));
-    table.row(std::iter::once("usable runs".to_owned()).chain(cells.iter().map(|cell| used(&findings.cells[*cell]))));
-    for figure in shown {
-        table.row(std::iter::once(figure.name.to_string()).chain(cells.iter().map(|cell| of_cell(figure, *cell))));
+    variants.iter().for_each(|variant| table.column(findings.cells[*variant].name.clone()));
+    table.row(std::iter::once("usable runs".to_owned()).chain(variants.iter().map(|variant| used_runs(&findings.cells[*variant]))));
+    for metric in shown {
+        table.row(std::iter::once(metric.name.to_string()).chain(variants.iter().map(|variant| median_text(metric, *variant))));
     }
     Titled::new("Median over runs, with 99 % confidence interval", table)
 }
 
 /// Main metrics that were measured, and others that differ. The long-run Metadata rate replaces the rates of short windows.
-pub(super) fn is_shown(findings: &ComparisonFindings, figure: &FigureFinding) -> bool {
-    let differs = figure.differences.iter().any(|difference| difference.judgement == Judgement::Difference);
-    let is_main = figure.is_main || figure.name.metric == LONG_RUN_RATE;
-    (differs || is_main && figure.cells.iter().any(|cell| cell.median.is_some())) && !is_superseded(findings, figure)
+pub(super) fn is_shown(findings: &ComparisonFindings, metric: &FigureFinding) -> bool {
+    let differs = metric.differences.iter().any(|difference| difference.judgement == Judgement::Difference);
+    let is_main = metric.is_main || metric.name.metric == LONG_RUN_RATE;
+    (differs || is_main && metric.cells.iter().any(|variant| variant.median.is_some())) && !is_superseded(findings, metric)
 }
 
 /// Splits the variants into blocks that fit side by side. Each block starts with the baseline.
 fn blocks(findings: &ComparisonFindings, shown: &[&FigureFinding]) -> Vec<Vec<usize>> {
-    let width = |cell: usize| {
-        let widest = shown.iter().map(|figure| of_cell(figure, cell).chars().count()).max().unwrap_or(0);
-        2 + widest.max(findings.cells[cell].name.chars().count())
+    let width = |variant: usize| {
+        let widest = shown.iter().map(|metric| median_text(metric, variant).chars().count()).max().unwrap_or(0);
+        2 + widest.max(findings.cells[variant].name.chars().count())
     };
     let mut blocks: Vec<Vec<usize>> = Vec::new();
     let mut left = 0;
-    for cell in 0..findings.cells.len() {
+    for variant in 0..findings.cells.len() {
         match blocks.last_mut() {
-            Some(block) if block.len() < 2 || width(cell) <= left => block.push(cell),
-            None => blocks.push(vec![cell]),
+            Some(block) if block.len() < 2 || width(variant) <= left => block.push(variant),
+            None => blocks.push(vec![variant]),
             Some(_) => {
-                blocks.push(vec![0, cell]);
+                blocks.push(vec![0, variant]);
                 left = (WIDTH - NAME_WIDTH).saturating_sub(width(0));
             }
         }
-        if cell == 0 {
+        if variant == 0 {
             left = WIDTH - NAME_WIDTH;
         }
-        left = left.saturating_sub(width(cell));
+        left = left.saturating_sub(width(variant));
     }
     blocks
 }
 
 /// `7 of 8`: the number of a variant's runs that are used.
-pub(super) fn used(cell: &CellFinding) -> String {
-    format!("{} of {}", cell.runs, cell.runs + cell.left_out.len())
+pub(super) fn used_runs(variant: &CellFinding) -> String {
+    format!("{} of {}", variant.runs, variant.runs + variant.left_out.len())
 }
 
 /// `12.6 s [9.01 s, 13.1 s]`, followed by the number of runs without a value.
-pub(super) fn of_cell(figure: &FigureFinding, cell: usize) -> String {
-    let CellFigure { median, interval, unknown, .. } = &figure.cells[cell];
+pub(super) fn median_text(metric: &FigureFinding, variant: usize) -> String {
+    let CellFigure { median, interval, unknown, .. } = &metric.cells[variant];
     let Some(median) = median else { return "unknown".to_owned() };
-    let interval = interval.map_or_else(String::new, |interval| format!(" {}", range(figure, interval)));
+    let interval = interval.map_or_else(String::new, |interval| format!(" {}", range(metric, interval)));
     let unknown = if *unknown > 0 { format!(", {unknown} unknown") } else { String::new() };
-    format!("{}{interval}{unknown}", value(figure.unit, *median))
+    format!("{}{interval}{unknown}", value(metric.unit, *median))
 }
 
 /// `[9.01 s, 13.1 s]`, marked if it is the interval of a mean. The bounds of a difference are signed: `(-1.05 ms to +120 us)`.
-pub(super) fn range(figure: &FigureFinding, interval: Interval) -> String {
+pub(super) fn range(metric: &FigureFinding, interval: Interval) -> String {
     if interval.of == Middle::Difference {
-        return format!("({} to {})", signed(figure, interval.low), signed(figure, interval.high));
+        return format!("({} to {})", signed(metric, interval.low), signed(metric, interval.high));
     }
     let mark = if interval.of == Middle::Mean { "*" } else { "" };
-    format!("[{}, {}]{mark}", value(figure.unit, interval.low), value(figure.unit, interval.high))
+    format!("[{}, {}]{mark}", value(metric.unit, interval.low), value(metric.unit, interval.high))
 }
 
 fn notes(shown: &[&FigureFinding]) -> impl Iterator<Item = &'static str> {
-    let intervals = || shown.iter().flat_map(|figure| &figure.cells).filter_map(|cell| cell.interval);
+    let intervals = || shown.iter().flat_map(|metric| &metric.cells).filter_map(|variant| variant.interval);
     let of_mean = intervals().any(|interval| interval.of == Middle::Mean);
     of_mean.then_some("* marks an interval of the mean, by Student's t, truncated at 0; an interval of the median needs 8 runs").into_iter()
 }
 
 /// A note for each metric that has aliases: other metrics with the same value in every run.
-fn same(shown: &[&FigureFinding]) -> Vec<String> {
-    let with_others = shown.iter().filter(|figure| !figure.also.is_empty());
-    with_others.map(|figure| format!("{} has the same values as {}", figure.name, other_names(figure))).collect()
+fn alias_notes(shown: &[&FigureFinding]) -> Vec<String> {
+    let with_aliases = shown.iter().filter(|metric| !metric.also.is_empty());
+    with_aliases.map(|metric| format!("{} has the same values as {}", metric.name, aliases(metric))).collect()
 }
 
 /// A metric's first `NAMES_MAX` aliases.
-pub(super) fn other_names(figure: &FigureFinding) -> String {
-    let mut names: Vec<String> = figure.also.iter().take(NAMES_MAX).map(ToString::to_string).collect();
-    let more = figure.also.len() - names.len();
+pub(super) fn aliases(metric: &FigureFinding) -> String {
+    let mut names: Vec<String> = metric.also.iter().take(NAMES_MAX).map(ToString::to_string).collect();
+    let more = metric.also.len() - names.len();
     names.extend((more > 0).then(|| format!("{more} more")));
     names.join(", ")
 }
@@ -153,14 +153,14 @@ pub(super) fn other_names(figure: &FigureFinding) -> String {
 fn differences(findings: &ComparisonFindings, shown: &[&FigureFinding]) -> Titled {
     let mut table =
         Table::new(&["<metric", "<variant", "difference", "<99 % interval", "p", "<significant", "<detectable", "<drift"]).within(WIDTH);
-    for figure in shown {
-        for (at, difference) in figure.differences.iter().enumerate() {
-            let name = if at == 0 { figure.name.to_string() } else { String::new() };
-            let amount = difference.difference.map_or_else(String::new, |by| signed(figure, by));
-            let interval = difference.interval.map_or_else(String::new, |interval| range(figure, interval));
-            let (shown, from) = said(figure, difference);
-            let drift = drift_tags(figure, &[&findings.cells[0].name, &difference.cell]);
-            table.row([name, difference.cell.clone(), amount, interval, p(difference), shown.to_owned(), from, drift]);
+    for metric in shown {
+        for (at, difference) in metric.differences.iter().enumerate() {
+            let name = if at == 0 { metric.name.to_string() } else { String::new() };
+            let amount = difference.difference.map_or_else(String::new, |delta| signed(metric, delta));
+            let interval = difference.interval.map_or_else(String::new, |interval| range(metric, interval));
+            let (result, detectable) = test_result(metric, difference);
+            let drift = drift_tags(metric, &[&findings.cells[0].name, &difference.cell]);
+            table.row([name, difference.cell.clone(), amount, interval, p_value(difference), result.to_owned(), detectable, drift]);
         }
     }
     let title = match findings.basis {
@@ -171,36 +171,36 @@ fn differences(findings: &ComparisonFindings, shown: &[&FigureFinding]) -> Title
     if findings.tests > 0 {
         notes.push(format!("p is adjusted for {}; intervals are not. Detectable: with 95 % power.", counted(findings.tests, "test")));
     }
-    notes.extend(findings.deals.iter().map(dealt).chain(repeat(findings)));
+    notes.extend(findings.deals.iter().map(permutation_note).chain(repeat(findings)));
     Titled { title, table, notes }
 }
 
 /// The number of permutations tested, and the smallest p-value that it allows.
-pub(super) fn dealt(deals: &Deals) -> String {
-    let (ways, looked_at) = (value(Unit::Count, deals.ways), value(Unit::Count, deals.looked_at));
-    let how = if deals.looked_at < deals.ways { format!("{looked_at} of the {ways}") } else { format!("all {ways}") };
-    format!("The permutation test used {how} permutations; the smallest possible p is {}.", probability(deals.p_min))
+pub(super) fn permutation_note(permutations: &Deals) -> String {
+    let (total, tested) = (value(Unit::Count, permutations.ways), value(Unit::Count, permutations.looked_at));
+    let how = if permutations.looked_at < permutations.ways { format!("{tested} of the {total}") } else { format!("all {total}") };
+    format!("The permutation test used {how} permutations; the smallest possible p is {}.", probability(permutations.p_min))
 }
 
 /// `+3.10 s`, `-198/s`.
-pub(super) fn signed(figure: &FigureFinding, by: f64) -> String {
-    let sign = if by > 0.0 { "+" } else { "" };
-    format!("{sign}{}", value(figure.unit, by))
+pub(super) fn signed(metric: &FigureFinding, delta: f64) -> String {
+    let sign = if delta > 0.0 { "+" } else { "" };
+    format!("{sign}{}", value(metric.unit, delta))
 }
 
 /// The larger of the adjusted p-value and the permutation p-value. Both must be significant.
-pub(super) fn p(difference: &DifferenceFinding) -> String {
-    let decides = difference.p_adjusted.map(|p| p.max(difference.p_permutation.unwrap_or(0.0)));
-    decides.map_or_else(String::new, probability)
+pub(super) fn p_value(difference: &DifferenceFinding) -> String {
+    let deciding_p = difference.p_adjusted.map(|p| p.max(difference.p_permutation.unwrap_or(0.0)));
+    deciding_p.map_or_else(String::new, probability)
 }
 
 /// The test result and, if it is not significant, the detectable difference or the number of runs needed.
-fn said(figure: &FigureFinding, difference: &DifferenceFinding) -> (&'static str, String) {
+fn test_result(metric: &FigureFinding, difference: &DifferenceFinding) -> (&'static str, String) {
     match difference.judgement {
-        _ if figure.name.metric == LONG_RUN_RATE => ("calculated", String::new()),
-        Judgement::Difference if difference.difference.is_some_and(|by| by > 0.0) => ("higher", String::new()),
+        _ if metric.name.metric == LONG_RUN_RATE => ("calculated", String::new()),
+        Judgement::Difference if difference.difference.is_some_and(|delta| delta > 0.0) => ("higher", String::new()),
         Judgement::Difference => ("lower", String::new()),
-        Judgement::NoDifferenceShown { smallest_detectable } => ("no", value(figure.unit, smallest_detectable)),
+        Judgement::NoDifferenceShown { smallest_detectable } => ("no", value(metric.unit, smallest_detectable)),
         Judgement::TooFewRuns { needed, is_apart: true } => ("no, no overlap", format!("{needed} runs")),
         Judgement::TooFewRuns { needed, .. } => ("no", format!("{needed} runs")),
         Judgement::OneRunEach => ("one run each", String::new()),
@@ -210,14 +210,14 @@ fn said(figure: &FigureFinding, difference: &DifferenceFinding) -> (&'static str
     }
 }
 
-fn part(lines: &mut Vec<String>, style: Style, title: &str, of_part: Vec<String>) {
-    if !of_part.is_empty() {
+fn push_section(lines: &mut Vec<String>, style: Style, title: &str, body: Vec<String>) {
+    if !body.is_empty() {
         lines.extend([String::new(), style.heading(title)]);
-        lines.extend(of_part);
+        lines.extend(body);
     }
 }
 
-fn hanging(sentence: &str) -> Vec<String> {
+fn bullet(sentence: &str) -> Vec<String> {
     let lines = wrapped(sentence, WIDTH - 4).into_iter().enumerate();
     lines.map(|(at, line)| format!("{}{line}", if at == 0 { "  - " } else { "    " })).collect()
 }

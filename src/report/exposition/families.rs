@@ -3,13 +3,13 @@
 use prometheus::proto::Metric;
 use prometheus::proto::MetricType::{self, COUNTER, GAUGE, HISTOGRAM};
 
-use super::{Page, histogram, sample, seconds};
+use super::{MetricsPage, histogram, sample, seconds};
 use crate::analyze::live::LiveGroup;
 use crate::analyze::meters::{GROUPS_MAX, Meters, RequesterMeters};
 use crate::record::fact::{Phase, Totals};
 
 /// A family with one sample per group: name, type, help text and accessor.
-type OfGroups<'f, T> = (&'f str, MetricType, &'f str, fn(&T) -> u64);
+type GroupFamily<'f, T> = (&'f str, MetricType, &'f str, fn(&T) -> u64);
 
 /// Phases with their names in events. `None` is the time before the load begins.
 const PHASES: [(Option<Phase>, &str); 7] = [
@@ -23,7 +23,7 @@ const PHASES: [(Option<Phase>, &str); 7] = [
 ];
 
 /// The run's identity, its current phase, and counts of dropped data.
-pub(super) fn run(page: &mut Page, meters: &Meters) {
+pub(super) fn run(page: &mut MetricsPage, meters: &Meters) {
     if !meters.run.is_empty() {
         let labels: Vec<(&str, &str)> = meters.run.iter().map(|(label, text)| (*label, text.as_str())).collect();
         page.family("chaos_run_info", GAUGE, "Run information as labels; always 1.", [sample(&labels, 1.0)]);
@@ -32,15 +32,15 @@ pub(super) fn run(page: &mut Page, meters: &Meters) {
     page.family("chaos_phase", GAUGE, "1 for the current phase, 0 for the others.", phases);
     let lost = "Events dropped because the event queue was full. Any dropped event makes the verdict UNKNOWN.";
     page.single("chaos_facts_lost_total", COUNTER, lost, Some(meters.facts_lost as f64));
-    let left_out = format!("Groups omitted from these metrics because of the limit of {GROUPS_MAX} per kind.");
-    page.single("chaos_groups_left_out", GAUGE, &left_out, Some(meters.groups_left_out as f64));
+    let omitted = format!("Groups omitted from these metrics because of the limit of {GROUPS_MAX} per kind.");
+    page.single("chaos_groups_left_out", GAUGE, &omitted, Some(meters.groups_left_out as f64));
     let unreadable = "Per-second histograms omitted because they could not be decoded.";
     page.single("chaos_histograms_unreadable_total", COUNTER, unreadable, Some(meters.unreadable as f64));
 }
 
 /// Records of each group of producers.
-pub(super) fn records(page: &mut Page, live: &[LiveGroup]) {
-    let families: [OfGroups<'_, Totals>; 5] = [
+pub(super) fn records(page: &mut MetricsPage, live: &[LiveGroup]) {
+    let families: [GroupFamily<'_, Totals>; 5] = [
         ("chaos_records_due_total", COUNTER, "Records scheduled so far, whether sent or not.", |totals| totals.due),
         ("chaos_records_sent_total", COUNTER, "Records passed to the client's send().", |totals| totals.sent),
         ("chaos_records_ok_total", COUNTER, "Records acknowledged.", |totals| totals.ok),
@@ -60,7 +60,7 @@ pub(super) fn records(page: &mut Page, live: &[LiveGroup]) {
 }
 
 /// Stalls, Metadata requests and latency of each group's clients.
-pub(super) fn clients(page: &mut Page, meters: &Meters, live: &[LiveGroup]) {
+pub(super) fn clients(page: &mut MetricsPage, meters: &Meters, live: &[LiveGroup]) {
     let stalled = "Producer-partition pairs that have been stalled for more than 500 ms.";
     page.family("chaos_stalled_pairs", GAUGE, stalled, by_group(live, |group| Some(group.stalled_pairs? as f64)));
     let longest = "Duration of the longest current stall, from the scheduled send time of its oldest record.";
@@ -70,7 +70,7 @@ pub(super) fn clients(page: &mut Page, meters: &Meters, live: &[LiveGroup]) {
         let reasons = group.metadata_requests.iter().flatten();
         requests.extend(reasons.map(|(reason, count)| sample(&[("group", &group.name), ("reason", reason)], *count as f64)));
         let outcomes = [("ok", &group.response_ok), ("bad", &group.response_bad)];
-        responses.extend(outcomes.map(|(outcome, classes)| histogram(&[("group", &group.name), ("outcome", outcome)], classes)));
+        responses.extend(outcomes.map(|(outcome, buckets)| histogram(&[("group", &group.name), ("outcome", outcome)], buckets)));
     }
     let sent = "Metadata requests sent by the group's clients, by reason.";
     page.family("chaos_metadata_requests_total", COUNTER, sent, requests);
@@ -83,11 +83,11 @@ pub(super) fn clients(page: &mut Page, meters: &Meters, live: &[LiveGroup]) {
 }
 
 /// Requester groups, which send only Metadata requests. Emits nothing if there are none.
-pub(super) fn requesters(page: &mut Page, meters: &Meters) {
+pub(super) fn requesters(page: &mut MetricsPage, meters: &Meters) {
     if meters.requesters.is_empty() {
         return;
     }
-    let families: [OfGroups<'_, RequesterMeters>; 5] = [
+    let families: [GroupFamily<'_, RequesterMeters>; 5] = [
         ("chaos_requester_requests_due_total", COUNTER, "Metadata requests scheduled by requesters.", |group| group.due),
         ("chaos_requester_requests_sent_total", COUNTER, "Metadata requests sent by requesters.", |group| group.sent),
         ("chaos_requester_requests_ok_total", COUNTER, "Requester Metadata requests that received a response.", |group| group.ok),
@@ -102,7 +102,7 @@ pub(super) fn requesters(page: &mut Page, meters: &Meters) {
 }
 
 /// Steps, including nested ones.
-pub(super) fn steps(page: &mut Page, meters: &Meters) {
+pub(super) fn steps(page: &mut MetricsPage, meters: &Meters) {
     let steps = &meters.steps;
     let requested = steps.requested.iter().map(|(action, count)| sample(&[("action", action)], *count as f64));
     page.family("chaos_steps_requested_total", COUNTER, "Steps requested, including nested steps, by action.", requested);
@@ -116,7 +116,7 @@ pub(super) fn steps(page: &mut Page, meters: &Meters) {
 }
 
 /// The load generator: this process.
-pub(super) fn generator(page: &mut Page, meters: &Meters) {
+pub(super) fn generator(page: &mut MetricsPage, meters: &Meters) {
     let late = "Delay that the load generator adds between a record's scheduled time and its send() call.";
     page.family("chaos_generator_lateness_seconds", HISTOGRAM, late, [histogram(&[], &meters.generator.lateness)]);
     let process = meters.generator.process;

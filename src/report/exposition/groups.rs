@@ -2,7 +2,7 @@
 
 use prometheus::proto::MetricType::{COUNTER, GAUGE};
 
-use super::{Page, sample, seconds};
+use super::{MetricsPage, sample, seconds};
 use crate::analyze::Analysis;
 use crate::analyze::groups::model::ConsumerGroup;
 
@@ -55,7 +55,7 @@ impl GroupPage {
 
 /// Empty for a run without consumer groups.
 fn text(analysis: &Analysis) -> String {
-    let (mut page, groups) = (Page::default(), analysis.consumer_groups());
+    let (mut page, groups) = (MetricsPage::default(), analysis.consumer_groups());
     if groups.is_empty() {
         return page.0;
     }

@@ -20,32 +20,32 @@ fn read(page: &str) -> Result<Samples, String> {
         return Err("the last line has no end".into());
     }
     for line in page.lines() {
-        let wrong = |why: &str| Err(format!("{why}: {line}"));
+        let error = |why: &str| Err(format!("{why}: {line}"));
         if let Some(rest) = line.strip_prefix("# HELP ") {
-            let Some((name, help)) = rest.split_once(' ') else { return wrong("no help") };
+            let Some((name, help)) = rest.split_once(' ') else { return error("no help") };
             if help.is_empty() || families.contains_key(name) {
-                return wrong("no help, or a family twice");
+                return error("no help, or a family twice");
             }
             helped = name;
         } else if let Some(rest) = line.strip_prefix("# TYPE ") {
-            let Some((name, kind)) = rest.split_once(' ') else { return wrong("no type") };
+            let Some((name, kind)) = rest.split_once(' ') else { return error("no type") };
             let is_named = is_name(name) && (kind == "counter") == name.ends_with("_total");
             if name != helped || !["counter", "gauge", "histogram"].contains(&kind) || !is_named {
-                return wrong("a type without help, of a kind that is not known, or with the other kind's name");
+                return error("a type without help, of a kind that is not known, or with the other kind's name");
             }
             families.insert(name, kind);
             current = name;
         } else {
-            let Some((series, value)) = line.rsplit_once(' ') else { return wrong("no value") };
+            let Some((series, value)) = line.rsplit_once(' ') else { return error("no value") };
             let (name, labels) = series.split_once('{').unwrap_or((series, "}"));
             let parts: &[&str] = if families.get(current) == Some(&"histogram") { &["_bucket", "_sum", "_count"] } else { &[""] };
             if !parts.iter().any(|part| name == format!("{current}{part}")) {
-                return wrong("a sample outside its family");
+                return error("a sample outside its family");
             }
             check_labels(labels).map_err(|why| format!("{why}: {line}"))?;
-            let Ok(value) = value.parse::<f64>() else { return wrong("no number") };
+            let Ok(value) = value.parse::<f64>() else { return error("no number") };
             if samples.insert(series.to_owned(), value).is_some() {
-                return wrong("a series twice");
+                return error("a series twice");
             }
         }
     }
@@ -90,12 +90,12 @@ fn check_histograms(samples: &Samples) -> Result<(), String> {
             .or_default()
             .push((le, *count));
     }
-    for (count, mut classes) in rows {
-        classes.sort_by(|a, b| a.0.total_cmp(&b.0));
-        let is_rising = classes.windows(2).all(|pair| pair[0].1 <= pair[1].1);
-        let last = classes.last().filter(|(bound, _)| bound.is_infinite()).map(|(_, all)| all);
+    for (count, mut buckets) in rows {
+        buckets.sort_by(|a, b| a.0.total_cmp(&b.0));
+        let is_rising = buckets.windows(2).all(|pair| pair[0].1 <= pair[1].1);
+        let last = buckets.last().filter(|(bound, _)| bound.is_infinite()).map(|(_, all)| all);
         if !is_rising || last.is_none() || last != samples.get(&count) || !samples.contains_key(&count.replace("_count", "_sum")) {
-            return Err(format!("the classes of {count}: {classes:?}"));
+            return Err(format!("the classes of {count}: {buckets:?}"));
         }
     }
     Ok(())
@@ -103,9 +103,9 @@ fn check_histograms(samples: &Samples) -> Result<(), String> {
 
 fn page(stream: &Sample) -> String {
     let (mut meters, mut live) = (Meters::default(), Live::default());
-    for fact in &stream.facts {
-        meters.fold(fact);
-        live.fold(fact);
+    for event in &stream.facts {
+        meters.fold(event);
+        live.fold(event);
     }
     text(&meters, live.groups())
 }
@@ -116,7 +116,7 @@ fn samples(stream: &Sample) -> Samples {
 }
 
 #[test]
-fn before_the_load_the_page_has_no_group_and_nothing_made_up() {
+fn before_the_load_the_page_has_no_groups_and_no_unknown_values() {
     let page = text(&Meters::default(), &[]);
     let samples = read(&page).unwrap();
     assert_eq!(samples["chaos_phase{phase=\"before\"}"], 1.0);
@@ -126,7 +126,7 @@ fn before_the_load_the_page_has_no_group_and_nothing_made_up() {
 }
 
 #[test]
-fn a_run_is_told_with_its_groups_phases_and_steps() {
+fn a_run_is_exported_with_its_groups_phases_and_steps() {
     let requests = BTreeMap::from([("age".to_owned(), 2), ("start".to_owned(), 1)]);
     let stream = Sample::new(&[("steady", 2), ("other", 1)])
         .load("steady", 0, 3)
@@ -167,7 +167,7 @@ fn a_run_is_told_with_its_groups_phases_and_steps() {
 }
 
 #[test]
-fn what_a_client_cannot_tell_has_no_sample() {
+fn a_value_that_a_client_does_not_expose_has_no_sample() {
     let stream = Sample::new(&[("foreign", 1)]).second("foreign", 0, |second| {
         (second.stalled_pairs, second.stalled_max_ms, second.metadata_requests) = (None, None, None);
     });
@@ -185,7 +185,7 @@ fn hostile_names_are_escaped() {
 }
 
 #[test]
-fn the_page_is_bounded_whatever_there_is() {
+fn the_page_size_is_bounded() {
     let names: Vec<String> = (0..300).map(|group| format!("{group:0>200}")).collect();
     let groups: Vec<(&str, u32)> = names.iter().map(|name| (name.as_str(), 1)).collect();
     let mut stream = Sample::new(&groups);
@@ -213,7 +213,7 @@ fn consumer_groups_have_metrics_and_unknown_values_are_absent() {
 }
 
 #[test]
-fn the_reader_sees_what_is_wrong() {
+fn the_parser_rejects_malformed_pages() {
     let rows = [
         ("# HELP a_total x\n# TYPE a_total gauge\na_total 1\n", "the other kind's name"),
         ("# HELP a x\n# TYPE a gauge\nb 1\n", "outside its family"),

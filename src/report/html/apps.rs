@@ -4,9 +4,9 @@ use std::fmt::Write;
 
 use maud::{Markup, html};
 
-use super::table::{more, shortened};
-use super::words::words;
-use crate::analyze::apps::model::{App, Offsets};
+use super::inline_code::with_code;
+use super::table::{more, truncated};
+use crate::analyze::apps::model::{App, OffsetSample};
 use crate::analyze::incident::model::Diagnosis;
 use crate::digits::grouped;
 use crate::record::apps::Progress;
@@ -29,7 +29,7 @@ pub(crate) fn overview(diagnosis: &Diagnosis, headline: Option<&Headline>) -> Ma
     html! {
         @for (app, rows) in apps.iter().take(APPS_MAX) {
             dl class="application" {
-                @for row in *rows { dt { (row.label) } dd class=[row.is_alarming.then_some("alarming")] { (words(&row.text)) } }
+                @for row in *rows { dt { (row.label) } dd class=[row.is_alarming.then_some("alarming")] { (with_code(&row.text)) } }
             }
             (progress(app))
         }
@@ -51,7 +51,7 @@ fn progress(app: &App) -> Markup {
         ("written", "written", if app.writes() { written } else { Vec::new() }),
     ];
     lines.retain(|(.., values)| !values.is_empty());
-    let title = format!("{}: {}", shortened(&app.name), if app.progress.is_empty() { "records written" } else { "input and progress" });
+    let title = format!("{}: {}", truncated(&app.name), if app.progress.is_empty() { "records written" } else { "input and progress" });
     html! { @if !lines.is_empty() { (chart(&title, &lines, |records| grouped(records.unsigned_abs()))) } }
 }
 
@@ -63,7 +63,7 @@ pub(crate) fn section(diagnosis: &Diagnosis) -> Markup {
             @let moved = app.resumed.iter().max_by_key(|one| one.what.offset.abs_diff(one.what.previous_position));
             @let shown = moved.and_then(|one| app.offsets.get_key_value(&one.what.partition)).or(app.offsets.first_key_value());
             @if let Some((partition, samples)) = shown {
-                @let title = format!("{}: fetch position and committed offset of {}", shortened(&app.name), shortened(&partition.to_string()));
+                @let title = format!("{}: fetch position and committed offset of {}", truncated(&app.name), truncated(&partition.to_string()));
                 (chart(&title, &offsets(samples), |offset| format!("offset {offset}")))
             }
         }
@@ -71,8 +71,8 @@ pub(crate) fn section(diagnosis: &Diagnosis) -> Markup {
     }
 }
 
-fn offsets(samples: &[Offsets]) -> [Line; 2] {
-    let values = |of: fn(&Offsets) -> Option<i64>| samples.iter().filter_map(|one| Some((one.at_ms, of(one)?))).collect();
+fn offsets(samples: &[OffsetSample]) -> [Line; 2] {
+    let values = |of: fn(&OffsetSample) -> Option<i64>| samples.iter().filter_map(|one| Some((one.at_ms, of(one)?))).collect();
     [("lag", "fetch position", values(|one| one.position)), ("committed", "committed offset", values(|one| one.committed))]
 }
 

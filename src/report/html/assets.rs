@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_in_them_ends_its_own_element_or_asks_for_more() {
+    fn assets_neither_close_their_element_nor_load_anything() {
         for asset in STYLES.iter().chain(&RUN_SCRIPTS).chain(&COMPARE_SCRIPTS) {
             let text = asset.to_lowercase();
             for forbidden in ["</script", "</style", "<!--", "@import", "eval(", "new function", "xmlhttprequest", "fetch("] {

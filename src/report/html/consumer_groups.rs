@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use maud::{Markup, html};
 
-use super::table::{more, shortened};
+use super::table::{more, truncated};
 use crate::analyze::groups::model::{ConsumerGroup, History, code, length_ms};
 use crate::analyze::incident::model::Diagnosis;
 use crate::digits::grouped;
@@ -30,7 +30,7 @@ const GAP: usize = 16;
 
 pub(crate) fn section(diagnosis: &Diagnosis) -> Markup {
     html! {
-        @for group in diagnosis.consumer_groups.iter().take(GROUPS_MAX) { (figure(group)) }
+        @for group in diagnosis.consumer_groups.iter().take(GROUPS_MAX) { (group_chart(group)) }
         (more(diagnosis.consumer_groups.len().saturating_sub(GROUPS_MAX), "groups"))
     }
 }
@@ -42,11 +42,11 @@ struct Chart<'a> {
     peak: u64,
 }
 
-fn figure(ConsumerGroup { name, history, totals, .. }: &ConsumerGroup) -> Markup {
+fn group_chart(ConsumerGroup { name, history, totals, .. }: &ConsumerGroup) -> Markup {
     let base = history.owners.len().min(PARTITIONS_MAX) * LANE + GAP + LAG_HEIGHT;
     let chart = Chart { history, base, peak: totals.max_lag.max(totals.max_committed_lag).unwrap_or(0).max(1) };
     let members: BTreeSet<u32> = history.owners.values().take(PARTITIONS_MAX).flatten().map(|(member, _)| *member).collect();
-    let title = format!("{}: partition owners and lag", shortened(name));
+    let title = format!("{}: partition owners and lag", truncated(name));
     let marks = [history.owners.values().take(PARTITIONS_MAX).map(Vec::len).sum(), history.pauses.len(), history.rebalances.len()];
     html! {
         div class="group" {

@@ -2,10 +2,10 @@
 
 use maud::{Markup, html};
 
-use super::table::{more, shortened};
-use super::words::words;
+use super::inline_code::with_code;
+use super::table::{more, truncated};
 use crate::analyze::incident::damage::model::Damage;
-use crate::digits::capital;
+use crate::digits::capitalize;
 
 const SHOWN_MAX: usize = 20;
 
@@ -15,8 +15,8 @@ pub(crate) fn causes(damage: &[Damage]) -> Markup {
             dl class="explanations damage" {
                 @for one in damage.iter().take(SHOWN_MAX) {
                     div {
-                        dt class="bad" { (capital(one.kind.word())) " records" }
-                        dd { p { (words(&shortened(&one.explanation))) } }
+                        dt class="bad" { (capitalize(one.kind.word())) " records" }
+                        dd { p { (with_code(&truncated(&one.explanation))) } }
                     }
                 }
             }

@@ -3,11 +3,11 @@
 use serde::Serialize;
 
 use super::Content;
-use super::frame::inert;
+use super::frame::escape_for_script;
 use super::incidents::by_severity;
 use super::layers::{STAGES_MAX, shown};
 use super::steps::longest_ms;
-use super::table::shortened;
+use super::table::truncated;
 use crate::analyze::Spread;
 use crate::analyze::findings::{Findings, GroupFinding, StepFinding};
 use crate::analyze::incident::model::Incident;
@@ -16,7 +16,7 @@ use crate::analyze::series::findings::{
     Caches, Figures, Lanes, NodeLines, OutageCell, OutageColumn, OutageMap, OutageRow, PercentileCurve, PhaseSpan, SeriesFinding, Timeline,
 };
 use crate::record::layer::Layer;
-use crate::report::text::steps::what;
+use crate::report::text::steps::step_label;
 
 /// Maximum number of bands drawn.
 const BANDS_MAX: usize = 500;
@@ -25,7 +25,7 @@ const BANDS_MAX: usize = 500;
 const FIRST_ACK_MAX: usize = 100;
 
 #[derive(Debug, Serialize)]
-struct Data<'a> {
+struct ChartData<'a> {
     from_ms: i64,
     to_ms: i64,
     phases: &'a [PhaseSpan],
@@ -60,15 +60,15 @@ struct StepLayers<'a> {
     partition: Option<&'a str>,
     change: Option<&'a str>,
     last_ack_ms: Option<i64>,
-    stages: Vec<Stage<'a>>,
+    stages: Vec<LayerStage<'a>>,
     stages_left_out: usize,
-    segments: Vec<Segment<'a>>,
+    segments: Vec<WaitSegment<'a>>,
     segments_left_out: usize,
     held: Option<&'a str>,
 }
 
 #[derive(Debug, Serialize)]
-struct Stage<'a> {
+struct LayerStage<'a> {
     layer: Layer,
     node: Option<i32>,
     group: Option<&'a str>,
@@ -80,7 +80,7 @@ struct Stage<'a> {
 }
 
 #[derive(Debug, Serialize)]
-struct Segment<'a> {
+struct WaitSegment<'a> {
     layer: Layer,
     node: Option<i32>,
     group: Option<&'a str>,
@@ -127,8 +127,8 @@ pub(super) fn json(content: Content<'_>, incidents: Option<&[Incident]>) -> Resu
     let SeriesFinding { from_ms, to_ms, phases, timeline, brokers, percentiles, partitions, caches, outages } = series;
     let bands = incidents.map_or_else(|| step_marks(findings), bands);
     let shown = shown(findings);
-    let telling = || findings.groups.iter().filter(|group| group.first_ack_stages_ms.acknowledged.is_some());
-    let data = Data {
+    let with_first_ack = || findings.groups.iter().filter(|group| group.first_ack_stages_ms.acknowledged.is_some());
+    let data = ChartData {
         from_ms: *from_ms,
         to_ms: *to_ms,
         phases,
@@ -142,28 +142,31 @@ pub(super) fn json(content: Content<'_>, incidents: Option<&[Incident]>) -> Resu
         layers_left_out: findings.layers.len() - shown.len(),
         layers: shown.into_iter().map(|layers| step_layers(findings, layers)).collect(),
         outages: outages_of(findings, outages),
-        first_ack_left_out: telling().count().saturating_sub(FIRST_ACK_MAX),
-        first_ack: telling().take(FIRST_ACK_MAX).map(first_ack).collect(),
+        first_ack_left_out: with_first_ack().count().saturating_sub(FIRST_ACK_MAX),
+        first_ack: with_first_ack().take(FIRST_ACK_MAX).map(first_ack).collect(),
     };
-    Ok(inert(&serde_json::to_string(&data)?))
+    Ok(escape_for_script(&serde_json::to_string(&data)?))
 }
 
 /// Most severe first. Stuck records and stalls that no step explains are not faults and have no band.
 fn bands(incidents: &[Incident]) -> Vec<Band> {
     let faults = by_severity(incidents).into_iter().filter(|incident| !incident.steps.is_empty() && !incident.is_partial);
-    faults.map(|incident| Band { label: shortened(&incident.name), from_ms: incident.start_ms, to_ms: incident.end_ms }).collect()
+    faults.map(|incident| Band { label: truncated(&incident.name), from_ms: incident.start_ms, to_ms: incident.end_ms }).collect()
 }
 
 /// Without a diagnosis, faults are not paired with their repairs, so each step is marked at its request.
 fn step_marks(findings: &Findings) -> Vec<Band> {
     let mut steps: Vec<&StepFinding> = findings.steps.iter().filter(|step| !step.has_parts && !step.is_kind("wait")).collect();
     steps.sort_by_key(|step| std::cmp::Reverse(longest_ms(step)));
-    steps.iter().map(|step| Band { label: shortened(&what(step)), from_ms: step.requested_ms, to_ms: Some(step.requested_ms) }).collect()
+    steps
+        .iter()
+        .map(|step| Band { label: truncated(&step_label(step)), from_ms: step.requested_ms, to_ms: Some(step.requested_ms) })
+        .collect()
 }
 
 /// A step's label, or `step 7` if the step is unknown.
 fn label(findings: &Findings, number: u32) -> String {
-    findings.steps.iter().find(|step| step.step == number).map_or_else(|| format!("step {number}"), |step| shortened(&what(step)))
+    findings.steps.iter().find(|step| step.step == number).map_or_else(|| format!("step {number}"), |step| truncated(&step_label(step)))
 }
 
 fn step_layers<'a>(findings: &Findings, layers: &'a LayerFinding) -> StepLayers<'a> {
@@ -184,8 +187,8 @@ fn step_layers<'a>(findings: &Findings, layers: &'a LayerFinding) -> StepLayers<
     }
 }
 
-fn stage(stage: &StageFinding) -> Stage<'_> {
-    Stage {
+fn stage(stage: &StageFinding) -> LayerStage<'_> {
+    LayerStage {
         layer: stage.layer,
         node: stage.node,
         group: stage.group.as_deref(),
@@ -197,8 +200,8 @@ fn stage(stage: &StageFinding) -> Stage<'_> {
     }
 }
 
-fn segment(segment: &SegmentFinding) -> Segment<'_> {
-    Segment {
+fn segment(segment: &SegmentFinding) -> WaitSegment<'_> {
+    WaitSegment {
         layer: segment.layer,
         node: segment.node,
         group: segment.group.as_deref(),

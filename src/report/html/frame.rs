@@ -6,7 +6,7 @@ use super::assets::{STYLES, Scripts, policy};
 
 /// A part of a page with its own heading.
 #[derive(Debug)]
-pub(crate) struct Section {
+pub(crate) struct HtmlSection {
     pub(crate) id: &'static str,
     pub(crate) title: &'static str,
     pub(crate) body: Markup,
@@ -14,27 +14,27 @@ pub(crate) struct Section {
 
 /// The parts of a page.
 #[derive(Debug)]
-pub(crate) struct Page<'a> {
+pub(crate) struct HtmlPage<'a> {
     /// The window's title.
     pub(crate) title: String,
     /// The version of chaos, for the `generator` meta tag.
     pub(crate) version: &'a str,
     /// The heading and subtitle.
-    pub(crate) masthead: Markup,
+    pub(crate) header: Markup,
     /// Empty sections are omitted.
-    pub(crate) sections: Vec<Section>,
+    pub(crate) sections: Vec<HtmlSection>,
     /// Sections that start collapsed, after the others. Their headings replace the table of contents.
-    pub(crate) folded: Vec<Section>,
+    pub(crate) collapsed: Vec<HtmlSection>,
     /// The footer.
-    pub(crate) colophon: Markup,
-    /// The chart data: JSON escaped by [`inert`].
+    pub(crate) footer: Markup,
+    /// The chart data: JSON escaped by [`escape_for_script`].
     pub(crate) data: &'a str,
     pub(crate) scripts: Scripts,
 }
 
 /// Assembles the document.
-pub(crate) fn document(page: Page<'_>) -> Markup {
-    let sections: Vec<Section> = page.sections.into_iter().filter(|section| !section.body.0.is_empty()).collect();
+pub(crate) fn document(page: HtmlPage<'_>) -> Markup {
+    let sections: Vec<HtmlSection> = page.sections.into_iter().filter(|section| !section.body.0.is_empty()).collect();
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -49,8 +49,8 @@ pub(crate) fn document(page: Page<'_>) -> Markup {
             }
             body {
                 a class="skip" href="#main" { "Skip to the report" }
-                header class="masthead" { (page.masthead) }
-                @if page.folded.is_empty() {
+                header class="masthead" { (page.header) }
+                @if page.collapsed.is_empty() {
                     nav class="contents" aria-label="Contents" {
                         ul { @for section in &sections { li { a href={ "#" (section.id) } { (section.title) } } } }
                     }
@@ -62,14 +62,14 @@ pub(crate) fn document(page: Page<'_>) -> Markup {
                             (section.body)
                         }
                     }
-                    @for section in page.folded.iter().filter(|section| !section.body.0.is_empty()) {
+                    @for section in page.collapsed.iter().filter(|section| !section.body.0.is_empty()) {
                         details id=(section.id) class="fold" {
                             summary { h2 { (section.title) } }
                             (section.body)
                         }
                     }
                 }
-                footer class="colophon" { p { (page.colophon) } }
+                footer class="colophon" { p { (page.footer) } }
                 script type="application/json" id="chaos-data" { (PreEscaped(page.data)) }
                 @for script in page.scripts { script { (PreEscaped(script)) } }
             }
@@ -78,7 +78,7 @@ pub(crate) fn document(page: Page<'_>) -> Markup {
 }
 
 /// Escapes JSON for use inside a `script` element. These characters occur only within JSON strings, where their escapes are equivalent.
-pub(crate) fn inert(json: &str) -> String {
+pub(crate) fn escape_for_script(json: &str) -> String {
     let mut text = String::with_capacity(json.len());
     for character in json.chars() {
         match character {
@@ -94,9 +94,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_cannot_end_the_element_and_means_the_same() {
+    fn escaped_json_cannot_close_the_script_and_round_trips() {
         let hostile = "</script><script>alert(1)</script>&amp;\u{2028}\u{2029}<!--";
-        let text = inert(&serde_json::to_string(hostile).unwrap());
+        let text = escape_for_script(&serde_json::to_string(hostile).unwrap());
         assert!(!text.contains(['<', '>', '&', '\u{2028}', '\u{2029}']), "{text}");
         assert_eq!(serde_json::from_str::<String>(&text).unwrap(), hostile);
     }

@@ -6,8 +6,8 @@ use std::ops::Range;
 
 use maud::{Markup, html};
 
-use super::table::{more, shortened};
-use super::words::words;
+use super::inline_code::with_code;
+use super::table::{more, truncated};
 use crate::analyze::incident::damage::model::Damage;
 use crate::analyze::incident::model::{Cause, Incident};
 use crate::digits::grouped;
@@ -80,10 +80,10 @@ pub(crate) fn advice(damage: &[Damage], incidents: &[Incident]) -> Markup {
             article class="advice" {
                 h3 {
                     (advice.setting)
-                    @if let Some(value) = &advice.value { " " span class="note" { "in this run: " (shortened(value)) } }
+                    @if let Some(value) = &advice.value { " " span class="note" { "in this run: " (truncated(value)) } }
                 }
-                p { (words(&advice.change)) }
-                p { strong { "Trade-off: " } (words(&advice.trade_off)) }
+                p { (with_code(&advice.change)) }
+                p { strong { "Trade-off: " } (with_code(&advice.trade_off)) }
                 @if let Some(command) = &advice.command { pre { code { (command) } } }
             }
         }
@@ -118,7 +118,7 @@ fn row(incident: &Incident, scale_ms: i64) -> Markup {
     let is_open = incident.never_recovered > 0;
     html! {
         tr {
-            th scope="row" { a href={ "#" (anchor(incident)) } { (shortened(&incident.name)) } }
+            th scope="row" { a href={ "#" (anchor(incident)) } { (truncated(&incident.name)) } }
             td class="number" { (moment_ms(incident.start_ms)) }
             td class="number" { (grouped(incident.stalled_pairs)) "/" (grouped(incident.total_pairs)) }
             td class=(if is_open { "number bad" } else { "number" }) {
@@ -162,16 +162,16 @@ fn explanations(incidents: &[&Incident]) -> Markup {
             @for incident in incidents {
                 div id=(anchor(incident)) {
                     dt {
-                        (shortened(&incident.name)) " "
+                        (truncated(&incident.name)) " "
                         span class="note" { "incident " (incident.incident) ", at " (moment_ms(incident.start_ms)) }
                     }
                     dd {
-                        p { (words(&shortened(&incident.explanation))) }
+                        p { (with_code(&truncated(&incident.explanation))) }
                         @if !incident.breakdown.is_empty() { p class="note" { (sum(incident)) } }
                         @if let Some(overlap) = &incident.overlap {
                             @let numbers = overlap.incidents.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
                             p class="note" {
-                                "An outage of " (span_ms(overlap.outage_ms)) " is split between incidents " (shortened(&numbers)) "."
+                                "An outage of " (span_ms(overlap.outage_ms)) " is split between incidents " (truncated(&numbers)) "."
                             }
                         }
                     }

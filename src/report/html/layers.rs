@@ -3,14 +3,14 @@
 use maud::{Markup, html};
 
 use super::Content;
-use super::figure::figure;
+use super::chart::placeholder;
+use super::inline_code::with_code;
 use super::steps::link;
-use super::table::{Look, more, shortened, table};
-use super::words::words;
+use super::table::{TableAttrs, more, table, truncated};
 use crate::analyze::findings::Findings;
 use crate::analyze::layers::findings::{LayerFinding, Waterfall};
 use crate::record::layer::Layer;
-use crate::report::text::layers::{caches, end_of, held, held_longest, rows, title};
+use crate::report::text::layers::{caches, delay_text, end_of, most_delayed, rows, title};
 use crate::report::text::table::{Table, Titled};
 
 /// Maximum number of steps shown. Those with the longest delays are chosen.
@@ -30,7 +30,7 @@ pub(crate) fn section(content: Content<'_>) -> Markup {
     let shown = shown(findings);
     html! {
         @if shown.iter().any(|layers| layers.waterfall.is_some()) {
-            (figure("layers", "Propagation from the step to the first acknowledgement", "layers.csv"))
+            (placeholder("layers", "Propagation from the step to the first acknowledgement", "layers.csv"))
         }
         @for layers in &shown { (step(findings, layers)) }
         (more(findings.layers.len() - shown.len(), "steps with shorter delays"))
@@ -39,22 +39,22 @@ pub(crate) fn section(content: Content<'_>) -> Markup {
 
 /// The findings to show, in step order.
 pub(super) fn shown(findings: &Findings) -> Vec<&LayerFinding> {
-    held_longest(findings, SHOWN_MAX)
+    most_delayed(findings, SHOWN_MAX)
 }
 
 fn step(findings: &Findings, layers: &LayerFinding) -> Markup {
     let of_step = findings.steps.iter().find(|step| step.step == layers.step);
     let stages = layers.waterfall.iter().flat_map(|waterfall| &waterfall.stages);
-    let of_clients = stages.filter(|stage| stage.layer == Layer::ClientCache).map(caches);
-    let remarks: Vec<String> = of_clients.chain(layers.remarks.iter().cloned()).collect();
+    let cache_notes = stages.filter(|stage| stage.layer == Layer::ClientCache).map(caches);
+    let notes: Vec<String> = cache_notes.chain(layers.remarks.iter().cloned()).collect();
     html! {
         article class="step-layers" id={ "layers-" (layers.step) } {
-            h3 { (link(findings, layers.step, &words(&shortened(&title(layers, of_step))))) }
-            p class={ "held " (held_class(layers)) } { (words(&shortened(&held(layers)))) }
+            h3 { (link(findings, layers.step, &with_code(&truncated(&title(layers, of_step))))) }
+            p class={ "held " (delay_class(layers)) } { (with_code(&truncated(&delay_text(layers)))) }
             @if let Some(waterfall) = &layers.waterfall { (stages_of(layers, waterfall)) }
-            @if !remarks.is_empty() {
-                ul class="remarks" { @for remark in remarks.iter().take(ROWS_MAX) { li { (words(&shortened(remark))) } } }
-                (more(remarks.len().saturating_sub(ROWS_MAX), "notes"))
+            @if !notes.is_empty() {
+                ul class="remarks" { @for note in notes.iter().take(ROWS_MAX) { li { (with_code(&truncated(note))) } } }
+                (more(notes.len().saturating_sub(ROWS_MAX), "notes"))
             }
         }
     }
@@ -65,13 +65,13 @@ fn stages_of(layers: &LayerFinding, waterfall: &Waterfall) -> Markup {
     html! {
         details class="stages" {
             summary { "Stages" }
-            (table(&Titled::new("Time from the step until each layer showed the change", without_bars(&rows)), Look::NAMELESS))
+            (table(&Titled::new("Time from the step until each layer showed the change", without_bars(&rows)), TableAttrs::NONE))
             (more(rows.rows().len().saturating_sub(ROWS_MAX), "stages"))
         }
     }
 }
 
-fn held_class(layers: &LayerFinding) -> &'static str {
+fn delay_class(layers: &LayerFinding) -> &'static str {
     match &layers.held {
         Some(held) if held.is_stuck => "held-stuck",
         Some(_) => "held-up",

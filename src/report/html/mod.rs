@@ -13,27 +13,27 @@
 pub(super) mod about;
 pub(super) mod apps;
 pub(crate) mod assets;
+pub(crate) mod chart;
 pub(super) mod consumer_groups;
 pub(super) mod damage;
 mod data;
-pub(crate) mod figure;
 pub(crate) mod frame;
 pub(crate) mod head;
 pub(super) mod incidents;
+pub(crate) mod inline_code;
 pub(super) mod layers;
 pub(super) mod overview;
 pub(super) mod sections;
 pub(super) mod steps;
 pub(crate) mod summary;
 pub(crate) mod table;
-pub(crate) mod words;
 
 #[cfg(test)]
 pub(super) mod tests;
 
 use self::assets::RUN_SCRIPTS;
-use self::frame::{Page, document};
-use self::sections::{CHAPTERS, FIRST_FOLDED, Input};
+use self::frame::{HtmlPage, document};
+use self::sections::{CHAPTERS, FIRST_COLLAPSED, Input};
 use crate::analyze::findings::Findings;
 use crate::analyze::incident::model::Diagnosis;
 use crate::analyze::series::findings::SeriesFinding;
@@ -76,13 +76,13 @@ fn render(content: Content<'_>, diagnosis: Option<&Diagnosis>) -> Result<String,
     let incidents = diagnosis.map(|diagnosis| diagnosis.incidents.as_slice());
     let rows = diagnosis.map(Diagnosis::in_rows).unwrap_or_default();
     let input = Input { content, diagnosis: &rows, headline: headline.as_ref(), incidents: diagnosis.and(Some(&rows.incidents)) };
-    let page = Page {
+    let page = HtmlPage {
         title: format!("{}: {}", run.plan, findings.verdict.word()),
         version: head::version(run, "chaos"),
-        masthead: head::masthead(content, headline.as_ref()),
-        sections: sections::chapters(&CHAPTERS[..FIRST_FOLDED], input),
-        folded: sections::chapters(&CHAPTERS[FIRST_FOLDED..], input),
-        colophon: head::colophon(run),
+        header: head::header(content, headline.as_ref()),
+        sections: sections::chapters(&CHAPTERS[..FIRST_COLLAPSED], input),
+        collapsed: sections::chapters(&CHAPTERS[FIRST_COLLAPSED..], input),
+        footer: head::footer(run),
         data: &data::json(content, incidents)?,
         scripts: RUN_SCRIPTS,
     };

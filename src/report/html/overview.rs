@@ -2,13 +2,13 @@
 
 use maud::{Markup, html};
 
-use super::figure::figure;
+use super::chart::placeholder;
+use super::inline_code::with_code;
 use super::summary::list;
-use super::table::shortened;
-use super::words::words;
+use super::table::truncated;
 use super::{Content, incidents};
 use crate::analyze::incident::model::Incident;
-use crate::report::headline::{Headline, Row};
+use crate::report::headline::{Headline, HeadlineRow};
 
 /// Lines for the verdict's reasons, or for the sentences that replace the key numbers on a page without a diagnosis.
 const LINES_MAX: usize = 2;
@@ -22,7 +22,7 @@ pub(crate) fn section(content: Content<'_>, headline: Option<&Headline>, inciden
         } @else {
             (list("lines", &findings.summary[..findings.summary.len().min(LINES_MAX)], "observations"))
         }
-        @if has_load(content) { (figure("records", "Timeline", "seconds.csv")) }
+        @if has_load(content) { (placeholder("records", "Timeline", "seconds.csv")) }
         @if let Some(incidents) = incidents { (incidents::overview(incidents)) }
         @if shows_latency(incidents) { (latency(content)) }
     }
@@ -39,7 +39,7 @@ pub(super) fn shows_latency(incidents: Option<&[Incident]>) -> bool {
 
 pub(super) fn latency(content: Content<'_>) -> Markup {
     html! {
-        @if !content.series.percentiles.is_empty() { (figure("latency", "Latency over time", "seconds.csv")) }
+        @if !content.series.percentiles.is_empty() { (placeholder("latency", "Latency over time", "seconds.csv")) }
     }
 }
 
@@ -48,7 +48,7 @@ fn reasons(reasons: &[String]) -> Markup {
     html! {
         @if !reasons.is_empty() {
             ul class="reasons" {
-                @for reason in shown { li title=(shortened(reason)) { (words(&shortened(reason))) } }
+                @for reason in shown { li title=(truncated(reason)) { (with_code(&truncated(reason))) } }
                 @if shown.len() < reasons.len() { li { a href="#expectations" { (reasons.len() - shown.len()) " more reasons" } } }
             }
         }
@@ -56,8 +56,8 @@ fn reasons(reasons: &[String]) -> Markup {
 }
 
 /// A leading number is set in large type. Each clause is one box, so that lines break between clauses and a number stays with its unit.
-fn key_number(row: &Row) -> Markup {
-    let text = shortened(&row.text);
+fn key_number(row: &HeadlineRow) -> Markup {
+    let text = truncated(&row.text);
     let leading = text.split_once(' ').filter(|(first, _)| first.starts_with(|character: char| character.is_ascii_digit()));
     let rest = leading.map_or(text.as_str(), |(_, rest)| rest);
     let mut clauses = rest.split_inclusive(", ").flat_map(|part| part.split_inclusive("; "));
@@ -67,8 +67,8 @@ fn key_number(row: &Row) -> Markup {
             dt { (row.label) }
             dd {
                 @if let Some((number, _)) = leading { strong { (number) } " " }
-                (words(first))
-                @for clause in clauses { span { (words(clause.trim_end())) } " " }
+                (with_code(first))
+                @for clause in clauses { span { (with_code(clause.trim_end())) } " " }
             }
         }
     }

@@ -4,9 +4,9 @@ use std::cmp::Reverse;
 
 use maud::{Markup, html};
 
-use super::figure::figure;
-use super::table::{Look, more, shortened, table};
-use super::words::words;
+use super::chart::placeholder;
+use super::inline_code::with_code;
+use super::table::{TableAttrs, more, table, truncated};
 use super::{Content, frame, overview};
 use crate::analyze::findings::Findings;
 use crate::analyze::incident::model::{Diagnosis, Incident};
@@ -15,7 +15,7 @@ use crate::record::files::millis;
 use crate::report::headline::Headline;
 use crate::report::sections::{SECTIONS, Section};
 use crate::report::text::format::moment_ms;
-use crate::report::text::layers::{gave_up, probe_costs};
+use crate::report::text::layers::{fast_poll_timeouts, probe_costs};
 use crate::report::text::table::{Table, Titled};
 
 /// The ID and the heading of each chapter, in order.
@@ -43,7 +43,7 @@ pub(crate) const CHAPTERS: [(&str, &str); 20] = [
 ];
 
 /// The chapters from this index on start collapsed.
-pub(super) const FIRST_FOLDED: usize = 7;
+pub(super) const FIRST_COLLAPSED: usize = 7;
 
 /// The input of the sections. On a page without a diagnosis, `diagnosis` is empty and the options are `None`.
 #[derive(Clone, Copy)]
@@ -54,17 +54,19 @@ pub(crate) struct Input<'a> {
     pub(crate) incidents: Option<&'a [Incident]>,
 }
 
-pub(super) fn chapters(chapters: &[(&'static str, &'static str)], input: Input<'_>) -> Vec<frame::Section> {
+pub(super) fn chapters(chapters: &[(&'static str, &'static str)], input: Input<'_>) -> Vec<frame::HtmlSection> {
     let body = |id| html! { @for section in SECTIONS.iter().filter(|section| section.chapter() == Some(id)) { (markup(section, input)) } };
-    chapters.iter().map(|&(id, title)| frame::Section { id, title, body: body(id) }).collect()
+    chapters.iter().map(|&(id, title)| frame::HtmlSection { id, title, body: body(id) }).collect()
 }
 
 fn markup(section: &Section, input @ Input { content, diagnosis, .. }: Input<'_>) -> Markup {
     match section {
-        Section::Table(_, id, of) => table(&of(content.findings, diagnosis), Look::plain(id)),
-        Section::Tables(_, of) => html! { @for (id, titled) in of(content.findings, diagnosis) { (table(&titled, Look::plain(id))) } },
+        Section::Table(_, id, of) => table(&of(content.findings, diagnosis), TableAttrs::with_id(id)),
+        Section::Tables(_, of) => {
+            html! { @for (id, titled) in of(content.findings, diagnosis) { (table(&titled, TableAttrs::with_id(id))) } }
+        }
         Section::Html(_, render) => render(input),
-        Section::Chart(_, name, caption, file, has_data) => html! { @if has_data(content) { (figure(name, caption, file)) } },
+        Section::Chart(_, name, caption, file, has_data) => html! { @if has_data(content) { (placeholder(name, caption, file)) } },
         Section::SummaryTable(_) | Section::Prose(..) | Section::Text(_) => Markup::default(),
     }
 }
@@ -74,7 +76,7 @@ pub(crate) fn latency(Input { content, incidents, .. }: Input<'_>) -> Markup {
     html! {
         @if !overview::shows_latency(incidents) { (overview::latency(content)) }
         @if has_latency {
-            (figure("percentiles", "Latency percentiles during and after the baseline", "latency.hlog"))
+            (placeholder("percentiles", "Latency percentiles during and after the baseline", "latency.hlog"))
         }
     }
 }
@@ -82,10 +84,10 @@ pub(crate) fn latency(Input { content, incidents, .. }: Input<'_>) -> Markup {
 pub(crate) fn cluster(content: Content<'_>) -> Markup {
     html! {
         @if !content.series.partitions.topics.is_empty() {
-            (figure("replicas", "Leaders, in-sync replicas and high watermarks", "layers.csv"))
+            (placeholder("replicas", "Leaders, in-sync replicas and high watermarks", "layers.csv"))
         }
         @if !content.series.brokers.nodes.is_empty() {
-            (figure("brokers", "Node state and resource usage", "brokers.csv"))
+            (placeholder("brokers", "Node state and resource usage", "brokers.csv"))
         }
     }
 }
@@ -112,7 +114,7 @@ const ERRORS_MAX: usize = 300;
 pub(crate) fn errors(content: Content<'_>) -> Markup {
     let mut rows = Table::new(&["<group", "<kind", "code", "count", "first", "last", "<first message"]);
     let mut sums: Vec<_> = content.errors.sums().collect();
-    let left_out = sums.len().saturating_sub(ERRORS_MAX);
+    let omitted = sums.len().saturating_sub(ERRORS_MAX);
     sums.sort_by_key(|(_, sum)| Reverse(sum.count));
     sums.truncate(ERRORS_MAX);
     sums.sort_by_key(|(key, _)| *key);
@@ -128,13 +130,13 @@ pub(crate) fn errors(content: Content<'_>) -> Markup {
         ]);
     }
     html! {
-        (table(&Titled::new("Record and batch errors", rows), Look::plain("table-errors")))
-        (more(left_out, "errors with lower counts"))
+        (table(&Titled::new("Record and batch errors", rows), TableAttrs::with_id("table-errors")))
+        (more(omitted, "errors with lower counts"))
     }
 }
 
 pub(crate) fn probes(findings: &Findings) -> Markup {
-    let of = |found| probe_costs(found).into_iter().chain(gave_up(found)).collect();
+    let of = |found| probe_costs(found).into_iter().chain(fast_poll_timeouts(found)).collect();
     lines("Probes", &findings.probes.as_ref().map_or_else(Vec::new, of))
 }
 
@@ -142,7 +144,7 @@ pub(crate) fn lines(title: &str, lines: &[String]) -> Markup {
     html! {
         @if !lines.is_empty() {
             h3 { (title) }
-            ul class="lines" { @for line in lines { li { (words(&shortened(line))) } } }
+            ul class="lines" { @for line in lines { li { (with_code(&truncated(line))) } } }
         }
     }
 }

@@ -6,13 +6,13 @@ use std::collections::BTreeSet;
 use maud::{Markup, html};
 
 use super::Content;
-use super::figure::figure;
-use super::table::{Look, ROWS_MAX, more, table};
+use super::chart::placeholder;
+use super::table::{ROWS_MAX, TableAttrs, more, table};
 use crate::analyze::findings::{Findings, StepFinding};
-use crate::report::text::steps::{self, is_of_interest};
+use crate::report::text::steps::{self, is_listed};
 
 /// Gives each step's row an anchor, and highlights steps that did not succeed.
-const STEPS: Look = Look {
+const STEPS: TableAttrs = TableAttrs {
     id: Some("table-steps"),
     row_id: |row| (!row[0].is_empty()).then(|| format!("step-{}", row[0])),
     row_class: |row| row.last().filter(|outcome| !outcome.is_empty() && *outcome != "done").map(|_| "bad"),
@@ -21,25 +21,25 @@ const STEPS: Look = Look {
 pub(crate) fn section(content: Content<'_>) -> Markup {
     let findings = content.findings;
     let shown = shown(findings);
-    let all = findings.steps.iter().filter(|step| is_of_interest(step)).count();
+    let all = findings.steps.iter().filter(|step| is_listed(step)).count();
     html! {
         (table(&steps::steps(findings, |step| shown.contains(&step.step)), STEPS))
         (more(all - shown.len(), "steps with shorter outages"))
         @if !content.series.outages.steps.is_empty() {
-            (figure("outages", "Outages by producer and partition, for each step", "recovery.csv"))
+            (placeholder("outages", "Outages by producer and partition, for each step", "recovery.csv"))
         }
     }
 }
 
 /// The steps that fit in the table: unsuccessful ones first, then by longest outage.
 fn shown(findings: &Findings) -> BTreeSet<u32> {
-    let mut order: Vec<&StepFinding> = findings.steps.iter().filter(|step| is_of_interest(step)).collect();
+    let mut order: Vec<&StepFinding> = findings.steps.iter().filter(|step| is_listed(step)).collect();
     order.sort_by_key(|step| Reverse((step.outcome.as_deref() != Some("done"), longest_ms(step))));
-    let mut room = ROWS_MAX;
+    let mut rows_left = ROWS_MAX;
     let fits = |step: &&StepFinding| {
         let rows = step.outages.len().max(1);
-        let fits = rows <= room;
-        room = room.saturating_sub(rows);
+        let fits = rows <= rows_left;
+        rows_left = rows_left.saturating_sub(rows);
         fits
     };
     order.into_iter().take_while(fits).map(|step| step.step).collect()

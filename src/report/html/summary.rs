@@ -2,8 +2,8 @@
 
 use maud::{Markup, html};
 
-use super::table::{more, shortened};
-use super::words::words;
+use super::inline_code::with_code;
+use super::table::{more, truncated};
 use crate::analyze::findings::{ExpectationFinding, Findings};
 
 /// Maximum number of sentences, reasons or warnings shown.
@@ -13,7 +13,7 @@ const SHOWN_MAX: usize = 200;
 pub(crate) fn list(class: &str, items: &[String], what: &str) -> Markup {
     html! {
         @if !items.is_empty() {
-            ul class=(class) { @for item in items.iter().take(SHOWN_MAX) { li { (words(&shortened(item))) } } }
+            ul class=(class) { @for item in items.iter().take(SHOWN_MAX) { li { (with_code(&truncated(item))) } } }
             (more(items.len().saturating_sub(SHOWN_MAX), what))
         }
     }

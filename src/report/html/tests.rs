@@ -11,7 +11,7 @@ use super::*;
 use crate::analyze::Analysis;
 use crate::record::fact::Fact;
 use crate::record::sample::Sample;
-use crate::record::sample::scenes::killed;
+use crate::record::sample::scenarios::killed;
 
 fn page_of(stream: &Sample) -> String {
     page_with(stream, |_| {})
@@ -49,7 +49,7 @@ fn lost(group: &str, text: &str) -> Fact {
 }
 
 #[test]
-fn the_page_reads_without_its_script() {
+fn the_page_is_readable_without_javascript() {
     let stream = killed().expect("records.failed", "==", 0.0).at(12_000, lost("steady", "no answer")).generator(-2, 40, 900).end(40_000);
     let page = page_of(&stream);
     let markup = markup(&page);
@@ -70,15 +70,15 @@ fn the_page_reads_without_its_script() {
     }
     assert_eq!(page, page_of(&stream), "the same facts give another page");
     // A blocked script does not trigger `noscript`, so the note is ordinary markup that the script hides.
-    let pictures = markup.matches("<figure ").count();
-    let told = markup.matches("<p class=\"note without-script\">This chart requires JavaScript. Its data is in ").count();
-    assert!(pictures > 8 && told == pictures && !markup.contains("<noscript"), "{told} of {pictures}");
+    let charts = markup.matches("<figure ").count();
+    let notes = markup.matches("<p class=\"note without-script\">This chart requires JavaScript. Its data is in ").count();
+    assert!(charts > 8 && notes == charts && !markup.contains("<noscript"), "{notes} of {charts}");
     assert!(assets::STYLES[1].contains("html.js .without-script { display: none; }"));
     assert!(!markup.contains("class=\"js"), "nothing is hidden before the script runs");
 }
 
 #[test]
-fn each_table_tells_what_it_has_no_room_for() {
+fn each_table_notes_its_omitted_windows() {
     let stream = Sample::new(&[("steady", 1)]).load("steady", -2, 10).requesters("storm", -2, 10, |_| {});
     let stream = (0..20).fold(stream, |stream, step| {
         let second = 10 + i64::from(step);
@@ -91,11 +91,11 @@ fn each_table_tells_what_it_has_no_room_for() {
 }
 
 #[test]
-fn every_link_within_the_page_has_a_place_and_every_id_is_its_own() {
-    links_lead_somewhere(&markup(&page_of(&killed().end(40_000))));
+fn every_anchor_resolves_and_every_id_is_unique() {
+    assert_links_resolve(&markup(&page_of(&killed().end(40_000))));
 }
 
-pub(crate) fn links_lead_somewhere(page: &str) {
+pub(crate) fn assert_links_resolve(page: &str) {
     let values = |before: &str| page.split(before).skip(1).map(|rest| rest.split('"').next().unwrap()).collect::<Vec<_>>();
     let mut ids = values(" id=\"");
     for link in values("href=\"#") {
@@ -109,7 +109,7 @@ pub(crate) fn links_lead_somewhere(page: &str) {
 
 pub(crate) const HOSTILE: &str = "</script></style></title><img src=x onerror=alert(1)>\"'><svg onload=alert(2)><!--\u{2028}";
 
-pub(crate) fn has_only_its_own_tags(markup: &str) {
+pub(crate) fn assert_no_injected_tags(markup: &str) {
     for tag in ["<img", "<svg", "<!--"] {
         assert!(!markup.contains(tag), "{tag} in the page");
     }
@@ -135,17 +135,17 @@ fn hostile_names_stay_text() {
     });
     let page = page_of(&stream);
     let markup = markup(&page);
-    has_only_its_own_tags(&markup);
+    assert_no_injected_tags(&markup);
     assert!(markup.contains("&lt;img src=x onerror=alert(1)&gt;"));
     assert_eq!(data(&page)["timeline"]["groups"][0]["name"], HOSTILE);
 }
 
 #[test]
-fn a_policy_allows_only_what_the_page_carries() {
-    has_a_strict_policy(&page_of(&Sample::new(&[]).end(1_000)));
+fn the_security_policy_allows_only_embedded_assets() {
+    assert_strict_policy(&page_of(&Sample::new(&[]).end(1_000)));
 }
 
-pub(crate) fn has_a_strict_policy(page: &str) {
+pub(crate) fn assert_strict_policy(page: &str) {
     let (_, policy) = page.split_once("http-equiv=\"Content-Security-Policy\" content=\"").unwrap();
     let policy = policy.split_once('"').unwrap().0;
     assert!(policy.starts_with("default-src 'none'; script-src 'sha256-") && !policy.contains("unsafe"), "{policy}");
@@ -197,13 +197,13 @@ fn the_data_have_the_keys_that_the_script_reads() {
     for (pointer, expected) in table {
         assert_eq!(keys(pointer), expected, "{pointer}");
     }
-    each_key_is_read_and_each_that_is_read_is_there(&data);
+    assert_script_and_data_keys_match(&data);
     assert_eq!(data["bands"][0]["label"], "kill broker 2");
     assert_eq!(data["outages"]["steps"][0]["cells"][0], json!([0, 0, 9_280, true]));
     assert_eq!(data["timeline"]["generator"]["cpu_percent"][0], Value::Null, "what was not measured");
 }
 
-fn each_key_is_read_and_each_that_is_read_is_there(data: &Value) {
+fn assert_script_and_data_keys_match(data: &Value) {
     let mut written = BTreeSet::new();
     keys_of(data, &mut written);
     // Scans only our script, not the library. Request reasons are dynamic keys, which the script does not name.
@@ -238,7 +238,7 @@ fn keys_of(value: &Value, keys: &mut BTreeSet<String>) {
 }
 
 #[test]
-fn a_run_that_was_cut_off_or_never_began_has_a_page_too() {
+fn an_aborted_or_unstarted_run_has_a_page() {
     let cut = page_of(&Sample::new(&[("steady", 1)]).load("steady", -2, 5).step(1, "kill", "1", 4_000));
     assert!(
         cut.contains("<p class=\"verdict verdict-interrupted\">INTERRUPTED</p>")

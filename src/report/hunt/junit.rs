@@ -1,7 +1,7 @@
 //! `hunt.xml`: a test case for each fault. A finding is a failure, an unconfirmed one an error, and a fault that was not tried is skipped.
 
 use crate::analyze::findings::Verdict;
-use crate::hunt::{Cell, CellResult, Summary};
+use crate::hunt::{FaultCoverage, FaultResult, Summary};
 use crate::report::junit::cases::{Case, ERROR, FAILURE, SKIPPED, suites};
 
 pub(crate) fn junit(summary: &Summary) -> String {
@@ -18,12 +18,12 @@ pub(crate) fn junit(summary: &Summary) -> String {
     suites(&[("hunt", cases.collect())])
 }
 
-fn case(cell: &Cell) -> Case<'_> {
+fn case(cell: &FaultCoverage) -> Case<'_> {
     let kind = match cell.result {
-        CellResult::Broke => Some(FAILURE),
-        CellResult::Unconfirmed => Some(ERROR),
-        CellResult::Slow | CellResult::StoppedByDesign | CellResult::Held => None,
-        CellResult::NeverFired | CellResult::NotTried => Some(SKIPPED),
+        FaultResult::Broke => Some(FAILURE),
+        FaultResult::Unconfirmed => Some(ERROR),
+        FaultResult::Slow | FaultResult::StoppedByDesign | FaultResult::Held => None,
+        FaultResult::NeverFired | FaultResult::NotTried => Some(SKIPPED),
     };
-    (&cell.description, kind.map(|kind| (kind, super::html::word(cell.result).to_owned())))
+    (&cell.description, kind.map(|kind| (kind, super::html::result_label(cell.result).to_owned())))
 }

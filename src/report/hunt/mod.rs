@@ -9,7 +9,7 @@ use std::path::Path;
 pub(crate) use self::html::html;
 pub(crate) use self::junit::junit;
 use super::text::style::Style;
-use crate::digits::{counted, shell_word};
+use crate::digits::{counted, shell_quote};
 use crate::hunt::{Finding, Summary};
 
 pub(crate) fn trial_folder(number: u32) -> String {
@@ -34,7 +34,7 @@ fn repeats(finding: &Finding) -> String {
 }
 
 fn command(finding: &Finding, folder: &Path) -> String {
-    format!("chaos run {} --allow-exec", shell_word(&folder.join(&finding.plan).display().to_string()))
+    format!("chaos run {} --allow-exec", shell_quote(&folder.join(&finding.plan).display().to_string()))
 }
 
 pub(crate) fn text(summary: &Summary, folder: &Path, colour: bool) -> String {

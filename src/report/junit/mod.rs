@@ -51,9 +51,9 @@ pub fn document(suites: impl IntoIterator<Item = Told>) -> String {
 
 /// The document for a run that did not finish or never started: one case, with an error that gives the reason.
 #[must_use]
-pub fn unfinished(plan: &str, why: &str) -> String {
+pub fn unfinished(plan: &str, reason: &str) -> String {
     let counts = |element| counted(element, &[kind(Verdict::Interrupted)]);
-    let error = Element::new("error").attribute("message", why).attribute("type", Verdict::Interrupted.word()).text(why);
+    let error = Element::new("error").attribute("message", reason).attribute("type", Verdict::Interrupted.word()).text(reason);
     let case = Element::new("testcase").attribute("classname", plan).attribute("name", "the run came to its end").child(error);
     let suite = counts(Element::new("testsuite").attribute("name", plan)).child(case);
     xml::document(&counts(Element::new("testsuites").attribute("name", "chaos")).child(suite))
@@ -94,8 +94,8 @@ fn case(plan: &str, check: &CheckFinding) -> Element {
     }
     let Some(kind) = kind(check.verdict) else { return case };
     let message = check.reasons.first().map_or("", String::as_str);
-    let told = Element::new(kind).attribute("message", message).attribute("type", check.verdict.word());
-    case.child(told.text(&check.reasons.join("\n")))
+    let failure = Element::new(kind).attribute("message", message).attribute("type", check.verdict.word());
+    case.child(failure.text(&check.reasons.join("\n")))
 }
 
 /// The element name for a verdict; `None` for PASS.

@@ -8,7 +8,7 @@ use crate::analyze::Analysis;
 use crate::record::fact::Fact;
 use crate::record::sample::{Pair, Sample};
 
-fn told(stream: &Sample) -> String {
+fn xml_of(stream: &Sample) -> String {
     let analysis = Analysis::of_sample(stream);
     let findings = analysis.finish();
     document([Suite { run: analysis.run(), findings: &findings, folder: Path::new("results/a run") }.told()])
@@ -28,11 +28,11 @@ fn killed() -> Sample {
 /// Each case's class, name and time, and the name, type and message of its failure or error.
 fn cases<'a>(document: &'a Document<'a>) -> Vec<(&'a str, &'a str, Option<&'a str>, String)> {
     let of = |case: Node<'a, 'a>| {
-        let wrong = case.first_element_child().map_or_else(String::new, |wrong| {
-            let attribute = |name| wrong.attribute(name).unwrap_or_default();
-            format!("{} {}: {}", wrong.tag_name().name(), attribute("type"), attribute("message"))
+        let failure = case.first_element_child().map_or_else(String::new, |failure| {
+            let attribute = |name| failure.attribute(name).unwrap_or_default();
+            format!("{} {}: {}", failure.tag_name().name(), attribute("type"), attribute("message"))
         });
-        (case.attribute("classname").unwrap(), case.attribute("name").unwrap(), case.attribute("time"), wrong)
+        (case.attribute("classname").unwrap(), case.attribute("name").unwrap(), case.attribute("time"), failure)
     };
     document.descendants().filter(|node| node.has_tag_name("testcase")).map(of).collect()
 }
@@ -42,8 +42,8 @@ fn counts<'a>(node: Node<'a, 'a>) -> [&'a str; 3] {
 }
 
 #[test]
-fn a_case_stands_for_each_thing_that_the_verdict_depends_on() {
-    let text = told(&killed().end(20_000));
+fn each_check_behind_the_verdict_is_a_test_case() {
+    let text = xml_of(&killed().end(20_000));
     let document = Document::parse(&text).unwrap();
     let none = String::new;
     let expected = [
@@ -73,19 +73,20 @@ fn a_case_stands_for_each_thing_that_the_verdict_depends_on() {
 }
 
 #[test]
-fn hangs_are_failures_and_runs_that_were_cut_off_are_errors() {
-    let hanging = told(&killed().gap(Pair("steady", 0, 1), 13_000, None).end(20_000));
+fn hangs_are_failures_and_aborted_runs_are_errors() {
+    let hanging = xml_of(&killed().gap(Pair("steady", 0, 1), 13_000, None).end(20_000));
     let document = Document::parse(&hanging).unwrap();
-    let wrong: Vec<String> = cases(&document).into_iter().map(|(.., wrong)| wrong).filter(|wrong| wrong.contains("HANG")).collect();
-    assert_eq!(wrong, ["failure HANG: 1 producer-partition pair of group `steady` had not recovered by the end"]);
-    let text = told(&killed());
+    let failure: Vec<String> =
+        cases(&document).into_iter().map(|(.., failure)| failure).filter(|failure| failure.contains("HANG")).collect();
+    assert_eq!(failure, ["failure HANG: 1 producer-partition pair of group `steady` had not recovered by the end"]);
+    let text = xml_of(&killed());
     let document = Document::parse(&text).unwrap();
     assert!(cases(&document)[0].3.starts_with("error INTERRUPTED: the recording is incomplete"), "{text}");
     assert_eq!(document.root_element().first_element_child().unwrap().attribute("time"), None);
 }
 
 #[test]
-fn a_run_that_came_to_nothing_is_told_as_an_error() {
+fn a_run_without_a_result_is_reported_as_an_error() {
     let text = unfinished("broker-kill", "no container engine at <unix:///no-such.sock>");
     let document = Document::parse(&text).unwrap();
     let expected = "error INTERRUPTED: no container engine at <unix:///no-such.sock>".to_owned();
@@ -116,20 +117,20 @@ proptest! {
                 run.versions.insert(why.clone(), target.clone());
             }
         }
-        let text = told(&stream.at(20_000, Fact::RunEnded { interrupted: Some(why.clone()) }));
+        let text = xml_of(&stream.at(20_000, Fact::RunEnded { interrupted: Some(why.clone()) }));
         let document = Document::parse(&text).unwrap();
         let allowed: String = plan.chars().filter(|character| !character.is_control() || matches!(character, '\t' | '\n' | '\r')).collect();
         if allowed == plan && !plan.contains(['\u{fffe}', '\u{ffff}']) {
             let suite = document.root_element().first_element_child().unwrap();
             prop_assert_eq!(suite.attribute("name").unwrap(), plan);
         }
-        let wrong = cases(&document);
-        prop_assert!(wrong[0].3.starts_with("error INTERRUPTED: the run was interrupted: "));
+        let failure = cases(&document);
+        prop_assert!(failure[0].3.starts_with("error INTERRUPTED: the run was interrupted: "));
     }
 }
 
 #[test]
-fn control_characters_and_markup_are_no_danger() {
+fn control_characters_are_dropped_and_markup_is_escaped() {
     let why = "a\u{0}b\u{8}c\u{b}d]]>e<f>&amp;\"'\u{1b}[31m\u{fffe}\nnext\tline\r";
     let text = unfinished("<plan a=\"b\">", why);
     let document = Document::parse(&text).unwrap();

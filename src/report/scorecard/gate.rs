@@ -1,9 +1,9 @@
 //! The runs of a suite, for the regression gate.
 
 use super::input::{App, Run, RunFile};
-use super::score::publishable;
+use super::score::sanitize;
 use super::{FAULTS, Scorecard};
-use crate::analyze::compare::gate::Subject;
+use crate::analyze::compare::gate::GateSubject;
 use crate::digits::grouped;
 
 /// The metrics that a suite measures for each application. The first one is per fault.
@@ -11,21 +11,21 @@ pub(crate) const GATED_METRICS: [&str; 5] =
     ["outage.max", "records.lost", "records.duplicated", "records.failed", "metadata-requests.total"];
 
 /// One subject for each application.
-pub(crate) fn subjects(runs: &[Run]) -> Vec<Subject> {
+pub(crate) fn subjects(runs: &[Run]) -> Vec<GateSubject> {
     let scorecard = Scorecard::of(runs);
-    let subject = |score: &super::Score| {
+    let subject = |score: &super::AppScore| {
         let doubts = score.unknown.iter().cloned().chain(scorecard.incompleteness()).collect();
-        let mut subject = Subject { name: score.name.clone(), doubts, ..Subject::default() };
+        let mut subject = GateSubject { name: score.name.clone(), caveats: doubts, ..GateSubject::default() };
         for file in runs.iter().filter_map(|run| run.file.as_ref()) {
-            file.apps.iter().filter(|app| publishable(&app.name) == score.name).for_each(|app| add(file, app, &mut subject));
+            file.apps.iter().filter(|app| sanitize(&app.name) == score.name).for_each(|app| add(file, app, &mut subject));
         }
         subject
     };
     scorecard.apps.iter().map(subject).collect()
 }
 
-fn add(file: &RunFile, app: &App, subject: &mut Subject) {
-    let is_trusted = file.distrust(app).is_empty();
+fn add(file: &RunFile, app: &App, subject: &mut GateSubject) {
+    let is_trusted = file.invalid_reasons(app).is_empty();
     let mut problems: Vec<(String, String)> = Vec::new();
     for fault in [None].into_iter().chain((0..FAULTS.len()).filter(|fault| file.includes(*fault)).map(Some)) {
         let when = fault.map_or_else(|| "before the first fault".to_owned(), |fault| format!("at {}", FAULTS[fault].name));
@@ -48,6 +48,6 @@ fn add(file: &RunFile, app: &App, subject: &mut Subject) {
         }
     }
     for (key, text) in problems {
-        subject.problems.entry(key).or_insert_with(|| publishable(&text));
+        subject.problems.entry(key).or_insert_with(|| sanitize(&text));
     }
 }

@@ -11,7 +11,7 @@ use crate::analyze::verdict::app_setup_case;
 use crate::model::suite::{APP_FAULTS, CLUSTER_FAULTS};
 
 /// Reason codes that void the run for every application.
-const DISTRUST: [&str; 9] = [
+const INVALIDATING: [&str; 9] = [
     "events_lost",
     "proxy_file_limit",
     "tracking_limit",
@@ -209,7 +209,7 @@ struct Impact {
 
 /// What happened to one application during one fault of one run.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Sample {
+pub(super) struct FaultSample {
     /// `None` if it was not measured, or never ended.
     pub(super) outage_ms: Option<i64>,
     pub(super) is_hang: bool,
@@ -227,7 +227,7 @@ impl App {
     }
 
     /// Reasons that prevent a PASS but leave the measured outages valid.
-    pub(super) fn doubts(&self) -> impl Iterator<Item = &String> {
+    pub(super) fn unknown_reasons(&self) -> impl Iterator<Item = &String> {
         self.reasons_with(&["not_audited", "flow_unknown", "check_unknown", "helper_unknown"])
     }
 
@@ -254,13 +254,13 @@ impl RunFile {
     }
 
     /// Why this run proves nothing about the application; empty if it can be trusted.
-    pub(super) fn distrust(&self, app: &App) -> Vec<String> {
+    pub(super) fn invalid_reasons(&self, app: &App) -> Vec<String> {
         let setup = self.checks.iter().filter(|check| check.name == app_setup_case(&app.name));
         let mut own: Vec<&str> = setup.flat_map(|check| &check.reasons).map(String::as_str).collect();
         if own.is_empty() && app.connections == 0 {
             own.push("the application never connected");
         }
-        self.reasons_with(&DISTRUST).into_iter().chain(own).map(str::to_owned).collect()
+        self.reasons_with(&INVALIDATING).into_iter().chain(own).map(str::to_owned).collect()
     }
 
     pub(super) fn warnings(&self) -> Vec<&str> {
@@ -331,12 +331,12 @@ impl RunFile {
     }
 
     /// What happened during a fault, or before the first fault.
-    pub(super) fn sample(&self, app: &App, fault: Option<usize>) -> Sample {
+    pub(super) fn sample(&self, app: &App, fault: Option<usize>) -> FaultSample {
         let impacts = self.impacts(app, fault);
         let is_hang = impacts.iter().any(|(_, impact)| impact.never_recovered > 0);
-        let (crashes, of_added) = self.crashes(app);
+        let (crashes, added_crashes) = self.crashes(app);
         let is_crash = crashes.iter().any(|exit| self.fault_at(exit.at_ms) == fault);
-        let is_spoiled = of_added.iter().any(|exit| self.fault_at(exit.at_ms) == fault);
+        let is_confounded = added_crashes.iter().any(|exit| self.fault_at(exit.at_ms) == fault);
         let longest_ms = impacts.iter().map(|(_, impact)| impact.longest_outage_ms).max().unwrap_or(0);
         // An application that exited just before the fault still counts as active in `run.json`.
         let has_just_exited =
@@ -346,7 +346,7 @@ impl RunFile {
         // Records that wait for a crashed application do not count as an outage of a later fault.
         let is_down = first.is_some_and(|(incident, _)| crashes.iter().any(|exit| exit.at_ms < incident.start_ms));
         let is_visible = app.sent_without_acks == 0 && (is_active || (longest_ms > 0 && !is_down));
-        let is_measured = fault.is_some_and(|fault| self.is_injected(app, fault)) && is_visible && !is_spoiled;
-        Sample { outage_ms: (is_measured && !is_hang && !is_crash).then_some(longest_ms), is_hang, is_crash }
+        let is_measured = fault.is_some_and(|fault| self.is_injected(app, fault)) && is_visible && !is_confounded;
+        FaultSample { outage_ms: (is_measured && !is_hang && !is_crash).then_some(longest_ms), is_hang, is_crash }
     }
 }

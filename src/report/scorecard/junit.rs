@@ -1,6 +1,6 @@
 //! `scorecard.xml`: a JUnit suite per application. FAIL is a failure, UNKNOWN is an error, and unmeasured cases are skipped.
 
-use super::{Cell, Score, Scorecard};
+use super::{AppScore, FaultScore, Scorecard};
 use crate::analyze::findings::Verdict;
 use crate::digits::grouped;
 use crate::report::junit::cases::{self, ERROR, FAILURE, SKIPPED};
@@ -15,7 +15,7 @@ impl Scorecard {
     }
 }
 
-fn cases(app: &Score) -> Vec<Case> {
+fn cases(app: &AppScore) -> Vec<Case> {
     let untrusted = || Some((ERROR, app.unknown.join("\n")));
     let lost = match app.lost {
         _ if app.trusted_runs == 0 => untrusted(),
@@ -38,7 +38,7 @@ fn cases(app: &Score) -> Vec<Case> {
     app.faults.iter().map(|cell| fault(app, cell)).chain(others).chain(worked).collect()
 }
 
-fn fault(app: &Score, cell: &Cell) -> Case {
+fn fault(app: &AppScore, cell: &FaultScore) -> Case {
     let outcome = match cell.verdict {
         None => Some((SKIPPED, "not measured".to_owned())),
         Some(Verdict::Pass) => None,

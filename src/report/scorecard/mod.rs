@@ -39,7 +39,7 @@ pub(crate) struct Scorecard {
     unfinished_runs: Vec<String>,
     /// The faults that were selected and applied to at least one application.
     faults: Vec<&'static Fault>,
-    apps: Vec<Score>,
+    apps: Vec<AppScore>,
     /// A sentence for each flow of each run.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     flows: Vec<String>,
@@ -48,7 +48,7 @@ pub(crate) struct Scorecard {
 
 /// One application over all runs that can be trusted for it.
 #[derive(Debug, Serialize)]
-struct Score {
+struct AppScore {
     name: String,
     kind: String,
     verdict: Verdict,
@@ -56,7 +56,7 @@ struct Score {
     clients: Vec<String>,
     trusted_runs: usize,
     /// In the order of [`Scorecard::faults`].
-    faults: Vec<Cell>,
+    faults: Vec<FaultScore>,
     /// This and the next two are medians.
     acknowledged: Option<i64>,
     fetched: Option<i64>,
@@ -82,18 +82,18 @@ struct Score {
 
 /// One application in one fault.
 #[derive(Debug, Serialize)]
-struct Cell {
+struct FaultScore {
     fault: &'static str,
     /// `None`: not measured.
     verdict: Option<Verdict>,
     /// The longest outage of each run that was measured and recovered.
-    outage_ms: Option<Spread>,
+    outage_ms: Option<SummaryStats>,
     hangs: usize,
     crashes: usize,
 }
 
 #[derive(Clone, Copy, Debug, Serialize)]
-struct Spread {
+struct SummaryStats {
     median: i64,
     min: i64,
     max: i64,

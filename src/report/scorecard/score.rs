@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::input::{App, Exit, Flow, Run, RunFile, Sample};
-use super::{BugScore, Cell, FAULTS, Score, Scorecard, Spread};
+use super::input::{App, Exit, FaultSample, Flow, Run, RunFile};
+use super::{AppScore, BugScore, FAULTS, FaultScore, Scorecard, SummaryStats};
 use crate::analyze::findings::Verdict;
 use crate::digits::grouped;
 use crate::report::text::format::moment_ms;
@@ -19,7 +19,7 @@ const PATH_DELIMITERS: &str = " \"'`()[]{}=,;";
 
 /// One application in one run.
 #[derive(Clone, Copy)]
-struct Entry<'a> {
+struct AppRun<'a> {
     number: u32,
     file: &'a RunFile,
     app: &'a App,
@@ -30,26 +30,26 @@ impl Scorecard {
     pub(crate) fn of(runs: &[Run]) -> Self {
         let finished: Vec<(u32, &RunFile)> = runs.iter().filter_map(|run| Some((run.number, run.file.as_ref()?))).collect();
         let unfinished_runs: Vec<String> = runs.iter().filter(|run| run.file.is_none()).map(|run| Run::folder(run.number)).collect();
-        let (mut by_name, mut warnings) = (Vec::<Vec<Entry<'_>>>::new(), Vec::new());
+        let (mut by_name, mut warnings) = (Vec::<Vec<AppRun<'_>>>::new(), Vec::new());
         for &(number, file) in &finished {
-            warnings.extend(file.warnings().into_iter().map(|warning| of_run(number, warning)));
+            warnings.extend(file.warnings().into_iter().map(|warning| with_run_prefix(number, warning)));
             for app in &file.apps {
                 let added = |exit| format!("`{}` could not be scaled, because its new instance {}", app.name, crash_text(file, exit));
-                warnings.extend(file.crashes(app).1.first().map(|exit| of_run(number, &added(exit))));
+                warnings.extend(file.crashes(app).1.first().map(|exit| with_run_prefix(number, &added(exit))));
                 match by_name.iter_mut().find(|entries| entries[0].app.name == app.name) {
-                    Some(entries) => entries.push(Entry { number, file, app }),
-                    None => by_name.push(vec![Entry { number, file, app }]),
+                    Some(entries) => entries.push(AppRun { number, file, app }),
+                    None => by_name.push(vec![AppRun { number, file, app }]),
                 }
             }
         }
         let is_included = |fault: &usize| finished.iter().any(|(_, file)| file.includes(*fault));
         let faults: Vec<usize> = (0..FAULTS.len()).filter(is_included).collect();
-        let mut apps: Vec<Score> = by_name.iter().map(|entries| score(entries, &faults)).collect();
+        let mut apps: Vec<AppScore> = by_name.iter().map(|entries| score(entries, &faults)).collect();
         apps.sort_by_key(|app| app.kind == "group");
         let has = |verdict: Verdict| apps.iter().any(|app| app.verdict == verdict);
         let first = finished.first().map(|(_, file)| *file);
-        let version = |name: &str| first?.versions.get(name).map(|text| publishable(text));
-        let machine = |name: &str| first?.machine.get(name).map(|text| publishable(text));
+        let version = |name: &str| first?.versions.get(name).map(|text| sanitize(text));
+        let machine = |name: &str| first?.machine.get(name).map(|text| sanitize(text));
         Self {
             format: 1,
             verdict: verdict(has(Verdict::Fail), has(Verdict::Unknown) || apps.is_empty() || !unfinished_runs.is_empty()),
@@ -63,7 +63,7 @@ impl Scorecard {
             apps,
             flows: finished
                 .iter()
-                .flat_map(|(number, file)| file.flows.iter().map(|flow| of_run(*number, &flow_text(file, flow))))
+                .flat_map(|(number, file)| file.flows.iter().map(|flow| with_run_prefix(*number, &flow_text(file, flow))))
                 .collect(),
             warnings,
         }
@@ -81,7 +81,7 @@ fn flow_text(file: &RunFile, flow: &Flow) -> String {
     for ((kind, fault), (count, example)) in by_fault {
         let when = fault.map_or_else(|| "outside the faults".to_owned(), |fault| format!("at {fault}"));
         let example = example.map(|example| format!(", such as {}", example.place)).unwrap_or_default();
-        text += &format!("; {} {} {when}{example}", grouped(count), kind.words());
+        text += &format!("; {} {} {when}{example}", grouped(count), kind.label());
     }
     text
 }
@@ -95,11 +95,11 @@ fn verdict(is_failure: bool, is_unknown: bool) -> Verdict {
 }
 
 /// `entries` is not empty.
-fn score(entries: &[Entry<'_>], included: &[usize]) -> Score {
-    let trusted: Vec<Entry<'_>> = entries.iter().copied().filter(|entry| entry.file.distrust(entry.app).is_empty()).collect();
-    let faults: Vec<Cell> = included.iter().map(|fault| cell(&trusted, *fault)).collect();
+fn score(entries: &[AppRun<'_>], included: &[usize]) -> AppScore {
+    let trusted: Vec<AppRun<'_>> = entries.iter().copied().filter(|entry| entry.file.invalid_reasons(entry.app).is_empty()).collect();
+    let faults: Vec<FaultScore> = included.iter().map(|fault| fault_score(&trusted, *fault)).collect();
     let median = |of: fn(&App) -> u64| {
-        spread(trusted.iter().map(|entry| i64::try_from(of(entry.app)).unwrap_or(i64::MAX)).collect()).map(|spread| spread.median)
+        summary_stats(trusted.iter().map(|entry| i64::try_from(of(entry.app)).unwrap_or(i64::MAX)).collect()).map(|stats| stats.median)
     };
     // Zero is reported only if every trusted run measured the count.
     let worst = |of: fn(&App) -> Option<u64>| {
@@ -109,14 +109,15 @@ fn score(entries: &[Entry<'_>], included: &[usize]) -> Score {
     let early = trusted.iter().map(|entry| entry.file.sample(entry.app, None));
     let early_failures = early.filter(|sample| sample.is_crash || sample.is_hang).count();
     let (lost, bugs, unknown) = (worst(|app| app.lost), bugs(&trusted), unknown(entries, included, &faults));
-    let failures: Vec<String> = trusted.iter().flat_map(|entry| entry.app.failures().map(|text| of_run(entry.number, text))).collect();
+    let failures: Vec<String> =
+        trusted.iter().flat_map(|entry| entry.app.failures().map(|text| with_run_prefix(entry.number, text))).collect();
     let has_failed_fault = faults.iter().any(|cell| cell.verdict == Some(Verdict::Fail));
     let crashes: Vec<String> = entries.iter().copied().filter_map(crash).collect();
     // A crash needs no trusted measurement.
     let has_failed = has_failed_fault || early_failures > 0 || !crashes.is_empty() || !failures.is_empty();
-    Score {
-        name: publishable(&entries[0].app.name),
-        kind: publishable(&entries[0].app.kind),
+    AppScore {
+        name: sanitize(&entries[0].app.name),
+        kind: sanitize(&entries[0].app.kind),
         verdict: verdict(has_failed || lost > Some(0) || !bugs.is_empty(), !unknown.is_empty()),
         clients: clients(entries),
         trusted_runs: trusted.len(),
@@ -137,29 +138,30 @@ fn score(entries: &[Entry<'_>], included: &[usize]) -> Score {
     }
 }
 
-fn cell(trusted: &[Entry<'_>], fault: usize) -> Cell {
-    let samples: Vec<Sample> = trusted.iter().map(|entry| entry.file.sample(entry.app, Some(fault))).collect();
+fn fault_score(trusted: &[AppRun<'_>], fault: usize) -> FaultScore {
+    let samples: Vec<FaultSample> = trusted.iter().map(|entry| entry.file.sample(entry.app, Some(fault))).collect();
     let hangs = samples.iter().filter(|sample| sample.is_hang).count();
     let crashes = samples.iter().filter(|sample| sample.is_crash).count();
-    let outage_ms = spread(samples.iter().filter_map(|sample| sample.outage_ms).collect());
+    let outage_ms = summary_stats(samples.iter().filter_map(|sample| sample.outage_ms).collect());
     let (is_failure, is_unknown) = (hangs + crashes > 0, trusted.is_empty());
     let verdict = (is_failure || is_unknown || outage_ms.is_some()).then(|| verdict(is_failure, is_unknown));
-    Cell { fault: FAULTS[fault].name, verdict, outage_ms, hangs, crashes }
+    FaultScore { fault: FAULTS[fault].name, verdict, outage_ms, hangs, crashes }
 }
 
-fn spread(mut values: Vec<i64>) -> Option<Spread> {
+fn summary_stats(mut values: Vec<i64>) -> Option<SummaryStats> {
     values.sort_unstable();
     let (min, max, runs) = (*values.first()?, *values.last()?, values.len());
-    Some(Spread { median: values[(runs - 1) / 2].midpoint(values[runs / 2]), min, max, runs })
+    Some(SummaryStats { median: values[(runs - 1) / 2].midpoint(values[runs / 2]), min, max, runs })
 }
 
-fn unknown(entries: &[Entry<'_>], included: &[usize], cells: &[Cell]) -> Vec<String> {
+fn unknown(entries: &[AppRun<'_>], included: &[usize], cells: &[FaultScore]) -> Vec<String> {
     let mut reasons = Vec::new();
     for entry in entries {
-        reasons.extend(entry.file.distrust(entry.app).iter().map(|reason| of_run(entry.number, reason)));
+        reasons.extend(entry.file.invalid_reasons(entry.app).iter().map(|reason| with_run_prefix(entry.number, reason)));
     }
-    reasons.extend(entries.iter().flat_map(|entry| entry.app.doubts().map(|reason| of_run(entry.number, reason))));
-    let has_failed = |(fault, cell): &(&usize, &Cell)| cell.verdict.is_none() && entries.iter().any(|entry| entry.file.has_failed(**fault));
+    reasons.extend(entries.iter().flat_map(|entry| entry.app.unknown_reasons().map(|reason| with_run_prefix(entry.number, reason))));
+    let has_failed =
+        |(fault, cell): &(&usize, &FaultScore)| cell.verdict.is_none() && entries.iter().any(|entry| entry.file.has_failed(**fault));
     let failed: Vec<String> = included.iter().zip(cells).filter(has_failed).map(|(_, cell)| format!("`{}`", cell.fault)).collect();
     if !failed.is_empty() {
         let noun = if failed.len() == 1 { "fault" } else { "faults" };
@@ -171,34 +173,34 @@ fn unknown(entries: &[Entry<'_>], included: &[usize], cells: &[Cell]) -> Vec<Str
     reasons
 }
 
-fn clients(entries: &[Entry<'_>]) -> Vec<String> {
+fn clients(entries: &[AppRun<'_>]) -> Vec<String> {
     let mut names = BTreeSet::new();
     for client in entries.iter().flat_map(|entry| &entry.app.clients) {
         if let Some(software) = &client.software {
-            names.insert(publishable(&format!("{software} {}", client.version.as_deref().unwrap_or(""))));
+            names.insert(sanitize(&format!("{software} {}", client.version.as_deref().unwrap_or(""))));
         }
     }
     names.into_iter().collect()
 }
 
-fn bugs(trusted: &[Entry<'_>]) -> Vec<BugScore> {
+fn bugs(trusted: &[AppRun<'_>]) -> Vec<BugScore> {
     let (mut seen, mut bugs) = (BTreeSet::new(), Vec::new());
     for entry in trusted {
         for found in entry.app.bugs.iter().filter(|found| seen.insert(found.bug.clone())) {
             bugs.push(BugScore {
-                bug: publishable(&found.bug),
+                bug: sanitize(&found.bug),
                 runs: trusted.iter().filter(|other| other.app.bugs.iter().any(|bug| bug.bug == found.bug)).count(),
                 run: Run::folder(entry.number),
                 at_ms: found.at_ms,
-                evidence: publishable(&found.evidence),
+                evidence: sanitize(&found.evidence),
             });
         }
     }
     bugs
 }
 
-fn crash(entry: Entry<'_>) -> Option<String> {
-    entry.file.crashes(entry.app).0.first().map(|exit| of_run(entry.number, &crash_text(entry.file, exit)))
+fn crash(entry: AppRun<'_>) -> Option<String> {
+    entry.file.crashes(entry.app).0.first().map(|exit| with_run_prefix(entry.number, &crash_text(entry.file, exit)))
 }
 
 fn crash_text(file: &RunFile, exit: &Exit) -> String {
@@ -208,12 +210,12 @@ fn crash_text(file: &RunFile, exit: &Exit) -> String {
     format!("crashed at {} {when}{code}{}", moment_ms(exit.at_ms), output.unwrap_or_default())
 }
 
-fn of_run(number: u32, text: &str) -> String {
-    format!("{}: {}", Run::folder(number), publishable(text))
+fn with_run_prefix(number: u32, text: &str) -> String {
+    format!("{}: {}", Run::folder(number), sanitize(text))
 }
 
 /// One bounded line without control characters, with absolute paths reduced to their last component.
-pub(super) fn publishable(text: &str) -> String {
+pub(super) fn sanitize(text: &str) -> String {
     let line = text.replace(char::is_control, " ");
     let words = line.trim().split_inclusive(|character: char| PATH_DELIMITERS.contains(character));
     fitted(&words.map(without_directories).collect::<String>(), TEXT_MAX)

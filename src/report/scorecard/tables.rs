@@ -1,6 +1,6 @@
 //! The wording and tables that all formats of a scorecard share.
 
-use super::{BugScore, Cell, Score, Scorecard};
+use super::{AppScore, BugScore, FaultScore, Scorecard};
 use crate::analyze::findings::Verdict;
 use crate::digits::grouped;
 use crate::report::text::format::{moment_ms, span_ms};
@@ -20,7 +20,7 @@ pub(super) const LEGEND: [&str; 3] = [
 
 impl Scorecard {
     /// For example `Kafka 4.3.0, 3 runs, 2 cores, AMD EPYC`.
-    pub(super) fn facts(&self) -> String {
+    pub(super) fn subtitle(&self) -> String {
         let runs = format!("{} {}", self.runs.len(), if self.runs.len() == 1 { "run" } else { "runs" });
         let kafka = self.kafka.as_ref().map(|version| format!("Kafka {version}"));
         let cores = self.cores.as_ref().map(|cores| format!("{cores} {}", if cores == "1" { "core" } else { "cores" }));
@@ -87,7 +87,7 @@ impl Scorecard {
     }
 }
 
-impl Score {
+impl AppScore {
     pub(super) fn early_failure(&self) -> Option<String> {
         (self.early_failures > 0)
             .then(|| format!("crashed or hung before the first fault{}", share(self.early_failures, self.trusted_runs)))
@@ -100,7 +100,7 @@ impl BugScore {
     }
 }
 
-impl Cell {
+impl FaultScore {
     /// The worst outcome, or the median outage.
     pub(super) fn summary(&self, runs: usize) -> String {
         match self.outage_ms {

@@ -1,6 +1,6 @@
 use serde_json::{Value, json};
 
-use super::score::publishable;
+use super::score::sanitize;
 use super::{Run, Scorecard};
 use crate::analyze::findings::Verdict;
 
@@ -239,6 +239,6 @@ fn absolute_paths_lose_their_directories() {
         ("at f (file:///srv/a/b.js:1:2)", "at f (file:.../b.js:1:2)"),
         ("orders/0 at 60/s, see https://example.org/a/b", "orders/0 at 60/s, see https://example.org/a/b"),
     ] {
-        assert_eq!(publishable(text), expected);
+        assert_eq!(sanitize(text), expected);
     }
 }

@@ -11,7 +11,7 @@ impl Scorecard {
     /// Lines of at most 120 columns.
     pub(crate) fn text(&self, colour: bool) -> String {
         let style = Style { colour };
-        let mut lines = vec![format!("{}  {}", style.verdict(self.verdict), fitted(&self.facts(), WIDTH - 10))];
+        let mut lines = vec![format!("{}  {}", style.verdict(self.verdict), fitted(&self.subtitle(), WIDTH - 10))];
         if !self.apps.is_empty() {
             for titled in [self.outages(), self.totals()] {
                 lines.extend([String::new(), style.heading(titled.title)]);
@@ -36,7 +36,7 @@ impl Scorecard {
 
     /// `scorecard.md`.
     pub(crate) fn markdown(&self) -> String {
-        let mut text = format!("# Scorecard: {}\n\n{}\n", self.verdict.word(), escape(&self.facts()));
+        let mut text = format!("# Scorecard: {}\n\n{}\n", self.verdict.word(), escape(&self.subtitle()));
         if !self.apps.is_empty() {
             for titled in [self.outages(), self.totals()] {
                 text += &format!("\n## {}\n\n{}", titled.title, markdown_table(&titled.table));

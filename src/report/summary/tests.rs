@@ -8,14 +8,14 @@ use proptest::prelude::*;
 use super::*;
 use crate::record::folder::RunFolder;
 use crate::record::sample::layers::fenced;
-use crate::record::sample::scenes::{MOVED, cluster, killed};
+use crate::record::sample::scenarios::{MOVED, cluster, killed};
 use crate::record::sample::{Pair, Sample};
 use crate::report::replay::Replay;
 use crate::report::results::Results;
 
 fn written(stream: &Sample, folder: &Path) -> (Replay, Diagnosis) {
     let mut results = Results::create(RunFolder::exactly(folder).unwrap()).unwrap();
-    stream.facts.iter().for_each(|fact| results.write(fact).unwrap());
+    stream.facts.iter().for_each(|event| results.write(event).unwrap());
     let diagnosis = results.finish().unwrap().1.diagnosis().clone();
     (Replay::read(folder).unwrap(), diagnosis)
 }
@@ -50,7 +50,7 @@ proptest! {
                 6 => stream.shows_count(node, 3, at_ms),
                 7 => stream.followed((node > 1).then_some(node), at_ms),
                 8 => stream.record(at_ms, MOVED.changed(), at_ms).record(at_ms + 1, fenced(2), at_ms),
-                _ => stream.refused(Pair("steady", 0, 0), node, 19, at_ms),
+                _ => stream.rejected(Pair("steady", 0, 0), node, 19, at_ms),
             };
         }
         for (producer, partition, from_ms, length_ms, odd_us) in gaps {
@@ -79,10 +79,10 @@ proptest! {
             prop_assert!(line.contains(&format!(" {}/{} ", row["stalled_pairs"], row["total_pairs"])), "{line}");
             let Some(step) = incident.steps.first() else { continue };
             let of_step = || recovery.iter().filter(|row| row["step"] == step.to_string());
-            let pairs = |least_ms| of_step().filter(|row| outage_ms(row) >= least_ms).map(|row| (&row["producer"], &row["partition"])).collect::<BTreeSet<_>>();
+            let pairs = |min_ms| of_step().filter(|row| outage_ms(row) >= min_ms).map(|row| (&row["producer"], &row["partition"])).collect::<BTreeSet<_>>();
             prop_assert_eq!((pairs(1).len() as u64, pairs(0).len() as u64), (incident.stalled_pairs, incident.total_pairs));
-            let whole_ms = incident.overlap.as_ref().map_or(0, |overlap| overlap.outage_ms).max(incident.longest_outage_ms);
-            prop_assert_eq!(of_step().map(outage_ms).max().unwrap_or(0), whole_ms);
+            let total_ms = incident.overlap.as_ref().map_or(0, |overlap| overlap.outage_ms).max(incident.longest_outage_ms);
+            prop_assert_eq!(of_step().map(outage_ms).max().unwrap_or(0), total_ms);
         }
         let longest = diagnosis.incidents.iter().flat_map(|one| [Some(one.longest_outage_ms), one.overlap.as_ref().map(|of| of.outage_ms)]);
         prop_assert_eq!(longest.flatten().max().unwrap_or(0), recovery.iter().map(outage_ms).max().unwrap_or(0));

@@ -3,7 +3,7 @@
 use super::format::{moment_ms, span_ms};
 use super::head::or_dash;
 use super::table::{Table, Titled, fitted};
-use crate::analyze::apps::model::{App, Dated};
+use crate::analyze::apps::model::{App, Timed};
 use crate::analyze::incident::model::Diagnosis;
 use crate::digits::{bytes, counted, grouped};
 use crate::record::apps::Resumed;
@@ -75,7 +75,7 @@ pub(crate) fn lag(app: &App) -> Option<String> {
 /// Where a new process resumed, if that was not the committed offset.
 pub(crate) fn resumed(App { name, resumed, .. }: &App) -> Option<String> {
     let distance = |one: &Resumed| Some(one.offset - one.committed?).filter(|distance| *distance != 0);
-    let Dated { at_ms, what } =
+    let Timed { at_ms, what } =
         resumed.iter().filter(|one| distance(&one.what).is_some()).max_by_key(|one| distance(&one.what).map(i64::abs))?;
     let (records, side) =
         distance(what).map(|distance| (grouped(distance.unsigned_abs()), if distance < 0 { "before" } else { "after" }))?;
@@ -135,12 +135,12 @@ pub(crate) fn tables(diagnosis: &Diagnosis) -> [(&'static str, Titled); 6] {
             let note = capped.map_or_else(String::new, |capped| format!(" (capped at version {})", capped.offered_version));
             requests.row([name.clone(), format!("{what}{note}"), grouped(*count)]);
         }
-        for Dated { at_ms, what: one } in app.resumed.iter().take(RESUMED_MAX) {
+        for Timed { at_ms, what: one } in app.resumed.iter().take(RESUMED_MAX) {
             let offsets = [Some(one.offset), Some(one.previous_position), one.committed]
                 .map(|offset| or_dash(offset.map(|offset| offset.to_string())));
             resumed.row([format!("{name}/{}", one.instance), moment_ms(*at_ms), one.partition.to_string()].into_iter().chain(offsets));
         }
-        for Dated { at_ms, what: one } in &app.exits {
+        for Timed { at_ms, what: one } in &app.exits {
             let by = if one.exit.is_planned {
                 "a step"
             } else if one.is_crash {

@@ -31,24 +31,24 @@ pub(crate) fn lost(findings: &Findings) -> Titled {
     let mut table =
         Table::new(&["<partition", "lost", "producers", "<due", "step", "elected", "leader", "epoch", "truncated at", "<explanation"]);
     let lost = findings.audit.as_ref().map_or(&[][..], |audit| &audit.lost);
-    for place in lost {
+    for range in lost {
         table.row([
-            format!("{}/{}", place.topic, place.partition),
-            grouped(place.records),
-            grouped(place.producers),
-            due(place),
-            place.step.map_or_else(String::new, |step| step.to_string()),
-            place.elected_ms.map_or_else(String::new, moment_ms),
-            place.leader.map_or_else(String::new, |leader| leader.to_string()),
-            place.leader_epoch.map_or_else(String::new, |epoch| epoch.to_string()),
-            place.truncated_at.map_or_else(String::new, |offset| offset.to_string()),
+            format!("{}/{}", range.topic, range.partition),
+            grouped(range.records),
+            grouped(range.producers),
+            due(range),
+            range.step.map_or_else(String::new, |step| step.to_string()),
+            range.elected_ms.map_or_else(String::new, moment_ms),
+            range.leader.map_or_else(String::new, |leader| leader.to_string()),
+            range.leader_epoch.map_or_else(String::new, |epoch| epoch.to_string()),
+            range.truncated_at.map_or_else(String::new, |offset| offset.to_string()),
             // For a truncation after a clean leader change, the other columns are explanation enough.
-            if place.truncated_at.is_none() || place.is_unclean == Some(true) { place.in_words.clone() } else { String::new() },
+            if range.truncated_at.is_none() || range.is_unclean == Some(true) { range.in_words.clone() } else { String::new() },
         ]);
     }
-    let untold = findings.audit.as_ref().map_or(0, |audit| audit.lost_untold);
-    let notes = if untold > 0 {
-        vec![format!("lost records not listed because there are too many ranges: {}", grouped(untold))]
+    let unlisted = findings.audit.as_ref().map_or(0, |audit| audit.lost_untold);
+    let notes = if unlisted > 0 {
+        vec![format!("lost records not listed because there are too many ranges: {}", grouped(unlisted))]
     } else {
         Vec::new()
     };
@@ -56,8 +56,8 @@ pub(crate) fn lost(findings: &Findings) -> Titled {
 }
 
 /// The range of the lost records' due times.
-fn due(place: &LostFinding) -> String {
-    match (place.due_after_ms, place.due_before_ms) {
+fn due(range: &LostFinding) -> String {
+    match (range.due_after_ms, range.due_before_ms) {
         (Some(after), Some(before)) => format!("{} to {}", moment_ms(after), moment_ms(before)),
         (Some(after), None) => format!("after {}", moment_ms(after)),
         (None, Some(before)) => format!("before {}", moment_ms(before)),

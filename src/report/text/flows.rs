@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::format::{moment_ms, span_ms};
 use super::table::{Table, Titled, fitted};
-use crate::analyze::effects::{Finding, Flow};
+use crate::analyze::effects::{AttributedFinding, Flow};
 use crate::analyze::incident::model::Diagnosis;
 use crate::digits::{grouped, joined};
 use crate::record::effects::Example;
@@ -22,18 +22,18 @@ pub(crate) fn sentence(flow: &Flow) -> String {
     flow.summary.clone() + &latency.unwrap_or_default()
 }
 
-fn all(diagnosis: &Diagnosis) -> impl Iterator<Item = (&Flow, &Finding)> {
+fn all(diagnosis: &Diagnosis) -> impl Iterator<Item = (&Flow, &AttributedFinding)> {
     diagnosis.flows.iter().flat_map(|flow| flow.findings.iter().map(move |finding| (flow, finding)))
 }
 
-fn time(finding: &Finding) -> String {
+fn time(finding: &AttributedFinding) -> String {
     match finding.records.first_ms.zip(finding.records.last_ms).map(|(first, last)| (moment_ms(first), moment_ms(last))) {
         Some((first, last)) if first != last => format!("{first} to {last}"),
         other => other.map(|(first, _)| first).unwrap_or_default(),
     }
 }
 
-fn incident(finding: &Finding, diagnosis: &Diagnosis) -> String {
+fn incident(finding: &AttributedFinding, diagnosis: &Diagnosis) -> String {
     let incident = diagnosis.incidents.iter().find(|incident| Some(incident.incident) == finding.incident);
     incident.map_or_else(|| "none".to_owned(), |incident| format!("{} {}", incident.incident, incident.name))
 }
@@ -43,10 +43,10 @@ pub(crate) fn overview(diagnosis: &Diagnosis) -> Table {
     let mut findings = Vec::from_iter(all(diagnosis));
     findings.sort_by_key(|(_, finding)| (finding.records.kind, std::cmp::Reverse(finding.records.count)));
     let mut table = Table::new(&["<Flow", "<Finding", "<Sent at", "<Incident", "<Example"]);
-    for (flow, finding @ Finding { records, .. }) in findings.iter().take(ROWS_MAX) {
+    for (flow, finding @ AttributedFinding { records, .. }) in findings.iter().take(ROWS_MAX) {
         let example = records.examples.first().map(|Example { id, place }| fitted(id.as_ref().unwrap_or(place), ID_WIDTH));
         let name = if diagnosis.flows.len() > 1 { flow.name.clone() } else { String::new() };
-        let what = format!("{} {}", grouped(records.count), records.kind.words());
+        let what = format!("{} {}", grouped(records.count), records.kind.label());
         table.row([name, what, time(finding), fitted(&incident(finding, diagnosis), INCIDENT_WIDTH), example.unwrap_or_default()]);
     }
     if findings.len() > ROWS_MAX {
@@ -57,9 +57,9 @@ pub(crate) fn overview(diagnosis: &Diagnosis) -> Table {
 
 pub(crate) fn findings(diagnosis: &Diagnosis) -> Titled {
     let mut table = Table::new(&["<flow", "<finding", "records", "<sent at", "<incident", "<examples"]);
-    for (flow, finding @ Finding { records, .. }) in all(diagnosis) {
+    for (flow, finding @ AttributedFinding { records, .. }) in all(diagnosis) {
         let example = |Example { id, place }: &Example| id.as_ref().map_or_else(|| place.clone(), |id| format!("{id} ({place})"));
-        let (kind, examples) = (records.kind.words().to_owned(), joined(records.examples.iter().map(example), ", "));
+        let (kind, examples) = (records.kind.label().to_owned(), joined(records.examples.iter().map(example), ", "));
         table.row([flow.name.clone(), kind, grouped(records.count), time(finding), incident(finding, diagnosis), examples]);
     }
     Titled::new("Findings of flows", table)
@@ -71,11 +71,11 @@ fn as_text(cell: String) -> String {
 }
 
 pub(crate) fn write_csv(folder: &Path, diagnosis: &Diagnosis) -> Result<()> {
-    let cells = |(flow, Finding { records, incident }): (&Flow, &Finding)| {
+    let cells = |(flow, AttributedFinding { records, incident }): (&Flow, &AttributedFinding)| {
         let example = records.examples.first();
         [
             as_text(flow.name.clone()),
-            records.kind.words().replace([' ', '-'], "_"),
+            records.kind.label().replace([' ', '-'], "_"),
             records.count.to_string(),
             cell(records.first_ms),
             cell(records.last_ms),

@@ -1,6 +1,6 @@
 //! Formats values for people: short, with a unit, and with about three significant digits.
 
-use crate::analyze::layers::words::seconds;
+use crate::analyze::layers::text::seconds;
 
 /// A span given in milliseconds: `0`, `830 ms`, `9.24 s`, `13.2 s`, `125 s`.
 pub(crate) fn span_ms(ms: i64) -> String {
@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spans_keep_about_three_digits() {
+    fn durations_keep_about_three_digits() {
         let table = [
             (0, "0"),
             (7, "7 ms"),
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn moments_have_their_unit() {
+    fn run_times_have_their_unit() {
         assert_eq!([-1_940, 0, 12_049].map(moment_ms), ["-1.9 s", "0.0 s", "12.0 s"]);
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::format::{span_ms, span_us};
-use super::head::{or_dash, three_ms};
+use super::head::{min_median_max_ms, or_dash};
 use super::table::{Table, Titled};
 use crate::analyze::Spread;
 use crate::analyze::consumers::error_name;
@@ -71,14 +71,14 @@ pub(crate) fn requests(findings: &Findings) -> Titled {
     for group in &findings.groups {
         let requests = &group.metadata_requests;
         let has_reasons = requests.total.is_some() && !requests.by_reason.contains_key(UNKNOWN);
-        let unanswered = |outcomes: &BTreeMap<String, u64>| listed(outcomes.iter().filter(|(outcome, _)| *outcome != "updated"));
+        let failures = |outcomes: &BTreeMap<String, u64>| counts_by_name(outcomes.iter().filter(|(outcome, _)| *outcome != "updated"));
         table.row([
             group.name.clone(),
             or_unknown(requests.total.map(grouped)),
-            if requests.total.is_some() { three(requests.per_producer) } else { UNKNOWN.to_owned() },
-            if has_reasons { three(requests.by_age_per_producer) } else { UNKNOWN.to_owned() },
-            if requests.total.is_some() { listed(&requests.by_reason) } else { UNKNOWN.to_owned() },
-            or_unknown(requests.by_outcome.as_ref().map(unanswered)),
+            if requests.total.is_some() { min_median_max(requests.per_producer) } else { UNKNOWN.to_owned() },
+            if has_reasons { min_median_max(requests.by_age_per_producer) } else { UNKNOWN.to_owned() },
+            if requests.total.is_some() { counts_by_name(&requests.by_reason) } else { UNKNOWN.to_owned() },
+            or_unknown(requests.by_outcome.as_ref().map(failures)),
             or_unknown(requests.request_bytes.map(bytes)),
             or_unknown(requests.response_bytes.map(bytes)),
         ]);
@@ -94,14 +94,14 @@ pub(super) fn or_unknown(text: Option<String>) -> String {
 }
 
 /// `age 12, start 3`, the most frequent first.
-pub(super) fn listed<'a>(counts: impl IntoIterator<Item = (&'a String, &'a u64)>) -> String {
+pub(super) fn counts_by_name<'a>(counts: impl IntoIterator<Item = (&'a String, &'a u64)>) -> String {
     let mut counts: Vec<_> = counts.into_iter().collect();
     counts.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
     counts.iter().map(|(name, number)| format!("{} {}", error_name(name), grouped(**number))).collect::<Vec<_>>().join(", ")
 }
 
-pub(super) fn three(spread: Option<Spread>) -> String {
-    or_dash(spread.map(|s| if s.min == s.max { s.max.to_string() } else { format!("{} / {} / {}", s.min, s.median, s.max) }))
+pub(super) fn min_median_max(stats: Option<Spread>) -> String {
+    or_dash(stats.map(|s| if s.min == s.max { s.max.to_string() } else { format!("{} / {} / {}", s.min, s.median, s.max) }))
 }
 
 /// How producers discovered the partitions that steps added.
@@ -113,9 +113,9 @@ pub(crate) fn growth(findings: &Findings) -> Titled {
             growth.step.to_string(),
             format!("{} {from} -> {}", growth.topic, growth.to),
             growth.group.clone(),
-            three_ms(growth.cached_ms),
-            or_dash((!growth.by_reason.is_empty()).then(|| listed(&growth.by_reason))),
-            three_ms(growth.first_use_ms),
+            min_median_max_ms(growth.cached_ms),
+            or_dash((!growth.by_reason.is_empty()).then(|| counts_by_name(&growth.by_reason))),
+            min_median_max_ms(growth.first_use_ms),
             format!("{} of {}", grouped(growth.never), grouped(growth.producers)),
         ]);
     }
@@ -128,7 +128,7 @@ pub(crate) fn first_ack(findings: &Findings) -> Titled {
     for group in &findings.groups {
         let stages = &group.first_ack_stages_ms;
         let Some(first_ack) = stages.acknowledged else { continue };
-        let stage = |spread: Option<Spread>| or_dash(spread.map(|s| format!("{} / {}", span_ms(s.median), span_ms(s.max))));
+        let stage = |stats: Option<Spread>| or_dash(stats.map(|s| format!("{} / {}", span_ms(s.median), span_ms(s.max))));
         let mut row = vec![group.name.clone(), format!("{}/{}", grouped(first_ack.count), grouped(u64::from(group.producers)))];
         row.extend([stages.connected, stages.ready, stages.metadata, stages.producer_id, stages.acknowledged].map(stage));
         table.row(row);

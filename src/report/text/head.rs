@@ -2,12 +2,12 @@
 
 use super::format::wrapped;
 use super::table::{Table, Titled, WIDTH};
-use super::{Page, Place, format};
+use super::{Place, TextPage, format};
 use crate::analyze::findings::Findings;
 use crate::record::fact::RunStarted;
 use crate::report::html::REPORT;
 
-pub(super) fn head(page: &mut Page, run: Option<&RunStarted>, findings: &Findings) {
+pub(super) fn head(page: &mut TextPage, run: Option<&RunStarted>, findings: &Findings) {
     let style = page.style;
     let name = run.map_or("(unnamed run)", |run| run.plan.as_str());
     page.lines.push(format!("{}  {}", style.heading(name), style.verdict(findings.verdict)));
@@ -23,7 +23,7 @@ pub(super) fn head(page: &mut Page, run: Option<&RunStarted>, findings: &Finding
     }
 }
 
-pub(super) fn identity(page: &mut Page, run: Option<&RunStarted>) {
+pub(super) fn identity(page: &mut TextPage, run: Option<&RunStarted>) {
     if let Some(run) = run {
         let kafka = run.cluster().map_or_else(String::new, |cluster| format!(", {cluster}"));
         let at = run.steady_at.get(..19).unwrap_or(&run.steady_at).replace('T', " ");
@@ -31,7 +31,7 @@ pub(super) fn identity(page: &mut Page, run: Option<&RunStarted>) {
     }
 }
 
-pub(crate) fn expectations(page: &mut Page, findings: &Findings) {
+pub(crate) fn expectations(page: &mut TextPage, findings: &Findings) {
     let mut table = Table::new(&["<", "<expected", "<measured"]);
     for expectation in &findings.expectations {
         let met = match expectation.met {
@@ -50,7 +50,7 @@ pub(crate) fn all_warnings(findings: &Findings) -> Vec<String> {
     findings.warnings.iter().cloned().chain(of_groups).collect()
 }
 
-pub(super) fn warnings(page: &mut Page, findings: &Findings) {
+pub(super) fn warnings(page: &mut TextPage, findings: &Findings) {
     let warnings = all_warnings(findings);
     let style = page.style;
     let lines = warnings.iter().flat_map(|warning| {
@@ -59,13 +59,13 @@ pub(super) fn warnings(page: &mut Page, findings: &Findings) {
             style.warning(&format!("{mark}{line}"))
         })
     });
-    page.part("Warnings", lines.collect::<Vec<_>>());
+    page.section("Warnings", lines.collect::<Vec<_>>());
 }
 
-pub(super) fn files(page: &mut Page, place: Option<Place<'_>>) {
-    if let Some(Place { folder, has_page }) = place {
+pub(super) fn files(page: &mut TextPage, location: Option<Place<'_>>) {
+    if let Some(Place { folder, has_page }) = location {
         let report = has_page.then(|| format!("  {} (open it in a browser)", folder.join(REPORT).display()));
-        page.part("Files", [format!("  {}", folder.display())].into_iter().chain(report));
+        page.section("Files", [format!("  {}", folder.display())].into_iter().chain(report));
     }
 }
 
@@ -74,8 +74,8 @@ pub(super) fn or_dash(text: Option<String>) -> String {
 }
 
 /// A spread of milliseconds as `min / median / max`.
-pub(super) fn three_ms(spread: Option<crate::analyze::Spread>) -> String {
-    or_dash(spread.map(|s| {
+pub(super) fn min_median_max_ms(stats: Option<crate::analyze::Spread>) -> String {
+    or_dash(stats.map(|s| {
         let [min, median, max] = [s.min, s.median, s.max].map(format::span_ms);
         if s.min == s.max { max } else { format!("{min} / {median} / {max}") }
     }))

@@ -3,11 +3,11 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Page;
+use super::TextPage;
 use super::format::{moment_ms, span_ms, wrapped};
 use super::table::{Table, WIDTH};
 use crate::analyze::findings::{Findings, StepFinding};
-use crate::analyze::layers::findings::{LayerFinding, NOT_ASKED, ProbeFinding, StageFinding, Waterfall};
+use crate::analyze::layers::findings::{LayerFinding, NOT_PROBED, ProbeFinding, StageFinding, Waterfall};
 use crate::digits::{bytes, grouped};
 use crate::record::layer::Layer;
 
@@ -15,13 +15,13 @@ use crate::record::layer::Layer;
 const SHOWN_MAX: usize = 8;
 
 /// The width of a bar in characters.
-const BAR: i64 = 34;
+const BAR_WIDTH: i64 = 34;
 
 /// Nodes that show the change within this time of the first share a row.
-const TOGETHER_MS: i64 = 100;
+const MERGE_WITHIN_MS: i64 = 100;
 
-pub(crate) fn layers(page: &mut Page, findings: &Findings) {
-    let mut lines: Vec<String> = held_longest(findings, SHOWN_MAX).into_iter().flat_map(|layers| step(page, findings, layers)).collect();
+pub(crate) fn layers(page: &mut TextPage, findings: &Findings) {
+    let mut lines: Vec<String> = most_delayed(findings, SHOWN_MAX).into_iter().flat_map(|layers| step(page, findings, layers)).collect();
     if findings.layers.len() > SHOWN_MAX {
         let more = findings.layers.len() - SHOWN_MAX;
         lines.push(page.style.faint(&format!("  {more} more steps are in run.json")));
@@ -29,26 +29,26 @@ pub(crate) fn layers(page: &mut Page, findings: &Findings) {
     if lines.iter().any(|line| line.contains('~')) {
         lines.push(page.style.faint("  =: waiting; ~: the change occurred between two probes"));
     }
-    page.part("Layers, from the fault to the first ack", lines);
+    page.section("Layers, from the fault to the first ack", lines);
 }
 
 /// At most `limit` steps, in step order: those that are stuck, then those with the longest delays.
-pub(crate) fn held_longest(findings: &Findings, most: usize) -> Vec<&LayerFinding> {
+pub(crate) fn most_delayed(findings: &Findings, limit: usize) -> Vec<&LayerFinding> {
     let mut order: Vec<&LayerFinding> = findings.layers.iter().collect();
-    order.sort_by_key(|layers| Reverse(layers.held.as_ref().map_or((false, -1), |held| (held.is_stuck, held.for_ms))));
-    let steps: BTreeSet<u32> = order.into_iter().take(most).map(|layers| layers.step).collect();
+    order.sort_by_key(|layers| Reverse(layers.held.as_ref().map_or((false, -1), |delay| (delay.is_stuck, delay.for_ms))));
+    let steps: BTreeSet<u32> = order.into_iter().take(limit).map(|layers| layers.step).collect();
     findings.layers.iter().filter(|layers| steps.contains(&layers.step)).collect()
 }
 
-fn step(page: &Page, findings: &Findings, layers: &LayerFinding) -> Vec<String> {
+fn step(page: &TextPage, findings: &Findings, layers: &LayerFinding) -> Vec<String> {
     let style = page.style;
     let of_step = findings.steps.iter().find(|step| step.step == layers.step);
     let title = wrapped(&title(layers, of_step), WIDTH - 4);
     let indent = |at: usize| if at == 0 { "  " } else { "    " };
     let mut lines: Vec<String> = title.iter().enumerate().map(|(at, line)| format!("{}{}", indent(at), style.heading(line))).collect();
-    let held = held(layers);
-    let is_stuck = layers.held.as_ref().is_some_and(|held| held.is_stuck);
-    lines.extend(wrapped(&held, WIDTH - 4).iter().map(|line| {
+    let delay_text = delay_text(layers);
+    let is_stuck = layers.held.as_ref().is_some_and(|delay| delay.is_stuck);
+    lines.extend(wrapped(&delay_text, WIDTH - 4).iter().map(|line| {
         let line = format!("    {line}");
         if is_stuck { style.bad(&line) } else { line }
     }));
@@ -58,12 +58,12 @@ fn step(page: &Page, findings: &Findings, layers: &LayerFinding) -> Vec<String> 
         let of_clients = waterfall.stages.iter().filter(|stage| stage.layer == Layer::ClientCache);
         lines.extend(of_clients.flat_map(|stage| item("    ", &caches(stage))));
     }
-    lines.extend(layers.remarks.iter().flat_map(|remark| item("    ", remark)));
+    lines.extend(layers.remarks.iter().flat_map(|note| item("    ", note)));
     lines
 }
 
 /// Describes the layer that delayed the step.
-pub(crate) fn held(layers: &LayerFinding) -> String {
+pub(crate) fn delay_text(layers: &LayerFinding) -> String {
     layers.held.as_ref().map_or_else(
         || match layers.unexplained {
             0 => "no unusual delay".to_owned(),
@@ -71,9 +71,9 @@ pub(crate) fn held(layers: &LayerFinding) -> String {
                 format!("unknown: {} of {} outages were on partitions that were not probed", grouped(unexplained), grouped(layers.waits))
             }
         },
-        |held| {
-            let stuck = if held.is_stuck { "stuck" } else { "delayed" };
-            format!("{stuck} in {}: {}", words(held.layer), held.in_words)
+        |delay| {
+            let stuck = if delay.is_stuck { "stuck" } else { "delayed" };
+            format!("{stuck} in {}: {}", layer_label(delay.layer), delay.in_words)
         },
     )
 }
@@ -99,8 +99,8 @@ pub(crate) fn title(layers: &LayerFinding, of_step: Option<&StepFinding>) -> Str
 /// The end of the bars' scale: the last observed stage or the end of the last wait, whichever is later.
 pub(crate) fn end_of(layers: &LayerFinding, waterfall: &Waterfall) -> i64 {
     let seen = waterfall.stages.iter().filter(|stage| !stage.is_down).filter_map(|stage| stage.time_ms);
-    let charged = waterfall.segments.iter().map(|segment| segment.since_ms + segment.for_ms);
-    seen.chain(charged).max().unwrap_or(layers.began_ms).max(layers.began_ms + 1)
+    let wait_ends = waterfall.segments.iter().map(|segment| segment.since_ms + segment.for_ms);
+    seen.chain(wait_ends).max().unwrap_or(layers.began_ms).max(layers.began_ms + 1)
 }
 
 pub(crate) fn rows(layers: &LayerFinding, waterfall: &Waterfall, end_ms: i64) -> Table {
@@ -117,15 +117,15 @@ pub(crate) fn rows(layers: &LayerFinding, waterfall: &Waterfall, end_ms: i64) ->
         let within = within.map_or_else(String::new, |(time_ms, not_before_ms)| span_ms(time_ms - not_before_ms));
         let bar = bar(layers.began_ms, end_ms, reached_ms, &row);
         layer_ms = layer_ms.max(row.first_ms.unwrap_or(layer_ms));
-        table.row([format!("{} {}", row.layer as u8, words(row.layer)), row.who, row.what, after, within, bar]);
+        table.row([format!("{} {}", row.layer as u8, layer_label(row.layer)), row.subject, row.what, after, within, bar]);
     }
     table
 }
 
 /// A line of a waterfall.
-struct Row {
+struct WaterfallRow {
     layer: Layer,
-    who: String,
+    subject: String,
     what: String,
     not_before_ms: Option<i64>,
     time_ms: Option<i64>,
@@ -134,20 +134,20 @@ struct Row {
 }
 
 /// Merges the nodes of a layer that showed the change at about the same time into one row. The layer's first row names nodes that are down.
-fn merged(waterfall: &Waterfall) -> Vec<Row> {
-    let mut rows: Vec<Row> = Vec::new();
+fn merged(waterfall: &Waterfall) -> Vec<WaterfallRow> {
+    let mut rows: Vec<WaterfallRow> = Vec::new();
     let mut first: BTreeMap<Layer, usize> = BTreeMap::new();
     let down = |layer: Layer| {
         let nodes = waterfall.stages.iter().filter(|stage| stage.layer == layer && stage.is_down).filter_map(|stage| stage.node);
         nodes.map(|node| node.to_string()).collect::<Vec<_>>().join(", ")
     };
-    let unasked = |stage: &&StageFinding| stage.layer == Layer::Servable && stage.time_ms.is_none() && stage.what == NOT_ASKED;
-    for stage in waterfall.stages.iter().filter(|stage| !stage.is_down && !unasked(stage)) {
+    let not_queried = |stage: &&StageFinding| stage.layer == Layer::Servable && stage.time_ms.is_none() && stage.what == NOT_PROBED;
+    for stage in waterfall.stages.iter().filter(|stage| !stage.is_down && !not_queried(stage)) {
         let is_of_nodes = matches!(stage.layer, Layer::Fetched | Layer::BrokerCache);
-        let together = first.get(&stage.layer).copied().filter(|_| is_of_nodes).and_then(|at| rows.get_mut(at));
-        let is_near = |row: &Row| row.first_ms.zip(stage.time_ms).is_some_and(|(row, own)| (own - row).abs() <= TOGETHER_MS);
-        if let (Some(row), Some(node)) = (together.filter(|row| is_near(row)), stage.node) {
-            row.who = format!("{}, {node}", row.who);
+        let merge_target = first.get(&stage.layer).copied().filter(|_| is_of_nodes).and_then(|at| rows.get_mut(at));
+        let is_near = |row: &WaterfallRow| row.first_ms.zip(stage.time_ms).is_some_and(|(row, own)| (own - row).abs() <= MERGE_WITHIN_MS);
+        if let (Some(row), Some(node)) = (merge_target.filter(|row| is_near(row)), stage.node) {
+            row.subject = format!("{}, {node}", row.subject);
             row.time_ms = row.time_ms.max(stage.time_ms);
             row.first_ms = row.first_ms.min(stage.time_ms);
             row.not_before_ms = row.not_before_ms.min(stage.not_before_ms);
@@ -165,8 +165,8 @@ fn merged(waterfall: &Waterfall) -> Vec<Row> {
     rows
 }
 
-fn row_of(stage: &StageFinding) -> Row {
-    let who = match (stage.node, &stage.group) {
+fn row_of(stage: &StageFinding) -> WaterfallRow {
+    let subject = match (stage.node, &stage.group) {
         (Some(node), None) => node.to_string(),
         (Some(node), Some(group)) => format!("{group} to {node}"),
         (None, Some(group)) => group.clone(),
@@ -177,25 +177,25 @@ fn row_of(stage: &StageFinding) -> Row {
         Layer::Committed => stage.what.clone(),
         Layer::Servable if stage.time_ms.is_none() => stage.what.clone(),
         Layer::ClientCache | Layer::Delivery => {
-            let there = stage.after_ms.map_or(0, |spread| spread.count);
-            format!("{} of {}", grouped(there), grouped(there + stage.never))
+            let updated = stage.after_ms.map_or(0, |stats| stats.count);
+            format!("{} of {}", grouped(updated), grouped(updated + stage.never))
         }
         _ => String::new(),
     };
-    let first_ms = stage.after_ms.zip(stage.time_ms).map(|(spread, time_ms)| time_ms - spread.max + spread.min).or(stage.time_ms);
+    let first_ms = stage.after_ms.zip(stage.time_ms).map(|(stats, time_ms)| time_ms - stats.max + stats.min).or(stage.time_ms);
     let (layer, not_before_ms, time_ms) = (stage.layer, stage.not_before_ms, stage.time_ms);
-    Row { layer, who, what, not_before_ms, time_ms, first_ms }
+    WaterfallRow { layer, subject, what, not_before_ms, time_ms, first_ms }
 }
 
 /// `    =====~~`: from the previous layer to the observation of the change.
-fn bar(began_ms: i64, end_ms: i64, reached_ms: i64, row: &Row) -> String {
+fn bar(began_ms: i64, end_ms: i64, reached_ms: i64, row: &WaterfallRow) -> String {
     let length = end_ms - began_ms;
-    let column = |ms: i64| ((ms.clamp(began_ms, end_ms) - began_ms) * BAR + length / 2) / length;
+    let column = |ms: i64| ((ms.clamp(began_ms, end_ms) - began_ms) * BAR_WIDTH + length / 2) / length;
     let until_ms = row.time_ms.unwrap_or(end_ms);
     let (from, until) = (column(reached_ms.min(until_ms)), column(until_ms));
-    let unsure = row.time_ms.map_or(until, |_| column(row.not_before_ms.unwrap_or(reached_ms).max(reached_ms))).clamp(from, until);
+    let uncertain_from = row.time_ms.map_or(until, |_| column(row.not_before_ms.unwrap_or(reached_ms).max(reached_ms))).clamp(from, until);
     let times = |character: &str, count: i64| character.repeat(usize::try_from(count).unwrap_or(0));
-    let mut text = times(" ", from) + &times("=", unsure - from) + &times("~", until - unsure);
+    let mut text = times(" ", from) + &times("=", uncertain_from - from) + &times("~", until - uncertain_from);
     if from == until {
         text.push('|');
     }
@@ -208,8 +208,8 @@ fn bar(began_ms: i64, end_ms: i64, reached_ms: i64, row: &Row) -> String {
 /// `steady's caches: 120 ms / 900 ms / 1.20 s / 1.30 s (min / median / p99 / max); by age 3; from broker 1 (2), 3 (1)`.
 pub(crate) fn caches(stage: &StageFinding) -> String {
     let group = stage.group.as_deref().unwrap_or("");
-    let Some(spread) = stage.after_ms else { return format!("caches of {group}: {} never updated", grouped(stage.never)) };
-    let spans = [spread.min, spread.median, spread.p99, spread.max].map(span_ms).join(" / ");
+    let Some(stats) = stage.after_ms else { return format!("caches of {group}: {} never updated", grouped(stage.never)) };
+    let spans = [stats.min, stats.median, stats.p99, stats.max].map(span_ms).join(" / ");
     let never = if stage.never > 0 { format!(", {} never", grouped(stage.never)) } else { String::new() };
     let reasons: Vec<String> = stage.by_reason.iter().map(|(reason, count)| format!("{reason} {}", grouped(*count))).collect();
     let nodes: Vec<String> = stage.by_node.iter().map(|(node, count)| format!("{node} ({})", grouped(*count))).collect();
@@ -217,7 +217,7 @@ pub(crate) fn caches(stage: &StageFinding) -> String {
     format!("caches of {group}: {spans} (min / median / p99 / max){never}; refresh reasons: {}{nodes}", reasons.join(", "))
 }
 
-fn words(layer: Layer) -> &'static str {
+fn layer_label(layer: Layer) -> &'static str {
     match layer {
         Layer::Detected => "detected",
         Layer::Committed => "committed",
@@ -230,11 +230,11 @@ fn words(layer: Layer) -> &'static str {
     }
 }
 
-pub(crate) fn probes(page: &mut Page, findings: &Findings) {
+pub(crate) fn probes(page: &mut TextPage, findings: &Findings) {
     let Some(probes) = &findings.probes else { return };
     let mut lines: Vec<String> = probe_costs(probes).iter().map(|line| format!("  {line}")).collect();
-    lines.extend(gave_up(probes).flat_map(|what| item("  ", &what)));
-    page.part("Probes", lines);
+    lines.extend(fast_poll_timeouts(probes).flat_map(|what| item("  ", &what)));
+    page.section("Probes", lines);
 }
 
 /// Describes the CPU and the requests that the probes used.
@@ -243,7 +243,7 @@ pub(crate) fn probe_costs(probes: &ProbeFinding) -> [String; 2] {
 }
 
 /// The cases in which fast polling stopped before the layers agreed.
-pub(crate) fn gave_up(probes: &ProbeFinding) -> impl Iterator<Item = String> + '_ {
+pub(crate) fn fast_poll_timeouts(probes: &ProbeFinding) -> impl Iterator<Item = String> + '_ {
     probes.gave_up.iter().map(|what| format!("stopped fast polling before the layers agreed {what}"))
 }
 

@@ -37,25 +37,25 @@ pub struct Place<'a> {
     pub has_page: bool,
 }
 
-/// Renders the full report. `run` is `None` if the run's first event is missing. Without `place`, no files are listed.
+/// Renders the full report. `run` is `None` if the run's first event is missing. Without `location`, no files are listed.
 #[must_use]
-pub fn render(run: Option<&RunStarted>, findings: &Findings, place: Option<Place<'_>>, colour: bool) -> String {
-    let mut page = Page { style: Style { colour }, lines: Vec::new() };
+pub fn render(run: Option<&RunStarted>, findings: &Findings, location: Option<Place<'_>>, colour: bool) -> String {
+    let mut page = TextPage { style: Style { colour }, lines: Vec::new() };
     head::head(&mut page, run, findings);
     tables(&mut page, run, findings, &Diagnosis::default());
     head::warnings(&mut page, findings);
-    head::files(&mut page, place);
+    head::files(&mut page, location);
     page.lines.join("\n") + "\n"
 }
 
 /// Only the tables.
 pub(crate) fn details(run: Option<&RunStarted>, findings: &Findings, diagnosis: &Diagnosis, style: Style) -> Vec<String> {
-    let mut page = Page { style, lines: Vec::new() };
+    let mut page = TextPage { style, lines: Vec::new() };
     tables(&mut page, run, findings, diagnosis);
     page.lines
 }
 
-fn tables(page: &mut Page, run: Option<&RunStarted>, findings: &Findings, diagnosis: &Diagnosis) {
+fn tables(page: &mut TextPage, run: Option<&RunStarted>, findings: &Findings, diagnosis: &Diagnosis) {
     head::identity(page, run);
     for section in SECTIONS {
         match section {
@@ -69,14 +69,14 @@ fn tables(page: &mut Page, run: Option<&RunStarted>, findings: &Findings, diagno
 
 /// The text under construction.
 #[derive(Debug)]
-pub(crate) struct Page {
+pub(crate) struct TextPage {
     style: Style,
     lines: Vec<String>,
 }
 
-impl Page {
+impl TextPage {
     /// A part with a heading; left out if it has no lines.
-    fn part(&mut self, title: &str, lines: impl IntoIterator<Item = String>) {
+    fn section(&mut self, title: &str, lines: impl IntoIterator<Item = String>) {
         let lines: Vec<String> = lines.into_iter().collect();
         if lines.is_empty() {
             return;
@@ -87,7 +87,7 @@ impl Page {
     }
 
     pub(super) fn list(&mut self, title: &str, items: &[String]) {
-        self.part(title, items.iter().map(|item| format!("  {item}")));
+        self.section(title, items.iter().map(|item| format!("  {item}")));
     }
 
     pub(super) fn table(&mut self, titled: &Titled) {
@@ -95,7 +95,7 @@ impl Page {
         if !lines.is_empty() {
             lines.extend(titled.notes.iter().map(|note| self.style.faint(&format!("  {note}"))));
         }
-        self.part(titled.title, lines);
+        self.section(titled.title, lines);
     }
 }
 

@@ -1,6 +1,6 @@
 //! The table of requester groups. The producers' own Metadata requests are in a separate table.
 
-use super::groups::listed;
+use super::groups::counts_by_name;
 use super::head::or_dash;
 use super::table::{Table, Titled};
 use crate::analyze::findings::Findings;
@@ -32,7 +32,7 @@ pub(crate) fn requesters(findings: &Findings) -> Titled {
             grouped(group.failed),
             bytes(group.response_bytes),
             or_dash(group.response_bytes_per_answer.map(bytes)),
-            listed(&group.errors),
+            counts_by_name(&group.errors),
         ]);
     }
     Titled::new("Requesters: clients that only send Metadata requests", table)

@@ -22,13 +22,13 @@ pub(crate) fn steps(findings: &Findings, shown: impl Fn(&StepFinding) -> bool) -
         "unrecovered",
         "<outcome",
     ]);
-    for step in findings.steps.iter().filter(|step| is_of_interest(step) && shown(step)) {
-        let about = about(findings, step);
+    for step in findings.steps.iter().filter(|step| is_listed(step) && shown(step)) {
+        let leading = step_cells(findings, step);
         let groups: Vec<Option<&OutageFigures>> =
             if step.outages.is_empty() { vec![None] } else { step.outages.iter().map(Some).collect() };
         for (at, outage) in groups.into_iter().enumerate() {
-            let mut row: Vec<String> = if at == 0 { about.to_vec() } else { vec![String::new(); about.len()] };
-            row.extend(figures(outage, findings.groups.len() > 1));
+            let mut row: Vec<String> = if at == 0 { leading.to_vec() } else { vec![String::new(); leading.len()] };
+            row.extend(outage_cells(outage, findings.groups.len() > 1));
             row.push(if at == 0 { outcome(step) } else { String::new() });
             table.row(row);
         }
@@ -38,13 +38,13 @@ pub(crate) fn steps(findings: &Findings, shown: impl Fn(&StepFinding) -> bool) -
 }
 
 /// A `wait` step is listed only if it did not succeed.
-pub(crate) fn is_of_interest(step: &StepFinding) -> bool {
+pub(crate) fn is_listed(step: &StepFinding) -> bool {
     !step.is_kind("wait") || step.outcome.as_deref() != Some("done")
 }
 
-fn about(findings: &Findings, step: &StepFinding) -> [String; 4] {
+fn step_cells(findings: &Findings, step: &StepFinding) -> [String; 4] {
     let round = step.round.map_or_else(String::new, |round| format!("round {round}: "));
-    let what = format!("{}{round}{}", "  ".repeat(depth(findings, step)), what(step));
+    let what = format!("{}{round}{}", "  ".repeat(depth(findings, step)), step_label(step));
     let controller = match step.was_controller {
         Some(true) => "active",
         Some(false) => "no",
@@ -65,7 +65,7 @@ pub(crate) fn depth(findings: &Findings, step: &StepFinding) -> usize {
 }
 
 /// `kill node 2`, `stop leader-of(orders/0) = node 3`.
-pub(crate) fn what(step: &StepFinding) -> String {
+pub(crate) fn step_label(step: &StepFinding) -> String {
     let nodes = joined(&step.nodes, " ");
     let named = step.target.split_whitespace().next() == Some(nodes.as_str());
     let resolved = if nodes.is_empty() || named || step.has_parts { String::new() } else { format!(" = node {nodes}") };
@@ -74,7 +74,7 @@ pub(crate) fn what(step: &StepFinding) -> String {
 }
 
 /// The group, stalled pairs, outage durations, time from request to acknowledgement, and unrecovered pairs.
-fn figures(outage: Option<&OutageFigures>, names_group: bool) -> [String; 8] {
+fn outage_cells(outage: Option<&OutageFigures>, names_group: bool) -> [String; 8] {
     let Some(outage) = outage else { return Default::default() };
     let mark = if outage.began_before > 0 { "*" } else { "" };
     let group = if names_group { outage.group.clone() } else { String::new() };
@@ -104,7 +104,7 @@ fn notes(findings: &Findings) -> impl Iterator<Item = &'static str> {
 }
 
 /// Stalls that belong to no step.
-pub(crate) fn outside(findings: &Findings) -> Vec<(&'static str, Titled)> {
+pub(crate) fn unattributed_stalls(findings: &Findings) -> Vec<(&'static str, Titled)> {
     vec![
         ("table-stalls-outside", stalls("Stalls that no step explains", &findings.outside_steps)),
         ("table-stalls-warm-up", stalls("Stalls in the warm-up", &findings.warm_up_stalls)),
@@ -114,7 +114,7 @@ pub(crate) fn outside(findings: &Findings) -> Vec<(&'static str, Titled)> {
 fn stalls(title: &'static str, stalls: &[OutageFigures]) -> Titled {
     let mut table = Table::new(&["<group", "stalled pairs", "min", "median", "p99", "max", "unrecovered"]);
     for outage in stalls {
-        let [_, _, min, median, p99, max, _, never] = figures(Some(outage), false);
+        let [_, _, min, median, p99, max, _, never] = outage_cells(Some(outage), false);
         table.row([outage.group.clone(), grouped(outage.stalled), min, median, p99, max, never]);
     }
     Titled::new(title, table)

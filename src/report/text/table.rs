@@ -10,7 +10,7 @@ pub(crate) const WIDTH: usize = 120;
 const INDENT: &str = "  ";
 const GAP: usize = 2;
 /// Columns are never shrunk below this width.
-const LEAST: usize = 12;
+const COLUMN_WIDTH_MIN: usize = 12;
 
 /// A column's alignment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -105,7 +105,7 @@ impl Table {
         while total(&widths) > self.width {
             let left = widths.iter_mut().zip(&self.columns).filter(|(_, (_, align))| *align == Align::Left);
             match left.filter_map(|(width, _)| width.as_mut()).max() {
-                Some(widest) if *widest > LEAST => *widest -= 1,
+                Some(widest) if *widest > COLUMN_WIDTH_MIN => *widest -= 1,
                 _ => break,
             }
         }
@@ -146,7 +146,7 @@ mod tests {
     const PLAIN: Style = Style { colour: false };
 
     #[test]
-    fn columns_are_aligned_and_empty_ones_left_out() {
+    fn columns_are_aligned_and_empty_ones_omitted() {
         let mut table = Table::new(&["<what", "empty", "count"]);
         table.row(["kill".to_owned(), String::new(), "7".to_owned()]);
         table.row(["start it".to_owned(), String::new(), "1,234".to_owned()]);

@@ -8,7 +8,7 @@ use crate::ids::ProducerIndex;
 use crate::record::broker::Usage;
 use crate::record::fact::{Fact, StepOutcome, Totals};
 use crate::record::histogram::LatencyHistogram;
-use crate::record::sample::scenes::{STEADY, cluster, killed};
+use crate::record::sample::scenarios::{STEADY, cluster, killed};
 use crate::record::sample::{Pair, Sample};
 
 fn page(stream: &Sample) -> String {
@@ -33,7 +33,7 @@ fn first_ack(producer: u32, ack_us: u64) -> Fact {
     }
 }
 
-fn lives(stream: Sample, group: &str, requests: &[(&str, u64)]) -> Sample {
+fn with_totals(stream: Sample, group: &str, requests: &[(&str, u64)]) -> Sample {
     let totals = Totals { due: 2_100, sent: 2_100, ok: 2_100, failed: 0, indeterminate: 0 };
     stream.totals(group, 0, totals, requests, 6).totals(group, 1, totals, requests, 6)
 }
@@ -62,7 +62,7 @@ fn rolling() -> Sample {
         stream = stream.request("steady", producer, "start", -1_900).request("steady", producer, "age", 8_000);
         stream = (0..4).fold(stream, |stream, second| stream.request("steady", producer, "disconnect", 10_000 + second * 1_000));
     }
-    lives(stream, "steady", &[("start", 1), ("disconnect", 4), ("age", 1)]).end(60_000)
+    with_totals(stream, "steady", &[("start", 1), ("disconnect", 4), ("age", 1)]).end(60_000)
 }
 
 #[test]
@@ -91,13 +91,13 @@ fn growth_and_a_failure_read_like_this() {
 
 /// A kill that propagates through all layers, then a stop after which the clients never learn the new leader.
 fn layered() -> Sample {
-    use crate::record::sample::layers::{Part, answered, stopping};
-    let back = Part(0, 1, 6, &[1, 2, 3]);
+    use crate::record::sample::layers::{PartitionSpec, stopping, succeeded};
+    let back = PartitionSpec(0, 1, 6, &[1, 2, 3]);
     let stream = killed()
         .followed(None, 10_050)
         .followed(Some(3), 12_800)
-        .learned(Pair("steady", 1, 0), Part(0, 3, 5, &[1, 3]), 3, 4, 19_090)
-        .asked(Pair("steady", 1, 0), answered(3, "disconnect", 4), 19_090)
+        .learned(Pair("steady", 1, 0), PartitionSpec(0, 3, 5, &[1, 3]), 3, 4, 19_090)
+        .requested(Pair("steady", 1, 0), succeeded(3, "disconnect", 4), 19_090)
         .step(2, "stop", "3", 30_000)
         .record(510, stopping(3), 30_200)
         .record(511, back.changed(), 30_210)
@@ -121,7 +121,7 @@ fn the_layers_of_two_steps_read_like_this() {
 }
 
 #[test]
-fn a_run_in_which_nothing_is_held_up_says_so() {
+fn a_run_without_delays_reports_none() {
     let page = page(&cluster().step(1, "elect-leaders", "orders", 10_000).end(20_000));
     assert!(page.contains("No step stalled any partition"), "{page}");
     assert!(
@@ -135,11 +135,11 @@ fn no_line_is_wider_than_a_screen_and_colours_only_add_to_the_text() {
     for stream in [rolling(), layered(), storm()] {
         let analysis = Analysis::of_sample(&stream);
         let findings = analysis.finish();
-        narrow_and_bare(&analysis, &findings);
+        assert_width_and_colours(&analysis, &findings);
     }
 }
 
-fn narrow_and_bare(analysis: &Analysis, findings: &Findings) {
+fn assert_width_and_colours(analysis: &Analysis, findings: &Findings) {
     let plain = render(analysis.run(), findings, None, false);
     assert!(plain.lines().all(|line| line.chars().count() <= 120), "{plain}");
     let coloured = render(analysis.run(), findings, None, true);
@@ -160,13 +160,13 @@ fn storm() -> Sample {
     };
     let mut stream = Sample::new(&[("steady", 40)]);
     for second in -2..10 {
-        stream = stream.asking("steady", second, u32::from(second == 4));
+        stream = stream.metadata_second("steady", second, u32::from(second == 4));
     }
     stream = stream.request("steady", 0, "age", 4_500).step(1, "kill", "2", 10_002);
     for producer in 0..40 {
         stream = stream.request("steady", producer, "disconnect", 10_010).request("steady", producer, "no_leader", 10_400);
     }
-    stream = [(10, 80), (11, 0)].into_iter().fold(stream, |stream, (second, count)| stream.asking("steady", second, count));
+    stream = [(10, 80), (11, 0)].into_iter().fold(stream, |stream, (second, count)| stream.metadata_second("steady", second, count));
     stream = stream.requesters("all", -2, 12, |second| {
         if second.second >= 10 {
             second.put_times(&slow, &slow).unwrap();
@@ -190,9 +190,9 @@ fn busy(node: i32, second: i64) -> Usage {
 #[test]
 fn a_storm_reads_like_this() {
     let page = page(&storm().end(12_000));
-    let said = page.lines().take_while(|line| !line.starts_with("plans/"));
+    let summary = page.lines().take_while(|line| !line.starts_with("plans/"));
     let part = page.lines().skip_while(|line| !line.starts_with("Requesters:")).take_while(|line| !line.starts_with("Load generator"));
-    let part: Vec<&str> = said.chain(part).collect();
+    let part: Vec<&str> = summary.chain(part).collect();
     insta::assert_snapshot!(part.join("\n"));
 }
 

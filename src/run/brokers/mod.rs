@@ -22,47 +22,47 @@ use crate::record::second::{second_end, second_of};
 use crate::record::sink::FactSink;
 
 /// Timeout for one poll of all nodes.
-pub(super) const WITHIN: Duration = Duration::from_millis(700);
+pub(super) const POLL_TIMEOUT: Duration = Duration::from_millis(700);
 /// A poll that would start this late is skipped, because it would describe the next second.
 const LATE: Duration = Duration::from_secs(1);
 
 /// Starts polling at the end of the current second. Dropping the handle stops it.
 pub(super) fn watch(cluster: Arc<dyn Cluster>, probe: BrokerProbe, clock: Clock, facts: FactSink) -> AbortOnDropHandle<()> {
-    let watch = Watch { cluster, probe, clock };
-    AbortOnDropHandle::new(tokio::spawn(async move { watch.tell_seconds(&facts).await }))
+    let watch = BrokerPoller { cluster, probe, clock };
+    AbortOnDropHandle::new(tokio::spawn(async move { watch.poll_every_second(&facts).await }))
 }
 
 #[derive(Debug)]
-struct Watch {
+struct BrokerPoller {
     cluster: Arc<dyn Cluster>,
     probe: BrokerProbe,
     clock: Clock,
 }
 
-impl Watch {
-    async fn tell_seconds(&self, facts: &FactSink) {
+impl BrokerPoller {
+    async fn poll_every_second(&self, facts: &FactSink) {
         let mut second = second_of(self.clock.now(), facts.origin());
         loop {
             let end = second_end(second, facts.origin());
             sleep_until(self.clock.instant_of(end)).await;
             let is_late = self.clock.now() >= end + LATE;
-            let deadline = end + if is_late { Duration::ZERO } else { WITHIN };
+            let deadline = end + if is_late { Duration::ZERO } else { POLL_TIMEOUT };
             let nodes = self.cluster.nodes().iter();
-            let seen = join_all(nodes.map(|node| async move {
-                if is_late { nothing_of(node.id, second) } else { self.look_at(node, second, deadline, facts.origin()).await }
+            let sample = join_all(nodes.map(|node| async move {
+                if is_late { empty_sample(node.id, second) } else { self.poll_node(node, second, deadline, facts.origin()).await }
             }));
-            for node in seen.await {
+            for node in sample.await {
                 facts.emit(end, Fact::Broker(Box::new(node)));
             }
             second += 1;
         }
     }
 
-    async fn look_at(&self, node: &Node, second: i64, deadline: Moment, origin: Moment) -> BrokerSecond {
+    async fn poll_node(&self, node: &Node, second: i64, deadline: Moment, origin: Moment) -> BrokerSecond {
         let deadline = self.clock.instant_of(deadline);
         let state = timeout_at(deadline, self.cluster.state(node.id)).await.ok().and_then(Result::ok);
         let observed = state.filter(|_| self.cluster.observes_process(node.id));
-        let mut seen = BrokerSecond { state: observed.map(|state| name_of(state).to_owned()), ..nothing_of(node.id, second) };
+        let mut sample = BrokerSecond { state: observed.map(|state| name_of(state).to_owned()), ..empty_sample(node.id, second) };
         let usage = async {
             let is_up = matches!(observed, Some(NodeState::Running | NodeState::Paused | NodeState::Disconnected));
             if is_up {
@@ -76,8 +76,8 @@ impl Watch {
             let listener = node.client_listener.as_ref().filter(|_| state == Some(NodeState::Running))?;
             timeout_at(deadline, self.probe.led_by(node.id, listener)).await.ok()?
         };
-        (seen.usage, seen.led) = tokio::join!(usage, led);
-        seen
+        (sample.usage, sample.led) = tokio::join!(usage, led);
+        sample
     }
 
     /// Timestamps usage that was just read.
@@ -88,7 +88,7 @@ impl Watch {
 }
 
 /// A sample with every value unknown.
-fn nothing_of(node: BrokerId, second: i64) -> BrokerSecond {
+fn empty_sample(node: BrokerId, second: i64) -> BrokerSecond {
     BrokerSecond { second, node, state: None, usage: None, led: None }
 }
 

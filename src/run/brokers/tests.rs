@@ -6,16 +6,16 @@ use crate::probe::WatchedTopic;
 use crate::record::sink::{self, FactSource};
 
 fn probe(topics: Vec<WatchedTopic>, clock: &Clock) -> BrokerProbe {
-    BrokerProbe::new(topics, WITHIN, &Security::plaintext(), clock.clone(), Traffic::default())
+    BrokerProbe::new(topics, POLL_TIMEOUT, &Security::plaintext(), clock.clone(), Traffic::default())
 }
 
 /// Second, node, state, memory, and number of partitions led.
 type Row = (i64, i32, Option<String>, Option<u64>, Option<u64>);
 
 async fn next(source: &mut FactSource) -> Row {
-    let Some(Fact::Broker(seen)) = source.next().await.map(|stamped| stamped.fact) else { panic!("no look") };
-    let memory = seen.usage.and_then(|usage| usage.memory_bytes);
-    (seen.second, seen.node.0, seen.state, memory, seen.led.map(|led| led.leaders))
+    let Some(Fact::Broker(sample)) = source.next().await.map(|stamped| stamped.fact) else { panic!("no look") };
+    let memory = sample.usage.and_then(|usage| usage.memory_bytes);
+    (sample.second, sample.node.0, sample.state, memory, sample.led.map(|led| led.leaders))
 }
 
 #[tokio::test(start_paused = true)]
@@ -44,11 +44,11 @@ async fn each_node_has_a_row_and_none_waits_for_another() {
     }
     drop(watch);
     let state = state.lock().unwrap();
-    assert_eq!((state.connections, state.asked.len()), (1, 2), "only the one that runs was connected to, and asked");
+    assert_eq!((state.connections, state.requests.len()), (1, 2), "only the one that runs was connected to, and asked");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_second_that_was_slept_through_has_a_row_without_figures() {
+async fn a_missed_second_has_a_row_without_values() {
     let clock = Clock::real();
     let (facts, mut source) = sink::channel(clock.now() + Duration::from_millis(500), 0, 64);
     let mut cluster = FakeCluster::default();

@@ -14,7 +14,7 @@ use crate::run::RunError;
 #[non_exhaustive]
 pub enum CompareError {
     /// A run could not be completed.
-    #[error("{run} could not be completed: {source}{}", kept(*finished, folder))]
+    #[error("{run} could not be completed: {source}{}", resume_hint(*finished, folder))]
     Run {
         /// The run's number and the total number of runs.
         run: String,
@@ -141,7 +141,7 @@ pub enum CompareError {
 }
 
 /// A hint on how to resume, if any run has finished.
-fn kept(finished: usize, folder: &Path) -> String {
+fn resume_hint(finished: usize, folder: &Path) -> String {
     let next = format!("resume with: chaos compare --resume {}", folder.display());
     match finished {
         0 => String::new(),

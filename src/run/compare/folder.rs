@@ -29,11 +29,11 @@ impl Opened {
     /// If `out` holds something else, is locked by another process, or cannot be created.
     pub fn make(out: Option<&Path>, manifest: Manifest, now: SystemTime) -> Result<Self, CompareError> {
         if let Some(out) = out
-            && let Some(begun) = Manifest::read(out)?
+            && let Some(stored) = Manifest::read(out)?
         {
-            return match manifest.differs(&begun) {
+            return match manifest.differs(&stored) {
                 Some(what) => Err(CompareError::OtherComparison { folder: out.to_owned(), what }),
-                None => Self::take(out, begun, true),
+                None => Self::lock_folder(out, stored, true),
             };
         }
         let folder = match out {
@@ -41,7 +41,7 @@ impl Opened {
             None => RunFolder::create("results".as_ref(), now, &format!("compare-{}", manifest.plan))?,
         };
         manifest.write(folder.path())?;
-        Self::take(folder.path(), manifest, false)
+        Self::lock_folder(folder.path(), manifest, false)
     }
 
     /// Resumes the comparison in `folder`.
@@ -50,10 +50,10 @@ impl Opened {
     /// If there is no comparison, or another process has locked it.
     pub fn resume(folder: &Path) -> Result<Self, CompareError> {
         let manifest = Manifest::read(folder)?.ok_or_else(|| CompareError::NoComparison { folder: folder.to_owned() })?;
-        Self::take(folder, manifest, true)
+        Self::lock_folder(folder, manifest, true)
     }
 
-    fn take(path: &Path, manifest: Manifest, is_resumed: bool) -> Result<Self, CompareError> {
+    fn lock_folder(path: &Path, manifest: Manifest, is_resumed: bool) -> Result<Self, CompareError> {
         let lock = Lock::take(path)?;
         let runs = path.join(RUNS);
         fs::create_dir_all(&runs).map_err(|source| CompareError::File { path: runs, source })?;
@@ -82,10 +82,10 @@ impl Opened {
 /// # Errors
 /// If the directory holds a different comparison, or cannot be read.
 pub fn begun(out: &Path, manifest: &Manifest) -> Result<Vec<State>, CompareError> {
-    let Some(begun) = Manifest::read(out)? else { return Ok(Vec::new()) };
-    match manifest.differs(&begun) {
+    let Some(stored) = Manifest::read(out)? else { return Ok(Vec::new()) };
+    match manifest.differs(&stored) {
         Some(what) => Err(CompareError::OtherComparison { folder: out.to_owned(), what }),
-        None => states(out, &begun),
+        None => states(out, &stored),
     }
 }
 
@@ -108,18 +108,18 @@ mod tests {
 
     fn manifest(repeats: u32) -> Manifest {
         let plan = plan::read("p.toml", PLAN).unwrap().plan;
-        let cells = vary::variants("p.toml", PLAN, &[]).unwrap();
-        Manifest::of(&plan, &[], repeats, None, &cells)
+        let variants = vary::variants("p.toml", PLAN, &[]).unwrap();
+        Manifest::of(&plan, &[], repeats, None, &variants)
     }
 
     #[test]
-    fn a_folder_is_made_resumed_and_never_shared_with_another_comparison() {
+    fn a_folder_is_created_resumed_and_never_shared_with_another_comparison() {
         let root = tempfile::tempdir().unwrap();
         let out = root.path().join("out");
-        let made = Opened::make(Some(&out), manifest(2), UNIX_EPOCH).unwrap();
-        assert!(!made.is_resumed && out.join(RUNS).is_dir());
+        let created = Opened::make(Some(&out), manifest(2), UNIX_EPOCH).unwrap();
+        assert!(!created.is_resumed && out.join(RUNS).is_dir());
         assert!(matches!(Opened::resume(&out), Err(CompareError::InUse { .. })));
-        drop(made);
+        drop(created);
         assert!(Opened::make(Some(&out), manifest(2), UNIX_EPOCH).unwrap().is_resumed);
         assert!(Opened::resume(&out).unwrap().is_resumed);
         assert!(matches!(Opened::make(Some(&out), manifest(3), UNIX_EPOCH), Err(CompareError::OtherComparison { .. })));
@@ -128,8 +128,8 @@ mod tests {
         assert_eq!(begun(&out, &manifest(2)).unwrap(), [State::Missing, State::Missing]);
         assert!(matches!(begun(&out, &manifest(3)), Err(CompareError::OtherComparison { .. })));
         assert!(begun(root.path(), &manifest(2)).unwrap().is_empty());
-        let refused = Opened::make(Some(root.path()), manifest(2), UNIX_EPOCH).unwrap_err();
-        assert!(matches!(refused, CompareError::Folder(_)) && refused.is_request_fault());
+        let rejected = Opened::make(Some(root.path()), manifest(2), UNIX_EPOCH).unwrap_err();
+        assert!(matches!(rejected, CompareError::Folder(_)) && rejected.is_request_fault());
     }
 
     #[test]
@@ -141,12 +141,12 @@ mod tests {
         drop(make());
         assert!(!make().remove_if_empty() && out.exists(), "resumed");
         fs::remove_dir_all(&out).unwrap();
-        let made = make();
+        let created = make();
         fs::create_dir(out.join(LOGS)).unwrap();
-        assert!(!made.remove_if_empty() && out.join(MANIFEST).exists(), "logs of a cluster that did not start");
+        assert!(!created.remove_if_empty() && out.join(MANIFEST).exists(), "logs of a cluster that did not start");
         fs::remove_dir_all(&out).unwrap();
-        let made = make();
+        let created = make();
         fs::create_dir(out.join(RUNS).join("001-x")).unwrap();
-        assert!(!made.remove_if_empty() && out.exists());
+        assert!(!created.remove_if_empty() && out.exists());
     }
 }

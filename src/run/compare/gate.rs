@@ -7,7 +7,7 @@ use super::CompareError;
 use super::manifest::{Manifest, RUNS};
 use super::order::Role;
 use super::state::{State, states};
-use crate::analyze::compare::gate::Subject;
+use crate::analyze::compare::gate::GateSubject;
 use crate::analyze::verdict::is_failure_of_client;
 use crate::digits::grouped;
 use crate::report::replay::Replay;
@@ -16,14 +16,14 @@ use crate::report::replay::Replay;
 const LOSSES: [&str; 3] = ["records.lost", "group.skipped", "group.output.lost"];
 
 /// One subject for each variant. Control and unusable runs add their problems, but no values.
-pub(crate) fn subjects(folder: &Path, manifest: &Manifest) -> Result<Vec<Subject>, CompareError> {
-    let named = |name: &str| Subject { name: if name.is_empty() { "the plan" } else { name }.to_owned(), ..Subject::default() };
-    let mut subjects: Vec<Subject> = manifest.cells.iter().map(|cell| named(&cell.name)).collect();
+pub(crate) fn subjects(folder: &Path, manifest: &Manifest) -> Result<Vec<GateSubject>, CompareError> {
+    let named = |name: &str| GateSubject { name: if name.is_empty() { "the plan" } else { name }.to_owned(), ..GateSubject::default() };
+    let mut subjects: Vec<GateSubject> = manifest.cells.iter().map(|cell| named(&cell.name)).collect();
     let mut usable = vec![0; subjects.len()];
     for (run, state) in manifest.runs.iter().zip(states(folder, manifest)?) {
         let Some(subject) = subjects.get_mut(run.cell) else { continue };
         if !state.is_finished() {
-            subject.doubts.push(format!("the run {} did not finish", run.folder));
+            subject.caveats.push(format!("the run {} did not finish", run.folder));
             continue;
         }
         let replay = Replay::read(&folder.join(RUNS).join(&run.folder))?;
@@ -36,12 +36,12 @@ pub(crate) fn subjects(folder: &Path, manifest: &Manifest) -> Result<Vec<Subject
         }
     }
     let untested = subjects.iter_mut().zip(usable).filter(|(_, usable)| *usable == 0);
-    untested.for_each(|(subject, _)| subject.doubts.push("no run is usable".to_owned()));
+    untested.for_each(|(subject, _)| subject.caveats.push("no run is usable".to_owned()));
     Ok(subjects)
 }
 
 /// Each metric in its default window.
-fn add_values(replay: &Replay, subject: &mut Subject) {
+fn add_values(replay: &Replay, subject: &mut GateSubject) {
     let metrics = replay.analysis().metrics(replay.findings());
     for metric in metrics.iter().filter(|metric| metric.key.window == metric.key.metric.info().window) {
         let scope = metric.key.group.as_ref().map(|group| format!("of {group}")).unwrap_or_default();

@@ -10,7 +10,7 @@ use std::str::FromStr;
 use jiff::Timestamp;
 
 use super::CompareError;
-use super::load::{complete, run_figures};
+use super::load::{complete, run_metrics};
 use super::manifest::Manifest;
 use crate::analyze::compare::model::{CellRuns, RunFigures};
 
@@ -37,9 +37,9 @@ impl FromStr for CellOfFolders {
 }
 
 /// A run that was read, with its folder.
-struct Found {
+struct LoadedRun {
     folder: PathBuf,
-    figures: RunFigures,
+    metrics: RunFigures,
     /// The grouping key: plan hash, seed and Kafka version.
     setting: String,
 }
@@ -52,32 +52,32 @@ pub fn of_folders(folders: &[PathBuf]) -> Result<Vec<CellRuns>, CompareError> {
     let found = read(folders)?;
     let settings: Vec<&str> = found.iter().map(|run| run.setting.as_str()).collect();
     let groups = group(&settings);
-    let cells = groups.iter().map(|members| CellOfFolders {
+    let variants = groups.iter().map(|members| CellOfFolders {
         name: name_of(members, &found),
         folders: members.iter().map(|index| found[*index].folder.clone()).collect(),
     });
-    made(cells.collect(), found)
+    to_variants(variants.collect(), found)
 }
 
 /// Reads runs into the given variants.
 ///
 /// # Errors
 /// As [`of_folders`]; also if two variants have the same name, or a directory is in two of them.
-pub fn of_cells(cells: &[CellOfFolders]) -> Result<Vec<CellRuns>, CompareError> {
-    let mut names: Vec<&str> = cells.iter().map(|cell| cell.name.as_str()).collect();
+pub fn of_cells(variants: &[CellOfFolders]) -> Result<Vec<CellRuns>, CompareError> {
+    let mut names: Vec<&str> = variants.iter().map(|variant| variant.name.as_str()).collect();
     names.sort_unstable();
     if let Some(twice) = names.windows(2).find(|pair| pair[0] == pair[1]) {
         return Err(CompareError::CellTwice { name: twice[0].to_owned() });
     }
-    let folders: Vec<PathBuf> = cells.iter().flat_map(|cell| cell.folders.iter().cloned()).collect();
-    made(cells.to_vec(), read(&folders)?)
+    let folders: Vec<PathBuf> = variants.iter().flat_map(|variant| variant.folders.iter().cloned()).collect();
+    to_variants(variants.to_vec(), read(&folders)?)
 }
 
-fn read(folders: &[PathBuf]) -> Result<Vec<Found>, CompareError> {
+fn read(folders: &[PathBuf]) -> Result<Vec<LoadedRun>, CompareError> {
     if let [only] = folders {
         return Err(CompareError::OneRun { folder: only.clone() });
     }
-    let mut found: Vec<Found> = Vec::new();
+    let mut found: Vec<LoadedRun> = Vec::new();
     for folder in folders {
         if Manifest::read(folder)?.is_some() {
             return Err(CompareError::AmongRuns { folder: folder.clone() });
@@ -85,10 +85,10 @@ fn read(folders: &[PathBuf]) -> Result<Vec<Found>, CompareError> {
         if found.iter().any(|run| is_same(&run.folder, folder)) {
             return Err(CompareError::FolderTwice { folder: folder.clone() });
         }
-        let (figures, seed) = run_figures(folder, 0, None)?;
-        let kafka = figures.versions.get("kafka").map_or("", String::as_str);
-        let setting = format!("{} {seed} {kafka}", figures.plan_sha256);
-        found.push(Found { folder: folder.clone(), figures, setting });
+        let (metrics, seed) = run_metrics(folder, 0, None)?;
+        let kafka = metrics.versions.get("kafka").map_or("", String::as_str);
+        let setting = format!("{} {seed} {kafka}", metrics.plan_sha256);
+        found.push(LoadedRun { folder: folder.clone(), metrics, setting });
     }
     number(&mut found);
     Ok(found)
@@ -99,11 +99,11 @@ fn is_same(a: &Path, b: &Path) -> bool {
 }
 
 /// Numbers runs by the time of their baseline.
-fn number(found: &mut [Found]) {
+fn number(found: &mut [LoadedRun]) {
     let mut order: Vec<usize> = (0..found.len()).collect();
-    order.sort_by_key(|index| found[*index].figures.started_at.parse::<Timestamp>().ok());
-    for (place, index) in (1..).zip(order) {
-        found[index].figures.order = place;
+    order.sort_by_key(|index| found[*index].metrics.started_at.parse::<Timestamp>().ok());
+    for (position, index) in (1..).zip(order) {
+        found[index].metrics.order = position;
     }
 }
 
@@ -112,32 +112,32 @@ fn group(settings: &[&str]) -> Vec<Vec<usize>> {
     let mut groups: Vec<Vec<usize>> = Vec::new();
     let mut known: BTreeMap<&str, usize> = BTreeMap::new();
     for (index, setting) in settings.iter().enumerate() {
-        let place = *known.entry(setting).or_insert(groups.len());
-        if place == groups.len() {
+        let position = *known.entry(setting).or_insert(groups.len());
+        if position == groups.len() {
             groups.push(Vec::new());
         }
-        groups[place].push(index);
+        groups[position].push(index);
     }
     if groups.len() == 1 && settings.len() == 2 { vec![vec![0], vec![1]] } else { groups }
 }
 
 /// The name of the first member's directory, or its whole path if that name is ambiguous.
-fn name_of(members: &[usize], found: &[Found]) -> String {
+fn name_of(members: &[usize], found: &[LoadedRun]) -> String {
     let Some(first) = members.first().map(|index| &found[*index]) else { return String::new() };
-    let is_unique = found.iter().filter(|run| run.figures.name == first.figures.name).count() == 1;
-    if is_unique { first.figures.name.clone() } else { first.folder.display().to_string() }
+    let is_unique = found.iter().filter(|run| run.metrics.name == first.metrics.name).count() == 1;
+    if is_unique { first.metrics.name.clone() } else { first.folder.display().to_string() }
 }
 
-fn made(cells: Vec<CellOfFolders>, found: Vec<Found>) -> Result<Vec<CellRuns>, CompareError> {
-    let folders: BTreeMap<u32, PathBuf> = found.iter().map(|run| (run.figures.order, run.folder.clone())).collect();
-    let mut by_folder: BTreeMap<PathBuf, RunFigures> = found.into_iter().map(|run| (run.folder, run.figures)).collect();
-    let cell = |cell: CellOfFolders| {
-        let runs = cell.folders.iter().filter_map(|folder| by_folder.remove(folder)).collect();
-        CellRuns { name: cell.name, settings: Vec::new(), is_control: false, runs }
+fn to_variants(variants: Vec<CellOfFolders>, found: Vec<LoadedRun>) -> Result<Vec<CellRuns>, CompareError> {
+    let folders: BTreeMap<u32, PathBuf> = found.iter().map(|run| (run.metrics.order, run.folder.clone())).collect();
+    let mut by_folder: BTreeMap<PathBuf, RunFigures> = found.into_iter().map(|run| (run.folder, run.metrics)).collect();
+    let variant = |variant: CellOfFolders| {
+        let runs = variant.folders.iter().filter_map(|folder| by_folder.remove(folder)).collect();
+        CellRuns { name: variant.name, settings: Vec::new(), is_control: false, runs }
     };
-    let mut made: Vec<CellRuns> = cells.into_iter().map(cell).collect();
-    complete(&mut made, &folders)?;
-    Ok(made)
+    let mut grouped: Vec<CellRuns> = variants.into_iter().map(variant).collect();
+    complete(&mut grouped, &folders)?;
+    Ok(grouped)
 }
 
 #[cfg(test)]
@@ -148,7 +148,7 @@ mod tests {
     use crate::report::replay::sample_run;
 
     #[test]
-    fn alike_are_together_and_two_alike_apart() {
+    fn equivalent_runs_are_grouped_unless_there_are_only_two() {
         let rows: [(&[&str], &[&[usize]]); 5] = [
             (&["a", "b"], &[&[0], &[1]]),
             (&["a", "b", "a", "c", "b"], &[&[0, 2], &[1, 4], &[3]]),
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cell_is_written_as_its_name_and_its_folders() {
+    fn a_variant_is_parsed_from_its_name_and_folders() {
         let expected = CellOfFolders { name: "before".into(), folders: vec!["a/b".into(), "c".into()] };
         assert_eq!("before=a/b, c".parse(), Ok(expected));
         for text in ["before", "=a", "before=", "before=a,,b"] {
@@ -171,23 +171,23 @@ mod tests {
     }
 
     #[test]
-    fn runs_become_cells_by_folder_or_as_they_are_told() {
+    fn runs_are_grouped_automatically_or_as_specified() {
         let root = tempfile::tempdir().unwrap();
         let folders: Vec<PathBuf> = ["x/one", "y/one", "two"].iter().map(|name| root.path().join(name)).collect();
         folders.iter().for_each(|folder| sample_run(folder, true));
-        let names = |cells: &[CellRuns]| cells.iter().map(|cell| (cell.name.clone(), cell.runs.len())).collect::<Vec<_>>();
-        let cells = of_folders(&folders[1..]).unwrap();
-        assert_eq!(names(&cells), [("one".to_owned(), 1), ("two".to_owned(), 1)]);
-        assert_eq!(cells.iter().map(|cell| cell.runs[0].order).collect::<Vec<_>>(), [1, 2]);
-        let cells = of_folders(&folders).unwrap();
-        assert_eq!(names(&cells), [(folders[0].display().to_string(), 3)]);
-        let cell = |name: &str, folders: &[PathBuf]| CellOfFolders { name: name.into(), folders: folders.to_vec() };
-        let cells = of_cells(&[cell("before", &folders[..1]), cell("after", &folders[1..])]).unwrap();
-        assert_eq!(names(&cells), [("before".to_owned(), 1), ("after".to_owned(), 2)]);
+        let names = |variants: &[CellRuns]| variants.iter().map(|variant| (variant.name.clone(), variant.runs.len())).collect::<Vec<_>>();
+        let variants = of_folders(&folders[1..]).unwrap();
+        assert_eq!(names(&variants), [("one".to_owned(), 1), ("two".to_owned(), 1)]);
+        assert_eq!(variants.iter().map(|variant| variant.runs[0].order).collect::<Vec<_>>(), [1, 2]);
+        let variants = of_folders(&folders).unwrap();
+        assert_eq!(names(&variants), [(folders[0].display().to_string(), 3)]);
+        let variant = |name: &str, folders: &[PathBuf]| CellOfFolders { name: name.into(), folders: folders.to_vec() };
+        let variants = of_cells(&[variant("before", &folders[..1]), variant("after", &folders[1..])]).unwrap();
+        assert_eq!(names(&variants), [("before".to_owned(), 1), ("after".to_owned(), 2)]);
     }
 
     #[test]
-    fn what_cannot_be_compared_is_told() {
+    fn invalid_folders_are_rejected() {
         let root = tempfile::tempdir().unwrap();
         let [run, comparison, empty] = ["run", "comparison", "empty"].map(|name| root.path().join(name));
         sample_run(&run, true);

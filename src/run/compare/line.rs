@@ -32,7 +32,7 @@ mod tests {
     use crate::record::sample::{Pair, Sample};
 
     #[test]
-    fn a_run_is_told_by_its_verdict_its_longest_outage_and_its_records() {
+    fn the_line_has_the_verdict_the_longest_outage_and_the_record_counts() {
         let stream = Sample::new(&[("steady", 1)]).pairs("steady", 1, 2).load("steady", -2, 20).step(1, "kill", "2", 10_000).gap(
             Pair("steady", 0, 0),
             10_000,

@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use super::manifest::{CellEntry, Manifest, RUNS};
 use super::order::Role;
 use super::state::states;
-use super::{CompareError, figures, seconds};
+use super::{CompareError, metrics, seconds};
 use crate::analyze::compare::model::{CellRuns, RunFigures};
 use crate::analyze::findings::CheckFinding;
 use crate::report::replay::{Replay, ReplayError};
@@ -34,15 +34,15 @@ pub fn load(folder: &Path, manifest: &Manifest) -> Result<Loaded, CompareError> 
         if !state.is_finished() {
             continue;
         }
-        let (figures, _) = run_figures(&folder.join(RUNS).join(&run.folder), run.number, Some(manifest.plan_sha256.clone()))?;
+        let (metrics, _) = run_metrics(&folder.join(RUNS).join(&run.folder), run.number, Some(manifest.plan_sha256.clone()))?;
         finished += 1;
         let cell = if run.role == Role::Control { controls.first_mut() } else { cells.get_mut(run.cell) };
         if let Some(cell) = cell {
-            cell.runs.push(figures);
+            cell.runs.push(metrics);
         }
     }
     cells.extend(controls.into_iter().filter(|cell| !cell.runs.is_empty()));
-    in_time(&mut cells);
+    renumber_by_start(&mut cells);
     let runs = cells.iter().flat_map(|cell| &cell.runs);
     let folders = runs.map(|run| (run.order, folder.join(RUNS).join(&run.name))).collect();
     complete(&mut cells, &folders)?;
@@ -50,11 +50,11 @@ pub fn load(folder: &Path, manifest: &Manifest) -> Result<Loaded, CompareError> 
 }
 
 /// Renumbers runs by the start of their baseline. Drift depends on time, and a repeated run happens later than its place in the schedule.
-fn in_time(cells: &mut [CellRuns]) {
+fn renumber_by_start(cells: &mut [CellRuns]) {
     let mut runs: Vec<&mut RunFigures> = cells.iter_mut().flat_map(|cell| &mut cell.runs).collect();
     runs.sort_by_key(|run| (run.started_at.parse::<Timestamp>().ok(), run.order));
-    for (place, run) in (1..).zip(runs) {
-        run.order = place;
+    for (position, run) in (1..).zip(runs) {
+        run.order = position;
     }
 }
 
@@ -65,11 +65,11 @@ fn empty(cell: &CellEntry, is_control: bool) -> CellRuns {
 }
 
 /// A stored run's metrics and seed.
-pub(super) fn run_figures(folder: &Path, order: u32, common_plan_sha256: Option<String>) -> Result<(RunFigures, u64), CompareError> {
+pub(super) fn run_metrics(folder: &Path, order: u32, common_plan_sha256: Option<String>) -> Result<(RunFigures, u64), CompareError> {
     let replay = Replay::read(folder)?;
     let run = replay.run().ok_or_else(|| ReplayError::NoRun { folder: PathBuf::from(folder) })?;
-    let (figures, latencies) = figures::of_run(&replay.analysis().metrics(replay.findings()));
-    let figures = RunFigures {
+    let (metrics, latencies) = metrics::of_run(&replay.analysis().metrics(replay.findings()));
+    let metrics = RunFigures {
         name: folder.file_name().map_or_else(|| folder.display().to_string(), |name| name.to_string_lossy().into_owned()),
         order,
         started_at: run.steady_at.clone(),
@@ -79,11 +79,11 @@ pub(super) fn run_figures(folder: &Path, order: u32, common_plan_sha256: Option<
         machine: run.machine.clone(),
         verdict: replay.findings().verdict,
         unconfirmed: unconfirmed(&replay.findings().checks),
-        figures,
+        figures: metrics,
         series: Vec::new(),
         latencies,
     };
-    Ok((figures, run.seed))
+    Ok((metrics, run.seed))
 }
 
 /// Describes the first step that did not take effect as planned.
@@ -94,9 +94,9 @@ fn unconfirmed(checks: &[CheckFinding]) -> Option<String> {
 /// Finishes loading once all runs are read: drops metrics that no run has, and adds per-second series if no variant has more than one run.
 /// `folders` maps each run's `order` to its directory.
 pub(super) fn complete(cells: &mut [CellRuns], folders: &BTreeMap<u32, PathBuf>) -> Result<(), CompareError> {
-    figures::drop_unknown(cells);
-    let lonely = cells.iter().filter(|cell| !cell.is_control).all(|cell| cell.runs.len() <= 1);
-    for cell in cells.iter_mut().filter(|cell| lonely && !cell.is_control) {
+    metrics::drop_unknown(cells);
+    let has_single_runs = cells.iter().filter(|cell| !cell.is_control).all(|cell| cell.runs.len() <= 1);
+    for cell in cells.iter_mut().filter(|cell| has_single_runs && !cell.is_control) {
         for run in &mut cell.runs {
             if let Some(folder) = folders.get(&run.order) {
                 run.series = seconds::of_folder(folder)?;
@@ -115,23 +115,23 @@ mod tests {
     use crate::report::replay::sample_run;
 
     #[test]
-    fn runs_are_numbered_by_the_time_at_which_they_were_made() {
+    fn runs_are_numbered_by_start_time() {
         let folder = tempfile::tempdir().unwrap();
         sample_run(folder.path(), true);
         let at = |order: u32, minute: u32| RunFigures {
             started_at: format!("2026-01-01T00:{minute:02}:00.5Z"),
-            ..run_figures(folder.path(), order, None).unwrap().0
+            ..run_metrics(folder.path(), order, None).unwrap().0
         };
         let cell = |runs: Vec<RunFigures>| CellRuns { name: "c".to_owned(), settings: Vec::new(), is_control: false, runs };
         // The second of four runs was repeated at the end.
         let mut cells = [cell(vec![at(1, 1), at(3, 7)]), cell(vec![at(2, 50), at(4, 10)])];
-        in_time(&mut cells);
+        renumber_by_start(&mut cells);
         let orders: Vec<u32> = cells.iter().flat_map(|cell| &cell.runs).map(|run| run.order).collect();
         assert_eq!(orders, [1, 2, 4, 3]);
     }
 
     #[test]
-    fn a_step_that_was_not_done_and_seen_is_named() {
+    fn an_unconfirmed_step_is_named() {
         for (outcome, expected) in [
             (StepOutcome::Done, None),
             (StepOutcome::NoOp, Some("changed nothing")),

@@ -13,7 +13,7 @@ use super::CompareError;
 use crate::cluster::owner::{Liveness, Owner, Place};
 
 /// The lock file's name, in the comparison's directory.
-const IN_USE: &str = "in-use";
+const LOCK_FILE: &str = "in-use";
 
 /// Maximum number of attempts while other processes acquire and release the lock.
 const ATTEMPTS: u32 = 5;
@@ -33,7 +33,7 @@ impl Lock {
     /// [`CompareError::InUse`] if a live process holds it, [`CompareError::PerhapsInUse`] if the owner cannot be checked from here, or an
     /// I/O error.
     pub(super) fn take(folder: &Path) -> Result<Self, CompareError> {
-        let path = folder.join(IN_USE);
+        let path = folder.join(LOCK_FILE);
         let Owner { pid, start_ticks, place } = Owner::current();
         let text = format!("{pid} {start_ticks} {}\n", place.to_label());
         for _ in 0..ATTEMPTS {
@@ -81,53 +81,53 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_folder_is_taken_by_one_living_process() {
+    fn only_one_live_process_holds_the_lock() {
         let folder = tempfile::tempdir().unwrap();
         let lock = Lock::take(folder.path()).unwrap();
         let pid = std::process::id();
         assert!(matches!(Lock::take(folder.path()), Err(CompareError::InUse { pid: other, .. }) if other == pid));
         drop(lock);
-        assert!(!folder.path().join(IN_USE).exists());
+        assert!(!folder.path().join(LOCK_FILE).exists());
 
         let dead = Owner { start_ticks: 1, ..Owner::current() };
         for text in [format!("{} 1 {}\n", dead.pid, dead.place.to_label()), "nonsense".to_owned(), String::new()] {
-            fs::write(folder.path().join(IN_USE), text).unwrap();
+            fs::write(folder.path().join(LOCK_FILE), text).unwrap();
             drop(Lock::take(folder.path()).unwrap());
         }
         assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0, "nothing is left behind");
     }
 
     #[test]
-    fn a_process_that_cannot_be_seen_is_not_taken_for_dead() {
+    fn an_owner_on_another_host_is_not_assumed_dead() {
         let folder = tempfile::tempdir().unwrap();
         let here = Owner::current();
         let place = Place { host: "elsewhere".to_owned(), boot: "another".to_owned(), ..here.place };
-        fs::write(folder.path().join(IN_USE), format!("7 1 {}\n", place.to_label())).unwrap();
-        let refused = Lock::take(folder.path()).unwrap_err();
-        assert!(matches!(&refused, CompareError::PerhapsInUse { pid: 7, host, .. } if host == "elsewhere"), "{refused}");
-        assert!(refused.is_request_fault() && refused.to_string().contains("remove "), "{refused}");
+        fs::write(folder.path().join(LOCK_FILE), format!("7 1 {}\n", place.to_label())).unwrap();
+        let rejected = Lock::take(folder.path()).unwrap_err();
+        assert!(matches!(&rejected, CompareError::PerhapsInUse { pid: 7, host, .. } if host == "elsewhere"), "{rejected}");
+        assert!(rejected.is_request_fault() && rejected.to_string().contains("remove "), "{rejected}");
     }
 
     #[test]
-    fn of_many_that_find_a_dead_process_one_takes_over() {
+    fn exactly_one_contender_takes_over_a_stale_lock() {
         let folder = tempfile::tempdir().unwrap();
         let dead = Owner { start_ticks: 1, ..Owner::current() };
         let text = format!("{} 1 {}\n", dead.pid, dead.place.to_label());
-        fs::write(folder.path().join(IN_USE), &text).unwrap();
+        fs::write(folder.path().join(LOCK_FILE), &text).unwrap();
         let take = || Lock::take(folder.path());
         let results = std::thread::scope(|scope| [(); 16].map(|()| scope.spawn(take)).map(|thread| thread.join().unwrap()));
         assert_eq!(results.iter().flatten().count(), 1);
         assert!(results.iter().all(|result| matches!(result, Ok(_) | Err(CompareError::InUse { .. }))), "{results:?}");
         drop(results);
-        assert!(!folder.path().join(IN_USE).exists());
+        assert!(!folder.path().join(LOCK_FILE).exists());
     }
 
     #[test]
-    fn a_file_that_is_not_its_own_stays() {
+    fn the_lock_file_of_another_owner_is_not_removed() {
         let folder = tempfile::tempdir().unwrap();
         let lock = Lock::take(folder.path()).unwrap();
-        fs::write(folder.path().join(IN_USE), "1 2 other").unwrap();
+        fs::write(folder.path().join(LOCK_FILE), "1 2 other").unwrap();
         drop(lock);
-        assert!(folder.path().join(IN_USE).exists());
+        assert!(folder.path().join(LOCK_FILE).exists());
     }
 }

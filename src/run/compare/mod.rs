@@ -9,7 +9,6 @@
 //! The statistics are in `analyze::compare` and the reports in `report::compare`.
 
 mod error;
-mod figures;
 mod folder;
 pub(crate) mod gate;
 mod grouping;
@@ -17,6 +16,7 @@ mod line;
 mod load;
 mod lock;
 mod manifest;
+mod metrics;
 mod order;
 mod pace;
 mod schedules;
@@ -33,5 +33,5 @@ pub use manifest::{CellEntry, MANIFEST, Manifest, RUNS, RunEntry};
 pub use order::Role;
 pub use pace::{Pace, words as time_words};
 pub(crate) use schedules::schedules;
-pub(crate) use series::Runs;
+pub(crate) use series::ComparisonRunner;
 pub use state::{State, count_set_aside, states};

@@ -23,24 +23,25 @@ pub(super) struct Slot {
     /// The position in the order, from 1.
     pub(super) number: u32,
     /// The variant's index, from 0.
-    pub(super) cell: usize,
+    pub(super) variant: usize,
     pub(super) role: Role,
 }
 
 /// Schedules the runs of `cells` variants. A single variant gets no controls. For a given seed, adding rounds does not change earlier ones.
-pub(super) fn order(cells: usize, repeats: u32, seed: u64) -> Vec<Slot> {
-    let control = (cells > 1).then_some((0, Role::Control));
-    let rounds = (1..=repeats).flat_map(|round| shuffled(cells, round, seed).into_iter().map(move |cell| (cell, Role::Round(round))));
+pub(super) fn order(variants: usize, repeats: u32, seed: u64) -> Vec<Slot> {
+    let control = (variants > 1).then_some((0, Role::Control));
+    let rounds =
+        (1..=repeats).flat_map(|round| shuffled(variants, round, seed).into_iter().map(move |variant| (variant, Role::Round(round))));
     let all = control.into_iter().chain(rounds).chain(control);
-    (1..).zip(all).map(|(number, (cell, role))| Slot { number, cell, role }).collect()
+    (1..).zip(all).map(|(number, (variant, role))| Slot { number, variant, role }).collect()
 }
 
 /// The order of the variants in one round.
-fn shuffled(cells: usize, round: u32, seed: u64) -> Vec<usize> {
+fn shuffled(variants: usize, round: u32, seed: u64) -> Vec<usize> {
     let mut rng = ChaCha12Rng::seed_from_u64(seed);
     rng.set_stream(u64::from(round));
-    let mut order: Vec<usize> = (0..cells).collect();
-    for last in (1..cells).rev() {
+    let mut order: Vec<usize> = (0..variants).collect();
+    for last in (1..variants).rev() {
         order.swap(last, rng.random_range(0..=last));
     }
     order
@@ -52,24 +53,24 @@ mod tests {
 
     use super::*;
 
-    fn cells_of(slots: &[Slot], role: Role) -> Vec<usize> {
-        slots.iter().filter(|slot| slot.role == role).map(|slot| slot.cell).collect()
+    fn variants_of(slots: &[Slot], role: Role) -> Vec<usize> {
+        slots.iter().filter(|slot| slot.role == role).map(|slot| slot.variant).collect()
     }
 
     #[test]
-    fn each_round_has_every_cell_once_between_two_controls() {
+    fn each_round_has_every_variant_once_between_two_controls() {
         let slots = order(5, 3, 7);
         assert_eq!(slots.iter().map(|slot| slot.number).collect::<Vec<_>>(), (1..=17).collect::<Vec<_>>());
         assert_eq!((slots[0].role, slots[16].role), (Role::Control, Role::Control));
-        assert_eq!(cells_of(&slots, Role::Control), [0, 0]);
+        assert_eq!(variants_of(&slots, Role::Control), [0, 0]);
         for round in 1..=3 {
-            let cells = cells_of(&slots, Role::Round(round));
-            assert_eq!(cells.iter().copied().collect::<BTreeSet<_>>(), (0..5).collect(), "{cells:?}");
+            let variants = variants_of(&slots, Role::Round(round));
+            assert_eq!(variants.iter().copied().collect::<BTreeSet<_>>(), (0..5).collect(), "{variants:?}");
         }
     }
 
     #[test]
-    fn the_order_is_that_of_the_seed_and_a_round_stays_as_it_is() {
+    fn the_seed_determines_the_order_and_more_rounds_keep_earlier_ones() {
         assert_eq!(order(5, 3, 7), order(5, 3, 7));
         assert_ne!(order(5, 3, 7), order(5, 3, 8));
         assert_eq!(order(5, 3, 7)[..16], order(5, 9, 7)[..16]);
@@ -78,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn every_cell_comes_first_about_as_often_as_any_other() {
+    fn every_variant_comes_first_about_equally_often() {
         let mut firsts = BTreeMap::new();
         for seed in 0..3_000 {
             *firsts.entry(shuffled(3, 1, seed)[0]).or_insert(0) += 1;
@@ -87,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn a_single_cell_has_no_controls() {
+    fn a_single_variant_has_no_controls() {
         assert_eq!(order(1, 2, 7).iter().map(|slot| slot.role).collect::<Vec<_>>(), [Role::Round(1), Role::Round(2)]);
     }
 }

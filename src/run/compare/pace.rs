@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 /// Estimated time to start and remove a cluster.
-const CLUSTER: Duration = Duration::from_secs(20);
+const CLUSTER_OVERHEAD: Duration = Duration::from_secs(20);
 /// Estimated overhead of a run: creating topics and clients, draining, restoring the cluster and reading files.
-const AROUND: Duration = Duration::from_secs(6);
+const RUN_OVERHEAD: Duration = Duration::from_secs(6);
 
 /// The overhead of runs beyond their planned load time.
 #[derive(Clone, Copy, Debug)]
@@ -13,7 +13,7 @@ pub struct Pace {
     /// Whether all runs use one cluster.
     one_cluster: bool,
     /// The total overhead of the `runs` finished runs.
-    beyond: Duration,
+    overhead: Duration,
     runs: u32,
 }
 
@@ -21,22 +21,22 @@ impl Pace {
     /// An estimator without any finished runs.
     #[must_use]
     pub fn new(one_cluster: bool) -> Self {
-        Self { one_cluster, beyond: Duration::ZERO, runs: 0 }
+        Self { one_cluster, overhead: Duration::ZERO, runs: 0 }
     }
 
     /// Records a finished run: its planned load time and its actual duration, excluding the start of a shared cluster.
-    pub fn took(&mut self, load: Duration, whole: Duration) {
-        self.beyond += whole.saturating_sub(load);
+    pub fn took(&mut self, load: Duration, total: Duration) {
+        self.overhead += total.saturating_sub(load);
         self.runs += 1;
     }
 
     /// The expected duration of runs with these load times. Set `with_start` if the shared cluster has yet to start.
     #[must_use]
     pub fn expects(&self, loads: impl IntoIterator<Item = Duration>, with_start: bool) -> Duration {
-        let guess = if self.one_cluster { AROUND } else { AROUND + CLUSTER };
-        let beyond = if self.runs == 0 { guess } else { self.beyond / self.runs };
-        let start = if self.one_cluster && with_start { CLUSTER } else { Duration::ZERO };
-        loads.into_iter().fold(start, |sum, load| sum.saturating_add(load).saturating_add(beyond))
+        let estimate = if self.one_cluster { RUN_OVERHEAD } else { RUN_OVERHEAD + CLUSTER_OVERHEAD };
+        let overhead = if self.runs == 0 { estimate } else { self.overhead / self.runs };
+        let start = if self.one_cluster && with_start { CLUSTER_OVERHEAD } else { Duration::ZERO };
+        loads.into_iter().fold(start, |sum, load| sum.saturating_add(load).saturating_add(overhead))
     }
 }
 
@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn a_guess_gives_way_to_what_was_seen() {
+    fn measured_overhead_replaces_the_estimate() {
         let loads = || [seconds(30), seconds(60)];
         let mut pace = Pace::new(true);
         assert_eq!(pace.expects(loads(), true), seconds(20 + 36 + 66));
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn times_are_told_no_finer_than_they_are_known() {
+    fn durations_are_rounded_for_display() {
         for (time, expected) in
             [(0, "0 s"), (89, "89 s"), (90, "2 min"), (860, "14 min"), (3_569, "59 min"), (3_570, "1 h 0 min"), (7_530, "2 h 6 min")]
         {

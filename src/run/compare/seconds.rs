@@ -22,7 +22,7 @@ use crate::report::replay::ReplayError;
 /// If its events cannot be read.
 pub(super) fn of_folder(folder: &Path) -> Result<Vec<RunSeries>, CompareError> {
     let no_facts = |source| ReplayError::NoFacts { folder: folder.to_owned(), source };
-    let mut seconds = Seconds::default();
+    let mut seconds = BaselineSeconds::default();
     for stamped in FactReader::open(folder).map_err(no_facts)? {
         seconds.fold(&stamped.map_err(no_facts)?);
     }
@@ -31,7 +31,7 @@ pub(super) fn of_folder(folder: &Path) -> Result<Vec<RunSeries>, CompareError> {
 
 /// The seconds of the baseline.
 #[derive(Debug, Default)]
-struct Seconds {
+struct BaselineSeconds {
     /// The number of whole seconds in the baseline.
     length: i64,
     latencies: BTreeMap<i64, LatencyHistogram>,
@@ -42,12 +42,12 @@ struct Seconds {
     last_usage: BTreeMap<BrokerId, (i64, Usage)>,
 }
 
-impl Seconds {
+impl BaselineSeconds {
     fn fold(&mut self, stamped: &Stamped) {
         match &stamped.fact {
             Fact::RunStarted(run) => self.length = run.phases_us[1] / 1_000_000,
             Fact::Second(second) if self.is_in(second.second) => self.group(second),
-            Fact::Broker(seen) => self.broker(seen),
+            Fact::Broker(sample) => self.broker(sample),
             _ => {}
         }
     }
@@ -56,27 +56,27 @@ impl Seconds {
         (0..self.length).contains(&second)
     }
 
-    fn group(&mut self, seen: &GroupSecond) {
+    fn group(&mut self, sample: &GroupSecond) {
         // An unreadable histogram leaves a gap, like an empty one.
-        if let Ok(Some(histogram)) = seen.histogram("response_ok") {
-            let sum = self.latencies.entry(seen.second).or_default();
+        if let Ok(Some(histogram)) = sample.histogram("response_ok") {
+            let sum = self.latencies.entry(sample.second).or_default();
             if sum.merge(&histogram).is_err() {
-                self.latencies.remove(&seen.second);
+                self.latencies.remove(&sample.second);
             }
         }
-        let requests = seen.metadata_requests.as_ref().map(|by_reason| by_reason.values().sum::<u64>());
-        let sum = self.requests.entry(seen.second).or_insert(Some(0));
+        let requests = sample.metadata_requests.as_ref().map(|by_reason| by_reason.values().sum::<u64>());
+        let sum = self.requests.entry(sample.second).or_insert(Some(0));
         *sum = sum.zip(requests).map(|(sum, more)| sum + more);
     }
 
-    fn broker(&mut self, seen: &BrokerSecond) {
-        let Some(usage) = seen.usage else { return };
-        let before = self.last_usage.insert(seen.node, (seen.second, usage)).filter(|(second, _)| second + 1 == seen.second);
-        if let Some((_, before)) = before.filter(|_| self.is_in(seen.second))
+    fn broker(&mut self, sample: &BrokerSecond) {
+        let Some(usage) = sample.usage else { return };
+        let before = self.last_usage.insert(sample.node, (sample.second, usage)).filter(|(second, _)| second + 1 == sample.second);
+        if let Some((_, before)) = before.filter(|_| self.is_in(sample.second))
             && let Some((used_us, passed_us)) = usage.cpu_since(&before)
         {
             let percent = 100.0 * number(used_us) / number(passed_us);
-            self.cpu.entry(seen.second).or_default().push(percent);
+            self.cpu.entry(sample.second).or_default().push(percent);
         }
     }
 
@@ -114,15 +114,15 @@ mod tests {
 
     /// Series of a run whose baseline lasts 10 s; by name.
     fn series_of(sample: Sample) -> BTreeMap<String, Vec<f64>> {
-        let mut seconds = Seconds::default();
+        let mut seconds = BaselineSeconds::default();
         sample.end(20_000).facts.iter().for_each(|fact| seconds.fold(fact));
         seconds.series().into_iter().map(|series| (series.name.metric, series.seconds)).collect()
     }
 
     fn node(stream: Sample, node: i32, second: i64, cpu_ms: u64) -> Sample {
-        stream.broker(node, second, |seen| {
+        stream.broker(node, second, |sample| {
             let usage = Usage { read_at_us: (second + 1) * 1_000_000, cpu_us_total: Some(cpu_ms * 1_000), ..Usage::default() };
-            seen.usage = Some(usage);
+            sample.usage = Some(usage);
         })
     }
 
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn series_are_seconds_of_figures_that_exist() {
+    fn series_are_named_after_existing_metrics() {
         let stream = Sample::new(&[("a", 1)]).load("a", -2, 12);
         for metric in series_of(stream).keys() {
             assert!(MetricId::find(metric).unwrap().info().windows.know(&Window::Baseline), "{metric}");

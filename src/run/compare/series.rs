@@ -30,13 +30,13 @@ const ATTEMPTS: u32 = 2;
 
 /// The runs of a comparison, and what they need.
 #[derive(Debug)]
-pub(crate) struct Runs<'a> {
+pub(crate) struct ComparisonRunner<'a> {
     pub(crate) folder: &'a Path,
     pub(crate) manifest: &'a Manifest,
     /// In the manifest's order.
-    pub(crate) cells: &'a [Variant],
+    pub(crate) variants: &'a [Variant],
     /// Whether finished but unusable runs are repeated.
-    pub(crate) again: bool,
+    pub(crate) repeat_unusable: bool,
     /// Each run restores an existing cluster, and has its own workers.
     pub(crate) site: Site<'a>,
     pub(crate) permissions: Permissions,
@@ -46,11 +46,11 @@ pub(crate) struct Runs<'a> {
 }
 
 /// The cluster that the runs share, if one is running.
-type Shared = Option<Arc<dyn Deployment>>;
+type SharedCluster = Option<Arc<dyn Deployment>>;
 
-impl Runs<'_> {
+impl ComparisonRunner<'_> {
     /// Executes all unfinished runs, unless stopped, and then removes the shared cluster.
-    pub(crate) async fn carry_out(&self) -> Result<(), CompareError> {
+    pub(crate) async fn execute(&self) -> Result<(), CompareError> {
         let mut shared = None;
         let outcome = self.runs(&mut shared).await;
         let down = match shared.take() {
@@ -72,8 +72,8 @@ impl Runs<'_> {
         }
     }
 
-    async fn runs(&self, shared: &mut Shared) -> Result<(), CompareError> {
-        for plan in self.cells.iter().map(|cell| &cell.checked.plan) {
+    async fn runs(&self, shared: &mut SharedCluster) -> Result<(), CompareError> {
+        for plan in self.variants.iter().map(|variant| &variant.checked.plan) {
             existing::check(self.site.existing, self.permissions, plan)?;
             self.site.workers.map(|workers| workers.divide(plan)).transpose()?;
             if self.site.existing.is_none() {
@@ -82,22 +82,22 @@ impl Runs<'_> {
         }
         let missing = self.missing()?;
         let mut pace = Pace::new(self.manifest.one_cluster);
-        let loads: Vec<_> = missing.iter().map(|run| self.cells[run.cell].checked.plan.timeline().end_at.expected).collect();
+        let loads: Vec<_> = missing.iter().map(|run| self.variants[run.cell].checked.plan.timeline().end_at.expected).collect();
         for (index, run) in missing.iter().enumerate() {
             if self.stop.cause().is_some() {
                 break;
             }
             let left = pace.expects(loads[index..].iter().copied(), shared.is_none() && self.site.existing.is_none());
-            self.screen.note(Tone::Plain, &format!("{}: starting, about {} left", self.head(run), pace::words(left)));
-            let Some((ended, took)) = self.make(run, shared).await? else { break };
+            self.screen.note(Tone::Plain, &format!("{}: starting, about {} left", self.title(run), pace::words(left)));
+            let Some((ended, took)) = self.run_with_retry(run, shared).await? else { break };
             pace.took(loads[index], took);
             let (tone, line) = run_line(&ended.taken.findings);
-            self.screen.note(tone, &format!("{}: {line}", self.head(run)));
+            self.screen.note(tone, &format!("{}: {line}", self.title(run)));
             if let Some(error) = ended.left_behind {
                 return Err(error.into());
             }
             if !ended.is_healed {
-                self.give_up(shared).await;
+                self.discard_cluster(shared).await;
             }
         }
         Ok(())
@@ -107,13 +107,13 @@ impl Runs<'_> {
     fn missing(&self) -> Result<Vec<&RunEntry>, CompareError> {
         let mut missing = Vec::new();
         for (run, state) in self.manifest.runs.iter().zip(states(self.folder, self.manifest)?) {
-            if !state.is_missing(self.again) {
+            if !state.is_missing(self.repeat_unusable) {
                 continue;
             }
             if state != State::Missing {
                 let what = if state.is_finished() { "is unusable" } else { "was interrupted" };
                 let aside = set_aside(self.folder, &run.folder)?;
-                let text = format!("{} {what} and will be repeated; its results were moved to {}", self.head(run), aside.display());
+                let text = format!("{} {what} and will be repeated; its results were moved to {}", self.title(run), aside.display());
                 self.screen.note(Tone::Warning, &text);
             }
             missing.push(run);
@@ -123,7 +123,7 @@ impl Runs<'_> {
 
     /// Executes a run, retrying once after an environment error. The returned duration excludes a failed attempt and the start of a shared
     /// cluster. `None` if it was stopped before it began.
-    async fn make(&self, run: &RunEntry, shared: &mut Shared) -> Result<Option<(Ended, Duration)>, CompareError> {
+    async fn run_with_retry(&self, run: &RunEntry, shared: &mut SharedCluster) -> Result<Option<(Ended, Duration)>, CompareError> {
         let folder = self.folder.join(RUNS).join(&run.folder);
         let mut attempt = 1;
         loop {
@@ -133,20 +133,20 @@ impl Runs<'_> {
             };
             if attempt == ATTEMPTS || self.site.existing.is_some() || source.is_request_fault() || self.stop.cause().is_some() {
                 let finished = states(self.folder, self.manifest)?.iter().filter(|state| state.is_finished()).count();
-                return Err(CompareError::Run { run: self.head(run), finished, folder: self.folder.to_owned(), source: Box::new(source) });
+                return Err(CompareError::Run { run: self.title(run), finished, folder: self.folder.to_owned(), source: Box::new(source) });
             }
-            let text = format!("{} could not be completed: {source}\n  retrying once on a new cluster", self.head(run));
+            let text = format!("{} could not be completed: {source}\n  retrying once on a new cluster", self.title(run));
             self.screen.note(Tone::Warning, &text);
             if state_of(&folder)? != State::Missing {
                 set_aside(self.folder, &run.folder)?;
             }
-            self.give_up(shared).await;
+            self.discard_cluster(shared).await;
             attempt += 1;
         }
     }
 
-    async fn attempt(&self, run: &RunEntry, folder: &Path, shared: &mut Shared) -> Result<Option<(Ended, Duration)>, RunError> {
-        let mut options = RunOptions::new(&self.cells[run.cell].checked, self.site, self.permissions, Some(folder.to_owned()));
+    async fn attempt(&self, run: &RunEntry, folder: &Path, shared: &mut SharedCluster) -> Result<Option<(Ended, Duration)>, RunError> {
+        let mut options = RunOptions::new(&self.variants[run.cell].checked, self.site, self.permissions, Some(folder.to_owned()));
         if self.manifest.one_cluster && self.site.existing.is_none() {
             let Some(cluster) = self.cluster(shared).await? else { return Ok(None) };
             options.lent = Some(cluster);
@@ -157,9 +157,9 @@ impl Runs<'_> {
     }
 
     /// The shared cluster, started if necessary; `None` if a stop was requested meanwhile.
-    async fn cluster(&self, shared: &mut Shared) -> Result<Option<Arc<dyn Deployment>>, RunError> {
+    async fn cluster(&self, shared: &mut SharedCluster) -> Result<Option<Arc<dyn Deployment>>, RunError> {
         if shared.is_none() {
-            let (plan, id) = (&self.cells[0].checked.plan, RunId::fresh(self.clock));
+            let (plan, id) = (&self.variants[0].checked.plan, RunId::fresh(self.clock));
             let mut options = up_options(self.screen, self.clock);
             options.seed = plan.seed;
             // No run directory exists yet to hold the logs. Logs of an earlier start are stale, and are removed.
@@ -170,7 +170,7 @@ impl Runs<'_> {
             let cluster = tokio::select! {
                 biased;
                 () = self.stop.requested() => return Ok(None),
-                cluster = up => cluster.inspect_err(|_| self.tell_logs(are_new))?,
+                cluster = up => cluster.inspect_err(|_| self.report_logs(are_new))?,
             };
             *shared = Some(cluster);
         }
@@ -178,7 +178,7 @@ impl Runs<'_> {
     }
 
     /// Prints the location of the logs of a cluster that failed to start, unless they may be stale.
-    fn tell_logs(&self, are_new: bool) {
+    fn report_logs(&self, are_new: bool) {
         let logs = self.folder.join(LOGS);
         if are_new && logs.exists() {
             self.screen.note(Tone::Warning, &format!("the cluster did not start; the broker logs are in {}", logs.display()));
@@ -186,7 +186,7 @@ impl Runs<'_> {
     }
 
     /// Removes the shared cluster, so that the next run starts another one.
-    async fn give_up(&self, shared: &mut Shared) {
+    async fn discard_cluster(&self, shared: &mut SharedCluster) {
         if let Some(cluster) = shared.take()
             && let Err(error) = cluster.teardown().await
         {
@@ -195,7 +195,7 @@ impl Runs<'_> {
     }
 
     /// `run 3 of 12 (10s)`.
-    fn head(&self, run: &RunEntry) -> String {
+    fn title(&self, run: &RunEntry) -> String {
         let name = &self.manifest.cells[run.cell].name;
         let words = match (name.is_empty(), run.role) {
             (true, _) => String::new(),

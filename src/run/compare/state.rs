@@ -46,20 +46,20 @@ impl State {
 
 /// The fields of `run.json` that determine the state.
 #[derive(Deserialize)]
-struct Ended {
+struct StoredRun {
     verdict: Verdict,
     #[serde(default)]
-    steps: Vec<EndedStep>,
+    steps: Vec<StoredStep>,
 }
 
 #[derive(Deserialize)]
-struct EndedStep {
+struct StoredStep {
     outcome: Option<String>,
 }
 
-impl Ended {
+impl StoredRun {
     fn is_usable(&self) -> bool {
-        let is_done = |step: &EndedStep| step.outcome.as_deref() == Some(StepOutcome::Done.name());
+        let is_done = |step: &StoredStep| step.outcome.as_deref() == Some(StepOutcome::Done.name());
         self.verdict != Verdict::Unknown && self.steps.iter().all(is_done)
     }
 }
@@ -85,8 +85,8 @@ pub(super) fn state_of(folder: &Path) -> Result<State, CompareError> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(State::Broken),
         Err(error) => return Err(file(path)(error)),
     };
-    Ok(match serde_json::from_str::<Ended>(&text) {
-        Ok(Ended { verdict: Verdict::Interrupted, .. }) | Err(_) => State::Broken,
+    Ok(match serde_json::from_str::<StoredRun>(&text) {
+        Ok(StoredRun { verdict: Verdict::Interrupted, .. }) | Err(_) => State::Broken,
         Ok(ended) if ended.is_usable() => State::Finished(ended.verdict),
         Ok(ended) => State::Unusable(ended.verdict),
     })
@@ -130,7 +130,7 @@ mod tests {
     use crate::report::replay::sample_run;
 
     #[test]
-    fn a_folder_says_what_has_become_of_its_run() {
+    fn the_state_of_a_run_is_derived_from_its_folder() {
         let root = tempfile::tempdir().unwrap();
         let at = |name: &str| root.path().join(name);
         sample_run(&at("whole"), true);
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_that_no_comparison_uses_is_missing_only_if_it_is_asked_for_again() {
+    fn an_unusable_run_is_missing_only_with_again() {
         let root = tempfile::tempdir().unwrap();
         let state = |text: &str| {
             fs::write(root.path().join(RUN), text).unwrap();
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_set_aside_is_kept_each_time_and_counted() {
+    fn every_set_aside_run_is_kept_and_counted() {
         let root = tempfile::tempdir().unwrap();
         assert_eq!(count_set_aside(root.path()), 0);
         for number in 1..=2 {

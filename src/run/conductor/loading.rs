@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use super::{Run, Source};
+use super::{ClusterSource, Run};
 use crate::audit::Ledger;
 use crate::clock::Moment;
 use crate::cluster::runtime::Deployment;
@@ -18,8 +18,8 @@ use crate::probe::BrokerProbe;
 use crate::record::fact::Fact;
 use crate::record::sink::FactSink;
 use crate::run::load::Load;
-use crate::run::phases::Phases;
-use crate::run::steps::StepFacts;
+use crate::run::phases::PhaseMachine;
+use crate::run::steps::StepRecorder;
 use crate::run::{RunError, brokers, layers, scope, workers};
 use crate::ui::colour::Tone;
 use crate::worker::Fleet;
@@ -29,7 +29,7 @@ impl Run<'_> {
         &self,
         cluster: &Arc<dyn Deployment>,
         load_start: Moment,
-        phases: Phases,
+        phases: PhaseMachine,
         ledger: &Arc<Ledger>,
         facts: FactSink,
     ) -> Result<(), RunError> {
@@ -48,8 +48,8 @@ impl Run<'_> {
             generator: Arc::new(Generator::of(self.fleet.as_ref().map(Fleet::share).unwrap_or_default(), self.contents.clone())),
         };
         let guards = Arc::new(Guards::default());
-        let prober = layers::look(&**cluster, plan, self.clock, facts.clone())?;
-        let step_facts = Arc::new(StepFacts::new(facts.clone(), Some(prober.nudge())));
+        let prober = layers::start_prober(&**cluster, plan, self.clock, facts.clone())?;
+        let step_facts = Arc::new(StepRecorder::new(facts.clone(), Some(prober.nudge())));
         let steps_at = phases.steps_at();
         // A lent cluster's proxy has counts from earlier runs.
         let refused_before = cluster.relay().map_or(0, Relay::refused);
@@ -64,8 +64,8 @@ impl Run<'_> {
                 None => _ = runner.with_ledger(Arc::clone(ledger)).run_timed(&plan.steps, steps_at).await,
             }
         };
-        let led = BrokerProbe::new(scope::watched(plan).0, brokers::WITHIN, &security, self.clock.clone(), prober.traffic());
-        let looking = brokers::watch(Arc::clone(cluster) as _, led, self.clock.clone(), facts.clone());
+        let broker_probe = BrokerProbe::new(scope::watched(plan).0, brokers::POLL_TIMEOUT, &security, self.clock.clone(), prober.traffic());
+        let polling = brokers::watch(Arc::clone(cluster) as _, broker_probe, self.clock.clone(), facts.clone());
         let watch = context.generator.watch(self.clock.clone(), facts.clone());
         let brokers = cluster::load_listeners(cluster.nodes());
         let workloads: Vec<&dyn Workload> =
@@ -73,9 +73,9 @@ impl Run<'_> {
         let load = Load { screen: self.screen, stop: self.stop, phases, workloads: &workloads, brokers, context: &context };
         let outcome = load.run(steps).await;
         watch.finish().await;
-        looking.abort();
+        polling.abort();
         // Wait for the task, so that it emits nothing after the run's last event.
-        let _ = looking.await;
+        let _ = polling.await;
         prober.finish().await;
         step_facts.cancel_open(self.clock.now());
         let connections = cluster.relay().map_or(0, Relay::refused).saturating_sub(refused_before);
@@ -83,7 +83,7 @@ impl Run<'_> {
             facts.emit(self.clock.now(), Fact::RelayRefused { connections });
         }
         // After a stop, a lent cluster is not used for another run.
-        let stays = cluster.outlives_run() || (matches!(self.source, Source::Lent(_)) && self.stop.cause().is_none());
+        let stays = cluster.outlives_run() || (matches!(self.source, ClusterSource::Lent(_)) && self.stop.cause().is_none());
         for (undo, failure) in guards.undo_all(cluster.as_ref(), self.clock, stays).await {
             self.is_healed.store(false, Ordering::Relaxed);
             self.screen.note(Tone::Warning, &format!("{undo:?} failed: {failure}"));

@@ -77,7 +77,7 @@ async fn a_run_starts_only_what_is_supported_and_tears_down_only_what_it_started
         let out = Some(folder.path().join("run"));
         let options = RunOptions { reuse: true, ..RunOptions::new(&parsed, Default::default(), Default::default(), out) };
         let runtime = FakeRuntime(Arc::default(), &|| stops.iter().for_each(|cause| stop.request(cause.clone())));
-        let source = if is_lent { Source::Lent(Arc::clone(&runtime.0) as _) } else { Source::Runtime(&runtime) };
+        let source = if is_lent { ClusterSource::Lent(Arc::clone(&runtime.0) as _) } else { ClusterSource::Runtime(&runtime) };
         let outcome = run_on(source, RunId::fresh(&clock), &options, &Screen::new(Style::Quiet, false, clock.clone()), &clock, &stop).await;
         assert_eq!(outcome.as_ref().is_err_and(RunError::is_request_fault), calls.is_empty(), "{outcome:?}");
         let outcome = outcome.map_or_else(|error| error.to_string(), |ended| ended.interrupted.unwrap().to_owned());

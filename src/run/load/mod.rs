@@ -12,7 +12,7 @@ use futures_util::future::{BoxFuture, join_all, select_all};
 use tokio::time::{sleep_until, timeout};
 
 use super::RunError;
-use super::phases::{DRAIN_MAX, Input, Phases};
+use super::phases::{DRAIN_MAX, PhaseInput, PhaseMachine};
 use super::stop::Stop;
 use crate::clock::{Clock, Moment};
 use crate::engine::workload::{Awaited, Workload};
@@ -32,7 +32,7 @@ const DRAIN_CUT_MAX: Duration = Duration::from_secs(1);
 pub(super) struct Load<'a> {
     pub(super) screen: &'a Screen,
     pub(super) stop: &'a Stop,
-    pub(super) phases: Phases,
+    pub(super) phases: PhaseMachine,
     pub(super) workloads: &'a [&'a dyn Workload],
     /// The listeners that clients use, by broker.
     pub(super) brokers: Vec<(BrokerId, HostPort)>,
@@ -55,40 +55,40 @@ impl Load<'_> {
         }
         self.phases.longer_drain = self.workloads.iter().map(|workload| workload.longer_drain()).sum();
         let mut announced_until = None;
-        self.tell(self.phases.phase());
+        self.announce_phase(self.phases.phase());
         let mut steps = std::pin::pin!(steps);
         let mut drain: BoxFuture<'_, ()> = std::future::pending().boxed();
         let mut failure = None;
-        let mut told_end = None;
+        let mut announced_end = None;
         loop {
             self.decide_end(&mut announced_until);
             // Announce the end as soon as it is known, ahead of time, so that no extra record is sent.
-            if let Some(end) = self.phases.load_end().filter(|end| told_end != Some(*end)) {
+            if let Some(end) = self.phases.load_end().filter(|end| announced_end != Some(*end)) {
                 handles.iter().for_each(|handle| handle.stop_sending(end));
-                told_end = Some(end);
+                announced_end = Some(end);
             }
             let in_steps = self.phases.phase() == Phase::Steps;
             let until = self.phases.next_at();
             let input = tokio::select! {
                 biased;
-                () = self.stop.requested() => Input::Stop,
+                () = self.stop.requested() => PhaseInput::Stop,
                 error = &mut failed => {
                     failure = Some(error);
-                    Input::Stop
+                    PhaseInput::Stop
                 }
-                () = &mut drain => Input::Settled,
-                () = &mut steps, if in_steps => Input::StepsOver,
-                () = at(&self.context.clock, until) => Input::Tick,
+                () = &mut drain => PhaseInput::Settled,
+                () = &mut steps, if in_steps => PhaseInput::StepsOver,
+                () = at(&self.context.clock, until) => PhaseInput::Tick,
             };
             let Some(phase) = self.phases.on(input, self.context.clock.now()) else { continue };
-            self.tell(phase);
+            self.announce_phase(phase);
             match phase {
                 Phase::Drain => drain = finish(std::mem::take(&mut handles), DRAIN_MAX),
                 Phase::End => break,
                 Phase::Warmup | Phase::Steady | Phase::Steps | Phase::Recovery => {}
             }
         }
-        let bound = if !handles.is_empty() {
+        let limit = if !handles.is_empty() {
             drain = finish(handles, Duration::ZERO);
             CLOSE_MAX
         } else if self.stop.cause().is_some() || failure.is_some() {
@@ -98,7 +98,7 @@ impl Load<'_> {
             return failed.now_or_never().map_or(Ok(()), |error| Err(error.into()));
         };
         tokio::select! {
-            _ = timeout(bound, drain) => {}
+            _ = timeout(limit, drain) => {}
             () = self.stop.hurried() => {}
         }
         failure.map_or(Ok(()), |error| Err(error.into()))
@@ -123,7 +123,7 @@ impl Load<'_> {
     }
 
     /// Emits the start of a phase and shows it on the screen.
-    fn tell(&self, phase: Phase) {
+    fn announce_phase(&self, phase: Phase) {
         let now = self.context.clock.now();
         self.context.facts.emit(now, Fact::PhaseStarted { phase });
         tracing::debug!(?phase, "phase started");

@@ -12,11 +12,11 @@ use crate::run::stop::StopCause;
 use crate::ui::Style;
 
 /// The calls that the fake group received, each with its second since the start of the load.
-type Asked = Arc<Mutex<Vec<(u64, String)>>>;
+type Calls = Arc<Mutex<Vec<(u64, String)>>>;
 
 #[derive(Clone, Debug)]
 struct FakeGroup {
-    asked: Asked,
+    calls: Calls,
     /// How long outcomes keep coming after the last record.
     outstanding: Duration,
     /// When the group fails, since its start.
@@ -27,7 +27,7 @@ struct FakeGroup {
 
 impl FakeGroup {
     fn note(&self, what: String) {
-        self.asked.lock().unwrap().push((seconds(self.clock.now(), self.load_start), what));
+        self.calls.lock().unwrap().push((seconds(self.clock.now(), self.load_start), what));
     }
 }
 
@@ -73,9 +73,9 @@ fn seconds(at: Moment, start: Moment) -> u64 {
 /// Runs a load of 2 s warm-up, 3 s steady, optional steps and 4 s recovery, and stops it after `stop_after_s` if given. Returns the group's
 /// calls and the phases that began, each with its second.
 async fn run(steps_s: Option<u64>, outstanding_s: u64, stop_after_s: Option<f64>) -> (Vec<(u64, String)>, Vec<(u64, Phase)>) {
-    let (outcome, asked, phases) = outcome(steps_s, outstanding_s, stop_after_s, None).await;
+    let (outcome, calls, phases) = outcome(steps_s, outstanding_s, stop_after_s, None).await;
     outcome.unwrap();
-    (asked, phases)
+    (calls, phases)
 }
 
 type Outcome = (Result<(), RunError>, Vec<(u64, String)>, Vec<(u64, Phase)>);
@@ -85,11 +85,11 @@ async fn outcome(steps_s: Option<u64>, outstanding_s: u64, stop_after_s: Option<
     let (clock, stop) = (Clock::real(), Stop::default());
     let load_start = clock.now();
     let plan = model::Phases { warmup: Duration::from_secs(2), steady: Duration::from_secs(3), recovery: Duration::from_secs(4) };
-    let phases = Phases::start(plan, steps_s.is_some(), load_start);
+    let phases = PhaseMachine::start(plan, steps_s.is_some(), load_start);
     let (facts, mut source) = sink::channel(load_start, 0, 64);
-    let asked = Asked::default();
+    let calls = Calls::default();
     let (outstanding, fails_after) = (Duration::from_secs(outstanding_s), fails_after_s.map(Duration::from_secs));
-    let workloads = [&FakeGroup { asked: Arc::clone(&asked), outstanding, fails_after, clock: clock.clone(), load_start } as _];
+    let workloads = [&FakeGroup { calls: Arc::clone(&calls), outstanding, fails_after, clock: clock.clone(), load_start } as _];
     let context = fixtures::context(&clock, load_start, facts);
     let screen = Screen::new(Style::Quiet, false, clock);
     let load = Load { screen: &screen, stop: &stop, phases, workloads: &workloads, brokers: vec![], context: &context };
@@ -101,50 +101,51 @@ async fn outcome(steps_s: Option<u64>, outstanding_s: u64, stop_after_s: Option<
         }
     };
     let (outcome, ()) = tokio::join!(load.run(steps), stopper);
-    let asked = asked.lock().unwrap().clone();
-    (outcome, asked, phases_of(&mut source))
+    let calls = calls.lock().unwrap().clone();
+    (outcome, calls, phases_of(&mut source))
 }
 
 fn phases_of(source: &mut FactSource) -> Vec<(u64, Phase)> {
-    let told = std::iter::from_fn(|| source.try_next());
-    told.filter_map(|stamped| match stamped.fact {
-        Fact::PhaseStarted { phase } => Some(((stamped.time_us as f64 / 1e6).round() as u64, phase)),
-        _ => None,
-    })
-    .collect()
+    let events = std::iter::from_fn(|| source.try_next());
+    events
+        .filter_map(|stamped| match stamped.fact {
+            Fact::PhaseStarted { phase } => Some(((stamped.time_us as f64 / 1e6).round() as u64, phase)),
+            _ => None,
+        })
+        .collect()
 }
 
-fn words(asked: &[(u64, String)]) -> Vec<(u64, &str)> {
-    asked.iter().map(|(second, what)| (*second, what.as_str())).collect()
+fn as_strs(calls: &[(u64, String)]) -> Vec<(u64, &str)> {
+    calls.iter().map(|(second, what)| (*second, what.as_str())).collect()
 }
 
 #[tokio::test(start_paused = true)]
 async fn sending_stops_where_recovery_ends_and_the_drain_ends_when_all_is_known() {
-    let (asked, phases) = run(Some(6), 1, None).await;
+    let (calls, phases) = run(Some(6), 1, None).await;
     let expected = [(0, Phase::Warmup), (2, Phase::Steady), (5, Phase::Steps), (11, Phase::Recovery), (15, Phase::Drain), (16, Phase::End)];
     assert_eq!(phases, expected);
-    assert_eq!(words(&asked), [(11, "stop at 15"), (15, "finish within 10"), (16, "closed")]);
+    assert_eq!(as_strs(&calls), [(11, "stop at 15"), (15, "finish within 10"), (16, "closed")]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn without_steps_the_end_is_known_from_the_start() {
-    let (asked, phases) = run(None, 0, None).await;
+    let (calls, phases) = run(None, 0, None).await;
     assert_eq!(phases, [(0, Phase::Warmup), (2, Phase::Steady), (5, Phase::Recovery), (9, Phase::Drain), (9, Phase::End)]);
-    assert_eq!(words(&asked), [(0, "stop at 9"), (9, "finish within 10"), (9, "closed")]);
+    assert_eq!(as_strs(&calls), [(0, "stop at 9"), (9, "finish within 10"), (9, "closed")]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stop_closes_the_groups_at_once() {
-    let (asked, phases) = run(Some(60), 5, Some(7.0)).await;
+    let (calls, phases) = run(Some(60), 5, Some(7.0)).await;
     assert_eq!(phases.last(), Some(&(7, Phase::End)));
-    assert_eq!(words(&asked), [(7, "finish within 0"), (7, "closed")]);
+    assert_eq!(as_strs(&calls), [(7, "finish within 0"), (7, "closed")]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stop_during_the_drain_waits_a_bounded_time() {
-    let (asked, phases) = run(None, 10, Some(10.0)).await;
+    let (calls, phases) = run(None, 10, Some(10.0)).await;
     assert_eq!(phases.last(), Some(&(10, Phase::End)));
-    assert_eq!(words(&asked), [(0, "stop at 9"), (9, "finish within 10")]);
+    assert_eq!(as_strs(&calls), [(0, "stop at 9"), (9, "finish within 10")]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -153,10 +154,10 @@ async fn a_group_that_fails_ends_the_run_with_its_error_also_while_it_drains() {
         [(7, vec![(7, "finish within 0"), (7, "closed")]), (10, vec![(0, "stop at 9"), (9, "finish within 10")])]
     {
         let steps_s = (fails_after_s == 7).then_some(60);
-        let (outcome, asked, phases) = outcome(steps_s, 5, None, Some(fails_after_s)).await;
+        let (outcome, calls, phases) = outcome(steps_s, 5, None, Some(fails_after_s)).await;
         let error = outcome.unwrap_err();
         assert!(matches!(error, RunError::Engine(_)) && !error.is_request_fault(), "{error}");
         assert_eq!(phases.last(), Some(&(fails_after_s, Phase::End)));
-        assert_eq!(words(&asked), expected);
+        assert_eq!(as_strs(&calls), expected);
     }
 }

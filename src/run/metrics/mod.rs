@@ -25,7 +25,7 @@ use crate::report::exposition;
 
 /// Limits on clients.
 #[derive(Clone, Copy, Debug)]
-struct Bounds {
+struct ClientLimits {
     /// Concurrent connections.
     connections: usize,
     /// Bytes of the request line and headers.
@@ -34,17 +34,17 @@ struct Bounds {
     within: Duration,
 }
 
-const BOUNDS: Bounds = Bounds { connections: 8, head_bytes: 8 << 10, within: Duration::from_secs(5) };
+const LIMITS: ClientLimits = ClientLimits { connections: 8, head_bytes: 8 << 10, within: Duration::from_secs(5) };
 
 /// Back-off after `accept` fails, for example with too many open files.
-const PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// The running endpoint. Dropping it stops the server.
 #[derive(Debug)]
-pub(super) struct Endpoint {
+pub(super) struct MetricsEndpoint {
     address: SocketAddr,
     page: Page,
-    refused: Arc<AtomicU64>,
+    rejected: Arc<AtomicU64>,
     ended: CancellationToken,
 }
 
@@ -58,31 +58,31 @@ impl Page {
     }
 }
 
-impl Endpoint {
+impl MetricsEndpoint {
     /// Starts listening. The initial page is that of a run that has not begun.
     ///
     /// # Errors
     /// If the address cannot be bound, or the thread cannot be started.
     pub(super) fn start(address: SocketAddr) -> Result<Self, RunError> {
-        Self::start_within(address, BOUNDS)
+        Self::start_with_limits(address, LIMITS)
     }
 
-    fn start_within(address: SocketAddr, bounds: Bounds) -> Result<Self, RunError> {
+    fn start_with_limits(address: SocketAddr, limits: ClientLimits) -> Result<Self, RunError> {
         let cannot_listen = |source| RunError::Metrics { address, source };
         let listener = TcpListener::bind(address).map_err(cannot_listen)?;
         listener.set_nonblocking(true).map_err(cannot_listen)?;
         let address = listener.local_addr().map_err(cannot_listen)?;
         let (page, latest) = watch::channel(exposition::text(&crate::analyze::meters::Meters::default(), &[]).into());
-        let (refused, ended) = (Arc::<AtomicU64>::default(), CancellationToken::new());
+        let (rejected, ended) = (Arc::<AtomicU64>::default(), CancellationToken::new());
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(RunError::Thread)?;
-        let shared = Arc::new(Shared { latest, refused: Arc::clone(&refused), bounds });
+        let shared = Arc::new(ServerState { latest, rejected: Arc::clone(&rejected), limits });
         let until = ended.clone();
         let serve = move || {
             // Dropping the runtime closes any open connections.
             runtime.block_on(until.run_until_cancelled(accept(listener, shared)));
         };
         thread::Builder::new().name("chaos-metrics".to_owned()).spawn(serve).map_err(RunError::Thread)?;
-        Ok(Self { address, page: Page(page), refused, ended })
+        Ok(Self { address, page: Page(page), rejected, ended })
     }
 
     /// The bound address, with the actual port if port 0 was requested.
@@ -95,12 +95,12 @@ impl Endpoint {
     }
 
     /// The number of requests and connections rejected so far.
-    pub(super) fn refused(&self) -> u64 {
-        self.refused.load(Ordering::Relaxed)
+    pub(super) fn rejected(&self) -> u64 {
+        self.rejected.load(Ordering::Relaxed)
     }
 }
 
-impl Drop for Endpoint {
+impl Drop for MetricsEndpoint {
     fn drop(&mut self) {
         self.ended.cancel();
     }
@@ -108,28 +108,28 @@ impl Drop for Endpoint {
 
 /// State shared by all connections.
 #[derive(Debug)]
-struct Shared {
+struct ServerState {
     latest: watch::Receiver<Arc<str>>,
-    refused: Arc<AtomicU64>,
-    bounds: Bounds,
+    rejected: Arc<AtomicU64>,
+    limits: ClientLimits,
 }
 
-async fn accept(listener: TcpListener, shared: Arc<Shared>) {
+async fn accept(listener: TcpListener, shared: Arc<ServerState>) {
     let Ok(listener) = tokio::net::TcpListener::from_std(listener) else { return };
-    let room = Arc::new(Semaphore::new(shared.bounds.connections));
+    let permits = Arc::new(Semaphore::new(shared.limits.connections));
     loop {
         let Ok((stream, _)) = listener.accept().await else {
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(ACCEPT_BACKOFF).await;
             continue;
         };
-        let Ok(permit) = Arc::clone(&room).try_acquire_owned() else {
-            shared.refused.fetch_add(1, Ordering::Relaxed);
+        let Ok(permit) = Arc::clone(&permits).try_acquire_owned() else {
+            shared.rejected.fetch_add(1, Ordering::Relaxed);
             continue;
         };
         let shared = Arc::clone(&shared);
         tokio::spawn(async move {
             if !serve(stream, &shared).await {
-                shared.refused.fetch_add(1, Ordering::Relaxed);
+                shared.rejected.fetch_add(1, Ordering::Relaxed);
             }
             drop(permit);
         });
@@ -137,17 +137,17 @@ async fn accept(listener: TcpListener, shared: Arc<Shared>) {
 }
 
 /// Serves one request; `false` if it was rejected or timed out.
-async fn serve(mut stream: TcpStream, shared: &Shared) -> bool {
+async fn serve(mut stream: TcpStream, shared: &ServerState) -> bool {
     let (status, requested) = (OnceLock::new(), Notify::new());
     let service = hyper::service::service_fn(|request| {
         requested.notify_one();
         std::future::ready(respond(&request, shared).inspect(|response| _ = status.set(response.status())))
     });
     let mut http = http1::Builder::new();
-    http.keep_alive(false).half_close(true).title_case_headers(true).auto_date_header(false).max_header_size(shared.bounds.head_bytes);
+    http.keep_alive(false).half_close(true).title_case_headers(true).auto_date_header(false).max_header_size(shared.limits.head_bytes);
     let deadline = async {
-        if timeout(shared.bounds.within, requested.notified()).await.is_ok() {
-            tokio::time::sleep(shared.bounds.within).await;
+        if timeout(shared.limits.within, requested.notified()).await.is_ok() {
+            tokio::time::sleep(shared.limits.within).await;
         }
     };
     tokio::select! {
@@ -161,13 +161,13 @@ async fn serve(mut stream: TcpStream, shared: &Shared) -> bool {
     false
 }
 
-fn respond<B>(request: &Request<B>, shared: &Shared) -> hyper::http::Result<Response<String>> {
+fn respond<B>(request: &Request<B>, shared: &ServerState) -> hyper::http::Result<Response<String>> {
     let response = Response::builder();
     let hint = ("text/plain; charset=utf-8", "metrics are at /metrics\n".to_owned());
     let (response, (media_type, body)) = match (request.method(), request.uri().path()) {
         (&Method::GET | &Method::HEAD, "/metrics") => {
-            let refused = exposition::counter(REFUSED.0, REFUSED.1, shared.refused.load(Ordering::Relaxed));
-            (response, (exposition::MEDIA_TYPE, [&**shared.latest.borrow(), &refused].concat()))
+            let rejected = exposition::counter(REJECTED_COUNTER.0, REJECTED_COUNTER.1, shared.rejected.load(Ordering::Relaxed));
+            (response, (exposition::MEDIA_TYPE, [&**shared.latest.borrow(), &rejected].concat()))
         }
         (_, "") => (response.status(StatusCode::BAD_REQUEST), hint),
         (&Method::GET | &Method::HEAD, _) => (response.status(StatusCode::NOT_FOUND), hint),
@@ -178,5 +178,5 @@ fn respond<B>(request: &Request<B>, shared: &Shared) -> hyper::http::Result<Resp
 }
 
 /// The name and help text of the endpoint's own counter.
-const REFUSED: (&str, &str) =
+const REJECTED_COUNTER: (&str, &str) =
     ("chaos_metrics_refused_total", "Requests to this endpoint rejected as malformed, too slow or over the connection limit.");

@@ -93,10 +93,10 @@ pub(super) fn warn_of_static(arguments: &Fields<'_>, scene: &Scene<'_>) {
     let is_static = |name: &str| !DYNAMIC.contains(&name) && !name.starts_with(LISTENER_PREFIX);
     let of_set = properties::inline(arguments, "set", Scope::Broker).into_iter().map(|property| (property.key, property.key_span));
     let of_unset = arguments.texts("unset").unwrap_or_default().into_iter().map(|name| (name.value.to_owned(), name.span));
-    for (name, place) in of_set.chain(of_unset).filter(|(name, _)| is_static(name)) {
+    for (name, span) in of_set.chain(of_unset).filter(|(name, _)| is_static(name)) {
         let message = format!("`{name}` is not a known dynamic broker property");
         let hint = "the step fails if the broker rejects the change; set static properties in `config` of [cluster]";
-        scene.report(Problem::warning(place, message).hint(hint));
+        scene.report(Problem::warning(span, message).hint(hint));
     }
 }
 

@@ -40,7 +40,7 @@ pub(super) static KIND: Definition =
         .about("Changes dynamic topic or broker properties.");
 
 /// Properties by name, as a broker reports them.
-type Told = BTreeMap<String, ConfigValue>;
+type ReportedConfigs = BTreeMap<String, ConfigValue>;
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let change = change(arguments, scene);
@@ -52,10 +52,10 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         return Some(of_topic(topic.value.into(), change));
     }
     let target = targets::read(arguments, scene)?;
-    let place = arguments.span_of("broker");
+    let span = arguments.span_of("broker");
     let is_dedicated = !scene.nodes.uses_zookeeper && scene.layout.is_some_and(|layout| layout.brokers() != layout.controllers());
     if target == Target::Controller && is_dedicated {
-        let problem = Problem::error(place, "the active controller is not a broker in this cluster");
+        let problem = Problem::error(span, "the active controller is not a broker in this cluster");
         scene.report(problem.hint("this step can only reconfigure brokers; use `config` of [cluster] to configure all nodes"));
         return None;
     }
@@ -67,41 +67,41 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
 fn change(arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<PropertyChange> {
     let properties = properties::inline(arguments, "set", if arguments.has("topic") { Scope::Topic } else { Scope::Broker });
     let names = arguments.texts("unset").unwrap_or_default();
-    let mut is_sound = true;
-    let mut refuse = |place: Range<usize>, message: String, hint: &str| {
-        scene.report(Problem::error(place, message).hint(hint.to_owned()));
-        is_sound = false;
+    let mut is_valid = true;
+    let mut reject = |span: Range<usize>, message: String, hint: &str| {
+        scene.report(Problem::error(span, message).hint(hint.to_owned()));
+        is_valid = false;
     };
     if properties.is_empty() && names.is_empty() {
-        let place = if arguments.has("set") { arguments.span_of("set") } else { arguments.span.clone() };
-        refuse(
-            place,
+        let span = if arguments.has("set") { arguments.span_of("set") } else { arguments.span.clone() };
+        reject(
+            span,
             "`config` requires at least one property in `set` or `unset`".to_owned(),
             "for example `set = { \"retention.ms\" = 60000 }`",
         );
     }
     let keys = properties.iter().map(|property| (property.key.as_str(), &property.key_span));
-    for (key, place) in keys.chain(names.iter().map(|name| (name.value, &name.span))) {
+    for (key, span) in keys.chain(names.iter().map(|name| (name.value, &name.span))) {
         if RESERVED_PROPERTIES.contains(&key) {
-            refuse(
-                place.clone(),
+            reject(
+                span.clone(),
                 format!("`{key}` cannot be changed here"),
                 "remove it; chaos derives this property from the nodes and ports of each run",
             );
         }
         if holds_secret(key) {
             let message = format!("`{key}` is a secret and cannot be set in a plan");
-            refuse(place.clone(), message, "configure TLS and SASL with `[cluster.security]`");
+            reject(span.clone(), message, "configure TLS and SASL with `[cluster.security]`");
         }
     }
     for name in &names {
         if properties.iter().any(|property| property.key == name.value) {
-            refuse(name.span.clone(), format!("`{}` is in both `set` and `unset`", name.value), "remove one of them");
+            reject(name.span.clone(), format!("`{}` is in both `set` and `unset`", name.value), "remove one of them");
         }
     }
     let set = properties::values(&properties);
     let unset: BTreeSet<String> = names.into_iter().map(|name| name.value.to_owned()).collect();
-    is_sound.then_some(PropertyChange { set, unset })
+    is_valid.then_some(PropertyChange { set, unset })
 }
 
 pub(crate) fn of_topic(topic: TopicName, change: PropertyChange) -> Operation {
@@ -120,54 +120,56 @@ pub(crate) fn of_broker(target: &Target, change: PropertyChange) -> Operation {
     let irreversible = names(&change).into_iter().find(|name| dynamic::is_irreversible(name)).map(str::to_owned);
     Operation { irreversible, ..operation }
         .details(format!("({change})"))
-        .takes(Length::admin_change())
+        .takes(StepDuration::admin_change())
         .public(target.released().map(|target| Action::ConfigureBroker { target, change }))
 }
 
 async fn configure_topic(step: Attempt, (topic, change): (TopicName, PropertyChange)) -> Confirmed {
-    let (admin, resource, names) = (&step.hands.admin, &ConfigResource::Topic(topic.clone()), names(&change));
+    let (admin, resource, names) = (&step.injector.admin, &ConfigResource::Topic(topic.clone()), names(&change));
     step.request();
-    before(&step.hands, &change, || admin.topic_configs(&topic, Some(&names))).await?;
-    step.inject(admin.alter_topic_configs(&topic, &asked(&change)).err_into()).await?;
-    let look = || async {
-        match step.watch.running_brokers().await {
-            Ok(brokers) => look_at_configs(&step.watch, &brokers, resource, &change).await,
-            Err(error) => Look::NotYet(error.to_string()),
+    before(&step.injector, &change, || admin.topic_configs(&topic, Some(&names))).await?;
+    step.inject(admin.alter_topic_configs(&topic, &to_request(&change)).err_into()).await?;
+    let check = || async {
+        match step.poller.running_brokers().await {
+            Ok(brokers) => poll_configs(&step.poller, &brokers, resource, &change).await,
+            Err(error) => PollResult::NotYet(error.to_string()),
         }
     };
-    step.confirm(look).await
+    step.confirm(check).await
 }
 
 async fn configure_broker(step: Attempt, (broker, change): (BrokerId, PropertyChange)) -> Confirmed {
-    let (admin, resource, names) = (&step.hands.admin, &ConfigResource::Broker(broker), names(&change));
+    let (admin, resource, names) = (&step.injector.admin, &ConfigResource::Broker(broker), names(&change));
     let listener = client_listener_of(step.cluster(), broker).ok_or_else(|| Outcome::Failed(format!("node {broker} is not a broker")))?;
     step.request();
-    let back = back_to(&before(&step.hands, &change, || admin.configs_of(listener, resource, Some(&names))).await?, &change);
-    step.cluster().before_config_change(broker, &back).map_err(|error| Outcome::Failed(error.to_string()))?;
-    let key = Heal::Properties { broker, back: back.clone() };
-    step.hands.guards.hold(Undo::new(&key, move |cluster, clock| give_back(cluster, clock, broker, back.clone()).err_into().boxed()));
-    step.inject(admin.alter_broker_configs(broker, listener, &asked(&change)).err_into()).await?;
+    let reverse = reverse_change(&before(&step.injector, &change, || admin.configs_of(listener, resource, Some(&names))).await?, &change);
+    step.cluster().before_config_change(broker, &reverse).map_err(|error| Outcome::Failed(error.to_string()))?;
+    let key = Heal::Properties { broker, back: reverse.clone() };
+    step.injector
+        .guards
+        .hold(Undo::new(&key, move |cluster, clock| restore_config(cluster, clock, broker, reverse.clone()).err_into().boxed()));
+    step.inject(admin.alter_broker_configs(broker, listener, &to_request(&change)).err_into()).await?;
     let brokers = [(broker, listener)];
-    step.confirm(|| look_at_configs(&step.watch, &brokers, resource, &change)).await
+    step.confirm(|| poll_configs(&step.poller, &brokers, resource, &change)).await
 }
 
 /// Restores a broker's properties, waiting for it if it is still starting.
-async fn give_back(cluster: &dyn Cluster, clock: &Clock, broker: BrokerId, back: ConfigChange) -> Result<(), AdminError> {
+async fn restore_config(cluster: &dyn Cluster, clock: &Clock, broker: BrokerId, reverse: ConfigChange) -> Result<(), AdminError> {
     let listener = client_listener_of(cluster, broker).ok_or(AdminError::NoBootstrap)?;
     let client = cluster.access().clients.named(ADMIN_CLIENT_ID);
-    Admin::new(vec![listener.clone()], client, clock.clone()).restore_broker_configs(broker, listener, &back).await
+    Admin::new(vec![listener.clone()], client, clock.clone()).restore_broker_configs(broker, listener, &reverse).await
 }
 
 /// The properties before a change. Fails with `NoOp` if the change is already in effect.
-async fn before<L>(hands: &Hands, change: &PropertyChange, mut ask: impl FnMut() -> L) -> Result<Told, Outcome>
+async fn before<L>(injector: &Injector, change: &PropertyChange, mut query: impl FnMut() -> L) -> Result<ReportedConfigs, Outcome>
 where
-    L: Future<Output = Result<Told, AdminError>>,
+    L: Future<Output = Result<ReportedConfigs, AdminError>>,
 {
-    let told = hands.to_do(|| {
-        let answer = ask();
-        async { Ok(Some(answer.await?).filter(|told| !is_so(change, told))) }
+    let reported = injector.poll_until_some(|| {
+        let response = query();
+        async { Ok(Some(response.await?).filter(|reported| !is_applied(change, reported))) }
     });
-    told.await?.ok_or_else(|| Outcome::NoOp(format!("the configuration is already in effect: {change}")))
+    reported.await?.ok_or_else(|| Outcome::NoOp(format!("the configuration is already in effect: {change}")))
 }
 
 /// The listener on which a broker's properties are changed and described.
@@ -175,61 +177,62 @@ fn client_listener_of(cluster: &dyn Cluster, broker: BrokerId) -> Option<&HostPo
     cluster.nodes().iter().find(|node| node.id == broker)?.client_listener.as_ref()
 }
 
-async fn look_at_configs(
-    watch: &Watch,
+async fn poll_configs(
+    poller: &Poller,
     brokers: &[(BrokerId, &HostPort)],
     resource: &ConfigResource,
     change: &PropertyChange,
-) -> Look<String> {
+) -> PollResult<String> {
     if brokers.is_empty() {
-        return Look::NotYet("no broker is running".to_owned());
+        return PollResult::NotYet("no broker is running".to_owned());
     }
     let names = names(change);
-    let answers = join_all(brokers.iter().map(|(_, listener)| watch.probe.configs_of(listener, resource, Some(&names)))).await;
-    for ((broker, _), answer) in brokers.iter().zip(answers) {
-        match answer {
-            Ok(told) if is_so(change, &told) => {}
-            Ok(_) => return Look::NotYet(format!("broker {broker} still reports the previous configuration of {resource}")),
-            Err(error) => return Look::NotYet(format!("broker {broker}: {error}")),
+    let responses = join_all(brokers.iter().map(|(_, listener)| poller.probe.configs_of(listener, resource, Some(&names)))).await;
+    for ((broker, _), response) in brokers.iter().zip(responses) {
+        match response {
+            Ok(reported) if is_applied(change, &reported) => {}
+            Ok(_) => return PollResult::NotYet(format!("broker {broker} still reports the previous configuration of {resource}")),
+            Err(error) => return PollResult::NotYet(format!("broker {broker}: {error}")),
         }
     }
     let ids: Vec<BrokerId> = brokers.iter().map(|(broker, _)| *broker).collect();
-    Look::Seen(format!("confirmed by broker {}", text::nodes(&ids)))
+    PollResult::Met(format!("confirmed by broker {}", text::nodes(&ids)))
 }
 
 fn names(change: &PropertyChange) -> Vec<&str> {
     change.set.keys().chain(&change.unset).map(String::as_str).collect()
 }
 
-fn asked(change: &PropertyChange) -> ConfigChange {
+fn to_request(change: &PropertyChange) -> ConfigChange {
     ConfigChange { set: change.set.clone(), unset: change.unset.clone() }
 }
 
 /// Whether the reported properties reflect the change. For a secret, only its presence can be checked.
-fn is_so(change: &PropertyChange, told: &Told) -> bool {
+fn is_applied(change: &PropertyChange, reported: &ReportedConfigs) -> bool {
     let is_set = |(name, value): (&String, &String)| {
-        told.get(name).is_some_and(|now| now.is_own && now.value.as_ref().is_none_or(|now| is_same(value, now)))
+        reported.get(name).is_some_and(|now| now.is_own && now.value.as_ref().is_none_or(|now| is_same(value, now)))
     };
-    change.set.iter().all(is_set) && change.unset.iter().all(|name| told.get(name).is_none_or(|now| !now.is_own))
+    change.set.iter().all(is_set) && change.unset.iter().all(|name| reported.get(name).is_none_or(|now| !now.is_own))
 }
 
 /// Whether a reported value equals the given one. Kafka normalizes numbers and lists.
-fn is_same(given: &str, told: &str) -> bool {
-    let numbers = given.trim().parse::<f64>().ok().zip(told.trim().parse::<f64>().ok());
+fn is_same(given: &str, reported: &str) -> bool {
+    let numbers = given.trim().parse::<f64>().ok().zip(reported.trim().parse::<f64>().ok());
     let without_spaces = |text: &str| text.chars().filter(|c| !c.is_whitespace()).collect::<String>();
-    numbers.is_some_and(|(given, told)| given.total_cmp(&told).is_eq()) || without_spaces(given).eq_ignore_ascii_case(&without_spaces(told))
+    numbers.is_some_and(|(given, reported)| given.total_cmp(&reported).is_eq())
+        || without_spaces(given).eq_ignore_ascii_case(&without_spaces(reported))
 }
 
 /// The change that restores the properties reported before `change`. A secret cannot be read back, so it is unset.
-fn back_to(before: &Told, change: &PropertyChange) -> ConfigChange {
-    let mut back = ConfigChange::default();
+fn reverse_change(before: &ReportedConfigs, change: &PropertyChange) -> ConfigChange {
+    let mut reverse = ConfigChange::default();
     for name in names(change) {
         match before.get(name).filter(|value| value.is_own).and_then(|value| value.value.clone()) {
-            Some(value) => _ = back.set.insert(name.to_owned(), value),
-            None => _ = back.unset.insert(name.to_owned()),
+            Some(value) => _ = reverse.set.insert(name.to_owned(), value),
+            None => _ = reverse.unset.insert(name.to_owned()),
         }
     }
-    back
+    reverse
 }
 
 #[cfg(test)]
@@ -243,7 +246,7 @@ mod tests {
         }
     }
 
-    fn told(values: &[(&str, &str, bool)]) -> Told {
+    fn reported(values: &[(&str, &str, bool)]) -> ReportedConfigs {
         values
             .iter()
             .map(|(name, value, is_own)| ((*name).to_owned(), ConfigValue { value: Some((*value).to_owned()), is_own: *is_own }))
@@ -251,29 +254,29 @@ mod tests {
     }
 
     #[test]
-    fn a_property_is_changed_when_it_is_the_resources_own() {
+    fn a_change_is_applied_only_if_it_is_reported_as_an_override() {
         let rows = [
-            (change(&[("a", "1")], &[]), told(&[("a", "1", true)]), true),
-            (change(&[("a", "1")], &[]), told(&[("a", "1", false)]), false),
-            (change(&[("a", "1")], &[]), told(&[]), false),
-            (change(&[("a", "0.50"), ("b", "x, y")], &[]), told(&[("a", "0.5", true), ("b", "x,y", true)]), true),
-            (change(&[("a", "TRUE")], &[]), told(&[("a", "true", true)]), true),
-            (change(&[("a", "1")], &["b"]), told(&[("a", "1", true), ("b", "2", true)]), false),
-            (change(&[("a", "1")], &["b"]), told(&[("a", "1", true), ("b", "2", false)]), true),
-            (change(&[], &["b"]), told(&[]), true),
+            (change(&[("a", "1")], &[]), reported(&[("a", "1", true)]), true),
+            (change(&[("a", "1")], &[]), reported(&[("a", "1", false)]), false),
+            (change(&[("a", "1")], &[]), reported(&[]), false),
+            (change(&[("a", "0.50"), ("b", "x, y")], &[]), reported(&[("a", "0.5", true), ("b", "x,y", true)]), true),
+            (change(&[("a", "TRUE")], &[]), reported(&[("a", "true", true)]), true),
+            (change(&[("a", "1")], &["b"]), reported(&[("a", "1", true), ("b", "2", true)]), false),
+            (change(&[("a", "1")], &["b"]), reported(&[("a", "1", true), ("b", "2", false)]), true),
+            (change(&[], &["b"]), reported(&[]), true),
         ];
-        for (change, told, expected) in rows {
-            assert_eq!(is_so(&change, &told), expected, "{change} {told:?}");
+        for (change, reported, expected) in rows {
+            assert_eq!(is_applied(&change, &reported), expected, "{change} {reported:?}");
         }
-        let secret = Told::from([("a".to_owned(), ConfigValue { value: None, is_own: true })]);
-        assert!(is_so(&change(&[("a", "1")], &[]), &secret));
+        let secret = ReportedConfigs::from([("a".to_owned(), ConfigValue { value: None, is_own: true })]);
+        assert!(is_applied(&change(&[("a", "1")], &[]), &secret));
     }
 
     #[test]
-    fn a_broker_gets_back_what_it_had() {
-        let before = told(&[("a", "1", true), ("b", "2", false)]);
-        let back = back_to(&before, &change(&[("a", "5"), ("b", "5")], &["c"]));
-        assert_eq!(back.set, BTreeMap::from([("a".to_owned(), "1".to_owned())]));
-        assert_eq!(back.unset.into_iter().collect::<Vec<_>>(), ["b", "c"]);
+    fn the_reverse_change_restores_the_previous_values() {
+        let before = reported(&[("a", "1", true), ("b", "2", false)]);
+        let reverse = reverse_change(&before, &change(&[("a", "5"), ("b", "5")], &["c"]));
+        assert_eq!(reverse.set, BTreeMap::from([("a".to_owned(), "1".to_owned())]));
+        assert_eq!(reverse.unset.into_iter().collect::<Vec<_>>(), ["b", "c"]);
     }
 }

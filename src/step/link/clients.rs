@@ -8,13 +8,13 @@ use crate::kafka::admin::RpcError;
 use crate::step::{node, prelude::*};
 
 /// A request without a response after this time counts as dropped. A response normally takes a few milliseconds.
-const SILENCE: Duration = Duration::from_millis(300);
+const DROP_TIMEOUT: Duration = Duration::from_millis(300);
 /// Timeout for an expected response, in addition to any injected delay.
-const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The statically known state of the links between clients and brokers.
 #[derive(Debug, Default)]
-pub(crate) struct Clients {
+pub(crate) struct ClientLinkState {
     links: ClientLinks,
     /// Whether a step that targets a role, or an invalid step, may have changed the links.
     is_uncertain: bool,
@@ -24,7 +24,7 @@ pub(crate) struct Clients {
     affects_all: bool,
 }
 
-impl Clients {
+impl ClientLinkState {
     /// Marks the state as uncertain, because an invalid step may have changed anything.
     pub(crate) fn forget_all(&mut self) {
         self.is_uncertain = true;
@@ -156,87 +156,89 @@ async fn perform(step: Attempt, (to, group, fault): (Vec<BrokerId>, Option<Strin
     step.request();
     relay.set(&to, group, fault);
     if relay.is_whole() {
-        step.hands.guards.release(&undo);
+        step.injector.guards.release(&undo);
     } else {
-        step.hands.guards.hold(undo.before_teardown());
+        step.injector.guards.hold(undo.before_teardown());
     }
-    step.acknowledge(step.hands.clock.now()).await;
-    step.confirm(|| step.watch.look_at_client_links(&to, group, fault)).await
+    step.acknowledge(step.injector.clock.now()).await;
+    step.confirm(|| step.poller.poll_client_links(&to, group, fault)).await
 }
 
-impl Watch {
+impl Poller {
     /// Checks the link to each of these brokers once.
-    async fn look_at_client_links(&self, to: &[BrokerId], group: Option<&str>, fault: ClientFault) -> Look<String> {
-        let Some(relay) = self.cluster.relay() else { return Look::Never("the cluster has no client proxy".to_owned()) };
+    async fn poll_client_links(&self, to: &[BrokerId], group: Option<&str>, fault: ClientFault) -> PollResult<String> {
+        let Some(relay) = self.cluster.relay() else { return PollResult::Never("the cluster has no client proxy".to_owned()) };
         if !relay.is_so(to, group, fault) {
             // This step's effect can no longer be observed.
-            return Look::Seen("the proxy reports that a later step has changed these links".to_owned());
+            return PollResult::Met("the proxy reports that a later step has changed these links".to_owned());
         }
         if fault == ClientFault::HalfOpen {
-            return Look::Seen("the proxy reports that existing connections are half-open".to_owned());
+            return PollResult::Met("the proxy reports that existing connections are half-open".to_owned());
         }
         let nodes = self.cluster.nodes().iter().filter(|node| to.contains(&node.id));
-        let seen = join_all(nodes.map(|node| self.look_through(node, group, fault))).await;
+        let results = join_all(nodes.map(|node| self.poll_through_proxy(node, group, fault))).await;
         let mut details = Vec::new();
-        for look in seen {
-            match look {
-                Look::Seen(detail) => details.push(detail),
+        for result in results {
+            match result {
+                PollResult::Met(detail) => details.push(detail),
                 other => return other,
             }
         }
         if details.is_empty() {
-            return Look::Never("the cluster has none of these brokers".to_owned());
+            return PollResult::Never("the cluster has none of these brokers".to_owned());
         }
-        Look::Seen(details.join("; "))
+        PollResult::Met(details.join("; "))
     }
 
-    async fn look_through(&self, node: &Node, group: Option<&str>, fault: ClientFault) -> Look<String> {
+    async fn poll_through_proxy(&self, node: &Node, group: Option<&str>, fault: ClientFault) -> PollResult<String> {
         let id = node.id;
         // The proxy must outlive the request.
-        let (listener, security, _proxy) = match Relay::entrance(&*self.cluster, node, group, &self.clock) {
-            Ok(entrance) => entrance,
-            Err(error) => return Look::Never(format!("node {id} has no client proxy: {error}")),
+        let (listener, security, _proxy) = match Relay::route_to(&*self.cluster, node, group, &self.clock) {
+            Ok(route) => route,
+            Err(error) => return PollResult::Never(format!("node {id} has no client proxy: {error}")),
         };
         if !matches!(self.cluster.state(id).await, Ok(NodeState::Running)) {
-            return Look::Seen(format!("confirmed only by the proxy, because broker {id} is not running"));
+            return PollResult::Met(format!("confirmed only by the proxy, because broker {id} is not running"));
         }
         let within = match fault {
-            ClientFault::BlackHole => SILENCE,
+            ClientFault::BlackHole => DROP_TIMEOUT,
             // Connecting is not delayed. The request and the response are delayed once each.
-            ClientFault::Slow(pace) => ANSWER_WITHIN + (pace.delay + pace.jitter) * 2,
-            _ => ANSWER_WITHIN,
+            ClientFault::Slow(pace) => RESPONSE_TIMEOUT + (pace.delay + pace.jitter) * 2,
+            _ => RESPONSE_TIMEOUT,
         };
         let client_id = group.map_or_else(|| PROBE_CLIENT_ID.to_owned(), |group| format!("{group}-{LOOKER}"));
         let client =
             Admin::new(vec![], security.named(&client_id), self.clock.clone()).with_call_timeout(within).with_patience(Duration::ZERO);
-        let asked_at = self.clock.now();
-        let answer = client.api_versions(&listener).await.map(|_| self.clock.now().since(asked_at));
-        judge(id, fault, answer)
+        let sent_at = self.clock.now();
+        let response = client.api_versions(&listener).await.map(|_| self.clock.now().since(sent_at));
+        classify_response(id, fault, response)
     }
 }
 
 /// Whether the result of a request through the proxy matches the fault.
-fn judge(broker: BrokerId, fault: ClientFault, answer: Result<Duration, AdminError>) -> Look<String> {
-    match (fault, answer) {
+fn classify_response(broker: BrokerId, fault: ClientFault, response: Result<Duration, AdminError>) -> PollResult<String> {
+    match (fault, response) {
         (ClientFault::BlackHole, Err(AdminError::Rpc(RpcError::TimedOut { .. }))) => {
-            Look::Seen(format!("broker {broker} does not respond through the proxy within {SILENCE:?}"))
+            PollResult::Met(format!("broker {broker} does not respond through the proxy within {DROP_TIMEOUT:?}"))
         }
         (ClientFault::Reset, Err(AdminError::Rpc(error))) if error.is_cut_off() => {
-            Look::Seen(format!("connections to broker {broker} are reset"))
+            PollResult::Met(format!("connections to broker {broker} are reset"))
         }
         (ClientFault::Slow(Pace { delay: Duration::ZERO, bytes_per_second: Some(rate), .. }), Ok(_)) => {
             // The request and response are too small to reveal a rate limit.
-            Look::Seen(format!("broker {broker} responds through the proxy, which reports a limit of {rate} bytes per second"))
+            PollResult::Met(format!("broker {broker} responds through the proxy, which reports a limit of {rate} bytes per second"))
         }
         (ClientFault::Slow(pace), Ok(took)) if took >= pace.delay.saturating_sub(pace.jitter) * 2 => {
-            Look::Seen(format!("broker {broker} responds through the proxy after {} ms", took.as_millis()))
+            PollResult::Met(format!("broker {broker} responds through the proxy after {} ms", took.as_millis()))
         }
         (ClientFault::Slow(pace), Err(AdminError::Rpc(RpcError::TimedOut { waited, .. }))) if pace.bytes_per_second.is_some() => {
-            Look::Seen(format!("broker {broker} does not respond through the proxy within {waited:?}: the link is saturated"))
+            PollResult::Met(format!("broker {broker} does not respond through the proxy within {waited:?}: the link is saturated"))
         }
-        (ClientFault::None, Ok(took)) => Look::Seen(format!("broker {broker} responds through the proxy after {} ms", took.as_millis())),
-        (_, Ok(took)) => Look::NotYet(format!("broker {broker} responds through the proxy after {} ms", took.as_millis())),
-        (_, Err(error)) => Look::NotYet(error.to_string()),
+        (ClientFault::None, Ok(took)) => {
+            PollResult::Met(format!("broker {broker} responds through the proxy after {} ms", took.as_millis()))
+        }
+        (_, Ok(took)) => PollResult::NotYet(format!("broker {broker} responds through the proxy after {} ms", took.as_millis())),
+        (_, Err(error)) => PollResult::NotYet(error.to_string()),
     }
 }
 
@@ -248,8 +250,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_step_that_surely_changes_nothing_is_found() {
-        let (mut clients, two) = (Clients::default(), [BrokerId(2)]);
+    fn a_step_that_is_certain_to_have_no_effect_is_detected() {
+        let (mut clients, two) = (ClientLinkState::default(), [BrokerId(2)]);
         let mut apply = |brokers: Option<&[BrokerId]>, group, fault, lasts| clients.apply(brokers, group, fault, lasts);
         assert!(apply(Some(&two), None, ClientFault::None, false));
         assert!(!apply(Some(&two), Some("a"), ClientFault::Reset, false));
@@ -263,11 +265,11 @@ mod tests {
     }
 
     #[test]
-    fn each_fault_shows_in_its_own_way() {
+    fn each_fault_is_confirmed_by_its_own_symptom() {
         let address = || HostPort::new("127.0.0.1", 1);
         let ms = Duration::from_millis;
         let slow = ClientFault::Slow(Pace { delay: ms(50), jitter: ms(10), bytes_per_second: None });
-        let silence = || Err(RpcError::TimedOut { address: address(), doing: "ApiVersions".to_owned(), waited: SILENCE }.into());
+        let silence = || Err(RpcError::TimedOut { address: address(), doing: "ApiVersions".to_owned(), waited: DROP_TIMEOUT }.into());
         let reset = || Err(RpcError::Closed { address: address(), source: io::ErrorKind::ConnectionReset.into() }.into());
         let full = ClientFault::Slow(Pace { bytes_per_second: NonZeroU64::new(1), ..Pace::default() });
         let rows: [(ClientFault, Result<Duration, AdminError>, bool); 12] = [
@@ -284,9 +286,9 @@ mod tests {
             (ClientFault::None, Ok(ms(2)), true),
             (ClientFault::None, silence(), false),
         ];
-        for (fault, answer, is_seen) in rows {
-            let text = format!("{fault:?} {answer:?}");
-            assert_eq!(matches!(judge(BrokerId(2), fault, answer), Look::Seen(_)), is_seen, "{text}");
+        for (fault, response, is_confirmed) in rows {
+            let text = format!("{fault:?} {response:?}");
+            assert_eq!(matches!(classify_response(BrokerId(2), fault, response), PollResult::Met(_)), is_confirmed, "{text}");
         }
     }
 }

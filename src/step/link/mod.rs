@@ -79,5 +79,5 @@ fn operation(ends: &str, fault: &str, lasts: Option<Duration>, needs: Capability
     let time = lasts.map_or_else(String::new, |lasts| format!(" for {}", show_duration(lasts)));
     Operation { needs: Some(needs), ..Operation::new(KIND.kind(), format!("from {ends}: {fault}{time}"), work) }
         .details(lasts.map_or_else(|| fault.to_owned(), |lasts| format!("{fault} (for {})", text::duration(lasts))))
-        .takes(Length::both(Estimate::exactly(lasts.unwrap_or_default())))
+        .takes(StepDuration::both(Estimate::exactly(lasts.unwrap_or_default())))
 }

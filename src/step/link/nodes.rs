@@ -5,14 +5,14 @@ use crate::step::prelude::*;
 
 /// The links between nodes that are known to be cut, each with the line of the step that cut it.
 #[derive(Debug)]
-pub(crate) struct Links {
+pub(crate) struct NodeLinkState {
     nodes: Vec<BrokerId>,
     cut: BTreeMap<(BrokerId, BrokerId), usize>,
     /// Whether `cut` is complete.
     certain: bool,
 }
 
-impl Links {
+impl NodeLinkState {
     pub(crate) fn new(layout: Option<Layout>) -> Self {
         Self { nodes: layout.map(Layout::nodes).unwrap_or_default(), cut: BTreeMap::new(), certain: true }
     }
@@ -61,7 +61,7 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
         scene.links.forget_all();
         return None;
     };
-    if !ends_are_sound(&from, &to, act, arguments, scene) {
+    if !ends_are_valid(&from, &to, act, arguments, scene) {
         scene.links.forget_all();
         return None;
     }
@@ -78,11 +78,11 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
 
 /// Reads whether the link is cut or restored.
 fn node_act(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<LinkAct> {
-    let mut is_sound = true;
+    let mut is_valid = true;
     for key in ["group", "delay", "jitter", "rate"].into_iter().filter(|key| arguments.has(key)) {
         let problem = Problem::error(arguments.key_span(key), format!("`{key}` requires `from = \"clients\"`"));
         scene.report(problem.hint("the only fault supported between nodes is \"black-hole\""));
-        is_sound = false;
+        is_valid = false;
     }
     match fault {
         Some("black-hole") => Some(LinkAct::Cut),
@@ -93,7 +93,7 @@ fn node_act(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> O
             None
         }
         None => {
-            if is_sound && !arguments.has("fault") {
+            if is_valid && !arguments.has("fault") {
                 let problem = Problem::error(arguments.span.clone(), "a `link` between nodes requires `fault`");
                 scene.report(problem.hint("for example `fault = \"black-hole\"`").absent());
             }
@@ -103,16 +103,16 @@ fn node_act(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> O
 }
 
 /// Whether `from` and `to` are valid ends of a link.
-fn ends_are_sound(from: &Target, to: &Target, act: LinkAct, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
-    let refuse = |key: &str, message: String, hint: &str| {
+fn ends_are_valid(from: &Target, to: &Target, act: LinkAct, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
+    let reject = |key: &str, message: String, hint: &str| {
         scene.report(Problem::error(arguments.span_of(key), message).hint(hint));
         false
     };
     if let Some((key, _)) = [("from", from), ("to", to)].iter().find(|(_, end)| matches!(end, Target::Rack(_))) {
-        return refuse(key, "a link between nodes cannot name a rack".to_owned(), "use `disconnect` to isolate a rack");
+        return reject(key, "a link between nodes cannot name a rack".to_owned(), "use `disconnect` to isolate a rack");
     }
     if *from == Target::All {
-        return refuse(
+        return reject(
             "from",
             "`from` must be a single node".to_owned(),
             "use one step per source node; `to = \"all\"` selects every other node",
@@ -121,15 +121,15 @@ fn ends_are_sound(from: &Target, to: &Target, act: LinkAct, arguments: &Fields<'
     if let (Target::Node(one), Target::Node(other)) = (from, to)
         && one == other
     {
-        return refuse("to", format!("node {one} has no link to itself"), "use another node ID, or \"all\" for every other node");
+        return reject("to", format!("node {one} has no link to itself"), "use another node ID, or \"all\" for every other node");
     }
     if *to == Target::All && scene.layout.is_some_and(|layout| layout.nodes().len() == 1) {
-        return refuse("to", "a single-node cluster has no links between nodes".to_owned(), "add nodes, for example with `nodes = 3`");
+        return reject("to", "a single-node cluster has no links between nodes".to_owned(), "add nodes, for example with `nodes = 3`");
     }
     let is_role = |target: &Target| !matches!(target, Target::Node(_) | Target::All);
     if let (LinkAct::Mend, Some(key)) = (act, [("from", from), ("to", to)].iter().find(|(_, end)| is_role(end)).map(|(key, _)| *key)) {
         let message = "cannot restore a link by role, because the role may have moved to another node".to_owned();
-        return refuse(key, message, "use a node ID, or give the fault a duration: `for = \"12s\"`");
+        return reject(key, message, "use a node ID, or give the fault a duration: `for = \"12s\"`");
     }
     true
 }
@@ -156,31 +156,31 @@ pub(crate) fn operation(from: &Target, to: &Target, act: LinkAct, lasts: Option<
 
 /// Empty `to` means every other node.
 async fn perform(step: Attempt, (act, from, mut to): (LinkAct, BrokerId, Vec<BrokerId>)) -> Confirmed {
-    let (cluster, hands) = (step.cluster(), &step.hands);
+    let (cluster, injector) = (step.cluster(), &step.injector);
     if to.is_empty() {
         to.extend(cluster.nodes().iter().map(|node| node.id).filter(|node| *node != from));
     }
     let nodes = text::nodes(&to);
     let count = |cut: Vec<BrokerId>| to.iter().filter(|node| cut.contains(node)).count();
-    let (wanted, state, way) =
+    let (wanted, state, route) =
         if act == LinkAct::Cut { (to.len(), "is already cut off from", "no route") } else { (0, "can already reach", "a route") };
-    if count(hands.answer(cluster.links_cut(from)).await?) == wanted {
+    if count(injector.call_runtime(cluster.links_cut(from)).await?) == wanted {
         return Err(Outcome::NoOp(format!("node {from} {state} node {nodes}")));
     }
     if act == LinkAct::Cut {
         // A call that fails may have cut some of the links, so their undo stays.
-        to.iter().for_each(|to| hands.guards.hold(undo(from, *to)));
-        step.inject(hands.answer(cluster.cut_links(from, &to))).await?;
+        to.iter().for_each(|to| injector.guards.hold(undo(from, *to)));
+        step.inject(injector.call_runtime(cluster.cut_links(from, &to))).await?;
     } else {
-        let release = |_: &()| to.iter().for_each(|to| hands.guards.release(&undo(from, *to)));
-        step.inject(hands.answer(cluster.mend_links(from, &to)).inspect_ok(release)).await?;
+        let release = |_: &()| to.iter().for_each(|to| injector.guards.release(&undo(from, *to)));
+        step.inject(injector.call_runtime(cluster.mend_links(from, &to)).inspect_ok(release)).await?;
     }
     // The sender's kernel reports the route that a packet would take.
-    let look = async |cut| match count(cut) {
-        count if count == wanted => Look::Seen(format!("node {from} has {way} to node {nodes}")),
-        count => Look::NotYet(format!("node {from} has no route to {count} of {} nodes", to.len())),
+    let check = async |cut| match count(cut) {
+        count if count == wanted => PollResult::Met(format!("node {from} has {route} to node {nodes}")),
+        count => PollResult::NotYet(format!("node {from} has no route to {count} of {} nodes", to.len())),
     };
-    step.confirm(|| Look::after(cluster.links_cut(from), look)).await
+    step.confirm(|| PollResult::after(cluster.links_cut(from), check)).await
 }
 
 fn undo(from: BrokerId, to: BrokerId) -> Undo {
@@ -195,12 +195,12 @@ mod tests {
         Target::Node(BrokerId(id))
     }
 
-    fn links() -> Links {
-        Links::new(Some(Layout::Dedicated { brokers: 2, controllers: 1 }))
+    fn links() -> NodeLinkState {
+        NodeLinkState::new(Some(Layout::Dedicated { brokers: 2, controllers: 1 }))
     }
 
     #[test]
-    fn a_link_is_cut_until_it_is_mended_and_has_a_direction() {
+    fn a_link_is_directed_and_stays_cut_until_it_is_restored() {
         let mut links = links();
         assert_eq!(links.apply(LinkAct::Cut, &node(1), &node(3), false, 5), None);
         assert_eq!(links.apply(LinkAct::Cut, &node(3), &node(1), true, 6), None);

@@ -9,7 +9,7 @@ use crate::model::Coordinator;
 use crate::record::course::NodeEffect;
 
 #[derive(Debug, Default)]
-pub(crate) struct Members {
+pub(crate) struct MemberStates {
     pub(crate) groups: BTreeMap<String, Vec<NodeEffect>>,
     /// Groups in which a member is killed.
     pub(crate) killed: BTreeSet<String>,
@@ -20,7 +20,7 @@ pub(crate) struct Members {
     pub(crate) listening: BTreeSet<String>,
 }
 
-impl Members {
+impl MemberStates {
     /// Steps are checked before the groups, whose topics they may create.
     pub(crate) fn of(groups: &[Fields<'_>], producers: &[Fields<'_>], apps: &[Fields<'_>]) -> Self {
         let sized = |fields: &Fields<'_>| Some((fields.text("name")?.value.to_owned(), fields.integer("count").unwrap_or(1) as usize));
@@ -55,14 +55,14 @@ impl Scene<'_> {
     }
 
     /// Whether the client behind a role exists; reports a problem if not.
-    pub(crate) fn has_coordinator(&self, role: &Coordinator, place: &At<&str>) -> bool {
+    pub(crate) fn has_coordinator(&self, role: &Coordinator, text: &At<&str>) -> bool {
         let (group, index) = match role {
-            Coordinator::Group(value) => return self.group(&At { value: value.as_str(), span: place.span.clone() }).is_some(),
+            Coordinator::Group(value) => return self.group(&At { value: value.as_str(), span: text.span.clone() }).is_some(),
             Coordinator::Transaction(group, index) => (group, *index as usize),
         };
         let count = self.members.transactional.get(group).map(|count| self.members.groups.get(group).map_or(*count, Vec::len));
         if count <= Some(index) {
-            let problem = Problem::error(place.span.clone(), format!("`{group}/{index}` is not a transactional client"));
+            let problem = Problem::error(text.span.clone(), format!("`{group}/{index}` is not a transactional client"));
             self.report(problem.hint("name a group that has `transaction`; its clients are numbered from 0"));
         }
         count > Some(index)

@@ -17,10 +17,10 @@ use crate::grammar::raw::At;
 use crate::ids::BrokerId;
 use crate::model::{ClusterConfig, Layout, NetworkMode, SecuritySpec, describe};
 use crate::step::Releases;
-use crate::step::link::{clients::Clients, nodes::Links};
+use crate::step::link::{clients::ClientLinkState, nodes::NodeLinkState};
 
-use self::members::Members;
-use self::nodes::Nodes;
+use self::members::MemberStates;
+use self::nodes::NodeStates;
 
 /// The statically known state at a point of the plan.
 #[derive(Debug)]
@@ -44,13 +44,13 @@ pub(crate) struct Scene<'p> {
     /// The permissions that `acl` steps have revoked.
     pub(crate) revoked: BTreeSet<String>,
     pub(crate) releases: Releases,
-    pub(crate) topics: Topics,
-    pub(crate) nodes: Nodes,
+    pub(crate) topics: TopicStates,
+    pub(crate) nodes: NodeStates,
     /// Whether the nodes are pods, which Kubernetes restarts by itself.
     pub(crate) has_pods: bool,
-    pub(crate) members: Members,
-    pub(crate) links: Links,
-    pub(crate) client_links: Clients,
+    pub(crate) members: MemberStates,
+    pub(crate) links: NodeLinkState,
+    pub(crate) client_links: ClientLinkState,
     /// The nesting depth of step lists at this point.
     pub(crate) depth: usize,
     /// Whether the plan has producers or applications.
@@ -61,7 +61,7 @@ pub(crate) struct Scene<'p> {
 
 /// Topics that exist at a point of the plan.
 #[derive(Debug)]
-pub(crate) struct Topics {
+pub(crate) struct TopicStates {
     /// Partition counts by topic; `None` if the count is invalid.
     existing: BTreeMap<String, Option<u32>>,
     /// Replication factors by topic, where known.
@@ -78,7 +78,7 @@ pub(crate) struct Topics {
 
 impl<'p> Scene<'p> {
     pub(crate) fn new(problems: &'p Collector, text: &'p str, layout: Option<Layout>, cluster: &ClusterConfig) -> Self {
-        let topics = Topics {
+        let topics = TopicStates {
             existing: BTreeMap::new(),
             replicas: BTreeMap::new(),
             families: BTreeMap::new(),
@@ -87,7 +87,7 @@ impl<'p> Scene<'p> {
             complete: true,
         };
         let (nodes, links, client_links) =
-            (Nodes::new(layout).with_zookeeper(cluster.uses_zookeeper), Links::new(layout), Clients::default());
+            (NodeStates::new(layout).with_zookeeper(cluster.uses_zookeeper), NodeLinkState::new(layout), ClientLinkState::default());
         Self {
             problems,
             text,
@@ -104,7 +104,7 @@ impl<'p> Scene<'p> {
             topics,
             nodes,
             has_pods: false,
-            members: Members::default(),
+            members: MemberStates::default(),
             links,
             client_links,
             depth: 0,
@@ -118,9 +118,9 @@ impl<'p> Scene<'p> {
     }
 
     /// Rejects something that needs KRaft, if the cluster runs in ZooKeeper mode. `what` is the subject of the message.
-    pub(crate) fn require_kraft(&self, place: Range<usize>, what: &str, hint: &str) {
+    pub(crate) fn require_kraft(&self, span: Range<usize>, what: &str, hint: &str) {
         if self.nodes.uses_zookeeper {
-            self.report(Problem::error(place, format!("{what} requires KRaft, but the cluster uses ZooKeeper")).hint(hint));
+            self.report(Problem::error(span, format!("{what} requires KRaft, but the cluster uses ZooKeeper")).hint(hint));
         }
     }
 
@@ -198,14 +198,14 @@ impl<'p> Scene<'p> {
     }
 }
 
-impl Topics {
+impl TopicStates {
     /// Whether a topic of this name exists now.
     pub(crate) fn contains(&self, name: &str) -> bool {
         self.existing.contains_key(name)
     }
 
     /// Whether the plan ever creates a topic or a topic family of this name.
-    pub(crate) fn is_ever_made(&self, name: &str) -> bool {
+    pub(crate) fn is_ever_created(&self, name: &str) -> bool {
         self.ever.contains(name) || self.families.contains_key(name)
     }
 

@@ -10,32 +10,35 @@ use crate::model::{Ceiling, Layout, LimitChange, Target};
 
 /// The known state of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Known {
-    process: Process,
-    link: Link,
-    limits: Limits,
+struct KnownState {
+    process: ProcessState,
+    link: NetworkState,
+    limits: KnownLimits,
 }
 
 /// A node's resource limits; `None` if unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Limits {
+struct KnownLimits {
     cpu_thousandths: Option<Ceiling>,
     memory_bytes: Option<Ceiling>,
 }
 
 /// The state of a node before any step.
-const WELL: Known = Known {
-    process: Process::Up,
-    link: Link::On,
-    limits: Limits { cpu_thousandths: Some(Ceiling::Usual), memory_bytes: Some(Ceiling::Usual) },
+const HEALTHY: KnownState = KnownState {
+    process: ProcessState::Up,
+    link: NetworkState::Connected,
+    limits: KnownLimits { cpu_thousandths: Some(Ceiling::Usual), memory_bytes: Some(Ceiling::Usual) },
 };
 /// The state of a node about which nothing is known.
-const ANYHOW: Known =
-    Known { process: Process::Unknown, link: Link::Unknown, limits: Limits { cpu_thousandths: None, memory_bytes: None } };
+const UNKNOWN: KnownState = KnownState {
+    process: ProcessState::Unknown,
+    link: NetworkState::Unknown,
+    limits: KnownLimits { cpu_thousandths: None, memory_bytes: None },
+};
 
 /// The state of a node's process, with the line of the step that caused it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Process {
+enum ProcessState {
     Up,
     Down { line: usize },
     Paused { line: usize },
@@ -44,15 +47,15 @@ enum Process {
 
 /// A node's network connectivity, with the line of the step that caused it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Link {
-    On,
-    Off { line: usize },
+enum NetworkState {
+    Connected,
+    Disconnected { line: usize },
     Unknown,
 }
 
 /// What a step does to its nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Change {
+pub(crate) enum NodeChange {
     TakeDown,
     Start,
     Restart,
@@ -63,17 +66,17 @@ pub(crate) enum Change {
     Limit(LimitChange),
 }
 
-impl Change {
+impl NodeChange {
     /// Whether this is a repair. A repair cannot target a role, because roles select only healthy nodes.
-    pub(crate) fn is_undoing(self) -> bool {
+    pub(crate) fn is_repair(self) -> bool {
         matches!(self, Self::Start | Self::Unpause | Self::Connect)
     }
 }
 
 /// The nodes' states.
 #[derive(Debug)]
-pub(crate) struct Nodes {
-    states: BTreeMap<BrokerId, Known>,
+pub(crate) struct NodeStates {
+    states: BTreeMap<BrokerId, KnownState>,
     brokers: Vec<BrokerId>,
     controllers: Vec<BrokerId>,
     /// If set, `controllers` are ZooKeeper servers, and the active controller is a broker.
@@ -89,14 +92,14 @@ pub(crate) struct NoEffect {
     pub(crate) hint: String,
 }
 
-impl Nodes {
+impl NodeStates {
     pub(crate) fn new(layout: Option<Layout>) -> Self {
         let ids = |of: fn(Layout) -> Vec<BrokerId>| layout.map(of).unwrap_or_default();
         Self::of(ids(Layout::brokers), ids(Layout::controllers))
     }
 
     pub(crate) fn of(brokers: Vec<BrokerId>, controllers: Vec<BrokerId>) -> Self {
-        let states = brokers.iter().chain(&controllers).map(|node| (*node, WELL)).collect();
+        let states = brokers.iter().chain(&controllers).map(|node| (*node, HEALTHY)).collect();
         Self { states, brokers, controllers, uses_zookeeper: false, certain: true }
     }
 
@@ -122,7 +125,7 @@ impl Nodes {
     /// Adds a broker and returns its ID.
     pub(crate) fn join(&mut self) -> BrokerId {
         let next = self.next();
-        self.states.insert(next, WELL);
+        self.states.insert(next, HEALTHY);
         self.brokers.push(next);
         next
     }
@@ -138,7 +141,7 @@ impl Nodes {
     }
 
     /// Applies a step, and returns the reason if it is certain to have no effect.
-    pub(crate) fn apply(&mut self, change: Change, target: &Target, line: usize) -> Option<NoEffect> {
+    pub(crate) fn apply(&mut self, change: NodeChange, target: &Target, line: usize) -> Option<NoEffect> {
         match target {
             Target::All => self.apply_to_all(change, line),
             _ if target.is_fixed() => {
@@ -164,42 +167,42 @@ impl Nodes {
         }
     }
 
-    fn apply_to_node(&mut self, change: Change, node: BrokerId, line: usize) -> Option<NoEffect> {
+    fn apply_to_node(&mut self, change: NodeChange, node: BrokerId, line: usize) -> Option<NoEffect> {
         let known = self.states.get_mut(&node)?;
-        let refusal = no_effect(change, node, *known);
+        let rejection = no_effect(change, node, *known);
         *known = known.after(change, line);
-        refusal
+        rejection
     }
 
     /// `all` means every broker, so the step fails if it has no effect on any one of them.
-    fn apply_to_all(&mut self, change: Change, line: usize) -> Option<NoEffect> {
-        let mut refusal = None;
+    fn apply_to_all(&mut self, change: NodeChange, line: usize) -> Option<NoEffect> {
+        let mut rejection = None;
         for node in self.brokers.clone() {
             // An earlier step by role hit only one node, so a repair of all nodes has no effect on the others.
             let is_one_of_several =
-                self.certain && change.is_undoing() && self.states.get(&node).is_some_and(|known| known.may_suit(change));
-            let of_node = self.apply_to_node(change, node, line).or_else(|| is_one_of_several.then(|| some_are_well(change)));
-            refusal = refusal.or(of_node);
+                self.certain && change.is_repair() && self.states.get(&node).is_some_and(|known| known.is_unknown_for(change));
+            let of_node = self.apply_to_node(change, node, line).or_else(|| is_one_of_several.then(|| some_are_healthy(change)));
+            rejection = rejection.or(of_node);
         }
-        refusal
+        rejection
     }
 
     /// Marks all states as unknown, because an invalid step may have changed anything.
     pub(crate) fn forget_all(&mut self) {
         self.certain = false;
         for known in self.states.values_mut() {
-            *known = ANYHOW;
+            *known = UNKNOWN;
         }
     }
 
     /// A role may select any candidate, so each state that the change could affect becomes unknown.
-    fn forget(&mut self, candidates: &[BrokerId], change: Change) {
+    fn forget(&mut self, candidates: &[BrokerId], change: NodeChange) {
         for node in candidates {
             let Some(known) = self.states.get_mut(node) else { continue };
             match change {
-                Change::TakeDown | Change::Pause if known.process == Process::Up => known.process = Process::Unknown,
-                Change::Disconnect if known.link == Link::On => known.link = Link::Unknown,
-                Change::Limit(limit) => known.limits = known.limits.perhaps(limit),
+                NodeChange::TakeDown | NodeChange::Pause if known.process == ProcessState::Up => known.process = ProcessState::Unknown,
+                NodeChange::Disconnect if known.link == NetworkState::Connected => known.link = NetworkState::Unknown,
+                NodeChange::Limit(limit) => known.limits = known.limits.after_uncertain(limit),
                 _ => {}
             }
         }
@@ -208,7 +211,7 @@ impl Nodes {
     /// The controllers known to be unavailable and the quorum's size, if the rest are not a majority. `also` lists nodes that a step takes
     /// down temporarily.
     pub(crate) fn lost_quorum(&self, also: &[BrokerId]) -> Option<(Vec<BrokerId>, usize)> {
-        let out = |node: &BrokerId| also.contains(node) || self.states.get(node).is_some_and(|known| known.is_out());
+        let out = |node: &BrokerId| also.contains(node) || self.states.get(node).is_some_and(|known| known.is_unavailable());
         let lost: Vec<BrokerId> = self.controllers.iter().copied().filter(out).collect();
         let total = self.controllers.len();
         // A single-node cluster obviously loses its quorum with the node, which needs no warning.
@@ -216,35 +219,36 @@ impl Nodes {
     }
 }
 
-impl Known {
-    fn after(self, change: Change, line: usize) -> Self {
+impl KnownState {
+    fn after(self, change: NodeChange, line: usize) -> Self {
         match change {
-            Change::TakeDown => Self { process: Process::Down { line }, ..self },
-            Change::Start | Change::Restart | Change::Unpause => Self { process: Process::Up, ..self },
-            Change::Pause => Self { process: Process::Paused { line }, ..self },
-            Change::Disconnect => Self { link: Link::Off { line }, ..self },
-            Change::Connect => Self { link: Link::On, ..self },
-            Change::Limit(limit) => Self { limits: self.limits.after(limit), ..self },
+            NodeChange::TakeDown => Self { process: ProcessState::Down { line }, ..self },
+            NodeChange::Start | NodeChange::Restart | NodeChange::Unpause => Self { process: ProcessState::Up, ..self },
+            NodeChange::Pause => Self { process: ProcessState::Paused { line }, ..self },
+            NodeChange::Disconnect => Self { link: NetworkState::Disconnected { line }, ..self },
+            NodeChange::Connect => Self { link: NetworkState::Connected, ..self },
+            NodeChange::Limit(limit) => Self { limits: self.limits.after(limit), ..self },
         }
     }
 
     /// Whether the state that this repair depends on is unknown.
-    fn may_suit(self, change: Change) -> bool {
-        if change == Change::Connect { self.link == Link::Unknown } else { self.process == Process::Unknown }
+    fn is_unknown_for(self, change: NodeChange) -> bool {
+        if change == NodeChange::Connect { self.link == NetworkState::Unknown } else { self.process == ProcessState::Unknown }
     }
 
-    fn is_out(self) -> bool {
-        matches!(self.process, Process::Down { .. } | Process::Paused { .. }) || matches!(self.link, Link::Off { .. })
+    fn is_unavailable(self) -> bool {
+        matches!(self.process, ProcessState::Down { .. } | ProcessState::Paused { .. })
+            || matches!(self.link, NetworkState::Disconnected { .. })
     }
 }
 
-impl Limits {
+impl KnownLimits {
     fn after(self, limit: LimitChange) -> Self {
         Self { cpu_thousandths: limit.cpu_thousandths.or(self.cpu_thousandths), memory_bytes: limit.memory_bytes.or(self.memory_bytes) }
     }
 
     /// The limits after a change that may have hit another node. A value stays known only if it is the same either way.
-    fn perhaps(self, limit: LimitChange) -> Self {
+    fn after_uncertain(self, limit: LimitChange) -> Self {
         let after = self.after(limit);
         Self {
             cpu_thousandths: self.cpu_thousandths.filter(|known| after.cpu_thousandths == Some(*known)),
@@ -253,42 +257,46 @@ impl Limits {
     }
 }
 
-fn some_are_well(change: Change) -> NoEffect {
+fn some_are_healthy(change: NodeChange) -> NoEffect {
     let (state, hint) = match change {
-        Change::Connect => ("disconnected", "use the node ID in both steps"),
+        NodeChange::Connect => ("disconnected", "use the node ID in both steps"),
         _ => ("down", "use `restart` to stop and start a node by role"),
     };
     NoEffect { message: format!("not every broker is {state} at this step, because a role selects only one broker"), hint: hint.to_owned() }
 }
 
-fn no_effect(change: Change, node: BrokerId, known: Known) -> Option<NoEffect> {
-    let said = |message: String, first: &str| Some(NoEffect { message, hint: format!("{first}; a step that has no effect fails the run") });
+fn no_effect(change: NodeChange, node: BrokerId, known: KnownState) -> Option<NoEffect> {
+    let reject =
+        |message: String, first: &str| Some(NoEffect { message, hint: format!("{first}; a step that has no effect fails the run") });
     match (change, known.process, known.link) {
-        (Change::Limit(limit), ..) if known.limits.after(limit) == known.limits => {
-            said(format!("node {node} already has these limits: {limit}"), "set a different limit, or remove one with \"none\"")
+        (NodeChange::Limit(limit), ..) if known.limits.after(limit) == known.limits => {
+            reject(format!("node {node} already has these limits: {limit}"), "set a different limit, or remove one with \"none\"")
         }
-        (Change::Limit(_), ..) => None,
-        (Change::Disconnect, _, Link::On | Link::Unknown) | (Change::Connect, _, Link::Off { .. } | Link::Unknown) => None,
-        (Change::Disconnect, _, Link::Off { line }) => {
-            said(format!("node {node} was already disconnected by the step on line {line}"), "connect it first")
+        (NodeChange::Limit(_), ..) => None,
+        (NodeChange::Disconnect, _, NetworkState::Connected | NetworkState::Unknown)
+        | (NodeChange::Connect, _, NetworkState::Disconnected { .. } | NetworkState::Unknown) => None,
+        (NodeChange::Disconnect, _, NetworkState::Disconnected { line }) => {
+            reject(format!("node {node} was already disconnected by the step on line {line}"), "connect it first")
         }
-        (Change::Connect, _, Link::On) => said(format!("node {node} is not disconnected at this step"), "disconnect it first"),
-        (_, Process::Unknown, _)
-        | (Change::TakeDown | Change::Restart | Change::Pause, Process::Up, _)
-        | (Change::Start, Process::Down { .. }, _)
-        | (Change::Unpause, Process::Paused { .. }, _) => None,
-        (Change::TakeDown | Change::Restart | Change::Pause, Process::Down { line }, _) => {
-            said(format!("node {node} is already down after the step on line {line}"), "start it first")
+        (NodeChange::Connect, _, NetworkState::Connected) => {
+            reject(format!("node {node} is not disconnected at this step"), "disconnect it first")
         }
-        (Change::TakeDown | Change::Restart | Change::Pause, Process::Paused { line }, _) => {
-            said(format!("node {node} was paused by the step on line {line}"), "unpause it first")
+        (_, ProcessState::Unknown, _)
+        | (NodeChange::TakeDown | NodeChange::Restart | NodeChange::Pause, ProcessState::Up, _)
+        | (NodeChange::Start, ProcessState::Down { .. }, _)
+        | (NodeChange::Unpause, ProcessState::Paused { .. }, _) => None,
+        (NodeChange::TakeDown | NodeChange::Restart | NodeChange::Pause, ProcessState::Down { line }, _) => {
+            reject(format!("node {node} is already down after the step on line {line}"), "start it first")
         }
-        (Change::Start, Process::Up, _) => said(format!("node {node} is not down at this step"), "kill or stop it first"),
-        (Change::Start, Process::Paused { line }, _) => {
-            said(format!("node {node} is not down; it was paused by the step on line {line}"), "use `unpause` instead")
+        (NodeChange::TakeDown | NodeChange::Restart | NodeChange::Pause, ProcessState::Paused { line }, _) => {
+            reject(format!("node {node} was paused by the step on line {line}"), "unpause it first")
         }
-        (Change::Unpause, Process::Up | Process::Down { .. }, _) => {
-            said(format!("node {node} is not paused at this step"), "pause it first")
+        (NodeChange::Start, ProcessState::Up, _) => reject(format!("node {node} is not down at this step"), "kill or stop it first"),
+        (NodeChange::Start, ProcessState::Paused { line }, _) => {
+            reject(format!("node {node} is not down; it was paused by the step on line {line}"), "use `unpause` instead")
+        }
+        (NodeChange::Unpause, ProcessState::Up | ProcessState::Down { .. }, _) => {
+            reject(format!("node {node} is not paused at this step"), "pause it first")
         }
     }
 }
@@ -297,65 +305,65 @@ fn no_effect(change: Change, node: BrokerId, known: Known) -> Option<NoEffect> {
 mod tests {
     use super::*;
 
-    fn three() -> Nodes {
-        Nodes::new(Some(Layout::Combined { nodes: 3 }))
+    fn three() -> NodeStates {
+        NodeStates::new(Some(Layout::Combined { nodes: 3 }))
     }
 
     #[test]
     fn a_second_kill_has_no_effect_until_a_start() {
         let mut nodes = three();
         let two = Target::Node(BrokerId(2));
-        assert_eq!(nodes.apply(Change::TakeDown, &two, 5), None);
-        assert!(nodes.apply(Change::TakeDown, &two, 6).unwrap().message.contains("line 5"));
-        assert_eq!(nodes.apply(Change::Start, &two, 7), None);
-        assert!(nodes.apply(Change::Start, &two, 8).is_some());
+        assert_eq!(nodes.apply(NodeChange::TakeDown, &two, 5), None);
+        assert!(nodes.apply(NodeChange::TakeDown, &two, 6).unwrap().message.contains("line 5"));
+        assert_eq!(nodes.apply(NodeChange::Start, &two, 7), None);
+        assert!(nodes.apply(NodeChange::Start, &two, 8).is_some());
     }
 
     #[test]
     fn a_role_leaves_every_node_that_it_may_have_hit_unknown() {
         let mut nodes = three();
-        assert_eq!(nodes.apply(Change::TakeDown, &Target::Random, 5), None);
-        assert_eq!(nodes.apply(Change::Start, &Target::Node(BrokerId(1)), 6), None);
-        assert!(nodes.apply(Change::Start, &Target::Node(BrokerId(1)), 7).is_some(), "node 1 is surely up now");
+        assert_eq!(nodes.apply(NodeChange::TakeDown, &Target::Random, 5), None);
+        assert_eq!(nodes.apply(NodeChange::Start, &Target::Node(BrokerId(1)), 6), None);
+        assert!(nodes.apply(NodeChange::Start, &Target::Node(BrokerId(1)), 7).is_some(), "node 1 is surely up now");
     }
 
     #[test]
-    fn all_must_suit_every_broker() {
+    fn a_step_on_all_must_affect_every_broker() {
         let mut nodes = three();
-        nodes.apply(Change::TakeDown, &Target::Node(BrokerId(3)), 5);
-        assert!(nodes.apply(Change::Start, &Target::All, 6).unwrap().message.contains("node 1 is not down"));
-        assert_eq!(nodes.apply(Change::TakeDown, &Target::All, 7), None);
-        assert_eq!(nodes.apply(Change::Start, &Target::All, 8), None);
-        nodes.apply(Change::TakeDown, &Target::Random, 9);
-        assert_eq!(nodes.apply(Change::Start, &Target::All, 10), Some(some_are_well(Change::Start)));
+        nodes.apply(NodeChange::TakeDown, &Target::Node(BrokerId(3)), 5);
+        assert!(nodes.apply(NodeChange::Start, &Target::All, 6).unwrap().message.contains("node 1 is not down"));
+        assert_eq!(nodes.apply(NodeChange::TakeDown, &Target::All, 7), None);
+        assert_eq!(nodes.apply(NodeChange::Start, &Target::All, 8), None);
+        nodes.apply(NodeChange::TakeDown, &Target::Random, 9);
+        assert_eq!(nodes.apply(NodeChange::Start, &Target::All, 10), Some(some_are_healthy(NodeChange::Start)));
         nodes.forget_all();
-        assert_eq!(nodes.apply(Change::Start, &Target::All, 11), None);
+        assert_eq!(nodes.apply(NodeChange::Start, &Target::All, 11), None);
     }
 
     #[test]
-    fn the_network_and_the_process_are_two_things() {
+    fn network_and_process_states_are_independent() {
         let mut nodes = three();
         let two = Target::Node(BrokerId(2));
-        assert!(nodes.apply(Change::Connect, &two, 4).unwrap().message.contains("is not disconnected"));
-        assert_eq!(nodes.apply(Change::Disconnect, &two, 5), None);
-        assert!(nodes.apply(Change::Disconnect, &two, 6).unwrap().message.contains("line 5"));
-        assert_eq!(nodes.apply(Change::TakeDown, &two, 7), None, "also off the network a process can be killed");
-        assert_eq!(nodes.apply(Change::Start, &two, 8), None);
-        assert_eq!(nodes.apply(Change::Connect, &two, 9), None);
-        nodes.apply(Change::Disconnect, &Target::Random, 10);
-        assert_eq!(nodes.apply(Change::Connect, &Target::All, 11), Some(some_are_well(Change::Connect)));
+        assert!(nodes.apply(NodeChange::Connect, &two, 4).unwrap().message.contains("is not disconnected"));
+        assert_eq!(nodes.apply(NodeChange::Disconnect, &two, 5), None);
+        assert!(nodes.apply(NodeChange::Disconnect, &two, 6).unwrap().message.contains("line 5"));
+        assert_eq!(nodes.apply(NodeChange::TakeDown, &two, 7), None, "also off the network a process can be killed");
+        assert_eq!(nodes.apply(NodeChange::Start, &two, 8), None);
+        assert_eq!(nodes.apply(NodeChange::Connect, &two, 9), None);
+        nodes.apply(NodeChange::Disconnect, &Target::Random, 10);
+        assert_eq!(nodes.apply(NodeChange::Connect, &Target::All, 11), Some(some_are_healthy(NodeChange::Connect)));
     }
 
     #[test]
     fn a_limit_that_is_there_already_has_no_effect() {
         let mut nodes = three();
         let two = Target::Node(BrokerId(2));
-        let cpus = |ceiling| Change::Limit(LimitChange { cpu_thousandths: Some(ceiling), memory_bytes: None });
+        let cpus = |ceiling| NodeChange::Limit(LimitChange { cpu_thousandths: Some(ceiling), memory_bytes: None });
         let half = Ceiling::AtMost(500);
         assert!(nodes.apply(cpus(Ceiling::Usual), &two, 4).is_some());
         assert_eq!(nodes.apply(cpus(half), &two, 5), None);
         assert!(nodes.apply(cpus(half), &two, 6).is_some());
-        let both = Change::Limit(LimitChange { cpu_thousandths: Some(half), memory_bytes: Some(Ceiling::AtMost(1 << 29)) });
+        let both = NodeChange::Limit(LimitChange { cpu_thousandths: Some(half), memory_bytes: Some(Ceiling::AtMost(1 << 29)) });
         assert_eq!(nodes.apply(both, &two, 7), None, "the memory is new");
         nodes.apply(cpus(Ceiling::Usual), &Target::Random, 8);
         assert_eq!(nodes.apply(cpus(half), &two, 9), None, "it may have been node 2 that was freed");
@@ -368,22 +376,22 @@ mod tests {
         assert!(!nodes.has(BrokerId(4)));
         assert_eq!(nodes.join(), BrokerId(4));
         assert!(nodes.has(BrokerId(4)) && nodes.brokers().len() == 4);
-        nodes.apply(Change::TakeDown, &Target::All, 5);
-        assert_eq!(nodes.apply(Change::Start, &Target::Node(BrokerId(4)), 6), None);
-        assert!(Nodes::new(None).has(BrokerId(9)), "nothing is known of a broken section");
+        nodes.apply(NodeChange::TakeDown, &Target::All, 5);
+        assert_eq!(nodes.apply(NodeChange::Start, &Target::Node(BrokerId(4)), 6), None);
+        assert!(NodeStates::new(None).has(BrokerId(9)), "nothing is known of a broken section");
     }
 
     #[test]
-    fn two_of_three_take_the_quorum_with_them() {
+    fn losing_two_of_three_controllers_loses_the_quorum() {
         let mut nodes = three();
-        nodes.apply(Change::TakeDown, &Target::Node(BrokerId(3)), 5);
+        nodes.apply(NodeChange::TakeDown, &Target::Node(BrokerId(3)), 5);
         assert_eq!(nodes.lost_quorum(&[]), None);
         assert_eq!(nodes.lost_quorum(&[BrokerId(2)]), Some((vec![BrokerId(2), BrokerId(3)], 3)));
-        nodes.apply(Change::Pause, &Target::Node(BrokerId(1)), 6);
+        nodes.apply(NodeChange::Pause, &Target::Node(BrokerId(1)), 6);
         assert_eq!(nodes.lost_quorum(&[]), Some((vec![BrokerId(1), BrokerId(3)], 3)));
-        nodes.apply(Change::Unpause, &Target::Node(BrokerId(1)), 7);
-        nodes.apply(Change::Disconnect, &Target::Node(BrokerId(2)), 8);
+        nodes.apply(NodeChange::Unpause, &Target::Node(BrokerId(1)), 7);
+        nodes.apply(NodeChange::Disconnect, &Target::Node(BrokerId(2)), 8);
         assert_eq!(nodes.lost_quorum(&[]), Some((vec![BrokerId(2), BrokerId(3)], 3)));
-        assert_eq!(Nodes::new(None).lost_quorum(&[]), None);
+        assert_eq!(NodeStates::new(None).lost_quorum(&[]), None);
     }
 }

@@ -92,8 +92,8 @@ fn role(text: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
     }
 }
 
-fn rack(name: &str, place: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
-    let problem = |message| Problem::error(place.span.clone(), message);
+fn rack(name: &str, source: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
+    let problem = |message| Problem::error(source.span.clone(), message);
     if scene.racks.is_empty() {
         scene.report(problem("the cluster has no racks".to_owned()).hint("add `racks = [\"a\", \"b\", \"c\"]` to [cluster]"));
         return None;
@@ -110,9 +110,9 @@ fn rack(name: &str, place: &At<&str>, scene: &Scene<'_>) -> Option<Target> {
     Some(Target::Rack(rack))
 }
 
-pub(crate) fn existing_partition(topic: &str, partition: u32, place: &At<&str>, scene: &Scene<'_>) -> Option<TopicPartition> {
-    let name = At { value: topic, span: place.span.clone() };
-    let partition = existing(&At { value: partition.into(), span: place.span.clone() }, &name, scene.topic(&name)?, scene)?;
+pub(crate) fn existing_partition(topic: &str, partition: u32, source: &At<&str>, scene: &Scene<'_>) -> Option<TopicPartition> {
+    let name = At { value: topic, span: source.span.clone() };
+    let partition = existing(&At { value: partition.into(), span: source.span.clone() }, &name, scene.topic(&name)?, scene)?;
     Some(TopicPartition { topic: topic.into(), partition })
 }
 

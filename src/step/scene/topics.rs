@@ -80,7 +80,7 @@ pub(crate) fn shape(fields: &Fields<'_>, severity: Severity, scene: &Scene<'_>) 
 
 /// The topic properties under a key. A step only warns of a value that Kafka rejects: the run then records the failed step.
 pub(crate) fn config(fields: &Fields<'_>, key: &str, severity: Severity, scene: &Scene<'_>) -> Vec<Property> {
-    properties::examined(fields, properties::inline(fields, key, Scope::Topic), Scope::Topic, &scene.kafka, severity)
+    properties::validated(fields, properties::inline(fields, key, Scope::Topic), Scope::Topic, &scene.kafka, severity)
 }
 
 /// Reads the settings that `recreate-topic` changes; `None` if they are invalid.
@@ -115,9 +115,9 @@ fn factor(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Replication> {
 }
 
 fn assignment(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Replication> {
-    let rows = fields.numbers_of_numbers("assignment")?;
+    let rows = fields.integer_lists("assignment")?;
     let mut partitions: Vec<Vec<BrokerId>> = Vec::new();
-    let mut sound = !rows.is_empty();
+    let mut is_valid = !rows.is_empty();
     if rows.is_empty() {
         scene.report(
             Problem::error(fields.span_of("assignment"), "`assignment` must not be empty")
@@ -132,14 +132,14 @@ fn assignment(fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Replication> {
                 row.value.len()
             );
             scene.report(Problem::error(row.span.clone(), message).hint(ROWS));
-            sound = false;
+            is_valid = false;
         }
         match replicas(row, scene) {
             Some(brokers) => partitions.push(brokers),
-            None => sound = false,
+            None => is_valid = false,
         }
     }
-    sound.then_some(Replication::Assignment(partitions))
+    is_valid.then_some(Replication::Assignment(partitions))
 }
 
 /// Reads one partition's replicas: at least one, all distinct, and all existing brokers.
@@ -183,9 +183,9 @@ fn partitions(fields: &Fields<'_>, placed: Option<&Replication>, scene: &Scene<'
 fn check_min_in_sync(fields: &Fields<'_>, config: &[Property], replication: &Replication, scene: &Scene<'_>) {
     let replicas = replication.count();
     let own = config.iter().find(|property| property.key == "min.insync.replicas").cloned();
-    let (least, place) = match own {
+    let (min_isr, span) = match own {
         Some(property) => match property.value.trim().parse::<u64>() {
-            Ok(least) if least > 0 => (Some(least), property.value_span),
+            Ok(min_isr) if min_isr > 0 => (Some(min_isr), property.value_span),
             _ => {
                 let message = "`min.insync.replicas` must be an integer of at least 1";
                 scene.report(Problem::error(property.value_span, message).hint("for example `\"min.insync.replicas\" = 2`"));
@@ -194,9 +194,9 @@ fn check_min_in_sync(fields: &Fields<'_>, config: &[Property], replication: &Rep
         },
         None => (scene.min_in_sync_replicas, fields.span_of(if fields.has("assignment") { "assignment" } else { "replication" })),
     };
-    if let Some(least) = least.filter(|least| usize::try_from(*least).is_ok_and(|least| least > replicas)) {
-        let message = format!("`min.insync.replicas` = {least}, but a partition has only {}", counted(replicas, "replica"));
-        let problem = Problem::warning(place, format!("{message}, so Kafka requires only {replicas}"));
+    if let Some(min_isr) = min_isr.filter(|min_isr| usize::try_from(*min_isr).is_ok_and(|min_isr| min_isr > replicas)) {
+        let message = format!("`min.insync.replicas` = {min_isr}, but a partition has only {}", counted(replicas, "replica"));
+        let problem = Problem::warning(span, format!("{message}, so Kafka requires only {replicas}"));
         scene.report(problem.hint("raise the replication factor or lower `min.insync.replicas`"));
     }
 }

@@ -13,7 +13,7 @@ use kafka_chaos::record::read::FactReader;
 
 /// The layer that a round blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stuck {
+enum BlockedLayer {
     /// Two of three controllers are paused.
     Quorum,
     /// A broker's packets to the controller are dropped.
@@ -27,20 +27,20 @@ enum Stuck {
 }
 
 /// Actions of the steps that block a layer.
-const STICKING: [&str; 2] = ["pause", "link"];
+const BLOCKING_ACTIONS: [&str; 2] = ["pause", "link"];
 
 /// The layers that delayed the change, found from the run's events without the blocking steps and the plan.
 fn read(folder: &Path) -> Vec<Held> {
-    let facts: Vec<Stamped> = FactReader::open(folder).unwrap().map(Result::unwrap).collect();
-    let hidden: BTreeSet<StepNumber> = facts
+    let events: Vec<Stamped> = FactReader::open(folder).unwrap().map(Result::unwrap).collect();
+    let hidden: BTreeSet<StepNumber> = events
         .iter()
         .filter_map(|stamped| match &stamped.fact {
-            Fact::StepRequested { step, action, .. } if STICKING.contains(&action.as_str()) => Some(*step),
+            Fact::StepRequested { step, action, .. } if BLOCKING_ACTIONS.contains(&action.as_str()) => Some(*step),
             _ => None,
         })
         .collect();
     let mut analysis = Analysis::new();
-    facts.into_iter().filter_map(|stamped| blinded(stamped, &hidden)).for_each(|stamped| analysis.fold(&stamped));
+    events.into_iter().filter_map(|stamped| blinded(stamped, &hidden)).for_each(|stamped| analysis.fold(&stamped));
     analysis.finish().layers.into_iter().filter_map(|finding| finding.held).collect()
 }
 
@@ -65,30 +65,30 @@ fn blinded(mut stamped: Stamped, hidden: &BTreeSet<StepNumber>) -> Option<Stampe
 }
 
 /// The analysis must name the layer and node that the round blocked, and no other delay, however short.
-fn assert_right(folder: &Path, stuck: Stuck) {
+fn assert_diagnosed(folder: &Path, blocked: BlockedLayer) {
     let held = read(folder);
-    let expected = match stuck {
-        Stuck::Quorum => vec![(Layer::Committed, None)],
-        Stuck::BrokerLink(node) => vec![(Layer::Fetched, Some(node))],
-        Stuck::ClientCache => vec![(Layer::ClientCache, None)],
-        Stuck::ClientLink(node) => vec![(Layer::Route, Some(node))],
-        Stuck::Nothing => vec![],
+    let expected = match blocked {
+        BlockedLayer::Quorum => vec![(Layer::Committed, None)],
+        BlockedLayer::BrokerLink(node) => vec![(Layer::Fetched, Some(node))],
+        BlockedLayer::ClientCache => vec![(Layer::ClientCache, None)],
+        BlockedLayer::ClientLink(node) => vec![(Layer::Route, Some(node))],
+        BlockedLayer::Nothing => vec![],
     };
-    assert_eq!(held.iter().map(|held| (held.layer, held.node)).collect::<Vec<_>>(), expected, "{stuck:?}: {held:#?}");
+    assert_eq!(held.iter().map(|held| (held.layer, held.node)).collect::<Vec<_>>(), expected, "{blocked:?}: {held:#?}");
 }
 
 #[test]
 fn the_blocked_layer_of_each_recorded_round_is_named() {
-    for (name, stuck) in [
-        ("quorum", Stuck::Quorum),
-        ("broker-link", Stuck::BrokerLink(2)),
-        ("client-cache", Stuck::ClientCache),
-        ("client-link", Stuck::ClientLink(3)),
-        ("nothing", Stuck::Nothing),
+    for (name, blocked) in [
+        ("quorum", BlockedLayer::Quorum),
+        ("broker-link", BlockedLayer::BrokerLink(2)),
+        ("client-cache", BlockedLayer::ClientCache),
+        ("client-link", BlockedLayer::ClientLink(3)),
+        ("nothing", BlockedLayer::Nothing),
     ] {
         let folder = tempfile::tempdir().unwrap();
         let recorded = File::open(format!("{}/tests/data/blind/{name}.jsonl.gz", env!("CARGO_MANIFEST_DIR"))).unwrap();
         std::io::copy(&mut flate2::read::GzDecoder::new(recorded), &mut File::create(folder.path().join("facts.jsonl")).unwrap()).unwrap();
-        assert_right(folder.path(), stuck);
+        assert_diagnosed(folder.path(), blocked);
     }
 }

@@ -32,9 +32,9 @@ pub(crate) fn recorded(scenario: &Table) -> String {
 }
 
 /// `run.json` for these events.
-fn analysed(facts: &str) -> Value {
+fn analysed(events: &str) -> Value {
     let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("facts.jsonl"), facts).unwrap();
+    std::fs::write(folder.path().join("facts.jsonl"), events).unwrap();
     serde_json::from_str(&Replay::read(folder.path()).unwrap().json().unwrap()).unwrap()
 }
 
@@ -52,17 +52,17 @@ pub(crate) fn suggested(scenario: &Table, setting: &str, folder: &Path, more: &s
 
 /// Removes the steps from the plan, and gives every fault, change and repair the same kind. Their times and nodes remain.
 fn blinded(line: &str) -> String {
-    let mut fact: Value = serde_json::from_str(line).unwrap();
-    if let Some(text) = fact["plan_text"].as_str() {
+    let mut event: Value = serde_json::from_str(line).unwrap();
+    if let Some(text) = event["plan_text"].as_str() {
         let mut plan: Table = text.parse().unwrap();
         plan.remove("step");
-        fact["plan_text"] = plan.to_string().into();
+        event["plan_text"] = plan.to_string().into();
     }
-    if let Some(action) = fact["action"].as_str().filter(|action| *action != "wait") {
-        let is_repair = ["start", "unpause", "connect"].contains(&action) || fact["target"].as_str().unwrap().contains(" none");
-        (fact["action"], fact["target"]) = ("limit".into(), if is_repair { "(cpus none)" } else { "(cpus 1)" }.into());
+    if let Some(action) = event["action"].as_str().filter(|action| *action != "wait") {
+        let is_repair = ["start", "unpause", "connect"].contains(&action) || event["target"].as_str().unwrap().contains(" none");
+        (event["action"], event["target"]) = ("limit".into(), if is_repair { "(cpus none)" } else { "(cpus 1)" }.into());
     }
-    format!("{fact}\n")
+    format!("{event}\n")
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -73,10 +73,10 @@ pub(crate) enum Grade {
 }
 
 /// Grades the blinded analysis, which must report exactly the scenario's incidents. Also returns what it reported.
-pub(crate) fn grade(scenario: &Table, facts: &str) -> (Grade, Vec<String>) {
-    let run = analysed(&facts.lines().map(blinded).collect::<String>());
-    let answer = |incident: &Value| format!("{} {}", incident["cause"].as_str().unwrap(), incident["node"]);
-    let (found, right): (Vec<String>, _) = (run["incidents"].as_array().unwrap().iter().map(answer).collect(), list(scenario, "answer"));
+pub(crate) fn grade(scenario: &Table, events: &str) -> (Grade, Vec<String>) {
+    let run = analysed(&events.lines().map(blinded).collect::<String>());
+    let diagnosis = |incident: &Value| format!("{} {}", incident["cause"].as_str().unwrap(), incident["node"]);
+    let (found, right): (Vec<String>, _) = (run["incidents"].as_array().unwrap().iter().map(diagnosis).collect(), list(scenario, "answer"));
     let of_one = |at: usize| match (found.get(at), right.get(at)) {
         (Some(found), Some(right)) if found.starts_with(right) => Grade::Right,
         (Some(found), _) if found.starts_with("unknown") => Grade::Unknown,

@@ -12,10 +12,10 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 /// A generous timeout for a response or an event.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Timeout for a condition in the page. It is shorter than `TIMEOUT`, so that the failure names the condition.
-const PATIENCE_IN_PAGE_MS: u32 = 20_000;
+const IN_PAGE_TIMEOUT_MS: u32 = 20_000;
 
 /// Executable names that distributions use.
 const NAMES: [&str; 4] = ["chromium", "chromium-browser", "google-chrome-stable", "google-chrome"];
@@ -52,14 +52,14 @@ pub(crate) struct Browser {
     session: Option<String>,
     next_id: u64,
     _profile: tempfile::TempDir,
-    _alone: MutexGuard<'static, ()>,
+    _lock: MutexGuard<'static, ()>,
 }
 
 impl Browser {
     /// Starts a browser; `None` if browser tests are disabled.
     pub(crate) fn start() -> Option<Self> {
         let program = program()?;
-        let alone = BROWSER.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let lock = BROWSER.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         let profile = tempfile::tempdir().unwrap();
         // The protocol uses file descriptors 3 and 4. A shell maps standard input and output to them, which avoids unsafe code.
         let mut child = Command::new("sh")
@@ -81,10 +81,10 @@ impl Browser {
             .spawn()
             .unwrap();
         let (tx, messages) = channel();
-        let mut answers = BufReader::new(child.stdout.take().unwrap());
+        let mut responses = BufReader::new(child.stdout.take().unwrap());
         std::thread::spawn(move || {
             let mut message = Vec::new();
-            while answers.read_until(0, &mut message).is_ok_and(|bytes| bytes > 0) {
+            while responses.read_until(0, &mut message).is_ok_and(|bytes| bytes > 0) {
                 message.pop();
                 if tx.send(serde_json::from_slice(&message).unwrap()).is_err() {
                     return;
@@ -94,7 +94,7 @@ impl Browser {
         });
         let requests = child.stdin.take();
         let mut browser =
-            Self { child, requests, messages, events: VecDeque::new(), session: None, next_id: 1, _profile: profile, _alone: alone };
+            Self { child, requests, messages, events: VecDeque::new(), session: None, next_id: 1, _profile: profile, _lock: lock };
         browser.open_tab();
         Some(browser)
     }
@@ -132,7 +132,7 @@ impl Browser {
     }
 
     fn receive(&self, what: &str) -> Value {
-        self.messages.recv_timeout(PATIENCE).unwrap_or_else(|why| panic!("waiting for {what}: {why}"))
+        self.messages.recv_timeout(TIMEOUT).unwrap_or_else(|why| panic!("waiting for {what}: {why}"))
     }
 
     /// Opens a file and waits until it is loaded. Discards the previous page's events.
@@ -165,7 +165,7 @@ impl Browser {
     /// Waits until an expression is true.
     pub(crate) fn wait_until(&mut self, expression: &str) {
         let polling = format!(
-            "const end = performance.now() + {PATIENCE_IN_PAGE_MS};
+            "const end = performance.now() + {IN_PAGE_TIMEOUT_MS};
              while (!({expression})) {{
                if (performance.now() > end) return false;
                await new Promise((next) => setTimeout(next, 20));

@@ -14,7 +14,7 @@ const MARKUP: &str = "</script><script>alert(1)</script>";
 
 /// Two variants with two runs each. The second has twice as many producers, each requesting metadata half as often.
 fn compared(folder: &Path) -> std::path::PathBuf {
-    let cell = |name: &str, shape: Shape| {
+    let variant = |name: &str, shape: Shape| {
         let runs = [1, 2].map(|run| {
             let path = folder.join(format!("{}-{run}", shape.producers));
             std::fs::create_dir(&path).unwrap();
@@ -23,10 +23,10 @@ fn compared(folder: &Path) -> std::path::PathBuf {
         });
         format!("{name}={}", runs.join(","))
     };
-    let cells = [cell("plain", Shape { groups: HOSTILE.groups, ..ORDINARY }), cell(MARKUP, Shape { producers: 8, ..HOSTILE })];
+    let variants = [variant("plain", Shape { groups: HOSTILE.groups, ..ORDINARY }), variant(MARKUP, Shape { producers: 8, ..HOSTILE })];
     let out = folder.join("out");
-    let told = chaos(&["compare", "--cell", &cells[0], "--cell", &cells[1], "--out", out.to_str().unwrap()]).output().unwrap();
-    assert!(told.status.success() && told.stderr.is_empty(), "{told:?}");
+    let output = chaos(&["compare", "--cell", &variants[0], "--cell", &variants[1], "--out", out.to_str().unwrap()]).output().unwrap();
+    assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
     out.join("compare.html")
 }
 
@@ -57,14 +57,14 @@ fn a_comparisons_page_draws_its_curve_and_percentiles_and_runs_nothing_else() {
     assert_eq!((&drawn["heading"], &drawn["scripts"]), (&json!(format!("{MARKUP} against plain")), &json!(3)));
     assert_eq!(drawn["sideways"], 0, "a phone scrolls sideways");
 
-    let said = |browser: &mut Browser| browser.run("return document.querySelector('[role=\"status\"]')?.textContent ?? '';");
+    let status = |browser: &mut Browser| browser.run("return document.querySelector('[role=\"status\"]')?.textContent ?? '';");
     browser.run("document.querySelector('#fig-curve .canvas').focus();");
     browser.press("ArrowRight");
-    assert!(said(&mut browser).as_str().unwrap().contains("at Metadata requests "), "{}", said(&mut browser));
+    assert!(status(&mut browser).as_str().unwrap().contains("at Metadata requests "), "{}", status(&mut browser));
     browser.run("document.querySelectorAll('.choice button, button.series').forEach((button) => { button.click(); button.click(); });");
     browser.run("document.querySelector('#fig-cell-percentiles .canvas').focus();");
     browser.press("ArrowRight");
-    assert!(said(&mut browser).as_str().unwrap().starts_with("50 %"), "{}", said(&mut browser));
+    assert!(status(&mut browser).as_str().unwrap().starts_with("50 %"), "{}", status(&mut browser));
 
     browser.call("Emulation.setEmulatedMedia", &json!({"features": [{"name": "prefers-color-scheme", "value": "dark"}]}));
     browser.open(&page);

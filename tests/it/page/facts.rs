@@ -13,7 +13,7 @@ const NODES: i64 = 3;
 /// Number of partitions whose offsets are probed.
 const PROBED: i64 = 12;
 /// Producers per group that report their metadata caches. The page would omit any more.
-const TELLING: u32 = 4;
+const REPORTING_PRODUCERS: u32 = 4;
 const TOPIC_ID: &str = "beb9731f-943b-46ea-bc87-75b9248c9f58";
 
 /// The size and the names of a synthetic run.
@@ -79,7 +79,7 @@ struct Run {
 }
 
 impl Run {
-    fn fact(&mut self, at_ms: i64, kind: &str, mut fields: Value) {
+    fn event(&mut self, at_ms: i64, kind: &str, mut fields: Value) {
         fields["time_us"] = json!(at_ms * 1000);
         fields["worker"] = json!(0);
         fields["fact"] = json!(kind);
@@ -94,7 +94,7 @@ impl Run {
         let shape = self.shape;
         let groups: Vec<_> =
             shape.groups.iter().map(|name| json!({"name": name, "engine": "native", "producers": shape.producers})).collect();
-        self.fact(
+        self.event(
             -WARMUP_S * 1000,
             "run_started",
             json!({
@@ -105,9 +105,9 @@ impl Run {
                 "requesters": [{"name": "storm", "requesters": 2, "list": "all"}], "warnings": [shape.text],
             }),
         );
-        self.fact(-WARMUP_S * 1000, "expected", json!({"metric": "records.failed", "group": null, "comparison": "==", "value": 0.0}));
+        self.event(-WARMUP_S * 1000, "expected", json!({"metric": "records.failed", "group": null, "comparison": "==", "value": 0.0}));
         for (phase, at) in [("warmup", -WARMUP_S), ("steady", 0), ("steps", 10), ("recovery", shape.seconds - 10)] {
-            self.fact(at * 1000, "phase_started", json!({"phase": phase}));
+            self.event(at * 1000, "phase_started", json!({"phase": phase}));
         }
     }
 
@@ -119,14 +119,14 @@ impl Run {
             .map(|broker| json!({"broker": broker, "broker_epoch": 10 + broker, "is_fenced": false, "in_controlled_shutdown": false}))
             .collect();
         let image = json!({"offset": 35, "controller": 3, "brokers": brokers, "partitions": partitions});
-        self.fact(-9900, "controller_image", image);
+        self.event(-9900, "controller_image", image);
         for group in shape.groups {
-            self.fact(-9990, "group_started", json!({"group": group, "warnings": []}));
+            self.event(-9990, "group_started", json!({"group": group, "warnings": []}));
             for producer in 0..shape.producers {
                 let who = json!({"group": group, "producer": producer, "topic": shape.topic, "topic_id": TOPIC_ID});
                 let count = merged(&who, json!({"from": 0, "to": shape.partitions, "node": -2, "reason": "start", "update_version": 2}));
-                self.fact(-9800, "partition_count", count);
-                self.fact(
+                self.event(-9800, "partition_count", count);
+                self.event(
                     -9000,
                     "first_ack",
                     json!({"group": group, "producer": producer, "connected_us": 400, "ready_us": 90_000 + 1000 * producer,
@@ -135,11 +135,11 @@ impl Run {
                 for partition in 0..shape.partitions {
                     let at = merged(&who, json!({"partition": partition}));
                     let first = merged(&at, json!({"from": null, "to": leader(partition, 0), "epoch": 0, "node": -2, "update_version": 2}));
-                    if producer < TELLING {
-                        self.fact(-9790, "leader_seen", first);
+                    if producer < REPORTING_PRODUCERS {
+                        self.event(-9790, "leader_seen", first);
                     }
                     if is_used(shape, producer, partition) {
-                        self.fact(-8900, "partition_first_used", merged(&at, json!({"due_us": -9_000_000})));
+                        self.event(-8900, "partition_first_used", merged(&at, json!({"due_us": -9_000_000})));
                     }
                 }
             }
@@ -160,25 +160,25 @@ impl Run {
             self.step(second);
         }
         // The load stalls for three seconds after each step.
-        let stands = in_steps && since_step < 3;
+        let is_stalled = in_steps && since_step < 3;
         for group in self.shape.groups {
             let rate = 20 * u64::from(self.shape.producers);
-            let ok = if stands { 0 } else { rate };
-            let failed = u64::from(stands && since_step == 2);
+            let ok = if is_stalled { 0 } else { rate };
+            let failed = u64::from(is_stalled && since_step == 2);
             let named = [("response_ok", self.histogram(ok, 3000)), ("service_ok", self.histogram(ok, 2000))];
             let histograms: serde_json::Map<_, _> =
                 named.into_iter().filter(|(_, text)| text.is_string()).map(|(name, text)| (name.to_owned(), text)).collect();
-            self.fact(
+            self.event(
                 end_ms,
                 "second",
                 json!({
                     "group": group, "second": second,
                     "counts": {"due": rate, "sent": rate, "ok": ok - failed.min(ok), "failed": failed, "indeterminate": failed},
-                    "blocked_metadata": 0, "blocked_memory": 0, "in_flight": if stands { rate * 3 } else { 4 }, "buffer_free_bytes": 33_000_000,
-                    "metadata_requests": if stands { json!({"disconnect": self.shape.producers, "produce_error": 1}) } else { json!({"age": 1}) },
+                    "blocked_metadata": 0, "blocked_memory": 0, "in_flight": if is_stalled { rate * 3 } else { 4 }, "buffer_free_bytes": 33_000_000,
+                    "metadata_requests": if is_stalled { json!({"disconnect": self.shape.producers, "produce_error": 1}) } else { json!({"age": 1}) },
                     "metadata_request_bytes": 50, "metadata_response_bytes": 400, "metadata_age_max_ms": 1000,
                     "cached_partitions_min": self.shape.partitions, "cached_partitions_max": self.shape.partitions,
-                    "partitions_used_max": self.shape.partitions, "stalled_pairs": if stands { 2 } else { 0 }, "stalled_max_ms": 0,
+                    "partitions_used_max": self.shape.partitions, "stalled_pairs": if is_stalled { 2 } else { 0 }, "stalled_max_ms": 0,
                     "histograms": histograms, "out_of_range": 0,
                 }),
             );
@@ -190,13 +190,13 @@ impl Run {
     fn watch(&mut self, second: i64, end_ms: i64) {
         let (lateness, times) = (self.histogram(80, 900), self.histogram(9, 4000));
         let cpu_us_total = 90_000 * (second + WARMUP_S + 1);
-        self.fact(
+        self.event(
             end_ms,
             "generator",
             json!({"second": second, "lateness": lateness, "lateness_max_us": 1800, "cpu_us_total": cpu_us_total,
                    "rss_bytes": 16_000_000 + 1000 * second.unsigned_abs(), "threads": 5}),
         );
-        self.fact(
+        self.event(
             end_ms,
             "requester_second",
             json!({"group": "storm", "second": second, "due": 10, "sent": 10, "ok": 9, "failed": 1, "in_flight": 0, "connected": 2,
@@ -217,7 +217,7 @@ impl Run {
                                "memory_bytes": 340_000_000 + node, "rx_bytes_total": 39_022, "tx_bytes_total": 37_299});
             let led = json!({"leaders": probed.len(), "under_replicated": 0, "probed": probed});
             let state = if node == 1 && self.is_killed(second) { "exited" } else { "running" };
-            self.fact(end_ms, "broker", json!({"second": second, "node": node, "state": state, "usage": usage, "led": led}));
+            self.event(end_ms, "broker", json!({"second": second, "node": node, "state": state, "usage": usage, "led": led}));
         }
     }
 
@@ -237,28 +237,28 @@ impl Run {
         let step = json!({"step": number});
         let requested =
             json!({"parent": null, "round": null, "action": action, "target": shape.text, "nodes": [1], "was_controller": false});
-        self.fact(at_ms, "step_requested", merged(&step, requested));
-        self.fact(at_ms + 200, "step_acknowledged", step.clone());
-        self.fact(at_ms + 300, "step_observed", merged(&step, json!({"detail": shape.text})));
-        self.fact(at_ms + 310, "step_finished", merged(&step, json!({"outcome": "done", "detail": ""})));
+        self.event(at_ms, "step_requested", merged(&step, requested));
+        self.event(at_ms + 200, "step_acknowledged", step.clone());
+        self.event(at_ms + 300, "step_observed", merged(&step, json!({"detail": shape.text})));
+        self.event(at_ms + 310, "step_finished", merged(&step, json!({"outcome": "done", "detail": ""})));
         for partition in (0..shape.partitions).filter(|partition| leader(*partition, number - 1) != leader(*partition, number)).take(200) {
             let mut record = self.partition(partition, number);
             record["offset"] = json!(100 + number * 1000 + partition);
             record["controller_epoch"] = json!(1);
             record["controller_time_us"] = json!((at_ms + 1500) * 1000);
             record["change"] = json!("partition_changed");
-            self.fact(at_ms + 1600, "controller_record", record);
+            self.event(at_ms + 1600, "controller_record", record);
             for (group, producer) in shape.groups.iter().flat_map(|group| (0..shape.producers).map(move |producer| (group, producer))) {
                 let pair = json!({"group": group, "producer": producer, "topic": shape.topic, "partition": partition});
                 let seen = json!({"topic_id": TOPIC_ID, "from": leader(partition, number - 1), "to": leader(partition, number),
                                   "epoch": number, "node": 2, "update_version": number + 2});
-                if producer < TELLING {
-                    self.fact(at_ms + 1800, "leader_seen", merged(&pair, seen));
+                if producer < REPORTING_PRODUCERS {
+                    self.event(at_ms + 1800, "leader_seen", merged(&pair, seen));
                 }
                 let gap = json!({"last_ok_us": (at_ms - 50) * 1000, "first_due_us": at_ms * 1000, "first_error_us": null,
                                  "first_ok_us": (at_ms + 2500 + 7 * partition + i64::from(producer)) * 1000});
                 if is_used(shape, producer, partition) {
-                    self.fact(at_ms + 2900, "gap", merged(&pair, gap));
+                    self.event(at_ms + 2900, "gap", merged(&pair, gap));
                 }
             }
         }
@@ -269,7 +269,7 @@ impl Run {
             let at = (at_ms + 2000) * 1000;
             let errors = json!({"group": group, "outcome": "failed", "kind": "TimeoutException", "code": 7, "text": shape.text, "count": 1,
                                 "first_us": at, "last_us": at});
-            self.fact(at_ms + 3000, "record_errors", errors);
+            self.event(at_ms + 3000, "record_errors", errors);
         }
     }
 
@@ -279,7 +279,7 @@ impl Run {
         for (group, producer) in shape.groups.iter().flat_map(|group| (1..shape.producers).map(move |after| (group, after - 1))) {
             let count = json!({"group": group, "producer": producer, "topic": shape.topic, "topic_id": TOPIC_ID, "from": shape.partitions,
                                "to": shape.partitions + 1, "node": 2, "reason": "age", "update_version": 3});
-            self.fact(at_ms, "partition_count", count);
+            self.event(at_ms, "partition_count", count);
         }
     }
 
@@ -288,10 +288,10 @@ impl Run {
         let first = json!({"group": self.shape.groups[0], "producer": 0, "metadata_requests": null, "blocked_metadata_us": 0,
                            "totals": {"due": 1, "sent": 1, "ok": 1, "failed": 0, "indeterminate": 0},
                            "blocked_memory_us": 0, "cached_partitions": null});
-        self.fact(end_ms - 5000, "producer_totals", first);
-        self.fact(end_ms, "phase_started", json!({"phase": "drain"}));
-        self.fact(end_ms + 50, "phase_started", json!({"phase": "end"}));
-        self.fact(end_ms + 60, "run_ended", json!({"interrupted": null}));
+        self.event(end_ms - 5000, "producer_totals", first);
+        self.event(end_ms, "phase_started", json!({"phase": "drain"}));
+        self.event(end_ms + 50, "phase_started", json!({"phase": "end"}));
+        self.event(end_ms + 60, "run_ended", json!({"interrupted": null}));
     }
 }
 

@@ -4,19 +4,19 @@ use serde_json::json;
 
 use super::browser::Browser;
 use super::facts::{ORDINARY, Shape};
-use super::{FIGURES, Page, draw_all, opened};
+use super::{CHARTS, Page, draw_all, opened};
 
 #[test]
-fn who_told_nothing_is_named_where_it_is_missing() {
+fn a_note_counts_the_clients_that_reported_their_caches() {
     let Some(mut browser) = opened(Shape { producers: 6, ..ORDINARY }, 1280) else { return };
     let notes = browser.run("return [...document.querySelectorAll('#fig-caches .note')].map((note) => note.textContent);");
-    let told = json!("4 of the 6 clients in steady reported cached leaders.");
-    assert!(notes.as_array().unwrap().contains(&told), "{notes}");
+    let expected = json!("4 of the 6 clients in steady reported cached leaders.");
+    assert!(notes.as_array().unwrap().contains(&expected), "{notes}");
     assert_eq!(browser.complaints(), [""; 0]);
 }
 
 #[test]
-fn a_cache_that_did_not_follow_has_a_row_beside_those_that_did() {
+fn a_stale_cache_has_a_row_beside_the_updated_ones() {
     let Some(mut browser) = opened(ORDINARY, 1280) else { return };
     let notes = browser.run("return [...document.querySelectorAll('#fig-caches .note')].map((note) => note.textContent).join(' ');");
     assert!(!notes.as_str().unwrap().contains("partitions throughout"), "all showed one topic, which grew: {notes}");
@@ -27,8 +27,8 @@ fn a_cache_that_did_not_follow_has_a_row_beside_those_that_did() {
         rows.push(browser.run("return document.querySelector('#fig-caches .said').textContent;").to_string());
         browser.press("ArrowDown");
     }
-    assert!(rows.iter().any(|said| said.contains("steady 3 orders: 6 partitions, refresh reason: start")), "{rows:?}");
-    assert!(rows.iter().any(|said| said.contains("steady 2 orders: 7 partitions, refresh reason: age")), "{rows:?}");
+    assert!(rows.iter().any(|row| row.contains("steady 3 orders: 6 partitions, refresh reason: start")), "{rows:?}");
+    assert!(rows.iter().any(|row| row.contains("steady 2 orders: 7 partitions, refresh reason: age")), "{rows:?}");
     assert_eq!(browser.complaints(), [""; 0]);
 }
 
@@ -49,19 +49,19 @@ fn a_chosen_cell_of_a_wide_heat_map_is_in_view() {
 
 /// Some browsers and mail clients run no scripts.
 #[test]
-fn without_its_script_the_page_says_where_the_figures_of_each_picture_are() {
+fn without_its_script_the_page_points_to_the_data_of_each_chart() {
     let Some(mut browser) = Browser::start() else { return };
     let page = Page::of(ORDINARY);
     let text = std::fs::read_to_string(page.path()).unwrap();
     std::fs::write(page.path(), text.split_once("<script>").unwrap().0).unwrap();
     browser.open(&page.path());
     draw_all(&mut browser);
-    let figures = browser.run(
+    let charts = browser.run(
         "return [...document.querySelectorAll('figure.chart')].map((figure) =>
            [figure.querySelector('.without-script').clientHeight > 0, figure.querySelector('.plot').clientHeight]);",
     );
-    let figures = figures.as_array().unwrap();
-    assert!(figures.len() >= FIGURES.len() && figures.iter().all(|figure| *figure == json!([true, 0])), "{figures:?}");
+    let charts = charts.as_array().unwrap();
+    assert!(charts.len() >= CHARTS.len() && charts.iter().all(|chart| *chart == json!([true, 0])), "{charts:?}");
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn a_phone_scrolls_down_and_never_sideways() {
 }
 
 #[test]
-fn dark_is_drawn_anew_and_paper_has_every_figure_on_white() {
+fn dark_mode_redraws_and_print_has_every_chart_on_white() {
     let Some(mut browser) = Browser::start() else { return };
     let page = Page::of(ORDINARY);
     browser.open(&page.path());

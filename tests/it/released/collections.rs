@@ -4,7 +4,7 @@ use std::fs;
 
 use kafka_chaos::run::compare::Manifest;
 
-use super::{assert_keeps, assert_stored, chaos_in, printed_json, read_json, unpack};
+use super::{assert_stored, assert_superset, chaos_in, printed_json, read_json, unpack};
 use crate::program::text;
 
 #[test]
@@ -42,7 +42,7 @@ fn a_finished_comparison_resumes_with_the_same_results() {
     }
     let found = printed_json(folder.path(), &["compare", "--resume", ".", "--json"]);
     let expected = read_json(&stored.path().join("compare.json"));
-    assert_keeps("compare.json", &expected, &found, &[]);
+    assert_superset("compare.json", &expected, &found, &[]);
     for file in TABLES.iter().chain(&["comparison.json"]) {
         assert_stored(file, &stored.path().join(file), fs::read(folder.path().join(file)).unwrap());
     }

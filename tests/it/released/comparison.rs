@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use super::{assert_keeps, chaos_in, printed_json, read_json, unpack};
+use super::{assert_superset, chaos_in, printed_json, read_json, unpack};
 
 #[test]
 fn a_stored_comparison_resumes_with_the_same_measurements_from_its_events_alone() {
@@ -25,7 +25,7 @@ fn a_stored_comparison_resumes_with_the_same_measurements_from_its_events_alone(
         stored["curve"][variant]["metadata_requests_per_second_per_1000_clients"] = json!({"median": rate, "low": null, "high": null});
     }
     raise_negative_bounds(&mut stored);
-    assert_keeps("compare.json", &stored, &found, &["summary", "warnings", "about"]);
+    assert_superset("compare.json", &stored, &found, &["summary", "warnings", "about"]);
 }
 
 /// Only a difference can have a negative bound.

@@ -30,16 +30,16 @@ fn assert_rejected(folder: &Path, file: &str, commands: &[&[&str]], code: i32) {
 fn new_runs_name_their_format_without_a_new_line() {
     let (stored, new) = (unpack("runs/only-broker-down"), tempfile::tempdir().unwrap());
     let read = |folder: &Path| FactReader::open(folder).unwrap().take(3).map(Result::unwrap).collect::<Vec<_>>();
-    let facts = read(stored.path());
+    let events = read(stored.path());
     let mut results = Results::create(RunFolder::exactly(new.path()).unwrap()).unwrap();
-    facts.iter().for_each(|fact| results.write(fact).unwrap());
+    events.iter().for_each(|event| results.write(event).unwrap());
     results.finish().unwrap();
 
     let lines = fs::read_to_string(new.path().join("facts.jsonl")).unwrap();
     let formats: Vec<_> = lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap().get("format").cloned()).collect();
     assert_eq!(formats, [Some(1.into()), None, None]);
     assert_eq!(read_json(&new.path().join("run.json"))["format"], 1);
-    assert_eq!(read(new.path()), facts);
+    assert_eq!(read(new.path()), events);
 }
 
 #[test]

@@ -8,7 +8,7 @@ use kafka_chaos::cluster::labels::spec_digest;
 use kafka_chaos::plan;
 use kafka_chaos::plan::model::Plan;
 
-use super::{assert_keeps, assert_stored, chaos_in, printed_json, read_json, unpack};
+use super::{assert_stored, assert_superset, chaos_in, printed_json, read_json, unpack};
 use crate::program::text;
 
 /// The 42 shipped plans of `0c850cb`, and 9 that use the features which the public types encode in strings.
@@ -33,7 +33,7 @@ fn the_plans_of_the_first_release_mean_the_same() {
     let folder = unpack("plans");
     for name in plans_in(folder.path(), 29) {
         let stored = read_json(&folder.path().join(&name).with_extension("json"));
-        assert_keeps(&name, &stored, &printed_json(folder.path(), &["plan", "show", "--json", &name]), &[]);
+        assert_superset(&name, &stored, &printed_json(folder.path(), &["plan", "show", "--json", &name]), &[]);
     }
 }
 

@@ -11,7 +11,7 @@ use kafka_chaos::record::folder::RunFolder;
 use kafka_chaos::record::read::FactReader;
 use kafka_chaos::report::results::Results;
 
-use super::{assert_keeps, assert_stored, chaos_in, files, read_json, unpack};
+use super::{assert_stored, assert_superset, chaos_in, files, read_json, unpack};
 
 /// The directories of the runs below a folder, relative to it.
 fn runs_in(folder: &Path) -> BTreeSet<PathBuf> {
@@ -42,7 +42,7 @@ fn assert_same(name: &str, stored: &Path, found: &[u8]) {
     let texts = || (fs::read_to_string(stored).unwrap(), str::from_utf8(found).unwrap());
     let run_json = stored.with_file_name("run.json");
     match stored.extension().and_then(|end| end.to_str()).filter(|_| has_applications(&run_json) || has_damage(&run_json)) {
-        Some("json") => assert_keeps(name, &read_json(stored), &serde_json::from_slice(found).unwrap(), &PROSE),
+        Some("json") => assert_superset(name, &read_json(stored), &serde_json::from_slice(found).unwrap(), &PROSE),
         Some("txt" | "md") => {
             let (stored, found) = texts();
             assert!(found.starts_with(stored.lines().next().unwrap().trim_end_matches(')')), "{name}");

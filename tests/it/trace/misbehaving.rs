@@ -6,10 +6,10 @@ mod fake_broker;
 use self::fake_broker::{Call, Reply, listen_on_thread, prefixed};
 
 /// How a fake broker handles a request.
-type Manner = fn(Call) -> Reply;
+type Behaviour = fn(Call) -> Reply;
 
 /// Each behaviour's name and handler, and the message that `chaos trace` must print for it.
-pub(super) const MANNERS: [(&str, Manner, &str); 5] = [
+pub(super) const BEHAVIOURS: [(&str, Behaviour, &str); 5] = [
     ("garbage", |_| Reply::raw(vec![0xa5; 300]).then_close(), "sent a malformed response: invalid frame length -"),
     ("web", |_| Reply::raw("HTTP/1.1 400 Bad Request\r\n\r\n").then_close(), "sent a malformed response: invalid frame length 1213486160"),
     ("nonsense", |call| well_framed(&call).then_close(), "sent a malformed response: cannot decode"),
@@ -23,6 +23,6 @@ fn well_framed(call: &Call) -> Reply {
 }
 
 /// Starts a broker that runs until the process exits, and returns its port.
-pub(super) fn start(manner: Manner) -> u16 {
-    listen_on_thread(move || manner).port()
+pub(super) fn start(behaviour: Behaviour) -> u16 {
+    listen_on_thread(move || behaviour).port()
 }

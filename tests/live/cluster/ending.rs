@@ -16,7 +16,7 @@ use crate::program::{chaos, signal};
 use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};
 
 /// Options that bind the first chosen port, once, after it was found to be free.
-fn thief(stolen: &Arc<Mutex<Option<TcpListener>>>) -> UpOptions {
+fn port_stealing_options(stolen: &Arc<Mutex<Option<TcpListener>>>) -> UpOptions {
     let stolen = Arc::clone(stolen);
     let progress = move |progress: Progress| {
         eprintln!("{progress}");
@@ -29,7 +29,7 @@ fn thief(stolen: &Arc<Mutex<Option<TcpListener>>>) -> UpOptions {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_ends_while_starting_is_told_with_its_last_words() {
+async fn a_node_that_exits_during_startup_is_reported_with_its_last_output() {
     let _turn = support::turn(1).await;
     let mut spec = cluster_spec(KAFKA, ONE_NODE);
     spec.config.insert("num.io.threads".into(), "many".into());
@@ -44,7 +44,7 @@ async fn a_node_that_ends_while_starting_is_told_with_its_last_words() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_missing_image_is_told_with_the_command_that_builds_it() {
+async fn a_missing_image_is_reported_with_the_command_that_builds_it() {
     let _turn = support::turn(1).await;
     let options = UpOptions { pull_within: Duration::from_secs(5), ..up_options() };
     let error = DockerCluster::up(&cluster_spec("0.0.1", ONE_NODE), &run_id("image"), &options).await.unwrap_err();
@@ -88,7 +88,7 @@ mod full {
         for network in [NetworkMode::Bridge, NetworkMode::Host] {
             let stolen = Arc::new(Mutex::new(None));
             let spec = ClusterSpec { network, ..cluster_spec(KAFKA, ONE_NODE) };
-            let cluster = DockerCluster::up(&spec, &run_id("port"), &thief(&stolen)).await.unwrap();
+            let cluster = DockerCluster::up(&spec, &run_id("port"), &port_stealing_options(&stolen)).await.unwrap();
             let taken = stolen.lock().unwrap().as_ref().unwrap().local_addr().unwrap().port();
             assert_ne!(cluster.bootstrap()[0].port, taken, "{network:?}");
             down(&cluster).await;
@@ -96,7 +96,7 @@ mod full {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_start_that_is_broken_off_leaves_nothing() {
+    async fn a_cancelled_start_leaves_nothing() {
         let _turn = support::turn(1).await;
         let (spec, run) = (cluster_spec(KAFKA, THREE_NODES), run_id("cancelled"));
         let stages: [fn(&Progress) -> bool; 3] = [

@@ -21,14 +21,14 @@ use kafka_chaos::record::sink;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 
-use super::{down, ended};
+use super::{down, wait_for_exit};
 use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};
 
 const LEADER: BrokerId = BrokerId(2);
 const OTHER: BrokerId = BrokerId(1);
 const CONTROLLER: BrokerId = BrokerId(3);
 
-async fn a_dedicated_controller_is_no_broker(cluster: &DockerCluster) {
+async fn a_dedicated_controller_is_not_a_broker(cluster: &DockerCluster) {
     let (controller, brokers) = cluster.nodes().split_last().unwrap();
     assert_eq!(cluster.bootstrap().len(), 2);
     assert!(controller.is_controller && !controller.is_broker && controller.client_listener.is_none());
@@ -36,7 +36,7 @@ async fn a_dedicated_controller_is_no_broker(cluster: &DockerCluster) {
     assert!(TcpStream::connect(controller.controller_listener.unwrap()).await.is_ok(), "the controller's listener is published");
 }
 
-async fn a_broker_that_is_cut_off_from_the_controller_believes_its_old_view(cluster: &DockerCluster, admin: &Admin) {
+async fn a_broker_cut_off_from_the_controller_serves_stale_metadata(cluster: &DockerCluster, admin: &Admin) {
     assert_eq!(cluster.links_cut(LEADER).await.unwrap(), []);
     cluster.cut_links(LEADER, &[CONTROLLER]).await.unwrap();
     assert_eq!(cluster.links_cut(LEADER).await.unwrap(), [CONTROLLER]);
@@ -99,34 +99,34 @@ impl Client {
     }
 }
 
-async fn clients_come_through_the_relay(cluster: &DockerCluster, relay: &Relay) {
-    let (hurt, other) = (Client::new(cluster, "hurt-0"), Client::new(cluster, "other-0"));
-    let soon = support::TIMEOUT;
-    assert!(hurt.send(soon).await.is_some() && other.send(soon).await.is_some(), "both are warm");
+async fn clients_connect_through_the_proxy(cluster: &DockerCluster, relay: &Relay) {
+    let (faulted, other) = (Client::new(cluster, "hurt-0"), Client::new(cluster, "other-0"));
+    let timeout = support::TIMEOUT;
+    assert!(faulted.send(timeout).await.is_some() && other.send(timeout).await.is_some(), "both are warm");
 
     relay.set(&[LEADER], Some("hurt"), ClientFault::BlackHole);
-    assert_eq!(hurt.send(Duration::from_millis(500)).await, None);
-    assert!(other.send(soon).await.is_some());
-    let before = hurt.acks.0.load(Ordering::Relaxed);
+    assert_eq!(faulted.send(Duration::from_millis(500)).await, None);
+    assert!(other.send(timeout).await.is_some());
+    let before = faulted.acks.0.load(Ordering::Relaxed);
     relay.set(&[LEADER], None, ClientFault::None);
-    support::until("the record in the black hole is acknowledged", || hurt.acks.0.load(Ordering::Relaxed) > before).await;
+    support::until("the record in the black hole is acknowledged", || faulted.acks.0.load(Ordering::Relaxed) > before).await;
 
     let delay = Duration::from_millis(60);
     relay.set(&[LEADER], None, ClientFault::Slow(Pace { delay, ..Pace::default() }));
-    let took = hurt.send(soon).await.unwrap();
+    let took = faulted.send(timeout).await.unwrap();
     assert!(took >= delay * 2, "{took:?}");
     relay.set(&[LEADER], None, ClientFault::Reset);
-    assert_eq!(hurt.send(Duration::from_millis(300)).await, None);
+    assert_eq!(faulted.send(Duration::from_millis(300)).await, None);
     relay.heal();
-    assert!(hurt.send(soon).await.is_some(), "reconnected");
-    hurt.producer.close(soon).await;
-    other.producer.close(soon).await;
+    assert!(faulted.send(timeout).await.is_some(), "reconnected");
+    faulted.producer.close(timeout).await;
+    other.producer.close(timeout).await;
 }
 
 async fn requesters_are_counted_as_the_brokers_count_them(cluster: &DockerCluster) {
     let clock = Clock::real();
     let load_start = clock.now();
-    let (facts, mut source) = sink::channel(load_start, 0, 1_024);
+    let (events, mut source) = sink::channel(load_start, 0, 1_024);
     let context = EngineContext {
         clock: clock.clone(),
         bootstrap: cluster.load_bootstrap(),
@@ -134,7 +134,7 @@ async fn requesters_are_counted_as_the_brokers_count_them(cluster: &DockerCluste
         load_start,
         steady: load_start,
         seed: 7,
-        facts,
+        facts: events,
         ledger: Arc::new(Ledger::new(0)),
         worker: 0,
         generator: Arc::new(Generator::new()),
@@ -149,12 +149,12 @@ async fn requesters_are_counted_as_the_brokers_count_them(cluster: &DockerCluste
     let handle = requesters::start(&[group], &cluster.load_listeners(), &context).unwrap();
     tokio::time::sleep(Duration::from_millis(1_100)).await;
     handle.finish(Duration::from_secs(10)).await;
-    let mut told = [0; 4];
+    let mut totals = [0; 4];
     while let Some(stamped) = source.try_next() {
         let Fact::RequesterSecond(second) = stamped.fact else { continue };
-        told = [told[0] + second.due, told[1] + second.sent, told[2] + second.ok, told[3] + second.response_bytes];
+        totals = [totals[0] + second.due, totals[1] + second.sent, totals[2] + second.ok, totals[3] + second.response_bytes];
     }
-    assert_eq!(told[..3], [60, 60, 60], "{told:?}");
+    assert_eq!(totals[..3], [60, 60, 60], "{told:?}");
     let folder = tempfile::tempdir().unwrap();
     let logged = async || {
         let logs = cluster.save_logs(folder.path()).await.unwrap().logs;
@@ -166,14 +166,14 @@ async fn requesters_are_counted_as_the_brokers_count_them(cluster: &DockerCluste
 }
 
 /// A kill closes two idle connections, one of them through the proxy.
-async fn a_kill_closes_relayed_connections_like_direct_ones(cluster: &DockerCluster) {
+async fn a_kill_closes_proxied_connections_like_direct_ones(cluster: &DockerCluster) {
     let node = cluster.nodes().iter().find(|node| node.id == OTHER).unwrap();
     let connect = async |listener: &Option<HostPort>| TcpStream::connect(listener.as_ref().unwrap().to_string()).await.unwrap();
-    let (direct, relayed) = (connect(&node.client_listener).await, connect(&node.relay_listener).await);
+    let (direct, proxied) = (connect(&node.client_listener).await, connect(&node.relay_listener).await);
     cluster.kill(OTHER).await.unwrap();
-    ended(cluster, OTHER).await;
+    wait_for_exit(cluster, OTHER).await;
     // A dead broker's port accepts connections and then closes them, through the proxy too.
-    for mut stream in [direct, relayed, connect(&node.relay_listener).await] {
+    for mut stream in [direct, proxied, connect(&node.relay_listener).await] {
         assert!(tokio::time::timeout(support::TIMEOUT, stream.read_u8()).await.expect("the connection stays open").is_err());
     }
 }
@@ -187,10 +187,10 @@ fn leader(view: &ClusterView) -> Option<BrokerId> {
 }
 
 /// Polls one broker until its view satisfies `is_expected`.
-async fn view_until(admin: &Admin, broker: HostPort, topics: &[TopicName], is_so: impl Fn(&ClusterView) -> bool) -> ClusterView {
+async fn view_until(admin: &Admin, broker: HostPort, topics: &[TopicName], is_expected: impl Fn(&ClusterView) -> bool) -> ClusterView {
     for _ in 0..1_200 {
         if let Ok(view) = admin.metadata_of(&broker, Some(topics)).await
-            && is_so(&view)
+            && is_expected(&view)
         {
             return view;
         }
@@ -203,7 +203,7 @@ mod full {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn links_are_hurt_and_healed() {
+    async fn link_faults_are_injected_and_repaired() {
         let _turn = support::turn(3).await;
         let spec = ClusterSpec {
             links: LinkNeeds { nodes: true, clients: true },
@@ -217,11 +217,11 @@ mod full {
         admin.create_topics(&[NewTopic { name: "orders".into(), placement, config: [].into() }]).await.unwrap();
         support::until_served(&cluster, &"orders".into(), 1).await;
 
-        a_dedicated_controller_is_no_broker(&cluster).await;
-        clients_come_through_the_relay(&cluster, cluster.relay().unwrap()).await;
+        a_dedicated_controller_is_not_a_broker(&cluster).await;
+        clients_connect_through_the_proxy(&cluster, cluster.relay().unwrap()).await;
         requesters_are_counted_as_the_brokers_count_them(&cluster).await;
-        a_broker_that_is_cut_off_from_the_controller_believes_its_old_view(&cluster, &admin).await;
-        a_kill_closes_relayed_connections_like_direct_ones(&cluster).await;
+        a_broker_cut_off_from_the_controller_serves_stale_metadata(&cluster, &admin).await;
+        a_kill_closes_proxied_connections_like_direct_ones(&cluster).await;
         down(&cluster).await;
         // A second shutdown is a no-op.
         cluster.down().await.unwrap();

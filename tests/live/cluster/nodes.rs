@@ -10,8 +10,8 @@ use kafka_chaos::plan::model::ClusterSpec;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 
-use super::{ONE_NODE, THREE_NODES, assert_nothing_left, ended};
-use crate::program::{Kept, chaos};
+use super::{ONE_NODE, THREE_NODES, assert_nothing_left, wait_for_exit};
+use crate::program::{KeptCluster, chaos};
 use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};
 
 async fn restart_node_2_off_its_network(cluster: &DockerCluster) {
@@ -31,7 +31,7 @@ async fn restart_node_2_off_its_network(cluster: &DockerCluster) {
     assert!(matches!(&refused, AdminError::Rpc(RpcError::Connect { .. })), "{refused}");
     // A restarted process remains disconnected.
     cluster.kill(node).await.unwrap();
-    assert_eq!(ended(cluster, node).await, 137);
+    assert_eq!(wait_for_exit(cluster, node).await, 137);
     cluster.start(node).await.unwrap();
     assert_eq!(cluster.state(node).await.unwrap(), NodeState::Disconnected);
 
@@ -69,7 +69,7 @@ mod full {
         // A paused node also dies at once.
         cluster.pause(node).await.unwrap();
         cluster.kill(node).await.unwrap();
-        assert_eq!(ended(&cluster, node).await, 137);
+        assert_eq!(wait_for_exit(&cluster, node).await, 137);
         assert!(cluster.kill(node).await.is_err(), "it is dead already");
         assert!(cluster.stop(node, Duration::from_secs(5)).await.is_err(), "it is dead already");
         cluster.start(node).await.unwrap();
@@ -78,7 +78,7 @@ mod full {
         // A node that is still formatting its storage ignores SIGTERM.
         cluster.ready(&up_options()).await.unwrap();
         cluster.stop(node, Duration::from_secs(30)).await.unwrap();
-        assert_eq!(ended(&cluster, node).await, 143);
+        assert_eq!(wait_for_exit(&cluster, node).await, 143);
         assert!(cluster.kill(BrokerId(9)).await.is_err());
         let log = String::from_utf8(cluster.logs(node).await.unwrap()).unwrap();
         assert!(log.lines().any(|line| line.contains("chaos-admin") && line.contains("METADATA")), "the readiness check's own requests");
@@ -104,13 +104,13 @@ mod full {
         assert!(output.status.success(), "{output:?}");
         let cluster = DockerCluster::attach(&spec, &up_options()).await.unwrap().expect("the kept cluster fits");
         let (run, listeners) = (cluster.run_id().to_string(), cluster.bootstrap());
-        let kept = Kept(run.clone());
+        let kept = KeptCluster(run.clone());
         assert!(cluster.is_kept() && listeners.len() == 3);
         assert!(cluster.nodes().iter().all(|node| node.is_broker && node.is_controller));
 
         // Nodes 1 and 2 are down together and start in the other order. Addresses that followed that order would break the quorum.
         cluster.kill(BrokerId(1)).await.unwrap();
-        assert_eq!(ended(&cluster, BrokerId(1)).await, 137);
+        assert_eq!(wait_for_exit(&cluster, BrokerId(1)).await, 137);
         restart_node_2_off_its_network(&cluster).await;
         cluster.pause(BrokerId(3)).await.unwrap();
         drop(cluster);

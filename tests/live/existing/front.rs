@@ -41,12 +41,12 @@ impl Service {
 }
 
 /// Stops accepting connections when it is dropped.
-pub(crate) struct Front {
+pub(crate) struct FrontProxy {
     pub(crate) service: watch::Sender<Service>,
     task: JoinHandle<()>,
 }
 
-impl Front {
+impl FrontProxy {
     pub(crate) fn start(own: &HostPort, broker: HostPort) -> Self {
         let listener = TcpListener::bind(own.to_string()).unwrap();
         listener.set_nonblocking(true).unwrap();
@@ -60,7 +60,7 @@ impl Front {
     }
 }
 
-impl Drop for Front {
+impl Drop for FrontProxy {
     fn drop(&mut self) {
         self.task.abort();
     }

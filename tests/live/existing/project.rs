@@ -180,9 +180,9 @@ impl Project {
         std::fs::write(self.folder.path().join(name), text).unwrap();
     }
 
-    /// `chaos` in the project's folder. `words` are split at spaces, and the cluster's options are added to them.
-    pub(crate) fn chaos(&self, words: &str) -> Command {
-        let (own, application) = words.split_once(" -- ").map_or((words, None), |(own, command)| (own, Some(command)));
+    /// `chaos` in the project's folder. `arguments` are split at spaces, and the cluster's options are added to them.
+    pub(crate) fn chaos(&self, arguments: &str) -> Command {
+        let (own, application) = arguments.split_once(" -- ").map_or((arguments, None), |(own, command)| (own, Some(command)));
         let mut command = chaos(&own.split(' ').collect::<Vec<_>>());
         command.args(["--bootstrap", &self.all(self.bootstrap), "--command-config", "client.properties"]);
         command.args(application.iter().flat_map(|script| ["--", "sh", "-c", script]));
@@ -190,8 +190,8 @@ impl Project {
         command
     }
 
-    pub(crate) fn spawn(&self, words: &str) -> Running {
-        Running::of(&mut self.chaos(words))
+    pub(crate) fn spawn(&self, arguments: &str) -> Running {
+        Running::of(&mut self.chaos(arguments))
     }
 
     pub(crate) fn results(&self, mut running: Running, out: &str) -> Results {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use crate::plans::shipped;
-use crate::program::{Kept, Running, chaos, run_once};
+use crate::program::{KeptCluster, Running, chaos, run_once};
 use crate::{audit, support};
 
 /// The options that apply the second value of each change in a suggested comparison.
@@ -55,7 +55,7 @@ async fn a_power_loss_loses_records_only_without_eligible_leader_replicas() {
         let out = folder.path().join("out");
         let mut command = chaos(&["run", "power-loss", "--keep", "--set", &format!("cluster.kafka={kafka}"), "--out"]);
         let results = Running::of(command.arg(&out)).results(&out);
-        let kept = Kept(results.run["run_id"].as_str().unwrap().to_owned());
+        let kept = KeptCluster(results.run["run_id"].as_str().unwrap().to_owned());
         let arguments = "--bootstrap-server localhost:9092 --topic orders --from-beginning --timeout-ms 30000 \
                          --property print.offset=true --property print.value=false";
         let output = audit::tool(&format!("chaos-{}-1", kept.0), "org.apache.kafka.tools.consumer.ConsoleConsumer", arguments);

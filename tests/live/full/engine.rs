@@ -15,12 +15,12 @@ use kafka_chaos::cluster::image;
 
 use super::surviving::assert_unknown;
 use crate::plans::one_node;
-use crate::program::{Running, left_of_at, run_command, signal};
-use crate::results::{Results, facts};
+use crate::program::{Running, leftovers_at, run_command, signal};
+use crate::results::{Results, events};
 use crate::support::{self, KAFKA};
 
 /// Polls for up to a minute, and returns whether the condition became true.
-fn comes_to(mut holds: impl FnMut() -> bool) -> bool {
+fn poll_until(mut holds: impl FnMut() -> bool) -> bool {
     (0..300).any(|_| {
         std::thread::sleep(Duration::from_millis(200));
         holds()
@@ -29,21 +29,21 @@ fn comes_to(mut holds: impl FnMut() -> bool) -> bool {
 
 /// What happens to containers when their engine stops.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Fate {
-    LiveOn,
+enum OnShutdown {
+    KeepRunning,
     End,
 }
 
 /// A private container engine. It has no networks, so nodes use the loopback interface of its namespace.
-struct Engine {
+struct PrivateDaemon {
     folder: tempfile::TempDir,
     /// Keeps the namespaces alive until its standard input is closed.
     namespaces: Child,
     process: Option<Child>,
 }
 
-impl Engine {
-    fn start(fate: Fate) -> Self {
+impl PrivateDaemon {
+    fn start(on_shutdown: OnShutdown) -> Self {
         let script = "ip link set lo up && mount -t tmpfs tmpfs /run && echo ready && exec cat";
         let mut unshare = Command::new("unshare");
         unshare.args(["--net", "--mount", "--propagation", "slave", "sh", "-c", script]);
@@ -52,7 +52,7 @@ impl Engine {
         let ready = BufReader::new(engine.namespaces.stdout.take().unwrap()).lines().next();
         assert!(ready.is_some(), "cannot set up namespaces; this test needs root and iproute2");
         std::fs::write(engine.path("daemon.json"), "{}").unwrap();
-        assert!(engine.up(fate), "dockerd does not start: {}", std::fs::read_to_string(engine.path("log")).unwrap());
+        assert!(engine.up(on_shutdown), "dockerd does not start: {}", std::fs::read_to_string(engine.path("log")).unwrap());
         engine
     }
 
@@ -72,25 +72,25 @@ impl Engine {
     }
 
     /// Starts `dockerd` and waits until it responds.
-    fn up(&mut self, fate: Fate) -> bool {
+    fn up(&mut self, on_shutdown: OnShutdown) -> bool {
         let log = File::options().create(true).append(true).open(self.path("log")).unwrap();
         let mut dockerd = self.inside("dockerd");
         dockerd.args(["--bridge=none", "--iptables=false", "--ip6tables=false"]);
-        dockerd.arg(format!("--live-restore={}", fate == Fate::LiveOn));
+        dockerd.arg(format!("--live-restore={}", on_shutdown == OnShutdown::KeepRunning));
         dockerd.arg("--host").arg(self.host());
         for (option, name) in [("--data-root", "data"), ("--exec-root", "exec"), ("--pidfile", "pid"), ("--config-file", "daemon.json")] {
             dockerd.arg(option).arg(self.path(name));
         }
         let Ok(process) = dockerd.stdout(log.try_clone().unwrap()).stderr(log).spawn() else { return false };
         self.process = Some(process);
-        comes_to(|| self.docker(&["version"]).output().is_ok_and(|output| output.status.success()))
+        poll_until(|| self.docker(&["version"]).output().is_ok_and(|output| output.status.success()))
     }
 
     /// Stops `dockerd` with SIGTERM, as a package upgrade does.
     fn down(&mut self) {
         let Some(mut process) = self.process.take() else { return };
         signal(&process, "TERM");
-        let has_ended = comes_to(|| process.try_wait().unwrap().is_some());
+        let has_ended = poll_until(|| process.try_wait().unwrap().is_some());
         let _ = process.kill();
         assert!(has_ended || std::thread::panicking(), "dockerd ignores SIGTERM");
     }
@@ -109,10 +109,10 @@ impl Engine {
     }
 }
 
-impl Drop for Engine {
+impl Drop for PrivateDaemon {
     fn drop(&mut self) {
         // Containers may outlive the engine. If the test failed during a restart, start the engine again to remove them.
-        if self.process.is_some() || (self.path("data").exists() && self.up(Fate::End)) {
+        if self.process.is_some() || (self.path("data").exists() && self.up(OnShutdown::End)) {
             let listed = self.docker(&["ps", "-aq"]).output().map(|output| String::from_utf8_lossy(&output.stdout).into_owned());
             for container in listed.unwrap_or_default().lines() {
                 let _ = self.docker(&["rm", "-f", container]).output();
@@ -129,34 +129,34 @@ async fn as_root_an_engine_that_restarts_under_a_run_is_survived_with_and_withou
     let _turn = support::turn(1).await;
     let host_bridge = || std::fs::read_to_string("/sys/class/net/docker0/ifindex").ok();
     let before = host_bridge();
-    let mut engine = Engine::start(Fate::LiveOn);
+    let mut engine = PrivateDaemon::start(OnShutdown::KeepRunning);
     engine.load(&image::find(&Daemon::connect().await.unwrap(), KAFKA).await.unwrap().unwrap());
     let folder = tempfile::tempdir().unwrap();
-    let lived_on = restarted_under_a_run(&mut engine, Fate::LiveOn, &folder.path().join("lived-on")).await;
-    let totals = &lived_on.run["totals"];
+    let survived = restarted_under_a_run(&mut engine, OnShutdown::KeepRunning, &folder.path().join("lived-on")).await;
+    let totals = &survived.run["totals"];
     assert!(totals["due"].as_u64() > Some(0) && totals["ok"] == totals["due"], "nobody needs it under load: {totals}");
-    assert_eq!(lived_on.run["unplanned"], serde_json::json!([]));
-    let states: Vec<String> = lived_on.rows("brokers.csv").into_iter().map(|mut row| row.remove("state").unwrap()).collect();
+    assert_eq!(survived.run["unplanned"], serde_json::json!([]));
+    let states: Vec<String> = survived.rows("brokers.csv").into_iter().map(|mut row| row.remove("state").unwrap()).collect();
     assert!(states.iter().any(String::is_empty) && states.iter().any(|state| state == "running"), "unknown while it was away: {states:?}");
 
     engine.down();
-    assert!(engine.up(Fate::End));
-    let ended = restarted_under_a_run(&mut engine, Fate::End, &folder.path().join("ended")).await;
+    assert!(engine.up(OnShutdown::End));
+    let ended = restarted_under_a_run(&mut engine, OnShutdown::End, &folder.path().join("ended")).await;
     assert_unknown(&ended, "the container of node 1 exited (observed at");
     assert_eq!(host_bridge(), before, "the host's docker0 is untouched");
 }
 
 /// Runs a plan, stops the engine for a few seconds under load, and asserts that nothing is left behind.
-async fn restarted_under_a_run(engine: &mut Engine, fate: Fate, folder: &Path) -> Results {
+async fn restarted_under_a_run(engine: &mut PrivateDaemon, on_shutdown: OnShutdown, folder: &Path) -> Results {
     std::fs::create_dir(folder).unwrap();
     let plan = one_node("25s", "[audit]\nwithin = \"5s\"").replace("nodes = 1", "nodes = 1\nnetwork = \"host\"");
     let (program, out) = run_command(folder, &plan);
     let mut running = Running::of(engine.inside(program.get_program()).args(program.get_args()).env("DOCKER_HOST", engine.host()));
     running.wait_for("steady");
     engine.down();
-    support::until("the node's state is unknown", || facts(&out, &["broker"]).iter().any(|fact| fact["state"].is_null())).await;
-    assert!(engine.up(fate));
+    support::until("the node's state is unknown", || events(&out, &["broker"]).iter().any(|event| event["state"].is_null())).await;
+    assert!(engine.up(on_shutdown));
     let results = running.results(&out);
-    assert_eq!(left_of_at(&engine.host(), &results.run), [""; 0]);
+    assert_eq!(leftovers_at(&engine.host(), &results.run), [""; 0]);
     results
 }

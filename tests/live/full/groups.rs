@@ -54,8 +54,8 @@ async fn advice_for_groups_helps() {
     let output = compare.output().unwrap();
     assert!(output.status.success(), "{}", text(&output));
     let manifest: Value = serde_json::from_slice(&std::fs::read(out.join("comparison.json")).unwrap()).unwrap();
-    let runs = [0, 1].map(|cell| {
-        let entries = manifest["runs"].as_array().unwrap().iter().filter(|run| run["cell"] == cell);
+    let runs = [0, 1].map(|variant| {
+        let entries = manifest["runs"].as_array().unwrap().iter().filter(|run| run["cell"] == variant);
         entries.map(|run| run_json(&out.join("runs").join(run["folder"].as_str().unwrap()))).collect::<Vec<_>>()
     });
     let is_useless = |(name, setting, field): &&(&str, &str, &str)| {

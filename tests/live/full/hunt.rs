@@ -85,7 +85,7 @@ async fn a_hunt_is_interrupted_and_resumed_and_its_plan_reproduces_a_planted_bug
     second.end();
     let resumed = result(folder.path());
     let finding = &resumed["findings"][0];
-    assert!(resumed["trials"].as_u64() > interrupted["trials"].as_u64() && !second.said.contains("clean run"));
+    assert!(resumed["trials"].as_u64() > interrupted["trials"].as_u64() && !second.stderr.contains("clean run"));
     assert_eq!(
         json!([finding["symptom"], finding["rules"].as_array().unwrap().len(), finding["rules"][0]["api"]]),
         json!(["broken_guarantee", 1, "Produce"])

@@ -13,7 +13,7 @@ use kafka_chaos::kafka::core::config::ProducerConfig;
 use kafka_chaos::kafka::event::{BatchDelivery, ClientEvent, ClientObserver, Outcome};
 use kafka_chaos::kafka::net::producer::{Producer, Record};
 
-use crate::cluster::{THREE_NODES, down, ended};
+use crate::cluster::{THREE_NODES, down, wait_for_exit};
 use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};
 
 const PARTITIONS: u32 = 6;
@@ -66,14 +66,14 @@ async fn a_rolling_kill_leaves_every_acknowledged_record_once() {
     for node in [1, 2, 3].map(BrokerId) {
         tokio::time::sleep(Duration::from_secs(2)).await;
         cluster.kill(node).await.unwrap();
-        assert_eq!(ended(&cluster, node).await, 137);
+        assert_eq!(wait_for_exit(&cluster, node).await, 137);
         cluster.start(node).await.unwrap();
         cluster.ready(&up_options()).await.unwrap();
     }
     load.abort();
     producer.close(Duration::from_secs(60)).await;
 
-    let ends = support::ends(&cluster, &topic, PARTITIONS).await;
+    let ends = support::high_watermarks(&cluster, &topic, PARTITIONS).await;
     assert_eq!(ends.len(), PARTITIONS as usize, "every partition has a leader");
     let written = ends.values().map(|end| u64::try_from(*end).unwrap()).sum::<u64>();
     let (ok, lost, retried) =

@@ -1,7 +1,7 @@
 //! A 90 s outage is reported as 90 s: nothing clamps it, times out, or drops waiting records.
 
 use crate::plans::one_node;
-use crate::program::{left_of, run_text};
+use crate::program::{leftovers, run_text};
 use crate::results::number;
 use crate::{kill, support};
 
@@ -53,5 +53,5 @@ async fn ninety_seconds_of_outage_read_as_ninety_seconds() {
     assert_eq!((&audited["lost"], &audited["duplicated"]), (&0.into(), &0.into()), "{audited}");
     let incident = results.rows_with("incidents.csv", "name", "pause broker 1").remove(0);
     assert_eq!((incident["cause"].as_str(), &incident["stalled_pairs"]), ("no_live_replica", &incident["total_pairs"]));
-    assert_eq!(left_of(&results.run), [""; 0]);
+    assert_eq!(leftovers(&results.run), [""; 0]);
 }

@@ -5,7 +5,7 @@ use kafka_chaos::cluster::image;
 
 use crate::operations::details;
 use crate::plans::{one_node, steps};
-use crate::program::{left_of, run_command, run_text_once};
+use crate::program::{leftovers, run_command, run_text_once};
 use crate::{repeats, support};
 
 async fn image_of(kafka: &str) -> String {
@@ -63,7 +63,7 @@ async fn a_secured_cluster_is_rolled_back_upgraded_and_replaced() {
     assert_eq!(details(&results, "feature"), ["metadata.version changed from 21 to 30 on all 3 running nodes"]);
     let log = results.text("logs/controller-3.log");
     assert!(log.contains("Kafka version: 3.9.2") && log.contains("Kafka version: 4.3.0"), "the log of the first container is kept");
-    assert_eq!(left_of(&results.run), [""; 0]);
+    assert_eq!(leftovers(&results.run), [""; 0]);
     results.assert_passed();
 }
 

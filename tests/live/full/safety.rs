@@ -61,15 +61,15 @@ impl Project {
     }
 
     /// Brokers apply ACLs and properties a moment after the controller, so a dry run comes first.
-    async fn assert_refused(&self, words: &str, code: i32, expected: &str) {
+    async fn assert_rejected(&self, arguments: &str, code: i32, expected: &str) {
         let dry_run = async || text(&self.chaos(&format!("{words} --dry-run")).output().unwrap());
         let output = support::eventually(dry_run, |output| output.contains(expected)).await;
         assert!(output.contains(expected), "{output}");
-        self.assert_run_refused(words, code, expected);
+        self.assert_run_rejected(arguments, code, expected);
     }
 
-    fn assert_run_refused(&self, words: &str, code: i32, expected: &str) {
-        let output = self.chaos(words).output().unwrap();
+    fn assert_run_rejected(&self, arguments: &str, code: i32, expected: &str) {
+        let output = self.chaos(arguments).output().unwrap();
         assert!(output.status.code() == Some(code) && text(&output).contains(expected), "{expected}: {}", text(&output));
     }
 
@@ -81,7 +81,7 @@ impl Project {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_roll_is_refused_unless_every_topic_is_seen_to_spare_each_broker() {
+async fn a_rolling_restart_is_rejected_unless_every_topic_can_spare_each_broker() {
     let _turn = support::turn(3).await;
     let project = Project::start(3).await;
     let (admin, starts) = (project.admin(), project.starts());
@@ -108,12 +108,12 @@ async fn a_roll_is_refused_unless_every_topic_is_seen_to_spare_each_broker() {
         ((TOPIC, LITERAL, "*"), DESCRIBE_CONFIGS, "payments/0 is under-replicated (ISR 0, 1 of 0, 1, 2)"),
     ] {
         project.allow_stranger(resource, operation).await;
-        project.assert_refused(&roll, 3, expected).await;
+        project.assert_rejected(&roll, 3, expected).await;
     }
     throttle("1000000000").await;
     assert!(support::eventually(async || project.is_in_sync().await, |is_in_sync| *is_in_sync).await);
     project.create_topic("single", &[1], &[]).await;
-    project.assert_refused(&roll, 3, "a fault on node 1 is refused: single/0 would go offline").await;
+    project.assert_rejected(&roll, 3, "a fault on node 1 is refused: single/0 would go offline").await;
     admin.delete_topics(&["single".into()]).await.unwrap();
     assert_eq!(project.starts(), starts);
 
@@ -136,12 +136,12 @@ async fn no_command_for_one_cluster_changes_another_with_the_same_ids() {
     let (own_before, other_before, starts) = (settled(&own).await, settled(&other).await, other.starts());
     let actions = ["config = { broker = 0, set = { log.cleaner.backoff.ms = 20000 } }", "kill = { broker = 0 }", "wait = { for = '10m' }"];
     own.write("kill.toml", &plan(&steps(&actions)));
-    let command = |words: &str| format!("['docker', {words}, '{}'", other.container(0));
+    let command = |arguments: &str| format!("['docker', {words}, '{}'", other.container(0));
     let (kill, start, shell) = (command("'kill'"), command("'start'"), command("'exec', '-i'"));
     own.write("commands.toml", &format!("[[node]]\nid = 0\nkill = {kill}]\nstart = {start}]\nshell = {shell}, 'sh']\n"));
     own.write("container.toml", &format!("[[node]]\nid = 0\ncontainer = '{}'\n", other.container(0)));
     for mapping in [&format!("--compose {}", other.name), "--nodes container.toml", "--nodes commands.toml --allow-exec"] {
-        own.assert_run_refused(&format!("run kill.toml --allow-faults {mapping}"), 2, "belongs to another cluster with the same ID");
+        own.assert_run_rejected(&format!("run kill.toml --allow-faults {mapping}"), 2, "belongs to another cluster with the same ID");
     }
     own.assert_state(&own_before).await;
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use kafka_chaos::clock::Clock;
 use kafka_chaos::kafka::admin::Admin;
 
-use crate::security::secured::Secured;
+use crate::security::secured::SecuredCluster;
 use crate::{security, support};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -20,13 +20,13 @@ async fn scram_sha_512() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_expired_broker_certificate_is_named() {
     let _turn = support::turn(1).await;
-    let secured = Secured::up("expiry", "protocol = \"SSL\"\nvalid = \"60s\"", "").await;
+    let secured = SecuredCluster::up("expiry", "protocol = \"SSL\"\nvalid = \"60s\"", "").await;
     let trace = || secured.trace(Some(&secured.client_properties()), false);
     assert_eq!(trace().0, Some(0));
     support::until("the certificate has expired", || trace().0 == Some(3)).await;
-    let (_, picture) = trace();
-    assert!(picture.to_string().contains("is expired or not yet valid"), "{picture:#}");
-    let settings = security::refusals::tls(&secured);
+    let (_, diagnosis) = trace();
+    assert!(diagnosis.to_string().contains("is expired or not yet valid"), "{picture:#}");
+    let settings = security::auth_failures::tls(&secured);
     let client = kafka_chaos::kafka::net::security::Security::new(Some(&settings), None).unwrap().named("late");
     let admin = Admin::new(vec![secured.broker()], client, Clock::real()).with_patience(Duration::ZERO);
     let error = admin.describe_cluster().await.unwrap_err().to_string();

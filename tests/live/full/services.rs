@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use kafka_protocol::messages::ApiKey::{self, *};
 
-use crate::existing::front::{Front, Service};
+use crate::existing::front::{FrontProxy, Service};
 use crate::existing::plan;
 use crate::existing::project::Project;
 use crate::program::text;
@@ -60,10 +60,10 @@ const EVENT_HUBS: &[(ApiKey, i16)] = &[
 ];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn old_versions_serve_and_what_is_missing_is_named_first() {
+async fn old_api_versions_work_and_missing_ones_are_reported_before_the_run() {
     let _turn = support::turn(2).await;
     let mut project = Project::start(1).await;
-    let front = Front::start(&project.listener(0, "FRONT"), project.listener(0, "BEHIND"));
+    let front = FrontProxy::start(&project.listener(0, "FRONT"), project.listener(0, "BEHIND"));
     project.use_front();
     let before = support::eventually(async || project.state().await, |state| state.len() == 2).await;
     let clients = "[[consumer-groups]]\nname = 'billing'\ntopics = ['orders']\n[[consumers]]\nname = 'reader'\ntopics = ['orders']\n\
@@ -83,9 +83,9 @@ async fn old_versions_serve_and_what_is_missing_is_named_first() {
         let watched = project.results(project.spawn(&format!("watch --for 3s --out {out}")), &out);
         assert!(watched.run["audit"]["totals"]["found"].as_u64() > Some(0) && watched.run["audit"]["unread"] == serde_json::json!([]));
 
-        let refused = project.chaos("run delete.toml").output().unwrap();
+        let rejected = project.chaos("run delete.toml").output().unwrap();
         let expected = format!("Metadata version 10 is needed for `recreate-topic`, and broker 0 has only version {metadata}");
-        assert!(refused.status.code() == Some(3) && text(&refused).contains(&expected), "{}", text(&refused));
+        assert!(rejected.status.code() == Some(3) && text(&rejected).contains(&expected), "{}", text(&rejected));
         project.assert_state(&before).await;
     }
 }
@@ -95,7 +95,7 @@ async fn old_versions_serve_and_what_is_missing_is_named_first() {
 async fn faults_on_a_distant_broker_are_confirmed() {
     let _turn = support::turn(2).await;
     let mut project = Project::start(1).await;
-    let front = Front::start(&project.listener(0, "FRONT"), project.listener(0, "BEHIND"));
+    let front = FrontProxy::start(&project.listener(0, "FRONT"), project.listener(0, "BEHIND"));
     project.use_front();
     front.service.send_replace(Service { delay: Duration::from_millis(1_200), ..Service::default() });
     let start = format!("start = ['docker', 'start', '{}']", project.container(0));

@@ -4,7 +4,7 @@ use std::panic::catch_unwind;
 use std::path::Path;
 
 use crate::plans::shipped;
-use crate::program::{left_of, run_once};
+use crate::program::{leftovers, run_once};
 use crate::results::Results;
 use crate::{losses, refresh, repeats, support};
 
@@ -28,7 +28,7 @@ fn check(name: &str) {
 }
 
 fn checked(name: &str, results: Results) -> Results {
-    assert_eq!(left_of(&results.run), [""; 0]);
+    assert_eq!(leftovers(&results.run), [""; 0]);
     match name {
         "acks-1-loss" => losses::assert_lost_with_acks_1(&results),
         "unclean-election" => losses::assert_lost_in_an_unclean_election(&results, 2),

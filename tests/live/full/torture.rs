@@ -19,15 +19,15 @@ const ROUNDS: [[&str; 3]; 6] = [
 ];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn blows_at_random_moments_lose_nothing_and_leave_nothing() {
+async fn faults_at_random_moments_lose_nothing_and_leave_nothing() {
     let _turn = support::alone().await;
     let folder = tempfile::tempdir().unwrap();
     let work = folder.path().to_owned();
-    let carried_out = tokio::task::spawn_blocking(move || {
+    let task = tokio::task::spawn_blocking(move || {
         let setting = rounds::Setting { chaos: Path::new(env!("CARGO_BIN_EXE_chaos")), kafka: KAFKA, rounds: 6, seed: SEED, work: &work };
         rounds::carry_out(&setting, &mut |outcome| eprintln!("  {}", outcome.line()))
     });
-    let outcomes = carried_out.await.unwrap().unwrap();
+    let outcomes = task.await.unwrap().unwrap();
     assert_eq!(outcomes.iter().map(|outcome| [outcome.command, outcome.blow, outcome.moment]).collect::<Vec<_>>(), ROUNDS);
     for outcome in outcomes {
         assert_eq!(outcome.problems, [""; 0], "{}", outcome.line());

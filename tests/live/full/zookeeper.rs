@@ -5,7 +5,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use crate::plans::steps;
-use crate::program::{Kept, chaos, left_of, run_text};
+use crate::program::{KeptCluster, chaos, leftovers, run_text};
 use crate::support;
 
 const HEAD: &str = r#"
@@ -61,7 +61,7 @@ const STEPS: [&str; 14] = [
 ];
 
 /// Traces the cluster until its first finding has this cause, or it is healthy.
-async fn traced(kept: &Kept, cause: Option<&str>) -> Value {
+async fn traced(kept: &KeptCluster, cause: Option<&str>) -> Value {
     let joined = |nodes: &[i32], port| nodes.iter().map(|node| kept.listener(*node, port).to_string()).collect::<Vec<_>>().join(",");
     let (bootstrap, zookeeper) = (joined(&[1, 2], "9094/tcp"), joined(&[3, 4, 5], "9093/tcp"));
     let trace = async || {
@@ -75,7 +75,7 @@ async fn traced(kept: &Kept, cause: Option<&str>) -> Value {
 }
 
 /// Advice for such a cluster must name ZooKeeper's session timeout, not KRaft's.
-fn is_recognised_as_an_existing_cluster(kept: &Kept) {
+fn is_recognised_as_an_existing_cluster(kept: &KeptCluster) {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("p.toml"), crate::existing::plan("")).unwrap();
     let bootstrap = kept.listener(1, "9094/tcp").to_string();
@@ -91,7 +91,7 @@ fn is_recognised_as_an_existing_cluster(kept: &Kept) {
     assert!(config.get("zookeeper.connect").is_none(), "{config}");
 }
 
-fn kill(kept: &Kept, node: i64) {
+fn kill(kept: &KeptCluster, node: i64) {
     assert!(Command::new("docker").args(["kill", &format!("chaos-{}-{node}", kept.0)]).output().unwrap().status.success());
 }
 
@@ -99,11 +99,11 @@ fn kill(kept: &Kept, node: i64) {
 async fn steps_layers_and_trace() {
     let _turn = support::turn(5).await;
     let results = run_text(&format!("{HEAD}\n{}", steps(STEPS)), &["--keep"]);
-    let kept = Kept(results.run["run_id"].as_str().unwrap().to_owned());
+    let kept = KeptCluster(results.run["run_id"].as_str().unwrap().to_owned());
     for row in results.rows("steps.csv") {
         assert_eq!(row["outcome"], "done", "{row:?}");
     }
-    let records = results.facts(&["controller_record"]);
+    let records = results.events(&["controller_record"]);
     for change in ["config", "topic_removed", "topic_made", "partition_made", "broker_changed", "broker_registered", "controller_elected"] {
         assert!(records.iter().any(|record| record["change"] == change), "no {change} in {records:#?}");
     }
@@ -119,5 +119,5 @@ async fn steps_layers_and_trace() {
     [3, 4].into_iter().for_each(|server| kill(&kept, server));
     traced(&kept, Some("no_majority")).await;
     drop(kept);
-    assert_eq!(left_of(&results.run), [""; 0]);
+    assert_eq!(leftovers(&results.run), [""; 0]);
 }

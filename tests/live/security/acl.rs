@@ -4,7 +4,7 @@ use std::process::Command;
 
 use kafka_chaos::run::{Stop, StopCause};
 
-use super::secured::Secured;
+use super::secured::SecuredCluster;
 use crate::results::has_written;
 use crate::support::until;
 
@@ -12,7 +12,7 @@ use crate::support::until;
 pub(super) const AUTHORIZER: &str = r#""authorizer.class.name" = "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users" = "User:ANONYMOUS;User:chaos-node", "allow.everyone.if.no.acl.found" = "true""#;
 
 /// Denies Write to the clients' user. The topic then has an ACL, so all other operations on it are denied too.
-pub(super) async fn a_right_that_is_taken_away_in_mid_run_ends_in_clear_errors(secured: &Secured) {
+pub(super) async fn an_acl_denial_during_a_run_gives_clear_errors(secured: &SecuredCluster) {
     let container = secured.cluster.run_id().container_name(kafka_chaos::ids::BrokerId(1));
     let (out, stop) = (secured.out("300s"), Stop::default());
     let denying = async {
@@ -30,9 +30,9 @@ pub(super) async fn a_right_that_is_taken_away_in_mid_run_ends_in_clear_errors(s
     };
     let (results, ()) = tokio::join!(secured.run("300s", &stop), denying);
     let errors = results.rows("errors.csv");
-    let refused = errors.iter().find(|row| row["kind"] == "TopicAuthorizationException").unwrap_or_else(|| panic!("{errors:?}"));
-    assert_eq!(refused["code"], "29", "{refused:?}");
-    assert!(refused["text"].ends_with("Not authorized to access topics: [orders]"), "{refused:?}");
+    let rejected = errors.iter().find(|row| row["kind"] == "TopicAuthorizationException").unwrap_or_else(|| panic!("{errors:?}"));
+    assert_eq!(rejected["code"], "29", "{refused:?}");
+    assert!(rejected["text"].ends_with("Not authorized to access topics: [orders]"), "{refused:?}");
     let failed = results.run["totals"]["failed"].as_u64().unwrap();
     assert!(failed > 0, "{:#}", results.run["totals"]);
 }

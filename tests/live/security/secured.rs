@@ -16,7 +16,7 @@ use crate::program::chaos;
 use crate::results::Results;
 use crate::support::{run_id, up_options};
 
-pub(crate) struct Secured {
+pub(crate) struct SecuredCluster {
     pub(crate) cluster: Arc<DockerCluster>,
     folder: tempfile::TempDir,
     security: String,
@@ -56,7 +56,7 @@ add-partitions = {{ topic = "orders", to = 4 }}
     ))
 }
 
-impl Secured {
+impl SecuredCluster {
     pub(crate) async fn up(test: &str, security: &str, config: &str) -> Self {
         let (security, config) = (security.to_owned(), config.to_owned());
         let checked = plan::parse("secured.toml", &plan_text(&security, &config, "1s")).unwrap();
@@ -138,8 +138,8 @@ impl Secured {
         }
         let output = chaos(&arguments).output().unwrap();
         let text = String::from_utf8_lossy(&output.stdout);
-        let picture =
+        let diagnosis =
             serde_json::from_str(&text).unwrap_or_else(|error| panic!("{error}: {text}{}", String::from_utf8_lossy(&output.stderr)));
-        (output.status.code(), picture)
+        (output.status.code(), diagnosis)
     }
 }

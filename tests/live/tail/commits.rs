@@ -5,14 +5,14 @@ use kafka_chaos::kafka::admin::Admin;
 use kafka_chaos::kafka::raft::LogEntry;
 use kafka_chaos::kafka::raft::record::MetadataRecord;
 
-use super::make_topic;
+use super::create_topic;
 use super::seen::Seen;
 
 /// Creates topics one by one. Each must be reported once and in order: after its request, and then as committed.
 pub(super) async fn assert_each_is_reported(seen: &Seen, admin: &Admin, clock: &Clock) {
     for name in (0..16).map(|number| format!("quick-{number}")) {
         let (before, requested) = (seen.records().len(), clock.now());
-        make_topic(admin, &name, 2, 1, &[("retention.ms", "1000")]).await;
+        create_topic(admin, &name, 2, 1, &[("retention.ms", "1000")]).await;
         seen.until(&name, |image| image.topic(&name.as_str().into()).is_some()).await;
         let mut records = seen.records().split_off(before);
         records.retain(|seen| matches!(seen.record.entry, LogEntry::Metadata(MetadataRecord::Topic { .. })));

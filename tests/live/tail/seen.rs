@@ -31,7 +31,7 @@ struct SeenState {
     followed: Vec<(Moment, Option<BrokerId>, String)>,
     truncated: Vec<(i64, u64)>,
     /// Events that a correct tailer never reports.
-    odd: Vec<String>,
+    violations: Vec<String>,
 }
 
 impl TailObserver for Seen {
@@ -45,7 +45,7 @@ impl TailObserver for Seen {
             TailEvent::Record(record) => state.record(at, record),
             TailEvent::Committed { high_watermark, not_before } => {
                 if not_before.is_some_and(|before| before > at) {
-                    state.odd.push(format!("committed to {high_watermark} before it was known not to be"));
+                    state.violations.push(format!("committed to {high_watermark} before it was known not to be"));
                 }
                 for (_, seen) in state.records.range_mut(..high_watermark).rev().take_while(|(_, seen)| seen.committed.is_none()) {
                     seen.committed = Some(at);
@@ -54,7 +54,7 @@ impl TailObserver for Seen {
             TailEvent::Truncated { to_offset, records } => {
                 let gone = state.records.split_off(to_offset).len() as u64;
                 if gone != *records {
-                    state.odd.push(format!("{records} records from {to_offset} on are said to be gone, {gone} were known"));
+                    state.violations.push(format!("{records} records from {to_offset} on are said to be gone, {gone} were known"));
                 }
                 state.truncated.push((*to_offset, *records));
             }
@@ -62,7 +62,7 @@ impl TailObserver for Seen {
                 eprintln!("follows {controller:?}: {detail}");
                 state.followed.push((at, *controller, (*detail).to_owned()));
             }
-            other => state.odd.push(format!("{other:?}")),
+            other => state.violations.push(format!("{other:?}")),
         }
     }
 }
@@ -71,13 +71,13 @@ impl SeenState {
     fn record(&mut self, at: Moment, record: &TailRecord) {
         let awaited = self.records.last_key_value().map(|(last, _)| last + 1);
         if awaited.is_some_and(|awaited| record.offset != awaited) {
-            self.odd.push(format!("offset {} follows, {awaited:?} was awaited", record.offset));
+            self.violations.push(format!("offset {} follows, {awaited:?} was awaited", record.offset));
         }
         if let Change::Refused { reason } = &record.change {
-            self.odd.push(format!("offset {} is refused: {reason}", record.offset));
+            self.violations.push(format!("offset {} is refused: {reason}", record.offset));
         }
-        if let kafka_chaos::kafka::raft::LogEntry::Metadata(said) = &record.entry {
-            self.image.replay(said).unwrap();
+        if let kafka_chaos::kafka::raft::LogEntry::Metadata(metadata) = &record.entry {
+            self.image.replay(metadata).unwrap();
         }
         self.records.insert(record.offset, SeenRecord { record: record.clone(), arrived: at, committed: None });
     }
@@ -118,22 +118,22 @@ impl Seen {
     }
 
     /// Asserts that the tailer reported nothing invalid.
-    pub(crate) fn assert_sound(&self) {
-        assert_eq!(self.0.lock().unwrap().odd, Vec::<String>::new());
+    pub(crate) fn assert_no_violations(&self) {
+        assert_eq!(self.0.lock().unwrap().violations, Vec::<String>::new());
     }
 
     /// Waits until the image satisfies `is_reached` and all its records are committed.
-    pub(crate) async fn until(&self, what: &str, is_there: impl Fn(&Image) -> bool) {
+    pub(crate) async fn until(&self, what: &str, is_reached: impl Fn(&Image) -> bool) {
         self.until_state(what, |state| {
-            is_there(&state.image) && state.records.last_key_value().is_none_or(|(_, last)| last.committed.is_some())
+            is_reached(&state.image) && state.records.last_key_value().is_none_or(|(_, last)| last.committed.is_some())
         })
         .await;
     }
 
     /// Waits until a record with a matching change is committed.
     pub(crate) async fn until_change(&self, what: &str, is_wanted: impl Fn(&Change) -> bool) {
-        let is_it = |seen: &SeenRecord| seen.committed.is_some() && is_wanted(&seen.record.change);
-        self.until_state(what, |state| state.records.values().any(is_it)).await;
+        let is_match = |seen: &SeenRecord| seen.committed.is_some() && is_wanted(&seen.record.change);
+        self.until_state(what, |state| state.records.values().any(is_match)).await;
     }
 
     /// Waits until the record at this offset is committed.
@@ -141,9 +141,9 @@ impl Seen {
         self.until_state("the log's end", |state| state.records.get(&offset).is_some_and(|seen| seen.committed.is_some())).await;
     }
 
-    async fn until_state(&self, what: &str, is_there: impl Fn(&SeenState) -> bool) {
+    async fn until_state(&self, what: &str, is_reached: impl Fn(&SeenState) -> bool) {
         for _ in 0..12_000 {
-            if is_there(&self.0.lock().unwrap()) {
+            if is_reached(&self.0.lock().unwrap()) {
                 return;
             }
             tokio::time::sleep(Duration::from_millis(10)).await;

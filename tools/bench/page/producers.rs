@@ -6,23 +6,23 @@ use std::path::Path;
 use kafka_chaos::digits::grouped;
 
 use crate::bars;
-use crate::page::bars::{Bar, Limit};
+use crate::page::targets::{Limit, Target};
 use crate::page::{Section, ranged, rows, table, three_digits};
 use crate::paired::{FILE, Row, ratios};
 use crate::stats::Spread;
 use crate::subject::{Setting, Subject};
 
-const PICTURE: &str = "producers.svg";
-const OTHERS: [Subject; 3] = [Subject::Librdkafka, Subject::FranzGo, Subject::Java];
+const CHART: &str = "producers.svg";
+const PEERS: [Subject; 3] = [Subject::Librdkafka, Subject::FranzGo, Subject::Java];
 const MIB: f64 = 1_048_576.0;
 
 /// Extracts a metric from a row.
-type Figure = fn(&Row) -> Option<f64>;
+type Metric = fn(&Row) -> Option<f64>;
 
-const RATE: Figure = |row| Some(row.records_per_second);
-const CPU: Figure = |row| row.cpu_seconds_per_million;
-const P99: Figure = |row| row.latency_p99_us.map(|us| us as f64 / 1e3);
-const FURTHER_CPU: Figure = |row| row.further_cpu_seconds_per_million;
+const RATE: Metric = |row| Some(row.records_per_second);
+const CPU: Metric = |row| row.cpu_seconds_per_million;
+const P99: Metric = |row| row.latency_p99_us.map(|us| us as f64 / 1e3);
+const MARGINAL_CPU: Metric = |row| row.further_cpu_seconds_per_million;
 
 /// Returns the section and writes its chart to `folder`.
 pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
@@ -30,9 +30,9 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
     let mut text = String::from("## Single-producer throughput\n\n");
     if measured.is_empty() {
         text.push_str("Not measured.\n\n");
-        return Ok(Section { text, bars: bars(&measured) });
+        return Ok(Section { text, targets: targets(&measured) });
     }
-    fs::write(folder.join(PICTURE), picture(&measured))?;
+    fs::write(folder.join(CHART), chart(&measured))?;
     let (records, rounds) = (grouped(measured[0].records), measured.iter().map(|row| row.round).max().unwrap_or(0));
     let short = measured[0].short_records.map_or_else(|| "unknown".to_owned(), grouped);
     text.push_str(&format!(
@@ -40,19 +40,19 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
          including JVM startup and JIT compilation. *Marginal* CPU time subtracts a run of {short} records, which removes startup\n\
          but not ongoing compilation. Java's tool reports latency in whole milliseconds, and samples it in runs of a million\n\
          records or more.\n\n![Records per second and CPU time of four \
-         producers]({PICTURE})\n\n"
+         producers]({CHART})\n\n"
     ));
     for setting in Setting::ALL {
         text.push_str(&of_setting(&measured, setting));
     }
-    Ok(Section { text, bars: bars(&measured) })
+    Ok(Section { text, targets: targets(&measured) })
 }
 
 fn of_setting(measured: &[Row], setting: Setting) -> String {
-    let figures: [(&str, Figure); 7] = [
+    let metrics: [(&str, Metric); 7] = [
         ("records/s", RATE),
         ("CPU s per million", CPU),
-        ("marginal CPU s per million", FURTHER_CPU),
+        ("marginal CPU s per million", MARGINAL_CPU),
         ("peak memory MiB", |row| row.memory_bytes_max.map(|bytes| bytes as f64 / MIB)),
         ("threads", |row| row.threads.map(|threads| threads as f64)),
         ("latency p50 ms", |row| row.latency_p50_us.map(|us| us as f64 / 1e3)),
@@ -61,23 +61,23 @@ fn of_setting(measured: &[Row], setting: Setting) -> String {
     let of_subject = |subject: Subject| {
         let version = measured.iter().find(|row| row.subject == subject.name()).map(|row| row.version.as_str());
         let mut cells = vec![format!("{} {}", subject.title(), version.unwrap_or("not measured"))];
-        cells.extend(figures.iter().map(|(_, figure)| ranged(spread(measured, setting, subject, *figure), three_digits)));
+        cells.extend(metrics.iter().map(|(_, metric)| ranged(spread(measured, setting, subject, *metric), three_digits)));
         cells
     };
     let mut columns = vec![""];
-    columns.extend(figures.iter().map(|(name, _)| *name));
-    let mut text = format!("With {}:\n\n", with(setting));
+    columns.extend(metrics.iter().map(|(name, _)| *name));
+    let mut text = format!("With {}:\n\n", describe_setting(setting));
     text.push_str(&table(&columns, &Subject::ALL.map(of_subject)));
     let of_other = |other: Subject| {
-        let ratio = |figure| ranged(ratios(measured, setting, other, figure), three_digits);
-        vec![format!("chaos / {}", other.title()), ratio(RATE), ratio(CPU), ratio(FURTHER_CPU)]
+        let ratio = |metric| ranged(ratios(measured, setting, other, metric), three_digits);
+        vec![format!("chaos / {}", other.title()), ratio(RATE), ratio(CPU), ratio(MARGINAL_CPU)]
     };
-    text.push_str(&table(&["ratio within a round", "records/s", "CPU per record", "marginal CPU per record"], &OTHERS.map(of_other)));
+    text.push_str(&table(&["ratio within a round", "records/s", "CPU per record", "marginal CPU per record"], &PEERS.map(of_other)));
     text
 }
 
 /// Describes a setting for the page.
-fn with(setting: Setting) -> String {
+fn describe_setting(setting: Setting) -> String {
     let text =
         |properties: &[(&str, &str)]| properties.iter().map(|(name, value)| format!("`{name}={value}`")).collect::<Vec<_>>().join(", ");
     let shared = text(&setting.shared_properties());
@@ -89,32 +89,32 @@ fn with(setting: Setting) -> String {
     format!("{rate}{shared}; chaos and Java {ours}; librdkafka {c}; franz-go {go}")
 }
 
-fn spread(measured: &[Row], setting: Setting, subject: Subject, figure: Figure) -> Option<Spread> {
-    Spread::of(measured.iter().filter(|row| row.setting == setting.name() && row.subject == subject.name()).filter_map(figure))
+fn spread(measured: &[Row], setting: Setting, subject: Subject, metric: Metric) -> Option<Spread> {
+    Spread::of(measured.iter().filter(|row| row.setting == setting.name() && row.subject == subject.name()).filter_map(metric))
 }
 
-fn bars(measured: &[Row]) -> Vec<Bar> {
-    let ratio = |other, figure: Figure| ratios(measured, Setting::Same, other, figure).map(|spread| spread.median);
-    let bar = |what: &str, limit, measured| Bar { what: what.to_owned(), limit, unit: "x", measured };
-    let to_best = |setting, figure: Figure, worst: fn(f64, f64) -> f64| {
-        let medians: Option<Vec<f64>> = OTHERS.iter().map(|other| Some(ratios(measured, setting, *other, figure)?.median)).collect();
+fn targets(measured: &[Row]) -> Vec<Target> {
+    let ratio = |other, metric: Metric| ratios(measured, Setting::Same, other, metric).map(|spread| spread.median);
+    let target = |what: &str, limit, measured| Target { what: what.to_owned(), limit, unit: "x", measured };
+    let to_best = |setting, metric: Metric, worst: fn(f64, f64) -> f64| {
+        let medians: Option<Vec<f64>> = PEERS.iter().map(|other| Some(ratios(measured, setting, *other, metric)?.median)).collect();
         medians?.into_iter().reduce(worst)
     };
     vec![
-        bar("CPU per record relative to librdkafka", Limit::AtMost(0.33), ratio(Subject::Librdkafka, CPU)),
-        bar("CPU per record relative to franz-go", Limit::AtMost(1.0), ratio(Subject::FranzGo, CPU)),
-        bar("records/s relative to the fastest peer, 1 MB batches", Limit::AtLeast(1.2), to_best(Setting::Same, RATE, f64::min)),
-        bar("records/s relative to the fastest peer, 16 KiB batches", Limit::AtLeast(1.2), to_best(Setting::Small, RATE, f64::min)),
-        bar("p99 latency relative to the best peer, at a fixed rate", Limit::AtMost(1.0), to_best(Setting::Paced, P99, f64::max)),
-        bar("CPU per record relative to Java", Limit::AtMost(0.1), ratio(Subject::Java, CPU)),
-        bar("marginal CPU per record relative to Java", Limit::AtMost(0.1), ratio(Subject::Java, FURTHER_CPU)),
+        target("CPU per record relative to librdkafka", Limit::AtMost(0.33), ratio(Subject::Librdkafka, CPU)),
+        target("CPU per record relative to franz-go", Limit::AtMost(1.0), ratio(Subject::FranzGo, CPU)),
+        target("records/s relative to the fastest peer, 1 MB batches", Limit::AtLeast(1.2), to_best(Setting::Same, RATE, f64::min)),
+        target("records/s relative to the fastest peer, 16 KiB batches", Limit::AtLeast(1.2), to_best(Setting::Small, RATE, f64::min)),
+        target("p99 latency relative to the best peer, at a fixed rate", Limit::AtMost(1.0), to_best(Setting::Paced, P99, f64::max)),
+        target("CPU per record relative to Java", Limit::AtMost(0.1), ratio(Subject::Java, CPU)),
+        target("marginal CPU per record relative to Java", Limit::AtMost(0.1), ratio(Subject::Java, MARGINAL_CPU)),
     ]
 }
 
-fn picture(measured: &[Row]) -> String {
-    let panel = |setting: Setting, what: &str, figure: Figure| bars::Panel {
+fn chart(measured: &[Row]) -> String {
+    let panel = |setting: Setting, what: &str, metric: Metric| bars::Panel {
         title: format!("{what}, {}", if setting == Setting::Same { "same settings" } else { "own defaults" }),
-        bars: Subject::ALL.iter().filter_map(|subject| bar(measured, setting, *subject, figure)).collect(),
+        bars: Subject::ALL.iter().filter_map(|subject| bar(measured, setting, *subject, metric)).collect(),
         is_logarithmic: false,
     };
     let settings = [Setting::Same, Setting::Defaults];
@@ -126,8 +126,8 @@ fn picture(measured: &[Row]) -> String {
     bars::draw("Records per second and CPU time of four producers", &panels)
 }
 
-fn bar(measured: &[Row], setting: Setting, subject: Subject, figure: Figure) -> Option<bars::Bar> {
-    let spread = spread(measured, setting, subject, figure)?;
+fn bar(measured: &[Row], setting: Setting, subject: Subject, metric: Metric) -> Option<bars::Bar> {
+    let spread = spread(measured, setting, subject, metric)?;
     let is_ours = subject == Subject::Native;
     Some(bars::Bar { label: subject.title().to_owned(), spread, text: three_digits(spread.median), is_ours })
 }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::page::bars::{Bar, Limit};
+use crate::page::targets::{Limit, Target};
 use crate::page::{Section, rows, table, three_digits};
 use crate::scale::{Case, FILE, Row};
 
@@ -25,28 +25,33 @@ const DELAY: fn(&Row) -> Option<f64> = |row| row.stream_delay_max_us.map(|us| us
 pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
     let measured = rows::<Row>(folder, FILE)?.unwrap_or_default();
     let cells = |row: &Row| {
-        let figures = [row.records_ok.map(|records| records as f64), CPU(row), MEMORY(row), EVENTS(row)];
-        let figures = figures.map(|figure| figure.map_or_else(|| "unknown".to_owned(), three_digits));
-        [&[title(row.case).to_owned()][..], &figures].concat()
+        let metrics = [row.records_ok.map(|records| records as f64), CPU(row), MEMORY(row), EVENTS(row)];
+        let metrics = metrics.map(|metric| metric.map_or_else(|| "unknown".to_owned(), three_digits));
+        [&[title(row.case).to_owned()][..], &metrics].concat()
     };
     let columns = ["", "records", "CPU s", "peak memory MB", "events MB (gzip)"];
     let body =
         if measured.is_empty() { "Not measured.\n\n".to_owned() } else { table(&columns, &measured.iter().map(cells).collect::<Vec<_>>()) };
 
-    let of = |case, figure: fn(&Row) -> Option<f64>| measured.iter().find(|row| row.case == case).and_then(figure);
-    let bar =
-        |case, what, limit, unit, measured| Bar { what: format!("{}: {what}", title(case)), limit: Limit::AtMost(limit), unit, measured };
-    let growth =
-        |case, what, figure, limit| bar(case, what, limit, "x", of(case, figure).zip(of(Case::Base, figure)).map(|(of, base)| of / base));
-    let mut bars = Vec::new();
+    let of = |case, metric: fn(&Row) -> Option<f64>| measured.iter().find(|row| row.case == case).and_then(metric);
+    let target = |case, what, limit, unit, measured| Target {
+        what: format!("{}: {what}", title(case)),
+        limit: Limit::AtMost(limit),
+        unit,
+        measured,
+    };
+    let growth = |case, what, metric, limit| {
+        target(case, what, limit, "x", of(case, metric).zip(of(Case::Base, metric)).map(|(of, base)| of / base))
+    };
+    let mut targets = Vec::new();
     for (case, memory_max) in [(Case::Producers, 11.0), (Case::Partitions, 11.0), (Case::Duration, 1.1)] {
-        bars.extend([growth(case, "CPU", CPU, 11.0), growth(case, "memory", MEMORY, memory_max)]);
+        targets.extend([growth(case, "CPU", CPU, 11.0), growth(case, "memory", MEMORY, memory_max)]);
     }
-    bars.extend([
-        bar(Case::Kill, "events", 10.0, " MB", of(Case::Kill, EVENTS)),
-        bar(Case::Kill, "memory", 100.0, " MB", of(Case::Kill, MEMORY)),
-        bar(Case::Replay, "memory", 2_000.0, " MB", of(Case::Replay, MEMORY)),
-        bar(Case::Replay, "longest delay of a stream", 5.0, " s", of(Case::Replay, DELAY)),
+    targets.extend([
+        target(Case::Kill, "events", 10.0, " MB", of(Case::Kill, EVENTS)),
+        target(Case::Kill, "memory", 100.0, " MB", of(Case::Kill, MEMORY)),
+        target(Case::Replay, "memory", 2_000.0, " MB", of(Case::Replay, MEMORY)),
+        target(Case::Replay, "longest delay of a stream", 5.0, " s", of(Case::Replay, DELAY)),
     ]);
-    Ok(Section { text: format!("## Scaling of `chaos run`\n\n{body}"), bars })
+    Ok(Section { text: format!("## Scaling of `chaos run`\n\n{body}"), targets })
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use clap::ValueEnum;
 
-use crate::page::bars::{Bar, Limit};
+use crate::page::targets::{Limit, Target};
 use crate::page::{Section, ranged, rows, table, three_digits};
 use crate::sink::{Case, Client, FILE, Row, name, overhead, speedup};
 use crate::stats::Spread;
@@ -27,20 +27,20 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
         Some(vec![label.trim_end().to_owned(), ranged(rate, three_digits), ranged(cpu, three_digits)])
     };
     let mut lines = Vec::new();
-    let mut bars = Vec::new();
+    let mut targets = Vec::new();
     for &case in Case::value_variants() {
         lines.extend(Client::value_variants().iter().filter_map(|client| cells(case, *client)));
-        let bar = |what: &str, limit, ratio: Option<Spread>| Bar {
+        let target = |what: &str, limit, ratio: Option<Spread>| Target {
             what: format!("sink, {}: {what}", title(case)),
             limit,
             unit: "x",
             measured: ratio.map(|ratio| ratio.median),
         };
         if case != Case::Many {
-            bars.push(bar("records/s relative to the fastest peer", Limit::AtLeast(3.0), speedup(&measured, case)));
+            targets.push(target("records/s relative to the fastest peer", Limit::AtLeast(3.0), speedup(&measured, case)));
         }
-        bars.push(bar("CPU per record relative to the floor", Limit::AtMost(1.5), overhead(&measured, case)));
+        targets.push(target("CPU per record relative to the floor", Limit::AtMost(1.5), overhead(&measured, case)));
     }
     let body = if lines.is_empty() { "Not measured.\n\n".to_owned() } else { table(&["", "records/s", "CPU ns per record"], &lines) };
-    Ok(Section { text: format!("## One core against a sink\n\n{body}"), bars })
+    Ok(Section { text: format!("## One core against a sink\n\n{body}"), targets })
 }

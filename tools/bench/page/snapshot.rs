@@ -7,13 +7,13 @@ use std::path::Path;
 use kafka_chaos::digits::grouped;
 
 use crate::bars;
-use crate::page::bars::{Bar, Limit};
 use crate::page::micro::time;
+use crate::page::targets::{Limit, Target};
 use crate::page::{Section, rows, table, three_digits};
 use crate::stats::Spread;
-use crate::swap_rows::{DROP, FILE, MOST_READERS, MOST_SWAPS_PER_SECOND, OURS, READERS, READS, RW_LOCK, Row, SEEN, UNIT};
+use crate::swap_rows::{DROP, FILE, OURS, READERS, READERS_MAX, READS, RW_LOCK, Row, SEEN, SWAPS_PER_SECOND_MAX, UNIT};
 
-const PICTURE: &str = "snapshot.svg";
+const CHART: &str = "snapshot.svg";
 /// The page shows only this snapshot size, at the highest swap rate. The CSV file has every case.
 const SHOWN_PARTITIONS: i32 = 1_000;
 
@@ -23,37 +23,37 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
     let mut text = String::from("## Metadata snapshot reads during updates\n\n");
     if measured.is_empty() {
         text.push_str("Not measured.\n\n");
-        return Ok(Section { text, bars: bars(&measured) });
+        return Ok(Section { text, targets: targets(&measured) });
     }
-    fs::write(folder.join(PICTURE), picture(&measured))?;
+    fs::write(folder.join(CHART), chart(&measured))?;
     let unit = Spread::of(measured.iter().filter(|row| row.way == UNIT).filter_map(|row| row.cpu_ns));
     text.push_str(&format!(
         "CPU and wall time per read with {} partitions and a target of {} swaps/s.\n\
          An uncontended `arc-swap` load takes {}.\n\n![CPU time \
-         per read]({PICTURE})\n\n",
+         per read]({CHART})\n\n",
         grouped(SHOWN_PARTITIONS.unsigned_abs().into()),
-        grouped(MOST_SWAPS_PER_SECOND.into()),
+        grouped(SWAPS_PER_SECOND_MAX.into()),
         median(unit)
     ));
     text.push_str(&reads_table(&measured));
     text.push_str(&format!(
-        "With {MOST_READERS} readers, `swaps/s` is the achieved rate and `swap` is the writer's time per swap. `seen` is the median and\n\
+        "With {READERS_MAX} readers, `swaps/s` is the achieved rate and `swap` is the writer's time per swap. `seen` is the median and\n\
          maximum time until all readers have the new snapshot; it depends on the scheduler when readers outnumber cores.\n\
          An asterisk marks cases that achieved under 90% of the target rate in every round, and so had less contention.\n\
          Such `snapshot_cell` cases count as not measured in the table of targets.\n\n"
     ));
     text.push_str(&drop_table(&measured));
-    Ok(Section { text, bars: bars(&measured) })
+    Ok(Section { text, targets: targets(&measured) })
 }
 
-fn ways(measured: &[Row]) -> Vec<String> {
+fn strategies(measured: &[Row]) -> Vec<String> {
     let mut seen = BTreeSet::new();
     measured.iter().filter(|row| row.what == READS && row.way != UNIT && seen.insert(row.way.clone())).map(|row| row.way.clone()).collect()
 }
 
 /// Returns the rows of one measurement and strategy for the case that the page shows.
 fn shown<'a>(measured: &'a [Row], what: &'a str, way: &'a str, readers: usize) -> impl Iterator<Item = &'a Row> {
-    let is_case = move |row: &&Row| row.what == SEEN || row.swaps_per_second == MOST_SWAPS_PER_SECOND;
+    let is_case = move |row: &&Row| row.what == SEEN || row.swaps_per_second == SWAPS_PER_SECOND_MAX;
     measured
         .iter()
         .filter(move |row| row.what == what && row.way == way && row.readers == readers && row.partitions == SHOWN_PARTITIONS)
@@ -62,8 +62,8 @@ fn shown<'a>(measured: &'a [Row], what: &'a str, way: &'a str, readers: usize) -
 
 /// Returns an asterisk if the case missed its target swap rate in every round.
 fn mark(measured: &[Row], way: &str, readers: usize) -> &'static str {
-    let has_any_its_swaps = shown(measured, READS, way, readers).map(Row::has_its_swaps).max();
-    if has_any_its_swaps == Some(false) { " *" } else { "" }
+    let reached_rate = shown(measured, READS, way, readers).map(Row::reached_swap_rate).max();
+    if reached_rate == Some(false) { " *" } else { "" }
 }
 
 fn median(of_times: Option<Spread>) -> String {
@@ -71,7 +71,7 @@ fn median(of_times: Option<Spread>) -> String {
 }
 
 fn reads_table(measured: &[Row]) -> String {
-    let of_way = |way: &String| {
+    let of_strategy = |way: &String| {
         let reads = |readers| shown(measured, READS, way, readers);
         let mut cells = vec![format!("`{way}`")];
         for readers in READERS {
@@ -80,14 +80,14 @@ fn reads_table(measured: &[Row]) -> String {
             let mark = mark(measured, way, readers).replace('*', "\\*");
             cells.push(format!("{} / {}{mark}", median(cpu), median(wall)));
         }
-        let made = Spread::of(reads(MOST_READERS).filter_map(|row| row.swaps_per_second_made));
-        cells.push(made.map_or_else(|| "unknown".to_owned(), |made| three_digits(made.median)));
-        cells.push(median(Spread::of(reads(MOST_READERS).filter_map(|row| row.swap_ns))));
-        let seen = Spread::of(shown(measured, SEEN, way, MOST_READERS).map(|row| row.wall_ns));
+        let achieved = Spread::of(reads(READERS_MAX).filter_map(|row| row.swaps_per_second_made));
+        cells.push(achieved.map_or_else(|| "unknown".to_owned(), |achieved| three_digits(achieved.median)));
+        cells.push(median(Spread::of(reads(READERS_MAX).filter_map(|row| row.swap_ns))));
+        let seen = Spread::of(shown(measured, SEEN, way, READERS_MAX).map(|row| row.wall_ns));
         cells.push(seen.map_or_else(|| "unknown".to_owned(), |seen| format!("{} / {}", time(seen.median), time(seen.max))));
         cells
     };
-    let rows: Vec<_> = ways(measured).iter().map(of_way).collect();
+    let rows: Vec<_> = strategies(measured).iter().map(of_strategy).collect();
     let readers = READERS.map(of_readers);
     let mut columns = vec!["CPU / wall per read"];
     columns.extend(readers.iter().map(String::as_str));
@@ -109,20 +109,20 @@ fn drop_table(measured: &[Row]) -> String {
     table(&["partitions in the snapshot", "time for the last reader to free it"], &rows)
 }
 
-fn bars(measured: &[Row]) -> Vec<Bar> {
-    let is_most = |row: &Row| row.readers == MOST_READERS && row.swaps_per_second == MOST_SWAPS_PER_SECOND;
+fn targets(measured: &[Row]) -> Vec<Target> {
+    let is_most = |row: &Row| row.readers == READERS_MAX && row.swaps_per_second == SWAPS_PER_SECOND_MAX;
     let cpu = |ours: &Row, unit: &Row| Some(ours.cpu_ns? / unit.cpu_ns?);
     let faster = |ours: &Row, other: &Row| Some(other.wall_ns / ours.wall_ns);
-    let swaps = grouped(MOST_SWAPS_PER_SECOND.into());
+    let swaps = grouped(SWAPS_PER_SECOND_MAX.into());
     vec![
-        Bar {
+        Target {
             what: "snapshot: CPU per read relative to an uncontended load, worst case".to_owned(),
             limit: Limit::AtMost(1.3),
             unit: "x",
             measured: worst(measured, |_| true, |row| row.way == UNIT, cpu, f64::max),
         },
-        Bar {
-            what: format!("snapshot: {MOST_READERS} readers, {swaps} swaps/s, speedup over `RwLock<Arc>`, worst case"),
+        Target {
+            what: format!("snapshot: {READERS_MAX} readers, {swaps} swaps/s, speedup over `RwLock<Arc>`, worst case"),
             limit: Limit::AtLeast(10.0),
             unit: "x",
             measured: worst(measured, is_most, |row| row.way == RW_LOCK && is_most(row), faster, f64::min),
@@ -147,7 +147,7 @@ fn worst(
     for row in reads().filter(|row| row.way == OURS && is_case(row)) {
         let same = |other: &&Row| is_other(other) && other.round == row.round && other.partitions == row.partitions;
         let ratios = cases.entry((row.partitions, row.readers, row.swaps_per_second)).or_default();
-        if row.has_its_swaps() {
+        if row.reached_swap_rate() {
             ratios.extend(reads().filter(same).filter_map(|other| ratio(row, other)));
         }
     }
@@ -155,10 +155,10 @@ fn worst(
     medians?.into_iter().reduce(worse)
 }
 
-fn picture(measured: &[Row]) -> String {
+fn chart(measured: &[Row]) -> String {
     let panel = |readers: usize| bars::Panel {
-        title: format!("CPU time per read, {}, {} swaps/s (logarithmic)", of_readers(readers), grouped(MOST_SWAPS_PER_SECOND.into())),
-        bars: ways(measured)
+        title: format!("CPU time per read, {}, {} swaps/s (logarithmic)", of_readers(readers), grouped(SWAPS_PER_SECOND_MAX.into())),
+        bars: strategies(measured)
             .into_iter()
             .filter_map(|way| {
                 let spread = Spread::of(shown(measured, READS, &way, readers).filter_map(|row| row.cpu_ns))?;
@@ -168,7 +168,7 @@ fn picture(measured: &[Row]) -> String {
             .collect(),
         is_logarithmic: true,
     };
-    bars::draw("CPU time per read of the current snapshot", &[panel(1), panel(MOST_READERS)])
+    bars::draw("CPU time per read of the current snapshot", &[panel(1), panel(READERS_MAX)])
 }
 
 #[cfg(test)]
@@ -181,7 +181,7 @@ mod tests {
             way: way.to_owned(),
             partitions: SHOWN_PARTITIONS,
             readers,
-            swaps_per_second: MOST_SWAPS_PER_SECOND,
+            swaps_per_second: SWAPS_PER_SECOND_MAX,
             round: 1,
             cpu_ns: Some(ns),
             wall_ns: ns,
@@ -193,20 +193,20 @@ mod tests {
     }
 
     #[test]
-    fn a_case_of_ours_without_its_swaps_is_not_measured() {
-        let of_bars = |rows: &[Row]| bars(rows).into_iter().map(|bar| bar.measured).collect::<Vec<_>>();
+    fn a_snapshot_cell_case_below_its_swap_rate_is_not_measured() {
+        let of_targets = |rows: &[Row]| targets(rows).into_iter().map(|bar| bar.measured).collect::<Vec<_>>();
         let unit = Row { swaps_per_second: 0, ..row(UNIT, 1, 10.0, 0.0) };
         let rows = [unit, row(OURS, 1, 11.0, 9_990.0), row(OURS, 8, 12.0, 9_000.0), row(RW_LOCK, 8, 240.0, 9_500.0)];
-        assert_eq!(of_bars(&rows), [Some(1.2), Some(20.0)]);
+        assert_eq!(of_targets(&rows), [Some(1.2), Some(20.0)]);
         for (index, expected) in [(1, [None, Some(20.0)]), (2, [None, None]), (3, [Some(1.2), Some(20.0)])] {
             let mut rows = rows.clone();
             rows[index].swaps_per_second_made = Some(8_999.0);
-            assert_eq!(of_bars(&rows), expected, "{}", rows[index].way);
+            assert_eq!(of_targets(&rows), expected, "{}", rows[index].way);
         }
     }
 
     #[test]
-    fn the_page_shows_the_swaps_that_were_made() {
+    fn the_page_shows_the_achieved_swap_rate() {
         let folder = tempfile::tempdir().unwrap();
         let mut writer = csv::Writer::from_path(folder.path().join(FILE)).unwrap();
         for row in [row(OURS, 1, 11.5, 9_990.0), row(OURS, 8, 12.5, 4_000.0)] {
@@ -219,7 +219,7 @@ mod tests {
             cells.contains("| 11.5 ns / 11.5 ns | unknown / unknown |") && cells.contains("| 12.5 ns / 12.5 ns \\* | 4,000 |"),
             "{cells}"
         );
-        let picture = fs::read_to_string(folder.path().join(PICTURE)).unwrap();
-        assert!(picture.contains(">11.5 ns<") && picture.contains(">12.5 ns *<"), "{picture}");
+        let chart = fs::read_to_string(folder.path().join(CHART)).unwrap();
+        assert!(chart.contains(">11.5 ns<") && chart.contains(">12.5 ns *<"), "{chart}");
     }
 }

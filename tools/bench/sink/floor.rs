@@ -15,7 +15,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::JoinSet;
 
 use super::{Case, CaseArgs, RECORD_BYTES, TOPIC, WARM_UP};
-use crate::measured::{Measured, own_cpu_seconds};
+use crate::measured::{Measurement, own_cpu_seconds};
 
 /// As `max.in.flight.requests.per.connection`.
 const IN_FLIGHT_MAX: u32 = 5;
@@ -29,7 +29,7 @@ const BATCH_HEADER_BYTES: usize = 61;
 /// The length, attributes, deltas, null key, value length and header count, at their largest in a batch of 1 MB.
 const RECORD_OVERHEAD_BYTES: usize = 11;
 
-pub(crate) fn run(args: &CaseArgs) -> anyhow::Result<Measured> {
+pub(crate) fn run(args: &CaseArgs) -> anyhow::Result<Measurement> {
     let listeners: Vec<String> = args.bootstrap.split(',').map(str::to_owned).collect();
     let (warm_up, duration) = args.case.durations();
     match args.case {
@@ -106,7 +106,7 @@ fn put_varint(frame: &mut Vec<u8>, value: u32) {
 }
 
 /// Sends full batches to each broker in turn.
-fn saturate(listeners: &[String], batch_bytes: usize, duration: Duration) -> anyhow::Result<Measured> {
+fn saturate(listeners: &[String], batch_bytes: usize, duration: Duration) -> anyhow::Result<Measurement> {
     let records = ((batch_bytes - BATCH_HEADER_BYTES) / (RECORD_BYTES as usize + RECORD_OVERHEAD_BYTES)) as u32;
     let mut connections = listeners.iter().map(|listener| Ok(BufReader::new(connect(listener)?))).collect::<anyhow::Result<Vec<_>>>()?;
     let mut requests = Requests::new(0);
@@ -126,7 +126,7 @@ fn saturate(listeners: &[String], batch_bytes: usize, duration: Duration) -> any
         (0..in_flight).try_for_each(|_| read_response(connection))?;
     }
     let seconds = clock.now().since(started).as_secs_f64();
-    Ok(Measured { records: requests.sequence, seconds, ..Measured::default() }.with_own_usage())
+    Ok(Measurement { records: requests.sequence, seconds, ..Measurement::default() }.with_own_usage())
 }
 
 fn connect(listener: &str) -> std::io::Result<TcpStream> {
@@ -143,7 +143,7 @@ fn read_response(connection: &mut impl Read) -> anyhow::Result<()> {
 }
 
 /// Runs the many producers, and measures the time after the warm-up.
-async fn pace(listeners: Arc<[String]>, warm_up: Duration, duration: Duration) -> anyhow::Result<Measured> {
+async fn pace(listeners: Arc<[String]>, warm_up: Duration, duration: Duration) -> anyhow::Result<Measurement> {
     let acknowledged = Arc::new(AtomicU64::new(0));
     let mut producers: JoinSet<_> =
         (0..Case::MANY_PRODUCERS).map(|index| produce(index, Arc::clone(&listeners), Arc::clone(&acknowledged))).collect();
@@ -155,7 +155,12 @@ async fn pace(listeners: Arc<[String]>, warm_up: Duration, duration: Duration) -
         ended??;
     }
     let records = acknowledged.load(Ordering::Relaxed);
-    Ok(Measured { records, seconds: duration.as_secs_f64(), cpu_seconds: Some(own_cpu_seconds() - cpu_before), ..Measured::default() })
+    Ok(Measurement {
+        records,
+        seconds: duration.as_secs_f64(),
+        cpu_seconds: Some(own_cpu_seconds() - cpu_before),
+        ..Measurement::default()
+    })
 }
 
 /// Sends one record per second, to each broker in turn.

@@ -18,13 +18,13 @@ use kafka_chaos::record::sink::{self, FactSource};
 use kafka_chaos::report::results::Results;
 
 use super::{Case, CaseArgs, RECORD_BYTES, TOPIC, WARM_UP};
-use crate::measured::{Measured, own_cpu_seconds};
+use crate::measured::{Measurement, own_cpu_seconds};
 use crate::native::bootstrap;
 use crate::subject::Subject;
 
 const DRAIN: Duration = Duration::from_secs(10);
 
-pub(crate) fn run(args: &CaseArgs) -> anyhow::Result<Measured> {
+pub(crate) fn run(args: &CaseArgs) -> anyhow::Result<Measurement> {
     let (warm_up, duration) = args.case.durations();
     tokio::runtime::Runtime::new()?.block_on(measure(&group_of(args.case)?, &args.bootstrap, warm_up, duration))
 }
@@ -47,11 +47,11 @@ fn group_of(case: Case) -> anyhow::Result<ProducerGroup> {
 }
 
 /// Records in flight at the end are not counted, and neither is the drain's time.
-async fn measure(group: &ProducerGroup, listeners: &str, warm_up: Duration, duration: Duration) -> anyhow::Result<Measured> {
+async fn measure(group: &ProducerGroup, listeners: &str, warm_up: Duration, duration: Duration) -> anyhow::Result<Measurement> {
     let clock = Clock::real();
     let load_start = clock.now();
     let steady = load_start + warm_up;
-    let (facts, source) = sink::channel(steady, 0, sink::CAPACITY);
+    let (events, source) = sink::channel(steady, 0, sink::CAPACITY);
     let measured_seconds = 0..duration.as_secs().cast_signed();
     let recording = std::thread::spawn(move || record(source, measured_seconds));
     let context = EngineContext {
@@ -61,7 +61,7 @@ async fn measure(group: &ProducerGroup, listeners: &str, warm_up: Duration, dura
         load_start,
         steady,
         seed: 1,
-        facts,
+        facts: events,
         ledger: Arc::new(Ledger::new(RECORDS_MAX)),
         worker: 0,
         generator: Arc::new(Generator::new()),
@@ -74,13 +74,13 @@ async fn measure(group: &ProducerGroup, listeners: &str, warm_up: Duration, dura
     handle.finish(DRAIN).await;
     drop(context);
     let totals = tokio::task::spawn_blocking(|| recording.join()).await?.map_err(|_| anyhow!("the recording thread panicked"))??;
-    Ok(Measured {
+    Ok(Measurement {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         records: totals.ok,
         failed: totals.failed + totals.indeterminate,
         seconds: duration.as_secs_f64(),
         cpu_seconds: Some(cpu_seconds),
-        ..Measured::default()
+        ..Measurement::default()
     })
 }
 

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Child;
 
-use crate::measured::Measured;
+use crate::measured::Measurement;
 use crate::paired::order;
 use crate::plan_run::write_rows;
 use crate::stats::Spread;
@@ -188,7 +188,7 @@ pub(crate) async fn run(args: &SinkArgs, out: &mut impl Write) -> anyhow::Result
     Ok(())
 }
 
-async fn measure(client: Client, case: Case, destination: Destination<'_>, records: u64) -> anyhow::Result<Measured> {
+async fn measure(client: Client, case: Case, destination: Destination<'_>, records: u64) -> anyhow::Result<Measurement> {
     if let Some(peer) = client.peer() {
         let job = Job { destination, topic: TOPIC, records, record_bytes: RECORD_BYTES, setting: case.setting(), rate: None };
         return subject::measure(peer, job).await;

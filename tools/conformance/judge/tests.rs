@@ -21,8 +21,8 @@ fn run(repeat: u32, distrust: &str, takes_nodes_down: bool) -> RunRow {
     }
 }
 
-fn figure(repeat: u32, client: &str, metric: Metric, values: &str) -> FigureRow {
-    FigureRow {
+fn metric_row(repeat: u32, client: &str, metric: Metric, values: &str) -> MetricRow {
+    MetricRow {
         plan: "kill".to_owned(),
         kafka: "4.3.0".to_owned(),
         repeat,
@@ -38,15 +38,15 @@ fn figure(repeat: u32, client: &str, metric: Metric, values: &str) -> FigureRow 
 fn compared(runs: &[[&str; 3]]) -> Comparison {
     let mut store = Store::default();
     for (repeat, values) in (1..).zip(runs) {
-        let clients = [OURS, REFERENCE, CONTROL].iter().zip(values);
-        let figures = clients.map(|(client, values)| figure(repeat, client, Metric::OutageLongest, values)).collect();
-        store.put(run(repeat, "", true), figures);
+        let clients = [NATIVE, REFERENCE, CONTROL].iter().zip(values);
+        let metrics = clients.map(|(client, values)| metric_row(repeat, client, Metric::OutageLongest, values)).collect();
+        store.put(run(repeat, "", true), metrics);
     }
     compare(&store).remove(0)
 }
 
 #[test]
-fn ours_is_judged_against_what_java_differs_from_itself() {
+fn the_tolerance_is_the_variation_between_java_producers() {
     let table: [(&[[&str; 3]], Verdict); 10] = [
         (&[["12", "9", "11"]], Verdict::Within),
         (&[["13", "9", "11"]], Verdict::Above),
@@ -69,7 +69,7 @@ fn ours_is_judged_against_what_java_differs_from_itself() {
 }
 
 #[test]
-fn what_never_happens_is_judged_by_its_share_and_hides_no_number() {
+fn never_is_judged_by_its_share_and_hides_no_number() {
     let table: [(&[[&str; 3]], Verdict); 9] = [
         (&[["never never", "never never", "never never"]], Verdict::Within),
         (&[["5 5", "never never", "never never"]], Verdict::Below),
@@ -87,18 +87,18 @@ fn what_never_happens_is_judged_by_its_share_and_hides_no_number() {
     for (runs, expected) in table {
         let found = compared(&runs.repeat(2));
         assert_eq!(found.verdict, expected, "{runs:?}");
-        assert!([found.far, found.spread].into_iter().flatten().all(f64::is_finite), "{found:?}");
+        assert!([found.p95_difference, found.tolerance].into_iter().flatten().all(f64::is_finite), "{found:?}");
     }
 }
 
 #[test]
-fn what_is_no_number_is_never_within() {
+fn a_non_finite_value_is_never_within_tolerance() {
     for bad in [f64::NAN, f64::INFINITY, f64::NEG_INFINITY] {
         let range = |median| Spread::of([median]);
         assert_eq!(of_numbers(range(bad), Some(0.0), Some(1.0)), Verdict::Unknown);
         assert_eq!(of_numbers(range(0.0), Some(bad), Some(1.0)), Verdict::Unknown);
         assert_eq!(of_numbers(range(0.0), Some(0.0), Some(bad)), Verdict::Unknown);
-        assert!(bad.to_string().parse::<Measured>().is_err(), "{bad} is no value of a table");
+        assert!(bad.to_string().parse::<MetricValue>().is_err(), "{bad} is no value of a table");
     }
 }
 
@@ -106,19 +106,19 @@ fn what_is_no_number_is_never_within() {
 fn only_runs_of_the_newest_build_are_judged() {
     let mut store = Store::default();
     for (repeat, build, began, value) in [(1, "old", "2026-11-29T23:00:00Z", "99 99"), (2, "new", "2026-11-30T01:00:00Z", "1 1")] {
-        let figures =
-            [(OURS, value), (REFERENCE, "1 1"), (CONTROL, "1 1")].map(|(client, values)| figure(repeat, client, Metric::Failed, values));
-        store.put(RunRow { build: build.to_owned(), started_at: began.to_owned(), ..run(repeat, "", true) }, figures.to_vec());
+        let metrics = [(NATIVE, value), (REFERENCE, "1 1"), (CONTROL, "1 1")]
+            .map(|(client, values)| metric_row(repeat, client, Metric::Failed, values));
+        store.put(RunRow { build: build.to_owned(), started_at: began.to_owned(), ..run(repeat, "", true) }, metrics.to_vec());
     }
     let found = compare(&store).remove(0);
-    assert_eq!((found.verdict, found.clients[OURS].max), (Verdict::Within, 1.0));
-    assert_eq!(store.unused(&store.runs[0]).as_deref(), Some("it was measured with an older build, old"));
-    let asked: Vec<_> = (1..=3).map(|repeat| run(repeat, "", true).cell()).collect();
-    assert_eq!(store.missing(&asked), [&asked[2]]);
+    assert_eq!((found.verdict, found.clients[NATIVE].max), (Verdict::Within, 1.0));
+    assert_eq!(store.exclusion_reason(&store.runs[0]).as_deref(), Some("it was measured with an older build, old"));
+    let requested: Vec<_> = (1..=3).map(|repeat| run(repeat, "", true).run_key()).collect();
+    assert_eq!(store.missing(&requested), [&requested[2]]);
 }
 
 #[test]
-fn two_java_producers_that_agree_by_chance_judge_nobody() {
+fn too_few_java_pairs_give_an_unknown_verdict() {
     let run = ["10", "9", "9"];
     assert_eq!([compared(&[run; 2]).verdict, compared(&[run; 3]).verdict], [Verdict::Unknown, Verdict::Above]);
 }
@@ -126,10 +126,10 @@ fn two_java_producers_that_agree_by_chance_judge_nobody() {
 #[test]
 fn one_periodic_request_more_or_less_is_no_difference() {
     let verdict = |ours: &str| {
-        let figures =
-            [(OURS, ours), (REFERENCE, "8 8"), (CONTROL, "8")].map(|(client, values)| figure(1, client, Metric::MetadataRequests, values));
+        let metrics = [(NATIVE, ours), (REFERENCE, "8 8"), (CONTROL, "8")]
+            .map(|(client, values)| metric_row(1, client, Metric::MetadataRequests, values));
         let mut store = Store::default();
-        store.put(run(1, "", false), figures.to_vec());
+        store.put(run(1, "", false), metrics.to_vec());
         compare(&store)[0].verdict
     };
     assert_eq!(
@@ -139,25 +139,25 @@ fn one_periodic_request_more_or_less_is_no_difference() {
 }
 
 #[test]
-fn when_a_topic_grows_within_a_clients_period_is_shown_but_not_judged() {
-    let figures =
-        [(OURS, "5000"), (REFERENCE, "100"), (CONTROL, "100")].map(|(client, values)| figure(1, client, Metric::FirstUse, values));
+fn first_use_is_shown_but_not_judged() {
+    let metrics =
+        [(NATIVE, "5000"), (REFERENCE, "100"), (CONTROL, "100")].map(|(client, values)| metric_row(1, client, Metric::FirstUse, values));
     let mut store = Store::default();
-    store.put(run(1, "", false), figures.to_vec());
+    store.put(run(1, "", false), metrics.to_vec());
     assert_eq!(compare(&store)[0].verdict, Verdict::NotJudged);
 }
 
 #[test]
-fn differences_are_told_with_javas_own() {
+fn differences_are_reported_with_the_java_control() {
     let found = compared(&[["10 12", "9", "11"], ["21 23", "20", "19"], ["", "5", "5"]]);
-    assert_eq!(found.clients[OURS], Spread { median: 16.5, min: 10.0, max: 23.0, count: 4 });
+    assert_eq!(found.clients[NATIVE], Spread { median: 16.5, min: 10.0, max: 23.0, count: 4 });
     assert_eq!(found.ours, Some(Spread { median: 1.5, min: -1.0, max: 4.0, count: 8 }));
     assert_eq!(found.control, Some(Spread { median: 0.0, min: -1.0, max: 2.0, count: 3 }));
-    assert_eq!(found.spread, Some(2.0));
+    assert_eq!(found.tolerance, Some(2.0));
 }
 
 #[test]
-fn one_odd_producer_of_java_does_not_widen_its_spread() {
+fn one_java_outlier_does_not_widen_the_tolerance() {
     // One outlier among 15 Java producers is in 14 of 105 pairs, which is over 5 %. Among 41 producers it is in under 5 %.
     let java = |count: usize| format!("1000 {}", "10 ".repeat(count - 2));
     assert_eq!(compared(&[["20", &java(15), "10"]]).verdict, Verdict::Within);
@@ -165,21 +165,21 @@ fn one_odd_producer_of_java_does_not_widen_its_spread() {
 }
 
 #[test]
-fn runs_that_cannot_be_trusted_are_not_used() {
+fn unreliable_runs_are_excluded() {
     let mut store = Store::default();
     for (repeat, distrust) in [(1, ""), (2, "late")] {
-        let figures = [OURS, REFERENCE].map(|client| figure(repeat, client, Metric::Failed, "1 1"));
-        store.put(run(repeat, distrust, true), figures.to_vec());
+        let metrics = [NATIVE, REFERENCE].map(|client| metric_row(repeat, client, Metric::Failed, "1 1"));
+        store.put(run(repeat, distrust, true), metrics.to_vec());
     }
-    assert_eq!(compare(&store)[0].clients[OURS].count, 2);
+    assert_eq!(compare(&store)[0].clients[NATIVE].count, 2);
     assert_eq!(counts(&store).len(), 0, "brokers have counted nothing");
 }
 
 #[test]
-fn counts_are_held_against_each_other_producer_by_producer() {
+fn counts_are_compared_per_producer() {
     let mut store = Store::default();
-    let figures = [figure(1, OURS, Metric::MetadataRequests, "5 6"), figure(1, OURS, Metric::MetadataRequestsOwn, "6 5")];
-    store.put(run(1, "", false), figures.to_vec());
+    let metrics = [metric_row(1, NATIVE, Metric::MetadataRequests, "5 6"), metric_row(1, NATIVE, Metric::MetadataRequestsOwn, "6 5")];
+    store.put(run(1, "", false), metrics.to_vec());
     let agree: Vec<_> = counts(&store).iter().map(|counts| (counts.producer, counts.agree)).collect();
     assert_eq!(agree, [(0, Some(false)), (1, Some(false))], "the sums are equal");
 }
@@ -198,12 +198,12 @@ fn counts_agree_up_to_requests_that_were_cut_off() {
     ];
     for (takes_nodes_down, brokers, own, cut_off, expected) in table {
         let mut store = Store::default();
-        let figures = [
-            figure(1, OURS, Metric::MetadataRequests, brokers),
-            figure(1, OURS, Metric::MetadataRequestsOwn, own),
-            figure(1, OURS, Metric::MetadataRequestsCutOff, cut_off),
+        let metrics = [
+            metric_row(1, NATIVE, Metric::MetadataRequests, brokers),
+            metric_row(1, NATIVE, Metric::MetadataRequestsOwn, own),
+            metric_row(1, NATIVE, Metric::MetadataRequestsCutOff, cut_off),
         ];
-        store.put(run(1, "", takes_nodes_down), figures.to_vec());
+        store.put(run(1, "", takes_nodes_down), metrics.to_vec());
         assert_eq!(counts(&store)[0].agree, expected, "{takes_nodes_down} {brokers} {own} {cut_off}");
     }
 }

@@ -1,6 +1,6 @@
 use super::*;
 use crate::judge;
-use crate::rows::{Cell, FigureRow, Values};
+use crate::rows::{MetricRow, RunKey, Values};
 
 const RUNS: &str = "\
 plan,kafka,repeat,started_at,verdict,reasons,distrust,late_ms,attempts,left_out,takes_nodes_down,build,commit,clients,machine
@@ -10,7 +10,7 @@ kill,4.0.2,1,2026-11-30T01:00:00Z,UNKNOWN,late,,21,3,,true,0.1.0 (ab),c0ffee,jav
 kill,4.0.2,2,2026-11-29T01:00:00Z,PASS,,,1,1,,true,0.0.9 (aa),bad,java 4.2.0,2 cores
 ";
 
-const FIGURES: &str = "\
+const METRICS: &str = "\
 plan,kafka,repeat,client,group,metric,step,values
 growth,4.3.0,1,native,quick,metadata-requests,,9 9
 growth,4.3.0,1,native,quick,metadata-requests-own,,9 9
@@ -44,7 +44,7 @@ growth,first-use first-use-after-refresh,Because.
 fn store() -> Store {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("runs.csv"), RUNS).unwrap();
-    std::fs::write(folder.path().join("figures.csv"), FIGURES).unwrap();
+    std::fs::write(folder.path().join("figures.csv"), METRICS).unwrap();
     Store::read(folder.path(), 20).unwrap()
 }
 
@@ -52,10 +52,10 @@ fn pages() -> (String, String) {
     let store = store();
     let (comparisons, counts) = (judge::compare(&store), judge::counts(&store));
     let notes: Vec<Note> = csv::Reader::from_reader(NOTES.as_bytes()).deserialize().map(Result::unwrap).collect();
-    let cell = |plan: &str, repeat| Cell { plan: plan.to_owned(), kafka: "4.3.0".to_owned(), repeat };
-    let asked = [cell("growth", 1), cell("growth", 2), cell("growth", 3)];
-    let found = Found { store: &store, asked: &asked, comparisons: &comparisons, counts: &counts, notes: &notes };
-    (found.summary(), found.details())
+    let run_key = |plan: &str, repeat| RunKey { plan: plan.to_owned(), kafka: "4.3.0".to_owned(), repeat };
+    let requested = [run_key("growth", 1), run_key("growth", 2), run_key("growth", 3)];
+    let report = Report { store: &store, requested: &requested, comparisons: &comparisons, counts: &counts, notes: &notes };
+    (report.summary(), report.details())
 }
 
 #[test]
@@ -76,9 +76,9 @@ fn tables_are_written_as_they_were_read_and_a_run_measured_again_replaces_its_ro
     assert_eq!(std::fs::read_to_string(folder.path().join("runs.csv")).unwrap(), RUNS);
     assert_eq!(Store::read(folder.path(), 20).unwrap(), store);
     let again = store.runs[0].clone();
-    let figure = FigureRow { values: Values(Vec::new()), ..store.figures[0].clone() };
-    store.put(again, vec![figure]);
-    let cell = Cell { plan: "growth".to_owned(), kafka: "4.3.0".to_owned(), repeat: 1 };
+    let metric_row = MetricRow { values: Values(Vec::new()), ..store.metrics[0].clone() };
+    store.put(again, vec![metric_row]);
+    let run_key = RunKey { plan: "growth".to_owned(), kafka: "4.3.0".to_owned(), repeat: 1 };
     assert_eq!(store.runs.len(), 4);
-    assert_eq!(store.figures.iter().filter(|row| crate::rows::cell_of(row) == cell).count(), 1);
+    assert_eq!(store.metrics.iter().filter(|row| crate::rows::run_key_of(row) == run_key).count(), 1);
 }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::Path;
 
-use super::{CONTROLS, Claim, age, claims_table, hold_to, rate, seconds};
-use crate::curve::{Point, Series, Words, draw};
+use super::{CONTROLS, Claim, age, check_claims, claims_table, rate, seconds};
+use crate::curve::{Labels, Point, Series, draw};
 use crate::max_age::{GrowthRow, MaxAge, PauseRow, RequestRow, SEEN_SLACK_MS};
 use crate::stats::Spread;
 use crate::table;
@@ -24,18 +24,18 @@ const COST: &str = "Metadata requests per second per 1,000 clients";
 /// A file cannot be written, or a claim does not hold.
 pub(crate) fn write(all: &MaxAge, out: &Path) -> anyhow::Result<()> {
     let (growth, pause) = (growth_series(&all.growth), pause_series(&all.pause));
-    let picture = |title, description, y, series: &[Series]| draw(Words { title, description, x: COST, y }, series);
+    let chart = |title, description, y, series: &[Series]| draw(Labels { title, description, x: COST, y }, series);
     let seen = "time to discover new partitions (point: median, line: maximum)";
     let waited = "outage per producer-partition pair (point: median, line: maximum)";
-    if let Some(svg) = picture("Partition discovery time and metadata load", seen, "seconds to discovery", &growth) {
+    if let Some(svg) = chart("Partition discovery time and metadata load", seen, "seconds to discovery", &growth) {
         table::write_text(&out.join(GROWTH), &svg)?;
     }
-    if let Some(svg) = picture("Frozen leader: outage and metadata load", waited, "seconds of outage", &pause) {
+    if let Some(svg) = chart("Frozen leader: outage and metadata load", waited, "seconds of outage", &pause) {
         table::write_text(&out.join(PAUSE), &svg)?;
     }
     let claims = claims(all);
     table::write_text(&out.join(PAGE), &text(all, &claims))?;
-    hold_to(&claims)
+    check_claims(&claims)
 }
 
 fn by<Row, Key: Ord>(rows: &[Row], key: impl Fn(&Row) -> Key) -> BTreeMap<Key, Vec<&Row>> {
@@ -101,12 +101,12 @@ fn claims(all: &MaxAge) -> Vec<Claim> {
         },
         pause_claim(
             "no outage exceeds the age plus `request.timeout.ms` (runs and groups with a leader frozen for longer)",
-            all.pause.iter().filter(|row| row.tries_bound()),
+            all.pause.iter().filter(|row| row.tests_bound()),
             |row| row.bound_ms,
         ),
         pause_claim(
             "with a shorter freeze, every partition recovers before the leader resumes (other runs and groups)",
-            all.pause.iter().filter(|row| !row.tries_bound()),
+            all.pause.iter().filter(|row| !row.tests_bound()),
             |row| row.frozen_ms,
         ),
         Claim {
@@ -119,15 +119,15 @@ fn claims(all: &MaxAge) -> Vec<Claim> {
 }
 
 /// The claim that no outage in these rows exceeds `limit_ms`.
-fn pause_claim<'r>(text: &str, rows: impl Iterator<Item = &'r PauseRow>, most_ms: fn(&PauseRow) -> i64) -> Claim {
+fn pause_claim<'r>(text: &str, rows: impl Iterator<Item = &'r PauseRow>, limit_ms: fn(&PauseRow) -> i64) -> Claim {
     let rows: Vec<&PauseRow> = rows.collect();
-    let worst = rows.iter().min_by_key(|row| most_ms(row) - row.outage_max_ms);
+    let worst = rows.iter().min_by_key(|row| limit_ms(row) - row.outage_max_ms);
     Claim {
         text: text.to_owned(),
-        holds: rows.iter().filter(|row| row.never == 0 && row.outage_max_ms <= most_ms(row)).count(),
+        holds: rows.iter().filter(|row| row.never == 0 && row.outage_max_ms <= limit_ms(row)).count(),
         of: rows.len(),
         worst: worst.map_or_else(String::new, |row| {
-            let (outage, most) = (seconds_of(row.outage_max_ms), seconds_of(most_ms(row)));
+            let (outage, most) = (seconds_of(row.outage_max_ms), seconds_of(limit_ms(row)));
             format!("{outage} of {most} (`{}`, {})", row.group, age(row.age_ms))
         }),
     }
@@ -182,16 +182,16 @@ fn growth_table(rows: &[GrowthRow]) -> String {
         "| age | runs | producers | median discovery time | maximum | requests/s per 1,000 clients |\n|---|---|---|---|---|---|\n"
             .to_owned();
     for (age_ms, rows) in by(rows, |row| row.age_ms) {
-        let (half, all) = (spread(&rows, |row| row.seen_median_ms), spread(&rows, |row| row.seen_max_ms));
+        let (medians, all) = (spread(&rows, |row| row.seen_median_ms), spread(&rows, |row| row.seen_max_ms));
         let producers: u64 = rows.iter().map(|row| row.producers).sum();
         let _ = writeln!(
             text,
             "| {} | {} | {producers} | {} ({} to {}) | {} ({} to {}) | {} |",
             age(age_ms),
             rows.len(),
-            seconds(half.median),
-            seconds(half.min),
-            seconds(half.max),
+            seconds(medians.median),
+            seconds(medians.min),
+            seconds(medians.max),
             seconds(all.median),
             seconds(all.min),
             seconds(all.max),
@@ -206,15 +206,15 @@ fn pause_table(rows: &[PauseRow]) -> String {
         "| producers | age | runs | median outage | longest outage | requests/s per 1,000 clients |\n|---|---|---|---|---|---|\n"
             .to_owned();
     for ((group, age_ms), rows) in by(rows, |row| (row.group.clone(), row.age_ms)) {
-        let (half, longest) = (spread(&rows, |row| row.outage_median_ms), spread(&rows, |row| row.outage_max_ms));
+        let (medians, longest) = (spread(&rows, |row| row.outage_median_ms), spread(&rows, |row| row.outage_max_ms));
         let _ = writeln!(
             text,
             "| {group} | {} | {} | {} ({} to {}) | {} ({} to {}) | {} |",
             age(age_ms),
             rows.len(),
-            seconds(half.median),
-            seconds(half.min),
-            seconds(half.max),
+            seconds(medians.median),
+            seconds(medians.min),
+            seconds(medians.max),
             seconds(longest.median),
             seconds(longest.min),
             seconds(longest.max),
@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn the_page_has_its_tables_and_pictures_and_is_held_to_its_claims() {
+    fn the_page_has_its_tables_charts_and_claims() {
         let folder = tempfile::tempdir().unwrap();
         write(&all(vec![growth(2000, 2_100), growth(10_000, 9_900), growth(2000, 1_900)], 0), folder.path()).unwrap();
         let page = std::fs::read_to_string(folder.path().join(PAGE)).unwrap();
@@ -324,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn a_single_run_or_producer_astray_is_told_and_fails() {
+    fn a_single_run_or_producer_out_of_range_fails() {
         let stuck = |age_ms: u64, outage_max_ms: i64| {
             let mut all = all(vec![growth(2000, 2_250)], 0);
             all.pause.push(pause("plain", age_ms, outage_max_ms));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::Path;
 
-use super::{CONTROLS, Claim, age, claims_table, hold_to, seconds};
+use super::{CONTROLS, Claim, age, check_claims, claims_table, seconds};
 use crate::roll::{Comparison, RollRow, by_age};
 use crate::stats::Spread;
 use crate::table;
@@ -62,21 +62,21 @@ pub(crate) fn write(rows: &[RollRow], comparison: &Comparison, about: &str, out:
     for sentence in &comparison.summary {
         let _ = writeln!(text, "- {sentence}");
     }
-    let _ = write!(text, "\n## Time by layer\n\n{}", charges(rows));
+    let _ = write!(text, "\n## Time by layer\n\n{}", layer_table(rows));
     let _ = write!(text, "\n## Checks on every run\n\n{}\n{about}.\n\n{CONTROLS}\n", claims_table(&claims));
     table::write_text(&out.join(PAGE), &text)?;
-    hold_to(&claims)
+    check_claims(&claims)
 }
 
 /// Counts the judgements: `no-difference-shown: 7, same-in-every-run: 2`.
-fn in_words(judgements: &[&str]) -> String {
+fn count_judgements(judgements: &[&str]) -> String {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
     judgements.iter().for_each(|is| *counts.entry(is).or_default() += 1);
     counts.iter().map(|(is, count)| format!("{is}: {count}")).collect::<Vec<_>>().join(", ")
 }
 
 /// A table that attributes the longest waits to layers.
-fn charges(rows: &[RollRow]) -> String {
+fn layer_table(rows: &[RollRow]) -> String {
     let mut text = "\
 The setting affects only the time until a client's cache has the new leader. This table divides the longest wait after each kill by layer.
 
@@ -88,10 +88,10 @@ The setting affects only the time until a client's cache has the new leader. Thi
         let sum = |value: fn(&RollRow) -> i64| rows.iter().map(|row| value(row)).sum::<i64>();
         let kills = rows.iter().map(|row| row.kills).sum::<usize>();
         let (waited_ms, detected_ms) = (sum(|row| row.waited_ms), sum(|row| row.detected_ms));
-        let most_ms = rows.iter().map(|row| row.client_cache_max_ms).max().unwrap_or(0);
+        let max_ms = rows.iter().map(|row| row.client_cache_max_ms).max().unwrap_or(0);
         let _ = writeln!(
             text,
-            "| {} | {kills} | {} | {} % | {most_ms} ms |",
+            "| {} | {kills} | {} | {} % | {max_ms} ms |",
             age(age_ms),
             seconds_of(rounded(waited_ms, i64::try_from(kills).unwrap_or(i64::MAX))),
             rounded(100 * detected_ms, waited_ms)
@@ -113,7 +113,7 @@ fn seconds_of(ms: i64) -> String {
 fn claims(rows: &[RollRow], comparison: &Comparison) -> Vec<Claim> {
     let lost: u64 = rows.iter().map(|row| row.failed_or_unknown).sum();
     let of_outage = |metric: &str| {
-        let differences = comparison.figures.iter().filter(|figure| figure.is_of(metric)).flat_map(|figure| &figure.differences);
+        let differences = comparison.figures.iter().filter(|compared| compared.is_of(metric)).flat_map(|compared| &compared.differences);
         differences.map(|difference| difference.judgement.is.as_str()).collect::<Vec<_>>()
     };
     let outages: Vec<&str> = ["outage.max", "outage.median"].into_iter().flat_map(of_outage).collect();
@@ -128,7 +128,7 @@ fn claims(rows: &[RollRow], comparison: &Comparison) -> Vec<Claim> {
             text: "outages do not differ significantly (metrics)".to_owned(),
             holds: outages.iter().filter(|is| matches!(**is, "no-difference-shown" | "same-in-every-run")).count(),
             of: outages.len(),
-            worst: in_words(&outages),
+            worst: count_judgements(&outages),
         },
         Claim {
             text: format!("the longest wait after a kill spends at most {CLIENT_CACHE_MAX_MS} ms in the client cache (runs)"),
@@ -173,13 +173,13 @@ mod tests {
     }
 
     fn comparison(is: &str) -> Comparison {
-        let figure = |metric: &str| format!(r#"{{"name":{{"metric":"{metric}"}},"differences":[{{"judgement":{{"is":"{is}"}}}}]}}"#);
-        let text = format!(r#"{{"summary":["No difference."],"figures":[{},{}]}}"#, figure("outage.max"), figure("records.ok"));
+        let compared = |metric: &str| format!(r#"{{"name":{{"metric":"{metric}"}},"differences":[{{"judgement":{{"is":"{is}"}}}}]}}"#);
+        let text = format!(r#"{{"summary":["No difference."],"figures":[{},{}]}}"#, compared("outage.max"), compared("records.ok"));
         serde_json::from_str(&text).unwrap()
     }
 
     #[test]
-    fn the_page_says_what_the_comparison_says() {
+    fn the_page_shows_the_conclusions_of_the_comparison() {
         let folder = tempfile::tempdir().unwrap();
         write(&[row(5_000, 12_600, 0), row(600_000, 12_400, 0)], &comparison("no-difference-shown"), "chaos 1", folder.path()).unwrap();
         let page = std::fs::read_to_string(folder.path().join(PAGE)).unwrap();
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn an_outage_under_another_name_is_one() {
+    fn an_outage_metric_is_found_by_its_alias() {
         let text = r#"{"summary":[],"figures":[{"name":{"metric":"outage.max"},"also":[{"metric":"outage.median"}],"differences":[{"judgement":{"is":"difference"}}]}]}"#;
         let comparison = serde_json::from_str(text).unwrap();
         let claims = claims(&[row(5_000, 12_600, 0)], &comparison);

@@ -7,15 +7,15 @@ use anyhow::Context as _;
 use kafka_chaos::cluster::daemon::Daemon;
 use kafka_chaos::cluster::inventory;
 
-use super::blow::Blow;
-use super::draw::{Command, Moment, Trial};
+use super::fault::Fault;
 use super::folder::{Folder, read};
-use super::round::{Site, runs_of};
+use super::round::{Environment, runs_of};
+use super::schedule::{Command, Moment, Trial};
 
 #[derive(Debug)]
-pub(crate) struct Scene<'a> {
+pub(crate) struct RoundState<'a> {
     pub(crate) trial: &'a Trial,
-    pub(crate) site: &'a Site<'a>,
+    pub(crate) site: &'a Environment<'a>,
     pub(crate) out: &'a Path,
     /// `None` if it did not exit and had to be killed.
     pub(crate) status: Option<ExitStatus>,
@@ -23,15 +23,15 @@ pub(crate) struct Scene<'a> {
     /// The contents of each run's `facts.jsonl` as read during the round, with the run's folder.
     pub(crate) seen: &'a [(Vec<u8>, PathBuf)],
     /// Its standard error.
-    pub(crate) said: &'a str,
+    pub(crate) stderr: &'a str,
 }
 
 /// The results of the checks.
 #[derive(Debug, Default)]
-pub(crate) struct Left {
+pub(crate) struct CheckResults {
     pub(crate) verdict: String,
     pub(crate) reasons: Vec<String>,
-    pub(crate) facts: usize,
+    pub(crate) events: usize,
     pub(crate) cleaned: usize,
     pub(crate) problems: Vec<String>,
 }
@@ -40,51 +40,51 @@ pub(crate) struct Left {
 ///
 /// # Errors
 /// A check could not be performed.
-pub(crate) fn after(scene: &Scene<'_>) -> anyhow::Result<Left> {
-    let mut left = Left { verdict: "none".to_owned(), ..Left::default() };
-    if scene.said.contains("panicked") || scene.said.contains("internal error") {
-        left.problems.push(format!("a panic; output:\n{}", scene.said));
+pub(crate) fn after(state: &RoundState<'_>) -> anyhow::Result<CheckResults> {
+    let mut results = CheckResults { verdict: "none".to_owned(), ..CheckResults::default() };
+    if state.stderr.contains("panicked") || state.stderr.contains("internal error") {
+        results.problems.push(format!("a panic; output:\n{}", state.stderr));
     }
-    let of_run = [scene.out.to_owned()];
-    let of_comparison = runs_of(scene.out);
-    let folders: &[PathBuf] = if scene.trial.command == Command::Compare { &of_comparison } else { &of_run };
+    let of_run = [state.out.to_owned()];
+    let of_comparison = runs_of(state.out);
+    let folders: &[PathBuf] = if state.trial.command == Command::Compare { &of_comparison } else { &of_run };
     for path in folders {
         let folder = read(path);
-        left.facts += folder.facts;
-        (left.verdict, left.reasons) = (folder.verdict.clone(), folder.reasons.clone());
-        left.problems.extend(folder.problems.iter().cloned());
-        if scene.trial.blow != Blow::Kill && !folder.parts.is_empty() {
-            left.problems.push(format!("incomplete files: {}", folder.parts.join(", ")));
+        results.events += folder.events;
+        (results.verdict, results.reasons) = (folder.verdict.clone(), folder.reasons.clone());
+        results.problems.extend(folder.problems.iter().cloned());
+        if state.trial.fault != Fault::Kill && !folder.parts.is_empty() {
+            results.problems.push(format!("incomplete files: {}", folder.parts.join(", ")));
         }
-        report(scene.site, path, &folder, &mut left.problems)?;
+        report(state.site, path, &folder, &mut results.problems)?;
     }
     // Only the last run of a comparison is affected by the fault.
-    left.problems.extend(ending(scene, &read(folders.last().map_or(scene.out, PathBuf::as_path))));
-    for (seen, path) in scene.seen.iter().filter(|(seen, path)| !read(path).bytes.starts_with(seen)) {
-        left.problems.push(format!("{} bytes of events disappeared from {}", seen.len(), path.display()));
+    results.problems.extend(ending(state, &read(folders.last().map_or(state.out, PathBuf::as_path))));
+    for (seen, path) in state.seen.iter().filter(|(seen, path)| !read(path).bytes.starts_with(seen)) {
+        results.problems.push(format!("{} bytes of events disappeared from {}", seen.len(), path.display()));
     }
-    clean(scene, &mut left)?;
-    match scene.site.foreign.change() {
-        Ok(change) => left.problems.extend(change),
-        Err(error) => left.problems.push(format!("cannot inspect the unrelated Docker resources: {error:#}")),
+    clean(state, &mut results)?;
+    match state.site.foreign.change() {
+        Ok(change) => results.problems.extend(change),
+        Err(error) => results.problems.push(format!("cannot inspect the unrelated Docker resources: {error:#}")),
     }
-    Ok(left)
+    Ok(results)
 }
 
 /// Prefixes of the UNKNOWN reasons that a frozen or starved run may have. The fault can cover its whole baseline.
 const LATE: &[&str] = &["the load generator was late:", "no record was acknowledged in the baseline"];
 /// The same for a run that was merely on a busy machine.
-const LATE_BY_ITSELF: &[&str] = &["the load generator was late: p99"];
+const LATE_WITHOUT_FAULT: &[&str] = &["the load generator was late: p99"];
 
 /// Describes a wrong exit code or verdict.
-fn ending(scene: &Scene<'_>, folder: &Folder) -> Option<String> {
-    let code = scene.status?.code();
-    let wrong = match scene.trial.blow {
-        Blow::Kill => killed(scene.trial, code, folder),
-        blow if blow.ends() => stopped(scene.trial, code, folder),
-        _ => gone_on(scene.trial, code, folder),
+fn ending(state: &RoundState<'_>, folder: &Folder) -> Option<String> {
+    let code = state.status?.code();
+    let wrong = match state.trial.fault {
+        Fault::Kill => killed(state.trial, code, folder),
+        fault if fault.ends() => stopped(state.trial, code, folder),
+        _ => continued(state.trial, code, folder),
     }?;
-    Some(format!("{wrong}: code {code:?}, verdict {} for {:?}; output:\n{}", folder.verdict, folder.reasons, scene.said))
+    Some(format!("{wrong}: code {code:?}, verdict {} for {:?}; output:\n{}", folder.verdict, folder.reasons, state.stderr))
 }
 
 fn code_of(verdict: &str) -> i32 {
@@ -109,37 +109,37 @@ fn is_over(trial: &Trial, code: Option<i32>, folder: &Folder) -> bool {
 fn killed(trial: &Trial, code: Option<i32>, folder: &Folder) -> Option<&'static str> {
     let has_no_load =
         trial.command == Command::Compare || matches!(trial.moment, Moment::Containers | Moment::Waiting | Moment::Topics | Moment::WarmUp);
-    let is_told = match folder.verdict.as_str() {
+    let is_verdict_valid = match folder.verdict.as_str() {
         "INTERRUPTED" => true,
         "none" => has_no_load,
         _ => folder.has_ended,
     };
     match code {
         Some(_) if !is_over(trial, code, folder) => Some("not killed"),
-        None if !is_told => Some("killed, but the verdict is not INTERRUPTED"),
+        None if !is_verdict_valid => Some("killed, but the verdict is not INTERRUPTED"),
         _ => None,
     }
 }
 
 fn stopped(trial: &Trial, code: Option<i32>, folder: &Folder) -> Option<&'static str> {
-    let is_told = match folder.verdict.as_str() {
+    let is_verdict_valid = match folder.verdict.as_str() {
         "INTERRUPTED" => true,
         "none" => trial.command == Command::Compare,
         _ => is_late(trial),
     };
-    let is_well = (code == Some(130) && is_told) || is_over(trial, code, folder);
-    (!is_well).then_some("wrong result for an interrupted run")
+    let is_valid = (code == Some(130) && is_verdict_valid) || is_over(trial, code, folder);
+    (!is_valid).then_some("wrong result for an interrupted run")
 }
 
-fn gone_on(trial: &Trial, code: Option<i32>, folder: &Folder) -> Option<&'static str> {
+fn continued(trial: &Trial, code: Option<i32>, folder: &Folder) -> Option<&'static str> {
     let is_unknown = folder.verdict == "UNKNOWN";
     // A closed output must not make a run UNKNOWN. Only generator lateness may.
-    let may_be = if matches!(trial.blow, Blow::CloseOutput | Blow::CloseErrors) { LATE_BY_ITSELF } else { LATE };
+    let allowed = if matches!(trial.fault, Fault::CloseOutput | Fault::CloseErrors) { LATE_WITHOUT_FAULT } else { LATE };
     if code != Some(code_of(&folder.verdict)) || code == Some(130) {
         Some("the run should have continued")
-    } else if must_be_unknown(trial.blow, trial.moment) && !is_unknown {
+    } else if must_be_unknown(trial.fault, trial.moment) && !is_unknown {
         Some("the generator was late, but the verdict is not UNKNOWN")
-    } else if is_unknown && !folder.reasons.iter().all(|reason| may_be.iter().any(|words| reason.starts_with(words))) {
+    } else if is_unknown && !folder.reasons.iter().all(|reason| allowed.iter().any(|prefix| reason.starts_with(prefix))) {
         Some("the verdict is UNKNOWN for a reason unrelated to the fault")
     } else if !is_unknown && folder.verdict != "PASS" {
         Some("unexpected verdict for this plan")
@@ -149,42 +149,42 @@ fn gone_on(trial: &Trial, code: Option<i32>, folder: &Folder) -> Option<&'static
 }
 
 /// Whether the fault delays the generator enough to invalidate the metrics.
-fn must_be_unknown(blow: Blow, moment: Moment) -> bool {
-    match blow {
-        Blow::Freeze => {
+fn must_be_unknown(fault: Fault, moment: Moment) -> bool {
+    match fault {
+        Fault::Freeze => {
             matches!(moment, Moment::WarmUp | Moment::Steady | Moment::Paused | Moment::CutOff | Moment::Disconnected | Moment::Recovery)
         }
         // In later phases, the lateness stays below the outage threshold.
-        Blow::Starve => moment == Moment::Steady,
+        Fault::Starve => moment == Moment::Steady,
         _ => false,
     }
 }
 
 /// `chaos report` must reproduce the run's own files, if they are complete.
-fn report(site: &Site<'_>, path: &Path, folder: &Folder, problems: &mut Vec<String>) -> anyhow::Result<()> {
+fn report(site: &Environment<'_>, path: &Path, folder: &Folder, problems: &mut Vec<String>) -> anyhow::Result<()> {
     let path = path.to_str().context("a folder's name")?;
-    let told = chaos(site, &["report", "--json", path])?;
-    if folder.facts == 0 {
-        if told.status.code() != Some(3) || !text(&told.stderr).contains("error:") {
-            problems.push(format!("report of a folder without facts: {}, {}", told.status, text(&told.stderr)));
+    let reported = chaos(site, &["report", "--json", path])?;
+    if folder.events == 0 {
+        if reported.status.code() != Some(3) || !text(&reported.stderr).contains("error:") {
+            problems.push(format!("report of a folder without facts: {}, {}", reported.status, text(&reported.stderr)));
         }
         return Ok(());
     }
-    if !matches!(told.status.code(), Some(0 | 1 | 4 | 130)) {
-        problems.push(format!("report: {}, {}", told.status, text(&told.stderr)));
+    if !matches!(reported.status.code(), Some(0 | 1 | 4 | 130)) {
+        problems.push(format!("report: {}, {}", reported.status, text(&reported.stderr)));
         return Ok(());
     }
-    if folder.is_complete && told.stdout != folder.run {
+    if folder.is_complete && reported.stdout != folder.run {
         problems.push("report --json differs from run.json".to_owned());
     }
-    if !folder.has_ended && told.status.code() != Some(130) {
-        problems.push(format!("report of a run without an end: {}", told.status));
+    if !folder.has_ended && reported.status.code() != Some(130) {
+        problems.push(format!("report of a run without an end: {}", reported.status));
     }
     let page = Path::new(path).join("report.html");
     let drawn = std::fs::read(&page).ok();
     let again = chaos(site, &["report", path])?;
     let redrawn = std::fs::read(&page).ok();
-    if again.status.code() != told.status.code() || redrawn.is_none() {
+    if again.status.code() != reported.status.code() || redrawn.is_none() {
         problems.push(format!("report: {}, {}", again.status, text(&again.stderr)));
     }
     if folder.is_complete && drawn.is_some() && drawn != redrawn {
@@ -194,28 +194,28 @@ fn report(site: &Site<'_>, path: &Path, folder: &Folder, problems: &mut Vec<Stri
 }
 
 /// Checks that no Docker resources remain after a clean exit, or after `chaos clean`.
-fn clean(scene: &Scene<'_>, left: &mut Left) -> anyhow::Result<()> {
-    let before = ours(scene)?;
-    left.cleaned = before.len();
-    let was_killed = scene.trial.blow == Blow::Kill || scene.status.is_none();
+fn clean(state: &RoundState<'_>, results: &mut CheckResults) -> anyhow::Result<()> {
+    let before = own_resources(state)?;
+    results.cleaned = before.len();
+    let was_killed = state.trial.fault == Fault::Kill || state.status.is_none();
     if !was_killed && !before.is_empty() {
-        left.problems.push(format!("the run left {}", before.join(", ")));
+        results.problems.push(format!("the run left {}", before.join(", ")));
     }
-    let cleaned = chaos(scene.site, &["clean"])?;
+    let cleaned = chaos(state.site, &["clean"])?;
     if !cleaned.status.success() {
-        left.problems.push(format!("chaos clean: {}, {}", cleaned.status, text(&cleaned.stderr)));
+        results.problems.push(format!("chaos clean: {}, {}", cleaned.status, text(&cleaned.stderr)));
     }
-    let after = ours(scene)?;
+    let after = own_resources(state)?;
     if !after.is_empty() {
-        left.problems.push(format!("chaos clean has left {}", after.join(", ")));
+        results.problems.push(format!("chaos clean has left {}", after.join(", ")));
     }
     Ok(())
 }
 
 /// The names of the remaining Docker resources that the round's process created.
-fn ours(scene: &Scene<'_>) -> anyhow::Result<Vec<String>> {
-    let runs = scene.site.runtime.block_on(async { inventory::all(&Daemon::connect().await?).await })?;
-    let of_child = runs.into_values().filter(|objects| objects.owner().is_none_or(|owner| owner.pid == scene.pid));
+fn own_resources(state: &RoundState<'_>) -> anyhow::Result<Vec<String>> {
+    let runs = state.site.runtime.block_on(async { inventory::all(&Daemon::connect().await?).await })?;
+    let of_child = runs.into_values().filter(|objects| objects.owner().is_none_or(|owner| owner.pid == state.pid));
     let names = of_child.flat_map(|objects| {
         let others = objects.networks.into_iter().chain(objects.volumes).map(|object| object.name);
         objects.containers.into_iter().map(|container| container.name).chain(others)
@@ -223,7 +223,7 @@ fn ours(scene: &Scene<'_>) -> anyhow::Result<Vec<String>> {
     Ok(names.collect())
 }
 
-fn chaos(site: &Site<'_>, arguments: &[&str]) -> anyhow::Result<Output> {
+fn chaos(site: &Environment<'_>, arguments: &[&str]) -> anyhow::Result<Output> {
     Program::new(site.chaos).args(arguments).env("NO_COLOR", "1").output().context("cannot start chaos")
 }
 
@@ -238,51 +238,53 @@ mod tests {
     use super::*;
 
     /// The problem with a round that ended like this, if any.
-    fn wrong(command: Command, blow: Blow, moment: Moment, code: Option<i32>, verdict: &str, reasons: &[&str]) -> Option<&'static str> {
-        let trial = Trial { number: 1, command, blow, moment, after: Duration::ZERO };
+    fn wrong(command: Command, fault: Fault, moment: Moment, code: Option<i32>, verdict: &str, reasons: &[&str]) -> Option<&'static str> {
+        let trial = Trial { number: 1, command, fault, moment, after: Duration::ZERO };
         let reasons = reasons.iter().map(|reason| (*reason).to_owned()).collect();
         let folder = Folder { verdict: verdict.to_owned(), reasons, has_ended: verdict != "INTERRUPTED", ..Folder::default() };
-        match blow {
-            Blow::Kill => killed(&trial, code, &folder),
-            _ if blow.ends() => stopped(&trial, code, &folder),
-            _ => gone_on(&trial, code, &folder),
+        match fault {
+            Fault::Kill => killed(&trial, code, &folder),
+            _ if fault.ends() => stopped(&trial, code, &folder),
+            _ => continued(&trial, code, &folder),
         }
     }
 
     #[test]
-    fn what_is_killed_must_not_look_complete() {
-        let run = |moment, code, verdict| wrong(Command::OneNode, Blow::Kill, moment, code, verdict, &[]).is_none();
+    fn a_killed_run_must_not_look_complete() {
+        let run = |moment, code, verdict| wrong(Command::OneNode, Fault::Kill, moment, code, verdict, &[]).is_none();
         assert!(run(Moment::Steady, None, "INTERRUPTED") && run(Moment::Topics, None, "none") && run(Moment::Removal, None, "PASS"));
         assert!(run(Moment::Report, Some(0), "PASS"), "it was quicker than the blow");
         assert!(!run(Moment::Steady, None, "none") && !run(Moment::Steady, Some(0), "PASS") && !run(Moment::Report, Some(1), "PASS"));
-        assert!(wrong(Command::Compare, Blow::Kill, Moment::Report, None, "none", &[]).is_none());
-        assert!(wrong(Command::Compare, Blow::Kill, Moment::Report, Some(0), "PASS", &[]).is_some());
+        assert!(wrong(Command::Compare, Fault::Kill, Moment::Report, None, "none", &[]).is_none());
+        assert!(wrong(Command::Compare, Fault::Kill, Moment::Report, Some(0), "PASS", &[]).is_some());
     }
 
     #[test]
-    fn what_is_stopped_says_so() {
-        let run = |moment, code, verdict| wrong(Command::OneNode, Blow::Terminate, moment, Some(code), verdict, &[]).is_none();
+    fn a_stopped_run_reports_the_interruption() {
+        let run = |moment, code, verdict| wrong(Command::OneNode, Fault::Terminate, moment, Some(code), verdict, &[]).is_none();
         assert!(run(Moment::Steady, 130, "INTERRUPTED") && run(Moment::Drain, 130, "PASS") && run(Moment::Drain, 0, "PASS"));
         assert!(!run(Moment::Steady, 130, "PASS") && !run(Moment::Steady, 0, "PASS") && !run(Moment::Topics, 130, "none"));
-        let compare = |moment, code, verdict| wrong(Command::Compare, Blow::Interrupt, moment, Some(code), verdict, &[]).is_none();
+        let compare = |moment, code, verdict| wrong(Command::Compare, Fault::Interrupt, moment, Some(code), verdict, &[]).is_none();
         assert!(compare(Moment::Waiting, 130, "none") && compare(Moment::Report, 130, "PASS"));
         assert!(!compare(Moment::Report, 0, "PASS") && !compare(Moment::Steady, 130, "PASS"));
     }
 
     #[test]
-    fn what_goes_on_doubts_nothing_but_what_the_blow_spoils() {
+    fn a_run_that_continues_is_unknown_only_because_of_the_fault() {
         let stall = "the load generator was late: it stood still for 3000 ms";
         let busy = "the load generator was late: p99 30 ms in the baseline";
         let run =
-            |blow, moment, code, verdict, reasons: &[&str]| wrong(Command::OneNode, blow, moment, Some(code), verdict, reasons).is_none();
-        assert!(run(Blow::Freeze, Moment::Steady, 4, "UNKNOWN", &[stall]) && run(Blow::Freeze, Moment::Drain, 0, "PASS", &[]));
+            |fault, moment, code, verdict, reasons: &[&str]| wrong(Command::OneNode, fault, moment, Some(code), verdict, reasons).is_none();
+        assert!(run(Fault::Freeze, Moment::Steady, 4, "UNKNOWN", &[stall]) && run(Fault::Freeze, Moment::Drain, 0, "PASS", &[]));
         let empty = "no record was acknowledged in the baseline: outages cannot be told from ordinary slowness";
-        assert!(run(Blow::Freeze, Moment::WarmUp, 4, "UNKNOWN", &[stall, empty]));
-        assert!(!run(Blow::Freeze, Moment::Steady, 0, "PASS", &[]) && !run(Blow::Freeze, Moment::Steady, 4, "UNKNOWN", &[stall, "lost"]));
-        assert!(run(Blow::CloseOutput, Moment::Steady, 0, "PASS", &[]) && run(Blow::CloseErrors, Moment::Steady, 4, "UNKNOWN", &[busy]));
-        assert!(!run(Blow::CloseErrors, Moment::Steady, 4, "UNKNOWN", &[stall]) && !run(Blow::CloseOutput, Moment::Steady, 1, "FAIL", &[]));
+        assert!(run(Fault::Freeze, Moment::WarmUp, 4, "UNKNOWN", &[stall, empty]));
+        assert!(!run(Fault::Freeze, Moment::Steady, 0, "PASS", &[]) && !run(Fault::Freeze, Moment::Steady, 4, "UNKNOWN", &[stall, "lost"]));
+        assert!(run(Fault::CloseOutput, Moment::Steady, 0, "PASS", &[]) && run(Fault::CloseErrors, Moment::Steady, 4, "UNKNOWN", &[busy]));
         assert!(
-            !run(Blow::CloseOutput, Moment::Steady, 130, "INTERRUPTED", &[]) && !run(Blow::CloseOutput, Moment::Steady, 4, "PASS", &[])
+            !run(Fault::CloseErrors, Moment::Steady, 4, "UNKNOWN", &[stall]) && !run(Fault::CloseOutput, Moment::Steady, 1, "FAIL", &[])
+        );
+        assert!(
+            !run(Fault::CloseOutput, Moment::Steady, 130, "INTERRUPTED", &[]) && !run(Fault::CloseOutput, Moment::Steady, 4, "PASS", &[])
         );
     }
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 
 /// The polling interval.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A running `chaos`.
 #[derive(Debug)]
@@ -18,10 +18,10 @@ pub(crate) struct Child {
     process: Process,
     /// Lines of standard error.
     lines: Receiver<String>,
-    said: Arc<Mutex<String>>,
+    stderr_text: Arc<Mutex<String>>,
     /// Standard output is only a summary that fits into the pipe's buffer, so it is never read.
     output: Option<PipeReader>,
-    is_deaf: Arc<AtomicBool>,
+    is_stderr_closed: Arc<AtomicBool>,
 }
 
 impl Child {
@@ -34,22 +34,22 @@ impl Child {
         let process = command.stdin(Stdio::null()).stdout(stdout).stderr(stderr_end).spawn().context("cannot start chaos")?;
         // `command` still holds the pipes' write ends, which would keep the readers from seeing EOF.
         command.stdout(Stdio::null()).stderr(Stdio::null());
-        let said = Arc::new(Mutex::new(String::new()));
-        let is_deaf = Arc::new(AtomicBool::new(false));
+        let stderr_text = Arc::new(Mutex::new(String::new()));
+        let is_stderr_closed = Arc::new(AtomicBool::new(false));
         let (line, lines) = channel();
-        let (heard, deaf) = (Arc::clone(&said), Arc::clone(&is_deaf));
+        let (captured, closed) = (Arc::clone(&stderr_text), Arc::clone(&is_stderr_closed));
         std::thread::spawn(move || {
             let mut reader = BufReader::new(stderr);
             let mut text = String::new();
-            while !deaf.load(Ordering::Relaxed) && matches!(reader.read_line(&mut text), Ok(1..)) {
-                if let Ok(mut said) = heard.lock() {
-                    said.push_str(&text);
+            while !closed.load(Ordering::Relaxed) && matches!(reader.read_line(&mut text), Ok(1..)) {
+                if let Ok(mut stderr_text) = captured.lock() {
+                    stderr_text.push_str(&text);
                 }
                 // Send errors do not matter: lines are only awaited until the fault's moment.
                 let _ = line.send(std::mem::take(&mut text));
             }
         });
-        Ok(Self { process, lines, said, output: Some(output), is_deaf })
+        Ok(Self { process, lines, stderr_text, output: Some(output), is_stderr_closed })
     }
 
     pub(crate) fn pid(&self) -> u32 {
@@ -57,16 +57,16 @@ impl Child {
     }
 
     /// Its standard error so far.
-    pub(crate) fn said(&self) -> String {
-        self.said.lock().map(|said| said.clone()).unwrap_or_default()
+    pub(crate) fn stderr_text(&self) -> String {
+        self.stderr_text.lock().map(|stderr_text| stderr_text.clone()).unwrap_or_default()
     }
 
     /// Waits for a line that contains `part`. Returns `false` on a timeout or when standard error closes.
-    pub(crate) fn comes_to(&self, part: &str, within: Duration) -> bool {
-        let looks = within.as_millis() / LOOK_EVERY.as_millis();
+    pub(crate) fn wait_for_line(&self, part: &str, timeout: Duration) -> bool {
+        let polls = timeout.as_millis() / POLL_INTERVAL.as_millis();
         let mut idle = 0;
-        while idle < looks {
-            match self.lines.recv_timeout(LOOK_EVERY) {
+        while idle < polls {
+            match self.lines.recv_timeout(POLL_INTERVAL) {
                 Ok(line) if line.contains(part) => return true,
                 Ok(_) => {}
                 Err(RecvTimeoutError::Timeout) => idle += 1,
@@ -97,7 +97,7 @@ impl Child {
 
     /// Closes the read end of its standard error after its next line.
     pub(crate) fn close_errors(&mut self) {
-        self.is_deaf.store(true, Ordering::Relaxed);
+        self.is_stderr_closed.store(true, Ordering::Relaxed);
     }
 
     /// Whether it has exited.
@@ -112,12 +112,12 @@ impl Child {
     ///
     /// # Errors
     /// Its status cannot be read.
-    pub(crate) fn end(&mut self, within: Duration) -> anyhow::Result<Option<ExitStatus>> {
-        for _ in 0..within.as_millis() / LOOK_EVERY.as_millis() {
+    pub(crate) fn end(&mut self, timeout: Duration) -> anyhow::Result<Option<ExitStatus>> {
+        for _ in 0..timeout.as_millis() / POLL_INTERVAL.as_millis() {
             if let Some(status) = self.process.try_wait()? {
                 return Ok(Some(status));
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
         Ok(self.process.try_wait()?)
     }

@@ -10,7 +10,7 @@ pub(crate) struct Folder {
     /// `facts.jsonl`.
     pub(crate) bytes: Vec<u8>,
     /// The number of its complete lines.
-    pub(crate) facts: usize,
+    pub(crate) events: usize,
     /// Whether they include the `run_ended` event.
     pub(crate) has_ended: bool,
     /// `run.json`.
@@ -32,20 +32,20 @@ pub(crate) fn read(path: &Path) -> Folder {
     let mut folder = Folder { verdict: "none".to_owned(), ..Folder::default() };
     folder.bytes = fs::read(path.join("facts.jsonl")).unwrap_or_default();
     for line in folder.bytes.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")) {
-        folder.facts += 1;
+        folder.events += 1;
         match serde_json::from_slice::<Value>(line) {
-            Ok(fact) if fact["fact"].is_string() && fact["time_us"].is_i64() => folder.has_ended |= fact["fact"] == "run_ended",
-            Ok(_) => folder.problems.push(format!("line {} of facts.jsonl is not an event", folder.facts)),
-            Err(error) => folder.problems.push(format!("line {} of facts.jsonl: {error}", folder.facts)),
+            Ok(event) if event["fact"].is_string() && event["time_us"].is_i64() => folder.has_ended |= event["fact"] == "run_ended",
+            Ok(_) => folder.problems.push(format!("line {} of facts.jsonl is not an event", folder.events)),
+            Err(error) => folder.problems.push(format!("line {} of facts.jsonl: {error}", folder.events)),
         }
     }
     if let Ok(run) = fs::read(path.join("run.json")) {
         match serde_json::from_slice::<Value>(&run) {
-            Ok(said) => {
-                folder.verdict = said["verdict"].as_str().unwrap_or("not told").to_owned();
-                let reasons = said["reasons"].as_array().into_iter().flatten();
+            Ok(json) => {
+                folder.verdict = json["verdict"].as_str().unwrap_or("not told").to_owned();
+                let reasons = json["reasons"].as_array().into_iter().flatten();
                 folder.reasons = reasons.filter_map(Value::as_str).map(str::to_owned).collect();
-                folder.is_complete = folder.has_ended && !said["ended_at"].is_null();
+                folder.is_complete = folder.has_ended && !json["ended_at"].is_null();
             }
             Err(error) => folder.problems.push(format!("run.json: {error}")),
         }
@@ -63,9 +63,9 @@ mod tests {
 
     const END: &str = "{\"time_us\":1,\"fact\":\"run_ended\"}\n";
 
-    fn folder(facts: &str, run: Option<&str>) -> Folder {
+    fn folder(events: &str, run: Option<&str>) -> Folder {
         let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join("facts.jsonl"), facts).unwrap();
+        fs::write(folder.path().join("facts.jsonl"), events).unwrap();
         if let Some(run) = run {
             fs::write(folder.path().join("run.json"), run).unwrap();
         }
@@ -73,9 +73,9 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_last_line_is_no_problem_and_a_broken_one_before_it_is() {
+    fn only_the_last_line_may_be_truncated() {
         let cut = folder(&format!("{END}{{\"time"), Some(r#"{"verdict":"PASS","ended_at":"now"}"#));
-        assert_eq!((cut.facts, cut.has_ended, cut.is_complete, cut.problems.len()), (1, true, true, 0));
+        assert_eq!((cut.events, cut.has_ended, cut.is_complete, cut.problems.len()), (1, true, true, 0));
         assert_eq!(folder(&format!("x\n{END}"), None).problems.len(), 1);
         assert_eq!(folder(END, Some("{")).problems.len(), 1);
         assert_eq!(read(Path::new("/nowhere")).verdict, "none");

@@ -11,17 +11,17 @@ const VOLUME: &str = "{{.Name}} {{.CreatedAt}} {{json .Labels}}";
 
 /// The unrelated resources. They are removed on drop.
 #[derive(Debug)]
-pub(crate) struct Foreign {
+pub(crate) struct UnrelatedResources {
     name: String,
     before: String,
 }
 
-impl Foreign {
+impl UnrelatedResources {
     /// Creates them. The container has one of chaos's labels, but not the one that marks ownership.
     ///
     /// # Errors
     /// The container engine rejects a command.
-    pub(crate) fn make(image: &str) -> anyhow::Result<Self> {
+    pub(crate) fn create(image: &str) -> anyhow::Result<Self> {
         let name = format!("torture-stranger-{}", std::process::id());
         let mut foreign = Self { name: name.clone(), before: String::new() };
         docker(&["network", "create", &name])?;
@@ -45,13 +45,13 @@ impl Foreign {
 
     fn inspect(&self) -> anyhow::Result<String> {
         let kinds = [("container", CONTAINER), ("network", NETWORK), ("volume", VOLUME)];
-        let said: anyhow::Result<Vec<String>> =
+        let printed: anyhow::Result<Vec<String>> =
             kinds.map(|(kind, format)| docker(&[kind, "inspect", "--format", format, &self.name])).into_iter().collect();
-        Ok(said?.concat())
+        Ok(printed?.concat())
     }
 }
 
-impl Drop for Foreign {
+impl Drop for UnrelatedResources {
     fn drop(&mut self) {
         // Errors are ignored, because some may not have been created.
         let _ = docker(&["rm", "-f", "-v", &self.name]);
@@ -62,7 +62,7 @@ impl Drop for Foreign {
 
 fn docker(arguments: &[&str]) -> anyhow::Result<String> {
     let output = Command::new("docker").args(arguments).output().context("cannot start docker")?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    anyhow::ensure!(output.status.success(), "docker {}: {}", arguments.join(" "), said.trim());
+    let printed = String::from_utf8_lossy(&output.stderr);
+    anyhow::ensure!(output.status.success(), "docker {}: {}", arguments.join(" "), printed.trim());
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }

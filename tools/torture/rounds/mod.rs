@@ -2,13 +2,13 @@
 //!
 //! Used by the `torture` program and by `tests/live/full`.
 
-mod blow;
 mod checks;
 mod child;
-mod draw;
+mod fault;
 mod folder;
 mod foreign;
 mod round;
+mod schedule;
 mod tail;
 
 use std::path::Path;
@@ -19,8 +19,8 @@ use kafka_chaos::cluster::image;
 
 pub(crate) use self::round::Outcome;
 
-use self::foreign::Foreign;
-use self::round::Site;
+use self::foreign::UnrelatedResources;
+use self::round::Environment;
 
 #[derive(Debug)]
 pub(crate) struct Setting<'a> {
@@ -39,15 +39,16 @@ pub(crate) struct Setting<'a> {
 ///
 /// # Errors
 /// A round could not be run. Misbehaviour of `chaos` is not an error, but a problem in the round's outcome.
-pub(crate) fn carry_out(setting: &Setting<'_>, tell: &mut dyn FnMut(&Outcome)) -> anyhow::Result<Vec<Outcome>> {
+pub(crate) fn carry_out(setting: &Setting<'_>, report: &mut dyn FnMut(&Outcome)) -> anyhow::Result<Vec<Outcome>> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let image = runtime.block_on(async { image::find(&Daemon::connect().await?, setting.kafka).await })?;
-    let foreign = Foreign::make(&image.with_context(|| format!("no image of Kafka {}: make setup KAFKA={0}", setting.kafka))?)?;
-    let site = Site { chaos: setting.chaos, kafka: setting.kafka, work: setting.work, runtime: &runtime, foreign: &foreign };
+    let foreign =
+        UnrelatedResources::create(&image.with_context(|| format!("no image of Kafka {}: make setup KAFKA={0}", setting.kafka))?)?;
+    let site = Environment { chaos: setting.chaos, kafka: setting.kafka, work: setting.work, runtime: &runtime, foreign: &foreign };
     let mut outcomes = Vec::new();
-    for trial in draw::trials(setting.seed, setting.rounds) {
-        let outcome = round::carry_out(&trial, &site)?;
-        tell(&outcome);
+    for trial in schedule::trials(setting.seed, setting.rounds) {
+        let outcome = round::run_round(&trial, &site)?;
+        report(&outcome);
         outcomes.push(outcome);
     }
     Ok(outcomes)

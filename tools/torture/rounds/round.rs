@@ -8,24 +8,24 @@ use serde::Serialize;
 
 use super::checks;
 use super::child::Child;
-use super::draw::{Command, Mark, Trial};
 use super::folder::read;
-use super::foreign::Foreign;
+use super::foreign::UnrelatedResources;
+use super::schedule::{Command, Trial, Trigger};
 use super::tail::Tail;
 
 /// A generous timeout for reaching the moment, and for exiting after the fault.
-const WITHIN: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 /// The interval between polls of the events.
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The environment that all rounds share.
 #[derive(Debug)]
-pub(crate) struct Site<'a> {
+pub(crate) struct Environment<'a> {
     pub(crate) chaos: &'a Path,
     pub(crate) kafka: &'a str,
     pub(crate) work: &'a Path,
     pub(crate) runtime: &'a tokio::runtime::Runtime,
-    pub(crate) foreign: &'a Foreign,
+    pub(crate) foreign: &'a UnrelatedResources,
 }
 
 /// The result of a round.
@@ -70,7 +70,7 @@ fn joined<S: serde::Serializer>(texts: &[String], serializer: S) -> Result<S::Ok
 ///
 /// # Errors
 /// The round could not be run. Misbehaviour of `chaos` is not an error, but a problem in the outcome.
-pub(crate) fn carry_out(trial: &Trial, site: &Site<'_>) -> anyhow::Result<Outcome> {
+pub(crate) fn run_round(trial: &Trial, site: &Environment<'_>) -> anyhow::Result<Outcome> {
     let out = site.work.join(format!("round-{}", trial.number));
     let plans = Path::new(env!("CARGO_MANIFEST_DIR")).join("tools/torture/plans");
     let plan = plans.join(if trial.command == Command::ThreeNodes { "three-nodes.toml" } else { "one-node.toml" });
@@ -85,59 +85,59 @@ pub(crate) fn carry_out(trial: &Trial, site: &Site<'_>) -> anyhow::Result<Outcom
     // A comparison's run folders are not known in advance, so their events are read just before the fault instead.
     let tail = Tail::follow(&out.join("facts.jsonl"));
     let (mut problems, mut seen) = (Vec::new(), Vec::new());
-    if comes(trial, &mut child, &tail, &out)? {
+    if wait_for_trigger(trial, &mut child, &tail, &out)? {
         std::thread::sleep(trial.after);
         seen.extend(runs_of(&out).into_iter().map(|run| (read(&run).bytes, run)));
-        trial.blow.strike(&mut child)?;
+        trial.fault.inject(&mut child)?;
     } else {
-        problems.push(format!("the run never reached the trigger point; output:\n{}", child.said()));
+        problems.push(format!("the run never reached the trigger point; output:\n{}", child.stderr_text()));
     }
-    let status = child.end(WITHIN)?;
+    let status = child.end(TIMEOUT)?;
     if status.is_none() {
-        problems.push(format!("the run did not end within {} s; output:\n{}", WITHIN.as_secs(), child.said()));
+        problems.push(format!("the run did not end within {} s; output:\n{}", TIMEOUT.as_secs(), child.stderr_text()));
     }
     let pid = child.pid();
-    let said = child.said();
+    let said = child.stderr_text();
     drop(child);
     seen.push((tail.seen().unwrap_or_default(), out.clone()));
-    let left = checks::after(&checks::Scene { trial, site, out: &out, status, pid, seen: &seen, said: &said })?;
-    problems.extend(left.problems);
+    let results = checks::after(&checks::RoundState { trial, site, out: &out, status, pid, seen: &seen, stderr: &said })?;
+    problems.extend(results.problems);
     Ok(Outcome {
         round: trial.number,
-        command: trial.command.words(),
-        blow: trial.blow.words(),
-        moment: trial.moment.words(),
+        command: trial.command.label(),
+        blow: trial.fault.label(),
+        moment: trial.moment.label(),
         after_ms: trial.after.as_millis(),
         ended: status.map_or_else(|| "no end".to_owned(), ended),
-        verdict: left.verdict,
-        reasons: left.reasons,
-        facts: left.facts,
-        cleaned: left.cleaned,
+        verdict: results.verdict,
+        reasons: results.reasons,
+        facts: results.events,
+        cleaned: results.cleaned,
         problems,
     })
 }
 
 /// Waits for the trial's moment. Returns `false` if `chaos` exits or the wait times out.
-fn comes(trial: &Trial, child: &mut Child, tail: &Tail, out: &Path) -> anyhow::Result<bool> {
-    let text = match trial.moment.mark(trial.command) {
-        Mark::Line(text) => return Ok(child.comes_to(text, WITHIN)),
-        Mark::Fact(text) => text,
+fn wait_for_trigger(trial: &Trial, child: &mut Child, tail: &Tail, out: &Path) -> anyhow::Result<bool> {
+    let text = match trial.moment.trigger(trial.command) {
+        Trigger::Line(text) => return Ok(child.wait_for_line(text, TIMEOUT)),
+        Trigger::Event(text) => text,
     };
-    for _ in 0..WITHIN.as_millis() / LOOK_EVERY.as_millis() {
+    for _ in 0..TIMEOUT.as_millis() / POLL_INTERVAL.as_millis() {
         // For a single run, `run_ended` is the only event that is ever awaited.
-        if tail.is_complete() || is_told_in_a_comparison(text, out) {
+        if tail.is_complete() || comparison_has_event(text, out) {
             return Ok(true);
         }
         if child.has_ended()? {
             return Ok(false);
         }
-        std::thread::sleep(LOOK_EVERY);
+        std::thread::sleep(POLL_INTERVAL);
     }
     Ok(false)
 }
 
 /// Whether any run of a comparison has recorded an event that contains this text.
-fn is_told_in_a_comparison(text: &str, out: &Path) -> bool {
+fn comparison_has_event(text: &str, out: &Path) -> bool {
     let facts = runs_of(out).into_iter().filter_map(|run| std::fs::read(run.join("facts.jsonl")).ok());
     facts.into_iter().any(|facts| facts.windows(text.len()).any(|window| window == text.as_bytes()))
 }

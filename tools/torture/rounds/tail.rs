@@ -9,7 +9,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 /// Short enough to see the last event before the report is written.
-const LOOK_EVERY: Duration = Duration::from_millis(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Identifies a run's last event.
 const LAST: &[u8] = b"\"run_ended\"";
@@ -26,8 +26,8 @@ impl Tail {
     /// Follows a file, which may not exist yet.
     pub(crate) fn follow(path: &Path) -> Self {
         let (ended, is_complete) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicBool::new(false)));
-        let (until, told, path) = (Arc::clone(&ended), Arc::clone(&is_complete), path.to_owned());
-        Self { ended, is_complete, thread: std::thread::spawn(move || read(&path, &until, &told)) }
+        let (until, complete, path) = (Arc::clone(&ended), Arc::clone(&is_complete), path.to_owned());
+        Self { ended, is_complete, thread: std::thread::spawn(move || read(&path, &until, &complete)) }
     }
 
     /// Whether the last event has been seen.
@@ -57,7 +57,7 @@ fn read(path: &PathBuf, until: &AtomicBool, is_complete: &AtomicBool) -> Vec<u8>
                 is_complete.store(true, Ordering::Relaxed);
             }
         }
-        std::thread::sleep(LOOK_EVERY);
+        std::thread::sleep(POLL_INTERVAL);
     }
     seen
 }
@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_bit_by_bit_is_seen_in_full() {
+    fn partial_writes_are_seen_in_full() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("facts.jsonl");
         let tail = Tail::follow(&path);
@@ -79,7 +79,7 @@ mod tests {
             file.write_all(part.as_bytes()).unwrap();
         }
         while !tail.is_complete() {
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
         assert_eq!(tail.seen().unwrap(), std::fs::read(&path).unwrap());
     }

@@ -7,7 +7,7 @@ use super::findings::Judgement;
 use super::model::CellRuns;
 use super::*;
 use crate::model::Unit;
-use noise::{Figure, Noise, Order, cells};
+use noise::{Noise, Order, SimulatedMetric, variants};
 
 /// The number of simulated comparisons per case.
 const COMPARISONS: u64 = 200;
@@ -16,8 +16,8 @@ const COMPARISONS: u64 = 200;
 const QUICK: Options = Options { seed: 7, permutations: 499 };
 
 /// Metrics with the run-to-run noise of `plans/rolling-restart.toml`: outages of 9 s or 13 s, latencies, requests and a few failures.
-fn real_figures() -> Vec<Figure> {
-    let figure = |metric, unit, is_main, noise| Figure { metric, unit, is_main, noise, effect: 0.0 };
+fn realistic_metrics() -> Vec<SimulatedMetric> {
+    let figure = |metric, unit, is_main, noise| SimulatedMetric { metric, unit, is_main, noise, effect: 0.0 };
     vec![
         figure("outage.max", Unit::Ms, true, Noise::TwoModes(9_000.0, 13_000.0, 0.5)),
         figure("latency.p99", Unit::Ms, true, Noise::Normal(15.8, 1.2)),
@@ -28,14 +28,14 @@ fn real_figures() -> Vec<Figure> {
     ]
 }
 
-fn only(noise: Noise, unit: Unit, effect: f64) -> Vec<Figure> {
-    vec![Figure { metric: "figure", unit, is_main: true, noise, effect }]
+fn only(noise: Noise, unit: Unit, effect: f64) -> Vec<SimulatedMetric> {
+    vec![SimulatedMetric { metric: "figure", unit, is_main: true, noise, effect }]
 }
 
 /// The number of comparisons that reported any difference.
-fn claims(figures: &[Figure], runs: usize, order: Order, rho: f64) -> u64 {
-    let claims = |seed| has_difference(&compare(&cells(figures, runs, order, rho, seed), QUICK));
-    (0..COMPARISONS).map(|seed| u64::from(claims(seed))).sum()
+fn detections(metrics: &[SimulatedMetric], runs: usize, order: Order, rho: f64) -> u64 {
+    let detections = |seed| has_difference(&compare(&variants(metrics, runs, order, rho, seed), QUICK));
+    (0..COMPARISONS).map(|seed| u64::from(detections(seed))).sum()
 }
 
 fn has_difference(findings: &ComparisonFindings) -> bool {
@@ -44,15 +44,15 @@ fn has_difference(findings: &ComparisonFindings) -> bool {
 }
 
 #[test]
-fn equal_settings_are_seldom_told_apart() {
+fn equal_settings_rarely_give_a_false_positive() {
     for runs in [5, 12] {
-        let claims = claims(&real_figures(), runs, Order::Rounds, 0.0);
-        assert!(claims <= 6, "{runs} runs: a difference in {claims} of {COMPARISONS} comparisons");
+        let detections = detections(&realistic_metrics(), runs, Order::Rounds, 0.0);
+        assert!(detections <= 6, "{runs} runs: a difference in {detections} of {COMPARISONS} comparisons");
     }
 }
 
 #[test]
-fn two_modes_and_heavy_tails_do_not_deceive_few_runs() {
+fn bimodal_and_heavy_tailed_noise_rarely_gives_a_false_positive() {
     let kinds = [
         (Noise::TwoModes(9_000.0, 13_000.0, 0.5), Unit::Ms),
         (Noise::TwoModes(9_000.0, 13_000.0, 0.15), Unit::Ms),
@@ -60,22 +60,22 @@ fn two_modes_and_heavy_tails_do_not_deceive_few_runs() {
         (Noise::LogNormal(40.0, 1.5), Unit::Ms),
     ];
     for (noise, unit) in kinds {
-        let claims = claims(&only(noise, unit, 0.0), 5, Order::Rounds, 0.0);
-        assert!(claims <= 6, "{noise:?}: a difference in {claims} of {COMPARISONS} comparisons");
+        let detections = detections(&only(noise, unit, 0.0), 5, Order::Rounds, 0.0);
+        assert!(detections <= 6, "{noise:?}: a difference in {detections} of {COMPARISONS} comparisons");
     }
 }
 
 #[test]
-fn drift_is_not_taken_for_a_difference() {
-    let figures = only(Noise::Normal(15.8, 1.2), Unit::Ms, 0.0);
-    for (order, rho) in [(Order::Rounds, 0.9), (Order::OneAfterTheOther, 0.3)] {
-        let claims = claims(&figures, 8, order, rho);
-        assert!(claims <= 6, "{order:?}, rho {rho}: a difference in {claims} of {COMPARISONS} comparisons");
+fn drift_is_not_mistaken_for_a_difference() {
+    let metrics = only(Noise::Normal(15.8, 1.2), Unit::Ms, 0.0);
+    for (order, rho) in [(Order::Rounds, 0.9), (Order::Sequential, 0.3)] {
+        let detections = detections(&metrics, 8, order, rho);
+        assert!(detections <= 6, "{order:?}, rho {rho}: a difference in {detections} of {COMPARISONS} comparisons");
     }
 }
 
 #[test]
-fn two_standard_deviations_are_found_with_as_many_runs_as_are_said_to_be_needed() {
+fn the_suggested_runs_detect_two_standard_deviations() {
     let runs = runs_needed(1.0, 1);
     assert_eq!(runs, 12);
     let kinds = [
@@ -85,34 +85,34 @@ fn two_standard_deviations_are_found_with_as_many_runs_as_are_said_to_be_needed(
         (Noise::Poisson(25.0), Unit::Count, 10.0),
     ];
     for (noise, unit, effect) in kinds {
-        let claims = claims(&only(noise, unit, effect), runs, Order::Rounds, 0.0);
-        assert!(claims >= 190, "{noise:?}: a difference in only {claims} of {COMPARISONS} comparisons");
+        let detections = detections(&only(noise, unit, effect), runs, Order::Rounds, 0.0);
+        assert!(detections >= 190, "{noise:?}: a difference in only {detections} of {COMPARISONS} comparisons");
     }
 }
 
 #[test]
-fn few_runs_find_what_they_are_said_to() {
+fn few_runs_reach_the_stated_power() {
     for runs in [5, 6, 8] {
         let effect = 1.2 * detectable_by(runs, 1.0, 1);
-        let claims = claims(&only(Noise::Normal(15.8, 1.2), Unit::Ms, effect), runs, Order::Rounds, 0.0);
+        let detections = detections(&only(Noise::Normal(15.8, 1.2), Unit::Ms, effect), runs, Order::Rounds, 0.0);
         // 95 % power means 190 of 200 only on average, so allow for sampling error.
-        assert!(claims >= 184, "{runs} runs: a difference in only {claims} of {COMPARISONS} comparisons");
+        assert!(detections >= 184, "{runs} runs: a difference in only {detections} of {COMPARISONS} comparisons");
     }
 }
 
 #[test]
 fn a_difference_is_found_among_others_that_do_not_differ() {
-    let mut figures = real_figures();
-    figures[1].effect = 2.4;
+    let mut metrics = realistic_metrics();
+    metrics[1].effect = 2.4;
     let runs = runs_needed(8.0, 1);
     assert_eq!(runs, 16);
-    let claims = claims(&figures, runs, Order::Rounds, 0.0);
-    assert!(claims >= 190, "a difference in only {claims} of {COMPARISONS} comparisons");
+    let detections = detections(&metrics, runs, Order::Rounds, 0.0);
+    assert!(detections >= 190, "a difference in only {detections} of {COMPARISONS} comparisons");
 }
 
 /// The table of detectable differences in `docs/compare.md` must match these functions.
 #[test]
-fn the_table_in_the_document_is_right() {
+fn the_table_in_the_manual_matches() {
     let document = include_str!("../../../../docs/compare.md");
     let row = |runs: usize| {
         let cell = |tests: f64| format!("{:.1}", detectable_by(runs, tests, 1));

@@ -22,7 +22,7 @@ pub(super) enum Noise {
 
 /// A metric of simulated runs.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Figure {
+pub(super) struct SimulatedMetric {
     pub(super) metric: &'static str,
     pub(super) unit: Unit,
     pub(super) is_main: bool,
@@ -37,14 +37,14 @@ pub(super) enum Order {
     /// Shuffled rounds, each with one run of every variant.
     Rounds,
     /// All runs of the first variant, then all of the second.
-    OneAfterTheOther,
+    Sequential,
 }
 
 /// The random number generator of one comparison.
 #[derive(Debug)]
-pub(super) struct Chance(ChaCha12Rng);
+pub(super) struct Random(ChaCha12Rng);
 
-impl Chance {
+impl Random {
     pub(super) fn new(seed: u64) -> Self {
         Self(ChaCha12Rng::seed_from_u64(seed))
     }
@@ -79,33 +79,36 @@ impl Chance {
 }
 
 /// Two variants with `runs` runs each. `rho` is the lag-1 correlation of normally distributed metrics; their variance is unchanged.
-pub(super) fn cells(figures: &[Figure], runs: usize, order: Order, rho: f64, seed: u64) -> Vec<CellRuns> {
-    let mut chance = Chance::new(seed);
+pub(super) fn variants(metrics: &[SimulatedMetric], runs: usize, order: Order, rho: f64, seed: u64) -> Vec<CellRuns> {
+    let mut random = Random::new(seed);
     let mut sequence: Vec<usize> = match order {
-        Order::Rounds => (0..runs).flat_map(|_| if chance.uniform() < 0.5 { [0, 1] } else { [1, 0] }).collect(),
-        Order::OneAfterTheOther => vec![0; runs],
+        Order::Rounds => (0..runs).flat_map(|_| if random.uniform() < 0.5 { [0, 1] } else { [1, 0] }).collect(),
+        Order::Sequential => vec![0; runs],
     };
     sequence.resize(2 * runs, 1);
-    let mut drifts: Vec<f64> = figures.iter().map(|_| chance.normal()).collect();
-    let mut cells = [Vec::new(), Vec::new()];
-    for (at, cell) in sequence.into_iter().enumerate() {
+    let mut drifts: Vec<f64> = metrics.iter().map(|_| random.normal()).collect();
+    let mut variants = [Vec::new(), Vec::new()];
+    for (at, variant) in sequence.into_iter().enumerate() {
         let mut values = Vec::new();
-        for (figure, drift) in figures.iter().zip(&mut drifts) {
-            *drift = rho * *drift + (1.0 - rho * rho).sqrt() * chance.normal();
-            let value = match figure.noise {
+        for (simulated, drift) in metrics.iter().zip(&mut drifts) {
+            *drift = rho * *drift + (1.0 - rho * rho).sqrt() * random.normal();
+            let value = match simulated.noise {
                 Noise::Normal(mean, deviation) if rho > 0.0 => mean + deviation * *drift,
-                noise => chance.value(noise),
+                noise => random.value(noise),
             };
-            let effect = if cell == 0 { 0.0 } else { figure.effect };
-            values.push(RunFigure { is_main: figure.is_main, ..RunFigure::sample(figure.metric, figure.unit, Some(value + effect)) });
+            let effect = if variant == 0 { 0.0 } else { simulated.effect };
+            values.push(RunFigure {
+                is_main: simulated.is_main,
+                ..RunFigure::sample(simulated.metric, simulated.unit, Some(value + effect))
+            });
         }
-        cells[cell].push(RunFigures::sample(u32::try_from(at).unwrap() + 1, values));
+        variants[variant].push(RunFigures::sample(u32::try_from(at).unwrap() + 1, values));
     }
-    let [first, second] = cells;
-    vec![cell("age 5s", first), cell("age 600s", second)]
+    let [first, second] = variants;
+    vec![variant("age 5s", first), variant("age 600s", second)]
 }
 
-pub(super) fn cell(name: &str, runs: Vec<RunFigures>) -> CellRuns {
+pub(super) fn variant(name: &str, runs: Vec<RunFigures>) -> CellRuns {
     let settings = vec![("metadata.max.age.ms".to_owned(), name.to_owned())];
     CellRuns { name: name.to_owned(), settings, is_control: false, runs }
 }

@@ -6,16 +6,16 @@ use super::*;
 use crate::record::fact::Phase;
 
 #[test]
-fn metadata_requests_are_told_by_window_reason_and_client() {
+fn metadata_requests_are_reported_by_window_reason_and_client() {
     let mut stream = Sample::new(&[("steady", 2)]);
     for second in -2..10 {
-        stream = stream.asking("steady", second, u32::from(second == 4));
+        stream = stream.metadata_second("steady", second, u32::from(second == 4));
     }
     stream = stream.request("steady", 0, "age", 4_500).step(1, "kill", "2", 10_002);
     for (producer, at_ms) in [(0, 10_010), (1, 10_011), (0, 10_100)] {
         stream = stream.request("steady", producer, "disconnect", at_ms);
     }
-    stream = stream.asking("steady", 10, 3).asking("steady", 11, 0);
+    stream = stream.metadata_second("steady", 10, 3).metadata_second("steady", 11, 0);
     stream = stream.requesters("storm", -2, 12, |_| {}).end(12_000);
     check(
         &stream,
@@ -52,11 +52,11 @@ fn metadata_requests_are_told_by_window_reason_and_client() {
 }
 
 #[test]
-fn rates_are_over_the_time_that_was_told() {
+fn rates_are_over_the_reported_time() {
     let load = Sample::new(&[("steady", 2)]).load("steady", 0, 10);
-    let load = (10..18).fold(load, |stream, second| stream.asking("steady", second, 1));
+    let load = (10..18).fold(load, |stream, second| stream.metadata_second("steady", second, 1));
     // The run ends half a second into the drain, when all records have an outcome.
-    let mut drained = load.at(18_000, Fact::PhaseStarted { phase: Phase::Drain }).asking("steady", 18, 9);
+    let mut drained = load.at(18_000, Fact::PhaseStarted { phase: Phase::Drain }).metadata_second("steady", 18, 9);
     drained.facts.last_mut().unwrap().time_us = 18_500_000;
     check(
         &drained.end(18_500),
@@ -73,17 +73,17 @@ fn rates_are_over_the_time_that_was_told() {
 }
 
 #[test]
-fn producers_that_share_a_client_ask_as_one() {
+fn producers_that_share_a_client_count_as_one() {
     let stream = Sample::new(&[("steady", 4)]).started(|run| run.groups[0].share = NonZeroU32::new(2));
-    let stream = (0..10).fold(stream, |stream, second| stream.asking("steady", second, u32::from(second < 5)));
+    let stream = (0..10).fold(stream, |stream, second| stream.metadata_second("steady", second, u32::from(second < 5)));
     let stream = [(0, 500), (0, 1_500), (0, 2_500), (2, 3_500), (2, 4_500)]
         .into_iter()
         .fold(stream, |stream, (producer, at_ms)| stream.request("steady", producer, "age", at_ms));
     // The first producer of each pair reports their shared client's requests; the other reports none.
-    let told = [(0, 3), (1, 0), (2, 2), (3, 0)];
-    let stream = told.into_iter().fold(stream, |stream, (producer, asked)| {
-        let requests: &[(&str, u64)] = &[("age", asked)];
-        stream.totals("steady", producer, Totals::default(), if asked > 0 { requests } else { &[] }, 6)
+    let reported = [(0, 3), (1, 0), (2, 2), (3, 0)];
+    let stream = reported.into_iter().fold(stream, |stream, (producer, count)| {
+        let requests: &[(&str, u64)] = &[("age", count)];
+        stream.totals("steady", producer, Totals::default(), if count > 0 { requests } else { &[] }, 6)
     });
     check(
         &stream.end(10_000),
@@ -98,21 +98,21 @@ fn producers_that_share_a_client_ask_as_one() {
 }
 
 #[test]
-fn a_group_that_told_nothing_asked_and_waited_nobody_knows_how_much() {
-    let not_told = Err("does not report");
+fn requests_and_blocked_time_of_a_silent_group_are_unknown() {
+    let unreported = Err("does not report");
     check(
         &Sample::new(&[("steady", 2)]).end(10_000),
-        &[("metadata-requests.total", "", "run", not_told), ("metadata-requests.per-producer", "", "run", not_told)],
+        &[("metadata-requests.total", "", "run", unreported), ("metadata-requests.per-producer", "", "run", unreported)],
     );
     // The run is cut off before its producers report their totals.
     check(
         &Sample::new(&[("steady", 2)]).load("steady", 0, 10),
-        &[("blocked.metadata", "", "run", not_told), ("blocked.memory", "", "run", not_told)],
+        &[("blocked.metadata", "", "run", unreported), ("blocked.memory", "", "run", unreported)],
     );
 }
 
 #[test]
-fn what_one_client_cannot_tell_is_unknown_of_all() {
+fn a_metric_that_one_client_does_not_report_is_unknown_in_total() {
     let stream = Sample::new(&[("native", 1), ("foreign", 1)]);
     let stream = (-2..10).fold(stream, |stream, second| {
         stream.second("native", second, |_| {}).second("foreign", second, |figures| {
@@ -120,27 +120,27 @@ fn what_one_client_cannot_tell_is_unknown_of_all() {
             (figures.metadata_request_bytes, figures.metadata_response_bytes) = (None, None);
         })
     });
-    let not_told = Err("does not report");
+    let unreported = Err("does not report");
     check(
         &stream.end(10_000),
         &[
             ("metadata-requests.total", "", "baseline", Ok(20.0)),
             ("metadata-requests.by-age", "native", "baseline", Ok(0.0)),
-            ("metadata-requests.by-age", "foreign", "baseline", not_told),
-            ("metadata-requests.by-age", "", "baseline", not_told),
-            ("metadata-requests.by-age", "", "run", not_told),
-            ("metadata-requests.per-producer", "", "baseline", not_told),
-            ("metadata-requests.by-age.per-producer", "", "baseline", not_told),
-            ("metadata-requests.response-bytes", "", "baseline", not_told),
+            ("metadata-requests.by-age", "foreign", "baseline", unreported),
+            ("metadata-requests.by-age", "", "baseline", unreported),
+            ("metadata-requests.by-age", "", "run", unreported),
+            ("metadata-requests.per-producer", "", "baseline", unreported),
+            ("metadata-requests.by-age.per-producer", "", "baseline", unreported),
+            ("metadata-requests.response-bytes", "", "baseline", unreported),
             ("metadata-requests.response-bytes", "native", "baseline", Ok(0.0)),
-            ("partitions.cached.min", "", "run", not_told),
+            ("partitions.cached.min", "", "run", unreported),
         ],
     );
 }
 
 #[test]
-fn a_warm_up_of_no_whole_seconds_has_the_rate_of_what_there_was() {
+fn a_fractional_warm_up_has_the_rate_over_its_actual_length() {
     let stream = Sample::new(&[("steady", 2)]).started(|run| run.phases_us[0] = 1_500_000);
-    let stream = stream.asking("steady", -2, 1).asking("steady", -1, 2);
+    let stream = stream.metadata_second("steady", -2, 1).metadata_second("steady", -1, 2);
     check(&stream.end(10_000), &[("metadata-requests.per-second", "", "warm-up", Ok(2.0))]);
 }

@@ -1,6 +1,6 @@
 //! For each cause of damage: the setting that prevents it, and a comparison that shows that. `docs/advice.md` has the effects.
 
-use super::Finding;
+use super::DamageFinding;
 use super::model::DamageCause;
 use crate::analyze::Analysis;
 use crate::analyze::incident::advice::{Trial, change, entry, lowered, more_replicas, topic_path};
@@ -14,32 +14,32 @@ const IDEMPOTENCE: &str = "enable.idempotence";
 const ELR_SINCE: [u32; 2] = [4, 1];
 const WITH_ELR: &str = "4.3.0";
 
-struct Subject<'a> {
+struct DamageContext<'a> {
     settings: &'a Settings,
     group: &'a str,
     topic: &'a str,
 }
 
 /// The most effective advice comes first.
-pub(super) fn of(analysis: &Analysis, finding: &Finding) -> Vec<Advice> {
+pub(super) fn of(analysis: &Analysis, finding: &DamageFinding) -> Vec<Advice> {
     let settings = &analysis.settings;
     let group = finding.group.as_deref().unwrap_or_default();
-    let subject = Subject { settings, group, topic: finding.partition.as_ref().map_or("", |partition| partition.topic.as_str()) };
+    let context = DamageContext { settings, group, topic: finding.partition.as_ref().map_or("", |partition| partition.topic.as_str()) };
     let app = analysis.apps.process(group);
     let of_client = |trial: Trial, change, trade_off| {
         let advice = trial.advice(settings, change, trade_off);
         app.map_or(advice.clone(), |app| app_advice::translated(app, advice))
     };
-    let idempotence = |change| of_client(subject.idempotence(), change, "It requires acks=all, and at most 5 requests in flight.");
+    let idempotence = |change| of_client(context.idempotence(), change, "It requires acks=all, and at most 5 requests in flight.");
     match finding.cause {
         DamageCause::AcksBeforeReplication | DamageCause::NoAcks => vec![of_client(
-            subject.on_group("acks", None, "all"),
+            context.on_group("acks", None, "all"),
             "Set it to all so that a record is acknowledged only when every in-sync replica has it.",
             "Writes wait for the slowest in-sync replica. Two copies are certain only with min.insync.replicas=2.",
         )],
-        DamageCause::UncleanElection => vec![subject.clean_elections()],
-        DamageCause::PowerLoss => subject.against_power_loss(),
-        DamageCause::DiskReplaced => vec![more_replicas(settings, subject.topic).advice(
+        DamageCause::UncleanElection => vec![context.clean_elections()],
+        DamageCause::PowerLoss => context.against_power_loss(),
+        DamageCause::DiskReplaced => vec![more_replicas(settings, context.topic).advice(
             settings,
             "Add a replica, and replace a disk only while the ISR is full.",
             "Each replica costs disk space and replication traffic.",
@@ -49,7 +49,7 @@ pub(super) fn of(analysis: &Analysis, finding: &Finding) -> Vec<Advice> {
             "Turn it off, or deny Delete on the topic. No setting of a client keeps these records.",
             "Topics that are no longer needed cannot be deleted either.",
         )],
-        DamageCause::Retention => vec![subject.longer_retention().advice(
+        DamageCause::Retention => vec![context.longer_retention().advice(
             settings,
             "Keep records until every reader has had them.",
             "The topic needs more disk space.",
@@ -92,7 +92,7 @@ fn procedure(setting: &'static str) -> Trial {
     Trial { setting, value: None, changes: Vec::new() }
 }
 
-impl Subject<'_> {
+impl DamageContext<'_> {
     /// `default` is the value where the plan sets none.
     fn on_group(&self, setting: &'static str, default: Option<&str>, to: &str) -> Trial {
         let value = self.settings.group(self.group).and_then(|spec| spec.config.get(setting).map(String::as_str).or(default));
@@ -115,12 +115,12 @@ impl Subject<'_> {
     fn idempotence(&self) -> Trial {
         let mut trial = self.on_group(IDEMPOTENCE, Some("false"), "true");
         let number = |name: &str| self.settings.group(self.group)?.config.get(name)?.trim().parse::<i64>().ok();
-        for (setting, is_in_the_way, to) in [
+        for (setting, conflicts, to) in [
             ("acks", number("acks") >= Some(0), "all"),
             ("retries", number("retries") == Some(0), "2147483647"),
             (MAX_IN_FLIGHT.name, number(MAX_IN_FLIGHT.name) > Some(5), "5"),
         ] {
-            trial.changes.extend(self.on_group(setting, None, to).changes.into_iter().filter(|_| is_in_the_way));
+            trial.changes.extend(self.on_group(setting, None, to).changes.into_iter().filter(|_| conflicts));
         }
         trial
     }

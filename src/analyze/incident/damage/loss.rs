@@ -1,10 +1,10 @@
 //! Finds the cause of lost records from their position in the log, the elections and the steps that removed data.
 
 use super::model::{DamageCause, Harm};
-use super::{Builder, Finding};
+use super::{DamageBuilder, DamageFinding};
 use crate::analyze::Analysis;
 use crate::analyze::apps::model::App;
-use crate::analyze::audit::{Election, LostAt};
+use crate::analyze::audit::{Election, LossAtPosition};
 use crate::analyze::incident::advice::planned;
 use crate::ids::{BrokerId, TopicPartition};
 use crate::record::audit::LostPlace;
@@ -32,7 +32,10 @@ pub(super) struct Loss<'a> {
 }
 
 impl<'a> Loss<'a> {
-    pub(super) fn of_producers(analysis: &Analysis, &LostAt { group, ref partition, place, due_us, .. }: &LostAt<'a>) -> Self {
+    pub(super) fn of_producers(
+        analysis: &Analysis,
+        &LossAtPosition { group, ref partition, place, due_us, .. }: &LossAtPosition<'a>,
+    ) -> Self {
         let all = analysis.audit.elections_of(partition);
         // A leader that wrote nothing leaves no epoch in the log, so the position can name a later election.
         let is_between = |election: &&Election| match place {
@@ -72,7 +75,7 @@ impl<'a> Loss<'a> {
     }
 }
 
-impl Builder<'_> {
+impl DamageBuilder<'_> {
     /// The steps that took a former leader down after the records were written and before the last of those elections.
     fn faults_of_leaders(&self, loss: &Loss<'_>) -> Vec<DeclaredStep> {
         let until_us = loss.elections.last().map_or(i64::MAX, |election| election.at_us);
@@ -94,9 +97,9 @@ impl Builder<'_> {
         loss.partition.as_ref().is_some_and(|partition| self.analysis.settings.allows_unclean_elections(partition.topic.as_str()))
     }
 
-    pub(super) fn explain_loss(&self, loss: &Loss<'_>, records: u64) -> Finding {
+    pub(super) fn explain_loss(&self, loss: &Loss<'_>, records: u64) -> DamageFinding {
         let (cause, at_us, why) = self.cause_of(loss);
-        Finding {
+        DamageFinding {
             kind: Harm::Lost,
             cause,
             records,

@@ -25,14 +25,14 @@ use crate::record::audit::AuditCounts;
 /// A request that a step interrupts was sent this long before it, at most.
 const IN_FLIGHT_MS: i64 = 1_000;
 
-struct Builder<'a> {
+struct DamageBuilder<'a> {
     analysis: &'a Analysis,
     incidents: &'a [Incident],
 }
 
 /// Damage before its explanation and advice are added.
 #[derive(Clone, Debug)]
-struct Finding {
+struct DamageFinding {
     kind: Harm,
     cause: DamageCause,
     records: u64,
@@ -45,7 +45,7 @@ struct Finding {
 
 /// All damage, the worst first.
 pub(in crate::analyze) fn of(analysis: &Analysis, incidents: &[Incident], apps: &[App]) -> Vec<Damage> {
-    let builder = Builder { analysis, incidents };
+    let builder = DamageBuilder { analysis, incidents };
     let mut findings = builder.losses();
     for (group, by_partition) in analysis.audit.damaged() {
         findings.extend(builder.repeats(group, by_partition));
@@ -72,34 +72,34 @@ fn retry_finding(kind: Harm, may_retry_unsafely: bool) -> (DamageCause, &'static
     }
 }
 
-impl Builder<'_> {
+impl DamageBuilder<'_> {
     /// The last incident with a step that began by this time.
     fn incident_at(&self, at_ms: i64) -> Option<&Incident> {
         self.incidents.iter().rfind(|incident| !incident.steps.is_empty() && !incident.is_partial && incident.start_ms <= at_ms)
     }
 
     /// One finding per group and cause, with the partition and reason of its largest part.
-    fn losses(&self) -> Vec<Finding> {
-        let mut parts: BTreeMap<(&str, DamageCause), Vec<Finding>> = BTreeMap::new();
-        for lost in self.analysis.audit.lost_by_place() {
+    fn losses(&self) -> Vec<DamageFinding> {
+        let mut parts: BTreeMap<(&str, DamageCause), Vec<DamageFinding>> = BTreeMap::new();
+        for lost in self.analysis.audit.lost_by_position() {
             let finding = self.explain_loss(&Loss::of_producers(self.analysis, &lost), lost.records);
             parts.entry((lost.group, finding.cause)).or_default().push(finding);
         }
-        let merged = |mut parts: Vec<Finding>| {
+        let merged = |mut parts: Vec<DamageFinding>| {
             parts.sort_by_key(|part| Reverse(part.records));
             let incidents = ranked(parts.iter().flat_map(|part| part.incidents.iter().map(|incident| (*incident, part.records))));
-            Finding { records: parts.iter().map(|part| part.records).sum(), incidents, ..parts.swap_remove(0) }
+            DamageFinding { records: parts.iter().map(|part| part.records).sum(), incidents, ..parts.swap_remove(0) }
         };
-        let unplaced = Finding {
+        let without_position = DamageFinding {
             kind: Harm::Lost,
             cause: DamageCause::Unknown,
-            records: self.analysis.audit.lost_without_place(),
+            records: self.analysis.audit.lost_without_position(),
             group: None,
             partition: None,
             incidents: Vec::new(),
             why: String::new(),
         };
-        parts.into_values().map(merged).chain([unplaced]).collect()
+        parts.into_values().map(merged).chain([without_position]).collect()
     }
 
     /// The incidents in which a group retried batches. For clients that do not report retries, their stalls are used instead.
@@ -109,17 +109,17 @@ impl Builder<'_> {
         if !retried.is_empty() {
             return retried;
         }
-        let all = &self.analysis.stretches;
-        let stalls = all.stretches.iter().filter(|stretch| owner_of(all.groups.name(stretch.pair.group)) == group);
-        ranked(stalls.map(|stretch| (stretch.first_due_us / 1_000, 1)).filter_map(during))
+        let all = &self.analysis.intervals;
+        let stalls = all.intervals.iter().filter(|interval| owner_of(all.groups.name(interval.pair.group)) == group);
+        ranked(stalls.map(|interval| (interval.first_due_us / 1_000, 1)).filter_map(during))
     }
 
-    fn repeats(&self, group: &str, by_partition: &BTreeMap<TopicPartition, AuditCounts>) -> [Finding; 2] {
+    fn repeats(&self, group: &str, by_partition: &BTreeMap<TopicPartition, AuditCounts>) -> [DamageFinding; 2] {
         let settings = &self.analysis.settings;
-        let is_plain = settings.group(group).is_some_and(|spec| !spec.is_idempotent());
+        let is_non_idempotent = settings.group(group).is_some_and(|spec| !spec.is_idempotent());
         let finding = |kind, count: fn(&AuditCounts) -> u64, may_retry_unsafely| {
             let (cause, why) = retry_finding(kind, may_retry_unsafely);
-            Finding {
+            DamageFinding {
                 kind,
                 cause,
                 records: by_partition.values().map(count).sum(),
@@ -130,8 +130,8 @@ impl Builder<'_> {
             }
         };
         [
-            finding(Harm::Duplicated, |counts| counts.duplicated, is_plain),
-            finding(Harm::Reordered, |counts| counts.out_of_order, is_plain && settings.of_group(group, MAX_IN_FLIGHT) != Some(1)),
+            finding(Harm::Duplicated, |counts| counts.duplicated, is_non_idempotent),
+            finding(Harm::Reordered, |counts| counts.out_of_order, is_non_idempotent && settings.of_group(group, MAX_IN_FLIGHT) != Some(1)),
         ]
     }
 
@@ -143,17 +143,25 @@ impl Builder<'_> {
         ranked(self.incidents.iter().filter_map(skipped))
     }
 
-    fn skip_finding(&self, group: &str, records: u64, cause: DamageCause) -> Finding {
+    fn skip_finding(&self, group: &str, records: u64, cause: DamageCause) -> DamageFinding {
         let why = match cause {
             DamageCause::CommittedBeforeProcessing => "a member committed their offsets and ended before it had processed them",
             DamageCause::OffsetReset => "a member had no valid committed offset, and began to read after them",
             _ => "",
         };
         let incidents = self.skipping(group);
-        Finding { kind: Harm::Skipped, cause, records, group: Some(group.to_owned()), partition: None, incidents, why: why.to_owned() }
+        DamageFinding {
+            kind: Harm::Skipped,
+            cause,
+            records,
+            group: Some(group.to_owned()),
+            partition: None,
+            incidents,
+            why: why.to_owned(),
+        }
     }
 
-    fn skips(&self) -> Vec<Finding> {
+    fn skips(&self) -> Vec<DamageFinding> {
         let of_group = |group: &crate::analyze::groups::model::ConsumerGroup| {
             let spec = self.analysis.settings.consumer_group(&group.name)?;
             let cause = match spec.commit {
@@ -169,8 +177,8 @@ impl Builder<'_> {
     }
 
     /// The audit of an application has counts, but no log positions.
-    fn of_app(&self, app @ App { name, audit, counts, .. }: &App) -> Vec<Finding> {
-        let finding = |kind, records: Option<u64>, (cause, why): (DamageCause, &str)| Finding {
+    fn of_app(&self, app @ App { name, audit, counts, .. }: &App) -> Vec<DamageFinding> {
+        let finding = |kind, records: Option<u64>, (cause, why): (DamageCause, &str)| DamageFinding {
             kind,
             cause,
             records: records.unwrap_or(0),
@@ -180,7 +188,7 @@ impl Builder<'_> {
             why: why.to_owned(),
         };
         let dropped = app.lost_without_ack().filter(|_| !app.writes_without_acks());
-        let is_plain = !counts.requests.contains_key("InitProducerId");
+        let is_non_idempotent = !counts.requests.contains_key("InitProducerId");
         let ended = app.exits.iter().filter(|exit| exit.what.exit.code != Some(0));
         let skipped = match app.bugs.iter().find(|bug| bug.bug == BugKind::OffsetJump) {
             Some(jump) => (DamageCause::OffsetReset, vec![jump.at_ms]),
@@ -198,15 +206,15 @@ impl Builder<'_> {
                 (DamageCause::DroppedByClient, "its client reported them as sent, although no broker acknowledged them"),
             ),
             self.explain_loss(&Loss::of_app(self.analysis, app), audit.lost.unwrap_or(0).saturating_sub(dropped.unwrap_or(0))),
-            finding(Harm::Duplicated, audit.duplicated, retry_finding(Harm::Duplicated, is_plain)),
-            finding(Harm::Reordered, audit.out_of_order, retry_finding(Harm::Reordered, is_plain)),
+            finding(Harm::Duplicated, audit.duplicated, retry_finding(Harm::Duplicated, is_non_idempotent)),
+            finding(Harm::Reordered, audit.out_of_order, retry_finding(Harm::Reordered, is_non_idempotent)),
             skips,
         ]
     }
 
-    fn complete(&self, finding: Finding) -> Damage {
+    fn complete(&self, finding: DamageFinding) -> Damage {
         let advice = advice::of(self.analysis, &finding);
-        let Finding { kind, cause, records, group, partition, incidents, why } = finding;
+        let DamageFinding { kind, cause, records, group, partition, incidents, why } = finding;
         let of_group = group.as_ref().map_or_else(String::new, |group| format!(" of `{group}`"));
         let verb = if records == 1 { "was" } else { "were" };
         let why = if why.is_empty() { "; the cause is unknown".to_owned() } else { format!(" because {why}") };

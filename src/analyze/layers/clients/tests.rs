@@ -1,28 +1,28 @@
 //! What clients knew of a change, and how they learned it.
 
 use super::*;
-use crate::analyze::layers::log::ControllerLog;
-use crate::record::sample::layers::{Part as Partition, answered};
+use crate::analyze::layers::log::MetadataLog;
+use crate::record::sample::layers::{PartitionSpec as Partition, succeeded};
 use crate::record::sample::{Pair, Sample};
 
 const MOVED: Partition = Partition(0, 3, 5, &[1, 3]);
 
-struct Seen {
-    clients: Clients,
-    log: ControllerLog,
+struct Folded {
+    clients: ClientHistory,
+    log: MetadataLog,
     index: Index,
 }
 
-fn seen(stream: &Sample) -> Seen {
-    let mut seen = Seen { clients: Clients::default(), log: ControllerLog::default(), index: Index::default() };
+fn folded(stream: &Sample) -> Folded {
+    let mut folded = Folded { clients: ClientHistory::default(), log: MetadataLog::default(), index: Index::default() };
     for stamped in &stream.facts {
         match &stamped.fact {
-            Fact::ControllerImage(image) => seen.log.image(stamped.time_us, image, &mut seen.index),
-            Fact::ControllerRecord(record) => seen.log.record(stamped.time_us, record, &mut seen.index),
-            _ => seen.clients.fold(stamped, &mut seen.index),
+            Fact::ControllerImage(image) => folded.log.image(stamped.time_us, image, &mut folded.index),
+            Fact::ControllerRecord(record) => folded.log.record(stamped.time_us, record, &mut folded.index),
+            _ => folded.clients.fold(stamped, &mut folded.index),
         }
     }
-    seen
+    folded
 }
 
 fn moved() -> Sample {
@@ -34,30 +34,30 @@ fn moved() -> Sample {
 }
 
 #[test]
-fn a_client_learns_by_an_answer_or_by_a_hint() {
-    let (asking, hinted, unknown) = (Pair("steady", 0, 0), Pair("steady", 1, 0), Pair("steady", 2, 0));
+fn a_client_learns_from_a_metadata_response_or_a_leader_hint() {
+    let (requesting, hinted, unknown) = (Pair("steady", 0, 0), Pair("steady", 1, 0), Pair("steady", 2, 0));
     let stream = moved()
-        .learned(asking, Partition(0, 2, 4, &[1, 2, 3]), 2, 3, 10_030)
-        .learned(asking, MOVED, 1, 4, 10_040)
-        .asked(asking, answered(1, "age", 4), 10_040)
-        .asked(hinted, answered(1, "age", 7), 10_010)
+        .learned(requesting, Partition(0, 2, 4, &[1, 2, 3]), 2, 3, 10_030)
+        .learned(requesting, MOVED, 1, 4, 10_040)
+        .requested(requesting, succeeded(1, "age", 4), 10_040)
+        .requested(hinted, succeeded(1, "age", 7), 10_010)
         .learned(hinted, MOVED, 2, 7, 10_050)
         .learned(unknown, MOVED, 1, 9, 10_060);
-    let seen = seen(&stream);
-    let learned = seen.clients.learned(&seen.log.changes()[0], &seen.index);
-    let told: Vec<_> = learned
+    let folded = folded(&stream);
+    let learned = folded.clients.learned(&folded.log.changes()[0], &folded.index);
+    let actual: Vec<_> = learned
         .values()
-        .map(|how| {
+        .map(|discovery| {
             (
-                how.time_us / 1000,
-                how.node.map(|node| node.0),
-                how.reason.and_then(|reason| seen.index.words.get(reason)).map(String::as_str),
-                how.is_hint,
+                discovery.time_us / 1000,
+                discovery.node.map(|node| node.0),
+                discovery.reason.and_then(|reason| folded.index.reasons.get(reason)).map(String::as_str),
+                discovery.is_hint,
             )
         })
         .collect();
     let expected = [(10_040, Some(1), Some("age"), false), (10_050, Some(2), None, true), (10_060, Some(1), None, true)];
-    assert_eq!(told, expected);
+    assert_eq!(actual, expected);
 }
 
 #[test]
@@ -68,41 +68,46 @@ fn growth_is_learned_by_the_partition_count() {
         .counted(pair, (0, 3), "start", 2, -1_300)
         .counted(Pair("steady", 1, 0), (0, 3), "start", 2, -1_300)
         .step(1, "add-partitions", "orders 3 -> 6", 10_000)
-        .record(501, Partition(5, 1, 0, &[1]).made(), 10_020)
+        .record(501, Partition(5, 1, 0, &[1]).created(), 10_020)
         .counted(pair, (3, 6), "disconnect", 3, 12_000);
-    let seen = seen(&stream);
-    let learned = seen.clients.learned(&seen.log.changes()[0], &seen.index);
-    assert_eq!(learned.values().map(|how| (how.time_us / 1000, how.node)).collect::<Vec<_>>(), [(12_000, Some(BrokerId(1)))]);
-    let topic = seen.index.topics.find(&"orders".into()).unwrap();
-    assert_eq!((seen.clients.knowing(topic, 0).len(), seen.clients.knowing(topic, -1_400_000).len()), (2, 0));
+    let folded = folded(&stream);
+    let learned = folded.clients.learned(&folded.log.changes()[0], &folded.index);
+    assert_eq!(
+        learned.values().map(|discovery| (discovery.time_us / 1000, discovery.node)).collect::<Vec<_>>(),
+        [(12_000, Some(BrokerId(1)))]
+    );
+    let topic = folded.index.topics.find(&"orders".into()).unwrap();
+    assert_eq!((folded.clients.with_topic(topic, 0).len(), folded.clients.with_topic(topic, -1_400_000).len()), (2, 0));
 }
 
 #[test]
-fn producers_that_share_a_client_know_what_it_knows() {
+fn producers_that_share_a_client_share_its_cache() {
     let stream = moved().learned(Pair("steady", 2, 0), MOVED, 1, 4, 10_040);
-    let mut seen = seen(&stream);
-    let client_of = |seen: &mut Seen, group: &str, producer: u32| {
-        let who = seen.index.who(group, crate::ids::ProducerIndex(producer));
-        seen.clients.client_of(who).map(|client| client.producer)
+    let mut folded = folded(&stream);
+    let client_of = |folded: &mut Folded, group: &str, producer: u32| {
+        let producer_key = folded.index.producer_key(group, crate::ids::ProducerIndex(producer));
+        folded.clients.client_of(producer_key).map(|client| client.producer)
     };
-    assert_eq!([0, 1, 2, 3].map(|producer| client_of(&mut seen, "steady", producer)), [Some(0), Some(0), Some(2), Some(2)]);
-    assert_eq!(client_of(&mut seen, "silent", 0), None);
+    assert_eq!([0, 1, 2, 3].map(|producer| client_of(&mut folded, "steady", producer)), [Some(0), Some(0), Some(2), Some(2)]);
+    assert_eq!(client_of(&mut folded, "silent", 0), None);
 }
 
 #[test]
-fn requests_and_ends_of_connections_are_found_by_time() {
+fn requests_and_disconnects_are_found_by_time() {
     let pair = Pair("steady", 0, 0);
     let stream = moved()
-        .asked(pair, answered(1, "age", 3), 10_005)
-        .asked(pair, answered(2, "age", 4), 10_500)
+        .requested(pair, succeeded(1, "age", 3), 10_005)
+        .requested(pair, succeeded(2, "age", 4), 10_500)
         .disconnected(pair, 3, ("refused", 0), 10_100)
         .disconnected(pair, 3, ("setup_timeout", 0), 10_200)
         .disconnected(pair, 3, ("setup_timeout", 0), 10_300);
-    let mut seen = seen(&stream);
-    let who = seen.index.who("steady", crate::ids::ProducerIndex(0));
-    let asked = |from: i64, until: i64| seen.clients.asked(who, from * 1000, until * 1000).map(|asked| asked.node.0).collect::<Vec<_>>();
+    let mut folded = folded(&stream);
+    let producer_key = folded.index.producer_key("steady", crate::ids::ProducerIndex(0));
+    let asked = |from: i64, until: i64| {
+        folded.clients.requests(producer_key, from * 1000, until * 1000).map(|asked| asked.node.0).collect::<Vec<_>>()
+    };
     assert_eq!((asked(10_000, 10_400), asked(10_010, 11_000)), (vec![1], vec![2]));
-    assert_eq!(seen.clients.answered_by(BrokerId(2), 10_400_000, 10_600_000).count(), 1);
-    let ended: Vec<i64> = seen.clients.connections_ended(who, 10_150_000..=10_300_000).map(|ended| ended.time_us).collect();
+    assert_eq!(folded.clients.responses_from(BrokerId(2), 10_400_000, 10_600_000).count(), 1);
+    let ended: Vec<i64> = folded.clients.connections_ended(producer_key, 10_150_000..=10_300_000).map(|ended| ended.time_us).collect();
     assert_eq!(ended, [10_200_000, 10_300_000]);
 }

@@ -2,14 +2,14 @@
 //!
 //! That is enough to explain outages. It says nothing about elections, commits or fetches, so `is_seen` stays false.
 
-use super::{ControllerLog, Event, Noticed, State};
+use super::{EventKind, LeaderAndIsr, LogEvent, MetadataLog};
 use crate::analyze::layers::health::Health;
 use crate::analyze::layers::index::Index;
-use crate::analyze::layers::order::Sight;
+use crate::analyze::layers::order::TimeBounds;
 use crate::ids::BrokerId;
 use crate::record::layer::BrokerShows;
 
-impl ControllerLog {
+impl MetadataLog {
     pub(in crate::analyze::layers) fn infer(
         &mut self,
         node: BrokerId,
@@ -18,7 +18,7 @@ impl ControllerLog {
         health: &Health,
         index: &mut Index,
     ) {
-        let made = Sight { not_before_us: None, time_us };
+        let written = TimeBounds { not_before_us: None, time_us };
         self.last_offset += 1;
         match shows {
             BrokerShows::Brokers { brokers } => {
@@ -28,22 +28,22 @@ impl ControllerLog {
                 }
                 // A broker that leaves while it still responds is shutting down, and nothing waited for its session to end.
                 for (id, (is_fenced, _)) in self.brokers.iter_mut().filter(|(id, _)| !brokers.contains(id) && is_silent(**id)) {
-                    if !std::mem::replace(is_fenced, true) && self.room.take() {
-                        self.events.push(Event { offset: self.last_offset, made, node: Some(*id), noticed: Noticed::Fenced });
+                    if !std::mem::replace(is_fenced, true) && self.quota.take() {
+                        self.events.push(LogEvent { offset: self.last_offset, written, node: Some(*id), kind: EventKind::Fenced });
                     }
                 }
             }
             BrokerShows::Partition { topic, topic_id: Some(id), partition, leader, leader_epoch: Some(epoch), isr, .. } => {
-                let (part, topic_id) = (index.part(topic, *partition), index.topic_ids.number(id));
-                let state = State { topic_id, leader: *leader, epoch: *epoch, isr: index.set(isr), is_unclean: false };
+                let (part, topic_id) = (index.part(topic, *partition), index.topic_ids.intern(id));
+                let state = LeaderAndIsr { topic_id, leader: *leader, epoch: *epoch, isr: index.set(isr), is_unclean: false };
                 // Responses have no partition epoch, so within a leader epoch only the leader's own responses are known to be in order.
-                let is_newer = |known: &State| {
+                let is_newer = |known: &LeaderAndIsr| {
                     (topic_id, *epoch) > (known.topic_id, known.epoch)
                         || (state.epoch, topic_id, Some(node)) == (known.epoch, known.topic_id, known.leader)
                 };
                 match self.states.get(&part) {
                     None if time_us < 0 => _ = self.states.insert(part, state),
-                    known if known.is_none_or(is_newer) => self.changed(self.last_offset, made, part, state, index),
+                    known if known.is_none_or(is_newer) => self.changed(self.last_offset, written, part, state, index),
                     _ => {}
                 }
             }

@@ -3,21 +3,21 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use super::failures::{self, DIRECTORY_REPORTED_US, Evidence, Failure};
-use super::{Explainer, Origin, Reason, Segment, Why, push, reason};
+use super::failures::{self, DIRECTORY_REPORTED_US, FailureEvidence, ReplicaFailure};
+use super::{Origin, OutageExplainer, OutageSegment, Reason, Why, push, reason};
 use crate::analyze::incident::model::Cause;
-use crate::analyze::layers::index::Part;
-use crate::analyze::layers::log::State;
+use crate::analyze::layers::index::PartitionKey;
+use crate::analyze::layers::log::LeaderAndIsr;
 use crate::analyze::settings::{MIN_ISR, REPLICA_LAG, REQUEST_TIMEOUT};
 use crate::ids::BrokerId;
 use crate::record::layer::Layer;
 
-struct Partition<'a> {
-    explainer: &'a Explainer<'a>,
-    part: Part,
+struct PartitionHealth<'a> {
+    explainer: &'a OutageExplainer<'a>,
+    part: PartitionKey,
     topic: &'a str,
     needs_followers: bool,
-    failures: Vec<Failure>,
+    failures: Vec<ReplicaFailure>,
     /// Replicas in a failed log directory, and the time in which the leader can still wait for them.
     offline: Vec<(BrokerId, Range<i64>)>,
     /// The largest ISR. Kafka caps `min.insync.replicas` at the replication factor.
@@ -26,13 +26,13 @@ struct Partition<'a> {
 }
 
 /// The blocks of a partition, in order. Followers only block clients that wait for them.
-pub(super) fn of(explainer: &Explainer<'_>, part: Part, needs_followers: bool) -> Vec<Segment> {
+pub(super) fn of(explainer: &OutageExplainer<'_>, part: PartitionKey, needs_followers: bool) -> Vec<OutageSegment> {
     let (layers, settings) = (explainer.layers, explainer.settings);
     let (log, topic) = (&layers.log, layers.index.topic_name(part));
     let lasts_us = settings.timeout_us(REPLICA_LAG) * 3 / 2 + REQUEST_TIMEOUT.default * 1_000;
     let offline = layers.health.offline_replicas(part).map(|(node, seen_us)| (node, seen_us - DIRECTORY_REPORTED_US..seen_us + lasts_us));
     let states = log.state_at(part, i64::MIN).into_iter().chain(log.changes_of(part).map(|change| change.after));
-    let partition = Partition {
+    let partition = PartitionHealth {
         explainer,
         part,
         topic,
@@ -44,22 +44,22 @@ pub(super) fn of(explainer: &Explainer<'_>, part: Part, needs_followers: bool) -
     };
     let intervals = (partition.failures.iter().map(|failure| &failure.during))
         .chain(partition.offline.iter().map(|(_, during)| during))
-        .chain(explainer.vacancies.iter().map(|vacancy| &vacancy.during));
+        .chain(explainer.controller_gaps.iter().map(|gap| &gap.during));
     let edges: BTreeSet<i64> = (intervals.flat_map(|during| [during.start, during.end]))
-        .chain(log.changes_of(part).map(|change| change.made.earliest_us()))
-        .chain(log.events().iter().filter(|event| event.node.is_none()).map(|event| event.made.earliest_us()))
+        .chain(log.changes_of(part).map(|change| change.written.earliest_us()))
+        .chain(log.events().iter().filter(|event| event.node.is_none()).map(|event| event.written.earliest_us()))
         .chain([i64::MAX])
         .collect();
     let mut blocks = Vec::new();
     for (&from_us, &until_us) in edges.iter().zip(edges.iter().skip(1)) {
         if let Some((reason, origin)) = partition.at(from_us) {
-            push(&mut blocks, Segment { reason, origin, from_us, until_us });
+            push(&mut blocks, OutageSegment { reason, origin, from_us, until_us });
         }
     }
     blocks
 }
 
-impl Partition<'_> {
+impl PartitionHealth<'_> {
     /// Of several obstacles, the one that would remain if the others were removed comes first.
     fn at(&self, time_us: i64) -> Option<(Reason, Origin)> {
         let layers = self.explainer.layers;
@@ -68,23 +68,23 @@ impl Partition<'_> {
             return Some((reason(Cause::NoLiveReplica, Layer::Delivery, None, Why::Gone), Origin::at(None, deleted_us)));
         }
         let isr = layers.index.nodes(state.isr);
-        let mut failed: Vec<&Failure> =
+        let mut failed: Vec<&ReplicaFailure> =
             self.failures.iter().filter(|failure| failure.during.contains(&time_us) && isr.contains(&failure.node)).collect();
         failed.sort_by_key(|failure| (failure.evidence, failure.during.end));
-        let slow = failed.split_off(failed.partition_point(|failure| failure.evidence != Evidence::Slow));
-        let vacancy = self.explainer.vacancies.iter().find(|vacancy| vacancy.during.contains(&time_us));
-        if vacancy.is_some() && failed.iter().any(|failure| failure.is_down) {
+        let slow = failed.split_off(failed.partition_point(|failure| failure.evidence != FailureEvidence::Slow));
+        let gap = self.explainer.controller_gaps.iter().find(|gap| gap.during.contains(&time_us));
+        if gap.is_some() && failed.iter().any(|failure| failure.is_down) {
             // A controller that resumes after a pause can fence healthy brokers, so a later fencing proves no failure here.
             failed.retain(|failure| failure.is_down);
         }
         if let Some(block) = self.without_replica(state, &failed, time_us) {
             return Some(block);
         }
-        let matters = |failure: &&Failure| self.needs_followers || Some(failure.node) == state.leader;
+        let matters = |failure: &&ReplicaFailure| self.needs_followers || Some(failure.node) == state.leader;
         failed.retain(matters);
         let latest = failed.iter().max_by_key(|failure| failure.during.start).map(|failure| failure.origin());
-        if let Some((vacancy, origin)) = vacancy.zip(latest) {
-            return Some((reason(vacancy.cause, Layer::Committed, None, vacancy.why), origin));
+        if let Some((gap, origin)) = gap.zip(latest) {
+            return Some((reason(gap.cause, Layer::Committed, None, gap.why), origin));
         }
         let live = isr.iter().filter(|node| !failed.iter().any(|failure| failure.node == **node)).count();
         if let Some(origin) = self.below_min_isr(live, latest, time_us) {
@@ -95,7 +95,7 @@ impl Partition<'_> {
     }
 
     /// The partition has no leader, or its leader has failed and no replica can take over.
-    fn without_replica(&self, state: State, failed: &[&Failure], time_us: i64) -> Option<(Reason, Origin)> {
+    fn without_replica(&self, state: LeaderAndIsr, failed: &[&ReplicaFailure], time_us: i64) -> Option<(Reason, Origin)> {
         let layers = self.explainer.layers;
         let has_candidate = layers.index.nodes(state.isr).iter().any(|node| failed.iter().all(|failure| failure.node != *node));
         let origin = match state.leader {
@@ -106,9 +106,9 @@ impl Partition<'_> {
             Some(leader) => {
                 let of_leader = failed.iter().find(|failure| failure.node == leader)?;
                 let isr = layers.index.nodes(state.isr);
-                let is_lost = |failure: &Failure| failure.is_down || of_leader.left_no_leader;
+                let is_lost = |failure: &ReplicaFailure| failure.is_down || of_leader.left_no_leader;
                 let are_all_lost = isr.iter().all(|node| failed.iter().any(|failure| failure.node == *node && is_lost(failure)));
-                let is_replaced_uncleanly = isr.len() == 1 && of_leader.evidence == Evidence::Fenced && !of_leader.left_no_leader;
+                let is_replaced_uncleanly = isr.len() == 1 && of_leader.evidence == FailureEvidence::Fenced && !of_leader.left_no_leader;
                 (are_all_lost && !is_replaced_uncleanly).then_some(())?;
                 failed.iter().max_by_key(|failure| failure.during.start)?.origin()
             }
@@ -129,23 +129,23 @@ impl Partition<'_> {
     /// The replica that left the ISR last, dated by its failure if it had one.
     fn last_removal(&self, time_us: i64) -> Origin {
         let layers = self.explainer.layers;
-        let mut earlier = layers.log.changes_of(self.part).rev().filter(|change| change.made.earliest_us() <= time_us);
+        let mut earlier = layers.log.changes_of(self.part).rev().filter(|change| change.written.earliest_us() <= time_us);
         let removal = earlier.find_map(|change| {
             let leader = change.before?.leader;
-            Some((change.removed(&layers.index).max_by_key(|node| Some(*node) == leader)?, change.made.earliest_us()))
+            Some((change.removed(&layers.index).max_by_key(|node| Some(*node) == leader)?, change.written.earliest_us()))
         });
-        let Some((node, made_us)) = removal else { return Origin::at(None, time_us) };
-        let failure = self.failures.iter().find(|failure| failure.node == node && failure.during.end == made_us);
-        failure.map_or(Origin::at(Some(node), made_us), Failure::origin)
+        let Some((node, written_us)) = removal else { return Origin::at(None, time_us) };
+        let failure = self.failures.iter().find(|failure| failure.node == node && failure.during.end == written_us);
+        failure.map_or(Origin::at(Some(node), written_us), ReplicaFailure::origin)
     }
 }
 
-fn waiting_for(failure: &Failure) -> (Reason, Origin) {
+fn waiting_for(failure: &ReplicaFailure) -> (Reason, Origin) {
     let (cause, layer, why) = match failure.evidence {
-        Evidence::Fenced => (Cause::SessionTimeout, Layer::Detected, Why::Fenced),
-        Evidence::Down => (Cause::SessionTimeout, Layer::Detected, Why::NotFenced),
-        Evidence::RemovedByLeader => (Cause::FollowerLag, Layer::Delivery, Why::NotReplicated),
-        Evidence::Slow => (Cause::SlowBroker, Layer::Delivery, Why::Unresponsive),
+        FailureEvidence::Fenced => (Cause::SessionTimeout, Layer::Detected, Why::Fenced),
+        FailureEvidence::Down => (Cause::SessionTimeout, Layer::Detected, Why::NotFenced),
+        FailureEvidence::RemovedByLeader => (Cause::FollowerLag, Layer::Delivery, Why::NotReplicated),
+        FailureEvidence::Slow => (Cause::SlowBroker, Layer::Delivery, Why::Unresponsive),
     };
     (reason(cause, layer, Some(failure.node), why), failure.origin())
 }

@@ -4,7 +4,7 @@ use super::propagation::Update;
 use super::{Origin, Reason, UNOBSERVED, Walk, Why, reason};
 use crate::analyze::incident::model::Cause;
 use crate::analyze::layers::clients::OUT_OF_ORDER;
-use crate::analyze::layers::ends::Flow;
+use crate::analyze::layers::log_ends::AppendProgress;
 use crate::analyze::layers::stuck;
 use crate::analyze::window::SECOND_US;
 use crate::ids::BrokerId;
@@ -47,9 +47,9 @@ impl Walk<'_> {
         let Some(leader) = layers.log.state_at(part, self.at_us).and_then(|state| state.leader) else {
             return self.blame(UNOBSERVED, self.limit_us);
         };
-        let errors = layers.clients.errors(part, self.wait.who, self.at_us - BACKOFF_US..=self.limit_us);
+        let errors = layers.clients.errors(part, self.wait.producer_key, self.at_us - BACKOFF_US..=self.limit_us);
         let has_sequence_errors = errors.iter().any(|error| error.code == OUT_OF_ORDER);
-        let loops = if has_sequence_errors { stuck::retry_loops(&layers.clients, part, self.wait.who) } else { Vec::new() };
+        let loops = if has_sequence_errors { stuck::retry_loops(&layers.clients, part, self.wait.producer_key) } else { Vec::new() };
         for error in errors.iter().filter(|error| error.node == leader) {
             let mut rejected = rejection(leader, error.code);
             let mut origin = self.settling(update).map_or(Origin::at(None, self.at_us), |update| update.origin);
@@ -67,7 +67,7 @@ impl Walk<'_> {
     }
 
     fn settling<'u>(&self, update: Option<Update<'u>>) -> Option<Update<'u>> {
-        update.filter(|update| self.wait.from_us - update.made_us() <= SETTLING_US)
+        update.filter(|update| self.wait.from_us - update.written_us() <= SETTLING_US)
     }
 
     fn without_response(&mut self, leader: BrokerId, update: Option<Update<'_>>, to_us: i64) {
@@ -88,8 +88,8 @@ impl Walk<'_> {
     /// end together.
     fn behind_another_partition(&mut self, to_us: i64) {
         let (explainer, wait, at_us) = (self.explainer, self.wait, self.at_us);
-        let blocked = explainer.ending_near(wait.who, self.end_us, BACKOFF_US).find(|other| {
-            let is_blocked = |block: &super::Segment| block.clipped(at_us, to_us).is_some_and(|part| part.for_us() > BACKOFF_US);
+        let blocked = explainer.ending_near(wait.producer_key, self.end_us, BACKOFF_US).find(|other| {
+            let is_blocked = |block: &super::OutageSegment| block.clipped(at_us, to_us).is_some_and(|part| part.for_us() > BACKOFF_US);
             other.part != wait.part
                 && other.from_us <= at_us + BACKOFF_US
                 && explainer.blocks(other.part, self.needs_followers).iter().any(is_blocked)
@@ -107,24 +107,26 @@ impl Walk<'_> {
         let followers: Vec<BrokerId> = isr.iter().copied().filter(|node| *node != leader).collect();
         let is_long = to_us - self.at_us > SAMPLED_MIN_US;
         let flow = layers.ends.flow(wait.part, leader, self.at_us, to_us);
-        let ended =
-            layers.clients.connections_ended(self.client.unwrap_or(wait.who), self.at_us..=to_us).find(|ended| ended.node == leader);
-        let has_moved = layers.log.changes_of(wait.part).any(|change| change.moves_leader() && change.made.earliest_us() <= to_us);
-        let is_repeated = self.explainer.ending_near(wait.who, wait.from_us, SECOND_US / 2).any(|other| other.part == wait.part);
+        let ended = layers
+            .clients
+            .connections_ended(self.client.unwrap_or(wait.producer_key), self.at_us..=to_us)
+            .find(|ended| ended.node == leader);
+        let has_moved = layers.log.changes_of(wait.part).any(|change| change.moves_leader() && change.written.earliest_us() <= to_us);
+        let is_repeated = self.explainer.ending_near(wait.producer_key, wait.from_us, SECOND_US / 2).any(|other| other.part == wait.part);
         let unreachable = |why| reason(Cause::UnreachableLeader, Layer::Route, Some(leader), why);
         // With followers it is unknown which replica is the slow one.
         let slow = reason(Cause::SlowBroker, Layer::Delivery, followers.is_empty().then_some(leader), Why::Late);
         match (flow, ended) {
-            (Flow::Filling, _) if is_long && !followers.is_empty() => {
+            (AppendProgress::Uncommitted, _) if is_long && !followers.is_empty() => {
                 reason(Cause::FollowerLag, Layer::Delivery, (followers.len() == 1).then(|| followers[0]), Why::NotReplicated)
             }
-            (Flow::Lagging, _) => slow,
+            (AppendProgress::Lagging, _) => slow,
             (_, Some(ended)) => unreachable(if ended.is_timeout { Why::TimedOut } else { Why::NotReached }),
             _ if self.client.is_none() && has_moved => reason(Cause::Unknown, Layer::Delivery, Some(leader), Why::Unreported),
-            (Flow::Nothing, _) if is_long => unreachable(Why::NotReached),
+            (AppendProgress::Idle, _) if is_long => unreachable(Why::NotReached),
             _ if is_repeated && wait.until_us.is_some() && (self.client.is_some() || !is_long) => slow,
-            (Flow::Through, _) if is_after_change && wait.until_us.is_some() => Reason { node: Some(leader), ..slow },
-            (Flow::Through, _) if to_us - self.at_us > SETTLING_US && self.client.is_some() => unreachable(Why::NotReached),
+            (AppendProgress::Committed, _) if is_after_change && wait.until_us.is_some() => Reason { node: Some(leader), ..slow },
+            (AppendProgress::Committed, _) if to_us - self.at_us > SETTLING_US && self.client.is_some() => unreachable(Why::NotReached),
             _ => Reason { node: Some(leader), ..UNOBSERVED },
         }
     }

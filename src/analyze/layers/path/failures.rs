@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use super::{Explainer, Origin, Why};
+use super::{Origin, OutageExplainer, Why};
 use crate::analyze::incident::model::Cause;
 use crate::analyze::layers::Layers;
-use crate::analyze::layers::index::Part;
-use crate::analyze::layers::log::{Change, Kind, Noticed};
+use crate::analyze::layers::index::PartitionKey;
+use crate::analyze::layers::log::{ChangeKind, EventKind, PartitionChange};
 use crate::analyze::settings::{QUORUM_FETCH_TIMEOUT, REPLICA_LAG, Settings};
 use crate::analyze::window::SECOND_US;
 use crate::ids::BrokerId;
@@ -21,7 +21,7 @@ pub(super) const DIRECTORY_REPORTED_US: i64 = 3 * SECOND_US;
 
 /// An interval without an active controller.
 #[derive(Clone, Debug)]
-pub(super) struct Vacancy {
+pub(super) struct ControllerGap {
     pub(super) during: Range<i64>,
     pub(super) cause: Cause,
     pub(super) why: Why,
@@ -29,7 +29,7 @@ pub(super) struct Vacancy {
 
 /// How a replica's failure was established, the most specific first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Evidence {
+pub(super) enum FailureEvidence {
     Fenced,
     RemovedByLeader,
     Down,
@@ -37,20 +37,20 @@ pub(super) enum Evidence {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Failure {
+pub(super) struct ReplicaFailure {
     pub(super) node: BrokerId,
     pub(super) during: Range<i64>,
-    pub(super) evidence: Evidence,
+    pub(super) evidence: FailureEvidence,
     /// Whether the node was also seen to be down.
     pub(super) is_down: bool,
     /// No replica could be elected when it was fenced.
     pub(super) left_no_leader: bool,
 }
 
-impl Failure {
+impl ReplicaFailure {
     pub(super) fn origin(&self) -> Origin {
         // Without a silence the start is only a lower bound, and the removal is the one certain time.
-        let time_us = if self.is_down || self.evidence == Evidence::Slow { self.during.start } else { self.during.end };
+        let time_us = if self.is_down || self.evidence == FailureEvidence::Slow { self.during.start } else { self.during.end };
         Origin { node: Some(self.node), time_us, is_local: self.is_down }
     }
 }
@@ -61,26 +61,26 @@ fn onset(steps: &StepLedger, node: BrokerId, around: Range<i64>) -> Option<i64> 
     steps.steps().find(on_node).map(|step| step.requested_us)
 }
 
-pub(super) fn vacancies(layers: &Layers, settings: &Settings, steps: &StepLedger, end_us: i64) -> Vec<Vacancy> {
+pub(super) fn controller_gaps(layers: &Layers, settings: &Settings, steps: &StepLedger, end_us: i64) -> Vec<ControllerGap> {
     let servers = settings.plan.iter().filter(|_| layers.uses_zookeeper).flat_map(|plan| plan.cluster.layout.controllers());
     let voters: BTreeSet<BrokerId> = servers.chain(layers.quorum.voters().iter().copied()).collect();
     let fetch_timeout_us = settings.timeout_us(QUORUM_FETCH_TIMEOUT);
-    let vacancy = |(lost_us, found_us): (i64, i64)| {
+    let gap = |(lost_us, found_us): (i64, i64)| {
         let former = layers.quorum.active_before(lost_us);
         let from_us = former.and_then(|former| onset(steps, former, lost_us - 2 * SECOND_US..lost_us)).unwrap_or(lost_us);
-        let elected = layers.log.events_near(found_us).find(|event| event.noticed == Noticed::Elected);
+        let elected = layers.log.events_near(found_us).find(|event| event.kind == EventKind::Elected);
         let down = voters.iter().filter(|voter| layers.health.was_down(**voter, &(lost_us..found_us))).count();
         let has_no_majority = down > 0 && 2 * down >= voters.len();
         let is_too_long = found_us - lost_us > ELECTION_MAX_US + 2 * fetch_timeout_us;
         let cause = if has_no_majority || is_too_long { Cause::NoQuorum } else { Cause::ControllerElection };
         let why = if layers.uses_zookeeper && cause == Cause::NoQuorum { Why::NoZooKeeper } else { Why::NoController };
-        Vacancy { during: from_us..elected.map_or(found_us, |event| event.made.time_us), cause, why }
+        ControllerGap { during: from_us..elected.map_or(found_us, |event| event.written.time_us), cause, why }
     };
-    layers.quorum.without_controller(0, end_us).into_iter().map(vacancy).collect()
+    layers.quorum.without_controller(0, end_us).into_iter().map(gap).collect()
 }
 
 /// The failures of all brokers that were ever in the partition's ISR.
-pub(super) fn of(explainer: &Explainer<'_>, part: Part) -> Vec<Failure> {
+pub(super) fn of(explainer: &OutageExplainer<'_>, part: PartitionKey) -> Vec<ReplicaFailure> {
     let Layers { log, index, health, .. } = explainer.layers;
     let states = log.state_at(part, i64::MIN).into_iter().chain(log.changes_of(part).map(|change| change.after));
     let members: BTreeSet<BrokerId> = states.flat_map(|state| index.nodes(state.isr)).copied().collect();
@@ -89,50 +89,56 @@ pub(super) fn of(explainer: &Explainer<'_>, part: Part) -> Vec<Failure> {
         silent.extend(health.silences(node, &(i64::MIN..i64::MAX)).into_iter().map(|silence| {
             let Range { start, end } = silence.during;
             let start = onset(explainer.steps, node, start - SECOND_US..start + SECOND_US / 2).unwrap_or(start);
-            let evidence = if silence.is_slow { Evidence::Slow } else { Evidence::Down };
-            Failure { node, during: start..end, evidence, is_down: !silence.is_slow, left_no_leader: false }
+            let evidence = if silence.is_slow { FailureEvidence::Slow } else { FailureEvidence::Down };
+            ReplicaFailure { node, during: start..end, evidence, is_down: !silence.is_slow, left_no_leader: false }
         }));
     }
     let removals = log.changes_of(part).flat_map(|change| change.removed(index).map(move |node| (change, node)));
-    let mut failures: Vec<Failure> = removals.filter_map(|(change, node)| before_removal(explainer, change, node, &silent)).collect();
+    let mut failures: Vec<ReplicaFailure> =
+        removals.filter_map(|(change, node)| before_removal(explainer, change, node, &silent)).collect();
     failures.extend(silent);
     failures
 }
 
 /// The failure that a removal from the ISR ended. `None`: a controlled shutdown, a reassignment or a failed log directory.
-fn before_removal(explainer: &Explainer<'_>, change: &Change, node: BrokerId, silent: &[Failure]) -> Option<Failure> {
-    let (layers, settings, made_us) = (explainer.layers, explainer.settings, change.made.earliest_us());
-    let noticed = |wanted: Noticed| layers.log.events_near(made_us).any(|event| event.node == Some(node) && event.noticed == wanted);
-    let is_reported = |(offline, seen_us): (BrokerId, i64)| offline == node && (seen_us - made_us).abs() < DIRECTORY_REPORTED_US;
-    if noticed(Noticed::Stopping) || layers.health.offline_replicas(change.part).any(is_reported) {
+fn before_removal(
+    explainer: &OutageExplainer<'_>,
+    change: &PartitionChange,
+    node: BrokerId,
+    silent: &[ReplicaFailure],
+) -> Option<ReplicaFailure> {
+    let (layers, settings, written_us) = (explainer.layers, explainer.settings, change.written.earliest_us());
+    let has_event = |wanted: EventKind| layers.log.events_near(written_us).any(|event| event.node == Some(node) && event.kind == wanted);
+    let is_reported = |(offline, seen_us): (BrokerId, i64)| offline == node && (seen_us - written_us).abs() < DIRECTORY_REPORTED_US;
+    if has_event(EventKind::Stopping) || layers.health.offline_replicas(change.part).any(is_reported) {
         return None;
     }
     let is_registered =
-        layers.log.events_near(made_us).any(|event| event.node == Some(node) && matches!(event.noticed, Noticed::Registered { .. }));
-    let is_fenced = if layers.uses_zookeeper { had_no_session(layers, node, change) } else { noticed(Noticed::Fenced) };
+        layers.log.events_near(written_us).any(|event| event.node == Some(node) && matches!(event.kind, EventKind::Registered { .. }));
+    let is_fenced = if layers.uses_zookeeper { had_no_session(layers, node, change) } else { has_event(EventKind::Fenced) };
     let (evidence, timeout_us) = if is_fenced || is_registered {
-        (Evidence::Fenced, settings.timeout_us(settings.session_timeout()))
-    } else if change.kind == Kind::Shrunk && change.made.not_before_us.is_some() {
+        (FailureEvidence::Fenced, settings.timeout_us(settings.session_timeout()))
+    } else if change.kind == ChangeKind::IsrShrunk && change.written.not_before_us.is_some() {
         // The leader checks its followers every half period.
-        (Evidence::RemovedByLeader, settings.timeout_us(REPLICA_LAG) * 3 / 2)
+        (FailureEvidence::RemovedByLeader, settings.timeout_us(REPLICA_LAG) * 3 / 2)
     } else {
         return None;
     };
-    let down = silent.iter().find(|failure| failure.node == node && failure.is_down && failure.during.contains(&made_us));
-    let mut earliest_us = made_us - timeout_us - 2 * SECOND_US;
+    let down = silent.iter().find(|failure| failure.node == node && failure.is_down && failure.during.contains(&written_us));
+    let mut earliest_us = written_us - timeout_us - 2 * SECOND_US;
     // Nothing is removed without a controller, and a new one restarts every session.
-    for vacancy in explainer.vacancies.iter().rev().filter(|vacancy| vacancy.during.start < made_us) {
-        if vacancy.during.end > earliest_us {
-            earliest_us = earliest_us.min(vacancy.during.start - 2 * settings.timeout_us(QUORUM_FETCH_TIMEOUT));
+    for gap in explainer.controller_gaps.iter().rev().filter(|gap| gap.during.start < written_us) {
+        if gap.during.end > earliest_us {
+            earliest_us = earliest_us.min(gap.during.start - 2 * settings.timeout_us(QUORUM_FETCH_TIMEOUT));
         }
     }
-    let during = down.map_or(earliest_us, |down| down.during.start)..made_us;
-    Some(Failure { node, during, evidence, is_down: down.is_some(), left_no_leader: change.after.leader.is_none() })
+    let during = down.map_or(earliest_us, |down| down.during.start)..written_us;
+    Some(ReplicaFailure { node, during, evidence, is_down: down.is_some(), left_no_leader: change.after.leader.is_none() })
 }
 
 /// Whether a broker's ZooKeeper session had ended before a change. In a controlled shutdown it ends afterwards, and after a failure
 /// a new controller may need seconds for the change.
-fn had_no_session(layers: &Layers, node: BrokerId, change: &Change) -> bool {
+fn had_no_session(layers: &Layers, node: BrokerId, change: &PartitionChange) -> bool {
     let mut earlier = layers.log.events().iter().filter(|event| event.node == Some(node) && event.offset < change.offset);
-    earlier.rfind(|event| event.noticed != Noticed::Elected).is_some_and(|event| event.noticed == Noticed::Fenced)
+    earlier.rfind(|event| event.kind != EventKind::Elected).is_some_and(|event| event.kind == EventKind::Fenced)
 }

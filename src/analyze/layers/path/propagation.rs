@@ -4,12 +4,12 @@
 //! metadata therefore delays it.
 
 use super::delivery::{BACKOFF_US, rejection};
-use super::{Origin, Reason, Segment, Walk, Why, reason};
+use super::{Origin, OutageSegment, Reason, Walk, Why, reason};
 use crate::analyze::incident::model::Cause;
 use crate::analyze::layers::caches::Serving;
-use crate::analyze::layers::clients::{Learned, OUT_OF_ORDER};
-use crate::analyze::layers::index::Who;
-use crate::analyze::layers::log::{Change, Kind};
+use crate::analyze::layers::clients::{Discovery, OUT_OF_ORDER};
+use crate::analyze::layers::index::ProducerKey;
+use crate::analyze::layers::log::{ChangeKind, PartitionChange};
 use crate::analyze::window::SECOND_US;
 use crate::ids::BrokerId;
 use crate::record::layer::Layer;
@@ -23,13 +23,13 @@ const PROBED_FOR_US: i64 = 60 * SECOND_US;
 /// A change and what led to it.
 #[derive(Clone, Copy)]
 pub(super) struct Update<'a> {
-    pub(super) change: &'a Change,
+    pub(super) change: &'a PartitionChange,
     pub(super) origin: Origin,
 }
 
 impl Update<'_> {
-    pub(super) fn made_us(self) -> i64 {
-        self.change.made.earliest_us()
+    pub(super) fn written_us(self) -> i64 {
+        self.change.written.earliest_us()
     }
 
     fn former_leader(self) -> Option<BrokerId> {
@@ -39,17 +39,17 @@ impl Update<'_> {
 
 impl<'a> Walk<'a> {
     /// Follows the last change of leader and any later change that shrank the ISR, and returns the later one.
-    pub(super) fn propagate(&mut self, past_blocks: &[Segment]) -> Option<Update<'a>> {
+    pub(super) fn propagate(&mut self, past_blocks: &[OutageSegment]) -> Option<Update<'a>> {
         let (layers, part, at_us) = (self.layers, self.wait.part, self.at_us);
-        let earlier = || layers.log.changes_of(part).rev().filter(move |change| (0..=at_us).contains(&change.made.earliest_us()));
-        let update = |change: &'a Change| {
-            let made_us = change.made.earliest_us();
-            let block = past_blocks.iter().rfind(|block| block.until_us == made_us);
-            Update { change, origin: block.map_or(Origin::at(change.removed(&layers.index).next(), made_us), |block| block.origin) }
+        let earlier = || layers.log.changes_of(part).rev().filter(move |change| (0..=at_us).contains(&change.written.earliest_us()));
+        let update = |change: &'a PartitionChange| {
+            let written_us = change.written.earliest_us();
+            let block = past_blocks.iter().rfind(|block| block.until_us == written_us);
+            Update { change, origin: block.map_or(Origin::at(change.removed(&layers.index).next(), written_us), |block| block.origin) }
         };
-        let last = update(earlier().find(|change| change.kind != Kind::Other)?);
+        let last = update(earlier().find(|change| change.kind != ChangeKind::Other)?);
         let leader = last.change.after.leader?;
-        if layers.log.is_seen {
+        if layers.log.is_read {
             self.until_committed(last);
         }
         if let Some(moved) = earlier().find(|change| change.moves_leader()).map(update) {
@@ -61,15 +61,14 @@ impl<'a> Walk<'a> {
     }
 
     fn until_committed(&mut self, update: Update<'_>) {
-        let committed = self.layers.quorum.committed(update.change.offset, update.made_us());
+        let committed = self.layers.quorum.committed(update.change.offset, update.written_us());
         // The commit can be seen late, but no broker applies a record before it.
-        let applied = update.change.after.leader.and_then(|leader| self.layers.shows(leader, update.change));
-        let seen_us = committed.into_iter().chain(applied).map(|sight| sight.time_us).min();
+        let applied = update.change.after.leader.and_then(|leader| self.layers.first_reported(leader, update.change));
+        let seen_us = committed.into_iter().chain(applied).map(|bounds| bounds.time_us).min();
         let during = self.at_us..seen_us.unwrap_or(self.limit_us);
-        let vacancy =
-            self.explainer.vacancies.iter().find(|vacancy| vacancy.during.start < during.end && during.start < vacancy.during.end);
-        let (cause, why) = match vacancy {
-            Some(vacancy) => (vacancy.cause, vacancy.why),
+        let gap = self.explainer.controller_gaps.iter().find(|gap| gap.during.start < during.end && during.start < gap.during.end);
+        let (cause, why) = match gap {
+            Some(gap) => (gap.cause, gap.why),
             None if seen_us.is_some() => (Cause::LeaderNotReady, Why::Uncommitted),
             None => return,
         };
@@ -79,36 +78,36 @@ impl<'a> Walk<'a> {
     /// When a broker had fetched a change, and when its responses showed it: `i64::MAX` if never, `i64::MIN` if it was not observed.
     fn applied_us(&self, broker: BrokerId, update: Update<'_>) -> (i64, i64) {
         let (layers, change) = (self.layers, update.change);
-        let shown_us = layers.shows(broker, change).map_or(i64::MAX, |sight| sight.time_us);
-        let fetched_us = layers.quorum.fetched(broker, change.offset, update.made_us()).map_or(i64::MAX, |sight| sight.time_us);
+        let reported_us = layers.first_reported(broker, change).map_or(i64::MAX, |bounds| bounds.time_us);
+        let fetched_us = layers.quorum.fetched(broker, change.offset, update.written_us()).map_or(i64::MAX, |bounds| bounds.time_us);
         (
-            if layers.quorum.knows(broker) { fetched_us.min(shown_us) } else { i64::MIN },
-            if layers.caches.knows(broker, change.part) { shown_us } else { i64::MIN },
+            if layers.quorum.is_reported(broker) { fetched_us.min(reported_us) } else { i64::MIN },
+            if layers.caches.is_probed(broker, change.part) { reported_us } else { i64::MIN },
         )
     }
 
     /// When a change had reached a broker. In ZooKeeper mode the controller sends it, which shows only in the broker's responses.
     fn received_us(&self, broker: BrokerId, update: Update<'_>) -> i64 {
-        let (fetched_us, shown_us) = self.applied_us(broker, update);
-        if self.layers.uses_zookeeper { shown_us } else { fetched_us }
+        let (fetched_us, reported_us) = self.applied_us(broker, update);
+        if self.layers.uses_zookeeper { reported_us } else { fetched_us }
     }
 
     fn is_stale(&self, broker: BrokerId, update: Update<'_>) -> bool {
-        self.received_us(broker, update) > update.made_us() + STALE_AFTER_US
+        self.received_us(broker, update) > update.written_us() + STALE_AFTER_US
     }
 
     /// Explains the time until a broker applied a change or went down, but not past `to_us`.
     fn until_applied(&mut self, broker: BrokerId, update: Update<'_>, (cause, why): (Cause, Why), to_us: i64) {
-        let (fetched_us, shown_us) = self.applied_us(broker, update);
-        let silences = self.layers.health.silences(broker, &(update.made_us()..fetched_us.max(shown_us).min(to_us)));
+        let (fetched_us, reported_us) = self.applied_us(broker, update);
+        let silences = self.layers.health.silences(broker, &(update.written_us()..fetched_us.max(reported_us).min(to_us)));
         let to_us = silences.iter().filter(|silence| !silence.is_slow).map(|silence| silence.during.start).fold(to_us, i64::min);
         let overlap_us = |during: &std::ops::Range<i64>| (during.end.min(to_us) - during.start.max(self.at_us)).max(0);
         let slow_us: i64 = silences.iter().map(|silence| overlap_us(&silence.during)).sum();
-        let is_slow = 2 * slow_us > fetched_us.max(shown_us).min(to_us).saturating_sub(self.at_us);
+        let is_slow = 2 * slow_us > fetched_us.max(reported_us).min(to_us).saturating_sub(self.at_us);
         let (cause, why) = if is_slow { (Cause::SlowBroker, Why::Unresponsive) } else { (cause, why) };
-        let origin = if self.is_stale(broker, update) { Origin::at(Some(broker), update.made_us()) } else { update.origin };
+        let origin = if self.is_stale(broker, update) { Origin::at(Some(broker), update.written_us()) } else { update.origin };
         self.advance(reason(cause, Layer::Fetched, Some(broker), why), origin, fetched_us.min(to_us));
-        self.advance(reason(cause, Layer::BrokerCache, Some(broker), why), origin, shown_us.min(to_us));
+        self.advance(reason(cause, Layer::BrokerCache, Some(broker), why), origin, reported_us.min(to_us));
     }
 
     fn until_former_leader_applied(&mut self, update: Update<'_>, to_us: i64) {
@@ -147,22 +146,24 @@ impl<'a> Walk<'a> {
         }
     }
 
-    fn until_learned(&mut self, update: Update<'_>, client: Who, learned: Option<Learned>) {
+    fn until_learned(&mut self, update: Update<'_>, client: ProducerKey, learned: Option<Discovery>) {
         let (clients, to_us) = (&self.layers.clients, learned.map_or(self.end_us, |learned| learned.time_us));
         if to_us <= self.at_us {
             return;
         }
         self.until_former_leader_applied(update, to_us);
-        let last_asked = || clients.asked(client, self.at_us, to_us).filter(|asked| asked.is_answered).last().map(|asked| asked.node);
-        if let Some(asked) = learned.map_or_else(last_asked, |learned| learned.node) {
-            self.until_applied(asked, update, (Cause::StaleBroker, Why::NotApplied), to_us);
+        let last_node =
+            || clients.requests(client, self.at_us, to_us).filter(|request| request.is_applied).last().map(|request| request.node);
+        if let Some(responder) = learned.map_or_else(last_node, |learned| learned.node) {
+            self.until_applied(responder, update, (Cause::StaleBroker, Why::NotApplied), to_us);
         }
         let has_timed_out = clients.connections_ended(client, self.at_us..=to_us).any(|ended| ended.is_timeout);
         let why = if has_timed_out { Why::RefreshedOnTimeout } else { Why::NotRefreshed };
         let stale = reason(Cause::StaleClientMetadata, Layer::ClientCache, None, why);
-        let requests = clients.asked(client, self.at_us, to_us).filter(|asked| !asked.is_answered);
-        let attempts = clients.attempts(client, self.at_us, to_us, SECOND_US).map(|tried| (tried.began_us, tried.ended_us, tried.node));
-        let mut unanswered: Vec<_> = requests.map(|asked| (asked.sent_us, asked.time_us, asked.node)).chain(attempts).collect();
+        let requests = clients.requests(client, self.at_us, to_us).filter(|request| !request.is_applied);
+        let attempts =
+            clients.attempts(client, self.at_us, to_us, SECOND_US).map(|attempt| (attempt.began_us, attempt.ended_us, attempt.node));
+        let mut unanswered: Vec<_> = requests.map(|request| (request.sent_us, request.time_us, request.node)).chain(attempts).collect();
         unanswered.sort_unstable();
         for (from_us, until_us, node) in unanswered {
             self.advance(stale, update.origin, from_us);
@@ -174,11 +175,11 @@ impl<'a> Walk<'a> {
 
     /// An idempotent producer's batches wait behind those in flight to the former leader. The evidence is that broker's late response, a
     /// connection that ends with requests in flight, or sequence errors from the new leader.
-    fn until_earlier_batches_end(&mut self, update: Update<'_>, client: Who, learned: Learned) {
+    fn until_earlier_batches_end(&mut self, update: Update<'_>, client: ProducerKey, learned: Discovery) {
         let Some(former) = update.former_leader().filter(|_| self.wait.from_us <= learned.time_us) else { return };
         let clients = &self.layers.clients;
         let ended = clients.connections_ended(client, self.wait.from_us..=self.end_us).find(|ended| ended.node == former);
-        let errors = clients.errors(self.wait.part, self.wait.who, self.at_us..=self.end_us);
+        let errors = clients.errors(self.wait.part, self.wait.producer_key, self.at_us..=self.end_us);
         let responded_us = errors.iter().find(|error| error.node == former).map(|error| error.time_us);
         let is_out_of_order = errors.iter().any(|error| error.code == OUT_OF_ORDER) && self.is_stale(former, update);
         if responded_us.is_some() || is_out_of_order || ended.is_some_and(|ended| ended.has_in_flight) {
@@ -200,14 +201,14 @@ impl<'a> Walk<'a> {
             }
         }
         let (code, to_us) = match layers.caches.serving(update.change) {
-            Serving::Since(sight) => (layers.caches.refusal(update.change), sight.time_us),
-            Serving::Refused(code) => (Some(code), update.made_us() + PROBED_FOR_US),
-            Serving::NotAsked => return,
+            Serving::Since(bounds) => (layers.caches.first_error(update.change), bounds.time_us),
+            Serving::Rejected(code) => (Some(code), update.written_us() + PROBED_FOR_US),
+            Serving::NotProbed => return,
         };
         let taking_over = reason(Cause::LeaderNotReady, Layer::Servable, Some(leader), Why::TakingOver);
         match code {
             Some(code) => self.advance(Reason { layer: Layer::Servable, ..rejection(leader, code) }, update.origin, to_us),
-            None => self.advance(taking_over, update.origin, to_us.min(update.made_us() + STALE_AFTER_US)),
+            None => self.advance(taking_over, update.origin, to_us.min(update.written_us() + STALE_AFTER_US)),
         }
     }
 }

@@ -4,11 +4,11 @@ use proptest::prelude::*;
 
 use crate::analyze::Analysis;
 use crate::record::sample::Sample;
-use crate::record::sample::layers::{Asked, fenced};
-use crate::record::sample::scenes::{MOVED, STEADY, cluster};
+use crate::record::sample::layers::{CompletedRequest, fenced};
+use crate::record::sample::scenarios::{MOVED, STEADY, cluster};
 
 /// Adds one observation of the leader of `orders/0` moving from broker 2 to 3.
-fn sighting(stream: Sample, which: u8, node: i32, at_ms: i64) -> Sample {
+fn observation(stream: Sample, which: u8, node: i32, at_ms: i64) -> Sample {
     match which {
         0 => stream.committed(503, at_ms),
         1 => stream.fetched(node, 503, at_ms),
@@ -16,14 +16,18 @@ fn sighting(stream: Sample, which: u8, node: i32, at_ms: i64) -> Sample {
         3 => stream.serves(3, MOVED, None, at_ms),
         4 => stream.serves(3, MOVED, Some(6), at_ms),
         5 => stream.learned(STEADY, MOVED, node, 4, at_ms),
-        6 => stream.asked(STEADY, Asked { node, reason: "age", outcome: "updated", took_ms: 3, version: 4 }, at_ms),
-        7 => stream.asked(STEADY, Asked { node, reason: "disconnect", outcome: "timed_out", took_ms: 2_000, version: 2 }, at_ms),
+        6 => stream.requested(STEADY, CompletedRequest { node, reason: "age", outcome: "updated", took_ms: 3, version: 4 }, at_ms),
+        7 => stream.requested(
+            STEADY,
+            CompletedRequest { node, reason: "disconnect", outcome: "timed_out", took_ms: 2_000, version: 2 },
+            at_ms,
+        ),
         8 => stream.routed(STEADY, 3, at_ms),
         9 => stream.followed((node > 1).then_some(node), at_ms),
         10 => stream.delivered(STEADY, 3, at_ms - 40, at_ms),
         11 => stream.record(502, fenced(2), at_ms),
-        12 => stream.refused(STEADY, 3, if node == 1 { 45 } else { 6 }, at_ms),
-        13 => stream.refused(STEADY, 2, 6, at_ms),
+        12 => stream.rejected(STEADY, 3, if node == 1 { 45 } else { 6 }, at_ms),
+        13 => stream.rejected(STEADY, 2, 6, at_ms),
         14 => stream.disconnected(STEADY, node, ("request_timeout", 1), at_ms),
         15 => stream.record(503, MOVED.changed(), at_ms),
         16 => stream.never_ready(STEADY, node, 3_000, at_ms),
@@ -45,7 +49,7 @@ proptest! {
         let mut starts = 0;
         sightings.retain(|(which, ..)| *which < 17 || { starts += 1; starts == 1 });
         let stream = cluster().step(1, "kill", "2", 10_000);
-        let stream = sightings.into_iter().fold(stream, |stream, (which, node, at_ms)| sighting(stream, which, node, at_ms));
+        let stream = sightings.into_iter().fold(stream, |stream, (which, node, at_ms)| observation(stream, which, node, at_ms));
         let stream = stream.gap(STEADY, from_ms, length_ms.map(|length| from_ms + length)).end(40_000);
         let analysis = Analysis::of_sample(&stream);
         let findings = analysis.finish();

@@ -14,7 +14,7 @@ fn with_zookeeper() -> Sample {
 fn moved(stream: Sample, offset: i64, due_ms: i64, at_ms: i64) -> Sample {
     let stream = stream.record(offset, MOVED.changed(), at_ms).committed(offset, at_ms);
     let stream = stream.shows_partition(1, MOVED, at_ms + 10).shows_partition(3, MOVED, at_ms + 10).serves(3, MOVED, None, at_ms + 15);
-    let stream = stream.asked(STEADY, answered(1, "no_leader", 4), at_ms + 40).learned(STEADY, MOVED, 1, 4, at_ms + 40);
+    let stream = stream.requested(STEADY, succeeded(1, "no_leader", 4), at_ms + 40).learned(STEADY, MOVED, 1, 4, at_ms + 40);
     stream.routed(STEADY, 3, at_ms + 45).delivered(STEADY, 3, due_ms, at_ms + 300).gap(STEADY, due_ms, Some(at_ms + 300))
 }
 
@@ -24,9 +24,13 @@ fn a_slow_failover_is_still_traced_to_the_expired_session() {
     let stream =
         stream.followed(Some(1), 28_020).record(502, ControllerChange::ControllerElected { node: crate::ids::BrokerId(1) }, 28_020);
     let finding = finding(&moved(stream, 503, 10_020, 30_000).end(40_000), 1);
-    let held = finding.held.unwrap();
-    assert_eq!((held.layer, held.node), (Layer::Detected, Some(2)));
-    assert!(held.in_words.ends_with("stayed in the ISR until its session expired and the controller fenced it"), "{}", held.in_words);
+    let bottleneck = finding.held.unwrap();
+    assert_eq!((bottleneck.layer, bottleneck.node), (Layer::Detected, Some(2)));
+    assert!(
+        bottleneck.in_words.ends_with("stayed in the ISR until its session expired and the controller fenced it"),
+        "{}",
+        bottleneck.in_words
+    );
     let stages = finding.waterfall.unwrap().stages;
     let first: Vec<&str> = stages.iter().take(4).map(|stage| stage.what.as_str()).collect();
     assert_eq!(first, ["ZooKeeper session ended", "active controller", "leader 3, epoch 5", "visible in ZooKeeper"]);
@@ -44,9 +48,13 @@ fn a_session_that_ends_after_the_leader_moved_did_not_time_out() {
 #[test]
 fn a_failure_during_a_zookeeper_outage_waits_for_zookeeper() {
     let stream = with_zookeeper().followed(None, 9_000).step(1, "kill", "2", 10_000).silent(2, 10_050).followed(Some(1), 30_000);
-    let held = held(&moved(stream.record(501, fenced(2), 34_000), 502, 10_020, 34_050).end(40_000), 1);
-    assert_eq!(held.layer, Layer::Committed);
-    assert!(held.in_words.ends_with("because ZooKeeper was unavailable, so no leader or ISR could change"), "{}", held.in_words);
+    let bottleneck = bottleneck(&moved(stream.record(501, fenced(2), 34_000), 502, 10_020, 34_050).end(40_000), 1);
+    assert_eq!(bottleneck.layer, Layer::Committed);
+    assert!(
+        bottleneck.in_words.ends_with("because ZooKeeper was unavailable, so no leader or ISR could change"),
+        "{}",
+        bottleneck.in_words
+    );
 }
 
 #[test]
@@ -54,6 +62,6 @@ fn a_partition_with_live_replicas_but_no_leader_waits_for_the_election() {
     let leaderless = crate::record::layer::PartitionState { leader: None, ..MOVED.state() };
     let stream = with_zookeeper().step(1, "kill", "2", 10_000).silent(2, 10_050).record(501, fenced(2), 12_000);
     let stream = stream.record(502, ControllerChange::PartitionChanged(leaderless), 12_100);
-    let held = held(&moved(stream, 503, 10_020, 30_000).end(40_000), 1);
-    assert!(held.in_words.ends_with("had removed the failed leader but not yet elected another"), "{}", held.in_words);
+    let bottleneck = bottleneck(&moved(stream, 503, 10_020, 30_000).end(40_000), 1);
+    assert!(bottleneck.in_words.ends_with("had removed the failed leader but not yet elected another"), "{}", bottleneck.in_words);
 }

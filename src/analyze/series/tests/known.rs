@@ -4,8 +4,8 @@ use super::series;
 use crate::analyze::series::findings::{Lane, PartitionEvent, UntoldCaches};
 use crate::record::fact::{Fact, Totals};
 use crate::record::layer::ControllerChange;
-use crate::record::sample::layers::{Part, topic_id};
-use crate::record::sample::scenes::{BEFORE, cluster};
+use crate::record::sample::layers::{PartitionSpec, topic_id};
+use crate::record::sample::scenarios::{BEFORE, cluster};
 use crate::record::sample::{Pair, Sample};
 
 /// `orders/0`.
@@ -14,10 +14,14 @@ fn first_lane(stream: &Sample) -> Lane {
 }
 
 #[test]
-fn a_partition_with_too_many_changes_is_known_until_the_first_that_found_no_room() {
+fn a_partition_is_known_until_its_first_dropped_change() {
     let mut stream = cluster();
     for change in 0..2_010 {
-        stream = stream.record(501 + i64::from(change), Part(0, 1 + change % 2, 5 + change, &[1, 2]).changed(), 1_000 + i64::from(change));
+        stream = stream.record(
+            501 + i64::from(change),
+            PartitionSpec(0, 1 + change % 2, 5 + change, &[1, 2]).changed(),
+            1_000 + i64::from(change),
+        );
     }
     let lane = first_lane(&stream.end(40_000));
     // The first event comes from the metadata image.
@@ -25,7 +29,7 @@ fn a_partition_with_too_many_changes_is_known_until_the_first_that_found_no_room
 }
 
 #[test]
-fn a_log_that_nobody_tells_of_any_more_is_known_until_then() {
+fn a_partition_is_known_only_while_the_metadata_log_is_followed() {
     assert_eq!(first_lane(&cluster().end(40_000)).known_until_ms, None);
     let lost = |at_ms| cluster().followed(None, at_ms).followed(None, at_ms + 1_000);
     assert_eq!(first_lane(&lost(20_000).end(40_000)).known_until_ms, Some(20_000));
@@ -33,11 +37,12 @@ fn a_log_that_nobody_tells_of_any_more_is_known_until_then() {
 }
 
 #[test]
-fn a_partition_that_is_gone_has_neither_leader_nor_epoch() {
+fn a_deleted_partition_has_neither_leader_nor_epoch() {
     let removed = ControllerChange::TopicRemoved { topic: "orders".into(), topic_id: topic_id() };
     let gone: PartitionEvent = (20_000, None, None, Vec::new(), 0);
     let again: PartitionEvent = (25_000, Some(1), Some(0), vec![1, 2], 3);
-    let deleted = first_lane(&cluster().record(501, removed, 20_000).record(502, Part(0, 1, 0, &[1, 2]).made(), 25_000).end(40_000));
+    let deleted =
+        first_lane(&cluster().record(501, removed, 20_000).record(502, PartitionSpec(0, 1, 0, &[1, 2]).created(), 25_000).end(40_000));
     assert_eq!(deleted.events[1..], [gone.clone(), again]);
     // An image lists all existing partitions.
     let unseen = series(&cluster().image(&BEFORE[1..], 20_000).end(40_000)).partitions.topics;
@@ -45,12 +50,12 @@ fn a_partition_that_is_gone_has_neither_leader_nor_epoch() {
 }
 
 #[test]
-fn a_cache_is_known_until_its_producers_end_or_the_change_that_found_no_room() {
+fn a_cache_is_known_until_its_producer_stops_or_a_change_is_dropped() {
     let pair = Pair("steady", 0, 0);
     let mut stream = Sample::new(&[("steady", 2)]);
     for change in 0..503 {
         let at_ms = 1_000 + i64::from(change);
-        stream = stream.learned(pair, Part(0, 1 + change % 2, change, &[1]), 1, 2 + u64::try_from(change).unwrap(), at_ms);
+        stream = stream.learned(pair, PartitionSpec(0, 1 + change % 2, change, &[1]), 1, 2 + u64::try_from(change).unwrap(), at_ms);
     }
     stream = stream.counted(pair, (0, 3), "start", 2, 900);
     let cut = series(&stream).caches;
@@ -61,12 +66,12 @@ fn a_cache_is_known_until_its_producers_end_or_the_change_that_found_no_room() {
 }
 
 #[test]
-fn producers_that_never_told_of_their_caches_are_counted() {
+fn producers_that_never_reported_their_caches_are_counted() {
     let pair = Pair("steady", 1, 0);
     let stream = Sample::new(&[("steady", 3), ("foreign", 2)]).counted(pair, (0, 3), "start", 2, 900);
-    let untold = series(&stream.learned(pair, BEFORE[0], 1, 2, 900).learned(Pair("steady", 2, 0), BEFORE[0], 1, 2, 900)).caches.untold;
+    let unreported = series(&stream.learned(pair, BEFORE[0], 1, 2, 900).learned(Pair("steady", 2, 0), BEFORE[0], 1, 2, 900)).caches.untold;
     let of = |group: &str, clients, counts, leaders| UntoldCaches { group: group.to_owned(), clients, counts, leaders };
-    assert_eq!(untold, [of("steady", 3, 2, 1), of("foreign", 2, 2, 2)]);
+    assert_eq!(unreported, [of("steady", 3, 2, 1), of("foreign", 2, 2, 2)]);
 
     // Four producers share two clients, and only the first producer of each client reports.
     let shared = Sample::new(&[("steady", 4)]).started(|run| run.groups[0].share = std::num::NonZeroU32::new(2));
@@ -76,7 +81,7 @@ fn producers_that_never_told_of_their_caches_are_counted() {
 
 /// The interesting caches are those that never learned of the new partitions.
 #[test]
-fn of_too_many_caches_those_that_stayed_behind_are_kept() {
+fn stale_caches_are_kept_at_the_limit() {
     let stream = (0..300).fold(Sample::new(&[("steady", 300)]), |stream, producer| {
         let pair = Pair("steady", producer, 0);
         let stream = stream.counted(pair, (0, 3), "start", 2, 900);
@@ -89,7 +94,7 @@ fn of_too_many_caches_those_that_stayed_behind_are_kept() {
 
 /// A stale cache is visible only next to an updated one.
 #[test]
-fn of_too_many_caches_that_stayed_behind_half_the_room_is_for_those_that_did_not() {
+fn updated_caches_get_half_of_the_limit_among_many_stale_ones() {
     let stream = (0..500).fold(Sample::new(&[("steady", 500)]), |stream, producer| {
         let pair = Pair("steady", producer, 0);
         let stream = stream.counted(pair, (0, 3), "start", 2, 900);
@@ -114,7 +119,7 @@ fn of_too_many_caches_that_stayed_behind_half_the_room_is_for_those_that_did_not
 
 /// A killed run is drawn up to its last event, not to its planned end.
 #[test]
-fn a_run_that_was_cut_off_ends_with_its_last_fact() {
+fn a_killed_run_ends_with_its_last_event() {
     let stream = Sample::new(&[("steady", 1)]).load("steady", -2, 12).at(12_500, Fact::FactsLost { count: 1 });
     let found = series(&stream);
     assert_eq!((found.to_ms, found.phases.last().map(|phase| phase.to_ms)), (12_500, Some(12_500)));

@@ -46,8 +46,8 @@ impl Cluster {
 
     async fn clean(&self, journals: &TempDir) -> Result<(), ClusterError> {
         let bootstrap = vec![self.broker.host_port()];
-        let endpoint = Endpoint { bootstrap, controllers: Vec::new(), security: Security::default(), clock: Clock::real() };
-        clean(&endpoint, journals.path(), Scope { all: true, dry_run: false }, &mut |_| {}).await
+        let endpoint = ClusterEndpoint { bootstrap, controllers: Vec::new(), security: Security::default(), clock: Clock::real() };
+        clean(&endpoint, journals.path(), CleanScope { all: true, dry_run: false }, &mut |_| {}).await
     }
 }
 
@@ -82,9 +82,9 @@ async fn a_cluster_at_the_same_address_must_have_the_runs_topics() {
     let cluster = Cluster::start().await;
     let journal = Journal::all(cluster.journal(&json!({ "has_topics": true })).path()).unwrap().remove(0);
     let mut view = ClusterView { cluster_id: Some("fake".to_owned()), ..ClusterView::default() };
-    let (addresses, scope) = ([cluster.broker.host_port()], Scope { all: false, dry_run: false });
+    let (addresses, scope) = ([cluster.broker.host_port()], CleanScope { all: false, dry_run: false });
     assert!(is_of_cluster(&journal, &view, &addresses, scope).is_err());
-    assert_eq!(is_of_cluster(&journal, &view, &addresses, Scope { all: true, ..scope }), Ok(true));
+    assert_eq!(is_of_cluster(&journal, &view, &addresses, CleanScope { all: true, ..scope }), Ok(true));
     let name = format!("chaos-{RUN}-orders").as_str().into();
     view.topics.push(crate::kafka::admin::TopicView { name, ..crate::kafka::admin::TopicView::orders(Vec::new()) });
     assert_eq!(is_of_cluster(&journal, &view, &[], scope), Ok(true));
@@ -122,7 +122,7 @@ async fn a_change_that_kafka_rejected_needs_no_undo() {
     for (property, is_done) in [("min.insync.replicas", true), ("num.io.threads", false)] {
         let cluster = Cluster::start().await;
         let journals = cluster.journal(&json!({ "configs": [{ "broker": 1, "set": {}, "unset": [property] }] }));
-        cluster.state.lock().unwrap().refusals.push_back(CLUSTER_AUTHORIZATION_FAILED);
+        cluster.state.lock().unwrap().errors.push_back(CLUSTER_AUTHORIZATION_FAILED);
         assert_eq!((cluster.clean(&journals).await.is_ok(), !exists(&journals)), (is_done, is_done), "{property}");
     }
 }

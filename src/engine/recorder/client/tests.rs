@@ -1,14 +1,14 @@
 use super::*;
 use crate::audit::Ledger;
 use crate::engine::fixtures::group;
-use crate::engine::recorder::tells::Tells;
+use crate::engine::recorder::supported::SupportedMetrics;
 use crate::ids::{LeaderEpoch, UpdateVersion};
 use crate::record::sink;
 
 #[test]
-fn the_first_ack_after_another_leader_or_route_is_told_once() {
+fn the_first_ack_after_a_leader_or_route_change_is_reported_once() {
     let (facts, mut source) = sink::channel(Moment(0), 0, 64);
-    let group = Arc::new(GroupRecorder::new(&group(), facts, Arc::new(Ledger::new(0)), Tells::EVERYTHING));
+    let group = Arc::new(GroupRecorder::new(&group(), facts, Arc::new(Ledger::new(0)), SupportedMetrics::ALL));
     let client = ClientRecorder::new(group, ProducerIndex(0), 1, Moment(0));
     let at = |ms: u64| Moment(ms * 1_000);
     let orders = TopicPartition { topic: "orders".into(), partition: PartitionIndex(0) };
@@ -31,18 +31,18 @@ fn the_first_ack_after_another_leader_or_route_is_told_once() {
     ack(50);
     leader(60, 3);
     ack(70);
-    let told: Vec<_> = std::iter::from_fn(|| source.try_next())
+    let reported: Vec<_> = std::iter::from_fn(|| source.try_next())
         .filter_map(|stamped| match stamped.fact {
             Fact::DeliveredAfterChange { node, due_us, .. } => Some((stamped.time_us / 1_000, node.map(|node| node.0), due_us / 1_000)),
             _ => None,
         })
         .collect();
     // A change before the first ack is not reported. The last change leaves the route unchanged.
-    assert_eq!(told, [(40, Some(2), 37), (70, Some(2), 67)]);
+    assert_eq!(reported, [(40, Some(2), 37), (70, Some(2), 67)]);
 }
 
 #[test]
-fn a_number_beyond_what_the_audit_can_hold_is_counted_as_refused() {
+fn a_sequence_number_beyond_the_audits_limit_is_counted_as_refused() {
     let (facts, _source) = sink::channel(Moment(0), 0, 64);
     let ledger = Arc::new(Ledger::new(10));
     let client = ClientRecorder::new(Arc::new(GroupRecorder::native(&group(), facts, Arc::clone(&ledger))), ProducerIndex(0), 1, Moment(0));

@@ -10,10 +10,12 @@ use kafka_protocol::messages::ApiKey;
 
 use super::{Role, Tracker};
 use crate::clock::Moment;
-use crate::cluster::relay::Source;
+use crate::cluster::relay::ConnectionSource;
 use crate::engine::workload::Ending;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicPartition};
-use crate::kafka::proxy::{BatchHeader, Body, Call, Commit, Content, Fetch, Leader, Observation, PartitionReply, Produce, Reply, Topic};
+use crate::kafka::proxy::{
+    BatchHeader, Body, Call, Commit, Content, Fetch, PartitionLeader, PartitionReply, Produce, ProxyEvent, Reply, TopicMetadata,
+};
 use crate::kafka::wire::error::ErrorCode;
 use crate::model::AppSpec;
 use crate::record::apps::{AppEvent, Exit, ProcessState, Stall};
@@ -102,18 +104,19 @@ impl Script {
         script
     }
 
-    fn see(&mut self, ms: u64, node: i32, observation: Observation<'_>) {
-        let source = Source { instance: Some(0), connection: node.unsigned_abs().into(), node: BrokerId(node), is_bootstrap: false };
+    fn observe(&mut self, ms: u64, node: i32, observation: ProxyEvent<'_>) {
+        let source =
+            ConnectionSource { instance: Some(0), connection: node.unsigned_abs().into(), node: BrokerId(node), is_bootstrap: false };
         self.tracker.observe(at(ms), source, observation);
     }
 
     fn request(&mut self, node: i32, call: Call) -> Call {
-        self.see(call.sent_at.0 / 1_000, node, Observation::Request(&call));
+        self.observe(call.sent_at.0 / 1_000, node, ProxyEvent::Request(&call));
         call
     }
 
     fn respond(&mut self, ms: u64, node: i32, call: &Call, reply: &Reply) {
-        self.see(ms, node, Observation::Response { call, reply, bytes: 50 });
+        self.observe(ms, node, ProxyEvent::Response { call, reply, bytes: 50 });
     }
 
     fn send(&mut self, ms: u64, node: i32, timestamp_ms: i64) -> Call {
@@ -143,7 +146,7 @@ impl Script {
 
     fn start(&mut self, ms: u64) {
         self.tracker.set_state(at(ms), 0, ProcessState::Running);
-        [1, 2].into_iter().for_each(|node| self.see(ms, node, Observation::Opened));
+        [1, 2].into_iter().for_each(|node| self.observe(ms, node, ProxyEvent::Opened));
     }
 
     /// Calls `turn` every 250 ms. The steps end at `steps_ms`, and the run 5 s later or after its grace period.
@@ -170,14 +173,14 @@ impl Script {
     }
 
     fn learn(&mut self, ms: u64, leader: i32, epoch: i32) {
-        let leaders = vec![(PartitionIndex(0), Leader { node: Some(BrokerId(leader)), epoch: Some(LeaderEpoch(epoch)) })];
-        let content = Content::Metadata(vec![Topic { name: "orders".into(), id: None, error: None, leaders }]);
+        let leaders = vec![(PartitionIndex(0), PartitionLeader { node: Some(BrokerId(leader)), epoch: Some(LeaderEpoch(epoch)) })];
+        let content = Content::Metadata(vec![TopicMetadata { name: "orders".into(), id: None, error: None, leaders }]);
         let call = self.request(2, call(ms, 3, Body::Metadata(Some(1))));
         self.respond(ms, 2, &call, &Reply { error: None, content });
     }
 
     fn lose(&mut self, ms: u64, node: i32) {
-        self.see(ms, node, Observation::Closed { by_client: false });
+        self.observe(ms, node, ProxyEvent::Closed { by_client: false });
     }
 
     fn facts(mut self, end_ms: u64) -> Vec<Fact> {
@@ -252,7 +255,7 @@ fn a_client_that_drops_a_record_after_a_fatal_error_is_idle() {
 fn a_retry_counts_its_records_once() {
     let mut script = Script::new(Role::App);
     let call = script.send(1_000, 1, 1_000);
-    script.see(1_500, 1, Observation::Unanswered(&call));
+    script.observe(1_500, 1, ProxyEvent::Unanswered(&call));
     script.lose(1_500, 1);
     script.write(3_000, 2, 1_000);
     let facts = script.facts(3_010);

@@ -77,7 +77,7 @@ impl Consumer {
             script.poll_leader(ms, (self.partitions)(ms), (self.end)(ms));
             if self.loses_leader_ms == Some(ms) {
                 script.lose(ms, 1);
-                script.see(ms, 1, Observation::Opened);
+                script.observe(ms, 1, ProxyEvent::Opened);
             }
             if let Some(until) = (self.fetches)(ms) {
                 script.read(ms, position..until);
@@ -276,7 +276,7 @@ fn one_fetch_between_two_failures_does_not_divide_a_stall() {
             script.poll_leader(ms, 1, input(ms));
             if ms == 20_500 || ms == 25_250 {
                 script.lose(ms, 1);
-                script.see(ms, 1, Observation::Opened);
+                script.observe(ms, 1, ProxyEvent::Opened);
             } else if !(20_500..23_000).contains(&ms) && !(fetches_until_ms + 1..28_000).contains(&ms) {
                 script.read(ms, position..input(ms));
                 position = input(ms);

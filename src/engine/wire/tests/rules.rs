@@ -19,7 +19,7 @@ fn with_rule(spec: &AppSpec) -> Script {
 
 impl Script {
     fn fire(&mut self, ms: u64) {
-        self.see(ms, 1, Observation::Fired { rule: 0, fault: Fault::LoseRequest(Duration::ZERO) });
+        self.observe(ms, 1, ProxyEvent::Fired { rule: 0, fault: Fault::LoseRequest(Duration::ZERO) });
     }
 
     /// Produces a batch whose records have these hashes.

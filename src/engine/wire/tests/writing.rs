@@ -147,7 +147,7 @@ fn a_different_batch_at_an_acknowledged_offset_is_no_retry() {
     for (content, expected) in [(1, 2), (2, 4)] {
         let mut script = Script::new(Role::App);
         for (ms, content) in [(0, 1), (100, content)] {
-            let batches = vec![(partition(), BatchHeader { records: 2, content, ..BatchHeader::default() })];
+            let batches = vec![(partition(), BatchHeader { records: 2, records_crc: content, ..BatchHeader::default() })];
             let call = script.request(1, call(ms, 0, Body::Produce(Produce { acks: -1, batches, ..Produce::default() })));
             script.respond(ms, 1, &call, &result(None));
         }

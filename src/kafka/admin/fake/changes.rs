@@ -25,7 +25,7 @@ pub(super) fn elect_leaders(request: ElectLeadersRequest, state: &mut FakeState)
     let topics = request.topic_partitions.unwrap().into_iter().map(|topic| {
         let name = topic.topic.to_string();
         let results = topic.partitions.iter().map(|index| {
-            let code = state.refusals.pop_front().unwrap_or_else(|| elect(&name, *index, is_unclean, state));
+            let code = state.errors.pop_front().unwrap_or_else(|| elect(&name, *index, is_unclean, state));
             PartitionResult::default().with_partition_id(*index).with_error_code(code)
         });
         let results = results.collect();
@@ -55,14 +55,14 @@ fn elect(topic: &str, index: i32, is_unclean: bool, state: &mut FakeState) -> i1
 pub(super) fn reassign(request: AlterPartitionReassignmentsRequest, state: &mut FakeState) -> AlterPartitionReassignmentsResponse {
     let topics = request.topics.into_iter().map(|topic| {
         let name = topic.name.to_string();
-        let results = topic.partitions.into_iter().map(|asked| {
-            let replicas: Vec<i32> = asked.replicas.unwrap().into_iter().map(|broker| broker.0).collect();
+        let results = topic.partitions.into_iter().map(|requested| {
+            let replicas: Vec<i32> = requested.replicas.unwrap().into_iter().map(|broker| broker.0).collect();
             let code = if replicas.iter().all(|broker| state.brokers.contains_key(broker)) { 0 } else { 39 };
             if code == 0 {
-                state.topics.get_mut(&name).unwrap()[asked.partition_index as usize] = replicas;
-                state.moving.insert((name.clone(), asked.partition_index), state.moves_take);
+                state.topics.get_mut(&name).unwrap()[requested.partition_index as usize] = replicas;
+                state.reassigning.insert((name.clone(), requested.partition_index), state.reassignment_polls);
             }
-            ReassignablePartitionResponse::default().with_partition_index(asked.partition_index).with_error_code(code)
+            ReassignablePartitionResponse::default().with_partition_index(requested.partition_index).with_error_code(code)
         });
         let results = results.collect();
         ReassignableTopicResponse::default().with_name(topic.name).with_partitions(results)
@@ -71,12 +71,12 @@ pub(super) fn reassign(request: AlterPartitionReassignmentsRequest, state: &mut 
     AlterPartitionReassignmentsResponse::default().with_responses(topics)
 }
 
-/// Lists each reassignment until its count in `moving` reaches zero.
+/// Lists each reassignment until its count in `reassigning` reaches zero.
 pub(super) fn ongoing(request: ListPartitionReassignmentsRequest, state: &mut FakeState) -> ListPartitionReassignmentsResponse {
     let topics = request.topics.unwrap().into_iter().map(|topic| {
         let mut ongoing = Vec::new();
         for index in topic.partition_indexes {
-            if let Some(left) = state.moving.get_mut(&(topic.name.to_string(), index)).filter(|left| **left > 0) {
+            if let Some(left) = state.reassigning.get_mut(&(topic.name.to_string(), index)).filter(|left| **left > 0) {
                 *left -= 1;
                 ongoing.push(OngoingPartitionReassignment::default().with_partition_index(index));
             }
@@ -88,20 +88,20 @@ pub(super) fn ongoing(request: ListPartitionReassignmentsRequest, state: &mut Fa
 }
 
 pub(super) fn describe_configs(id: i32, request: DescribeConfigsRequest, state: &mut FakeState) -> DescribeConfigsResponse {
-    let lag = state.unheard.get_mut(&id).filter(|answers| **answers > 0);
-    let is_behind = lag.map(|answers| *answers -= 1).is_some();
+    let lag = state.stale_configs.get_mut(&id).filter(|left| **left > 0);
+    let is_behind = lag.map(|left| *left -= 1).is_some();
     let results = request.resources.into_iter().map(|resource| {
         let (kind, name) = (resource.resource_type, resource.resource_name.to_string());
         let result = DescribeConfigsResult::default().with_resource_type(kind).with_resource_name(resource.resource_name);
-        if let Some(code) = refusal(id, kind, &name, state) {
+        if let Some(code) = resource_error(id, kind, &name, state) {
             return result.with_error_code(code);
         }
         let mut values: BTreeMap<&str, (&str, i8)> = DEFAULTS.into_iter().map(|(name, value)| (name, (value, 5))).collect();
         let own = state.configs.get(&(kind, name)).filter(|_| !is_behind);
         let source = if kind == BROKER { 2 } else { 1 };
         values.extend(own.into_iter().flatten().map(|(name, value)| (name.as_str(), (value.as_str(), source))));
-        let is_asked = |name: &str| resource.configuration_keys.as_ref().is_none_or(|keys| keys.iter().any(|key| key.as_str() == name));
-        let values = values.into_iter().filter(|(name, _)| is_asked(name)).map(|(name, (value, source))| {
+        let is_requested = |name: &str| resource.configuration_keys.as_ref().is_none_or(|keys| keys.iter().any(|key| key.as_str() == name));
+        let values = values.into_iter().filter(|(name, _)| is_requested(name)).map(|(name, (value, source))| {
             DescribeConfigsResourceResult::default().with_name(text(name)).with_value(Some(text(value))).with_config_source(source)
         });
         result.with_configs(values.collect())
@@ -112,7 +112,7 @@ pub(super) fn describe_configs(id: i32, request: DescribeConfigsRequest, state: 
 pub(super) fn alter_configs(id: i32, request: IncrementalAlterConfigsRequest, state: &mut FakeState) -> IncrementalAlterConfigsResponse {
     let results = request.resources.into_iter().map(|resource| {
         let (kind, name) = (resource.resource_type, resource.resource_name.to_string());
-        let code = state.refusals.pop_front().or_else(|| refusal(id, kind, &name, state)).unwrap_or(0);
+        let code = state.errors.pop_front().or_else(|| resource_error(id, kind, &name, state)).unwrap_or(0);
         if code == 0 {
             let own = state.configs.entry((kind, name)).or_default();
             for config in resource.configs {
@@ -129,9 +129,9 @@ pub(super) fn alter_configs(id: i32, request: IncrementalAlterConfigsRequest, st
 }
 
 /// The error code for a request about another broker or an unknown topic.
-fn refusal(id: i32, kind: i8, name: &str, state: &FakeState) -> Option<i16> {
+fn resource_error(id: i32, kind: i8, name: &str, state: &FakeState) -> Option<i16> {
     if kind == BROKER {
         return (name != id.to_string()).then_some(42);
     }
-    (!state.topics.contains_key(name) || state.blind.contains(&id)).then_some(3)
+    (!state.topics.contains_key(name) || state.without_topics.contains(&id)).then_some(3)
 }

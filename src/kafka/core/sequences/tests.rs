@@ -10,7 +10,7 @@ fn bases(sequences: &Sequences) -> Vec<i32> {
 }
 
 /// Three batches of 5, 3 and 2 records on the wire.
-fn three() -> (Sequences, [Ticket; 3]) {
+fn three_in_flight() -> (Sequences, [Ticket; 3]) {
     let mut sequences = Sequences::default();
     let tickets = [5, 3, 2].map(|records| sequences.assign(records, FIRST));
     assert_eq!(bases(&sequences), [0, 5, 8]);
@@ -26,18 +26,18 @@ fn numbers_wrap_around_to_0() {
         assert_eq!(advanced(sequence, count), expected, "{sequence} + {count}");
     }
     let mut sequences = Sequences { producer: Some(FIRST), next: i32::MAX - 1, last_acked: Some(i32::MAX - 2), ..Sequences::default() };
-    let over = sequences.assign(4, FIRST);
-    let behind = sequences.assign(2, FIRST);
-    assert_eq!(sequences.stamp(behind).unwrap().base_sequence, 2);
-    assert!(!sequences.blocks(Some(over), FIRST) && sequences.blocks(Some(behind), FIRST), "the order is that of assignment");
-    assert!(sequences.out_of_order_is_a_gap(over) && !sequences.out_of_order_is_a_gap(behind));
-    sequences.acked(over);
-    assert!(sequences.out_of_order_is_a_gap(behind), "1 is acknowledged, 2 follows");
+    let wrapping = sequences.assign(4, FIRST);
+    let following = sequences.assign(2, FIRST);
+    assert_eq!(sequences.stamp(following).unwrap().base_sequence, 2);
+    assert!(!sequences.blocks(Some(wrapping), FIRST) && sequences.blocks(Some(following), FIRST), "the order is that of assignment");
+    assert!(sequences.out_of_order_is_a_gap(wrapping) && !sequences.out_of_order_is_a_gap(following));
+    sequences.acked(wrapping);
+    assert!(sequences.out_of_order_is_a_gap(following), "1 is acknowledged, 2 follows");
 }
 
 #[test]
-fn a_late_answer_does_not_lower_what_is_acknowledged() {
-    let (mut sequences, [first, second, third]) = three();
+fn a_late_response_does_not_lower_the_last_acked_sequence() {
+    let (mut sequences, [first, second, third]) = three_in_flight();
     sequences.acked(second);
     sequences.acked(first);
     assert_eq!(sequences.last_acked, Some(7));
@@ -45,8 +45,8 @@ fn a_late_answer_does_not_lower_what_is_acknowledged() {
 }
 
 #[test]
-fn what_was_given_up_may_be_acknowledged_later_but_not_under_another_number() {
-    let (mut sequences, [first, second, third]) = three();
+fn an_abandoned_batch_may_be_acked_late_unless_the_sequence_restarted() {
+    let (mut sequences, [first, second, third]) = three_in_flight();
     let number = sequences.sent_number(first).unwrap();
     sequences.failed(first);
     assert!(!sequences.out_of_order_is_a_gap(second), "the first may be missing");
@@ -60,7 +60,7 @@ fn what_was_given_up_may_be_acknowledged_later_but_not_under_another_number() {
 
 #[test]
 fn only_the_lowest_in_flight_is_sent_again() {
-    let (mut sequences, [first, second, _]) = three();
+    let (mut sequences, [first, second, _]) = three_in_flight();
     assert!(!sequences.blocks(Some(first), FIRST));
     assert!(sequences.blocks(Some(second), FIRST));
     assert!(!sequences.blocks(None, FIRST), "new batches go on");
@@ -70,7 +70,7 @@ fn only_the_lowest_in_flight_is_sent_again() {
 
 #[test]
 fn under_a_newer_epoch_new_batches_wait_for_the_older_ones_and_then_begin_at_0() {
-    let (mut sequences, tickets) = three();
+    let (mut sequences, tickets) = three_in_flight();
     assert!(sequences.blocks(None, SECOND));
     assert!(!sequences.blocks(Some(tickets[0]), SECOND), "older ones go on under their own");
     assert_eq!(sequences.stamp(tickets[0]).unwrap().producer, FIRST);
@@ -82,8 +82,8 @@ fn under_a_newer_epoch_new_batches_wait_for_the_older_ones_and_then_begin_at_0()
 }
 
 #[test]
-fn a_restart_numbers_what_is_in_flight_from_0() {
-    let (mut sequences, [first, second, third]) = three();
+fn a_restart_renumbers_in_flight_batches_from_0() {
+    let (mut sequences, [first, second, third]) = three_in_flight();
     sequences.acked(first);
     sequences.restart(SECOND);
     assert_eq!(bases(&sequences), [0, 3]);
@@ -96,15 +96,15 @@ fn a_restart_numbers_what_is_in_flight_from_0() {
 }
 
 #[test]
-fn an_unknown_producer_begins_anew_once_the_log_start_is_told() {
-    let (sequences, [first, ..]) = three();
+fn an_unknown_producer_restarts_once_the_log_start_offset_is_known() {
+    let (sequences, [first, ..]) = three_in_flight();
     assert!(!sequences.unknown_producer_needs_restart(first, None));
     assert!(sequences.unknown_producer_needs_restart(first, Some(0)));
 }
 
 #[test]
-fn a_lost_batch_holds_new_ones_back_until_those_behind_it_tell() {
-    let (mut sequences, [first, second, third]) = three();
+fn a_lost_batch_blocks_new_ones_until_later_batches_complete() {
+    let (mut sequences, [first, second, third]) = three_in_flight();
     sequences.lost(first);
     assert!(sequences.blocks(None, FIRST));
     assert!(!sequences.blocks(Some(second), FIRST), "what has a number may go");
@@ -128,7 +128,7 @@ fn a_lost_batch_with_nothing_behind_it_leaves_a_gap() {
 
 #[test]
 fn the_parts_of_a_split_batch_take_over_its_numbers() {
-    let (mut sequences, [first, second, third]) = three();
+    let (mut sequences, [first, second, third]) = three_in_flight();
     let parts = sequences.split(second, &[2, 1]);
     assert_eq!(bases(&sequences), [0, 5, 7, 8]);
     assert_eq!(sequences.place_of(second), None);

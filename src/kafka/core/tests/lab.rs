@@ -46,17 +46,17 @@ pub(super) fn partition(index: i32, leader: i32, epoch: i32) -> PartitionAnswer 
     }
 }
 
-pub(super) fn topic_answer(name: &str, id: u128, partitions: Vec<PartitionAnswer>) -> TopicAnswer {
+pub(super) fn topic_metadata(name: &str, id: u128, partitions: Vec<PartitionAnswer>) -> TopicAnswer {
     let id = (id > 0).then(|| TopicId(uuid::Uuid::from_u128(id)));
     TopicAnswer { error: None, name: topic(name), id, internal: false, partitions }
 }
 
 pub(super) fn topic_error(name: &str, code: i16) -> TopicAnswer {
-    TopicAnswer { error: ErrorCode::from_wire(code), ..topic_answer(name, 0, Vec::new()) }
+    TopicAnswer { error: ErrorCode::from_wire(code), ..topic_metadata(name, 0, Vec::new()) }
 }
 
 /// A version 12 Metadata response from a cluster of brokers 1 to `brokers`.
-pub(super) fn answer(brokers: i32, topics: Vec<TopicAnswer>) -> MetadataAnswer {
+pub(super) fn cluster_metadata(brokers: i32, topics: Vec<TopicAnswer>) -> MetadataAnswer {
     let brokers = (1..=brokers).map(|id| (BrokerId(id), HostPort::new("127.0.0.1", 9000 + u16::try_from(id).unwrap()))).collect();
     MetadataAnswer { version: 12, brokers, topics, ..MetadataAnswer::default() }
 }
@@ -66,7 +66,7 @@ pub(super) struct Lab {
     pub(super) core: ProducerCore,
     pub(super) now: Moment,
     /// Written requests without a response, oldest first.
-    pub(super) written: VecDeque<Written>,
+    pub(super) written: VecDeque<SentRequest>,
     pub(super) events: Vec<ClientEvent>,
     pub(super) outcomes: Vec<(u64, Outcome)>,
     /// Whether sockets are blocked, so that frames stay unwritten.
@@ -84,7 +84,7 @@ pub(super) struct Lab {
 
 /// A request on the wire.
 #[derive(Debug, Clone)]
-pub(super) struct Written {
+pub(super) struct SentRequest {
     pub(super) node: BrokerId,
     pub(super) connection: ConnectionId,
     pub(super) api_key: i16,
@@ -94,7 +94,7 @@ pub(super) struct Written {
 impl Lab {
     pub(super) fn new(properties: &[(&str, &str)]) -> Self {
         let bootstrap = vec![HostPort::new("127.0.0.1", 9001)];
-        let cluster = answer(2, vec![topic_answer("orders", 7, vec![partition(0, 1, 5), partition(1, 2, 5)])]);
+        let cluster = cluster_metadata(2, vec![topic_metadata("orders", 7, vec![partition(0, 1, 5), partition(1, 2, 5)])]);
         Self {
             core: ProducerCore::new(config(properties), bootstrap, "lab", 1),
             now: START,
@@ -111,7 +111,7 @@ impl Lab {
     }
 
     /// A lab whose core has its connections, knows `orders` and has nothing to do.
-    pub(super) fn settled(properties: &[(&str, &str)]) -> Self {
+    pub(super) fn warmed_up(properties: &[(&str, &str)]) -> Self {
         let mut lab = Self::new(properties);
         lab.core.use_topic(&topic("orders"), lab.now);
         lab.run(ms(300));
@@ -145,20 +145,20 @@ impl Lab {
     }
 
     /// Advances time in steps of a millisecond, responding successfully to every request.
-    pub(super) fn run(&mut self, span: Duration) {
-        let end = self.now + span;
+    pub(super) fn run(&mut self, duration: Duration) {
+        let end = self.now + duration;
         while self.now < end {
             self.step();
             while let Some(written) = self.written.pop_front() {
-                self.answer_well(&written);
+                self.respond_ok(&written);
             }
             self.now = (self.now + ms(1)).min(end);
         }
     }
 
     /// Advances time without responding.
-    pub(super) fn run_silent(&mut self, span: Duration) {
-        let end = self.now + span;
+    pub(super) fn run_silent(&mut self, duration: Duration) {
+        let end = self.now + duration;
         while self.now < end {
             self.step();
             self.now = (self.now + ms(1)).min(end);
@@ -167,9 +167,9 @@ impl Lab {
     }
 
     /// Advances time by a millisecond and responds only to Metadata requests.
-    pub(super) fn tick_answering_metadata(&mut self) {
+    pub(super) fn tick_serving_metadata(&mut self) {
         self.run_silent(ms(1));
-        self.take_written(3).iter().for_each(|metadata| self.answer_well(metadata));
+        self.take_written(3).iter().for_each(|metadata| self.respond_ok(metadata));
     }
 
     /// Runs the core until it has no more actions. Connecting and writing take no time.
@@ -180,8 +180,8 @@ impl Lab {
             self.events.extend(output.events.into_iter().map(|(_, event)| event));
             for delivery in &output.deliveries {
                 let seen = delivery.as_seen();
-                let is_in_doubt = matches!(seen.outcome, Outcome::Indeterminate(_));
-                assert!(seen.sends > 0 || !is_in_doubt, "what was never sent is not in the log: {seen:?}");
+                let is_indeterminate = matches!(seen.outcome, Outcome::Indeterminate(_));
+                assert!(seen.sends > 0 || !is_indeterminate, "what was never sent is not in the log: {seen:?}");
                 self.outcomes.extend(seen.records.iter().map(|tag| (tag.mark, seen.outcome.clone())));
             }
             if output.actions.is_empty() {
@@ -210,7 +210,7 @@ impl Lab {
                 }
                 self.core.on_written(node, connection, self.now);
                 if written.api_key == 18 {
-                    self.answer_well(&written);
+                    self.respond_ok(&written);
                 } else {
                     self.written.push_back(written);
                 }
@@ -224,7 +224,7 @@ impl Lab {
     }
 
     /// The broker closes its connection, dropping the requests written to it.
-    pub(super) fn cut(&mut self, node: i32) {
+    pub(super) fn disconnect(&mut self, node: i32) {
         let (id, node) = *self.links.iter().find(|(_, linked)| *linked == BrokerId(node)).unwrap();
         self.links.retain(|(linked, _)| *linked != id);
         self.written.retain(|written| written.connection != id);
@@ -232,7 +232,7 @@ impl Lab {
     }
 
     /// Cuts the connection of a request, if it is still open.
-    pub(super) fn cut_connection(&mut self, written: &Written) {
+    pub(super) fn drop_connection(&mut self, written: &SentRequest) {
         if self.links.iter().any(|(linked, _)| *linked == written.connection) {
             self.links.retain(|(linked, _)| *linked != written.connection);
             self.written.retain(|other| other.connection != written.connection);
@@ -241,13 +241,13 @@ impl Lab {
     }
 
     /// Cuts the connection to a node, if there is one.
-    pub(super) fn cut_if_connected(&mut self, node: i32) {
+    pub(super) fn disconnect_if_connected(&mut self, node: i32) {
         if self.links.iter().any(|(_, linked)| *linked == BrokerId(node)) {
-            self.cut(node);
+            self.disconnect(node);
         }
     }
 
-    pub(super) fn answer_well(&mut self, written: &Written) {
+    pub(super) fn respond_ok(&mut self, written: &SentRequest) {
         let frame = match written.api_key {
             18 => api_versions_frame(written, self.has_producer_ids),
             3 => metadata_frame(written, &self.cluster),
@@ -259,30 +259,30 @@ impl Lab {
     }
 
     /// Responds to InitProducerId with this epoch of producer 7000, or with an error.
-    pub(super) fn answer_producer_id(&mut self, written: &Written, code: i16, epoch: i16) {
+    pub(super) fn respond_producer_id(&mut self, written: &SentRequest, code: i16, epoch: i16) {
         let frame = producer_id_frame(written, code, epoch);
         self.core.on_frame(written.node, written.connection, frame, self.now);
     }
 
     /// Responds to Produce with an error code and a log start offset.
-    pub(super) fn answer_produce_with_start(&mut self, written: &Written, code: i16, log_start_offset: i64) {
+    pub(super) fn respond_produce_with_start(&mut self, written: &SentRequest, code: i16, log_start_offset: i64) {
         let frame = produce_frame_with(written, |_| (code, -1), log_start_offset);
         self.core.on_frame(written.node, written.connection, frame, self.now);
     }
 
     /// Responds to Produce with an error code and a base offset for each batch.
-    pub(super) fn answer_batches(&mut self, written: &Written, answer: impl FnMut(&SentBatch) -> (i16, i64)) {
-        let frame = produce_frame_with(written, answer, 0);
+    pub(super) fn respond_batches(&mut self, written: &SentRequest, result_of: impl FnMut(&SentBatch) -> (i16, i64)) {
+        let frame = produce_frame_with(written, result_of, 0);
         self.core.on_frame(written.node, written.connection, frame, self.now);
     }
 
     /// Responds to Produce with the same error code for all partitions.
-    pub(super) fn answer_produce(&mut self, written: &Written, code: i16) {
+    pub(super) fn respond_produce(&mut self, written: &SentRequest, code: i16) {
         let frame = produce_frame(written, code);
         self.core.on_frame(written.node, written.connection, frame, self.now);
     }
 
-    pub(super) fn take_written(&mut self, api_key: i16) -> Vec<Written> {
+    pub(super) fn take_written(&mut self, api_key: i16) -> Vec<SentRequest> {
         let (taken, left): (Vec<_>, Vec<_>) = self.written.drain(..).partition(|written| written.api_key == api_key);
         self.written = left.into();
         taken
@@ -293,30 +293,30 @@ impl Lab {
     }
 }
 
-pub(super) fn read_request(node: BrokerId, connection: ConnectionId, frame: &Bytes) -> Written {
+pub(super) fn read_request(node: BrokerId, connection: ConnectionId, frame: &Bytes) -> SentRequest {
     let call = Call::decode(frame.slice(4..)).unwrap();
-    Written { node, connection, api_key: call.api as i16, call }
+    SentRequest { node, connection, api_key: call.api as i16, call }
 }
 
-pub(super) fn response<R: Encodable + HeaderVersion>(written: &Written, body: &R) -> Bytes {
+pub(super) fn response<R: Encodable + HeaderVersion>(written: &SentRequest, body: &R) -> Bytes {
     written.call.reply(body).frame()
 }
 
-pub(super) fn api_versions_frame(written: &Written, has_producer_ids: bool) -> Bytes {
+pub(super) fn api_versions_frame(written: &SentRequest, has_producer_ids: bool) -> Bytes {
     let mut ranges = vec![(ApiKey::Produce, 3, 12), (ApiKey::Metadata, 0, 12), (ApiKey::ApiVersions, 0, 4)];
     ranges.extend(has_producer_ids.then_some((ApiKey::InitProducerId, 0, 4)));
     response(written, &messages::api_versions(&ranges))
 }
 
-pub(super) fn metadata_frame(written: &Written, cluster: &MetadataAnswer) -> Bytes {
+pub(super) fn metadata_frame(written: &SentRequest, cluster: &MetadataAnswer) -> Bytes {
     let request: MetadataRequest = written.call.request();
-    let asked: Vec<String> = request.topics.unwrap().into_iter().map(|topic| topic.name.unwrap().0.as_str().to_owned()).collect();
+    let requested: Vec<String> = request.topics.unwrap().into_iter().map(|topic| topic.name.unwrap().0.as_str().to_owned()).collect();
     let brokers = cluster.brokers.iter().map(|(id, address)| messages::broker(id.0, &address.host, address.port));
     let partition = |partition: &PartitionAnswer| {
         messages::partition(partition.index.0, partition.leader.map_or(-1, |id| id.0), partition.epoch.map_or(-1, |epoch| epoch.0), &[])
             .with_error_code(partition.error.map_or(0, |code| code.0))
     };
-    let topics = cluster.topics.iter().filter(|topic| asked.iter().any(|name| name == topic.name.as_str())).map(|topic| {
+    let topics = cluster.topics.iter().filter(|topic| requested.iter().any(|name| name == topic.name.as_str())).map(|topic| {
         messages::topic(topic.name.as_str())
             .with_error_code(topic.error.map_or(0, |code| code.0))
             .with_topic_id(topic.id.map_or_else(uuid::Uuid::nil, |id| id.0))
@@ -325,9 +325,9 @@ pub(super) fn metadata_frame(written: &Written, cluster: &MetadataAnswer) -> Byt
     response(written, &MetadataResponse::default().with_brokers(brokers.collect()).with_topics(topics.collect()))
 }
 
-pub(super) fn producer_id_frame(written: &Written, code: i16, epoch: i16) -> Bytes {
-    let given = InitProducerIdResponse::default().with_producer_id(ProducerId(7_000)).with_producer_epoch(epoch);
-    response(written, &given.with_error_code(code))
+pub(super) fn producer_id_frame(written: &SentRequest, code: i16, epoch: i16) -> Bytes {
+    let assigned = InitProducerIdResponse::default().with_producer_id(ProducerId(7_000)).with_producer_epoch(epoch);
+    response(written, &assigned.with_error_code(code))
 }
 
 /// A batch as a broker reads it.
@@ -339,7 +339,7 @@ pub(super) struct SentBatch {
     pub(super) values: Vec<Bytes>,
 }
 
-impl Written {
+impl SentRequest {
     /// The batches of a Produce request, with their checksums verified.
     pub(super) fn batches(&self) -> Vec<SentBatch> {
         let request: ProduceRequest = self.call.request();
@@ -365,13 +365,13 @@ fn sent_batch(partition: i32, mut records: Bytes) -> SentBatch {
     }
 }
 
-pub(super) fn produce_frame(written: &Written, code: i16) -> Bytes {
+pub(super) fn produce_frame(written: &SentRequest, code: i16) -> Bytes {
     produce_frame_with(written, |_| (code, if code == 0 { 0 } else { -1 }), 0)
 }
 
-fn produce_frame_with(written: &Written, mut answer: impl FnMut(&SentBatch) -> (i16, i64), log_start_offset: i64) -> Bytes {
+fn produce_frame_with(written: &SentRequest, mut result_of: impl FnMut(&SentBatch) -> (i16, i64), log_start_offset: i64) -> Bytes {
     let produced = messages::produced(&written.call.request(), |_, data, response| {
-        let (code, base_offset) = answer(&sent_batch(data.index, data.records.clone().unwrap()));
+        let (code, base_offset) = result_of(&sent_batch(data.index, data.records.clone().unwrap()));
         response.with_error_code(code).with_base_offset(base_offset).with_log_start_offset(log_start_offset)
     });
     response(written, &produced)

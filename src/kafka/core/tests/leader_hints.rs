@@ -5,48 +5,49 @@ use kafka_protocol::messages::produce_response::{LeaderIdAndEpoch, NodeEndpoint,
 use kafka_protocol::messages::{BrokerId as CodecBroker, ProduceRequest, ProduceResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use super::lab::{Lab, Written, ms, response, topic};
+use super::lab::{Lab, SentRequest, ms, response, topic};
 use crate::ids::{BrokerId, HostPort, LeaderEpoch, PartitionIndex, UpdateVersion};
 use crate::kafka::event::{ClientEvent, UpdateReason};
 use crate::kafka::wire::error::ErrorCode;
 
 /// An error code with its leader hint.
 #[derive(Clone, Copy)]
-pub(super) struct Says {
+pub(super) struct Hint {
     pub(super) code: i16,
     pub(super) leader: i32,
     pub(super) epoch: i32,
     pub(super) endpoints: &'static [(i32, &'static str, i32)],
 }
 
-const MOVED: Says = Says { code: 6, leader: 2, epoch: 6, endpoints: &[(2, "127.0.0.1", 9002)] };
+const MOVED: Hint = Hint { code: 6, leader: 2, epoch: 6, endpoints: &[(2, "127.0.0.1", 9002)] };
 
 /// Sends a record to `orders-0` and returns its request, which is in flight to broker 1.
-fn asked(lab: &mut Lab) -> Written {
+fn send_record(lab: &mut Lab) -> SentRequest {
     lab.append(0, 1);
     lab.run_silent(ms(1));
     lab.take_written(0).remove(0)
 }
 
 /// A Produce response with this hint for each partition of the request.
-pub(super) fn hinting_frame(written: &Written, says: Says) -> Bytes {
+pub(super) fn hinting_frame(written: &SentRequest, leader_hint: Hint) -> Bytes {
     let request: ProduceRequest = written.call.request();
-    let hint = LeaderIdAndEpoch::default().with_leader_id(CodecBroker(says.leader)).with_leader_epoch(says.epoch);
+    let hint = LeaderIdAndEpoch::default().with_leader_id(CodecBroker(leader_hint.leader)).with_leader_epoch(leader_hint.epoch);
     let responses = request.topic_data.into_iter().map(|topic| {
-        let partition =
-            |index| PartitionProduceResponse::default().with_index(index).with_error_code(says.code).with_current_leader(hint.clone());
+        let partition = |index| {
+            PartitionProduceResponse::default().with_index(index).with_error_code(leader_hint.code).with_current_leader(hint.clone())
+        };
         let partitions = topic.partition_data.iter().map(|data| partition(data.index)).collect();
         TopicProduceResponse::default().with_name(topic.name).with_partition_responses(partitions)
     });
-    let endpoints = says.endpoints.iter().map(|(id, host, port)| {
+    let endpoints = leader_hint.endpoints.iter().map(|(id, host, port)| {
         NodeEndpoint::default().with_node_id(CodecBroker(*id)).with_host(StrBytes::from_static_str(host)).with_port(*port)
     });
     let body = ProduceResponse::default().with_responses(responses.collect()).with_node_endpoints(endpoints.collect());
     response(written, &body)
 }
 
-fn answer(lab: &mut Lab, written: &Written, says: Says) {
-    lab.core.on_frame(written.node, written.connection, hinting_frame(written, says), lab.now);
+fn respond(lab: &mut Lab, written: &SentRequest, leader_hint: Hint) {
+    lab.core.on_frame(written.node, written.connection, hinting_frame(written, leader_hint), lab.now);
 }
 
 fn leader_of(lab: &Lab) -> Option<(BrokerId, Option<LeaderEpoch>)> {
@@ -54,10 +55,10 @@ fn leader_of(lab: &Lab) -> Option<(BrokerId, Option<LeaderEpoch>)> {
 }
 
 #[test]
-fn a_newer_leader_is_believed_and_the_retry_goes_there_without_backoff() {
-    let mut lab = Lab::settled(&[("linger.ms", "0")]);
-    let written = asked(&mut lab);
-    answer(&mut lab, &written, MOVED);
+fn a_newer_leader_is_accepted_and_the_retry_goes_there_without_backoff() {
+    let mut lab = Lab::warmed_up(&[("linger.ms", "0")]);
+    let written = send_record(&mut lab);
+    respond(&mut lab, &written, MOVED);
     assert_eq!(leader_of(&lab), Some((BrokerId(2), Some(LeaderEpoch(6)))));
     lab.step();
     assert!(lab.events.iter().any(|event| matches!(
@@ -71,11 +72,11 @@ fn a_newer_leader_is_believed_and_the_retry_goes_there_without_backoff() {
 }
 
 #[test]
-fn a_hint_is_no_update() {
-    let mut lab = Lab::settled(&[("linger.ms", "0")]);
+fn a_hint_is_not_a_metadata_update() {
+    let mut lab = Lab::warmed_up(&[("linger.ms", "0")]);
     let (version, refreshed) = (lab.core.snapshot().update_version, lab.core.last_successful_refresh());
-    let written = asked(&mut lab);
-    answer(&mut lab, &written, MOVED);
+    let written = send_record(&mut lab);
+    respond(&mut lab, &written, MOVED);
     let output = lab.core.take_output();
     assert_eq!(output.publications.len(), 1);
     assert!(!output.publications[0].wake, "nobody is woken");
@@ -88,10 +89,10 @@ fn a_hint_is_no_update() {
 }
 
 #[test]
-fn an_endpoint_of_the_answer_wins_over_the_address_that_was_known() {
-    let mut lab = Lab::settled(&[("linger.ms", "0")]);
-    let written = asked(&mut lab);
-    answer(&mut lab, &written, Says { leader: 7, endpoints: &[(7, "seven", 9007), (1, "one", 9001)], ..MOVED });
+fn an_endpoint_in_the_response_replaces_the_known_address() {
+    let mut lab = Lab::warmed_up(&[("linger.ms", "0")]);
+    let written = send_record(&mut lab);
+    respond(&mut lab, &written, Hint { leader: 7, endpoints: &[(7, "seven", 9007), (1, "one", 9001)], ..MOVED });
     assert_eq!(leader_of(&lab), Some((BrokerId(7), Some(LeaderEpoch(6)))));
     let snapshot = lab.core.snapshot();
     assert_eq!(snapshot.address_of(BrokerId(7)), Some(&HostPort::new("seven", 9007)));
@@ -100,21 +101,21 @@ fn an_endpoint_of_the_answer_wins_over_the_address_that_was_known() {
 }
 
 #[test]
-fn what_is_not_new_or_not_whole_is_dropped() {
+fn a_stale_or_incomplete_hint_is_dropped() {
     let rows = [
-        ("the same epoch", Says { epoch: 5, ..MOVED }),
-        ("an older epoch", Says { epoch: 4, ..MOVED }),
-        ("no epoch", Says { epoch: -1, ..MOVED }),
-        ("no leader", Says { leader: -1, ..MOVED }),
-        ("a leader that nobody can find", Says { leader: 7, endpoints: &[], ..MOVED }),
-        ("a leader without an address", Says { leader: 7, endpoints: &[(7, "", 9007)], ..MOVED }),
-        ("an error that says nothing of leaders", Says { code: 19, ..MOVED }),
-        ("an unknown partition", Says { code: 3, ..MOVED }),
+        ("the same epoch", Hint { epoch: 5, ..MOVED }),
+        ("an older epoch", Hint { epoch: 4, ..MOVED }),
+        ("no epoch", Hint { epoch: -1, ..MOVED }),
+        ("no leader", Hint { leader: -1, ..MOVED }),
+        ("a leader that nobody can find", Hint { leader: 7, endpoints: &[], ..MOVED }),
+        ("a leader without an address", Hint { leader: 7, endpoints: &[(7, "", 9007)], ..MOVED }),
+        ("an error that says nothing of leaders", Hint { code: 19, ..MOVED }),
+        ("an unknown partition", Hint { code: 3, ..MOVED }),
     ];
-    for (what, says) in rows {
-        let mut lab = Lab::settled(&[("linger.ms", "0")]);
-        let written = asked(&mut lab);
-        answer(&mut lab, &written, says);
+    for (what, leader_hint) in rows {
+        let mut lab = Lab::warmed_up(&[("linger.ms", "0")]);
+        let written = send_record(&mut lab);
+        respond(&mut lab, &written, leader_hint);
         assert_eq!(leader_of(&lab), Some((BrokerId(1), Some(LeaderEpoch(5)))), "{what}");
         assert!(lab.core.take_output().publications.is_empty(), "{what}");
     }
@@ -122,37 +123,37 @@ fn what_is_not_new_or_not_whole_is_dropped() {
 
 #[test]
 fn a_fenced_epoch_counts_and_a_known_node_needs_no_endpoint() {
-    let mut lab = Lab::settled(&[("linger.ms", "0")]);
-    let written = asked(&mut lab);
-    answer(&mut lab, &written, Says { code: 74, endpoints: &[], ..MOVED });
+    let mut lab = Lab::warmed_up(&[("linger.ms", "0")]);
+    let written = send_record(&mut lab);
+    respond(&mut lab, &written, Hint { code: 74, endpoints: &[], ..MOVED });
     assert_eq!(leader_of(&lab), Some((BrokerId(2), Some(LeaderEpoch(6)))));
 }
 
 #[test]
 fn a_hint_for_a_partition_that_the_snapshot_lost_is_dropped() {
-    let mut lab = Lab::settled(&[("linger.ms", "0"), ("metadata.recovery.rebootstrap.trigger.ms", "0")]);
-    let written = asked(&mut lab);
+    let mut lab = Lab::warmed_up(&[("linger.ms", "0"), ("metadata.recovery.rebootstrap.trigger.ms", "0")]);
+    let written = send_record(&mut lab);
     lab.cluster.topics.clear();
     lab.core.request_topic(&topic("orders"), lab.now);
     lab.now = lab.now + ms(200);
     lab.step();
     for metadata in lab.take_written(3) {
-        lab.answer_well(&metadata);
+        lab.respond_ok(&metadata);
     }
     assert_eq!(lab.core.snapshot().partition_count(&topic("orders")), None);
     lab.core.take_output();
-    answer(&mut lab, &written, MOVED);
+    respond(&mut lab, &written, MOVED);
     assert!(lab.core.take_output().publications.is_empty());
 }
 
 #[test]
-fn an_answer_that_is_older_than_a_hint_does_not_undo_it() {
-    let mut lab = Lab::settled(&[("linger.ms", "0")]);
-    let written = asked(&mut lab);
-    answer(&mut lab, &written, MOVED);
+fn metadata_older_than_a_hint_does_not_undo_it() {
+    let mut lab = Lab::warmed_up(&[("linger.ms", "0")]);
+    let written = send_record(&mut lab);
+    respond(&mut lab, &written, MOVED);
     lab.step();
     for metadata in lab.take_written(3) {
-        lab.answer_well(&metadata);
+        lab.respond_ok(&metadata);
     }
     assert_eq!(leader_of(&lab), Some((BrokerId(2), Some(LeaderEpoch(6)))), "the epoch of the hint was remembered");
     assert!(lab.core.snapshot().update_version > UpdateVersion(1));

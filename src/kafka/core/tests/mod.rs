@@ -1,14 +1,14 @@
 //! Tests of the core's rules, one per rule, with simulated time.
 
-mod any_order;
 mod lab;
 mod leader_hints;
 mod machine;
 mod metadata_rules;
-mod one_outcome;
 mod partition_choice;
 mod produce_rules;
 mod producer_id_rules;
+mod random_events;
+mod record_outcomes;
 mod refresh_rules;
 mod rows;
 mod sequence_rules;

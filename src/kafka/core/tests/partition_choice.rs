@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
-use super::lab::{Lab, START, answer, config, ms, partition, topic, topic_answer};
+use super::lab::{Lab, START, cluster_metadata, config, ms, partition, topic, topic_metadata};
 use crate::clock::Moment;
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName};
 use crate::kafka::core::accumulator::{Accumulator, Append, Appended};
@@ -30,7 +30,7 @@ impl Queues {
         machine.add_topic(&topic("orders"), START);
         let request = machine.next_request(START);
         let partitions = (0..).zip(leaders).map(|(index, leader)| partition(index, leader, 5)).collect();
-        machine.accept(&request, answer(3, vec![topic_answer("orders", 7, partitions)]), START, true, &mut random);
+        machine.accept(&request, cluster_metadata(3, vec![topic_metadata("orders", 7, partitions)]), START, true, &mut random);
         Self { accumulator: Accumulator::new(&config), snapshot: (**machine.snapshot()).clone(), random, name: topic("orders"), now: START }
     }
 
@@ -42,7 +42,7 @@ impl Queues {
         assert!(matches!(appended, Appended::Done { .. }), "{appended:?}");
     }
 
-    fn look(&mut self) {
+    fn check_ready(&mut self) {
         self.accumulator.ready(&self.snapshot, self.now, false, &mut self.random);
     }
 
@@ -57,7 +57,7 @@ impl Queues {
 }
 
 #[test]
-fn the_sticky_partition_changes_at_the_end_of_a_batch_and_leaves_no_crumbs() {
+fn the_sticky_partition_changes_at_the_end_of_a_batch_and_leaves_no_small_ones() {
     // A header of 61 bytes and 9 records of 107 bytes fill the 1,024; the tenth does not fit.
     let mut queues = Queues::new(&[("batch.size", "1024"), ("partitioner.adaptive.partitioning.enable", "false")], [1, 2, 3]);
     for _ in 0..900 {
@@ -70,7 +70,7 @@ fn the_sticky_partition_changes_at_the_end_of_a_batch_and_leaves_no_crumbs() {
 }
 
 #[test]
-fn no_record_joins_a_batch_that_another_found_too_small() {
+fn a_batch_is_closed_once_a_record_does_not_fit() {
     let mut queues = Queues::new(&[("batch.size", "1024"), ("buffer.memory", "1024")], [1, 2, 3]);
     queues.append(Some(0), &[7; 700]);
     let view = std::sync::Arc::clone(queues.snapshot.topic(&queues.name).unwrap());
@@ -87,7 +87,7 @@ fn choices(queues: &mut Queues) -> [usize; 3] {
     let mut counts = [0; 3];
     let view = std::sync::Arc::clone(queues.snapshot.topic(&queues.name).unwrap());
     for _ in 0..6_000 {
-        let chosen = queues.accumulator.choose_anew(&queues.name, &view, &mut queues.random);
+        let chosen = queues.accumulator.switch_sticky(&queues.name, &view, &mut queues.random);
         counts[usize::try_from(chosen.0).unwrap()] += 1;
     }
     counts.map(|count| (count + 500) / 1_000)
@@ -104,12 +104,12 @@ fn filled(properties: &[(&str, &str)], leaders: [i32; 3], lengths: [usize; 3]) -
             queues.append(Some(index), &[7; 100]);
         }
     }
-    queues.look();
+    queues.check_ready();
     queues
 }
 
 #[test]
-fn queues_weigh_once_every_partition_has_had_a_batch() {
+fn weights_apply_once_every_partition_has_had_a_batch() {
     // Weights 4 + 1 - length: 1, 3 and 2 of 6.
     assert_eq!(choices(&mut filled(&[], [1, 2, 3], [4, 2, 3])), [1, 3, 2]);
     let off = [("partitioner.adaptive.partitioning.enable", "false")];
@@ -119,14 +119,14 @@ fn queues_weigh_once_every_partition_has_had_a_batch() {
 }
 
 #[test]
-fn nothing_is_weighed_before_a_record_goes_to_a_sticky_partition() {
+fn no_weights_are_computed_before_the_sticky_partitioner_is_used() {
     let mut queues = Queues::new(&[("batch.size", "1")], [1, 2, 3]);
     for index in [0, 0, 0, 0, 1, 1, 2] {
         queues.append(Some(index), &[7; 100]);
     }
-    queues.look();
+    queues.check_ready();
     assert_eq!(choices(&mut queues), [2, 2, 2]);
-    queues.look();
+    queues.check_ready();
     // Weights 4 + 1 - length: 1, 3 and 4 of 8.
     let [most, fewer, fewest] = choices(&mut queues);
     assert!(most == 1 && fewer == 2 && fewest == 3, "{most} {fewer} {fewest}");
@@ -135,35 +135,35 @@ fn nothing_is_weighed_before_a_record_goes_to_a_sticky_partition() {
 #[test]
 fn an_empty_queue_weighs_most_and_a_leaderless_one_nothing() {
     let mut queues = filled(&[], [1, 2, 3], [2, 1, 2]);
-    queues.accumulator.drain_all_of(PartitionIndex(1));
-    queues.look();
+    queues.accumulator.clear_partition(PartitionIndex(1));
+    queues.check_ready();
     // Weights 2 + 1 - length: 1, 3 and 1 of 5.
     assert_eq!(choices(&mut queues), [1, 4, 1]);
     assert_eq!(choices(&mut filled(&[], [1, -1, 3], [2, 5, 2])), [3, 0, 3], "alike, but one is left out");
 }
 
 #[test]
-fn the_partitions_of_a_node_that_lets_data_wait_are_left_out() {
+fn the_partitions_of_a_slow_node_are_excluded() {
     let mut queues = filled(&[("partitioner.availability.timeout.ms", "100")], [1, 2, 3], [2, 2, 2]);
     queues.accumulator.note_node(BrokerId(2), false, START);
     queues.accumulator.note_node(BrokerId(2), false, START + ms(101));
-    queues.look();
+    queues.check_ready();
     assert_eq!(choices(&mut queues), [3, 0, 3]);
     queues.accumulator.note_node(BrokerId(2), true, START + ms(102));
-    queues.look();
+    queues.check_ready();
     assert_eq!(choices(&mut queues), [2, 2, 2]);
 }
 
 #[test]
-fn the_core_tells_the_queues_which_node_lets_data_wait() {
-    let mut lab = Lab::settled(&[("linger.ms", "0"), ("partitioner.availability.timeout.ms", "50"), ("request.timeout.ms", "5000")]);
+fn the_core_reports_slow_nodes_to_the_accumulator() {
+    let mut lab = Lab::warmed_up(&[("linger.ms", "0"), ("partitioner.availability.timeout.ms", "50"), ("request.timeout.ms", "5000")]);
     for _ in 0..6 {
         lab.append(0, 1);
         lab.run_silent(ms(1));
     }
     assert_eq!(lab.take_written(0).len(), 5, "five are in flight, the sixth waits for broker 1");
     lab.run_silent(ms(60));
-    assert!(lab.core.accumulator.lets_wait(BrokerId(1)));
-    assert!(!lab.core.accumulator.lets_wait(BrokerId(2)));
+    assert!(lab.core.accumulator.is_node_slow(BrokerId(1)));
+    assert!(!lab.core.accumulator.is_node_slow(BrokerId(2)));
     assert!(!lab.events.iter().any(|event| matches!(event, ClientEvent::Disconnected { .. })));
 }

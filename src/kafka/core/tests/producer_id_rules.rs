@@ -8,13 +8,13 @@ use crate::kafka::wire::error::ErrorCode;
 const INIT: i16 = 22;
 
 /// A lab that knows `orders` and has one record queued; its first InitProducerId is on the wire.
-fn asking(properties: &[(&str, &str)]) -> Lab {
+fn awaiting_id(properties: &[(&str, &str)]) -> Lab {
     let mut lab = Lab::new(properties);
     lab.core.use_topic(&topic("orders"), lab.now);
     for _ in 0..300 {
         lab.run_silent(ms(1));
         for metadata in lab.take_written(3) {
-            lab.answer_well(&metadata);
+            lab.respond_ok(&metadata);
         }
     }
     assert_eq!(lab.core.snapshot().partition_count(&topic("orders")), Some(2), "metadata goes on without an id");
@@ -22,31 +22,31 @@ fn asking(properties: &[(&str, &str)]) -> Lab {
     lab
 }
 
-fn given(lab: &Lab) -> Vec<Result<ProducerIdAndEpoch, ErrorCode>> {
-    let answers = lab.events.iter().filter_map(|event| match event {
+fn assigned_ids(lab: &Lab) -> Vec<Result<ProducerIdAndEpoch, ErrorCode>> {
+    let responses = lab.events.iter().filter_map(|event| match event {
         ClientEvent::ProducerIdAnswered { given, .. } => Some(*given),
         _ => None,
     });
-    answers.collect()
+    responses.collect()
 }
 
 #[test]
 fn nothing_is_produced_before_there_is_an_id() {
-    let mut lab = asking(&[]);
+    let mut lab = awaiting_id(&[]);
     lab.run_silent(ms(200));
     assert!(lab.take_written(0).is_empty());
-    let asked = lab.take_written(INIT);
-    assert_eq!(asked.len(), 1, "asked once");
-    lab.answer_producer_id(&asked[0], 0, 3);
+    let requests = lab.take_written(INIT);
+    assert_eq!(requests.len(), 1, "asked once");
+    lab.respond_producer_id(&requests[0], 0, 3);
     lab.run(ms(30));
     assert!(matches!(&lab.take_outcomes()[..], [(1, Outcome::Ok { .. })]));
-    assert_eq!(given(&lab), [Ok(ProducerIdAndEpoch { id: 7_000, epoch: 3 })]);
+    assert_eq!(assigned_ids(&lab), [Ok(ProducerIdAndEpoch { id: 7_000, epoch: 3 })]);
 }
 
 #[test]
-fn without_idempotence_nobody_is_asked_and_batches_carry_no_number() {
+fn without_idempotence_no_id_is_requested_and_batches_have_no_sequence() {
     for properties in [[("enable.idempotence", "false")], [("acks", "1")]] {
-        let mut lab = asking(&properties);
+        let mut lab = awaiting_id(&properties);
         lab.run_silent(ms(10));
         assert!(lab.take_written(INIT).is_empty());
         let written = lab.take_written(0);
@@ -56,14 +56,14 @@ fn without_idempotence_nobody_is_asked_and_batches_carry_no_number() {
 }
 
 #[test]
-fn a_retriable_error_and_a_cut_connection_ask_again_after_one_backoff() {
-    for is_cut in [false, true] {
-        let mut lab = asking(&[]);
-        let asked = lab.take_written(INIT);
-        if is_cut {
-            lab.core.on_disconnected(asked[0].node, asked[0].connection, lab.now);
+fn a_retriable_error_or_a_disconnect_is_retried_after_one_backoff() {
+    for disconnects in [false, true] {
+        let mut lab = awaiting_id(&[]);
+        let requests = lab.take_written(INIT);
+        if disconnects {
+            lab.core.on_disconnected(requests[0].node, requests[0].connection, lab.now);
         } else {
-            lab.answer_producer_id(&asked[0], 15, 0);
+            lab.respond_producer_id(&requests[0], 15, 0);
         }
         lab.run_silent(ms(99));
         assert!(lab.take_written(INIT).is_empty());
@@ -73,8 +73,8 @@ fn a_retriable_error_and_a_cut_connection_ask_again_after_one_backoff() {
 }
 
 #[test]
-fn a_node_that_does_not_answer_is_given_up_after_the_request_timeout() {
-    let mut lab = asking(&[("request.timeout.ms", "1000")]);
+fn a_silent_node_is_abandoned_after_the_request_timeout() {
+    let mut lab = awaiting_id(&[("request.timeout.ms", "1000")]);
     lab.take_written(INIT);
     lab.run_silent(ms(700));
     assert!(lab.take_written(INIT).is_empty());
@@ -83,26 +83,26 @@ fn a_node_that_does_not_answer_is_given_up_after_the_request_timeout() {
 }
 
 #[test]
-fn a_node_that_is_not_ready_costs_a_pause_and_then_a_metadata_request() {
+fn a_node_that_is_not_ready_causes_a_backoff_and_a_metadata_request() {
     let mut lab = Lab::new(&[]);
     lab.dead = vec![BrokerId(-1)];
     lab.run_silent(ms(99));
-    let asked_for =
+    let is_requested =
         |lab: &Lab| lab.events.iter().any(|event| matches!(event, ClientEvent::UpdateRequested { reason: UpdateReason::ProducerId }));
-    assert!(!asked_for(&lab));
+    assert!(!is_requested(&lab));
     lab.run_silent(ms(2));
-    assert!(asked_for(&lab));
+    assert!(is_requested(&lab));
     lab.dead.clear();
     lab.run(ms(2_000));
-    assert_eq!(given(&lab).len(), 1);
+    assert_eq!(assigned_ids(&lab).len(), 1);
 }
 
 #[test]
-fn a_refused_id_fails_every_record_and_a_missing_right_only_those_that_wait() {
+fn a_fatal_error_fails_every_record_and_a_missing_acl_only_queued_ones() {
     for (code, kind, is_final) in [(-1, "KafkaException", true), (31, "ClusterAuthorizationException", false)] {
-        let mut lab = asking(&[]);
-        let asked = lab.take_written(INIT);
-        lab.answer_producer_id(&asked[0], code, 0);
+        let mut lab = awaiting_id(&[]);
+        let requests = lab.take_written(INIT);
+        lab.respond_producer_id(&requests[0], code, 0);
         lab.run_silent(ms(1));
         let outcomes = lab.take_outcomes();
         assert!(matches!(&outcomes[..], [(1, Outcome::Failed(failure))] if failure.kind == kind), "{outcomes:?}");
@@ -117,14 +117,14 @@ fn a_refused_id_fails_every_record_and_a_missing_right_only_those_that_wait() {
 }
 
 #[test]
-fn brokers_that_know_no_producer_ids_fail_what_waits_and_at_once() {
-    let mut lab = asking(&[]);
+fn queued_records_fail_at_once_if_brokers_lack_init_producer_id() {
+    let mut lab = awaiting_id(&[]);
     lab.has_producer_ids = false;
-    lab.cut(-1);
+    lab.disconnect(-1);
     // Run the core only at the times that it returns.
     for _ in 0..100 {
         lab.step();
-        lab.take_written(3).iter().for_each(|metadata| lab.answer_well(metadata));
+        lab.take_written(3).iter().for_each(|metadata| lab.respond_ok(metadata));
         if !lab.outcomes.is_empty() {
             break;
         }
@@ -139,10 +139,10 @@ fn brokers_that_know_no_producer_ids_fail_what_waits_and_at_once() {
 }
 
 #[test]
-fn an_id_that_no_broker_can_have_given_is_asked_for_again() {
-    let mut lab = asking(&[]);
-    let asked = lab.take_written(INIT);
-    lab.answer_producer_id(&asked[0], 0, -1);
+fn an_invalid_id_is_requested_again() {
+    let mut lab = awaiting_id(&[]);
+    let requests = lab.take_written(INIT);
+    lab.respond_producer_id(&requests[0], 0, -1);
     lab.run_silent(ms(50));
     assert!(lab.take_written(0).is_empty() && lab.take_outcomes().is_empty());
     lab.run(ms(300));
@@ -151,7 +151,7 @@ fn an_id_that_no_broker_can_have_given_is_asked_for_again() {
 
 #[test]
 fn records_expire_while_there_is_no_id() {
-    let mut lab = asking(&[("request.timeout.ms", "60000"), ("delivery.timeout.ms", "60005")]);
+    let mut lab = awaiting_id(&[("request.timeout.ms", "60000"), ("delivery.timeout.ms", "60005")]);
     lab.run_silent(ms(60_006));
     assert!(matches!(&lab.take_outcomes()[..], [(1, Outcome::Failed(_))]), "never sent");
 }

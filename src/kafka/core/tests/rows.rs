@@ -9,8 +9,8 @@ use std::time::Duration;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
-use super::lab::{Lab, START, answer, config, ms, partition, topic, topic_answer, topic_error};
-use super::machine::{Machine, orders};
+use super::lab::{Lab, START, cluster_metadata, config, ms, partition, topic, topic_error, topic_metadata};
+use super::machine::{MetadataLab, orders};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::core::connections::Connections;
 use crate::kafka::event::{ClientEvent, UpdateReason};
@@ -18,16 +18,16 @@ use crate::kafka::wire::versions::BrokerVersions;
 
 /// Each row's number, rule and tests.
 const ROWS: [(u8, &str, &[&str]); 29] = [
-    (1, "bootstrap: version 1, full, due at once, no topics", &["a_fresh_client_has_version_one_and_asks_for_brokers_only_at_once"]),
-    (2, "a full request during a full one is lost", &["a_full_update_asked_for_while_one_is_in_flight_is_lost"]),
-    (3, "a full request during a partial one is kept", &["a_full_update_asked_for_while_a_partial_one_is_in_flight_survives"]),
+    (1, "bootstrap: version 1, full, due at once, no topics", &["a_new_client_has_version_one_and_at_once_requests_only_brokers"]),
+    (2, "a full request during a full one is lost", &["a_full_update_requested_while_one_is_in_flight_is_lost"]),
+    (3, "a full request during a partial one is kept", &["a_full_update_requested_while_a_partial_one_is_in_flight_survives"]),
     (4, "a new topic during a request: one backoff late", &["a_new_topic_is_due_at_once_but_waits_one_backoff_if_a_request_was_in_flight"]),
     (5, "a new topic otherwise: at once", &["a_new_topic_is_due_at_once_but_waits_one_backoff_if_a_request_was_in_flight"]),
-    (6, "a partial answer does not move the age", &["a_partial_answer_does_not_move_the_age_and_the_exact_age_is_due"]),
+    (6, "a partial answer does not move the age", &["a_partial_response_keeps_the_age_and_max_age_is_inclusive"]),
     (
         7,
         "at the exact age a full request",
-        &["a_partial_answer_does_not_move_the_age_and_the_exact_age_is_due", "new_partitions_are_seen_at_the_exact_age"],
+        &["a_partial_response_keeps_the_age_and_max_age_is_inclusive", "new_partitions_are_seen_at_the_exact_age"],
     ),
     (
         8,
@@ -37,16 +37,16 @@ const ROWS: [(u8, &str, &[&str]); 29] = [
     (
         9,
         "no progress: what counts, what resets it",
-        &["row_09_what_is_progress_and_what_is_not", "polling_for_a_missing_topic_backs_off_and_news_end_that"],
+        &["row_09_what_is_progress_and_what_is_not", "polling_for_a_missing_topic_backs_off_until_progress"],
     ),
     (
         10,
         "the four epoch rows, and version 8",
-        &["the_epoch_rule", "epochs_of_old_versions_are_not_trusted", "epochs_are_judged_per_partition"],
+        &["the_epoch_rule", "epochs_of_old_versions_are_not_trusted", "epochs_are_compared_per_partition"],
     ),
     (11, "a topic error: vanishes, epoch kept", &["a_topic_with_an_error_vanishes_but_its_epochs_stay"]),
-    (12, "partial merge", &["a_partial_answer_replaces_the_node_list_for_old_topics_too"]),
-    (13, "idle topics expire on answers only", &["a_topic_is_forgotten_only_while_an_answer_is_processed_and_only_at_its_exact_age"]),
+    (12, "partial merge", &["a_partial_response_replaces_the_node_list_for_old_topics_too"]),
+    (13, "idle topics expire on answers only", &["an_idle_topic_expires_only_on_a_response_and_max_idle_is_inclusive"]),
     (
         14,
         "a leaderless partition counts",
@@ -55,33 +55,37 @@ const ROWS: [(u8, &str, &[&str]); 29] = [
     (
         15,
         "leader hints",
-        &["a_hint_is_no_update", "what_is_not_new_or_not_whole_is_dropped", "a_hint_for_a_partition_that_the_snapshot_lost_is_dropped"],
+        &[
+            "a_hint_is_not_a_metadata_update",
+            "a_stale_or_incomplete_hint_is_dropped",
+            "a_hint_for_a_partition_that_the_snapshot_lost_is_dropped",
+        ],
     ),
     // Without authentication no error is fatal to a client. The topic errors 17 and 29 are reported once.
     (
         16,
         "waiting: asks again, text and cause, handed out once, close",
         &[
-            "an_update_that_does_not_bring_the_topic_makes_the_sender_ask_again",
+            "an_update_without_the_topic_triggers_another_request",
             "a_topic_error_is_the_cause_of_the_timeout",
-            "recoverable_errors_are_told_once_to_whoever_asks_first",
+            "recoverable_errors_are_reported_once_to_the_first_caller",
             "closing_ends_a_send_that_waits",
         ],
     ),
     (
         17,
         "a partition beyond the count",
-        &["a_send_to_a_partition_to_come_waits_for_it_and_then_goes_through", "a_partition_that_never_comes_fails_with_its_count"],
+        &["a_send_to_a_missing_partition_waits_until_it_is_created", "a_missing_partition_fails_with_the_partition_count"],
     ),
     (
         18,
         "no brokers: a failed attempt",
-        &["an_empty_broker_list_is_a_failed_attempt", "a_starting_broker_that_names_no_brokers_is_asked_again_after_a_backoff"],
+        &["an_empty_broker_list_is_a_failed_attempt", "metadata_without_brokers_is_requested_again_after_a_backoff"],
     ),
     (
         19,
         "129: no update, rebootstrap in the same pass",
-        &["a_broker_may_ask_for_a_rebootstrap_and_nothing_else_counts_then", "a_rebootstrap_that_a_broker_asks_for_happens_at_that_moment"],
+        &["rebootstrap_required_is_neither_an_update_nor_a_failure", "rebootstrap_required_takes_effect_immediately"],
     ),
     (
         20,
@@ -102,23 +106,23 @@ const ROWS: [(u8, &str, &[&str]); 29] = [
     (
         24,
         "a request timeout fails all in flight as 7",
-        &["a_request_timeout_closes_the_connection_and_fails_all_on_it_as_7", "a_silent_broker_is_left_after_the_request_timeout"],
+        &["a_request_timeout_closes_the_connection_and_fails_its_batches", "a_silent_broker_is_disconnected_after_the_request_timeout"],
     ),
     (
         25,
         "a new leader: no retry backoff, once",
-        &["row_25_a_new_leader_spares_one_backoff", "a_leader_that_moved_is_found_in_one_round_trip"],
+        &["row_25_a_new_leader_skips_one_backoff", "a_leader_that_moved_is_found_in_one_round_trip"],
     ),
     (
         26,
         "delivery timeout: inclusive, from creation",
-        &["a_batch_expires_from_its_creation_and_the_exact_time_is_over", "a_batch_that_was_sent_and_expires_is_indeterminate"],
+        &["a_batch_expires_exactly_one_delivery_timeout_after_its_creation", "a_batch_that_was_sent_and_expires_is_indeterminate"],
     ),
     (27, "murmur2", &["murmur2_is_javas"]),
     (
         28,
         "sticky switch at one and two batches; adaptive weights",
-        &["a_sticky_partition_is_spent_at_one_batch_if_closed_and_at_two_in_any_case", "queues_weigh_once_every_partition_has_had_a_batch"],
+        &["the_sticky_partition_switches_after_one_closed_batch_or_twice_the_size", "weights_apply_once_every_partition_has_had_a_batch"],
     ),
     (
         29,
@@ -155,7 +159,7 @@ fn tests_in(source: &str) -> Vec<String> {
 
 #[test]
 fn row_08_backoff_after_success_and_after_one_to_six_failures() {
-    let mut lab = Machine::settled(&[]);
+    let mut lab = MetadataLab::warmed_up(&[]);
     lab.machine.request_update(UpdateReason::Disconnect);
     let rows = [(80, 119), (80, 119), (160, 239), (320, 479), (640, 959), (800, 1_000), (800, 1_000)];
     for (failures, expected) in rows.into_iter().enumerate() {
@@ -165,7 +169,7 @@ fn row_08_backoff_after_success_and_after_one_to_six_failures() {
         assert_eq!(lab.waits_ms(), expected, "after {failures} failures");
     }
     for (initial, max) in [("100", "70"), ("70", "70")] {
-        let mut lab = Machine::settled(&[("retry.backoff.ms", initial), ("retry.backoff.max.ms", max)]);
+        let mut lab = MetadataLab::warmed_up(&[("retry.backoff.ms", initial), ("retry.backoff.max.ms", max)]);
         lab.machine.request_update(UpdateReason::Disconnect);
         assert_eq!(lab.waits_ms(), (70, 70), "{initial} up to {max} is constant");
     }
@@ -174,21 +178,21 @@ fn row_08_backoff_after_success_and_after_one_to_six_failures() {
 #[test]
 fn row_09_what_is_progress_and_what_is_not() {
     // Two responses without changes make the next wait 160 to 239 ms. Each row then applies one event.
-    type Then = fn(&mut Machine);
+    type Then = fn(&mut MetadataLab);
     let rows: [(&str, Then, (u128, u128)); 7] = [
-        ("the same epochs", |lab| lab.hear(vec![orders(7, 2, 5)]), (320, 479)),
-        ("an unknown topic only", |lab| lab.hear(vec![topic_error("orders", 3)]), (320, 479)),
-        ("a higher epoch", |lab| lab.hear(vec![orders(7, 2, 6)]), (80, 119)),
-        ("a new partition", |lab| lab.hear(vec![orders(7, 3, 5)]), (80, 119)),
-        ("another topic id", |lab| lab.hear(vec![orders(8, 2, 5)]), (80, 119)),
+        ("the same epochs", |lab| lab.full_update(vec![orders(7, 2, 5)]), (320, 479)),
+        ("an unknown topic only", |lab| lab.full_update(vec![topic_error("orders", 3)]), (320, 479)),
+        ("a higher epoch", |lab| lab.full_update(vec![orders(7, 2, 6)]), (80, 119)),
+        ("a new partition", |lab| lab.full_update(vec![orders(7, 3, 5)]), (80, 119)),
+        ("another topic id", |lab| lab.full_update(vec![orders(8, 2, 5)]), (80, 119)),
         ("a failed attempt", |lab| lab.machine.failed_update(lab.now), (80, 119)),
         // Without the expiry, part of the wait would remain.
         ("age", |lab| lab.now = lab.now + ms(150), (0, 0)),
     ];
     for (what, then, expected) in rows {
-        let mut lab = Machine::settled(if what == "age" { &[("metadata.max.age.ms", "150")] } else { &[] });
-        lab.hear(vec![orders(7, 2, 5)]);
-        lab.hear(vec![orders(7, 2, 5)]);
+        let mut lab = MetadataLab::warmed_up(if what == "age" { &[("metadata.max.age.ms", "150")] } else { &[] });
+        lab.full_update(vec![orders(7, 2, 5)]);
+        lab.full_update(vec![orders(7, 2, 5)]);
         lab.machine.request_update(UpdateReason::Disconnect);
         assert_eq!(lab.waits_ms(), (160, 239), "two answers without news");
         then(&mut lab);
@@ -199,7 +203,7 @@ fn row_09_what_is_progress_and_what_is_not() {
 
 #[test]
 fn row_20_the_rebootstrap_timer_is_strict() {
-    let mut lab = Lab::settled(&[("metadata.recovery.rebootstrap.trigger.ms", "3000"), ("request.timeout.ms", "5000")]);
+    let mut lab = Lab::warmed_up(&[("metadata.recovery.rebootstrap.trigger.ms", "3000"), ("request.timeout.ms", "5000")]);
     let has_rebootstrapped = |lab: &Lab| lab.events.iter().any(|event| matches!(event, ClientEvent::Rebootstrapped { .. }));
     lab.core.request_topic(&topic("more"), lab.now);
     lab.run_silent(ms(3_000));
@@ -241,11 +245,11 @@ fn row_22_the_start_is_random_and_the_last_one_connecting_wins() {
 #[test]
 fn row_23_a_disconnect_while_an_update_is_due_is_a_failed_attempt() {
     for (is_due, expected) in [(true, (80, 119)), (false, (0, 0))] {
-        let mut lab = Lab::settled(&[]);
+        let mut lab = Lab::warmed_up(&[]);
         if is_due {
             lab.core.request_update(UpdateReason::NoLeader, lab.now);
         }
-        lab.cut(2);
+        lab.disconnect(2);
         let now = lab.now;
         let mut random = ChaCha8Rng::seed_from_u64(23);
         let waits: Vec<_> = (0..20_000).map(|_| lab.core.machine.time_to_next_update(now, &mut random).as_millis()).collect();
@@ -254,20 +258,20 @@ fn row_23_a_disconnect_while_an_update_is_due_is_a_failed_attempt() {
 }
 
 #[test]
-fn row_25_a_new_leader_spares_one_backoff() {
-    let mut lab = Lab::settled(&[("linger.ms", "0")]);
+fn row_25_a_new_leader_skips_one_backoff() {
+    let mut lab = Lab::warmed_up(&[("linger.ms", "0")]);
     lab.append(0, 1);
     lab.step();
     let written = lab.take_written(0);
-    lab.cluster = answer(2, vec![topic_answer("orders", 7, vec![partition(0, 2, 6), partition(1, 2, 5)])]);
-    lab.answer_produce(&written[0], 6);
+    lab.cluster = cluster_metadata(2, vec![topic_metadata("orders", 7, vec![partition(0, 2, 6), partition(1, 2, 5)])]);
+    lab.respond_produce(&written[0], 6);
     lab.step();
-    let asked = lab.take_written(3);
-    lab.answer_well(&asked[0]);
+    let requests = lab.take_written(3);
+    lab.respond_ok(&requests[0]);
     lab.step();
     let written = lab.take_written(0);
     assert_eq!(written.iter().map(|written| written.node).collect::<Vec<_>>(), [BrokerId(2)], "at once");
-    lab.answer_produce(&written[0], 19);
+    lab.respond_produce(&written[0], 19);
     lab.run_silent(ms(159));
     assert!(lab.take_written(0).is_empty(), "the second retry waits 160 to 239 ms: the leader is the same");
     lab.run_silent(ms(239 - 159 + 1));
@@ -276,7 +280,7 @@ fn row_25_a_new_leader_spares_one_backoff() {
 
 #[test]
 fn row_29_no_node_takes_records_while_an_update_is_due() {
-    let mut lab = Lab::settled(&[("linger.ms", "0"), ("metadata.max.age.ms", "1000")]);
+    let mut lab = Lab::warmed_up(&[("linger.ms", "0"), ("metadata.max.age.ms", "1000")]);
     lab.now = lab.now + Duration::from_secs(2);
     lab.append(0, 1);
     lab.append(1, 2);

@@ -1,14 +1,14 @@
 //! Sequence numbers on the wire: how they advance, how failures affect them and which batches they block.
 
-use super::lab::{Lab, Written, answer, ms, partition, topic_answer};
+use super::lab::{Lab, SentRequest, cluster_metadata, ms, partition, topic_metadata};
 use crate::ids::BrokerId;
 use crate::kafka::event::{ClientEvent, Outcome};
 
 const PRODUCE: i16 = 0;
-const QUICK: [(&str, &str); 1] = [("linger.ms", "0")];
+const NO_LINGER: [(&str, &str); 1] = [("linger.ms", "0")];
 
 /// Sends one record, and returns its request.
-fn sent(lab: &mut Lab, index: i32, mark: u64) -> Written {
+fn send_record(lab: &mut Lab, index: i32, mark: u64) -> SentRequest {
     lab.append(index, mark);
     lab.run_silent(ms(1));
     let mut written = lab.take_written(PRODUCE);
@@ -17,11 +17,11 @@ fn sent(lab: &mut Lab, index: i32, mark: u64) -> Written {
 }
 
 /// Advances time, responding to Metadata, until Produce requests are written.
-fn next_written(lab: &mut Lab) -> Vec<Written> {
+fn next_written(lab: &mut Lab) -> Vec<SentRequest> {
     for _ in 0..2_000 {
         lab.run_silent(ms(1));
         for metadata in lab.take_written(3) {
-            lab.answer_well(&metadata);
+            lab.respond_ok(&metadata);
         }
         let written = lab.take_written(PRODUCE);
         if !written.is_empty() {
@@ -32,7 +32,7 @@ fn next_written(lab: &mut Lab) -> Vec<Written> {
 }
 
 fn next_numbers(lab: &mut Lab) -> Vec<(i32, i16, i32, usize)> {
-    next_written(lab).iter().flat_map(Written::numbers).collect()
+    next_written(lab).iter().flat_map(SentRequest::numbers).collect()
 }
 
 fn bumps(lab: &Lab) -> Vec<i16> {
@@ -49,33 +49,33 @@ fn marks(lab: &mut Lab) -> Vec<u64> {
 
 #[test]
 fn each_partition_counts_its_own_records() {
-    let mut lab = Lab::settled(&QUICK);
+    let mut lab = Lab::warmed_up(&NO_LINGER);
     lab.append(0, 1);
     lab.append(0, 2);
     lab.append(1, 3);
     lab.run_silent(ms(1));
-    let mut numbers: Vec<_> = lab.take_written(PRODUCE).iter().flat_map(Written::numbers).collect();
+    let mut numbers: Vec<_> = lab.take_written(PRODUCE).iter().flat_map(SentRequest::numbers).collect();
     numbers.sort_unstable();
     assert_eq!(numbers, [(0, 0, 1, 2), (1, 0, 1, 1)], "behind one record each");
-    assert_eq!(sent(&mut lab, 0, 4).numbers(), [(0, 0, 3, 1)], "while the others are in flight");
+    assert_eq!(send_record(&mut lab, 0, 4).numbers(), [(0, 0, 3, 1)], "while the others are in flight");
 }
 
 #[test]
-fn a_retry_keeps_its_number_and_goes_alone_until_all_retries_are_through() {
-    let mut lab = Lab::settled(&QUICK);
-    let requests = [1, 2, 3].map(|mark| sent(&mut lab, 0, mark));
+fn retries_keep_their_sequence_and_are_sent_one_at_a_time() {
+    let mut lab = Lab::warmed_up(&NO_LINGER);
+    let requests = [1, 2, 3].map(|mark| send_record(&mut lab, 0, mark));
     assert_eq!(requests.clone().map(|request| request.numbers()[0].2), [1, 2, 3]);
     // A new record waits behind them.
     lab.append(0, 4);
-    lab.answer_produce(&requests[0], 19);
-    lab.answer_produce(&requests[1], 45);
-    lab.answer_produce(&requests[2], 45);
+    lab.respond_produce(&requests[0], 19);
+    lab.respond_produce(&requests[1], 45);
+    lab.respond_produce(&requests[2], 45);
     for expected in [1, 2] {
         let written = next_written(&mut lab);
-        assert_eq!(written.iter().flat_map(Written::numbers).collect::<Vec<_>>(), [(0, 0, expected, 1)]);
+        assert_eq!(written.iter().flat_map(SentRequest::numbers).collect::<Vec<_>>(), [(0, 0, expected, 1)]);
         lab.run_silent(ms(300));
         assert!(lab.take_written(PRODUCE).is_empty(), "{expected} goes alone");
-        lab.answer_well(&written[0]);
+        lab.respond_ok(&written[0]);
     }
     assert_eq!(next_numbers(&mut lab), [(0, 0, 3, 1), (0, 0, 4, 1)], "behind the last retry new ones follow at once");
     assert_eq!(marks(&mut lab), [1, 2]);
@@ -83,18 +83,18 @@ fn a_retry_keeps_its_number_and_goes_alone_until_all_retries_are_through() {
 }
 
 /// Record 1 is in flight to node 1, and node 2 now leads both partitions. Node 2 has rejected record 2 with a retriable error.
-fn split_over_two_leaders() -> (Lab, Written) {
-    let mut lab = Lab::settled(&[("linger.ms", "0"), ("metadata.max.age.ms", "1000")]);
-    let first = sent(&mut lab, 0, 1);
-    lab.cluster = answer(2, vec![topic_answer("orders", 7, vec![partition(0, 2, 6), partition(1, 2, 5)])]);
+fn split_over_two_leaders() -> (Lab, SentRequest) {
+    let mut lab = Lab::warmed_up(&[("linger.ms", "0"), ("metadata.max.age.ms", "1000")]);
+    let first = send_record(&mut lab, 0, 1);
+    lab.cluster = cluster_metadata(2, vec![topic_metadata("orders", 7, vec![partition(0, 2, 6), partition(1, 2, 5)])]);
     for _ in 0..1_100 {
-        lab.tick_answering_metadata();
+        lab.tick_serving_metadata();
     }
-    let second = sent(&mut lab, 0, 2);
-    let other = sent(&mut lab, 1, 3);
+    let second = send_record(&mut lab, 0, 2);
+    let other = send_record(&mut lab, 1, 3);
     assert_eq!([second.node, other.node], [BrokerId(2); 2]);
-    lab.answer_produce(&second, 19);
-    lab.answer_well(&other);
+    lab.respond_produce(&second, 19);
+    lab.respond_ok(&other);
     lab.run_silent(ms(150));
     (lab, first)
 }
@@ -106,7 +106,7 @@ fn a_blocked_partition_ends_the_drain_of_its_node_and_needs_no_timer() {
     lab.run_silent(ms(300));
     assert!(lab.take_written(PRODUCE).is_empty(), "2 waits for 1, and partition 1 with it");
     assert!(lab.next.is_none_or(|next| next > lab.now + ms(100)), "only an answer lifts that");
-    lab.answer_well(&first);
+    lab.respond_ok(&first);
     let mut numbers = next_numbers(&mut lab);
     numbers.sort_unstable();
     assert_eq!(numbers, [(0, 0, 2, 1), (1, 0, 2, 1)]);
@@ -115,39 +115,39 @@ fn a_blocked_partition_ends_the_drain_of_its_node_and_needs_no_timer() {
 #[test]
 fn retries_that_come_back_out_of_order_are_queued_in_the_order_of_their_numbers() {
     let (mut lab, first) = split_over_two_leaders();
-    lab.answer_produce(&first, 6);
+    lab.respond_produce(&first, 6);
     for expected in [1, 2] {
         let written = next_written(&mut lab);
         assert_eq!((written[0].node, written[0].numbers()), (BrokerId(2), vec![(0, 0, expected, 1)]));
-        lab.answer_well(&written[0]);
+        lab.respond_ok(&written[0]);
     }
 }
 
 /// Sends three records to a broker that rejects the first request and then, having no producer state, accepts any sequence number.
 /// Returns each record's outcome and the whole seconds after which it was reported.
 fn after_a_rejected_first_batch(in_flight: &str) -> Vec<(u64, Outcome, u64)> {
-    let mut lab = Lab::settled(&[
+    let mut lab = Lab::warmed_up(&[
         ("linger.ms", "0"),
         ("request.timeout.ms", "3000"),
         ("delivery.timeout.ms", "10000"),
         ("max.in.flight.requests.per.connection", in_flight),
     ]);
     let began = lab.now;
-    let first = sent(&mut lab, 0, 1);
+    let first = send_record(&mut lab, 0, 1);
     lab.append(0, 2);
     lab.run_silent(ms(1));
-    lab.answer_produce(&first, 6);
+    lab.respond_produce(&first, 6);
     lab.append(0, 3);
     let (mut outcomes, mut expected) = (Vec::new(), None);
     for _ in 0..12_000 {
-        lab.tick_answering_metadata();
+        lab.tick_serving_metadata();
         for written in lab.take_written(PRODUCE) {
             let (_, _, sequence, records) = written.numbers()[0];
             let is_accepted = expected.is_none_or(|expected| expected == sequence);
             if is_accepted {
                 expected = Some(sequence + i32::try_from(records).unwrap());
             }
-            lab.answer_produce(&written, if is_accepted { 0 } else { 45 });
+            lab.respond_produce(&written, if is_accepted { 0 } else { 45 });
         }
         let seconds = lab.now.since(began).as_secs();
         outcomes.extend(lab.take_outcomes().into_iter().map(|(mark, outcome)| (mark, outcome, seconds)));
@@ -173,171 +173,171 @@ fn with_one_request_in_flight_the_first_batch_is_not_overtaken() {
 }
 
 #[test]
-fn a_gap_raises_the_epoch_and_numbers_from_0_what_is_in_flight() {
-    let mut lab = Lab::settled(&QUICK);
-    let requests = [1, 2].map(|mark| sent(&mut lab, 0, mark));
+fn a_gap_bumps_the_epoch_and_renumbers_in_flight_batches_from_0() {
+    let mut lab = Lab::warmed_up(&NO_LINGER);
+    let requests = [1, 2].map(|mark| send_record(&mut lab, 0, mark));
     lab.append(1, 3);
-    lab.answer_produce(&requests[0], 45);
+    lab.respond_produce(&requests[0], 45);
     lab.step();
     assert_eq!(bumps(&lab), [1], "1 follows what is acknowledged");
-    lab.answer_produce(&requests[1], 45);
+    lab.respond_produce(&requests[1], 45);
     lab.run_silent(ms(1));
     assert_eq!(bumps(&lab), [1], "the second was numbered anew meanwhile");
     for other in lab.take_written(PRODUCE) {
         assert_eq!(other.numbers()[0].0, 1);
-        lab.answer_well(&other);
+        lab.respond_ok(&other);
     }
     for expected in [(0, 1, 0, 1), (0, 1, 1, 1)] {
         let written = next_written(&mut lab);
         assert_eq!(written[0].numbers(), [expected]);
-        lab.answer_well(&written[0]);
+        lab.respond_ok(&written[0]);
     }
     lab.run(ms(10));
     assert_eq!(marks(&mut lab), [3, 1, 2]);
 }
 
 #[test]
-fn other_partitions_go_over_to_the_new_epoch_when_their_older_batches_are_through() {
-    let mut lab = Lab::settled(&QUICK);
-    let older = sent(&mut lab, 1, 1);
-    let fenced = sent(&mut lab, 0, 2);
-    lab.answer_produce(&fenced, 47);
+fn other_partitions_switch_to_the_new_epoch_when_their_older_batches_complete() {
+    let mut lab = Lab::warmed_up(&NO_LINGER);
+    let older = send_record(&mut lab, 1, 1);
+    let fenced = send_record(&mut lab, 0, 2);
+    lab.respond_produce(&fenced, 47);
     lab.append(1, 3);
     lab.run_silent(ms(200));
     assert!(matches!(&lab.take_outcomes()[..], [(2, Outcome::Failed(_))]));
     assert_eq!(bumps(&lab), [1]);
     assert!(lab.take_written(PRODUCE).is_empty(), "3 waits for 1, which is older");
-    lab.answer_well(&older);
+    lab.respond_ok(&older);
     assert_eq!(next_numbers(&mut lab), [(1, 1, 0, 1)]);
-    assert_eq!(sent(&mut lab, 0, 4).numbers(), [(0, 1, 0, 1)], "and the partition that failed begins anew too");
+    assert_eq!(send_record(&mut lab, 0, 4).numbers(), [(0, 1, 0, 1)], "and the partition that failed begins anew too");
 }
 
 #[test]
 fn a_duplicate_is_a_success_without_an_offset() {
-    let mut lab = Lab::settled(&QUICK);
-    let request = sent(&mut lab, 0, 1);
-    lab.answer_produce(&request, 46);
+    let mut lab = Lab::warmed_up(&NO_LINGER);
+    let request = send_record(&mut lab, 0, 1);
+    lab.respond_produce(&request, 46);
     lab.step();
     assert!(matches!(&lab.take_outcomes()[..], [(1, Outcome::Ok { base_offset: -1 })]));
-    assert_eq!(sent(&mut lab, 0, 2).numbers(), [(0, 0, 2, 1)], "the sequence goes on");
+    assert_eq!(send_record(&mut lab, 0, 2).numbers(), [(0, 0, 2, 1)], "the sequence goes on");
 }
 
 #[test]
-fn an_unknown_producer_is_retried_and_begins_anew_if_the_answer_says_where_the_log_begins() {
+fn an_unknown_producer_is_retried_and_restarts_if_the_log_start_offset_is_known() {
     for (log_start_offset, expected) in [(-1, (0, 0, 1, 1)), (40, (0, 1, 0, 1))] {
-        let mut lab = Lab::settled(&QUICK);
-        let request = sent(&mut lab, 0, 1);
-        lab.answer_produce_with_start(&request, 59, log_start_offset);
+        let mut lab = Lab::warmed_up(&NO_LINGER);
+        let request = send_record(&mut lab, 0, 1);
+        lab.respond_produce_with_start(&request, 59, log_start_offset);
         assert_eq!(next_numbers(&mut lab), [expected], "log start {log_start_offset}");
     }
 }
 
 #[test]
-fn used_up_epochs_bring_another_id() {
-    let mut lab = Lab::new(&QUICK);
+fn exhausted_epochs_lead_to_a_new_id() {
+    let mut lab = Lab::new(&NO_LINGER);
     lab.core.use_topic(&super::lab::topic("orders"), lab.now);
     lab.run_silent(ms(1));
     for _ in 0..400 {
-        lab.tick_answering_metadata();
-        lab.take_written(22).iter().for_each(|asked| lab.answer_producer_id(asked, 0, i16::MAX));
+        lab.tick_serving_metadata();
+        lab.take_written(22).iter().for_each(|init| lab.respond_producer_id(init, 0, i16::MAX));
     }
-    let request = sent_at_last(&mut lab, 0, 1);
+    let request = connect_and_send(&mut lab, 0, 1);
     assert_eq!(request.numbers(), [(0, i16::MAX, 0, 1)]);
-    lab.answer_produce(&request, 45);
+    lab.respond_produce(&request, 45);
     lab.run_silent(ms(200));
     assert!(lab.take_written(PRODUCE).is_empty());
-    let asked = lab.take_written(22);
-    lab.answer_producer_id(&asked[0], 0, 0);
+    let init = lab.take_written(22);
+    lab.respond_producer_id(&init[0], 0, 0);
     assert_eq!(next_numbers(&mut lab), [(0, 0, 0, 1)]);
 }
 
-/// Like [`sent`], but waits for a connection first.
-fn sent_at_last(lab: &mut Lab, index: i32, mark: u64) -> Written {
+/// Like [`send_record`], but waits for a connection first.
+fn connect_and_send(lab: &mut Lab, index: i32, mark: u64) -> SentRequest {
     lab.append(index, mark);
     next_written(lab).remove(0)
 }
 
 #[test]
-fn a_retried_batch_that_expires_leaves_its_number_in_doubt_until_what_follows_tells() {
+fn an_expired_retry_leaves_its_sequence_unresolved_until_later_batches_complete() {
     let timeouts = [("linger.ms", "0"), ("request.timeout.ms", "3000"), ("delivery.timeout.ms", "3000")];
     for (code, expected) in [(0, vec![(0, 0, 3, 1)]), (45, vec![(0, 1, 0, 1), (0, 1, 1, 1)])] {
-        let mut lab = Lab::settled(&timeouts);
-        let lost = sent(&mut lab, 0, 1);
+        let mut lab = Lab::warmed_up(&timeouts);
+        let lost = send_record(&mut lab, 0, 1);
         lab.run_silent(ms(1_500));
-        let behind = sent(&mut lab, 0, 2);
-        lab.answer_produce(&lost, 20);
+        let later = send_record(&mut lab, 0, 2);
+        lab.respond_produce(&lost, 20);
         assert_eq!(next_numbers(&mut lab), [(0, 0, 1, 1)]);
         lab.run_silent(ms(1_500));
         assert!(matches!(&lab.take_outcomes()[..], [(1, Outcome::Indeterminate(_))]));
         lab.append(0, 3);
         lab.run_silent(ms(50));
         assert!(lab.take_written(PRODUCE).is_empty(), "nothing new goes out");
-        lab.answer_produce(&behind, code);
+        lab.respond_produce(&later, code);
         assert_eq!(next_numbers(&mut lab), expected, "the second was answered with {code}");
     }
 }
 
 #[test]
-fn a_late_acknowledgement_of_an_expired_batch_tells_a_gap_behind_it() {
+fn a_late_acknowledgement_of_an_expired_batch_reveals_a_gap_after_it() {
     let timeouts = [("linger.ms", "0"), ("request.timeout.ms", "3000"), ("delivery.timeout.ms", "3000")];
     for (code, expected) in [(0, vec![1]), (87, vec![])] {
-        let mut lab = Lab::settled(&timeouts);
+        let mut lab = Lab::warmed_up(&timeouts);
         // Delay the request, so that the delivery timeout expires before the request timeout.
         lab.dead = vec![BrokerId(1)];
-        lab.cut(1);
+        lab.disconnect(1);
         lab.append(0, 1);
         lab.run_silent(ms(1_000));
         lab.dead.clear();
         let lost = next_written(&mut lab).remove(0);
-        let behind = sent(&mut lab, 0, 2);
+        let later = send_record(&mut lab, 0, 2);
         while lab.outcomes.is_empty() {
-            lab.tick_answering_metadata();
+            lab.tick_serving_metadata();
         }
         assert!(matches!(&lab.take_outcomes()[..], [(1, Outcome::Indeterminate(_))]));
-        lab.answer_produce(&lost, code);
-        lab.answer_produce(&behind, 45);
+        lab.respond_produce(&lost, code);
+        lab.respond_produce(&later, 45);
         lab.step();
         assert_eq!(bumps(&lab), expected, "the first was answered with {code}");
     }
 }
 
 #[test]
-fn a_retried_batch_that_expires_with_nothing_behind_it_raises_the_epoch() {
+fn an_expired_retry_without_later_batches_bumps_the_epoch() {
     let timeouts = [("linger.ms", "0"), ("request.timeout.ms", "3000"), ("delivery.timeout.ms", "3000")];
-    let mut lab = Lab::settled(&timeouts);
-    let lost = sent(&mut lab, 0, 1);
-    lab.answer_produce(&lost, 20);
+    let mut lab = Lab::warmed_up(&timeouts);
+    let lost = send_record(&mut lab, 0, 1);
+    lab.respond_produce(&lost, 20);
     next_written(&mut lab);
     lab.run_silent(ms(3_000));
     assert_eq!((marks(&mut lab), bumps(&lab)), (vec![1], vec![1]));
-    assert_eq!(sent(&mut lab, 0, 2).numbers(), [(0, 1, 0, 1)]);
+    assert_eq!(send_record(&mut lab, 0, 2).numbers(), [(0, 1, 0, 1)]);
 }
 
 #[test]
-fn with_numbers_too_a_batch_that_was_cut_off_and_then_refused_may_be_in_the_log() {
-    let mut lab = Lab::settled(&[("linger.ms", "0"), ("retries", "1")]);
-    sent(&mut lab, 0, 1);
-    lab.cut(1);
+fn an_idempotent_batch_rejected_after_a_disconnect_is_indeterminate() {
+    let mut lab = Lab::warmed_up(&[("linger.ms", "0"), ("retries", "1")]);
+    send_record(&mut lab, 0, 1);
+    lab.disconnect(1);
     let again = next_written(&mut lab);
-    lab.answer_produce(&again[0], 45);
+    lab.respond_produce(&again[0], 45);
     lab.step();
     assert!(matches!(&lab.take_outcomes()[..], [(1, Outcome::Indeterminate(failure))] if failure.kind == "OutOfOrderSequenceException"));
     assert_eq!(bumps(&lab), [1], "and its partition begins anew");
 }
 
 #[test]
-fn a_batch_that_comes_back_when_its_time_is_over_renumbers_nothing_that_was_sent_behind_it() {
-    let mut lab = Lab::settled(&[("linger.ms", "0"), ("request.timeout.ms", "3000"), ("delivery.timeout.ms", "3000")]);
-    let over_at = lab.now + ms(3_000);
-    sent(&mut lab, 0, 1);
+fn a_batch_that_fails_at_its_deadline_does_not_renumber_later_batches() {
+    let mut lab = Lab::warmed_up(&[("linger.ms", "0"), ("request.timeout.ms", "3000"), ("delivery.timeout.ms", "3000")]);
+    let expires_at = lab.now + ms(3_000);
+    send_record(&mut lab, 0, 1);
     lab.run_silent(ms(1_500));
-    sent(&mut lab, 0, 2);
-    lab.cut(1);
+    send_record(&mut lab, 0, 2);
+    lab.disconnect(1);
     assert_eq!(next_numbers(&mut lab), [(0, 0, 1, 1)]);
-    lab.run_silent((over_at - ms(1)).since(lab.now));
+    lab.run_silent((expires_at - ms(1)).since(lab.now));
     // The disconnect is handled before the core checks for expiry.
-    lab.now = over_at;
-    lab.cut(1);
+    lab.now = expires_at;
+    lab.disconnect(1);
     assert_eq!(next_numbers(&mut lab), [(0, 0, 2, 1)], "2 may be in the log under this number");
     assert!(matches!(&lab.take_outcomes()[..], [(1, Outcome::Indeterminate(failure))] if failure.kind == "NetworkException"));
     assert_eq!(bumps(&lab), [0_i16; 0]);

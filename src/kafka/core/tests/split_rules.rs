@@ -1,12 +1,12 @@
 //! Splitting batches that a broker rejects as too large.
 
-use super::lab::{Lab, Written, ms};
+use super::lab::{Lab, SentRequest, ms};
 use crate::kafka::event::{ClientEvent, Outcome};
 
 const TOO_LARGE: i16 = 10;
 
 /// Queues records of 1000 bytes in one batch, and returns its request.
-fn sent(lab: &mut Lab, marks: std::ops::RangeInclusive<u64>) -> Written {
+fn send_batch(lab: &mut Lab, marks: std::ops::RangeInclusive<u64>) -> SentRequest {
     for mark in marks {
         lab.append_value(0, mark, &[u8::try_from(mark).unwrap(); 1_000]);
     }
@@ -16,27 +16,27 @@ fn sent(lab: &mut Lab, marks: std::ops::RangeInclusive<u64>) -> Written {
     written.remove(0)
 }
 
-fn first_bytes(written: &Written) -> Vec<u8> {
+fn first_bytes(written: &SentRequest) -> Vec<u8> {
     written.batches().iter().flat_map(|batch| batch.values.iter().map(|value| value[0])).collect()
 }
 
 #[test]
-fn a_batch_that_is_too_large_goes_on_in_halves_with_its_numbers() {
+fn an_oversized_batch_is_split_and_keeps_its_sequence_numbers() {
     for idempotence in ["true", "false"] {
-        let mut lab = Lab::settled(&[("enable.idempotence", idempotence)]);
+        let mut lab = Lab::warmed_up(&[("enable.idempotence", idempotence)]);
         let free_bytes = lab.core.memory_bytes().1;
-        let written = sent(&mut lab, 1..=8);
+        let written = send_batch(&mut lab, 1..=8);
         // The first split uses `batch.size`, which this batch is within. It is resent whole and halved the second time.
-        lab.answer_produce(&written, TOO_LARGE);
+        lab.respond_produce(&written, TOO_LARGE);
         lab.run_silent(ms(1));
         let whole = lab.take_written(0).remove(0);
         assert_eq!(first_bytes(&whole), [1, 2, 3, 4, 5, 6, 7, 8]);
-        lab.answer_produce(&whole, TOO_LARGE);
+        lab.respond_produce(&whole, TOO_LARGE);
         let mut parts = Vec::new();
         for _ in 0..4 {
             lab.run_silent(ms(1));
             for part in lab.take_written(0) {
-                lab.answer_well(&part);
+                lab.respond_ok(&part);
                 parts.push((first_bytes(&part), part.numbers()[0].2));
             }
         }
@@ -52,47 +52,47 @@ fn a_batch_that_is_too_large_goes_on_in_halves_with_its_numbers() {
 }
 
 #[test]
-fn a_single_record_that_is_too_large_fails_and_the_rest_goes_on() {
-    let mut lab = Lab::settled(&[]);
-    let written = sent(&mut lab, 1..=1);
-    lab.answer_produce(&written, TOO_LARGE);
+fn a_single_oversized_record_fails_and_later_ones_are_sent() {
+    let mut lab = Lab::warmed_up(&[]);
+    let written = send_batch(&mut lab, 1..=1);
+    lab.respond_produce(&written, TOO_LARGE);
     lab.run_silent(ms(1));
     let outcomes = lab.take_outcomes();
     assert!(matches!(&outcomes[..], [(1, Outcome::Failed(failure))] if failure.kind == "RecordTooLargeException"), "{outcomes:?}");
-    assert_eq!(sent(&mut lab, 2..=2).numbers(), [(0, 1, 0, 1)], "its number is missing: the epoch rises");
+    assert_eq!(send_batch(&mut lab, 2..=2).numbers(), [(0, 1, 0, 1)], "its number is missing: the epoch rises");
 }
 
 #[test]
 fn new_records_queue_behind_the_parts() {
-    let mut lab = Lab::settled(&[("max.in.flight.requests.per.connection", "1")]);
-    let written = sent(&mut lab, 1..=6);
+    let mut lab = Lab::warmed_up(&[("max.in.flight.requests.per.connection", "1")]);
+    let written = send_batch(&mut lab, 1..=6);
     lab.append_value(0, 7, &[7; 1_000]);
     for _ in 0..2 {
         lab.run_silent(ms(1));
         let again = lab.take_written(0).pop().unwrap_or_else(|| written.clone());
-        lab.answer_produce(&again, TOO_LARGE);
+        lab.respond_produce(&again, TOO_LARGE);
     }
     let mut seen = Vec::new();
     for _ in 0..20 {
         lab.run_silent(ms(1));
         for part in lab.take_written(0) {
             seen.extend(first_bytes(&part));
-            lab.answer_well(&part);
+            lab.respond_ok(&part);
         }
     }
     assert_eq!(seen, [1, 2, 3, 4, 5, 6, 7]);
 }
 
 #[test]
-fn a_part_that_was_cut_off_before_it_was_split_may_be_in_the_log() {
-    let mut lab = Lab::settled(&[]);
-    sent(&mut lab, 1..=2);
-    lab.cut(1);
+fn parts_of_a_batch_split_after_a_disconnect_are_indeterminate() {
+    let mut lab = Lab::warmed_up(&[]);
+    send_batch(&mut lab, 1..=2);
+    lab.disconnect(1);
     for code in [TOO_LARGE, TOO_LARGE, 87, 87] {
         for _ in 0..200 {
-            lab.tick_answering_metadata();
+            lab.tick_serving_metadata();
             if let Some(written) = lab.take_written(0).first() {
-                lab.answer_produce(written, code);
+                lab.respond_produce(written, code);
                 break;
             }
         }

@@ -7,10 +7,11 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 
 use super::lab::{
-    START, Written, answer, api_versions_frame, config, metadata_frame, partition, produce_frame, producer_id_frame, read_request, topic,
+    START, SentRequest, api_versions_frame, cluster_metadata, config, metadata_frame, partition, produce_frame, producer_id_frame,
+    read_request, topic,
 };
-use super::lab::{topic_answer, topic_error};
-use super::leader_hints::{Says, hinting_frame};
+use super::lab::{topic_error, topic_metadata};
+use super::leader_hints::{Hint, hinting_frame};
 use crate::clock::Moment;
 use crate::ids::{BrokerId, HostPort, PartitionIndex, UpdateVersion};
 use crate::kafka::core::accumulator::{Append, Appended};
@@ -33,11 +34,11 @@ pub(super) struct World {
     /// When the core wants to be called again.
     next: Option<Moment>,
     connecting: Vec<ConnectAttempt>,
-    links: Vec<Link>,
+    links: Vec<SimConnection>,
     /// Responses that arrive after their connection has closed.
     late: Vec<(BrokerId, ConnectionId, Bytes)>,
     /// All versions of the cluster's metadata; the last is current.
-    beliefs: Vec<MetadataAnswer>,
+    history: Vec<MetadataAnswer>,
     in_flight_max: usize,
     acks_none: bool,
     in_order: bool,
@@ -52,17 +53,17 @@ pub(super) struct World {
     acknowledged: BTreeMap<(String, i32), u64>,
 }
 
-struct Link {
+struct SimConnection {
     id: ConnectionId,
     node: BrokerId,
-    unwritten: VecDeque<Written>,
-    unanswered: VecDeque<Written>,
+    unwritten: VecDeque<SentRequest>,
+    outstanding: VecDeque<SentRequest>,
 }
 
 /// How the simulated broker responds.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Reply {
-    Well,
+    Normal,
     Code(i16),
     /// Metadata from this many changes ago.
     Stale(usize),
@@ -79,7 +80,8 @@ pub(super) enum Reply {
 impl World {
     pub(super) fn new(properties: &[(&str, &str)], seed: u64) -> Self {
         let config = config(properties);
-        let truth = answer(BROKERS, vec![topic_answer("orders", 7, vec![partition(0, 1, 5), partition(1, 2, 5), partition(2, 3, 5)])]);
+        let cluster =
+            cluster_metadata(BROKERS, vec![topic_metadata("orders", 7, vec![partition(0, 1, 5), partition(1, 2, 5), partition(2, 3, 5)])]);
         let (in_flight_max, acks_none) = (config.in_flight_max, properties.contains(&("acks", "0")));
         let core = ProducerCore::new(config, vec![HostPort::new("127.0.0.1", 9001)], "world", seed);
         Self {
@@ -88,7 +90,7 @@ impl World {
             connecting: Vec::new(),
             links: Vec::new(),
             late: Vec::new(),
-            beliefs: vec![truth],
+            history: vec![cluster],
             in_flight_max,
             acks_none,
             in_order: in_flight_max == 1,
@@ -108,8 +110,8 @@ impl World {
     pub(super) fn send(&mut self, which: usize, index: Option<i32>, bytes: usize) {
         let name = topic(TOPICS[which % TOPICS.len()]);
         let Some(view) = self.core.snapshot().topic(&name).filter(|view| view.partition_count() > 0).cloned() else {
-            let asked = self.core.request_topic(&name, self.now);
-            self.waiters.push(asked);
+            let version = self.core.request_topic(&name, self.now);
+            self.waiters.push(version);
             return;
         };
         let record = Append {
@@ -130,7 +132,7 @@ impl World {
     }
 
     /// Redeems granted tickets, optionally abandons the others, and releases the redeemed memory.
-    pub(super) fn settle_memory(&mut self, abandon: bool) {
+    pub(super) fn release_memory(&mut self, abandon: bool) {
         for ticket in std::mem::take(&mut self.tickets) {
             match self.core.redeem_memory(ticket) {
                 Some(bytes) => self.held_bytes += bytes,
@@ -142,17 +144,17 @@ impl World {
     }
 
     pub(super) fn change(&mut self, change: impl FnOnce(&mut MetadataAnswer)) {
-        let mut truth = self.truth();
-        change(&mut truth);
-        self.beliefs.push(truth);
+        let mut cluster = self.cluster();
+        change(&mut cluster);
+        self.history.push(cluster);
     }
 
-    pub(super) fn truth(&self) -> MetadataAnswer {
-        self.beliefs.last().unwrap().clone()
+    pub(super) fn cluster(&self) -> MetadataAnswer {
+        self.history.last().unwrap().clone()
     }
 
-    pub(super) fn advance(&mut self, span: Duration) {
-        self.now = self.now + span;
+    pub(super) fn advance(&mut self, duration: Duration) {
+        self.now = self.now + duration;
     }
 
     /// Advances to the time at which the core wants to run.
@@ -166,29 +168,29 @@ impl World {
         }
         let attempt = self.connecting.remove(which % self.connecting.len());
         if succeeds {
-            self.links.push(Link { id: attempt.id, node: attempt.node, unwritten: VecDeque::new(), unanswered: VecDeque::new() });
+            self.links.push(SimConnection { id: attempt.id, node: attempt.node, unwritten: VecDeque::new(), outstanding: VecDeque::new() });
             self.core.on_connected(attempt.node, attempt.id, self.now);
         } else {
             self.core.on_connect_failed(attempt.node, attempt.id, self.now);
         }
     }
 
-    pub(super) fn cut(&mut self, which: usize) {
+    pub(super) fn disconnect(&mut self, which: usize) {
         if self.links.is_empty() {
             return;
         }
         let link = self.links.remove(which % self.links.len());
-        self.keep_late_answers(&link);
+        self.keep_late_responses(&link);
         self.core.on_disconnected(link.node, link.id, self.now);
     }
 
-    fn keep_late_answers(&mut self, link: &Link) {
-        let answers = link.unanswered.iter().map(|written| (link.node, link.id, self.frame(written, Reply::Well)));
-        let answers: Vec<_> = answers.collect();
-        self.late.extend(answers);
+    fn keep_late_responses(&mut self, link: &SimConnection) {
+        let responses = link.outstanding.iter().map(|written| (link.node, link.id, self.frame(written, Reply::Normal)));
+        let responses: Vec<_> = responses.collect();
+        self.late.extend(responses);
     }
 
-    pub(super) fn late_answer(&mut self) {
+    pub(super) fn late_response(&mut self) {
         if let Some((node, id, frame)) = self.late.pop() {
             self.core.on_frame(node, id, frame, self.now);
         }
@@ -202,7 +204,7 @@ impl World {
         let link = &mut self.links[at];
         if let Some(written) = link.unwritten.pop_front() {
             if written.api_key != 0 || !self.acks_none {
-                link.unanswered.push_back(written);
+                link.outstanding.push_back(written);
             }
             self.core.on_written(link.node, link.id, self.now);
         }
@@ -214,25 +216,25 @@ impl World {
             return;
         }
         let at = which % self.links.len();
-        if let Some(written) = self.links[at].unanswered.pop_front() {
+        if let Some(written) = self.links[at].outstanding.pop_front() {
             let frame = self.frame(&written, reply);
             self.core.on_frame(written.node, written.connection, frame, self.now);
         }
     }
 
-    fn frame(&self, written: &Written, reply: Reply) -> Bytes {
-        let truth = match reply {
-            Reply::Stale(steps) => self.beliefs[self.beliefs.len() - 1 - steps % self.beliefs.len()].clone(),
-            Reply::NoBrokers => MetadataAnswer { brokers: Vec::new(), ..self.truth() },
-            Reply::Code(code) => MetadataAnswer { topics: TOPICS.map(|name| topic_error(name, code)).into(), ..self.truth() },
-            _ => self.truth(),
+    fn frame(&self, written: &SentRequest, reply: Reply) -> Bytes {
+        let cluster = match reply {
+            Reply::Stale(steps) => self.history[self.history.len() - 1 - steps % self.history.len()].clone(),
+            Reply::NoBrokers => MetadataAnswer { brokers: Vec::new(), ..self.cluster() },
+            Reply::Code(code) => MetadataAnswer { topics: TOPICS.map(|name| topic_error(name, code)).into(), ..self.cluster() },
+            _ => self.cluster(),
         };
         let code = if let Reply::Code(code) = reply { code } else { 0 };
         let frame = match written.api_key {
             18 => api_versions_frame(written, true),
-            3 => metadata_frame(written, &truth),
+            3 => metadata_frame(written, &cluster),
             0 => match reply {
-                Reply::Hint { leader, epoch } => hinting_frame(written, Says { code: 6, leader, epoch, endpoints: &ENDPOINTS }),
+                Reply::Hint { leader, epoch } => hinting_frame(written, Hint { code: 6, leader, epoch, endpoints: &ENDPOINTS }),
                 _ => produce_frame(written, code),
             },
             22 => producer_id_frame(written, code, 0),
@@ -253,9 +255,9 @@ impl World {
             assert!(pass < 20, "the core does not come to rest at one moment");
             self.next = self.core.turn(self.now);
             let output = self.core.take_output();
-            let acts = !output.actions.is_empty();
+            let has_actions = !output.actions.is_empty();
             self.take(output);
-            if !acts && self.next.is_none_or(|next| next > self.now) {
+            if !has_actions && self.next.is_none_or(|next| next > self.now) {
                 break;
             }
         }
@@ -295,7 +297,7 @@ impl World {
                     self.connecting.retain(|attempt| attempt.id != connection);
                     if let Some(at) = self.links.iter().position(|link| link.id == connection) {
                         let link = self.links.remove(at);
-                        self.keep_late_answers(&link);
+                        self.keep_late_responses(&link);
                     }
                 }
             }
@@ -306,7 +308,11 @@ impl World {
         let snapshot = &publication.snapshot;
         if publication.wake {
             assert!(snapshot.update_version > self.last_version, "a waiter of version {:?} is woken for nothing", self.last_version);
-            assert!(self.waiters.iter().all(|asked| *asked < snapshot.update_version), "somebody waits past {:?}", snapshot.update_version);
+            assert!(
+                self.waiters.iter().all(|version| *version < snapshot.update_version),
+                "somebody waits past {:?}",
+                snapshot.update_version
+            );
             self.waiters.clear();
         }
         assert!(snapshot.update_version >= self.last_version, "the version fell");
@@ -324,12 +330,13 @@ impl World {
     }
 
     fn check(&self) {
-        let pending =
-            |link: &'_ Link, api_key| link.unwritten.iter().chain(&link.unanswered).filter(|written| written.api_key == api_key).count();
+        let pending = |link: &'_ SimConnection, api_key| {
+            link.unwritten.iter().chain(&link.outstanding).filter(|written| written.api_key == api_key).count()
+        };
         let metadata: usize = self.links.iter().map(|link| pending(link, 3)).sum();
         assert!(metadata <= 1, "{metadata} Metadata requests in flight");
         for link in &self.links {
-            let in_flight = link.unwritten.len() + link.unanswered.len();
+            let in_flight = link.unwritten.len() + link.outstanding.len();
             assert!(in_flight <= self.in_flight_max, "{in_flight} requests in flight to {}", link.node);
         }
         let reserved: usize = self.core.accumulator.batches().chain(self.core.batches_in_flight()).map(|batch| batch.reserved_bytes).sum();
@@ -339,44 +346,44 @@ impl World {
         assert!(self.next.is_none_or(|next| next > self.now), "the core asks for a moment that is over");
     }
 
-    fn left_over(&self) -> String {
+    fn describe_pending(&self) -> String {
         let open = self.outcomes.values().filter(|outcome| outcome.is_none()).count();
         format!("{open} records and {} waiters are left; {:?}", self.waiters.len(), self.core.connections)
     }
 
     /// Whether no sender is waiting and every record has its outcome.
-    pub(super) fn is_at_rest(&self) -> bool {
+    pub(super) fn is_idle(&self) -> bool {
         self.waiters.is_empty() && self.core.is_drained() && self.outcomes.values().all(Option::is_some)
     }
 
     /// Makes the cluster healthy and the network fast, and runs the core only at the times that it returns.
     pub(super) fn heal(&mut self) {
-        self.change(|truth| {
-            *truth = answer(BROKERS, std::mem::take(&mut truth.topics));
-            for (topic, id) in truth.topics.iter_mut().zip([70, 80]) {
-                *topic = topic_answer(topic.name.as_str(), id, vec![partition(0, 1, 90), partition(1, 2, 90), partition(2, 3, 90)]);
+        self.change(|cluster| {
+            *cluster = cluster_metadata(BROKERS, std::mem::take(&mut cluster.topics));
+            for (topic, id) in cluster.topics.iter_mut().zip([70, 80]) {
+                *topic = topic_metadata(topic.name.as_str(), id, vec![partition(0, 1, 90), partition(1, 2, 90), partition(2, 3, 90)]);
             }
-            if truth.topics.len() < TOPICS.len() {
-                truth.topics.push(topic_answer("more", 80, vec![partition(0, 1, 90)]));
+            if cluster.topics.len() < TOPICS.len() {
+                cluster.topics.push(topic_metadata("more", 80, vec![partition(0, 1, 90)]));
             }
         });
-        self.be_well();
+        self.run_until_idle();
     }
 
     /// Sends a record to every partition and waits for the outcomes.
-    pub(super) fn settle(&mut self) {
+    pub(super) fn warm_up(&mut self) {
         self.send(0, Some(0), 10);
-        self.be_well();
+        self.run_until_idle();
         for index in 0..3 {
             self.send(0, Some(index), 10);
         }
-        self.be_well();
+        self.run_until_idle();
     }
 
     /// Runs with a fast network and successful responses until nothing is pending.
-    fn be_well(&mut self) {
-        let give_up_at = self.now + Duration::from_secs(20);
-        while !self.is_at_rest() {
+    fn run_until_idle(&mut self) {
+        let deadline = self.now + Duration::from_secs(20);
+        while !self.is_idle() {
             while !self.connecting.is_empty() {
                 self.connect(0, true);
             }
@@ -384,20 +391,20 @@ impl World {
                 while self.links.get(at).is_some_and(|link| !link.unwritten.is_empty()) {
                     self.write(at);
                 }
-                while self.links.get(at).is_some_and(|link| !link.unanswered.is_empty()) {
-                    self.reply(at, Reply::Well);
+                while self.links.get(at).is_some_and(|link| !link.outstanding.is_empty()) {
+                    self.reply(at, Reply::Normal);
                 }
             }
-            self.settle_memory(true);
+            self.release_memory(true);
             self.step();
-            assert!(self.now < give_up_at, "not at rest after 20 s in which all was well: {}", self.left_over());
+            assert!(self.now < deadline, "not at rest after 20 s in which all was well: {}", self.describe_pending());
             let is_quiet = self.connecting.is_empty() && self.links.iter().all(|link| link.unwritten.is_empty());
-            if is_quiet && !self.is_at_rest() {
+            if is_quiet && !self.is_idle() {
                 self.now = self.next.expect("something is left to do, and the core asks for no moment");
             }
         }
         // Memory freed by the last responses may have been granted to a waiter.
-        self.settle_memory(true);
+        self.release_memory(true);
         let (total, free) = self.core.memory_bytes();
         assert_eq!(free, total, "all is done, and memory is still held");
     }

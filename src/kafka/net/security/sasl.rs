@@ -10,7 +10,7 @@ use kafka_protocol::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
 use kafka_protocol::protocol::{Request, StrBytes};
 
 use super::error::HandshakeError;
-use super::scram::{Hash, Salted, Scram, ScramError, nonce};
+use super::scram::{Hash, SaltedCache, Scram, ScramError, nonce};
 use super::secret::Secret;
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::{WireError, correlation_id_of, decode_response, encode_request};
@@ -69,7 +69,7 @@ pub struct Credentials {
 /// What a login presents to the broker.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Proof<'a> {
-    Password(&'a Credentials, &'a Salted),
+    Password(&'a Credentials, &'a SaltedCache),
     /// The first OAUTHBEARER message, which holds the token.
     Bearer(&'a Secret),
 }
@@ -85,7 +85,7 @@ impl Proof<'_> {
 
 /// The next step of a login.
 #[derive(Debug)]
-pub(super) enum Step {
+pub(super) enum LoginStep {
     /// Send this frame and wait for the response.
     Send(BytesMut),
     /// Both sides are authenticated. The broker may limit the session's lifetime (KIP-368).
@@ -101,12 +101,12 @@ pub(super) struct Login<'a> {
     pub(super) correlation_id: i32,
     /// The negotiated version of SaslAuthenticate.
     pub(super) authenticate_version: i16,
-    stage: Stage<'a>,
+    stage: LoginStage<'a>,
 }
 
 #[derive(Debug)]
-enum Stage<'a> {
-    Versions { asked: i16 },
+enum LoginStage<'a> {
+    Versions { requested: i16 },
     Handshake,
     Plain,
     Bearer,
@@ -116,58 +116,62 @@ enum Stage<'a> {
 
 impl<'a> Login<'a> {
     /// The login of a new connection, and its first step.
-    pub(super) fn begin(proof: Proof<'a>, client_id: &StrBytes) -> Result<(Self, Step), HandshakeError> {
-        let asked = API_VERSIONS_VERSION_MAX;
-        let frame = encode_api_versions(0, client_id, asked)?;
-        let stage = Stage::Versions { asked };
-        Ok((Self { proof, client_id: client_id.clone(), correlation_id: 0, authenticate_version: 0, stage }, Step::Send(frame)))
+    pub(super) fn begin(proof: Proof<'a>, client_id: &StrBytes) -> Result<(Self, LoginStep), HandshakeError> {
+        let requested = API_VERSIONS_VERSION_MAX;
+        let frame = encode_api_versions(0, client_id, requested)?;
+        let stage = LoginStage::Versions { requested };
+        Ok((Self { proof, client_id: client_id.clone(), correlation_id: 0, authenticate_version: 0, stage }, LoginStep::Send(frame)))
     }
 
     /// A re-authentication. It starts with SaslHandshake, the only request that a broker accepts after the session has expired.
-    pub(super) fn again(proof: Proof<'a>, client_id: &StrBytes, authenticate_version: i16) -> Result<(Self, Step), HandshakeError> {
+    pub(super) fn reauthenticate(
+        proof: Proof<'a>,
+        client_id: &StrBytes,
+        authenticate_version: i16,
+    ) -> Result<(Self, LoginStep), HandshakeError> {
         let (client_id, correlation_id) = (client_id.clone(), REAUTHENTICATION_IDS_FROM);
-        let mut login = Self { proof, client_id, correlation_id, authenticate_version, stage: Stage::Handshake };
+        let mut login = Self { proof, client_id, correlation_id, authenticate_version, stage: LoginStage::Handshake };
         let step = login.send_handshake()?;
         Ok((login, step))
     }
 
     /// Handles the response to the last request.
-    pub(super) fn answered(&mut self, frame: Bytes) -> Result<Step, HandshakeError> {
+    pub(super) fn on_response(&mut self, frame: Bytes) -> Result<LoginStep, HandshakeError> {
         if correlation_id_of(&frame) != Some(self.correlation_id) {
             return Err(HandshakeError::SaslRefused(ErrorCode::ILLEGAL_SASL_STATE));
         }
-        match std::mem::replace(&mut self.stage, Stage::Handshake) {
-            Stage::Versions { asked } => self.versions_told(frame, asked),
-            Stage::Handshake => self.mechanism_accepted(frame),
-            Stage::Plain => {
-                let (_, lifetime) = self.accepted(frame)?;
-                Ok(Step::Done { lifetime })
+        match std::mem::replace(&mut self.stage, LoginStage::Handshake) {
+            LoginStage::Versions { requested } => self.on_api_versions(frame, requested),
+            LoginStage::Handshake => self.on_handshake(frame),
+            LoginStage::Plain => {
+                let (_, lifetime) = self.decode_authenticate(frame)?;
+                Ok(LoginStep::Done { lifetime })
             }
             // RFC 7628: a broker rejects a token by responding with a JSON status.
-            Stage::Bearer => match self.accepted(frame)? {
-                (status, lifetime) if status.is_empty() => Ok(Step::Done { lifetime }),
+            LoginStage::Bearer => match self.decode_authenticate(frame)? {
+                (status, lifetime) if status.is_empty() => Ok(LoginStep::Done { lifetime }),
                 (status, _) => Err(HandshakeError::Denied(format!("invalid OAuth token: {}", String::from_utf8_lossy(&status)))),
             },
-            Stage::ScramFirst(mut scram) => {
-                let (token, _) = self.accepted(frame)?;
-                let last = scram.last(text(&token)?)?;
-                self.stage = Stage::ScramLast(scram);
+            LoginStage::ScramFirst(mut scram) => {
+                let (token, _) = self.decode_authenticate(frame)?;
+                let last = scram.client_final(text(&token)?)?;
+                self.stage = LoginStage::ScramLast(scram);
                 self.send_token(&last)
             }
-            Stage::ScramLast(scram) => {
-                let (token, lifetime) = self.accepted(frame)?;
+            LoginStage::ScramLast(scram) => {
+                let (token, lifetime) = self.decode_authenticate(frame)?;
                 scram.verify(text(&token)?)?;
-                Ok(Step::Done { lifetime })
+                Ok(LoginStep::Done { lifetime })
             }
         }
     }
 
-    fn versions_told(&mut self, frame: Bytes, asked: i16) -> Result<Step, HandshakeError> {
-        match decode_api_versions(frame, asked)? {
+    fn on_api_versions(&mut self, frame: Bytes, requested: i16) -> Result<LoginStep, HandshakeError> {
+        match decode_api_versions(frame, requested)? {
             ApiVersionsAnswer::AskAgain(lower) => {
-                self.stage = Stage::Versions { asked: lower };
+                self.stage = LoginStage::Versions { requested: lower };
                 self.correlation_id += 1;
-                Ok(Step::Send(encode_api_versions(self.correlation_id, &self.client_id, lower)?))
+                Ok(LoginStep::Send(encode_api_versions(self.correlation_id, &self.client_id, lower)?))
             }
             ApiVersionsAnswer::Refused(code) => Err(HandshakeError::SaslRefused(code)),
             ApiVersionsAnswer::Versions { versions, .. } => {
@@ -182,17 +186,17 @@ impl<'a> Login<'a> {
         }
     }
 
-    fn send_handshake(&mut self) -> Result<Step, HandshakeError> {
+    fn send_handshake(&mut self) -> Result<LoginStep, HandshakeError> {
         let mechanism = StrBytes::from_static_str(self.proof.mechanism());
         self.send(&SaslHandshakeRequest::default().with_mechanism(mechanism), HANDSHAKE_VERSION)
     }
 
-    fn mechanism_accepted(&mut self, frame: Bytes) -> Result<Step, HandshakeError> {
-        let answer = decode_response::<SaslHandshakeRequest>(frame, HANDSHAKE_VERSION)?;
-        match ErrorCode::from_wire(answer.error_code) {
+    fn on_handshake(&mut self, frame: Bytes) -> Result<LoginStep, HandshakeError> {
+        let response = decode_response::<SaslHandshakeRequest>(frame, HANDSHAKE_VERSION)?;
+        match ErrorCode::from_wire(response.error_code) {
             None => {}
             Some(ErrorCode::UNSUPPORTED_SASL_MECHANISM) => {
-                let offered = answer.mechanisms.iter().map(ToString::to_string).collect();
+                let offered = response.mechanisms.iter().map(ToString::to_string).collect();
                 return Err(HandshakeError::MechanismRefused { mechanism: self.proof.mechanism(), offered });
             }
             Some(code) => return Err(HandshakeError::SaslRefused(code)),
@@ -200,49 +204,49 @@ impl<'a> Login<'a> {
         let (Credentials { mechanism, user, password }, salted) = match self.proof {
             Proof::Password(credentials, salted) => (credentials, salted),
             Proof::Bearer(message) => {
-                self.stage = Stage::Bearer;
+                self.stage = LoginStage::Bearer;
                 return self.send_token(message.expose());
             }
         };
         let hash = match mechanism {
             Mechanism::Plain => {
-                self.stage = Stage::Plain;
+                self.stage = LoginStage::Plain;
                 return self.send_token(&format!("\0{user}\0{}", password.expose()));
             }
             Mechanism::ScramSha256 => Hash::Sha256,
             Mechanism::ScramSha512 => Hash::Sha512,
         };
         let scram = Scram::new(hash, user, password, salted, nonce()?);
-        let first = scram.first();
-        self.stage = Stage::ScramFirst(scram);
+        let first = scram.client_first();
+        self.stage = LoginStage::ScramFirst(scram);
         self.send_token(&first)
     }
 
     /// Decodes a SaslAuthenticate response into its token and the session lifetime.
-    fn accepted(&self, frame: Bytes) -> Result<(Bytes, Option<Duration>), HandshakeError> {
-        let answer = decode_response::<SaslAuthenticateRequest>(frame, self.authenticate_version)?;
-        if let Some(code) = ErrorCode::from_wire(answer.error_code) {
-            let words = answer.error_message.map(|words| words.to_string()).filter(|words| !words.is_empty());
-            return Err(HandshakeError::Denied(words.unwrap_or_else(|| code.default_message().to_owned())));
+    fn decode_authenticate(&self, frame: Bytes) -> Result<(Bytes, Option<Duration>), HandshakeError> {
+        let response = decode_response::<SaslAuthenticateRequest>(frame, self.authenticate_version)?;
+        if let Some(code) = ErrorCode::from_wire(response.error_code) {
+            let message = response.error_message.map(|message| message.to_string()).filter(|message| !message.is_empty());
+            return Err(HandshakeError::Denied(message.unwrap_or_else(|| code.default_message().to_owned())));
         }
-        let lifetime = u64::try_from(answer.session_lifetime_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis);
-        Ok((answer.auth_bytes, lifetime))
+        let lifetime = u64::try_from(response.session_lifetime_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis);
+        Ok((response.auth_bytes, lifetime))
     }
 
-    fn send_token(&mut self, token: &str) -> Result<Step, HandshakeError> {
+    fn send_token(&mut self, token: &str) -> Result<LoginStep, HandshakeError> {
         let token = Bytes::copy_from_slice(token.as_bytes());
         self.send(&SaslAuthenticateRequest::default().with_auth_bytes(token), self.authenticate_version)
     }
 
-    fn send<R: Request>(&mut self, request: &R, version: i16) -> Result<Step, HandshakeError> {
+    fn send<R: Request>(&mut self, request: &R, version: i16) -> Result<LoginStep, HandshakeError> {
         self.correlation_id += 1;
         let frame = encode_request(self.correlation_id, &self.client_id, version, request);
         // The codec's error message could contain the secret being encoded.
-        let hidden = |error| match error {
+        let redact = |error| match error {
             WireError::Encode { api, version, .. } => WireError::Encode { api, version, reason: "a field cannot be encoded".to_owned() },
             other => other,
         };
-        Ok(Step::Send(frame.map_err(hidden)?))
+        Ok(LoginStep::Send(frame.map_err(redact)?))
     }
 }
 

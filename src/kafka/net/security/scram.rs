@@ -55,30 +55,30 @@ pub(super) enum Hash {
 /// Caches the salted password, as RFC 5802 allows. It is expensive by design and the same for all connections, so computing it for each
 /// would slow down the load generator. The Java client does not cache it.
 #[derive(Default)]
-pub(super) struct Salted(Mutex<Option<Kept>>);
+pub(super) struct SaltedCache(Mutex<Option<SaltedPassword>>);
 
 /// A salted password and the parameters that it was derived with.
-struct Kept {
+struct SaltedPassword {
     salt: Vec<u8>,
     iterations: NonZeroU32,
     salted: Vec<u8>,
 }
 
-impl std::fmt::Debug for Salted {
+impl std::fmt::Debug for SaltedCache {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("[hidden]")
     }
 }
 
-impl Salted {
+impl SaltedCache {
     /// Returns the salted password. Concurrent callers wait for a single computation.
-    fn of(&self, hash: Hash, password: &Secret, salt: &[u8], iterations: NonZeroU32) -> Vec<u8> {
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        match &*kept {
-            Some(kept) if kept.salt == salt && kept.iterations == iterations => kept.salted.clone(),
+    fn get(&self, hash: Hash, password: &Secret, salt: &[u8], iterations: NonZeroU32) -> Vec<u8> {
+        let mut cached = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        match &*cached {
+            Some(cached) if cached.salt == salt && cached.iterations == iterations => cached.salted.clone(),
             _ => {
                 let salted = hash.salted(password, salt, iterations);
-                *kept = Some(Kept { salt: salt.to_vec(), iterations, salted: salted.clone() });
+                *cached = Some(SaltedPassword { salt: salt.to_vec(), iterations, salted: salted.clone() });
                 salted
             }
         }
@@ -90,19 +90,19 @@ impl Salted {
 pub(super) struct Scram<'a> {
     hash: Hash,
     password: &'a Secret,
-    salted: &'a Salted,
+    salted: &'a SaltedCache,
     client_nonce: String,
     client_first_bare: String,
     /// Verifies the server signature. Set once the server's first message is handled.
-    expected: Option<Expected>,
+    expected: Option<ServerProof>,
 }
 
-struct Expected {
+struct ServerProof {
     server_key: hmac::Key,
     auth_message: String,
 }
 
-impl std::fmt::Debug for Expected {
+impl std::fmt::Debug for ServerProof {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("[hidden]")
     }
@@ -152,21 +152,21 @@ pub(super) fn nonce() -> Result<String, ScramError> {
 
 impl<'a> Scram<'a> {
     /// `salted` must be used with this password only.
-    pub(super) fn new(hash: Hash, user: &str, password: &'a Secret, salted: &'a Salted, client_nonce: String) -> Self {
+    pub(super) fn new(hash: Hash, user: &str, password: &'a Secret, salted: &'a SaltedCache, client_nonce: String) -> Self {
         let user = user.replace('=', "=3D").replace(',', "=2C");
         let client_first_bare = format!("n={user},r={client_nonce}");
         Self { hash, password, salted, client_nonce, client_first_bare, expected: None }
     }
 
     /// The client's first message.
-    pub(super) fn first(&self) -> String {
+    pub(super) fn client_first(&self) -> String {
         format!("n,,{}", self.client_first_bare)
     }
 
     /// Builds the client's final message from the server's first.
-    pub(super) fn last(&mut self, server_first: &str) -> Result<String, ScramError> {
-        if let Some(told) = field(server_first, 'e') {
-            return Err(ScramError::Told(told.to_owned()));
+    pub(super) fn client_final(&mut self, server_first: &str) -> Result<String, ScramError> {
+        if let Some(error) = field(server_first, 'e') {
+            return Err(ScramError::Told(error.to_owned()));
         }
         let nonce = field(server_first, 'r').ok_or(ScramError::Malformed('r'))?;
         if !nonce.starts_with(&self.client_nonce) || nonce.len() == self.client_nonce.len() {
@@ -175,7 +175,7 @@ impl<'a> Scram<'a> {
         let salt = field(server_first, 's').and_then(|salt| BASE64.decode(salt).ok()).ok_or(ScramError::Malformed('s'))?;
         let iterations: u32 = field(server_first, 'i').and_then(|count| count.parse().ok()).ok_or(ScramError::Malformed('i'))?;
         let accepted = Some(iterations).filter(|count| (ITERATIONS_MIN..=ITERATIONS_MAX).contains(count)).and_then(NonZeroU32::new);
-        let salted = self.salted.of(self.hash, self.password, &salt, accepted.ok_or(ScramError::Iterations(iterations))?);
+        let salted = self.salted.get(self.hash, self.password, &salt, accepted.ok_or(ScramError::Iterations(iterations))?);
         let salted = self.hash.key(&salted);
 
         let without_proof = format!("c=biws,r={nonce}");
@@ -185,16 +185,16 @@ impl<'a> Scram<'a> {
         let signature = hmac::sign(&stored_key, auth_message.as_bytes());
         let proof: Vec<u8> = client_key.as_ref().iter().zip(signature.as_ref()).map(|(key, signature)| key ^ signature).collect();
         let server_key = self.hash.key(hmac::sign(&salted, b"Server Key").as_ref());
-        self.expected = Some(Expected { server_key, auth_message });
+        self.expected = Some(ServerProof { server_key, auth_message });
         Ok(format!("{without_proof},p={}", BASE64.encode(proof)))
     }
 
     /// Whether the broker's last message proves that it knows the password.
-    pub(super) fn verify(&self, server_last: &str) -> Result<(), ScramError> {
-        if let Some(told) = field(server_last, 'e') {
-            return Err(ScramError::Told(told.to_owned()));
+    pub(super) fn verify(&self, server_final: &str) -> Result<(), ScramError> {
+        if let Some(error) = field(server_final, 'e') {
+            return Err(ScramError::Told(error.to_owned()));
         }
-        let signature = field(server_last, 'v').and_then(|signature| BASE64.decode(signature).ok()).ok_or(ScramError::Malformed('v'))?;
+        let signature = field(server_final, 'v').and_then(|signature| BASE64.decode(signature).ok()).ok_or(ScramError::Malformed('v'))?;
         let expected = self.expected.as_ref().ok_or(ScramError::NotProven)?;
         // Compares in constant time.
         hmac::verify(&expected.server_key, expected.auth_message.as_bytes(), &signature).map_err(|_| ScramError::NotProven)
@@ -239,42 +239,42 @@ mod tests {
 
     const CLIENT_NONCE: &str = "rOprNGfwEbeRWgbNEkqO";
     const SERVER_FIRST: &str = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
-    const SERVER_LAST: &str = "v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=";
+    const SERVER_FINAL: &str = "v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=";
 
     /// The password from RFC 7677, with an empty cache.
-    fn pencil() -> (Secret, Salted) {
-        (Secret::new("pencil"), Salted::default())
+    fn pencil() -> (Secret, SaltedCache) {
+        (Secret::new("pencil"), SaltedCache::default())
     }
 
-    fn conversation((password, salted): &(Secret, Salted)) -> Scram<'_> {
+    fn conversation((password, salted): &(Secret, SaltedCache)) -> Scram<'_> {
         Scram::new(Hash::Sha256, "user", password, salted, CLIENT_NONCE.to_owned())
     }
 
     #[test]
-    fn the_example_of_rfc_7677_comes_out() {
+    fn the_exchange_matches_the_rfc_7677_example() {
         let pencil = pencil();
         let mut scram = conversation(&pencil);
-        assert_eq!(scram.first(), "n,,n=user,r=rOprNGfwEbeRWgbNEkqO");
+        assert_eq!(scram.client_first(), "n,,n=user,r=rOprNGfwEbeRWgbNEkqO");
         assert_eq!(
-            scram.last(SERVER_FIRST).unwrap(),
+            scram.client_final(SERVER_FIRST).unwrap(),
             "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ="
         );
-        assert_eq!(scram.verify(SERVER_LAST), Ok(()));
+        assert_eq!(scram.verify(SERVER_FINAL), Ok(()));
     }
 
     #[test]
-    fn a_broker_that_does_not_know_the_password_is_found_out() {
+    fn an_invalid_server_signature_is_rejected() {
         let pencil = pencil();
         let mut scram = conversation(&pencil);
-        assert_eq!(scram.verify(SERVER_LAST), Err(ScramError::NotProven), "before anything was said");
-        scram.last(SERVER_FIRST).unwrap();
-        assert_eq!(scram.verify(&SERVER_LAST.replace("6rri", "7rri")), Err(ScramError::NotProven));
+        assert_eq!(scram.verify(SERVER_FINAL), Err(ScramError::NotProven), "before anything was said");
+        scram.client_final(SERVER_FIRST).unwrap();
+        assert_eq!(scram.verify(&SERVER_FINAL.replace("6rri", "7rri")), Err(ScramError::NotProven));
         assert_eq!(scram.verify("e=other-error"), Err(ScramError::Told("other-error".to_owned())));
         assert_eq!(scram.verify(""), Err(ScramError::Malformed('v')));
     }
 
     #[test]
-    fn a_first_message_is_not_believed_blindly() {
+    fn an_invalid_server_first_message_is_rejected() {
         let rows = [
             ("r=other,s=W22Z,i=4096", ScramError::ForeignNonce),
             ("r=rOprNGfwEbeRWgbNEkqO,s=W22Z,i=4096", ScramError::ForeignNonce),
@@ -286,7 +286,7 @@ mod tests {
             ("e=unknown-user", ScramError::Told("unknown-user".to_owned())),
         ];
         for (message, expected) in rows {
-            assert_eq!(conversation(&pencil()).last(message), Err(expected), "{message}");
+            assert_eq!(conversation(&pencil()).client_final(message), Err(expected), "{message}");
         }
     }
 
@@ -294,19 +294,19 @@ mod tests {
     fn names_are_escaped_nonces_differ_and_nothing_secret_is_shown() {
         let (password, salted) = pencil();
         let scram = Scram::new(Hash::Sha512, "a,b=c", &password, &salted, "x".to_owned());
-        assert_eq!(scram.first(), "n,,n=a=2Cb=3Dc,r=x");
+        assert_eq!(scram.client_first(), "n,,n=a=2Cb=3Dc,r=x");
         let nonces = [nonce().unwrap(), nonce().unwrap()];
         assert!(nonces[0] != nonces[1] && !nonces[0].contains(','), "{nonces:?}");
         let pencil = pencil();
         let mut scram = conversation(&pencil);
-        scram.last(SERVER_FIRST).unwrap();
+        scram.client_final(SERVER_FIRST).unwrap();
         assert!(!format!("{scram:?}").contains("pencil"));
     }
 
     #[test]
-    fn a_salted_password_is_kept_until_its_salt_or_iterations_change() {
+    fn a_salted_password_is_cached_until_its_salt_or_iterations_change() {
         let (password, salted) = pencil();
-        let of = |salt: &[u8], iterations| salted.of(Hash::Sha256, &password, salt, NonZeroU32::new(iterations).unwrap());
+        let of = |salt: &[u8], iterations| salted.get(Hash::Sha256, &password, salt, NonZeroU32::new(iterations).unwrap());
         let fresh = |salt: &[u8], iterations| Hash::Sha256.salted(&password, salt, NonZeroU32::new(iterations).unwrap());
         for (salt, iterations) in [(b"one", 1), (b"one", 1), (b"two", 1), (b"two", 2), (b"one", 1)] {
             assert_eq!(of(salt, iterations), fresh(salt, iterations));

@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_never_shown() {
+    fn a_secret_is_never_shown() {
         let secret = Secret::new("pencil");
         assert_eq!(format!("{secret} {secret:?} {:#?}", Some(&secret)), "[hidden] [hidden] Some(\n    [hidden],\n)");
         assert_eq!(secret.expose(), "pencil");

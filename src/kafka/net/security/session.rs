@@ -11,8 +11,8 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use super::error::HandshakeError;
 use super::looks_like_tls;
 use super::oauth::TokenSource;
-use super::sasl::{Credentials, Login, Proof, Step};
-use super::scram::Salted;
+use super::sasl::{Credentials, Login, LoginStep, Proof};
+use super::scram::SaltedCache;
 use super::secret::Secret;
 use crate::kafka::wire::frame::{FrameReader, correlation_id_of};
 
@@ -24,13 +24,13 @@ const READ_BYTES: usize = 2 * 1024;
 /// How a client authenticates. Shared by its connections.
 #[derive(Debug)]
 pub(super) enum Sasl {
-    Password(Credentials, Salted),
+    Password(Credentials, SaltedCache),
     OAuth(Box<TokenSource>),
 }
 
 impl Sasl {
     pub(super) fn password(credentials: Credentials) -> Self {
-        Self::Password(credentials, Salted::default())
+        Self::Password(credentials, SaltedCache::default())
     }
 
     /// `message` holds the OAUTHBEARER message while the proof borrows it.
@@ -62,8 +62,8 @@ impl Session {
         let (mut login, mut step) = Login::begin(sasl.proof(&mut message).await?, client_id)?;
         loop {
             match step {
-                Step::Send(request) => step = login.answered(exchange(stream, &mut frames, &request, Some).await?)?,
-                Step::Done { lifetime } => {
+                LoginStep::Send(request) => step = login.on_response(exchange(stream, &mut frames, &request, Some).await?)?,
+                LoginStep::Done { lifetime } => {
                     let (sasl, client_id, authenticate_version) = (Arc::clone(sasl), client_id.clone(), login.authenticate_version);
                     return Ok(lifetime.map(|lifetime| Self { lifetime, sasl, client_id, authenticate_version }));
                 }
@@ -84,11 +84,11 @@ impl Session {
         mut earlier: impl FnMut(Bytes),
     ) -> Result<Option<Self>, HandshakeError> {
         let (sasl, mut message) = (Arc::clone(&self.sasl), None);
-        let (mut login, mut step) = Login::again(sasl.proof(&mut message).await?, &self.client_id, self.authenticate_version)?;
+        let (mut login, mut step) = Login::reauthenticate(sasl.proof(&mut message).await?, &self.client_id, self.authenticate_version)?;
         loop {
             let request = match step {
-                Step::Send(request) => request,
-                Step::Done { lifetime } => return Ok(lifetime.map(|lifetime| Self { lifetime, ..self })),
+                LoginStep::Send(request) => request,
+                LoginStep::Done { lifetime } => return Ok(lifetime.map(|lifetime| Self { lifetime, ..self })),
             };
             let id = login.correlation_id;
             let select = |frame: Bytes| {
@@ -98,7 +98,7 @@ impl Session {
                 earlier(frame);
                 None
             };
-            step = login.answered(exchange(stream, frames, &request, select).await?)?;
+            step = login.on_response(exchange(stream, frames, &request, select).await?)?;
         }
     }
 }
@@ -113,8 +113,8 @@ async fn exchange<S: AsyncRead + AsyncWrite + Unpin>(
 ) -> Result<Bytes, HandshakeError> {
     let (mut reader, mut writer) = tokio::io::split(stream);
     let write = async {
-        writer.write_all(request).await.map_err(ended)?;
-        writer.flush().await.map_err(ended)
+        writer.write_all(request).await.map_err(io_error)?;
+        writer.flush().await.map_err(io_error)
     };
     let read = async {
         loop {
@@ -136,13 +136,13 @@ async fn read_frame(stream: &mut (impl AsyncRead + Unpin), frames: &mut FrameRea
             Err(error) => return Err(error.into()),
         }
         chunk.clear();
-        if stream.read_buf(&mut chunk).await.map_err(ended)? == 0 {
-            return Err(ended(io::ErrorKind::UnexpectedEof.into()));
+        if stream.read_buf(&mut chunk).await.map_err(io_error)? == 0 {
+            return Err(io_error(io::ErrorKind::UnexpectedEof.into()));
         }
         frames.push(&chunk);
     }
 }
 
-fn ended(error: io::Error) -> HandshakeError {
+fn io_error(error: io::Error) -> HandshakeError {
     HandshakeError::refusal_in(&error).unwrap_or(HandshakeError::SaslClosed(error))
 }

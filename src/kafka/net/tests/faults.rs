@@ -5,26 +5,26 @@ use std::time::Duration;
 use bytes::Bytes;
 use kafka_protocol::messages::ApiKey;
 
+use super::client::Client;
 use super::fake::{FakeCluster, Reaction};
-use super::watcher::Client;
 use crate::ids::BrokerId;
 use crate::kafka::event::{ClientEvent, DisconnectCause, Outcome, UpdateReason};
 use crate::kafka::wire::error::ErrorCode;
 
 /// Three brokers: 1 and 2 lead the partitions of `orders`, and 3 is the bootstrap server.
-async fn settled(properties: &[(&str, &str)]) -> Client {
+async fn warmed_up(properties: &[(&str, &str)]) -> Client {
     let cluster = FakeCluster::new(3);
     cluster.add_topic("orders", &[1, 2]);
     let mut linger_0 = vec![("linger.ms", "0")];
     linger_0.extend_from_slice(properties);
-    Client::settled(&cluster, 3, &linger_0).await
+    Client::warmed_up(&cluster, 3, &linger_0).await
 }
 
 /// Waits until the only record is acknowledged, and returns that time in milliseconds.
 async fn acknowledged(client: &Client) -> u128 {
-    let told = client.wait_for_outcomes(1, Duration::from_secs(20)).await;
-    assert!(matches!(told[0].outcome, Outcome::Ok { .. }), "{told:?}");
-    client.ms_of(told[0].at)
+    let outcomes = client.wait_for_outcomes(1, Duration::from_secs(20)).await;
+    assert!(matches!(outcomes[0].outcome, Outcome::Ok { .. }), "{outcomes:?}");
+    client.ms_of(outcomes[0].at)
 }
 
 fn disconnects(client: &Client) -> Vec<(u128, BrokerId, DisconnectCause)> {
@@ -45,19 +45,19 @@ fn batch_errors(client: &Client) -> Vec<(u128, ErrorCode)> {
 
 #[tokio::test(start_paused = true)]
 async fn a_leader_that_moved_is_found_in_one_round_trip() {
-    let client = settled(&[]).await;
+    let client = warmed_up(&[]).await;
     client.cluster.elect("orders", 0, 2);
     client.send(0, 1).await.unwrap();
     assert_eq!(acknowledged(&client).await, 30, "error 6, Metadata at once, then the new leader without backoff");
     assert_eq!(batch_errors(&client), [(10, ErrorCode::NOT_LEADER_OR_FOLLOWER)]);
-    let sent: Vec<_> = client.cluster.asked(ApiKey::Produce).iter().map(|asked| (client.ms_of(asked.at), asked.node)).collect();
+    let sent: Vec<_> = client.cluster.requests(ApiKey::Produce).iter().map(|request| (client.ms_of(request.at), request.node)).collect();
     assert_eq!(sent, [(0, 1), (20, 2)]);
     assert_eq!(client.cluster.log("orders", 0), [b"1".to_vec()]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_broker_that_dies_in_mid_request_is_noticed_at_once() {
-    let client = settled(&[]).await;
+    let client = warmed_up(&[]).await;
     client.send(0, 1).await.unwrap();
     tokio::time::sleep(Duration::from_millis(5)).await;
     client.cluster.kill(1);
@@ -65,20 +65,20 @@ async fn a_broker_that_dies_in_mid_request_is_noticed_at_once() {
     assert_eq!(acknowledged(&client).await, 5 + 10 + 10, "Metadata from another broker, then the new leader without backoff");
     assert_eq!(disconnects(&client), [(5, BrokerId(1), DisconnectCause::Lost)]);
     assert_eq!(batch_errors(&client), [(5, ErrorCode::NETWORK_EXCEPTION)]);
-    let asked = client.cluster.asked(ApiKey::Metadata);
-    assert_eq!((asked.len(), client.ms_of(asked[0].at)), (1, 5));
+    let requests = client.cluster.requests(ApiKey::Metadata);
+    assert_eq!((requests.len(), client.ms_of(requests[0].at)), (1, 5));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_broker_that_comes_back_is_reached_again() {
     for is_still_listed in [false, true] {
-        let client = settled(&[]).await;
+        let client = warmed_up(&[]).await;
         client.cluster.kill(1);
         client.cluster.state().brokers.get_mut(&1).unwrap().is_listed = is_still_listed;
         client.send(0, 1).await.unwrap();
         tokio::time::sleep(Duration::from_millis(700)).await;
         assert!(client.outcomes().is_empty());
-        client.cluster.revive(1);
+        client.cluster.restart(1);
         let at = acknowledged(&client).await;
         assert!((720..=700 + 1_000 + 30).contains(&at), "at most one backoff later: {at} ms");
         let tried = disconnects(&client).iter().any(|(_, node, cause)| (*node, *cause) == (BrokerId(1), DisconnectCause::Refused));
@@ -87,8 +87,8 @@ async fn a_broker_that_comes_back_is_reached_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_silent_broker_is_left_after_the_request_timeout() {
-    let client = settled(&[("request.timeout.ms", "1000")]).await;
+async fn a_silent_broker_is_disconnected_after_the_request_timeout() {
+    let client = warmed_up(&[("request.timeout.ms", "1000")]).await;
     client.cluster.script(1, ApiKey::Produce, Reaction::Silence);
     client.send(0, 1).await.unwrap();
     let at = acknowledged(&client).await;
@@ -103,8 +103,8 @@ async fn a_silent_broker_is_left_after_the_request_timeout() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_connection_that_carries_nothing_for_its_idle_time_is_closed_though_a_request_waits_on_it() {
-    let client = settled(&[("connections.max.idle.ms", "5000")]).await;
+async fn an_idle_connection_is_closed_even_with_a_request_in_flight() {
+    let client = warmed_up(&[("connections.max.idle.ms", "5000")]).await;
     client.cluster.script(1, ApiKey::Produce, Reaction::Silence);
     client.send(0, 1).await.unwrap();
     acknowledged(&client).await;
@@ -113,8 +113,8 @@ async fn a_connection_that_carries_nothing_for_its_idle_time_is_closed_though_a_
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_to_another_request_ends_the_connection() {
-    let client = settled(&[]).await;
+async fn a_wrong_correlation_id_closes_the_connection() {
+    let client = warmed_up(&[]).await;
     client.cluster.script(1, ApiKey::Produce, Reaction::CorrelationId(77_000));
     client.send(0, 1).await.unwrap();
     acknowledged(&client).await;
@@ -123,11 +123,11 @@ async fn an_answer_to_another_request_ends_the_connection() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn bytes_that_are_no_answer_end_the_connection_and_nothing_else() {
+async fn a_malformed_response_only_closes_the_connection() {
     let garbage: [&'static [u8]; 4] = [&[0, 0, 0, 3, 1, 2, 3], &[0xff; 64], &[0x7f, 0xff, 0xff, 0xff], &[0, 0, 0, 4, 0, 0, 0, 0]];
     for bytes in garbage {
         for api in [ApiKey::Produce, ApiKey::Metadata] {
-            let client = settled(&[("metadata.max.age.ms", "2000")]).await;
+            let client = warmed_up(&[("metadata.max.age.ms", "2000")]).await;
             for node in 1..=3 {
                 client.cluster.script(node, api, Reaction::Raw(Bytes::from_static(bytes)));
             }
@@ -141,8 +141,8 @@ async fn bytes_that_are_no_answer_end_the_connection_and_nothing_else() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_that_is_cut_off_is_no_answer() {
-    let client = settled(&[]).await;
+async fn a_truncated_response_counts_as_a_disconnect() {
+    let client = warmed_up(&[]).await;
     client.cluster.script(1, ApiKey::Produce, Reaction::CutAfter(7));
     client.send(0, 1).await.unwrap();
     acknowledged(&client).await;
@@ -150,8 +150,8 @@ async fn an_answer_that_is_cut_off_is_no_answer() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_broker_that_closes_instead_of_answering_is_asked_again() {
-    let client = settled(&[]).await;
+async fn a_request_is_retried_if_the_broker_closes_without_responding() {
+    let client = warmed_up(&[]).await;
     client.cluster.script(1, ApiKey::Produce, Reaction::Disconnect);
     client.send(0, 1).await.unwrap();
     let at = acknowledged(&client).await;
@@ -160,20 +160,20 @@ async fn a_broker_that_closes_instead_of_answering_is_asked_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_refusal_that_can_pass_is_retried_with_growing_backoff_and_one_that_cannot_is_told() {
-    let client = settled(&[]).await;
+async fn a_retriable_error_is_retried_with_growing_backoff_and_another_is_reported() {
+    let client = warmed_up(&[]).await;
     for _ in 0..3 {
         client.cluster.script(1, ApiKey::Produce, Reaction::Refuse(19));
     }
     client.send(0, 1).await.unwrap();
     acknowledged(&client).await;
-    let sent: Vec<_> = client.cluster.asked(ApiKey::Produce).iter().map(|asked| client.ms_of(asked.at)).collect();
-    for (pair, (least, most)) in sent.windows(2).zip([(90, 130), (170, 250), (330, 490)]) {
-        assert!((least..=most).contains(&(pair[1] - pair[0])), "{sent:?}: NOT_ENOUGH_REPLICAS, 10 ms away");
+    let sent: Vec<_> = client.cluster.requests(ApiKey::Produce).iter().map(|request| client.ms_of(request.at)).collect();
+    for (pair, (min_ms, max_ms)) in sent.windows(2).zip([(90, 130), (170, 250), (330, 490)]) {
+        assert!((min_ms..=max_ms).contains(&(pair[1] - pair[0])), "{sent:?}: NOT_ENOUGH_REPLICAS, 10 ms away");
     }
-    assert!(client.cluster.asked(ApiKey::Metadata).is_empty(), "19 does not speak of metadata");
+    assert!(client.cluster.requests(ApiKey::Metadata).is_empty(), "19 does not speak of metadata");
     client.cluster.script(1, ApiKey::Produce, Reaction::Refuse(87));
     client.send(0, 2).await.unwrap();
-    let told = client.wait_for_outcomes(2, Duration::from_secs(1)).await;
-    assert!(matches!(&told[1].outcome, Outcome::Failed(failure) if failure.code == Some(ErrorCode(87))), "{told:?}");
+    let outcomes = client.wait_for_outcomes(2, Duration::from_secs(1)).await;
+    assert!(matches!(&outcomes[1].outcome, Outcome::Failed(failure) if failure.code == Some(ErrorCode(87))), "{outcomes:?}");
 }

@@ -1,12 +1,12 @@
 //! Tests of the producer with its driver against scripted brokers, in virtual time.
 
+pub(crate) mod client;
 pub(crate) mod fake;
-pub(crate) mod watcher;
 
+mod authentication;
 mod faults;
 mod first_send;
-mod flow;
-mod metadata_seen;
-mod refused;
-mod share;
+mod flow_control;
+mod many_senders;
+mod metadata_refresh;
 mod wrong_bootstrap;

@@ -7,7 +7,7 @@ use rand::SeedableRng;
 use rand_chacha::ChaCha12Rng;
 
 use super::samples::*;
-use super::{Close, Connection, Content, Fault, LISTENER, Leader, Rule, Rules, contains, decoded, versions};
+use super::{CloseReason, Connection, Content, Fault, LISTENER, PartitionLeader, Rule, Rules, contains, decoded, versions};
 use crate::kafka::proxy::errors::{error_apis, errors_of};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::correlation_id_of;
@@ -119,7 +119,7 @@ fn a_dropped_acknowledgement_closes_the_connection_after_the_broker_has_responde
         let mut connection = Connection::with(Fault::LoseResponse(Duration::ZERO));
         assert!(connection.send(&request_frame(7, version, &ProduceRequest::request(version))).unwrap().is_some());
         assert_eq!(connection.receive(None), Ok(None));
-        assert_eq!(connection.receive(Some(response_frame(7, version, &ProduceRequest::response(version)))), Err(Close::Injected));
+        assert_eq!(connection.receive(Some(response_frame(7, version, &ProduceRequest::response(version)))), Err(CloseReason::Injected));
         assert_eq!((connection.tap.in_flight().count(), connection.replies.len(), connection.injected.len()), (1, 0, 1));
     }
 }
@@ -184,7 +184,7 @@ fn stale_metadata_keeps_a_partition_without_a_leader() {
 
 #[test]
 fn stale_metadata_hides_leader_hints_and_their_addresses() {
-    for (fault, hint) in [(None, Some(Leader::from_wire(2, EPOCH + 1))), (Some(Fault::StaleMetadata), None)] {
+    for (fault, hint) in [(None, Some(PartitionLeader::from_wire(2, EPOCH + 1))), (Some(Fault::StaleMetadata), None)] {
         for version in 10..=*versions::<ProduceRequest>().end() {
             let mut connection = Connection::with(fault);
             let frame = connection.exchange(version, &ProduceRequest::request(version), &produce_hint(version));
@@ -208,7 +208,10 @@ fn a_wrong_hint_names_the_listener_of_another_broker() {
         let mut connection = Connection::with(Fault::WrongLeaderHint);
         let ports: Vec<_> = connection.sample::<ProduceRequest>(version).node_endpoints.iter().map(|one| one.port).collect();
         let (one, has_hint) = (&connection.partitions()[0], version >= 10);
-        assert_eq!((one.error, one.hint), (Some(ErrorCode::NOT_LEADER_OR_FOLLOWER), has_hint.then(|| Leader::from_wire(2, EPOCH))));
+        assert_eq!(
+            (one.error, one.hint),
+            (Some(ErrorCode::NOT_LEADER_OR_FOLLOWER), has_hint.then(|| PartitionLeader::from_wire(2, EPOCH)))
+        );
         assert_eq!((ports, connection.forwarded), (Vec::from_iter(has_hint.then_some(LISTENER + 2)), 0));
     }
 }

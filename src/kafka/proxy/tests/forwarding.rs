@@ -6,7 +6,7 @@ use bytes::Bytes;
 use kafka_protocol::messages::*;
 
 use super::samples::*;
-use super::{Body, Connection, Content, LISTENER, Leader, Produce, assert_violation, contains, decoded, partition, versions};
+use super::{Body, Connection, Content, LISTENER, PartitionLeader, Produce, assert_violation, contains, decoded, partition, versions};
 
 /// Asserts that both frames are forwarded without a copy.
 #[track_caller]
@@ -121,7 +121,7 @@ fn metadata_changes_only_in_its_addresses() {
         assert_eq!(connection.sample::<MetadataRequest>(version).topics, MetadataRequest::response(version).topics);
         assert!(matches!(connection.calls[0].body, Body::Metadata(Some(1))));
         let Content::Metadata(topics) = &connection.replies[0].content else { panic!("{:?}", connection.replies) };
-        assert_eq!(topics[0].leaders[0].1, Leader::from_wire(1, if version >= 7 { EPOCH } else { -1 }));
+        assert_eq!(topics[0].leaders[0].1, PartitionLeader::from_wire(1, if version >= 7 { EPOCH } else { -1 }));
     }
 }
 

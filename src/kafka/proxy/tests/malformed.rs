@@ -15,11 +15,11 @@ fn frames_are_cut_at_any_two_bytes() {
     for (first, second) in (0..=stream.len()).flat_map(|second| (0..=second).map(move |first| (first, second))) {
         for reads_in_place in [false, true] {
             let (mut framer, mut frames) = (Framer::new(16), Vec::new());
-            for mut piece in [stream.slice(..first), stream.slice(first..second), stream.slice(second..)] {
+            for mut chunk in [stream.slice(..first), stream.slice(first..second), stream.slice(second..)] {
                 if let Some(mut rest) = framer.rest().filter(|_| reads_in_place) {
-                    rest.put_slice(&piece.split_to(rest.remaining_mut().min(piece.len())));
+                    rest.put_slice(&chunk.split_to(rest.remaining_mut().min(chunk.len())));
                 }
-                framer.push(piece, &mut frames).unwrap();
+                framer.push(chunk, &mut frames).unwrap();
             }
             assert_eq!(frames, expected, "cut at {first} and {second}");
             assert!(framer.rest().is_none());
@@ -43,11 +43,11 @@ fn an_impossible_length_is_explained() {
         (&[0x16, 3, 1, 2, 0], "TLS handshake"),
         (&[0x15, 3, 3, 0, 2], "TLS alert"),
     ];
-    for (bytes, words) in rows {
-        for piece_bytes in [1, 100] {
+    for (bytes, text) in rows {
+        for chunk_bytes in [1, 100] {
             let (mut framer, mut frames, stream) = (Framer::new(16), Vec::new(), [&framed(b"ok"), bytes].concat());
-            let pushed = stream.chunks(piece_bytes).try_for_each(|piece| framer.push(Bytes::copy_from_slice(piece), &mut frames));
-            assert!(pushed.as_ref().is_err_and(|why| why.contains(words)), "{pushed:?}");
+            let pushed = stream.chunks(chunk_bytes).try_for_each(|chunk| framer.push(Bytes::copy_from_slice(chunk), &mut frames));
+            assert!(pushed.as_ref().is_err_and(|why| why.contains(text)), "{pushed:?}");
             assert_eq!(frames, [framed(b"ok")]);
         }
     }
@@ -70,9 +70,9 @@ fn a_malformed_request_closes_the_connection_and_is_not_observed() {
         (raw_request(1, 4, &[0x7f; 21]), "an array declares 2139062143 elements"),
         (raw_request(8, 10, &[0, 1, 0, 0, 0, 0, 1, 0, 0xff, 0xff, 0x7f]), "an array declares 2097150 elements"),
     ];
-    for (frame, words) in rows {
+    for (frame, text) in rows {
         let mut connection = Connection::new();
-        assert_violation(connection.send(&frame), words);
+        assert_violation(connection.send(&frame), text);
         assert!(connection.calls.is_empty());
     }
 }
@@ -91,11 +91,11 @@ fn a_malformed_or_unexpected_response_closes_the_connection() {
     let response = |id| response_frame(id, 1, &MetadataRequest::response(1));
     assert_violation(Connection::new().receive(Some(response(7))), "matches no request");
     let huge = framed(&[0, 0, 0, 7, 0x7f, 0xff, 0xff, 0xff]);
-    for (frame, words) in [(response(8), "matches no request"), (framed(b""), "matches no request"), (huge, "declares 2147483647 elements")]
+    for (frame, text) in [(response(8), "matches no request"), (framed(b""), "matches no request"), (huge, "declares 2147483647 elements")]
     {
         let mut connection = Connection::new();
         connection.send(&request_frame(7, 1, &MetadataRequest::request(1))).unwrap();
-        assert_violation(connection.receive(Some(frame)), words);
+        assert_violation(connection.receive(Some(frame)), text);
     }
 }
 

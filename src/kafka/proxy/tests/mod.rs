@@ -43,14 +43,14 @@ fn contains(frame: &[u8], text: &str) -> bool {
 }
 
 #[track_caller]
-fn assert_violation<T: Debug>(result: Result<T, Close>, words: &str) {
+fn assert_violation<T: Debug>(result: Result<T, CloseReason>, text: &str) {
     let close = result.unwrap_err();
-    assert!(matches!(&close, Close::Violation(why) if why.contains(words)), "{close:?} lacks {words:?}");
+    assert!(matches!(&close, CloseReason::Violation(why) if why.contains(text)), "{close:?} lacks {text:?}");
 }
 
 struct Connection {
     tap: Tap,
-    view: View,
+    view: ProxyView,
     rng: ChaCha12Rng,
     rules: Rules,
     phase: ClientPhase,
@@ -67,7 +67,7 @@ impl Connection {
     fn new() -> Self {
         Self {
             tap: Tap::default(),
-            view: View::default(),
+            view: ProxyView::default(),
             rng: ChaCha12Rng::seed_from_u64(1),
             rules: Rules::default(),
             phase: ClientPhase::Steady,
@@ -90,30 +90,30 @@ impl Connection {
         Self { view: first.view, rules, ..Self::new() }
     }
 
-    fn in_context<T>(&mut self, work: impl FnOnce(&mut Tap, &mut Context<'_>) -> T) -> T {
+    fn in_context<T>(&mut self, work: impl FnOnce(&mut Tap, &mut TapContext<'_>) -> T) -> T {
         let mut listener = |broker: BrokerId, advertised: HostPort| {
             assert_eq!((&*advertised.host, i32::from(advertised.port)), (HOST, PORT + broker.0));
             if self.can_listen { Ok(u16::try_from(LISTENER + broker.0).unwrap()) } else { Err(std::io::Error::other("no ports")) }
         };
-        let mut observe = |observation: Observation<'_>| match observation {
-            Observation::Request(call) => self.calls.push(call.clone()),
-            Observation::Response { reply, .. } => self.replies.push(reply.clone()),
-            Observation::Injected(time) => self.injected.push(time),
-            Observation::Fired { rule, .. } => self.fired.push(rule),
+        let mut observe = |event: ProxyEvent<'_>| match event {
+            ProxyEvent::Request(call) => self.calls.push(call.clone()),
+            ProxyEvent::Response { reply, .. } => self.replies.push(reply.clone()),
+            ProxyEvent::Injected(time) => self.injected.push(time),
+            ProxyEvent::Fired { rule, .. } => self.fired.push(rule),
             other => panic!("{other:?} is for the owner of the sockets to report"),
         };
         let (now, view, rules, rng, phase) = (self.now, &mut self.view, &mut self.rules, &mut self.rng, self.phase);
-        work(&mut self.tap, &mut Context { now, view, rules, phase: &|| phase, rng, listener: &mut listener, observe: &mut observe })
+        work(&mut self.tap, &mut TapContext { now, view, rules, phase: &|| phase, rng, listener: &mut listener, observe: &mut observe })
     }
 
-    fn send(&mut self, frame: &Bytes) -> Result<Option<Bytes>, Close> {
+    fn send(&mut self, frame: &Bytes) -> Result<Option<Bytes>, CloseReason> {
         let sent = self.in_context(|tap, context| tap.request(frame.clone(), context))?;
         self.forwarded += usize::from(sent.is_some());
         Ok(sent)
     }
 
     /// The broker's frame must be taken if there is one.
-    fn receive(&mut self, mut arrived: Option<Bytes>) -> Result<Option<Bytes>, Close> {
+    fn receive(&mut self, mut arrived: Option<Bytes>) -> Result<Option<Bytes>, CloseReason> {
         let received = self.in_context(|tap, context| tap.next_response(|| arrived.take(), context));
         assert_eq!(arrived, None);
         received

@@ -8,13 +8,13 @@ use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, Request, StrBytes};
 
 use super::samples::*;
-use super::{Body, Connection, Content, Namespace, View, assert_violation, contains, decoded, versions};
+use super::{Body, Connection, Content, Namespace, ProxyView, assert_violation, contains, decoded, versions};
 use crate::kafka::wire::frame::request_body;
 
 const PREFIX: &str = "t7-";
 
 fn connection() -> Connection {
-    Connection { view: View::new(Ipv4Addr::LOCALHOST, Some(Namespace(PREFIX.to_owned())), true), ..Connection::new() }
+    Connection { view: ProxyView::new(Ipv4Addr::LOCALHOST, Some(Namespace(PREFIX.to_owned())), true), ..Connection::new() }
 }
 
 fn name<T: From<StrBytes>>(text: &str) -> T {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use kafka_protocol::messages::*;
 
 use super::samples::*;
-use super::{ClientPhase, Close, Connection, Fault, Rule, Rules};
+use super::{ClientPhase, CloseReason, Connection, Fault, Rule, Rules};
 use crate::kafka::wire::error::ErrorCode;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -23,7 +23,7 @@ fn codes(connection: &mut Connection, requests: usize) -> Vec<i16> {
 }
 
 #[test]
-fn rules_fire_on_their_nth_request_so_many_times_and_after_each_other() {
+fn rules_follow_their_nth_times_and_after_settings() {
     let rows: [(&[Rule], [i16; 6]); 5] = [
         (&[once(16)], [16, 0, 0, 0, 0, 0]),
         (&[Rule { nth: 3, times: 2, ..once(16) }], [0, 0, 16, 16, 0, 0]),
@@ -62,7 +62,7 @@ fn a_lost_request_takes_later_ones_with_it_and_ends_in_a_reset() {
     }
     assert_eq!((connection.receive(None), connection.tap.in_flight().count()), (Ok(None), 2));
     connection.now = connection.now + SECOND;
-    assert_eq!(connection.receive(None), Err(Close::Injected));
+    assert_eq!(connection.receive(None), Err(CloseReason::Injected));
 }
 
 #[test]
@@ -80,7 +80,7 @@ fn a_lost_response_is_silence_and_then_a_reset() {
     assert!(connection.send(&request_frame(1, 4, &HeartbeatRequest::default())).unwrap().is_some());
     assert_eq!(connection.receive(Some(response_frame(1, 4, &HeartbeatResponse::default()))), Ok(None));
     connection.now = connection.now + SECOND;
-    assert_eq!((connection.receive(None), connection.replies.len()), (Err(Close::Injected), 0));
+    assert_eq!((connection.receive(None), connection.replies.len()), (Err(CloseReason::Injected), 0));
 }
 
 #[test]

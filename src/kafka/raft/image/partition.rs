@@ -30,7 +30,7 @@ pub struct Partition {
 }
 
 impl Partition {
-    pub(super) fn made(record: &PartitionRecord) -> Result<Self, ReplayError> {
+    pub(super) fn from_record(record: &PartitionRecord) -> Result<Self, ReplayError> {
         Ok(Self {
             leader: known(record.leader),
             leader_epoch: LeaderEpoch(record.leader_epoch),

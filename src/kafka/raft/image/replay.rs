@@ -66,9 +66,9 @@ impl Image {
             MetadataRecord::BrokerRegistrationChange(record) => self.change_broker(record),
             MetadataRecord::FenceBroker { broker, broker_epoch } => self.fence(*broker, *broker_epoch, 1),
             MetadataRecord::UnfenceBroker { broker, broker_epoch } => self.fence(*broker, *broker_epoch, -1),
-            MetadataRecord::Topic { name, id } => Ok(self.make_topic(name, *id)),
+            MetadataRecord::Topic { name, id } => Ok(self.create_topic(name, *id)),
             MetadataRecord::RemoveTopic { id } => self.remove_topic(*id),
-            MetadataRecord::Partition(record) => self.make_partition(record),
+            MetadataRecord::Partition(record) => self.create_partition(record),
             MetadataRecord::PartitionChange(record) => self.change_partition(record),
             MetadataRecord::ClearElr { topic } => self.clear_elr(topic),
             MetadataRecord::Config { resource_type, resource_name, name, value } => {
@@ -128,7 +128,7 @@ impl Image {
     }
 
     /// Replaces any topic of the same name. In Kafka's log, that topic's removal comes first.
-    fn make_topic(&mut self, name: &TopicName, id: TopicId) -> Change {
+    fn create_topic(&mut self, name: &TopicName, id: TopicId) -> Change {
         if let Some(replaced) = self.ids.insert(name.clone(), id) {
             self.topics.remove(&replaced);
         }
@@ -146,16 +146,16 @@ impl Image {
         Ok(Change::TopicRemoved { topic: topic.name, topic_id: id })
     }
 
-    fn make_partition(&mut self, record: &PartitionRecord) -> Result<Change, ReplayError> {
-        let made = Partition::made(record)?;
+    fn create_partition(&mut self, record: &PartitionRecord) -> Result<Change, ReplayError> {
+        let created = Partition::from_record(record)?;
         let topic = self.topic_mut(record.topic)?;
-        topic.partitions.insert(record.partition, made.clone());
+        topic.partitions.insert(record.partition, created.clone());
         let key = PartitionKey { topic: topic.name.clone(), topic_id: record.topic, partition: record.partition };
-        Ok(Change::PartitionMade { key, after: made })
+        Ok(Change::PartitionMade { key, after: created })
     }
 
     fn change_partition(&mut self, record: &PartitionChangeRecord) -> Result<Change, ReplayError> {
-        step(self.topic_mut(record.topic)?, record).map(Change::PartitionChanged)
+        apply_change(self.topic_mut(record.topic)?, record).map(Change::PartitionChanged)
     }
 
     fn clear_elr(&mut self, topic: &str) -> Result<Change, ReplayError> {
@@ -172,7 +172,7 @@ impl Image {
             for index in with_elr {
                 let none = Some(Vec::new());
                 let record = PartitionChangeRecord { elr: none.clone(), last_known_elr: none, ..PartitionChangeRecord::of(id, index) };
-                partitions.push(step(topic, &record)?);
+                partitions.push(apply_change(topic, &record)?);
             }
         }
         Ok(Change::ElrCleared { partitions })
@@ -218,7 +218,7 @@ impl Image {
 }
 
 /// Applies a change record to a partition of `topic`.
-fn step(topic: &mut Topic, record: &PartitionChangeRecord) -> Result<PartitionStep, ReplayError> {
+fn apply_change(topic: &mut Topic, record: &PartitionChangeRecord) -> Result<PartitionStep, ReplayError> {
     let PartitionChangeRecord { partition, topic: topic_id, .. } = *record;
     let no_partition = || ReplayError::NoPartition { topic: topic.name.clone(), partition };
     let before = topic.partitions.get(&partition).ok_or_else(no_partition)?.clone();

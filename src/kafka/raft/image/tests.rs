@@ -40,7 +40,7 @@ fn first_partition(image: &Image) -> Partition {
 /// [3].
 #[test]
 fn a_change_merges_as_kafka_merges_it() {
-    let made = PartitionChangeRecord::of(topic_id(ORDERS), PartitionIndex(0));
+    let empty = PartitionChangeRecord::of(topic_id(ORDERS), PartitionIndex(0));
     let mut start = partition_record(ORDERS, 0);
     (start.leader_epoch, start.partition_epoch) = (4, 9);
     (start.isr, start.elr, start.last_known_elr) = (brokers([1, 2]), Some(brokers([3])), Some(vec![]));
@@ -53,13 +53,13 @@ fn a_change_merges_as_kafka_merges_it() {
         after
     };
     let rows: [(PartitionChangeRecord, Partition); 9] = [
-        (made.clone(), with(Some(1), 4, |_| {})),
-        (PartitionChangeRecord { isr: Some(brokers([1])), ..made.clone() }, with(Some(1), 4, |after| after.isr = brokers([1]))),
-        (PartitionChangeRecord { leader: Some(BrokerId(2)), ..made.clone() }, with(Some(2), 5, |_| {})),
+        (empty.clone(), with(Some(1), 4, |_| {})),
+        (PartitionChangeRecord { isr: Some(brokers([1])), ..empty.clone() }, with(Some(1), 4, |after| after.isr = brokers([1]))),
+        (PartitionChangeRecord { leader: Some(BrokerId(2)), ..empty.clone() }, with(Some(2), 5, |_| {})),
         // Re-electing the same leader starts a new epoch.
-        (PartitionChangeRecord { leader: Some(BrokerId(1)), ..made.clone() }, with(Some(1), 5, |_| {})),
+        (PartitionChangeRecord { leader: Some(BrokerId(1)), ..empty.clone() }, with(Some(1), 5, |_| {})),
         (
-            PartitionChangeRecord { leader: Some(BrokerId(-1)), isr: Some(vec![]), ..made.clone() },
+            PartitionChangeRecord { leader: Some(BrokerId(-1)), isr: Some(vec![]), ..empty.clone() },
             with(None, 5, |after| after.isr = vec![]),
         ),
         (
@@ -68,17 +68,17 @@ fn a_change_merges_as_kafka_merges_it() {
                 isr: Some(brokers([3])),
                 recovery: Some(1),
                 elr: Some(vec![]),
-                ..made.clone()
+                ..empty.clone()
             },
             with(Some(3), 5, |after| (after.isr, after.elr, after.is_recovering) = (brokers([3]), vec![], true)),
         ),
         (
-            PartitionChangeRecord { adding: Some(brokers([4])), replicas: Some(brokers([1, 2, 3, 4])), ..made.clone() },
+            PartitionChangeRecord { adding: Some(brokers([4])), replicas: Some(brokers([1, 2, 3, 4])), ..empty.clone() },
             with(Some(1), 4, |after| (after.adding, after.replicas) = (brokers([4]), brokers([1, 2, 3, 4]))),
         ),
-        (PartitionChangeRecord { removing: Some(brokers([3])), ..made.clone() }, with(Some(1), 4, |after| after.removing = brokers([3]))),
+        (PartitionChangeRecord { removing: Some(brokers([3])), ..empty.clone() }, with(Some(1), 4, |after| after.removing = brokers([3]))),
         (
-            PartitionChangeRecord { last_known_elr: Some(brokers([2])), ..made.clone() },
+            PartitionChangeRecord { last_known_elr: Some(brokers([2])), ..empty.clone() },
             with(Some(1), 4, |after| after.last_known_elr = brokers([2])),
         ),
     ];
@@ -104,7 +104,7 @@ fn leader_epochs_rise_once_per_named_leader() {
 }
 
 #[test]
-fn brokers_register_change_and_go() {
+fn brokers_register_change_and_unregister() {
     let mut image = Image::default();
     let registered = image.replay(&MetadataRecord::RegisterBroker(registration(1, 100))).unwrap();
     let Change::BrokerRegistered { before: None, after } = registered else { panic!("{registered:?}") };
@@ -129,7 +129,7 @@ fn brokers_register_change_and_go() {
 }
 
 #[test]
-fn a_topic_goes_with_its_partitions_and_properties_and_may_come_back_as_another() {
+fn deleting_a_topic_removes_its_partitions_and_configs_and_frees_its_name() {
     let config = |value: Option<&str>| MetadataRecord::Config {
         resource_type: 2,
         resource_name: "orders".to_owned(),
@@ -166,7 +166,7 @@ fn eligible_replicas_are_cleared_of_one_topic_or_all_and_count_as_a_change() {
 }
 
 #[test]
-fn features_have_levels_but_for_the_quorums_own() {
+fn feature_levels_are_stored_except_kraft_version() {
     let feature = |name: &str, level| MetadataRecord::FeatureLevel { name: name.to_owned(), level };
     let mut image = image_of(&[feature("metadata.version", 27), feature("kraft.version", 1), feature("group.version", 1)]);
     assert_eq!(
@@ -197,7 +197,7 @@ fn an_aborted_transaction_leaves_nothing() {
 }
 
 #[test]
-fn what_does_not_fit_is_refused_and_changes_nothing() {
+fn an_inconsistent_record_is_rejected_and_changes_nothing() {
     let mut image = image_of(&[orders(), vec![MetadataRecord::RegisterBroker(registration(1, 100))]].concat());
     let before = image.clone();
     let of_broker = |broker, epoch, fenced, in_controlled_shutdown| {
@@ -218,9 +218,9 @@ fn what_does_not_fit_is_refused_and_changes_nothing() {
         (of_broker(1, 100, 0, -1), "invalid value -1 for in controlled shutdown"),
         (MetadataRecord::EndTransaction, "unmatched or nested transaction marker"),
     ];
-    for (record, words) in rows {
+    for (record, text) in rows {
         let error = image.replay(&record).unwrap_err();
-        assert!(error.to_string().contains(words), "{error}");
+        assert!(error.to_string().contains(text), "{error}");
         assert_eq!(image, before, "{record:?}");
     }
 }

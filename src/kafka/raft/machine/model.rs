@@ -4,18 +4,18 @@
 use bytes::{Bytes, BytesMut};
 use proptest::prelude::*;
 
-use super::told::Told;
+use super::recorder::EventRecorder;
 use super::*;
 use crate::clock::Clock;
-use crate::kafka::raft::fetch::{FetchAnswer, SnapshotAnswer};
+use crate::kafka::raft::fetch::{FetchResult, SnapshotChunk};
 use crate::kafka::raft::image::Image;
-use crate::kafka::raft::ledger::LogPoint;
+use crate::kafka::raft::local_log::OffsetAndEpoch;
 use crate::kafka::raft::record::{ControlRecord, MetadataRecord};
 use crate::kafka::raft::sample::{batch, control_batch, topic};
 
 /// The active controller's log. A `None` record is the leader change that starts an epoch.
 #[derive(Debug, Default)]
-struct Quorum {
+struct ModelQuorum {
     log: Vec<(i32, Option<MetadataRecord>)>,
     epoch: i32,
     high_watermark: usize,
@@ -37,7 +37,7 @@ enum Step {
     Lose,
 }
 
-impl Quorum {
+impl ModelQuorum {
     fn apply(&mut self, step: &Step) {
         match step {
             Step::Write(number) if self.epoch > 0 => {
@@ -58,9 +58,9 @@ impl Quorum {
     }
 
     /// The end of the largest epoch that is at most `epoch`, like Java's `endOffsetForEpoch`.
-    fn end_of(&self, epoch: i32) -> LogPoint {
+    fn end_of(&self, epoch: i32) -> OffsetAndEpoch {
         let end = self.log.iter().position(|(of, _)| *of > epoch).unwrap_or(self.log.len());
-        LogPoint { offset: end as i64, epoch: if end == 0 { 0 } else { self.log[end - 1].0 } }
+        OffsetAndEpoch { offset: end as i64, epoch: if end == 0 { 0 } else { self.log[end - 1].0 } }
     }
 
     fn epoch_before(&self, offset: usize) -> i32 {
@@ -68,36 +68,36 @@ impl Quorum {
     }
 
     /// Follows Java's `validateOffsetAndEpoch` and its use in `KafkaRaftClient`.
-    fn answer(&self, ask: &FetchAsk) -> FetchAnswer {
+    fn fetch(&self, params: &FetchParams) -> FetchResult {
         let high_watermark = Some(self.high_watermark as i64);
-        let from = ask.from;
-        let earliest = LogPoint { offset: self.start as i64, epoch: self.epoch_before(self.start) };
+        let from = params.from;
+        let earliest = OffsetAndEpoch { offset: self.start as i64, epoch: self.epoch_before(self.start) };
         let is_before = from.offset < earliest.offset || (from.offset == earliest.offset && from.epoch != earliest.epoch);
         if self.start > 0 && (is_before || from.epoch < earliest.epoch) {
-            return FetchAnswer { snapshot: Some(earliest), high_watermark, ..FetchAnswer::default() };
+            return FetchResult { snapshot: Some(earliest), high_watermark, ..FetchResult::default() };
         }
         if from.offset > 0 {
             let end = self.end_of(from.epoch);
             if end.epoch != from.epoch || end.offset < from.offset {
-                return FetchAnswer { diverging: Some(end), high_watermark, ..FetchAnswer::default() };
+                return FetchResult { diverging: Some(end), high_watermark, ..FetchResult::default() };
             }
         }
         let mut records = BytesMut::new();
         for (offset, (epoch, record)) in self.log.iter().enumerate().skip(from.offset as usize).take(4) {
             records.extend_from_slice(&batch_of(offset, *epoch, record.as_ref()));
         }
-        FetchAnswer { records: records.freeze(), high_watermark, ..FetchAnswer::default() }
+        FetchResult { records: records.freeze(), high_watermark, ..FetchResult::default() }
     }
 
-    fn snapshot(&self, ask: &SnapshotAsk) -> SnapshotAnswer {
+    fn snapshot(&self, params: &SnapshotParams) -> SnapshotChunk {
         let mut whole = control_batch(0, 0, &ControlRecord::SnapshotHeader { last_contained_timestamp_ms: 1 }).to_vec();
-        for (epoch, record) in self.log[..ask.at.offset as usize].iter().filter(|(_, record)| record.is_some()) {
+        for (epoch, record) in self.log[..params.at.offset as usize].iter().filter(|(_, record)| record.is_some()) {
             whole.extend_from_slice(&batch_of(1, *epoch, record.as_ref()));
         }
         whole.extend_from_slice(&control_batch(2, 0, &ControlRecord::SnapshotFooter));
-        let (from, size) = (ask.position as usize, whole.len() as i64);
-        let piece = Bytes::copy_from_slice(&whole[from..whole.len().min(from + 100)]);
-        SnapshotAnswer { error: None, position: ask.position, size, piece }
+        let (from, size) = (params.position as usize, whole.len() as i64);
+        let bytes = Bytes::copy_from_slice(&whole[from..whole.len().min(from + 100)]);
+        SnapshotChunk { error: None, position: params.position, size, bytes }
     }
 
     fn image(&self) -> Image {
@@ -115,16 +115,18 @@ fn batch_of(offset: usize, epoch: i32, record: Option<&MetadataRecord>) -> Bytes
 }
 
 /// Performs the machine's next action. The leader's node ID equals its epoch, and there is only one address.
-fn serve(quorum: &Quorum, machine: &mut Machine, clock: &Clock, told: &Told) {
+fn serve(quorum: &ModelQuorum, machine: &mut TailMachine, clock: &Clock, recorder: &EventRecorder) {
     let now = clock.now();
     match machine.next(now) {
-        Ask::Look if quorum.epoch > 0 => machine.told(now, 0, BrokerId(quorum.epoch), LeaderEpoch(quorum.epoch), told),
-        Ask::Look => machine.heard(now, 0, "nobody yet".to_owned(), told),
-        Ask::Pause(until) => clock.advance(until.since(now)),
-        Ask::Fetch(_, ask) if ask.leader_epoch != quorum.epoch => machine.lost(now, "it leads no more", told),
-        Ask::Snapshot(_, ask) if ask.leader_epoch != quorum.epoch => machine.lost(now, "it leads no more", told),
-        Ask::Fetch(_, ask) => machine.fetched(now, quorum.answer(&ask), told),
-        Ask::Snapshot(_, ask) => machine.snapshot_fetched(now, &quorum.snapshot(&ask), told),
+        TailAction::FindLeader if quorum.epoch > 0 => {
+            machine.on_leader_claim(now, 0, BrokerId(quorum.epoch), LeaderEpoch(quorum.epoch), recorder)
+        }
+        TailAction::FindLeader => machine.on_not_leader(now, 0, "nobody yet".to_owned(), recorder),
+        TailAction::Pause(until) => clock.advance(until.since(now)),
+        TailAction::Fetch(_, params) if params.leader_epoch != quorum.epoch => machine.on_leader_lost(now, "it leads no more", recorder),
+        TailAction::Snapshot(_, params) if params.leader_epoch != quorum.epoch => machine.on_leader_lost(now, "it leads no more", recorder),
+        TailAction::Fetch(_, params) => machine.on_fetch(now, quorum.fetch(&params), recorder),
+        TailAction::Snapshot(_, params) => machine.on_snapshot_chunk(now, &quorum.snapshot(&params), recorder),
     }
     clock.advance(Duration::from_millis(1));
 }
@@ -144,33 +146,33 @@ fn step() -> impl Strategy<Value = Step> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(400))]
     #[test]
-    fn what_was_told_is_the_log_in_the_end(steps in prop::collection::vec(step(), 0..120), tells_history in any::<bool>()) {
-        let (clock, told, mut quorum) = (Clock::manual(), Told::default(), Quorum::default());
-        let mut machine = Machine::new(1, tells_history, clock.now());
+    fn the_emitted_events_reproduce_the_log(steps in prop::collection::vec(step(), 0..120), emits_history in any::<bool>()) {
+        let (clock, recorder, mut quorum) = (Clock::manual(), EventRecorder::default(), ModelQuorum::default());
+        let mut machine = TailMachine::new(1, emits_history, clock.now());
         for step in &steps {
             quorum.apply(step);
             match step {
-                Step::Fetch => serve(&quorum, &mut machine, &clock, &told),
-                Step::Lose => machine.lost(clock.now(), "the connection broke", &told),
+                Step::Fetch => serve(&quorum, &mut machine, &clock, &recorder),
+                Step::Lose => machine.on_leader_lost(clock.now(), "the connection broke", &recorder),
                 _ => {}
             }
         }
         quorum.elect(quorum.log.len());
         quorum.high_watermark = quorum.log.len();
         for _ in 0..300 {
-            serve(&quorum, &mut machine, &clock, &told);
+            serve(&quorum, &mut machine, &clock, &recorder);
         }
-        prop_assert_eq!(machine.ledger.end().offset as usize, quorum.log.len());
-        prop_assert_eq!(&told.image(), &quorum.image());
-        prop_assert_eq!(machine.ledger.committed(), &quorum.image());
-        for record in told.records() {
-            let (epoch, said) = &quorum.log[record.offset as usize];
+        prop_assert_eq!(machine.log.end().offset as usize, quorum.log.len());
+        prop_assert_eq!(&recorder.image(), &quorum.image());
+        prop_assert_eq!(machine.log.committed(), &quorum.image());
+        for record in recorder.records() {
+            let (epoch, expected) = &quorum.log[record.offset as usize];
             prop_assert_eq!(record.controller_epoch.0, *epoch);
-            match said {
-                Some(said) => prop_assert_eq!(&record.entry, &crate::kafka::raft::LogEntry::Metadata(said.clone())),
+            match expected {
+                Some(expected) => prop_assert_eq!(&record.entry, &crate::kafka::raft::LogEntry::Metadata(expected.clone())),
                 None => prop_assert!(matches!(record.entry, crate::kafka::raft::LogEntry::Control(_))),
             }
         }
-        prop_assert_eq!(told.committed() as usize, quorum.log.len());
+        prop_assert_eq!(recorder.committed() as usize, quorum.log.len());
     }
 }

@@ -5,7 +5,7 @@ use uuid::Uuid;
 
 use super::RecordError;
 use crate::ids::BrokerId;
-use crate::kafka::wire::shape::varint;
+use crate::kafka::wire::validate::varint;
 
 /// The unread part of a record's body.
 #[derive(Clone, Copy, Debug)]

@@ -160,7 +160,7 @@ fn plain() -> impl Strategy<Value = (MetadataRecord, i16)> {
 
 proptest! {
     #[test]
-    fn what_is_written_is_read_and_nothing_less(
+    fn records_round_trip_and_truncated_ones_are_rejected(
         (record, version) in prop_oneof![registration(), broker_change(), partition(), partition_change(), plain()]
     ) {
         let value = value_of(&record, version);
@@ -172,7 +172,7 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_are_read_or_refused(value in vec(any::<u8>(), 0..200), kind in 0_u8..30, version in 0_u8..6) {
+    fn arbitrary_bytes_are_decoded_or_rejected(value in vec(any::<u8>(), 0..200), kind in 0_u8..30, version in 0_u8..6) {
         let _ = MetadataRecord::decode(&value);
         let _ = MetadataRecord::decode(&[&[1, kind, version], &value[..]].concat());
         let _ = ControlRecord::decode(&[0, 0, 0, kind], &value);
@@ -180,7 +180,7 @@ proptest! {
 }
 
 #[test]
-fn kinds_that_no_image_needs_are_passed_over_and_newer_versions_refused() {
+fn unneeded_record_types_are_skipped_and_newer_versions_rejected() {
     let rows: [(&[u8], Result<MetadataRecord, RecordError>); 9] = [
         (&[1, 15, 0, 1, 2, 3], Ok(MetadataRecord::Other { api_key: 15 })),
         (&[1, 15, 9], Ok(MetadataRecord::Other { api_key: 15 })),
@@ -198,7 +198,7 @@ fn kinds_that_no_image_needs_are_passed_over_and_newer_versions_refused() {
 }
 
 #[test]
-fn no_count_makes_room_for_what_is_not_there() {
+fn an_array_length_is_checked_before_allocation() {
     let head = [1, 3, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
     let rows: [(&[u8], RecordError); 4] = [
         (&[0xff, 0xff, 0xff, 0xff, 0x0f, 1], RecordError::Short { needed: 4 * 0xffff_fffe, left: 1 }),
@@ -228,7 +228,7 @@ fn a_tagged_field_must_fill_its_bytes() {
 }
 
 #[test]
-fn control_records_are_told_apart() {
+fn each_control_record_type_is_decoded() {
     let records = [
         ControlRecord::LeaderChange { leader: BrokerId(3) },
         ControlRecord::SnapshotHeader { last_contained_timestamp_ms: 5 },

@@ -15,7 +15,7 @@ use crate::kafka::wire::fake_broker::{Call, Handler, Listener, Reply, messages};
 
 /// The state that all controllers share.
 #[derive(Debug, Default)]
-pub(crate) struct Quorum {
+pub(crate) struct FakeQuorum {
     /// The active controller's index and epoch. Its node ID is the index plus one.
     pub(crate) active: Option<(usize, i32)>,
     /// Batches, one record each.
@@ -27,7 +27,7 @@ pub(crate) struct Quorum {
     pub(crate) fetches: Vec<(i32, Option<i64>)>,
 }
 
-impl Quorum {
+impl FakeQuorum {
     /// The first controller leads in epoch 1, and its election is committed.
     pub(crate) fn led() -> Self {
         let elected = control_batch(0, 1, &ControlRecord::LeaderChange { leader: BrokerId(1) });
@@ -42,7 +42,7 @@ impl Quorum {
     }
 }
 
-pub(crate) type Shared = Arc<Mutex<Quorum>>;
+pub(crate) type SharedQuorum = Arc<Mutex<FakeQuorum>>;
 
 /// A controller. Dropping it closes its listener and connections.
 #[derive(Debug)]
@@ -52,9 +52,9 @@ pub(crate) struct FakeController {
 }
 
 impl FakeController {
-    pub(crate) async fn start(place: usize, quorum: &Shared) -> Self {
+    pub(crate) async fn start(index: usize, quorum: &SharedQuorum) -> Self {
         crate::clock::loopback::pace_time();
-        let voter = Voter { place, quorum: Arc::clone(quorum) };
+        let voter = Voter { index, quorum: Arc::clone(quorum) };
         let listener = Listener::start(0, move || voter.clone()).await;
         Self { address: listener.address.into(), _listener: listener }
     }
@@ -62,8 +62,8 @@ impl FakeController {
 
 #[derive(Clone)]
 struct Voter {
-    place: usize,
-    quorum: Shared,
+    index: usize,
+    quorum: SharedQuorum,
 }
 
 impl Handler for Voter {
@@ -72,17 +72,17 @@ impl Handler for Voter {
         let ranges = [(ApiKey::ApiVersions, 0, 4), (ApiKey::Fetch, 0, fetch_max), (ApiKey::DescribeQuorum, 0, 2)];
         match call.api {
             ApiKey::ApiVersions => call.negotiate(&messages::api_versions(&ranges)),
-            ApiKey::DescribeQuorum => call.reply(&describe_quorum(self.place, &self.quorum.lock().unwrap())),
-            ApiKey::Fetch => call.reply(&fetch(self.place, call.version, &call.request(), &self.quorum).await),
+            ApiKey::DescribeQuorum => call.reply(&describe_quorum(self.index, &self.quorum.lock().unwrap())),
+            ApiKey::Fetch => call.reply(&fetch(self.index, call.version, &call.request(), &self.quorum).await),
             other => panic!("a controller does not serve {other:?}"),
         }
     }
 }
 
-fn describe_quorum(place: usize, quorum: &Quorum) -> DescribeQuorumResponse {
+fn describe_quorum(index: usize, quorum: &FakeQuorum) -> DescribeQuorumResponse {
     let partition = match quorum.active {
-        Some((active, epoch)) if active == place => {
-            QuorumPartition::default().with_leader_id(WireBrokerId(place as i32 + 1)).with_leader_epoch(epoch)
+        Some((active, epoch)) if active == index => {
+            QuorumPartition::default().with_leader_id(WireBrokerId(index as i32 + 1)).with_leader_epoch(epoch)
         }
         _ => QuorumPartition::default().with_error_code(6),
     };
@@ -90,26 +90,27 @@ fn describe_quorum(place: usize, quorum: &Quorum) -> DescribeQuorumResponse {
 }
 
 /// Like a real controller, waits for new records or, if the request has a high watermark, for a higher one.
-async fn fetch(place: usize, version: i16, request: &FetchRequest, quorum: &Shared) -> FetchResponse {
-    let asked = &request.topics[0].partitions[0];
+async fn fetch(index: usize, version: i16, request: &FetchRequest, quorum: &SharedQuorum) -> FetchResponse {
+    let requested = &request.topics[0].partitions[0];
     assert_eq!((request.replica_state.replica_id.0, request.topics[0].topic_id.as_u128()), (-1, 1));
-    let known = (version >= 18).then_some(asked.high_watermark);
+    let known = (version >= 18).then_some(requested.high_watermark);
     quorum.lock().unwrap().fetches.push((request.max_wait_ms, known));
     let mut left = request.max_wait_ms;
     loop {
         {
             let quorum = quorum.lock().unwrap();
-            let leads = quorum.active == Some((place, asked.current_leader_epoch));
-            let is_news = quorum.log.len() as i64 != asked.fetch_offset || known.is_some_and(|known| known < quorum.high_watermark);
-            if !leads || is_news || left <= 0 {
+            let leads = quorum.active == Some((index, requested.current_leader_epoch));
+            let has_new_data =
+                quorum.log.len() as i64 != requested.fetch_offset || known.is_some_and(|known| known < quorum.high_watermark);
+            if !leads || has_new_data || left <= 0 {
                 // Count the batches up to the tail's last fetched epoch.
                 let epoch_of = |batch: &Bytes| i32::from_be_bytes(batch[12..16].try_into().unwrap());
-                let shared = quorum.log.iter().take_while(|batch| epoch_of(batch) <= asked.last_fetched_epoch).count() as i64;
-                let partition = if leads && asked.fetch_offset > shared {
-                    let diverging = EpochEndOffset::default().with_epoch(asked.last_fetched_epoch).with_end_offset(shared);
+                let shared = quorum.log.iter().take_while(|batch| epoch_of(batch) <= requested.last_fetched_epoch).count() as i64;
+                let partition = if leads && requested.fetch_offset > shared {
+                    let diverging = EpochEndOffset::default().with_epoch(requested.last_fetched_epoch).with_end_offset(shared);
                     PartitionData::default().with_high_watermark(quorum.high_watermark).with_diverging_epoch(diverging)
                 } else if leads {
-                    let records = quorum.log[asked.fetch_offset as usize..].concat();
+                    let records = quorum.log[requested.fetch_offset as usize..].concat();
                     PartitionData::default().with_high_watermark(quorum.high_watermark).with_records(Some(records.into()))
                 } else {
                     PartitionData::default().with_error_code(6).with_high_watermark(-1)

@@ -1,13 +1,13 @@
 //! Whether there is an active controller that can commit.
 
 use super::Case;
-use crate::digits::{capital, counted, listed};
+use crate::digits::{capitalize, counted, listed};
 use crate::ids::BrokerId;
 use crate::kafka::admin::QuorumView;
 use crate::probe::trace::diagnosis::{Cause, Finding};
-use crate::probe::trace::roll::{FETCH_AGE_MS_MAX, Following, Node, fetched_ms_ago, has_majority, is_without_controller};
-use crate::probe::trace::sighting::{Silence, Unheard, Voice};
-use crate::probe::trace::words::{brokers, controllers};
+use crate::probe::trace::membership::{FETCH_AGE_MS_MAX, FetchState, TracedNode, fetched_ms_ago, has_majority, is_without_controller};
+use crate::probe::trace::observation::{Silence, Unheard, Voice};
+use crate::probe::trace::text::{brokers, controllers};
 
 /// The number of controllers that must be given to conclude without a broker. A single one is probably a standby.
 const CONTROLLERS_MIN: usize = 2;
@@ -30,58 +30,59 @@ fn is_stale(quorum: &QuorumView, id: BrokerId) -> bool {
 }
 
 /// The number of directly queried controllers that responded that they are not active.
-fn refusals(case: &Case<'_>) -> usize {
-    let is_refusal = |unheard: &Unheard| matches!(unheard.why, Silence::Refused(code) if is_without_controller(code));
-    case.sighting.controllers.iter().filter(|(_, told)| told.as_ref().is_err_and(is_refusal)).count()
+fn inactive_count(case: &Case<'_>) -> usize {
+    let is_inactive = |failure: &Unheard| matches!(failure.why, Silence::Refused(code) if is_without_controller(code));
+    case.sighting.controllers.iter().filter(|(_, result)| result.as_ref().is_err_and(is_inactive)).count()
 }
 
 /// Whether there is no active controller. One broker that reaches none may be isolated, and a standby controller does not know whether
 /// another is active. So it takes all responding brokers, or one broker and one controller, or all of several controllers.
 pub(super) fn is_none_active(case: &Case<'_>) -> bool {
-    let told = told(case);
-    let is_doubted = told.contains(&None) && refusals(case) == 0;
-    !is_some_active(case) && ((told.contains(&Some(false)) && !is_doubted) || is_refused_by_all(case))
+    let reached = reachability(case);
+    let is_uncertain = reached.contains(&None) && inactive_count(case) == 0;
+    !is_some_active(case) && ((reached.contains(&Some(false)) && !is_uncertain) || are_all_inactive(case))
 }
 
 /// Whether several controllers were given, and each responded that it is not active.
-fn is_refused_by_all(case: &Case<'_>) -> bool {
+fn are_all_inactive(case: &Case<'_>) -> bool {
     let given = case.sighting.controllers.len();
-    given >= CONTROLLERS_MIN && refusals(case) == given
+    given >= CONTROLLERS_MIN && inactive_count(case) == given
 }
 
 /// Whether any request reached an active controller.
 pub(super) fn is_some_active(case: &Case<'_>) -> bool {
-    case.quorum.is_some() || told(case).contains(&Some(true))
+    case.quorum.is_some() || reachability(case).contains(&Some(true))
 }
 
 /// For each responding broker that was sent DescribeQuorum, whether it reaches an active controller.
-fn told(case: &Case<'_>) -> Vec<Option<bool>> {
-    case.roll.nodes().iter().filter(|node| was_asked(node)).map(Node::reaches_controller).collect()
+fn reachability(case: &Case<'_>) -> Vec<Option<bool>> {
+    case.members.nodes().iter().filter(|node| was_queried(node)).map(TracedNode::reaches_controller).collect()
 }
 
 /// Whether a broker responds and was sent DescribeQuorum.
-fn was_asked(node: &Node<'_>) -> bool {
-    let is_not_asked = |voice: &Voice| matches!(&voice.quorum, Err(unheard) if unheard.why == Silence::NotAsked);
-    node.is_heard() && !node.voice.is_some_and(is_not_asked)
+fn was_queried(node: &TracedNode<'_>) -> bool {
+    let is_skipped = |voice: &Voice| matches!(&voice.quorum, Err(failure) if failure.why == Silence::NotAsked);
+    node.responds() && !node.voice.is_some_and(is_skipped)
 }
 
 fn no_active_controller(case: &Case<'_>) -> Option<Finding> {
     if !is_none_active(case) {
         return None;
     }
-    let asked = case.roll.nodes().iter().filter(|node| node.reaches_controller() == Some(false));
-    let ids: Vec<BrokerId> = asked.map(|node| node.id).collect();
-    let (told, refusals) = (&case.sighting.controllers, refusals(case));
-    let silent: Vec<String> = told
+    let unconnected = case.members.nodes().iter().filter(|node| node.reaches_controller() == Some(false));
+    let ids: Vec<BrokerId> = unconnected.map(|node| node.id).collect();
+    let (results, inactive_count) = (&case.sighting.controllers, inactive_count(case));
+    let silent: Vec<String> = results
         .iter()
-        .filter(|(_, told)| told.is_err())
-        .filter_map(|(address, told)| {
-            let unheard = told.as_ref().err()?;
-            (!matches!(unheard.why, Silence::Refused(_))).then(|| format!("{address} ({})", unheard.summary()))
+        .filter(|(_, result)| result.is_err())
+        .filter_map(|(address, result)| {
+            let failure = result.as_ref().err()?;
+            (!matches!(failure.why, Silence::Refused(_))).then(|| format!("{address} ({})", failure.summary()))
         })
         .collect();
-    let they_are = if refusals == 1 { "it is" } else { "they are" };
-    let among_controllers = (refusals > 0).then(|| format!("{} reported that {they_are} not active", counted(refusals, "controller")));
+    let they_are = if inactive_count == 1 { "it is" } else { "they are" };
+    let among_controllers =
+        (inactive_count > 0).then(|| format!("{} reported that {they_are} not active", counted(inactive_count, "controller")));
     let silent_ones = (!silent.is_empty()).then(|| format!("{} did not respond", listed(&silent)));
     let through_brokers = (!ids.is_empty()).then(|| format!("{} could not reach one", brokers(&ids)));
     let evidence: Vec<String> = [through_brokers, among_controllers, silent_ones].into_iter().flatten().collect();
@@ -115,12 +116,13 @@ fn no_majority(quorum: &QuorumView, stale: Vec<BrokerId>) -> Finding {
 
 /// A voter that is also a broker is reported as a broker, unless it still fetches as an observer.
 fn voter_down(case: &Case<'_>, quorum: &QuorumView, stale: &[BrokerId]) -> Option<Finding> {
-    let is_broker = |id: &BrokerId| case.roll.node(*id).is_some_and(|node| node.is_broker() && node.follows(true) == Some(Following::Not));
+    let is_broker =
+        |id: &BrokerId| case.members.node(*id).is_some_and(|node| node.is_broker() && node.fetch_state(true) == Some(FetchState::Stopped));
     let only_voters: Vec<BrokerId> = stale.iter().copied().filter(|id| !is_broker(id)).collect();
     let spare = (quorum.voters.len() - stale.len()).saturating_sub(quorum.voters.len() / 2 + 1);
     let sentence = format!(
         "{} not fetching from active controller {}; the quorum still has a majority and can lose {spare} more.",
-        capital(&controllers(&only_voters)) + if only_voters.len() == 1 { " is" } else { " are" },
+        capitalize(&controllers(&only_voters)) + if only_voters.len() == 1 { " is" } else { " are" },
         quorum.leader,
     );
     let next = "Start the controller, or check its log for fetch errors. Use --controller to query it directly.";

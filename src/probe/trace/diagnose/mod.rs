@@ -6,14 +6,14 @@
 mod controller;
 mod nodes;
 mod partitions;
-mod reach;
+mod reachability;
 mod zookeeper;
 
+use super::comparison::{hidden_topics, topic_error};
 use super::diagnosis::{Cause, Diagnosis, Finding, Outcome};
-use super::roll::{Node, Roll};
-use super::sighting::{Sighting, Silence};
-use super::survey::{hidden_topics, topic_refusal};
-use super::words::brokers;
+use super::membership::{ClusterMembers, TracedNode};
+use super::observation::{Sighting, Silence};
+use super::text::brokers;
 use super::zookeeper::Znodes;
 use crate::digits::counted;
 use crate::ids::BrokerId;
@@ -22,7 +22,7 @@ use crate::kafka::admin::{ErrorCode, QuorumView};
 /// The input of the checks.
 struct Case<'a> {
     sighting: &'a Sighting,
-    roll: Roll<'a>,
+    members: ClusterMembers<'a>,
     quorum: Option<&'a QuorumView>,
     /// `None`: the cluster is taken to run in KRaft mode.
     znodes: Option<&'a Znodes>,
@@ -37,11 +37,11 @@ impl Case<'_> {
 
 /// Partition statistics that are collected along with the findings.
 #[derive(Debug, Default)]
-struct Counts {
+struct PartitionCounts {
     topics: usize,
     partitions: usize,
     /// Partitions that were missing from their leader's response.
-    untold: usize,
+    unreported: usize,
     /// Partitions that are being reassigned, according to the metadata log.
     reassigned: usize,
 }
@@ -53,8 +53,8 @@ pub fn diagnose(sighting: &Sighting) -> Diagnosis {
 }
 
 pub(super) fn diagnose_with(sighting: &Sighting, znodes: Option<&Znodes>) -> Diagnosis {
-    let case = Case { sighting, roll: Roll::of(sighting), quorum: sighting.quorum(), znodes };
-    let mut findings = reach::findings(&case);
+    let case = Case { sighting, members: ClusterMembers::of(sighting), quorum: sighting.quorum(), znodes };
+    let mut findings = reachability::findings(&case);
     findings.extend(znodes.map_or_else(|| controller::findings(&case), |znodes| zookeeper::findings(&case, znodes)));
     findings.extend(nodes::findings(&case));
     let (of_partitions, counts) = partitions::findings(&case);
@@ -66,26 +66,26 @@ pub(super) fn diagnose_with(sighting: &Sighting, znodes: Option<&Znodes>) -> Dia
     conclude(&case, findings, &counts)
 }
 
-fn conclude(case: &Case<'_>, findings: Vec<Finding>, counts: &Counts) -> Diagnosis {
-    let (mut deciding, besides) = unknown(case, counts);
+fn conclude(case: &Case<'_>, findings: Vec<Finding>, counts: &PartitionCounts) -> Diagnosis {
+    let (mut required, optional) = skipped_checks(case, counts);
     if let Some(znodes) = case.znodes {
-        deciding.extend(znodes.after.as_ref().err().map(|why| format!("ZooKeeper at {} ({why})", znodes.ensemble)));
+        required.extend(znodes.after.as_ref().err().map(|why| format!("ZooKeeper at {} ({why})", znodes.ensemble)));
     } else if case.quorum.is_none() && !findings.iter().any(|finding| finding.cause == Cause::NoActiveController) {
-        deciding.extend(unknown_quorum(case));
+        required.extend(unknown_quorum(case));
     }
-    let is_nobody = findings.first().is_some_and(|finding| finding.cause == Cause::NobodyAnswers);
-    let outcome = match (is_nobody, findings.is_empty(), deciding.is_empty()) {
+    let is_unreachable = findings.first().is_some_and(|finding| finding.cause == Cause::NobodyAnswers);
+    let outcome = match (is_unreachable, findings.is_empty(), required.is_empty()) {
         (true, ..) => Outcome::Unreachable,
         (_, false, _) => Outcome::Stuck,
         (_, _, false) => Outcome::Unknown,
         _ => Outcome::Healthy,
     };
-    let (sentence, next) = match (findings.first(), deciding.first()) {
+    let (sentence, next) = match (findings.first(), required.first()) {
         (Some(first), _) => (first.sentence.clone(), first.next.clone()),
         (None, Some(reason)) => (format!("No problem was found, but the following could not be checked: {reason}."), how_to_check(case)),
-        (None, None) => (agreement(case, counts), LOOK_AT_THE_CLIENT.to_owned()),
+        (None, None) => (healthy_summary(case, counts), CLIENT_ADVICE.to_owned()),
     };
-    Diagnosis { outcome, sentence, next, findings, unknown: deciding.into_iter().chain(besides).collect() }
+    Diagnosis { outcome, sentence, next, findings, unknown: required.into_iter().chain(optional).collect() }
 }
 
 /// What would let the next attempt check more.
@@ -93,7 +93,7 @@ fn how_to_check(case: &Case<'_>) -> String {
     let sighting = case.sighting;
     let quorum_is =
         |why| case.quorum.is_none() && sighting.voices.iter().any(|voice| voice.quorum.as_ref().is_err_and(|error| error.why == why));
-    let is_topic_denied = hidden_topics(sighting) > 0 || topic_refusal(sighting) == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
+    let is_topic_denied = hidden_topics(sighting) > 0 || topic_error(sighting) == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
     let advice = [
         (quorum_is(Silence::Denied), "Grant this user the Describe ACL on the cluster."),
         (is_topic_denied, "Grant this user the Describe ACL on the topics."),
@@ -109,16 +109,16 @@ fn how_to_check(case: &Case<'_>) -> String {
 }
 
 /// Advice about the client's layers, which a trace cannot see.
-const LOOK_AT_THE_CLIENT: &str = "If a client still fails, run this command on the client's host, where broker addresses may be blocked \
+const CLIENT_ADVICE: &str = "If a client still fails, run this command on the client's host, where broker addresses may be blocked \
      or resolve differently. The client's metadata may be stale: it is refreshed after metadata.max.age.ms (default 5 minutes) or \
      an error response, so wait or restart the client. Then check its bootstrap.servers, security settings and topic name, and look \
      for error codes in its log.";
 
-fn agreement(case: &Case<'_>, counts: &Counts) -> String {
-    let heard: Vec<BrokerId> = case.roll.nodes().iter().filter(|node| node.is_heard()).map(|node| node.id).collect();
+fn healthy_summary(case: &Case<'_>, counts: &PartitionCounts) -> String {
+    let responding: Vec<BrokerId> = case.members.nodes().iter().filter(|node| node.responds()).map(|node| node.id).collect();
     let controller = case.quorum.map(|quorum| quorum.leader).or_else(|| case.znodes?.controller());
     let controller = controller.map_or_else(String::new, |controller| format!(", controller {controller} is active"));
-    let who = if heard.is_empty() { counted(case.sighting.views().count(), "address") } else { brokers(&heard) };
+    let who = if responding.is_empty() { counted(case.sighting.views().count(), "address") } else { brokers(&responding) };
     let (partitions, topics) = (counted(counts.partitions, "partition"), counted(counts.topics, "topic"));
     let served =
         if counts.partitions == 0 { "there are no topics".to_owned() } else { format!("leaders are serving {partitions} in {topics}") };
@@ -126,7 +126,7 @@ fn agreement(case: &Case<'_>, counts: &Counts) -> String {
         0 => String::new(),
         count => format!("; {} being reassigned", counted(count, "partition") + if count == 1 { " is" } else { " are" }),
     };
-    let retired: Vec<BrokerId> = case.roll.nodes().iter().filter(|node| nodes::is_retired(case, node)).map(|node| node.id).collect();
+    let retired: Vec<BrokerId> = case.members.nodes().iter().filter(|node| nodes::is_retired(case, node)).map(|node| node.id).collect();
     let remark = match retired[..] {
         [] => String::new(),
         _ => format!(" Registered but down, with no replicas: {}; if retired, use `kafka-cluster.sh unregister`.", brokers(&retired)),
@@ -136,67 +136,67 @@ fn agreement(case: &Case<'_>, counts: &Counts) -> String {
 
 /// Why the quorum's state is unknown although brokers respond.
 fn unknown_quorum(case: &Case<'_>) -> Option<String> {
-    let mut heard = case.sighting.voices.iter().filter(|voice| voice.view.is_ok()).peekable();
-    heard.peek()?;
-    let why = heard.find_map(|voice| voice.quorum.as_ref().err());
+    let mut responding = case.sighting.voices.iter().filter(|voice| voice.view.is_ok()).peekable();
+    responding.peek()?;
+    let why = responding.find_map(|voice| voice.quorum.as_ref().err());
     Some(format!("the metadata quorum ({})", why.map_or_else(|| "not queried".to_owned(), ToString::to_string)))
 }
 
 /// The checks that could not be made: first those that a healthy outcome requires, then the rest.
-fn unknown(case: &Case<'_>, counts: &Counts) -> (Vec<String>, Vec<String>) {
+fn skipped_checks(case: &Case<'_>, counts: &PartitionCounts) -> (Vec<String>, Vec<String>) {
     let sighting = case.sighting;
-    let (mut deciding, mut besides) = (Vec::new(), Vec::new());
+    let (mut required, mut optional) = (Vec::new(), Vec::new());
     if sighting.views().next().is_none() {
-        return (deciding, besides);
+        return (required, optional);
     }
-    if topic_refusal(sighting).is_some_and(|code| code == ErrorCode::TOPIC_AUTHORIZATION_FAILED) {
-        deciding.push(format!("the topic ({})", ErrorCode::TOPIC_AUTHORIZATION_FAILED));
+    if topic_error(sighting).is_some_and(|code| code == ErrorCode::TOPIC_AUTHORIZATION_FAILED) {
+        required.push(format!("the topic ({})", ErrorCode::TOPIC_AUTHORIZATION_FAILED));
     }
     if let hidden @ 1.. = hidden_topics(sighting) {
         let topics = if counts.topics == 0 { "the topics".to_owned() } else { counted(hidden, "topic") };
-        deciding.push(format!("{topics} ({})", ErrorCode::TOPIC_AUTHORIZATION_FAILED));
+        required.push(format!("{topics} ({})", ErrorCode::TOPIC_AUTHORIZATION_FAILED));
     }
     for (leader, served) in &sighting.served {
-        let is_heard = case.roll.node(*leader).is_some_and(Node::is_heard);
-        if let (true, Err(unheard)) = (is_heard, served) {
-            deciding.push(format!("whether broker {leader} serves the partitions it leads ({unheard})"));
+        let responds = case.members.node(*leader).is_some_and(TracedNode::responds);
+        if let (true, Err(failure)) = (responds, served) {
+            required.push(format!("whether broker {leader} serves the partitions it leads ({failure})"));
         }
     }
-    if counts.untold > 0 {
-        deciding.push(format!("the availability of {} (missing from the leaders' responses)", counted(counts.untold, "partition")));
+    if counts.unreported > 0 {
+        required.push(format!("the availability of {} (missing from the leaders' responses)", counted(counts.unreported, "partition")));
     }
     if sighting.partitions_left_out > 0 {
-        deciding.push(format!("the availability of {} (query limit exceeded)", counted(sighting.partitions_left_out, "partition")));
+        required.push(format!("the availability of {} (query limit exceeded)", counted(sighting.partitions_left_out, "partition")));
     }
     if sighting.brokers_left_out > 0 {
-        deciding.push(format!("{} (query limit exceeded)", counted(sighting.brokers_left_out, "broker")));
+        required.push(format!("{} (query limit exceeded)", counted(sighting.brokers_left_out, "broker")));
     }
     let only_logged = nodes::only_logged(case);
     if !only_logged.is_empty() {
-        deciding.push(format!("{} (found only in {})", brokers(&only_logged), case.store()));
+        required.push(format!("{} (found only in {})", brokers(&only_logged), case.store()));
     }
-    let tells_fenced = sighting.voices.iter().filter_map(|voice| voice.cluster.as_ref().ok()).any(|cluster| cluster.includes_fenced);
-    if !tells_fenced && sighting.log.is_err() && case.znodes.is_none() {
-        besides.push("which brokers are fenced (requires Kafka 4.0 or later)".to_owned());
+    let reports_fenced = sighting.voices.iter().filter_map(|voice| voice.cluster.as_ref().ok()).any(|cluster| cluster.includes_fenced);
+    if !reports_fenced && sighting.log.is_err() && case.znodes.is_none() {
+        optional.push("which brokers are fenced (requires Kafka 4.0 or later)".to_owned());
     }
-    if let Err(unheard) = &sighting.log
+    if let Err(failure) = &sighting.log
         && !sighting.controllers.is_empty()
         && case.quorum.is_some()
     {
-        besides.push(format!("the metadata log ({unheard})"));
+        optional.push(format!("the metadata log ({failure})"));
     }
     if sighting.log.is_ok() && sighting.log_before.is_none() {
-        besides.push(format!("whether brokers lag behind {} (it was read after they were queried)", case.store()));
+        optional.push(format!("whether brokers lag behind {} (it was read after they were queried)", case.store()));
     }
-    if let Err(unheard) = &sighting.eligible
-        && unheard.why != Silence::NotAsked
+    if let Err(failure) = &sighting.eligible
+        && failure.why != Silence::NotAsked
     {
-        besides.push(format!("eligible leader replicas ({unheard})"));
+        optional.push(format!("eligible leader replicas ({failure})"));
     }
     // The metadata log also contains the eligible leader replicas.
     if sighting.topics_left_out > 0 && sighting.log.is_err() {
         let topics = counted(sighting.topics_left_out, "topic");
-        besides.push(format!("eligible leader replicas of {topics} (query limit exceeded)"));
+        optional.push(format!("eligible leader replicas of {topics} (query limit exceeded)"));
     }
-    (deciding, besides)
+    (required, optional)
 }

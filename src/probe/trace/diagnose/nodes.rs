@@ -2,13 +2,13 @@
 
 use super::Case;
 use super::controller::{is_none_active, is_some_active};
-use crate::digits::capital;
+use crate::digits::capitalize;
 use crate::ids::BrokerId;
+use crate::probe::trace::comparison::hidden_topics;
 use crate::probe::trace::diagnosis::{Cause, Finding};
-use crate::probe::trace::roll::{CAUGHT_UP_AGE_MS_MAX, FETCH_AGE_MS_MAX, Following, LogCopy, Node, Role};
-use crate::probe::trace::sighting::Silence;
-use crate::probe::trace::survey::hidden_topics;
-use crate::probe::trace::words::{age, brokers, number};
+use crate::probe::trace::membership::{CAUGHT_UP_AGE_MS_MAX, FETCH_AGE_MS_MAX, FetchState, LogProgress, Role, TracedNode};
+use crate::probe::trace::observation::Silence;
+use crate::probe::trace::text::{age, brokers, number};
 
 /// The maximum number of brokers described individually in a sentence.
 const DESCRIBED_MAX: usize = 4;
@@ -28,29 +28,30 @@ pub(super) fn findings(case: &Case<'_>) -> Vec<Finding> {
     if case.sighting.views().next().is_none() {
         return vec![];
     }
-    let sorted: Vec<(Cause, &Node<'_>)> = case.roll.nodes().iter().filter_map(|node| Some((cause_of(case, node)?, node))).collect();
+    let sorted: Vec<(Cause, &TracedNode<'_>)> =
+        case.members.nodes().iter().filter_map(|node| Some((cause_of(case, node)?, node))).collect();
     let of_cause = |cause: Cause| {
-        let nodes: Vec<&Node<'_>> = sorted.iter().filter(|(of_node, _)| *of_node == cause).map(|(_, node)| *node).collect();
+        let nodes: Vec<&TracedNode<'_>> = sorted.iter().filter(|(of_node, _)| *of_node == cause).map(|(_, node)| *node).collect();
         (!nodes.is_empty()).then(|| finding(case, cause, &nodes))
     };
     CAUSES.into_iter().filter_map(of_cause).collect()
 }
 
-fn cause_of(case: &Case<'_>, node: &Node<'_>) -> Option<Cause> {
+fn cause_of(case: &Case<'_>, node: &TracedNode<'_>) -> Option<Cause> {
     if !node.is_broker() {
         return None;
     }
-    let following = node.follows(case.quorum.is_some());
+    let fetch_state = node.fetch_state(case.quorum.is_some());
     let is_in_service = node.is_listed() && node.is_fenced != Some(true);
-    match (node.is_heard(), is_in_service) {
+    match (node.responds(), is_in_service) {
         // A broker that was not queried is unknown, not silent. If no broker reports its address it is fenced, unless the log says
         // otherwise.
-        (false, _) if !was_asked(node) && (node.address.is_some() || node.is_fenced == Some(false)) => None,
+        (false, _) if !was_queried(node) && (node.address.is_some() || node.is_fenced == Some(false)) => None,
         (false, true) if node.was_alive() => Some(Cause::OutOfReachFromHere),
         (false, true) => Some(Cause::Undetected),
         (false, false) => (!is_retired(case, node)).then_some(Cause::Down),
-        (true, _) if following == Some(Following::Not) => Some(Cause::NotFetching),
-        (true, _) if following == Some(Following::Behind) => Some(Cause::Lagging),
+        (true, _) if fetch_state == Some(FetchState::Stopped) => Some(Cause::NotFetching),
+        (true, _) if fetch_state == Some(FetchState::Lagging) => Some(Cause::Lagging),
         // An unlisted broker is fenced. If the metadata log says otherwise, some broker's cache is stale instead.
         (true, false) if node.is_fenced != Some(false) => Some(Cause::Fenced),
         (true, false) => None,
@@ -61,29 +62,29 @@ fn cause_of(case: &Case<'_>, node: &Node<'_>) -> Option<Cause> {
 
 /// Whether a broker is gone and nothing depends on it. Kafka keeps its registration until an operator removes it. This requires seeing
 /// every topic, and some replicas on other brokers.
-pub(super) fn is_retired(case: &Case<'_>, node: &Node<'_>) -> bool {
+pub(super) fn is_retired(case: &Case<'_>, node: &TracedNode<'_>) -> bool {
     let is_unused = !node.is_replica && !matches!(node.role, Some(Role::Active | Role::Voter));
-    (is_unused && node.is_fenced == Some(true) && !node.is_heard() && !node.was_alive())
+    (is_unused && node.is_fenced == Some(true) && !node.responds() && !node.was_alive())
         && case.sighting.scope.topic.is_none()
-        && case.roll.nodes().iter().any(|other| other.is_replica)
+        && case.members.nodes().iter().any(|other| other.is_replica)
         && hidden_topics(case.sighting) == 0
 }
 
 /// Unfenced brokers whose address no broker reports, so they could not be queried.
 pub(super) fn only_logged(case: &Case<'_>) -> Vec<BrokerId> {
-    let is_only_logged = |node: &&Node<'_>| node.address.is_none() && node.is_fenced == Some(false);
-    case.roll.nodes().iter().filter(is_only_logged).map(|node| node.id).collect()
+    let is_only_logged = |node: &&TracedNode<'_>| node.address.is_none() && node.is_fenced == Some(false);
+    case.members.nodes().iter().filter(is_only_logged).map(|node| node.id).collect()
 }
 
-fn was_asked(node: &Node<'_>) -> bool {
-    node.voice.is_some_and(|voice| !matches!(&voice.view, Err(unheard) if unheard.why == Silence::NotAsked))
+fn was_queried(node: &TracedNode<'_>) -> bool {
+    node.voice.is_some_and(|voice| !matches!(&voice.view, Err(failure) if failure.why == Silence::NotAsked))
 }
 
-fn finding(case: &Case<'_>, cause: Cause, nodes: &[&Node<'_>]) -> Finding {
+fn finding(case: &Case<'_>, cause: Cause, nodes: &[&TracedNode<'_>]) -> Finding {
     let ids: Vec<BrokerId> = nodes.iter().map(|node| node.id).collect();
     let (is, it) = if ids.len() == 1 { ("is", "it") } else { ("are", "them") };
     let who = brokers(&ids);
-    let subject = capital(&who);
+    let subject = capitalize(&who);
     let details = described(cause, nodes, case.quorum.is_some());
     let is_registration_known = case.znodes.is_some_and(|znodes| znodes.after.is_ok());
     let (sentence, next) = match cause {
@@ -134,7 +135,7 @@ fn finding(case: &Case<'_>, cause: Cause, nodes: &[&Node<'_>]) -> Finding {
             ),
         ),
         Cause::ControllerOutOfReach => {
-            (format!("{subject} cannot forward requests to an active controller{details}."), out_of_reach_next(case, &who))
+            (format!("{subject} cannot forward requests to an active controller{details}."), unreachable_advice(case, &who))
         }
         Cause::Fenced => (
             format!("{subject} {is} running but fenced{details}. A fenced broker leads no partitions and is not advertised to clients."),
@@ -159,7 +160,7 @@ fn finding(case: &Case<'_>, cause: Cause, nodes: &[&Node<'_>]) -> Finding {
     Finding { cause, nodes: ids, partitions: vec![], partition_count: 0, sentence, next }
 }
 
-fn out_of_reach_next(case: &Case<'_>, who: &str) -> String {
+fn unreachable_advice(case: &Case<'_>, who: &str) -> String {
     if is_some_active(case) {
         format!(
             "Heartbeats use the same path, so the broker may be fenced soon. Check connectivity from {who} to the active controller, \
@@ -171,43 +172,43 @@ fn out_of_reach_next(case: &Case<'_>, who: &str) -> String {
 }
 
 /// Details of the first few nodes, in parentheses.
-fn described(cause: Cause, nodes: &[&Node<'_>], is_quorum_known: bool) -> String {
+fn described(cause: Cause, nodes: &[&TracedNode<'_>], is_quorum_known: bool) -> String {
     let is_one = nodes.len() == 1;
     let described: Vec<String> = nodes
         .iter()
         .take(DESCRIBED_MAX)
         .filter_map(|node| {
-            let words = words(cause, node, is_quorum_known);
-            (!words.is_empty()).then(|| if is_one { words } else { format!("{}: {words}", node.id) })
+            let text = node_details(cause, node, is_quorum_known);
+            (!text.is_empty()).then(|| if is_one { text } else { format!("{}: {text}", node.id) })
         })
         .collect();
     if described.is_empty() { String::new() } else { format!(" ({})", described.join("; ")) }
 }
 
-fn words(cause: Cause, node: &Node<'_>, is_quorum_known: bool) -> String {
-    let silence =
-        node.voice.and_then(|voice| voice.view.as_ref().err()).map(|unheard| format!("{} at {}", unheard.summary(), address(node)));
+fn node_details(cause: Cause, node: &TracedNode<'_>, is_quorum_known: bool) -> String {
+    let failure_text =
+        node.voice.and_then(|voice| voice.view.as_ref().err()).map(|failure| format!("{} at {}", failure.summary(), address(node)));
     let fenced = match (node.is_fenced, node.is_listed()) {
         (Some(true), _) => Some("fenced".to_owned()),
-        (_, false) => Some(if node.is_heard() { "no other broker lists it" } else { "no broker lists it" }.to_owned()),
+        (_, false) => Some(if node.responds() { "no other broker lists it" } else { "no broker lists it" }.to_owned()),
         _ => None,
     };
     let controller = node.voice.and_then(|voice| voice.quorum.as_ref().err()).map(ToString::to_string);
     let parts = match cause {
-        Cause::Undetected | Cause::OutOfReachFromHere => vec![silence, is_quorum_known.then(|| fetches(node.log))],
-        Cause::NotFetching | Cause::Lagging => vec![Some(fetches(node.log)), fenced],
+        Cause::Undetected | Cause::OutOfReachFromHere => vec![failure_text, is_quorum_known.then(|| fetch_summary(node.log))],
+        Cause::NotFetching | Cause::Lagging => vec![Some(fetch_summary(node.log)), fenced],
         Cause::ControllerOutOfReach => vec![controller],
-        Cause::Fenced => vec![fenced.filter(|words| words != "fenced")],
-        _ => vec![silence, fenced],
+        Cause::Fenced => vec![fenced.filter(|text| text != "fenced")],
+        _ => vec![failure_text, fenced],
     };
     parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
 
-fn address(node: &Node<'_>) -> String {
+fn address(node: &TracedNode<'_>) -> String {
     node.address.map_or_else(|| "an unknown address".to_owned(), ToString::to_string)
 }
 
-fn fetches(log: Option<LogCopy>) -> String {
+fn fetch_summary(log: Option<LogProgress>) -> String {
     let Some(log) = log else { return "the active controller has received no fetch from it".to_owned() };
     let last =
         log.fetched_ms_ago.map_or_else(|| "it has not fetched from this controller".to_owned(), |ms| format!("last fetch {} ago", age(ms)));

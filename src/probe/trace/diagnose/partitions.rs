@@ -4,19 +4,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Case, Counts};
+use super::{Case, PartitionCounts};
 use crate::ids::{BrokerId, TopicPartition};
 use crate::kafka::admin::{EligibleReplicas, ErrorCode, PartitionView};
+use crate::probe::trace::comparison::{self, ComparedPartition, PartitionVersion};
 use crate::probe::trace::diagnosis::{Cause, Finding, NoLeader};
-use crate::probe::trace::roll::Speaker;
-use crate::probe::trace::survey::{self, Surveyed, Version};
-use crate::probe::trace::words::{self, brokers, ids, partitions};
+use crate::probe::trace::membership::Speaker;
+use crate::probe::trace::text::{self, brokers, ids, partitions};
 
 /// The maximum number of partitions named in a finding.
 const NAMED_MAX: usize = 5;
 
 /// Partitions with the same problem.
-struct Trouble {
+struct PartitionProblem {
     first: Vec<TopicPartition>,
     count: usize,
     nodes: BTreeSet<BrokerId>,
@@ -24,19 +24,19 @@ struct Trouble {
     example: String,
 }
 
-type Troubles = BTreeMap<Cause, Trouble>;
+type PartitionProblems = BTreeMap<Cause, PartitionProblem>;
 
-pub(super) fn findings(case: &Case<'_>) -> (Vec<Finding>, Counts) {
-    let (mut troubles, mut counts) = (Troubles::new(), Counts::default());
+pub(super) fn findings(case: &Case<'_>) -> (Vec<Finding>, PartitionCounts) {
+    let (mut problems, mut counts) = (PartitionProblems::new(), PartitionCounts::default());
     let mut topics = BTreeSet::new();
-    for surveyed in survey::partitions(case.sighting, &case.roll) {
+    for compared in comparison::partitions(case.sighting, &case.members) {
         counts.partitions += 1;
-        if topics.insert(surveyed.partition.topic.clone()) {
+        if topics.insert(compared.partition.topic.clone()) {
             counts.topics += 1;
         }
-        look_at(case, &surveyed, &mut troubles, &mut counts);
+        check_partition(case, &compared, &mut problems, &mut counts);
     }
-    let mut findings: Vec<Finding> = troubles.into_iter().map(|(cause, trouble)| finding(case, cause, trouble)).collect();
+    let mut findings: Vec<Finding> = problems.into_iter().map(|(cause, problem)| finding(case, cause, problem)).collect();
     if !findings.iter().any(|finding| finding.cause == Cause::BrokersDisagree) {
         findings.extend(different_lists(case));
     }
@@ -44,38 +44,42 @@ pub(super) fn findings(case: &Case<'_>) -> (Vec<Finding>, Counts) {
     (findings, counts)
 }
 
-fn look_at(case: &Case<'_>, surveyed: &Surveyed<'_>, troubles: &mut Troubles, counts: &mut Counts) {
+fn check_partition(case: &Case<'_>, compared: &ComparedPartition<'_>, problems: &mut PartitionProblems, counts: &mut PartitionCounts) {
     let mut add = |cause: Cause, nodes: &[BrokerId], example: &dyn Fn() -> String| {
-        let trouble =
-            troubles.entry(cause).or_insert_with(|| Trouble { first: Vec::new(), count: 0, nodes: BTreeSet::new(), example: example() });
-        trouble.count += 1;
-        trouble.nodes.extend(nodes);
-        if trouble.first.len() < NAMED_MAX {
-            trouble.first.push(surveyed.partition.clone());
+        let problem = problems.entry(cause).or_insert_with(|| PartitionProblem {
+            first: Vec::new(),
+            count: 0,
+            nodes: BTreeSet::new(),
+            example: example(),
+        });
+        problem.count += 1;
+        problem.nodes.extend(nodes);
+        if problem.first.len() < NAMED_MAX {
+            problem.first.push(compared.partition.clone());
         }
     };
-    if surveyed.differs() {
-        let behind: Vec<BrokerId> = surveyed.versions.iter().skip(1).flat_map(|version| node_ids(&version.speakers)).collect();
-        add(Cause::BrokersDisagree, &behind, &|| disagreement(surveyed));
+    if compared.differs() {
+        let behind: Vec<BrokerId> = compared.versions.iter().skip(1).flat_map(|version| node_ids(&version.speakers)).collect();
+        add(Cause::BrokersDisagree, &behind, &|| disagreement(compared));
     }
-    if surveyed.is_behind_log(case.sighting) {
-        add(Cause::BrokersBehind, &[], &|| behind_log(case, surveyed));
+    if compared.is_behind_log(case.sighting) {
+        add(Cause::BrokersBehind, &[], &|| behind_log(case, compared));
     }
-    let Some(view) = surveyed.newest() else { return };
+    let Some(view) = compared.newest() else { return };
     match (view.leader, view.error) {
         (None, Some(ErrorCode::LISTENER_NOT_FOUND)) => add(Cause::ListenerNotFound, &[], &String::new),
         (None, _) => {
-            let eligible = case.sighting.eligible(&surveyed.partition);
+            let eligible = case.sighting.eligible(&compared.partition);
             add(Cause::NoLeader(why_no_leader(view, eligible.as_ref())), &view.replicas, &|| replicas(view, eligible.as_ref()));
         }
         (Some(leader), _) => {
-            match case.sighting.served(leader, &surveyed.partition) {
-                Some(Err(code)) => add(refusal(code), &[leader], &|| asked(leader, view, code)),
+            match case.sighting.served(leader, &compared.partition) {
+                Some(Err(code)) => add(cause_of_error(code), &[leader], &|| describe_error(leader, view, code)),
                 Some(Ok(_)) => {}
-                None => counts.untold += usize::from(case.sighting.served.get(&leader).is_some_and(Result::is_ok)),
+                None => counts.unreported += usize::from(case.sighting.served.get(&leader).is_some_and(Result::is_ok)),
             }
-            counts.reassigned += usize::from(surveyed.is_reassigned(case.sighting));
-            let missing = surveyed.missing(case.sighting);
+            counts.reassigned += usize::from(compared.is_reassigned(case.sighting));
+            let missing = compared.missing(case.sighting);
             if !missing.is_empty() {
                 add(Cause::OutOfSync, &missing, &|| format!("replicas {}, ISR {}", ids(&view.replicas), ids(&view.isr)));
             }
@@ -102,7 +106,7 @@ fn why_no_leader(view: &PartitionView, eligible: Option<&EligibleReplicas>) -> N
     }
 }
 
-fn refusal(code: ErrorCode) -> Cause {
+fn cause_of_error(code: ErrorCode) -> Cause {
     match code {
         ErrorCode::NOT_LEADER_OR_FOLLOWER => Cause::NotLeader,
         ErrorCode::FENCED_LEADER_EPOCH => Cause::FencedEpoch,
@@ -114,7 +118,7 @@ fn refusal(code: ErrorCode) -> Cause {
     }
 }
 
-fn asked(leader: BrokerId, view: &PartitionView, code: ErrorCode) -> String {
+fn describe_error(leader: BrokerId, view: &PartitionView, code: ErrorCode) -> String {
     let epoch = view.leader_epoch.map_or_else(|| "a request without an epoch".to_owned(), |epoch| format!("leader epoch {}", epoch.0));
     format!("broker {leader} returns {code} for {epoch}")
 }
@@ -125,33 +129,33 @@ fn replicas(view: &PartitionView, eligible: Option<&EligibleReplicas>) -> String
 }
 
 /// Contrasts the newest version with the next one.
-fn disagreement(surveyed: &Surveyed<'_>) -> String {
-    let [newest, other, ..] = surveyed.versions.as_slice() else { return String::new() };
-    let shows = |speakers: &[Speaker]| format!("{} {}", brokers(speakers), if speakers.len() == 1 { "reports" } else { "report" });
-    let (here, there) = (words::version(newest, other), words::version(other, newest));
-    format!("{} {here}; {} {there}", shows(&newest.speakers), shows(&other.speakers))
+fn disagreement(compared: &ComparedPartition<'_>) -> String {
+    let [newest, other, ..] = compared.versions.as_slice() else { return String::new() };
+    let reports = |speakers: &[Speaker]| format!("{} {}", brokers(speakers), if speakers.len() == 1 { "reports" } else { "report" });
+    let (here, there) = (text::version(newest, other), text::version(other, newest));
+    format!("{} {here}; {} {there}", reports(&newest.speakers), reports(&other.speakers))
 }
 
 /// Contrasts the metadata log with the brokers' view.
-fn behind_log(case: &Case<'_>, surveyed: &Surveyed<'_>) -> String {
-    let (Some(shown), Some((id, logged))) = (surveyed.versions.first(), case.sighting.logged(&surveyed.partition)) else {
+fn behind_log(case: &Case<'_>, compared: &ComparedPartition<'_>) -> String {
+    let (Some(reported), Some((id, logged))) = (compared.versions.first(), case.sighting.logged(&compared.partition)) else {
         return String::new();
     };
     let of_log = PartitionView {
-        partition: surveyed.partition.partition,
-        error: shown.view.and_then(|view| view.error),
+        partition: compared.partition.partition,
+        error: reported.view.and_then(|view| view.error),
         leader: logged.leader,
         leader_epoch: Some(logged.leader_epoch),
         replicas: logged.replicas.clone(),
         isr: logged.isr.clone(),
-        offline: shown.view.map(|view| view.offline.clone()).unwrap_or_default(),
+        offline: reported.view.map(|view| view.offline.clone()).unwrap_or_default(),
     };
-    let of_log = Version { speakers: [].into(), topic_id: Some(id), view: Some(&of_log) };
+    let of_log = PartitionVersion { speakers: [].into(), topic_id: Some(id), view: Some(&of_log) };
     let store = if case.znodes.is_some() { "ZooKeeper" } else { "the log" };
-    format!("{store} has {}; brokers report {}", words::version(&of_log, shown), words::version(shown, &of_log))
+    format!("{store} has {}; brokers report {}", text::version(&of_log, reported), text::version(reported, &of_log))
 }
 
-const BEHIND_NEXT: &str = "Retry in a second, because brokers apply metadata shortly after fetching it. If this persists, compare the \
+const BEHIND_ADVICE: &str = "Retry in a second, because brokers apply metadata shortly after fetching it. If this persists, compare the \
      nodes' metadata log offsets. If they lag, check the controllers and connectivity to them; otherwise check the broker logs for \
      metadata loader errors.";
 
@@ -159,7 +163,7 @@ const BEHIND_NEXT: &str = "Retry in a second, because brokers apply metadata sho
 fn different_lists(case: &Case<'_>) -> Option<Finding> {
     let mut lists: BTreeMap<Vec<BrokerId>, Vec<Speaker>> = BTreeMap::new();
     for (address, view) in case.sighting.views() {
-        lists.entry(view.brokers.iter().map(|broker| broker.id).collect()).or_default().push(case.roll.speaker(address));
+        lists.entry(view.brokers.iter().map(|broker| broker.id).collect()).or_default().push(case.members.speaker(address));
     }
     if lists.len() < 2 {
         return None;
@@ -167,21 +171,21 @@ fn different_lists(case: &Case<'_>) -> Option<Finding> {
     let most = lists.values().map(Vec::len).max()?;
     let minority = lists.values().filter(|speakers| speakers.len() < most).flat_map(|speakers| node_ids(speakers)).collect();
     let verb = |speakers: &[Speaker]| if speakers.len() == 1 { "lists" } else { "list" };
-    let told: Vec<String> = lists.iter().map(|(listed, who)| format!("{} {} {}", brokers(who), verb(who), ids(listed))).collect();
-    let sentence = format!("Brokers disagree about cluster membership: {}.", told.join("; "));
-    Some(Finding { nodes: minority, ..Finding::new(Cause::BrokersDisagree, sentence, DISAGREE_NEXT) })
+    let descriptions: Vec<String> = lists.iter().map(|(listed, who)| format!("{} {} {}", brokers(who), verb(who), ids(listed))).collect();
+    let sentence = format!("Brokers disagree about cluster membership: {}.", descriptions.join("; "));
+    Some(Finding { nodes: minority, ..Finding::new(Cause::BrokersDisagree, sentence, DISAGREE_ADVICE) })
 }
 
-const DISAGREE_NEXT: &str = "Retry in a second, because a change may still be propagating. If this persists, check the metadata log \
+const DISAGREE_ADVICE: &str = "Retry in a second, because a change may still be propagating. If this persists, check the metadata log \
      offset of the broker that reports the older state. If it has caught up, check its log for metadata loader errors and restart \
      it.";
 
 /// Reports a requested topic or partition that no broker knows.
-fn unknown_name(case: &Case<'_>, counts: &Counts) -> Option<Finding> {
+fn unknown_name(case: &Case<'_>, counts: &PartitionCounts) -> Option<Finding> {
     let topic = case.sighting.scope.topic.as_ref()?;
-    let heard: Vec<BrokerId> = case.roll.nodes().iter().filter(|node| node.is_heard()).map(|node| node.id).collect();
-    let who = if heard.is_empty() { "any responding broker".to_owned() } else { brokers(&heard) };
-    let (cause, sentence, next) = match survey::topic_refusal(case.sighting) {
+    let responding: Vec<BrokerId> = case.members.nodes().iter().filter(|node| node.responds()).map(|node| node.id).collect();
+    let who = if responding.is_empty() { "any responding broker".to_owned() } else { brokers(&responding) };
+    let (cause, sentence, next) = match comparison::topic_error(case.sighting) {
         Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => return None,
         // The metadata log has the topic, so the brokers are behind.
         Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) if counts.partitions > 0 => return None,
@@ -203,15 +207,15 @@ fn unknown_name(case: &Case<'_>, counts: &Counts) -> Option<Finding> {
     Some(Finding::new(cause, sentence, next))
 }
 
-fn finding(case: &Case<'_>, cause: Cause, trouble: Trouble) -> Finding {
-    let Trouble { first, count, nodes, example } = trouble;
+fn finding(case: &Case<'_>, cause: Cause, problem: PartitionProblem) -> Finding {
+    let PartitionProblem { first, count, nodes, example } = problem;
     let nodes: Vec<BrokerId> = nodes.into_iter().collect();
     let example = if count > 1 { format!("for {}, {example}", first[0]) } else { example };
     let (which, who) = (partitions(&first[0], count), brokers(&nodes));
     let (has, is) = if count == 1 { ("has", "is") } else { ("have", "are") };
     let (sentence, next) = match cause {
-        Cause::BrokersDisagree => (format!("Brokers disagree about {which}: {example}."), DISAGREE_NEXT.to_owned()),
-        Cause::BrokersBehind => (format!("All brokers lag behind {} for {which}: {example}.", case.store()), BEHIND_NEXT.to_owned()),
+        Cause::BrokersDisagree => (format!("Brokers disagree about {which}: {example}."), DISAGREE_ADVICE.to_owned()),
+        Cause::BrokersBehind => (format!("All brokers lag behind {} for {which}: {example}.", case.store()), BEHIND_ADVICE.to_owned()),
         Cause::NoLeader(why) => no_leader(why, &which, &nodes, has, &example),
         Cause::ListenerNotFound => (
             format!(
@@ -249,7 +253,7 @@ fn finding(case: &Case<'_>, cause: Cause, trouble: Trouble) -> Finding {
         ),
         Cause::OutOfSync => (
             format!("{which} {is} under-replicated: {example}."),
-            out_of_sync_next(&who, case.sighting.log.is_ok() || case.znodes.is_some()),
+            out_of_sync_advice(&who, case.sighting.log.is_ok() || case.znodes.is_some()),
         ),
         _ => (format!("{which} {is} unavailable: {example}."), format!("Check the server log of {who} for this error.")),
     };
@@ -257,7 +261,7 @@ fn finding(case: &Case<'_>, cause: Cause, trouble: Trouble) -> Finding {
 }
 
 /// Without the metadata log, replicas that a reassignment adds look like those that have fallen behind.
-fn out_of_sync_next(who: &str, is_log_read: bool) -> String {
+fn out_of_sync_advice(who: &str, is_log_read: bool) -> String {
     let perhaps = if is_log_read { "" } else { " A reassignment may also be adding these replicas; use --controller to find out." };
     format!(
         "Check {who}: the replicas may be offline, slow or catching up after a restart.{perhaps} Writes with acks=all are rejected when \

@@ -1,28 +1,28 @@
 //! Findings and advice for ZooKeeper mode, where a broker is the controller and sends its changes to the others.
 
 use super::Case;
-use crate::digits::capital;
+use crate::digits::capitalize;
 use crate::ids::BrokerId;
 use crate::kafka::zookeeper::{Metadata, ReadError};
 use crate::probe::trace::diagnosis::{Cause, Finding};
-use crate::probe::trace::roll::Node;
-use crate::probe::trace::words::brokers;
-use crate::probe::trace::zookeeper::{Unusable, Znodes};
+use crate::probe::trace::membership::TracedNode;
+use crate::probe::trace::text::brokers;
+use crate::probe::trace::zookeeper::{ZnodeError, Znodes};
 
 const BLOCKED: &str = "Running leaders keep serving clients, but leader elections, ISR changes and topic changes are blocked.";
 
-const STALE_NEXT: &str = "Retry in a second, because the controller sends a change to the brokers after writing it to ZooKeeper. If this \
+const STALE_ADVICE: &str = "Retry in a second, because the controller sends a change to the brokers after writing it to ZooKeeper. If this \
      persists, check controller.log and state-change.log on the controller, and its connectivity to each broker's inter-broker listener.";
 
 pub(super) fn findings(case: &Case<'_>, znodes: &Znodes) -> Vec<Finding> {
     let ensemble = &znodes.ensemble;
     let found = match &znodes.after {
-        Err(Unusable::OtherCluster(id)) => Some(Finding::new(
+        Err(ZnodeError::OtherCluster(id)) => Some(Finding::new(
             Cause::TwoClusters,
             format!("ZooKeeper at {ensemble} holds the cluster {id}, but the brokers belong to another."),
             "Give --zookeeper the brokers' value of zookeeper.connect, including its chroot path.",
         )),
-        Err(Unusable::Read(ReadError::NoQuorum)) => Some(Finding::new(
+        Err(ZnodeError::Read(ReadError::NoQuorum)) => Some(Finding::new(
             Cause::NoMajority,
             format!("ZooKeeper at {ensemble} is running but has no quorum. {BLOCKED}"),
             "Start the ZooKeeper servers that are down, or restore the network between them. If only some servers were given, the \
@@ -43,14 +43,14 @@ fn of_controller(case: &Case<'_>, before: Option<&Metadata>, after: &Metadata) -
     // Brokers cannot know of an election that took place while they were queried.
     before.filter(|before| (before.controller(), before.controller_epoch) == (Some(controller), after.controller_epoch))?;
     // During a migration the controller is a KRaft node, and brokers name a random broker instead.
-    let names_another = |node: &&Node<'_>| {
+    let names_another = |node: &&TracedNode<'_>| {
         let cluster = node.voice.and_then(|voice| voice.cluster.as_ref().ok());
         after.is_registered(controller) && cluster.is_some_and(|cluster| cluster.controller != Some(controller))
     };
-    let nodes: Vec<BrokerId> = case.roll.nodes().iter().filter(names_another).map(|node| node.id).collect();
-    let (subject, verb) = (capital(&brokers(&nodes)), if nodes.len() == 1 { "does" } else { "do" });
+    let nodes: Vec<BrokerId> = case.members.nodes().iter().filter(names_another).map(|node| node.id).collect();
+    let (subject, verb) = (capitalize(&brokers(&nodes)), if nodes.len() == 1 { "does" } else { "do" });
     let sentence = format!("{subject} {verb} not know that broker {controller} is the controller.");
-    (!nodes.is_empty()).then(|| Finding { nodes, ..Finding::new(Cause::BrokersDisagree, sentence, STALE_NEXT) })
+    (!nodes.is_empty()).then(|| Finding { nodes, ..Finding::new(Cause::BrokersDisagree, sentence, STALE_ADVICE) })
 }
 
 /// Replaces the advice that assumes KRaft.
@@ -67,7 +67,7 @@ pub(super) fn adapt(finding: &mut Finding, znodes: &Znodes) {
             );
         }
         Cause::BrokersBehind | Cause::BrokersDisagree | Cause::NotLeader | Cause::FencedEpoch | Cause::UnknownEpoch => {
-            STALE_NEXT.clone_into(&mut finding.next);
+            STALE_ADVICE.clone_into(&mut finding.next);
         }
         _ => {}
     }
@@ -76,14 +76,14 @@ pub(super) fn adapt(finding: &mut Finding, znodes: &Znodes) {
 /// What would let the next attempt read the znodes.
 pub(super) fn how_to_read(znodes: &Znodes) -> Option<&'static str> {
     Some(match znodes.after.as_ref().err()? {
-        Unusable::Read(ReadError::NoKafka | ReadError::Malformed { .. }) => {
+        ZnodeError::Read(ReadError::NoKafka | ReadError::Malformed { .. }) => {
             "Give --zookeeper the brokers' value of zookeeper.connect, including its chroot path, such as HOST:2181/kafka."
         }
-        Unusable::Read(ReadError::Denied(_)) => "chaos does not authenticate to ZooKeeper, so Kafka's znodes must be world-readable.",
-        Unusable::Read(_) => {
+        ZnodeError::Read(ReadError::Denied(_)) => "chaos does not authenticate to ZooKeeper, so Kafka's znodes must be world-readable.",
+        ZnodeError::Read(_) => {
             "Check that --zookeeper names a plaintext client port of ZooKeeper 3.6 or later. If ZooKeeper is down, leader elections are \
              blocked until it returns."
         }
-        Unusable::Incomplete | Unusable::OtherCluster(_) | Unusable::KRaft => return None,
+        ZnodeError::Incomplete | ZnodeError::OtherCluster(_) | ZnodeError::KRaft => return None,
     })
 }

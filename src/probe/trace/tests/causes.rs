@@ -1,16 +1,16 @@
 //! Tests of the causes that concern nodes and addresses, alone and combined.
 
-use super::world::*;
+use super::fixture::*;
 use super::{check, diagnosed};
 use crate::ids::BrokerId;
 use crate::kafka::admin::ErrorCode;
 use crate::probe::trace::diagnose;
 use crate::probe::trace::diagnosis::{Cause, NoLeader, Outcome};
-use crate::probe::trace::sighting::{Sighting, Silence, Unheard, View};
+use crate::probe::trace::observation::{Sighting, Silence, Unheard, View};
 use crate::record::layer::Layer;
 
 #[test]
-fn a_healthy_cluster_leaves_the_client() {
+fn a_healthy_cluster_points_to_the_client() {
     let diagnosis = diagnose(&healthy());
     assert_eq!((diagnosis.outcome, diagnosis.layer()), (Outcome::Healthy, None), "{:#?}", diagnosis.findings);
     assert_eq!(
@@ -21,12 +21,12 @@ fn a_healthy_cluster_leaves_the_client() {
 }
 
 #[test]
-fn nodes_that_are_gone_cut_off_or_not_noticed() {
+fn down_isolated_and_undetected_nodes_are_diagnosed() {
     check(&[
         (
             "paused: silent, and the controller has not noticed",
             |s| {
-                silence(s, &[3]);
+                time_out(s, &[3]);
                 last_fetch(s, 3, 4_200);
             },
             Cause::Undetected,
@@ -35,7 +35,7 @@ fn nodes_that_are_gone_cut_off_or_not_noticed() {
         ),
         (
             "its advertised address is out of reach from here",
-            |s| silence(s, &[3]),
+            |s| time_out(s, &[3]),
             Cause::OutOfReachFromHere,
             &[3],
             "Broker 3 is unreachable from this host (timed out at b3:9092, last fetch 0.3 s ago at offset 500)",
@@ -43,7 +43,7 @@ fn nodes_that_are_gone_cut_off_or_not_noticed() {
         (
             "down, and noticed",
             |s| {
-                silence(s, &[3]);
+                time_out(s, &[3]);
                 fence(s, &[1, 2], 3);
                 last_fetch(s, 3, 60_000);
             },
@@ -54,8 +54,8 @@ fn nodes_that_are_gone_cut_off_or_not_noticed() {
         (
             "down, and noticed, before Kafka 4.0",
             |s| {
-                silence(s, &[3]);
-                forget(s, &[1, 2], 3);
+                time_out(s, &[3]);
+                unlist(s, &[1, 2], 3);
                 last_fetch(s, 3, 60_000);
             },
             Cause::Down,
@@ -98,7 +98,7 @@ fn nodes_that_are_gone_cut_off_or_not_noticed() {
         (
             "two at once",
             |s| {
-                silence(s, &[2, 3]);
+                time_out(s, &[2, 3]);
                 edit_quorum(s, |quorum| quorum.voters.truncate(1));
             },
             Cause::Undetected,
@@ -109,11 +109,11 @@ fn nodes_that_are_gone_cut_off_or_not_noticed() {
 }
 
 #[test]
-fn addresses_that_lead_nowhere_or_elsewhere() {
+fn unreachable_and_foreign_addresses_are_diagnosed() {
     check(&[
         (
             "nobody",
-            |s| silence(s, &[1, 2, 3]),
+            |s| time_out(s, &[1, 2, 3]),
             Cause::NobodyAnswers,
             &[],
             "None of the 3 addresses responds as a broker: b1:9092 (timed out), b2:9092",
@@ -122,7 +122,7 @@ fn addresses_that_lead_nowhere_or_elsewhere() {
             "a controller's listener",
             |s| {
                 s.voices.truncate(1);
-                s.voices[0].view = Err(unheard(Silence::Unsupported));
+                s.voices[0].view = Err(failure(Silence::Unsupported));
             },
             Cause::NobodyAnswers,
             &[],
@@ -130,31 +130,31 @@ fn addresses_that_lead_nowhere_or_elsewhere() {
         ),
         (
             "one of those given",
-            |s| stranger(s, Err(unheard(Silence::Closed))),
+            |s| extra_bootstrap(s, Err(failure(Silence::Closed))),
             Cause::BootstrapSilent,
             &[],
             "A bootstrap address does not respond as a broker: lb:9092 (connection closed).",
         ),
         (
             "another cluster",
-            |s| stranger(s, Ok(View { cluster_id: Some("test".into()), ..View::default() })),
+            |s| extra_bootstrap(s, Ok(View { cluster_id: Some("test".into()), ..View::default() })),
             Cause::TwoClusters,
             &[],
             "b1:9092, b2:9092 and b3:9092 to prod and lb:9092 to test",
         ),
     ]);
-    let hint = diagnosed(|s| s.voices.iter_mut().for_each(|voice| voice.view = Err(unheard(Silence::Unsupported)))).next;
+    let hint = diagnosed(|s| s.voices.iter_mut().for_each(|voice| voice.view = Err(failure(Silence::Unsupported)))).next;
     assert!(hint.contains("Pass it to --controller"), "{hint}");
 }
 
 #[test]
-fn what_could_not_be_asked_is_unknown_and_not_well() {
+fn a_failed_query_makes_the_outcome_unknown() {
     type Unknown = (&'static str, fn(&mut Sighting), &'static str);
     let rows: [Unknown; 5] = [
         ("may not be told", |s| no_quorum(s, &[1, 2, 3], Silence::Denied), "the metadata quorum (Denied)"),
         (
             "a leader does not say",
-            |s| drop(s.served.insert(BrokerId(2), Err(unheard(Silence::Silent)))),
+            |s| drop(s.served.insert(BrokerId(2), Err(failure(Silence::Silent)))),
             "whether broker 2 serves the partitions it leads",
         ),
         (
@@ -165,10 +165,10 @@ fn what_could_not_be_asked_is_unknown_and_not_well() {
         ("too many partitions", |s| s.partitions_left_out = 12_000, "the availability of 12,000 partitions (query limit exceeded)"),
         ("too many brokers", |s| s.brokers_left_out = 3, "3 brokers (query limit exceeded)"),
     ];
-    for (name, spoil, words) in rows {
-        let diagnosis = diagnosed(spoil);
+    for (name, inject, text) in rows {
+        let diagnosis = diagnosed(inject);
         assert_eq!((diagnosis.outcome, diagnosis.findings.len()), (Outcome::Unknown, 0), "{name}: {diagnosis:#?}");
-        assert!(diagnosis.sentence.contains(words) && diagnosis.unknown[0].contains(words), "{name}: {diagnosis:#?}");
+        assert!(diagnosis.sentence.contains(text) && diagnosis.unknown[0].contains(text), "{name}: {diagnosis:#?}");
     }
     // A broker beyond the query limit is unknown, whether or not it is fenced.
     let fenced = diagnosed(|s| {
@@ -194,9 +194,9 @@ fn what_could_not_be_asked_is_unknown_and_not_well() {
 }
 
 #[test]
-fn what_explains_others_comes_first_and_the_rest_is_told_too() {
+fn the_root_cause_comes_first_and_other_findings_follow() {
     let diagnosis = diagnosed(|s| {
-        silence(s, &[3]);
+        time_out(s, &[3]);
         fence(s, &[1, 2], 3);
         last_fetch(s, 3, 60_000);
         for index in 0..3 {
@@ -211,9 +211,9 @@ fn what_explains_others_comes_first_and_the_rest_is_told_too() {
 }
 
 #[test]
-fn only_what_a_passing_change_looks_like_is_worth_a_second_look() {
-    assert!(diagnosed(|s| refuse(s, 1, 0, 6)).may_pass());
-    assert!(!diagnosed(|s| refuse(s, 1, 0, 56)).may_pass());
+fn only_transient_causes_call_for_another_round() {
+    assert!(diagnosed(|s| reject(s, 1, 0, 6)).may_pass());
+    assert!(!diagnosed(|s| reject(s, 1, 0, 56)).may_pass());
     assert!(!diagnose(&healthy()).may_pass());
 }
 

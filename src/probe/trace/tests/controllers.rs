@@ -1,14 +1,14 @@
 //! Tests of the causes that concern controllers, including inconclusive responses.
 
-use super::world::*;
+use super::fixture::*;
 use super::{check, diagnosed};
 use crate::ids::HostPort;
 use crate::kafka::admin::ErrorCode;
 use crate::probe::trace::diagnosis::{Cause, Diagnosis};
-use crate::probe::trace::sighting::{Sighting, Silence};
+use crate::probe::trace::observation::{Sighting, Silence};
 
 #[test]
-fn controllers_that_cannot_commit() {
+fn controllers_that_cannot_commit_are_diagnosed() {
     let controller = |port| HostPort::new("c", port);
     check(&[
         (
@@ -21,7 +21,7 @@ fn controllers_that_cannot_commit() {
         (
             "two of three nodes are paused",
             |s| {
-                silence(s, &[2, 3]);
+                time_out(s, &[2, 3]);
                 no_quorum(s, &[1], Silence::Refused(ErrorCode::REQUEST_TIMED_OUT));
             },
             Cause::NoActiveController,
@@ -31,7 +31,7 @@ fn controllers_that_cannot_commit() {
         (
             "the last one is alone, and does not know it yet",
             |s| {
-                silence(s, &[2, 3]);
+                time_out(s, &[2, 3]);
                 last_fetch(s, 2, 3_500);
                 last_fetch(s, 3, 3_500);
             },
@@ -55,17 +55,17 @@ fn controllers_that_cannot_commit() {
     let diagnosis = diagnosed(|s| {
         no_quorum(s, &[1, 2, 3], Silence::Silent);
         s.controllers = vec![
-            (controller(1), Err(unheard(Silence::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER)))),
-            (controller(2), Err(unheard(Silence::Silent))),
-            (controller(3), Err(unheard(Silence::Unreachable))),
+            (controller(1), Err(failure(Silence::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER)))),
+            (controller(2), Err(failure(Silence::Silent))),
+            (controller(3), Err(failure(Silence::Unreachable))),
         ];
     });
-    let words = "1 controller reported that it is not active; c:2 (timed out) and c:3 (connection failed) did not respond";
-    assert!(diagnosis.sentence.contains(words), "{}", diagnosis.sentence);
+    let text = "1 controller reported that it is not active; c:2 (timed out) and c:3 (connection failed) did not respond";
+    assert!(diagnosis.sentence.contains(text), "{}", diagnosis.sentence);
 }
 
 #[test]
-fn one_broker_that_reaches_no_controller_is_the_odd_one_and_not_the_last_word() {
+fn one_broker_without_a_controller_does_not_prove_that_none_is_active() {
     let rows = [
         (Silence::Denied, "Check connectivity from broker 3 to the active controller"),
         (Silence::Malformed, "Use --controller to find out whether a controller is active"),
@@ -81,12 +81,12 @@ fn one_broker_that_reaches_no_controller_is_the_odd_one_and_not_the_last_word() 
         assert!(diagnosis.next.contains(next), "{}", diagnosis.next);
         assert!(diagnosis.unknown[0].contains("the metadata quorum"), "{diagnosis:#?}");
     }
-    let refusal = || vec![(HostPort::new("c", 1), Err(unheard(Silence::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER))))];
+    let inactive = || vec![(HostPort::new("c", 1), Err(failure(Silence::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER))))];
     let first = |others: Silence, third: Silence| {
         let diagnosis = diagnosed(|s| {
             no_quorum(s, &[1, 2], others);
             no_quorum(s, &[3], third);
-            s.controllers = refusal();
+            s.controllers = inactive();
         });
         diagnosis.findings.first().map(|finding| finding.cause)
     };
@@ -96,35 +96,35 @@ fn one_broker_that_reaches_no_controller_is_the_odd_one_and_not_the_last_word() 
 }
 
 #[test]
-fn several_controllers_that_all_say_no_are_believed_without_a_broker() {
+fn several_inactive_controllers_are_conclusive_without_a_broker() {
     let diagnosed = |not_active: u16, silent: u16, brokers: fn(&mut Sighting)| {
         diagnosed(|s| {
             brokers(s);
-            let answer = |port| if port <= not_active { Silence::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER) } else { Silence::Silent };
-            s.controllers = (1..=not_active + silent).map(|port| (HostPort::new("c", port), Err(unheard(answer(port))))).collect();
+            let why = |port| if port <= not_active { Silence::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER) } else { Silence::Silent };
+            s.controllers = (1..=not_active + silent).map(|port| (HostPort::new("c", port), Err(failure(why(port))))).collect();
         })
     };
     let causes = |diagnosis: Diagnosis| diagnosis.findings.into_iter().map(|finding| finding.cause).collect::<Vec<_>>();
-    let nobody: fn(&mut Sighting) = |s| silence(s, &[1, 2, 3]);
-    assert_eq!(causes(diagnosed(3, 0, nobody)), [Cause::NobodyAnswers, Cause::NoActiveController]);
-    assert_eq!(causes(diagnosed(1, 0, nobody)), [Cause::NobodyAnswers], "another may be active");
-    assert_eq!(causes(diagnosed(2, 1, nobody)), [Cause::NobodyAnswers], "the silent one may be active");
+    let all_silent: fn(&mut Sighting) = |s| time_out(s, &[1, 2, 3]);
+    assert_eq!(causes(diagnosed(3, 0, all_silent)), [Cause::NobodyAnswers, Cause::NoActiveController]);
+    assert_eq!(causes(diagnosed(1, 0, all_silent)), [Cause::NobodyAnswers], "another may be active");
+    assert_eq!(causes(diagnosed(2, 1, all_silent)), [Cause::NobodyAnswers], "the silent one may be active");
     assert_eq!(causes(diagnosed(3, 0, |s| no_quorum(s, &[1, 2, 3], Silence::Denied))), [], "brokers have reached one, which denied");
 
-    let unsaid = diagnosed(2, 0, |s| no_quorum(s, &[1, 2, 3], Silence::Malformed));
+    let inconclusive = diagnosed(2, 0, |s| no_quorum(s, &[1, 2, 3], Silence::Malformed));
     assert_eq!(
-        unsaid.sentence,
+        inconclusive.sentence,
         "None of the specified controllers is active: 2 controllers reported that they are not active. Unless another controller is \
          active, cluster metadata cannot change."
     );
 }
 
 #[test]
-fn an_active_controller_that_only_controllers_reach_is_one() {
+fn a_controller_that_no_broker_reaches_still_counts_as_active() {
     let diagnosis = diagnosed(|s| {
-        let told = s.voices[0].quorum.clone();
+        let quorum = s.voices[0].quorum.clone();
         no_quorum(s, &[1, 2, 3], Silence::Silent);
-        s.controllers = vec![(HostPort::new("c", 1), told)];
+        s.controllers = vec![(HostPort::new("c", 1), quorum)];
     });
     assert_eq!(diagnosis.findings[0].cause, Cause::ControllerOutOfReach);
     assert_eq!(diagnosis.findings[0].nodes, ids(&[1, 2, 3]));

@@ -1,20 +1,20 @@
 //! Tests of the changes that watch mode reports.
 
-use super::world::*;
+use super::fixture::*;
 use crate::ids::{BrokerId, LeaderEpoch};
-use crate::probe::trace::sighting::{Sighting, Silence};
+use crate::probe::trace::observation::{Sighting, Silence};
 use crate::probe::trace::{Change, changes, diagnose};
 
 /// The change lines from a healthy cluster to this one, without the overall diagnosis.
-fn lines(spoil: impl Fn(&mut Sighting)) -> Vec<String> {
+fn lines(inject: impl Fn(&mut Sighting)) -> Vec<String> {
     let (before, mut after) = (healthy(), healthy());
-    spoil(&mut after);
+    inject(&mut after);
     between(&before, &after)
 }
 
 fn between(before: &Sighting, after: &Sighting) -> Vec<String> {
-    let told = changes((before, &diagnose(before)), (after, &diagnose(after)));
-    let lines = told.iter().map(Change::line);
+    let found = changes((before, &diagnose(before)), (after, &diagnose(after)));
+    let lines = found.iter().map(Change::line);
     lines.filter(|line| !line.starts_with("now: ")).collect()
 }
 
@@ -38,7 +38,7 @@ fn every_kind_of_change_has_its_line() {
         ),
         (
             |s| {
-                silence(s, &[3]);
+                time_out(s, &[3]);
                 fence(s, &[1, 2], 3);
                 last_fetch(s, 3, 20_000);
             },
@@ -68,39 +68,39 @@ fn every_kind_of_change_has_its_line() {
             },
             &["brokers 1 and 2 report orders: partitions 3 -> 4"],
         ),
-        (|s| refuse(s, 1, 0, 75), &["orders/0: broker 1 returns UNKNOWN_LEADER_EPOCH (75)"]),
+        (|s| reject(s, 1, 0, 75), &["orders/0: broker 1 returns UNKNOWN_LEADER_EPOCH (75)"]),
     ];
-    for (spoil, expected) in rows {
-        assert_eq!(lines(spoil), expected);
+    for (inject, expected) in rows {
+        assert_eq!(lines(inject), expected);
     }
 }
 
 #[test]
-fn a_refusal_that_is_over_is_told_only_if_the_leader_serves() {
-    let mut refused = healthy();
-    refuse(&mut refused, 1, 0, 6);
-    assert_eq!(between(&refused, &healthy()), ["orders/0: available again"]);
+fn the_end_of_an_error_is_reported_only_if_the_leader_serves() {
+    let mut rejected = healthy();
+    reject(&mut rejected, 1, 0, 6);
+    assert_eq!(between(&rejected, &healthy()), ["orders/0: available again"]);
     let mut silent = healthy();
-    silence(&mut silent, &[1]);
-    assert!(!between(&refused, &silent).iter().any(|line| line.contains("available")));
+    time_out(&mut silent, &[1]);
+    assert!(!between(&rejected, &silent).iter().any(|line| line.contains("available")));
 }
 
 #[test]
-fn what_always_moves_is_no_change_and_the_diagnosis_is_told_once() {
+fn offsets_and_ages_are_not_changes_and_the_diagnosis_is_reported_once() {
     let (mut early, mut late) = (healthy(), healthy());
     for (sighting, ms) in [(&mut early, 5_000), (&mut late, 9_000)] {
-        silence(sighting, &[3]);
+        time_out(sighting, &[3]);
         last_fetch(sighting, 3, ms);
         edit_quorum(sighting, |quorum| quorum.high_watermark += ms);
     }
     assert_ne!(diagnose(&early).sentence, diagnose(&late).sentence);
     assert_eq!(changes((&early, &diagnose(&early)), (&late, &diagnose(&late))), []);
-    let told = changes((&healthy(), &diagnose(&healthy())), (&early, &diagnose(&early)));
-    assert!(told.last().unwrap().text.starts_with("now: Broker 3 is not responding"), "{told:?}");
+    let found = changes((&healthy(), &diagnose(&healthy())), (&early, &diagnose(&early)));
+    assert!(found.last().unwrap().text.starts_with("now: Broker 3 is not responding"), "{found:?}");
 }
 
 #[test]
-fn thousands_of_changes_are_counted_beyond_some() {
+fn changes_beyond_the_limit_are_only_counted() {
     let many = |epoch| {
         let mut sighting = healthy();
         let partitions: Vec<_> = (0..3_000)
@@ -110,11 +110,11 @@ fn thousands_of_changes_are_counted_beyond_some() {
                 ..partition(index)
             })
             .collect();
-        let shown = std::sync::Arc::new(topic("many", partitions));
-        [1, 2, 3].into_iter().for_each(|id| view_of(&mut sighting, id).topics = vec![std::sync::Arc::clone(&shown)]);
+        let shared = std::sync::Arc::new(topic("many", partitions));
+        [1, 2, 3].into_iter().for_each(|id| view_of(&mut sighting, id).topics = vec![std::sync::Arc::clone(&shared)]);
         sighting
     };
-    let told = between(&many(1), &many(2));
-    assert_eq!(told.len(), 51);
-    assert_eq!(told[50], "and 2,950 similar changes");
+    let found = between(&many(1), &many(2));
+    assert_eq!(found.len(), 51);
+    assert_eq!(found[50], "and 2,950 similar changes");
 }

@@ -2,20 +2,20 @@
 
 use std::sync::Arc;
 
-use super::world::*;
+use super::fixture::*;
 use super::{check, diagnosed};
 use crate::ids::BrokerId;
 use crate::kafka::admin::{BrokerView, ClusterView, ErrorCode, ReplicaView, TopicView};
 use crate::probe::trace::diagnosis::{Cause, Outcome};
 use crate::probe::trace::hidden;
-use crate::probe::trace::sighting::{Sighting, Silence, Unheard, Voice};
+use crate::probe::trace::observation::{Sighting, Silence, Unheard, Voice};
 
 /// Broker 4 is registered, fenced and unreachable.
 fn retire(sighting: &mut Sighting) {
     for cluster in sighting.voices.iter_mut().filter_map(|voice| voice.cluster.as_mut().ok()) {
         cluster.brokers.push(BrokerView { id: BrokerId(4), listener: address(4), rack: None, is_fenced: true });
     }
-    let gone = || unheard(Silence::Unreachable);
+    let gone = || failure(Silence::Unreachable);
     sighting.voices.push(Voice { address: address(4), view: Err(gone()), cluster: Err(gone()), quorum: Err(gone()) });
 }
 
@@ -27,7 +27,7 @@ fn a_retired_broker_is_a_remark_unless_something_may_depend_on_it() {
     let dependencies: [fn(&mut Sighting); 4] = [
         |s| edit(s, &[1, 2, 3], 0, |p| p.replicas.push(BrokerId(4))),
         |s| edit_quorum(s, |quorum| quorum.voters.push(ReplicaView { last_fetch_ms: None, ..replica(4) })),
-        |s| ask_for(s, "orders", None),
+        |s| scope_to(s, "orders", None),
         |s| omit_topics(s, ErrorCode::TOPIC_AUTHORIZATION_FAILED),
     ];
     for depend in dependencies {
@@ -72,7 +72,7 @@ fn the_advice_depends_on_why_the_quorum_is_unknown() {
     }
     let blocked = diagnosed(|s| {
         no_quorum(s, &[1, 2], Silence::Denied);
-        silence(s, &[3]);
+        time_out(s, &[3]);
     });
     assert!(blocked.findings[0].cause == Cause::Undetected && blocked.next.starts_with("Check advertised.listeners"), "{blocked:#?}");
 }

@@ -1,11 +1,11 @@
 //! Tests of what the metadata log adds to the brokers' responses.
 
-use super::world::*;
+use super::fixture::*;
 use super::{check, diagnosed};
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex};
 use crate::kafka::admin::ErrorCode;
 use crate::probe::trace::diagnosis::{Cause, Outcome};
-use crate::probe::trace::sighting::Sighting;
+use crate::probe::trace::observation::Sighting;
 
 #[test]
 fn replicas_that_a_reassignment_adds_are_not_missing() {
@@ -30,7 +30,7 @@ fn replicas_that_a_reassignment_adds_are_not_missing() {
 }
 
 #[test]
-fn what_the_controllers_log_has_and_no_broker_shows() {
+fn brokers_that_lag_behind_the_metadata_log_are_diagnosed() {
     check(&[
         (
             "another leader",
@@ -62,7 +62,7 @@ fn what_the_controllers_log_has_and_no_broker_shows() {
             "the topic that was asked for",
             |s| {
                 logged(s, |_| {});
-                ask_for(s, "orders", Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION));
+                scope_to(s, "orders", Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION));
             },
             Cause::BrokersBehind,
             &[],
@@ -72,7 +72,7 @@ fn what_the_controllers_log_has_and_no_broker_shows() {
             "the partition that was asked for",
             |s| {
                 logged(s, |_| {});
-                ask_for(s, "orders", None);
+                scope_to(s, "orders", None);
                 s.scope.partition = Some(PartitionIndex(2));
                 [1, 2, 3].into_iter().for_each(|id| drop(std::sync::Arc::make_mut(&mut view_of(s, id).topics[0]).partitions.pop()));
             },
@@ -84,10 +84,10 @@ fn what_the_controllers_log_has_and_no_broker_shows() {
             "a topic that was made anew",
             |s| {
                 logged(s, |_| {});
-                let made_before = crate::ids::TopicId(uuid::Uuid::from_u128(6));
+                let old_id = crate::ids::TopicId(uuid::Uuid::from_u128(6));
                 for id in [1, 2, 3] {
                     let old = std::sync::Arc::make_mut(&mut view_of(s, id).topics[0]);
-                    old.id = Some(made_before);
+                    old.id = Some(old_id);
                     old.partitions.iter_mut().for_each(|partition| partition.leader_epoch = Some(LeaderEpoch(40)));
                 }
             },
@@ -97,16 +97,16 @@ fn what_the_controllers_log_has_and_no_broker_shows() {
         ),
     ]);
     // Neither a different ISR order nor a log that is older than the brokers' view is a problem.
-    for spoil in [
+    for inject in [
         |s: &mut Sighting| logged(s, |p| p.isr = ids(&[3, 1, 2])),
         |s: &mut Sighting| logged(s, |p| (p.leader, p.leader_epoch) = (BrokerId(2), 3)),
     ] {
-        assert_eq!(diagnosed(spoil).outcome, Outcome::Healthy);
+        assert_eq!(diagnosed(inject).outcome, Outcome::Healthy);
     }
 }
 
 #[test]
-fn a_log_with_records_that_may_be_committed_puts_nobody_behind() {
+fn brokers_are_not_behind_while_records_are_pending() {
     // Brokers may learn of a commit first, such as a new ISR in the same epoch or a deleted topic.
     let shrunk = |s: &mut Sighting| edit(s, &[1, 2, 3], 0, |p| p.isr = ids(&[1, 2]));
     let gone = |s: &mut Sighting| [1, 2, 3].into_iter().for_each(|id| view_of(s, id).topics.clear());
@@ -124,20 +124,20 @@ fn a_log_with_records_that_may_be_committed_puts_nobody_behind() {
 }
 
 #[test]
-fn what_has_changed_in_the_controllers_log_while_brokers_were_asked_puts_nobody_behind() {
+fn brokers_are_not_behind_a_change_during_the_round() {
     // An election, and an ISR change within one epoch, whose order cannot be determined.
-    for spoil in [
+    for inject in [
         |s: &mut Sighting| logged(s, |p| (p.leader, p.leader_epoch, p.isr) = (BrokerId(2), 5, ids(&[2, 3]))),
         |s: &mut Sighting| logged(s, |p| p.isr = ids(&[1, 2])),
     ] {
         let diagnosis = diagnosed(|s| {
-            spoil(s);
+            inject(s);
             logged_before(s, |_| {});
         });
         assert_eq!(diagnosis.outcome, Outcome::Healthy, "{diagnosis:#?}");
-        assert_eq!(diagnosed(spoil).findings[0].cause, Cause::BrokersBehind, "it was there before");
+        assert_eq!(diagnosed(inject).findings[0].cause, Cause::BrokersBehind, "it was there before");
         let diagnosis = diagnosed(|s| {
-            spoil(s);
+            inject(s);
             s.log_before = None;
         });
         assert_eq!(diagnosis.outcome, Outcome::Healthy, "nobody knows how it was before: {diagnosis:#?}");
@@ -146,10 +146,10 @@ fn what_has_changed_in_the_controllers_log_while_brokers_were_asked_puts_nobody_
 }
 
 #[test]
-fn a_fenced_broker_without_replicas_is_known_from_the_controllers_log() {
+fn a_fenced_broker_without_replicas_is_known_from_the_metadata_log() {
     // Before Kafka 4.0, no broker reports it.
     let spare = |s: &mut Sighting| {
-        forget(s, &[1, 2, 3], 3);
+        unlist(s, &[1, 2, 3], 3);
         s.voices.pop();
         edit_quorum(s, |quorum| quorum.voters.retain(|voter| voter.id != BrokerId(3)));
         for index in 0..3 {
@@ -169,7 +169,7 @@ fn a_fenced_broker_without_replicas_is_known_from_the_controllers_log() {
 }
 
 #[test]
-fn a_broker_that_only_the_controllers_log_knows_is_unknown_unless_it_is_fenced() {
+fn a_broker_found_only_in_the_metadata_log_is_unknown_unless_fenced() {
     let diagnosed = |is_fenced: bool| {
         diagnosed(|s| {
             logged(s, |_| {});
@@ -185,9 +185,9 @@ fn a_broker_that_only_the_controllers_log_knows_is_unknown_unless_it_is_fenced()
 }
 
 #[test]
-fn the_controllers_log_tells_who_is_fenced_and_who_is_eligible() {
+fn the_metadata_log_supplies_fencing_and_eligible_replicas() {
     let diagnosis = diagnosed(|s| {
-        forget(s, &[1, 2, 3], 3);
+        unlist(s, &[1, 2, 3], 3);
         logged(s, |p| (p.leader, p.isr, p.elr) = (BrokerId(-1), vec![], Some(ids(&[2]))));
         edit(s, &[1, 2, 3], 0, |p| (p.leader, p.isr, p.offline) = (None, vec![], ids(&[2])));
     });

@@ -3,33 +3,33 @@
 mod causes;
 mod controllers;
 mod differences;
+pub(crate) mod fixture;
 mod foreign;
 mod live;
 mod log;
 mod partitions;
-pub(crate) mod world;
 pub(crate) mod zookeeper;
 
 use super::diagnosis::{Cause, Outcome};
-use super::sighting::Sighting;
+use super::observation::Sighting;
 use super::{Diagnosis, diagnose};
-use world::{healthy, ids};
+use fixture::{healthy, ids};
 
 /// A case: its name, the fault, and the expected cause, nodes and substring of the first finding.
 type Row = (&'static str, fn(&mut Sighting), Cause, &'static [i32], &'static str);
 
-fn diagnosed(spoil: impl Fn(&mut Sighting)) -> Diagnosis {
+fn diagnosed(inject: impl Fn(&mut Sighting)) -> Diagnosis {
     let mut sighting = healthy();
-    spoil(&mut sighting);
+    inject(&mut sighting);
     diagnose(&sighting)
 }
 
 fn check(rows: &[Row]) {
-    for (name, spoil, cause, nodes, words) in rows {
-        let diagnosis = diagnosed(spoil);
+    for (name, inject, cause, nodes, text) in rows {
+        let diagnosis = diagnosed(inject);
         let first = diagnosis.findings.first().unwrap_or_else(|| panic!("{name}: nothing found: {}", diagnosis.sentence));
         assert_eq!((first.cause, &first.nodes), (*cause, &ids(nodes)), "{name}: {:#?}", diagnosis.findings);
-        assert!(diagnosis.sentence.contains(words), "{name}: {}", diagnosis.sentence);
+        assert!(diagnosis.sentence.contains(text), "{name}: {}", diagnosis.sentence);
         assert!(!diagnosis.next.is_empty(), "{name}");
         let outcome = if *cause == Cause::NobodyAnswers { Outcome::Unreachable } else { Outcome::Stuck };
         assert_eq!((diagnosis.outcome, diagnosis.layer()), (outcome, cause.layer()), "{name}");

@@ -1,14 +1,14 @@
 //! Tests of the causes that concern partitions.
 
-use super::world::*;
+use super::fixture::*;
 use super::{check, diagnosed};
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex};
 use crate::kafka::admin::ErrorCode;
 use crate::probe::trace::diagnosis::{Cause, NoLeader, Outcome};
-use crate::probe::trace::sighting::Sighting;
+use crate::probe::trace::observation::Sighting;
 
 #[test]
-fn partitions_without_a_leader() {
+fn leaderless_partitions_are_diagnosed() {
     const BY_ALL: &[i32] = &[1, 2, 3];
     check(&[
         (
@@ -82,26 +82,26 @@ fn partitions_without_a_leader() {
 }
 
 #[test]
-fn leaders_that_refuse() {
+fn leader_errors_are_diagnosed() {
     check(&[
         (
             "not the leader",
-            |s| refuse(s, 1, 0, 6),
+            |s| reject(s, 1, 0, 6),
             Cause::NotLeader,
             &[1],
             "broker 1 returns NOT_LEADER_OR_FOLLOWER (6) for leader epoch 4",
         ),
-        ("fenced epoch", |s| refuse(s, 1, 0, 74), Cause::FencedEpoch, &[1], "Brokers report a stale leader epoch for orders/0"),
-        ("unknown epoch", |s| refuse(s, 1, 0, 75), Cause::UnknownEpoch, &[1], "so it has not applied that epoch yet"),
-        ("storage error", |s| refuse(s, 1, 0, 56), Cause::StorageError, &[1], "orders/0 is unavailable because of a disk failure"),
-        ("no listener there", |s| refuse(s, 1, 0, 72), Cause::ListenerNotFound, &[1], "LISTENER_NOT_FOUND (72)"),
-        ("not committed yet", |s| refuse(s, 1, 0, 78), Cause::NotYetServed, &[1], "high watermark has not caught up yet"),
-        ("another code", |s| refuse(s, 1, 0, 3), Cause::Unserved(ErrorCode(3)), &[1], "returns UNKNOWN_TOPIC_OR_PARTITION (3)"),
+        ("fenced epoch", |s| reject(s, 1, 0, 74), Cause::FencedEpoch, &[1], "Brokers report a stale leader epoch for orders/0"),
+        ("unknown epoch", |s| reject(s, 1, 0, 75), Cause::UnknownEpoch, &[1], "so it has not applied that epoch yet"),
+        ("storage error", |s| reject(s, 1, 0, 56), Cause::StorageError, &[1], "orders/0 is unavailable because of a disk failure"),
+        ("no listener there", |s| reject(s, 1, 0, 72), Cause::ListenerNotFound, &[1], "LISTENER_NOT_FOUND (72)"),
+        ("not committed yet", |s| reject(s, 1, 0, 78), Cause::NotYetServed, &[1], "high watermark has not caught up yet"),
+        ("another code", |s| reject(s, 1, 0, 3), Cause::Unserved(ErrorCode(3)), &[1], "returns UNKNOWN_TOPIC_OR_PARTITION (3)"),
     ]);
 }
 
 #[test]
-fn replicas_that_lag() {
+fn under_replicated_partitions_are_diagnosed() {
     let out = |s: &mut Sighting| (0..3).for_each(|index| edit(s, &[1, 2, 3], index, |p| p.isr = ids(&[1, 2])));
     let diagnosis = diagnosed(out);
     let finding = &diagnosis.findings[0];
@@ -111,7 +111,7 @@ fn replicas_that_lag() {
 }
 
 #[test]
-fn brokers_that_disagree() {
+fn brokers_that_disagree_are_diagnosed() {
     check(&[
         (
             "one shows the leader before",
@@ -163,11 +163,11 @@ fn brokers_that_disagree() {
 }
 
 #[test]
-fn names_that_nobody_knows() {
+fn unknown_topics_and_partitions_are_diagnosed() {
     check(&[
         (
             "the topic",
-            |s| ask_for(s, "ordrs", Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)),
+            |s| scope_to(s, "ordrs", Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)),
             Cause::UnknownTopic,
             &[],
             "Topic `ordrs` was not found on brokers 1, 2 and 3 (UNKNOWN_TOPIC_OR_PARTITION (3)).",
@@ -175,7 +175,7 @@ fn names_that_nobody_knows() {
         (
             "the partition",
             |s| {
-                ask_for(s, "orders", None);
+                scope_to(s, "orders", None);
                 s.scope.partition = Some(PartitionIndex(9));
             },
             Cause::UnknownPartition,
@@ -184,7 +184,7 @@ fn names_that_nobody_knows() {
         ),
         (
             "no name at all",
-            |s| ask_for(s, "a b", Some(ErrorCode::INVALID_TOPIC_EXCEPTION)),
+            |s| scope_to(s, "a b", Some(ErrorCode::INVALID_TOPIC_EXCEPTION)),
             Cause::Unserved(ErrorCode::INVALID_TOPIC_EXCEPTION),
             &[],
             "Brokers reject requests for topic `a b`",
@@ -192,7 +192,7 @@ fn names_that_nobody_knows() {
     ]);
     let denied = diagnosed(|s| {
         logged(s, |_| {});
-        ask_for(s, "orders", Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED));
+        scope_to(s, "orders", Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED));
     });
     assert_eq!(denied.outcome, Outcome::Unknown, "{denied:#?}");
 }

@@ -2,26 +2,26 @@
 
 use std::sync::Arc;
 
-use super::world::{edit, forget, healthy, ids, no_quorum, silence};
+use super::fixture::{edit, healthy, ids, no_quorum, time_out, unlist};
 use crate::ids::{BrokerId, HostPort, LeaderEpoch};
 use crate::kafka::zookeeper::{Ensemble, Metadata, ReadError};
 use crate::probe::trace::diagnosis::{Cause, Outcome};
-use crate::probe::trace::sighting::{Sighting, Silence};
-use crate::probe::trace::zookeeper::{Observation, Unusable, Znodes};
+use crate::probe::trace::observation::{Sighting, Silence};
+use crate::probe::trace::zookeeper::{Observation, ZnodeError, Znodes};
 
 fn with_znodes(sighting: Sighting, reading: Result<Metadata, ReadError>) -> Observation {
-    let after = reading.map(Arc::new).map_err(Unusable::Read);
+    let after = reading.map(Arc::new).map_err(ZnodeError::Read);
     let ensemble = Ensemble { servers: vec![HostPort::new("zk", 2181)], chroot: "/kafka".to_owned() };
     Observation::new(sighting, Some(Znodes { ensemble, before: after.clone().ok(), after }))
 }
 
-pub(crate) fn observed(reading: Result<Metadata, ReadError>, spoil: fn(&mut Sighting)) -> Observation {
+pub(crate) fn observed(reading: Result<Metadata, ReadError>, inject: fn(&mut Sighting)) -> Observation {
     let mut sighting = healthy();
     no_quorum(&mut sighting, &[1, 2, 3], Silence::Unsupported);
     for cluster in sighting.voices.iter_mut().flat_map(|voice| &mut voice.cluster) {
         (cluster.controller, cluster.includes_fenced) = (Some(BrokerId(1)), false);
     }
-    spoil(&mut sighting);
+    inject(&mut sighting);
     with_znodes(sighting, reading)
 }
 
@@ -42,11 +42,11 @@ fn faults_are_named_without_kraft_advice() {
     let sample = Metadata::sample;
     let without_3 = || Ok(sample().delete("/brokers/ids/3").state(30, 2, (1, 5), &[1, 2, 3]));
     let moved: fn(&mut Sighting) = |sighting| {
-        forget(sighting, &[1, 2], 3);
+        unlist(sighting, &[1, 2], 3);
         edit(sighting, &[1, 2], 2, |view| (view.leader, view.leader_epoch) = (Some(BrokerId(1)), Some(LeaderEpoch(5))));
     };
     let rows: [Row; 7] = [
-        (Ok(sample()), |sighting| silence(sighting, &[1]), Cause::Undetected, &[1], "Broker 1 is also the controller."),
+        (Ok(sample()), |sighting| time_out(sighting, &[1]), Cause::Undetected, &[1], "Broker 1 is also the controller."),
         (Ok(sample().delete("/controller")), |_| {}, Cause::NoActiveController, &[], "no broker has created /controller"),
         (Err(ReadError::NoQuorum), |_| {}, Cause::NoMajority, &[], "zk:2181/kafka is running but has no quorum"),
         (Ok(sample().write(30, "/cluster/id", r#"{"id":"test"}"#)), |_| {}, Cause::TwoClusters, &[], "holds the cluster test"),
@@ -54,10 +54,10 @@ fn faults_are_named_without_kraft_advice() {
         (Ok(sample().elect(30, 2, 8)), |_| {}, Cause::BrokersDisagree, &[1, 2, 3], "do not know that broker 2 is the controller"),
         (without_3(), moved, Cause::Fenced, &[3], "Broker 3 is running but not registered in ZooKeeper"),
     ];
-    for (reading, spoil, cause, nodes, words) in rows {
-        let diagnosis = observed(reading, spoil).diagnose();
+    for (reading, inject, cause, nodes, expected) in rows {
+        let diagnosis = observed(reading, inject).diagnose();
         let finding = diagnosis.findings.iter().find(|finding| finding.cause == cause).unwrap_or_else(|| panic!("{diagnosis:#?}"));
-        assert!(finding.nodes == ids(nodes) && finding.sentence.contains(words), "{finding:#?}");
+        assert!(finding.nodes == ids(nodes) && finding.sentence.contains(expected), "{finding:#?}");
         let text = format!("{diagnosis:#?}");
         assert!(!["metadata log", "DescribeQuorum", "--controller", "heartbeat"].iter().any(|term| text.contains(term)), "{text}");
     }

@@ -2,10 +2,10 @@
 
 use serde::Serialize;
 
-use super::CELLS_MAX;
+use super::VARIANTS_MAX;
 use crate::analyze::compare::findings::ComparisonFindings;
-use crate::report::compare::json::{Point, curve};
-use crate::report::html::frame::inert;
+use crate::report::compare::json::{CurvePoint, curve};
+use crate::report::html::frame::escape_for_script;
 
 /// Maximum number of percentile curves. There is one per variant, group and window.
 const CURVES_MAX: usize = 2_000;
@@ -14,16 +14,16 @@ const CURVES_MAX: usize = 2_000;
 const WINDOWS: [&str; 2] = ["baseline", "after"];
 
 #[derive(Debug, Serialize)]
-struct Data<'a> {
+struct ChartData<'a> {
     cells: Vec<&'a str>,
-    curve: Vec<Point<'a>>,
-    latencies: Vec<Latency<'a>>,
+    curve: Vec<CurvePoint<'a>>,
+    latencies: Vec<LatencyCurve<'a>>,
     latencies_left_out: usize,
 }
 
 /// A variant's latency by percentile.
 #[derive(Debug, Serialize)]
-pub(super) struct Latency<'a> {
+pub(super) struct LatencyCurve<'a> {
     /// The variant's index.
     cell: usize,
     /// `None`: all groups.
@@ -36,21 +36,21 @@ pub(super) struct Latency<'a> {
 /// The data as JSON that is safe inside a `script` element.
 pub(super) fn json(findings: &ComparisonFindings) -> Result<String, serde_json::Error> {
     let mut points = curve(findings);
-    points.truncate(CELLS_MAX);
-    let data = Data {
-        cells: findings.cells.iter().take(CELLS_MAX).map(|cell| cell.name.as_str()).collect(),
+    points.truncate(VARIANTS_MAX);
+    let data = ChartData {
+        cells: findings.cells.iter().take(VARIANTS_MAX).map(|cell| cell.name.as_str()).collect(),
         curve: points,
         latencies: latencies(findings).take(CURVES_MAX).collect(),
         latencies_left_out: latencies(findings).count().saturating_sub(CURVES_MAX),
     };
-    Ok(inert(&serde_json::to_string(&data)?))
+    Ok(escape_for_script(&serde_json::to_string(&data)?))
 }
 
 /// The percentile curves of all variants shown.
-pub(super) fn latencies(findings: &ComparisonFindings) -> impl Iterator<Item = Latency<'_>> {
-    let of_cells = findings.cells.iter().take(CELLS_MAX).enumerate();
-    let all = of_cells.flat_map(|(cell, finding)| finding.latencies.iter().map(move |latency| (cell, latency)));
+pub(super) fn latencies(findings: &ComparisonFindings) -> impl Iterator<Item = LatencyCurve<'_>> {
+    let variants = findings.cells.iter().take(VARIANTS_MAX).enumerate();
+    let all = variants.flat_map(|(cell, finding)| finding.latencies.iter().map(move |latency| (cell, latency)));
     all.filter(|(_, latency)| WINDOWS.contains(&latency.name.window.as_str()) && !latency.points.is_empty()).map(|(cell, latency)| {
-        Latency { cell, group: latency.name.group.as_deref(), window: &latency.name.window, points: &latency.points }
+        LatencyCurve { cell, group: latency.name.group.as_deref(), window: &latency.name.window, points: &latency.points }
     })
 }

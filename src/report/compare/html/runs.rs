@@ -7,7 +7,7 @@ use crate::analyze::compare::findings::RunFinding;
 use crate::analyze::findings::Verdict;
 use crate::report::html::REPORT;
 use crate::report::html::head::to_the_second;
-use crate::report::html::table::{ROWS_MAX, more, shortened};
+use crate::report::html::table::{ROWS_MAX, more, truncated};
 
 pub(super) fn section(content: Content<'_>) -> Markup {
     let runs = &content.findings.runs;
@@ -41,20 +41,20 @@ fn row(run: &RunFinding, folder: Option<&str>) -> Markup {
             th scope="row" class="number" { (run.order) }
             td class="text" {
                 @match folder {
-                    Some(folder) => a href={ (folder) "/" (in_address(&run.name)) "/" (REPORT) } { (shortened(&run.name)) },
-                    None => (shortened(&run.name)),
+                    Some(folder) => a href={ (folder) "/" (percent_encode(&run.name)) "/" (REPORT) } { (truncated(&run.name)) },
+                    None => (truncated(&run.name)),
                 }
             }
-            td class="text" { (shortened(&run.cell)) @if run.is_control { " (control)" } }
+            td class="text" { (truncated(&run.cell)) @if run.is_control { " (control)" } }
             td class=(verdict) { (run.verdict.word()) }
-            td class="text" { (shortened(run.left_out.as_deref().unwrap_or_default())) }
-            td class="text" { (shortened(&to_the_second(&run.started_at))) }
+            td class="text" { (truncated(run.left_out.as_deref().unwrap_or_default())) }
+            td class="text" { (truncated(&to_the_second(&run.started_at))) }
         }
     }
 }
 
 /// Percent-encodes a directory name as a URL path segment.
-pub(super) fn in_address(name: &str) -> String {
+pub(super) fn percent_encode(name: &str) -> String {
     let escaped = |byte: u8| match byte {
         b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' => char::from(byte).to_string(),
         other => format!("%{other:02X}"),

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use maud::{Markup, html};
 
-use super::{CELLS_MAX, Content};
+use super::{Content, VARIANTS_MAX};
 use crate::analyze::compare::findings::{Basis, ComparisonFindings, Drift, DriftFinding};
 use crate::analyze::compare::values::value;
 use crate::report::compare::overview::Overview;
-use crate::report::compare::text::dealt;
+use crate::report::compare::text::permutation_note;
 use crate::report::html::summary::list;
-use crate::report::html::table::{Look, more, shortened, table};
+use crate::report::html::table::{TableAttrs, more, table, truncated};
 use crate::report::text::table::{Table, Titled};
 
 /// Maximum number of findings shown.
@@ -21,42 +21,42 @@ const NAMED_MAX: usize = 4;
 
 /// The plan's name or, without a plan, the names of the variants.
 pub(super) fn heading(content: Content<'_>) -> String {
-    let cells = &content.findings.cells;
-    match (content.plan, cells.split_first()) {
-        (Some(plan), _) => shortened(plan.name),
+    let variants = &content.findings.cells;
+    match (content.plan, variants.split_first()) {
+        (Some(plan), _) => truncated(plan.name),
         (None, None) => "Empty comparison".to_owned(),
-        (None, Some((first, []))) => shortened(&first.name),
+        (None, Some((first, []))) => truncated(&first.name),
         (None, Some((first, others))) => {
-            let named: Vec<&str> = others.iter().take(NAMED_MAX).map(|cell| cell.name.as_str()).collect();
+            let named: Vec<&str> = others.iter().take(NAMED_MAX).map(|variant| variant.name.as_str()).collect();
             let more = others.len() - named.len();
             let more = if more > 0 { format!(" and {more} more") } else { String::new() };
-            shortened(&format!("{}{more} against {}", named.join(", "), first.name))
+            truncated(&format!("{}{more} against {}", named.join(", "), first.name))
         }
     }
 }
 
 /// Heading, what varies, how many runs, and their verdicts.
-pub(super) fn masthead(content: Content<'_>) -> Markup {
+pub(super) fn header(content: Content<'_>) -> Markup {
     html! {
         h1 { (heading(content)) }
-        p class="facts" { (facts(content)) }
+        p class="facts" { (subtitle(content)) }
         p class="facts" { (verdicts(content.findings)) }
     }
 }
 
 /// `plans/x.toml, seed 7; varies metadata.max.age.ms; 2 variants, 16 runs, compared with 5s`.
-fn facts(content: Content<'_>) -> String {
+fn subtitle(content: Content<'_>) -> String {
     let findings = content.findings;
     let plan = content.plan.map(|plan| format!("{}, run order seed {}", plan.path, plan.seed));
-    let keys: Vec<&str> = findings.cells.first().into_iter().flat_map(|cell| &cell.settings).map(|(key, _)| key.as_str()).collect();
+    let keys: Vec<&str> = findings.cells.first().into_iter().flat_map(|variant| &variant.settings).map(|(key, _)| key.as_str()).collect();
     let varies = (!keys.is_empty()).then(|| format!("varies {}", keys.join(", ")));
-    let (cells, runs) = (findings.cells.len(), findings.cells.iter().map(|cell| cell.runs).sum::<usize>());
+    let (variants, runs) = (findings.cells.len(), findings.cells.iter().map(|variant| variant.runs).sum::<usize>());
     let plural = |count: usize| if count == 1 { "" } else { "s" };
-    let mut counts = format!("{cells} variant{}, {runs} run{}", plural(cells), plural(runs));
-    if let Some(first) = findings.cells.first().filter(|_| cells > 1) {
+    let mut counts = format!("{variants} variant{}, {runs} run{}", plural(variants), plural(runs));
+    if let Some(first) = findings.cells.first().filter(|_| variants > 1) {
         counts.push_str(&format!(", compared with {}", first.name));
     }
-    shortened(&plan.into_iter().chain(varies).chain([counts]).collect::<Vec<_>>().join("; "))
+    truncated(&plan.into_iter().chain(varies).chain([counts]).collect::<Vec<_>>().join("; "))
 }
 
 /// `Verdicts of all runs: 14 PASS, 2 HANG; 2 of them controls`.
@@ -74,10 +74,10 @@ pub(super) fn section(findings: &ComparisonFindings, alerts: &[String]) -> Marku
     let overview = Overview::of(findings, alerts);
     let warnings: Vec<String> = overview.warnings.iter().map(|warning| format!("Warning: {warning}.")).collect();
     html! {
-        @for alert in alerts { p class="sentence bad" { strong { (shortened(alert)) } } }
+        @for alert in alerts { p class="sentence bad" { strong { (truncated(alert)) } } }
         @if let Some(audit) = overview.audit() { p class="note" { (audit) } }
-        (table(&Titled::new("Key metrics by variant", overview.table(CELLS_MAX)), Look::plain("table-overview")))
-        p class="sentence" { (shortened(&overview.sentence)) }
+        (table(&Titled::new("Key metrics by variant", overview.table(VARIANTS_MAX)), TableAttrs::with_id("table-overview")))
+        p class="sentence" { (truncated(&overview.sentence)) }
         @for note in &overview.notes { p class="note" { (note) } }
         @if !warnings.is_empty() {
             (list("warnings", &warnings, "warnings"))
@@ -85,9 +85,9 @@ pub(super) fn section(findings: &ComparisonFindings, alerts: &[String]) -> Marku
         @if !findings.summary.is_empty() || !findings.drift.is_empty() {
             details class="more" {
                 summary { "Findings by metric" }
-                @for sentence in findings.summary.iter().take(SENTENCES_MAX) { p class="sentence" { (shortened(sentence)) } }
+                @for sentence in findings.summary.iter().take(SENTENCES_MAX) { p class="sentence" { (truncated(sentence)) } }
                 (more(findings.summary.len().saturating_sub(SENTENCES_MAX), "sentences"))
-                (table(&Titled::new("Drift during the comparison", drift(&findings.drift)), Look::plain("table-drift")))
+                (table(&Titled::new("Drift during the comparison", drift(&findings.drift)), TableAttrs::with_id("table-drift")))
             }
         }
     }
@@ -96,24 +96,24 @@ pub(super) fn section(findings: &ComparisonFindings, alerts: &[String]) -> Marku
 fn drift(drift: &[DriftFinding]) -> Table {
     let mut table = Table::new(&["<metric", "<detected in", "<observation", "mean of the first variant"]);
     for DriftFinding { name, unit, seen } in drift {
-        let rose = |change: f64| {
+        let trend_text = |change: f64| {
             let word = if change > 0.0 { "rose" } else { "fell" };
             format!("{word} by {} from the first run to the last", value(*unit, change.abs()))
         };
-        let (by, has, mean) = match seen {
+        let (source, observed, mean) = match seen {
             Drift::Control { run, order, value: of_control, mean } => {
                 (format!("control {run}, run {order}"), value(*unit, *of_control), value(*unit, *mean))
             }
-            Drift::Trend { change } => ("all runs".to_owned(), rose(*change), String::new()),
-            Drift::TrendOfCell { cell, change } => (format!("runs of {cell}"), rose(*change), String::new()),
+            Drift::Trend { change } => ("all runs".to_owned(), trend_text(*change), String::new()),
+            Drift::TrendOfCell { cell, change } => (format!("runs of {cell}"), trend_text(*change), String::new()),
         };
-        table.row([name.to_string(), by, has, mean]);
+        table.row([name.to_string(), source, observed, mean]);
     }
     table
 }
 
 /// The statistical method behind the judgements.
-pub(super) fn about(content: Content<'_>) -> Markup {
+pub(super) fn method(content: Content<'_>) -> Markup {
     let findings = content.findings;
     let basis = match findings.basis {
         Basis::Runs => "runs: differences between variants are tested against run-to-run variation",
@@ -124,17 +124,17 @@ pub(super) fn about(content: Content<'_>) -> Markup {
         (Basis::Runs, true) => "interleaved, so drift of the machine affects all variants equally",
         (Basis::Runs, false) => "not interleaved, so drift of the machine can look like a difference",
     };
-    let least = findings.cells.iter().take(CELLS_MAX).map(|cell| cell.runs).min();
+    let min_runs = findings.cells.iter().take(VARIANTS_MAX).map(|variant| variant.runs).min();
     html! {
         dl class="about" {
             dt { "observations" } dd { (basis) }
             dt { "order" } dd { (order) }
             dt { "family-wise significance level" } dd { (findings.significance * 100.0) " %" }
             dt { "tests" } dd { (findings.tests) }
-            @if let Some(deals) = &findings.deals { dt { "permutations" } dd { (dealt(deals)) } }
-            @if let (Some(least), Some(needed)) = (least, findings.runs_suggested) {
+            @if let Some(deals) = &findings.deals { dt { "permutations" } dd { (permutation_note(deals)) } }
+            @if let (Some(min_runs), Some(needed)) = (min_runs, findings.runs_suggested) {
                 dt { "runs per variant" }
-                dd { (least) " or more; " (needed) " would detect two standard deviations with 95 % power" }
+                dd { (min_runs) " or more; " (needed) " would detect two standard deviations with 95 % power" }
             }
         }
         p class="note" { "A result that is not significant does not rule out a difference smaller than the detectable one." }

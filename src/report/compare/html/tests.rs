@@ -6,9 +6,9 @@ use super::*;
 use crate::analyze::compare::findings::{Basis, CellLatency, DifferenceFinding, Drift, DriftFinding, Judgement, LeftOutRun};
 use crate::analyze::compare::model::{FigureName, Unit};
 use crate::analyze::findings::Verdict;
-use crate::report::compare::tests::found;
+use crate::report::compare::tests::sample_findings;
 use crate::report::html::assets::STYLES;
-use crate::report::html::tests::{HOSTILE, data as embedded_data, has_a_strict_policy, has_only_its_own_tags, links_lead_somewhere};
+use crate::report::html::tests::{HOSTILE, assert_links_resolve, assert_no_injected_tags, assert_strict_policy, data as embedded_data};
 
 const PLAN: ComparedPlan<'_> = ComparedPlan { name: "refresh-rate", path: "plans/refresh-rate.toml", seed: 7 };
 
@@ -27,10 +27,10 @@ fn latency(group: Option<&str>, window: &str) -> CellLatency {
 }
 
 /// Eight runs per variant, with latencies, an excluded run and drift.
-fn whole() -> ComparisonFindings {
-    let mut findings = found(8);
-    for cell in &mut findings.cells {
-        cell.latencies = vec![latency(None, "baseline"), latency(Some("steady"), "after"), latency(None, "run")];
+fn full_findings() -> ComparisonFindings {
+    let mut findings = sample_findings(8);
+    for variant in &mut findings.cells {
+        variant.latencies = vec![latency(None, "baseline"), latency(Some("steady"), "after"), latency(None, "run")];
     }
     findings.cells[1].left_out = vec![LeftOutRun { name: "017".to_owned(), verdict: Verdict::Unknown, why: "UNKNOWN".to_owned() }];
     findings.warnings = vec!["latency.p50 drifted".to_owned()];
@@ -41,8 +41,8 @@ fn whole() -> ComparisonFindings {
 }
 
 #[test]
-fn the_page_reads_without_its_script() {
-    let page = page_of(&whole());
+fn the_page_is_readable_without_javascript() {
+    let page = page_of(&full_findings());
     let markup = markup(&page);
     for part in [
         "<h1>refresh-rate</h1>",
@@ -65,17 +65,17 @@ fn the_page_reads_without_its_script() {
     ] {
         assert!(markup.contains(part), "{part} is not in {markup}");
     }
-    assert_eq!(page, page_of(&whole()), "the same findings give another page");
+    assert_eq!(page, page_of(&full_findings()), "the same findings give another page");
 }
 
 #[test]
-fn every_link_within_the_page_has_a_place_and_every_id_is_its_own() {
-    links_lead_somewhere(&markup(&page_of(&whole())));
+fn every_anchor_resolves_and_every_id_is_unique() {
+    assert_links_resolve(&markup(&page_of(&full_findings())));
 }
 
 #[test]
-fn runs_that_are_elsewhere_have_no_link_and_cells_without_a_plan_name_the_page() {
-    let findings = whole();
+fn external_runs_have_no_link_and_variants_title_a_page_without_a_plan() {
+    let findings = full_findings();
     let page = markup(&page(Content { findings: &findings, plan: None, runs: None }).unwrap());
     assert!(page.contains("<h1>600s against 5s</h1>") && !page.contains("/report.html"), "{page}");
 }
@@ -83,47 +83,47 @@ fn runs_that_are_elsewhere_have_no_link_and_cells_without_a_plan_name_the_page()
 #[test]
 fn hostile_names_stay_text() {
     let hostile = || HOSTILE.to_owned();
-    let mut findings = whole();
+    let mut findings = full_findings();
     (findings.summary, findings.warnings) = (vec![hostile(); 8], vec![hostile()]);
     let seen = Drift::Control { run: hostile(), order: 1, value: 1.0, mean: 2.0 };
     findings.drift.push(DriftFinding { name: findings.drift[0].name.clone(), unit: Unit::Count, seen });
-    for cell in &mut findings.cells {
-        (cell.name, cell.settings, cell.verdicts) = (hostile(), vec![(hostile(), hostile())], [(hostile(), 1)].into());
-        cell.left_out = vec![LeftOutRun { name: hostile(), verdict: Verdict::Interrupted, why: hostile() }];
-        cell.latencies.push(latency(Some(HOSTILE), "baseline"));
+    for variant in &mut findings.cells {
+        (variant.name, variant.settings, variant.verdicts) = (hostile(), vec![(hostile(), hostile())], [(hostile(), 1)].into());
+        variant.left_out = vec![LeftOutRun { name: hostile(), verdict: Verdict::Interrupted, why: hostile() }];
+        variant.latencies.push(latency(Some(HOSTILE), "baseline"));
     }
     for run in &mut findings.runs {
         (run.name, run.cell, run.started_at, run.left_out) = (hostile(), hostile(), hostile(), Some(hostile()));
     }
-    for figure in &mut findings.figures {
-        (figure.name.metric, figure.name.group, figure.about) = (hostile(), Some(hostile()), hostile());
-        figure.also = vec![figure.name.clone()];
+    for metric in &mut findings.figures {
+        (metric.name.metric, metric.name.group, metric.about) = (hostile(), Some(hostile()), hostile());
+        metric.also = vec![metric.name.clone()];
     }
     let plan = ComparedPlan { name: HOSTILE, path: HOSTILE, seed: 1 };
     let page = page(Content { findings: &findings, plan: Some(plan), runs: Some("runs") }).unwrap();
     let markup = markup(&page);
-    has_only_its_own_tags(&markup);
+    assert_no_injected_tags(&markup);
     assert!(markup.contains("&lt;img src=x onerror=alert(1)&gt;") && markup.contains("href=\"runs/%3C%2Fscript%3E"));
     assert_eq!(embedded_data(&page)["cells"][1].as_str(), Some(HOSTILE));
 }
 
 #[test]
-fn a_folders_name_is_one_part_of_an_address() {
+fn a_directory_name_is_one_url_segment() {
     for (name, address) in [("007-600s", "007-600s"), ("a b/c", "a%20b%2Fc"), ("é?#", "%C3%A9%3F%23"), ("v1.2:3%", "v1.2%3A3%25")] {
-        assert_eq!(runs::in_address(name), address);
+        assert_eq!(runs::percent_encode(name), address);
     }
 }
 
 #[test]
-fn a_policy_allows_only_what_the_page_carries() {
-    has_a_strict_policy(&page_of(&found(3)));
+fn the_security_policy_allows_only_embedded_assets() {
+    assert_strict_policy(&page_of(&sample_findings(3)));
 }
 
 #[test]
-fn every_judgement_is_said_in_words() {
-    let mut findings = found(8);
-    let figure = findings.figures.remove(0);
-    let with = |judgement: Judgement, by: f64| DifferenceFinding { judgement, difference: Some(by), ..figure.differences[0].clone() };
+fn every_judgement_has_a_description() {
+    let mut findings = sample_findings(8);
+    let metric = findings.figures.remove(0);
+    let with = |judgement: Judgement, by: f64| DifferenceFinding { judgement, difference: Some(by), ..metric.differences[0].clone() };
     let rows = [
         (with(Judgement::Difference, 1.0), "higher"),
         (with(Judgement::Difference, -1.0), "lower"),
@@ -145,13 +145,13 @@ fn every_judgement_is_said_in_words() {
         ),
     ];
     for (difference, words) in rows {
-        assert_eq!(figures::in_words(&figure, &difference), words);
+        assert_eq!(metrics::judgement_text(&metric, &difference), words);
     }
 }
 
 #[test]
-fn the_data_are_those_of_the_curve_and_of_the_windows_that_are_drawn() {
-    let data = embedded_data(&page_of(&whole()));
+fn chart_data_has_the_curve_and_the_plotted_windows() {
+    let data = embedded_data(&page_of(&full_findings()));
     assert_eq!(data["cells"], serde_json::json!(["5s", "600s"]));
     assert_eq!(data["curve"][0]["outage_ms"]["median"], 11_010.0);
     assert_eq!(data["curve"][0]["seen_ms"], Value::Null, "what was not measured");
@@ -159,14 +159,14 @@ fn the_data_are_those_of_the_curve_and_of_the_windows_that_are_drawn() {
     let expected =
         [(0, Value::Null, "baseline"), (0, "steady".into(), "after"), (1, Value::Null, "baseline"), (1, "steady".into(), "after")];
     assert_eq!(latencies.len(), expected.len(), "{latencies:?}");
-    for (found, (cell, group, window)) in latencies.into_iter().zip(expected) {
-        assert_eq!(found, (&Value::from(cell), &group, &Value::from(window)));
+    for (found, (variant, group, window)) in latencies.into_iter().zip(expected) {
+        assert_eq!(found, (&Value::from(variant), &group, &Value::from(window)));
     }
     assert_eq!(data["latencies"][0]["points"][0], serde_json::json!([50.0, 1.5, 1.25, 2.0]));
 }
 
 #[test]
-fn a_comparison_of_nothing_has_a_page_too() {
+fn an_empty_comparison_has_a_page() {
     let nothing = crate::analyze::compare::compare(&[], crate::analyze::compare::Options::default());
     let page = page(Content { findings: &nothing, plan: None, runs: None }).unwrap();
     assert!(page.contains("<h1>Empty comparison</h1>") && page.contains("There is nothing to compare."));
@@ -175,19 +175,19 @@ fn a_comparison_of_nothing_has_a_page_too() {
 
 /// The input is larger than any real comparison.
 #[test]
-fn the_page_of_a_comparison_at_all_bounds_is_below_five_megabytes() {
-    let mut findings = whole();
+fn a_comparison_page_at_all_limits_is_below_five_megabytes() {
+    let mut findings = full_findings();
     findings.basis = Basis::Runs;
     let windows = (0..40).map(|group| latency(Some(&format!("group-{group}")), "baseline"));
     findings.cells[1].latencies.extend(windows);
-    let (cell, run) = (findings.cells[1].clone(), findings.runs[0].clone());
-    findings.cells.resize(150, cell);
+    let (variant, run) = (findings.cells[1].clone(), findings.runs[0].clone());
+    findings.cells.resize(150, variant);
     findings.runs.resize(4_000, run);
-    for figure in &mut findings.figures {
-        figure.about = "x".repeat(9_000);
-        let (cell, difference) = (figure.cells[1].clone(), figure.differences[0].clone());
-        figure.cells.resize(150, cell);
-        figure.differences.resize(149, difference);
+    for metric in &mut findings.figures {
+        metric.about = "x".repeat(9_000);
+        let (variant, difference) = (metric.cells[1].clone(), metric.differences[0].clone());
+        metric.cells.resize(150, variant);
+        metric.differences.resize(149, difference);
     }
     let other = findings.figures[2].clone();
     findings.figures.resize(400, other);
@@ -195,10 +195,10 @@ fn the_page_of_a_comparison_at_all_bounds_is_below_five_megabytes() {
     findings.warnings.clone_from(&findings.summary);
     let page = page_of(&findings);
     assert!(page.len() < 5_000_000, "{} bytes", page.len());
-    for left_out in
+    for omitted in
         ["50 more variants are", "3,000 more runs are", "388 more metrics are", "800 more sentences are", "801 more warnings are"]
     {
-        assert!(page.contains(left_out), "{left_out} is not told");
+        assert!(page.contains(omitted), "{omitted} is not told");
     }
     assert!(embedded_data(&page)["latencies_left_out"].as_u64() > Some(0));
 }

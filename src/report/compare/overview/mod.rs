@@ -5,7 +5,7 @@
 mod rows;
 mod sentence;
 
-use self::rows::Row;
+use self::rows::OverviewRow;
 use crate::analyze::compare::findings::{Basis, ComparisonFindings, Judgement};
 use crate::analyze::compare::words::{self};
 use crate::digits::{counted, listed};
@@ -14,7 +14,7 @@ use crate::report::text::table::Table;
 #[derive(Debug)]
 pub(super) struct Overview<'a> {
     findings: &'a ComparisonFindings,
-    rows: Vec<Row<'a>>,
+    rows: Vec<OverviewRow<'a>>,
     /// Lost, duplicated and reordered records.
     pub(super) alerts: &'a [String],
     pub(super) sentence: String,
@@ -34,7 +34,7 @@ impl<'a> Overview<'a> {
             if rows.iter().any(|row| (1..findings.cells.len()).any(|variant| is_marked(row, variant))) {
                 notes.push("* marks a significant difference from the first variant.".to_owned());
             }
-            if rows.iter().any(Row::is_calculated) {
+            if rows.iter().any(OverviewRow::is_calculated) {
                 notes.push("The long-run rate is calculated from metadata.max.age.ms.".to_owned());
             }
         }
@@ -58,7 +58,7 @@ impl<'a> Overview<'a> {
 
     /// The audit result apart from the alerts: clean or incomplete.
     pub(super) fn audit(&self) -> Option<String> {
-        let audited = self.findings.figure("records.lost", "run").map_or(0, |figure| figure.cells.iter().map(|cell| cell.runs).sum());
+        let audited = self.findings.metric("records.lost", "run").map_or(0, |metric| metric.cells.iter().map(|cell| cell.runs).sum());
         match self.runs().saturating_sub(audited) {
             0 => (audited > 0 && self.alerts.is_empty()).then(|| "No records were lost, duplicated or reordered in these runs.".to_owned()),
             unknown => {
@@ -98,18 +98,18 @@ impl<'a> Overview<'a> {
     }
 }
 
-fn is_marked(row: &Row<'_>, variant: usize) -> bool {
+fn is_marked(row: &OverviewRow<'_>, variant: usize) -> bool {
     row.change(variant).is_some() && !row.is_calculated()
 }
 
 /// The second of two variants against the first.
-fn result(row: &Row<'_>) -> &'static str {
-    let difference = &row.figure.differences[0];
+fn result(row: &OverviewRow<'_>) -> &'static str {
+    let difference = &row.finding.differences[0];
     match difference.judgement {
         _ if row.is_calculated() => "calculated",
         Judgement::NotMeasured | Judgement::KnownInFewRuns { .. } => "not compared",
         _ if difference.basis == Basis::Seconds => "too few runs",
-        Judgement::Difference if difference.difference.is_some_and(|by| by > 0.0) => "higher",
+        Judgement::Difference if difference.difference.is_some_and(|delta| delta > 0.0) => "higher",
         Judgement::Difference => "lower",
         Judgement::NoDifferenceShown { .. } => "not significant",
         Judgement::TooFewRuns { .. } | Judgement::OneRunEach => "too few runs",
@@ -128,7 +128,7 @@ fn with_drift_merged(findings: &ComparisonFindings, mut warnings: Vec<String>) -
         }
     }
     if !names.is_empty() {
-        warnings.push(format!("{} drifted between runs", words::named(&names.iter().map(String::as_str).collect::<Vec<_>>())));
+        warnings.push(format!("{} drifted between runs", words::list_names(&names.iter().map(String::as_str).collect::<Vec<_>>())));
     }
     warnings
 }

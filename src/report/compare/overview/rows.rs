@@ -8,7 +8,7 @@ use crate::analyze::compare::values::value;
 const ROWS_MAX: usize = 8;
 
 /// Medians that differ by this factor are worth showing before the difference is established.
-const NOTABLE: f64 = 1.25;
+const NOTABLE_RATIO: f64 = 1.25;
 
 const THROUGHPUT: &str = "records.ok-per-second";
 pub(super) const REQUESTS: &str = "metadata-requests.total";
@@ -48,14 +48,14 @@ const LABELLED: [(&str, &[&str], &str, bool); 29] = [
 
 /// One metric in all variants. Variants are addressed by index; 0 is the baseline.
 #[derive(Clone, Debug)]
-pub(super) struct Row<'a> {
+pub(super) struct OverviewRow<'a> {
     pub(super) label: String,
     pub(super) metric: &'a str,
-    pub(super) figure: &'a FigureFinding,
+    pub(super) finding: &'a FigureFinding,
     is_key: bool,
 }
 
-impl Row<'_> {
+impl OverviewRow<'_> {
     /// Metrics of one family describe the same effect.
     pub(super) fn family(&self) -> &str {
         match self.metric.split_once('.') {
@@ -77,51 +77,51 @@ impl Row<'_> {
 
     /// The difference from the baseline, if it is significant or calculated.
     pub(super) fn change(&self, variant: usize) -> Option<f64> {
-        let difference = self.figure.differences.get(variant.checked_sub(1)?)?;
+        let difference = self.finding.differences.get(variant.checked_sub(1)?)?;
         let is_significant = difference.judgement == Judgement::Difference && difference.basis == Basis::Runs;
-        difference.difference.filter(|by| is_significant || self.is_calculated() && by.abs() > 1e-9)
+        difference.difference.filter(|delta| is_significant || self.is_calculated() && delta.abs() > 1e-9)
     }
 
     /// Whether a change is for the worse; `None` if neither direction is better.
     pub(super) fn is_cost(&self, change: f64) -> Option<bool> {
         match self.family() {
             THROUGHPUT => (self.metric == THROUGHPUT).then_some(change < 0.0),
-            "consumers" | "partitions" | "requesters" if self.figure.unit != Unit::Ms => None,
+            "consumers" | "partitions" | "requesters" if self.finding.unit != Unit::Ms => None,
             _ => Some(change > 0.0),
         }
     }
 
     /// The median, with the number of runs if some runs lack the metric.
     pub(super) fn median(&self, variant: usize) -> String {
-        let cell = &self.figure.cells[variant];
-        match cell.median.map(|median| value(self.figure.unit, median)) {
-            Some(median) if cell.unknown > 0 => format!("{median} (n={})", cell.runs),
+        let stats = &self.finding.cells[variant];
+        match stats.median.map(|median| value(self.finding.unit, median)) {
+            Some(median) if stats.unknown > 0 => format!("{median} (n={})", stats.runs),
             Some(median) => median,
             None => "unknown".to_owned(),
         }
     }
 
     fn differs(&self) -> bool {
-        (1..self.figure.cells.len()).any(|variant| self.change(variant).is_some())
+        (1..self.finding.cells.len()).any(|variant| self.change(variant).is_some())
     }
 
     fn is_notable(&self) -> bool {
-        let medians = || self.figure.cells.iter().filter_map(|cell| cell.median);
-        medians().fold(0.0, f64::max) > NOTABLE * medians().fold(f64::INFINITY, f64::min)
+        let medians = || self.finding.cells.iter().filter_map(|stats| stats.median);
+        medians().fold(0.0, f64::max) > NOTABLE_RATIO * medians().fold(f64::INFINITY, f64::min)
     }
 
     /// Whether the metric could not be tested because runs lack it.
     fn has_gaps(&self) -> bool {
-        let is_untested = self.figure.differences.iter().any(|difference| difference.p.is_none());
-        is_untested && self.figure.cells.iter().any(|cell| cell.unknown > 0)
+        let is_untested = self.finding.differences.iter().any(|difference| difference.p.is_none());
+        is_untested && self.finding.cells.iter().any(|stats| stats.unknown > 0)
     }
 }
 
-fn labelled(findings: &ComparisonFindings) -> Vec<Row<'_>> {
-    let is_known = |figure: &&FigureFinding| figure.cells.iter().any(|cell| cell.median.is_some()) && !is_superseded(findings, figure);
+fn labelled(findings: &ComparisonFindings) -> Vec<OverviewRow<'_>> {
+    let is_known = |finding: &&FigureFinding| finding.cells.iter().any(|stats| stats.median.is_some()) && !is_superseded(findings, finding);
     let rows = LABELLED.into_iter().filter_map(|(metric, windows, label, is_key)| {
-        let figure = windows.iter().filter_map(|window| findings.figure(metric, window)).find(is_known)?;
-        Some(Row { label: label.to_owned(), metric, figure, is_key })
+        let finding = windows.iter().filter_map(|window| findings.metric(metric, window)).find(is_known)?;
+        Some(OverviewRow { label: label.to_owned(), metric, finding, is_key })
     });
     rows.collect()
 }
@@ -129,18 +129,18 @@ fn labelled(findings: &ComparisonFindings) -> Vec<Row<'_>> {
 /// The rows of the table, and the key metrics that are omitted because they do not differ.
 ///
 /// Every family with a significant difference gets a row. If there is none, or too few runs, all key metrics do.
-pub(super) fn select(findings: &ComparisonFindings, has_too_few_runs: bool) -> (Vec<Row<'_>>, Vec<Row<'_>>) {
+pub(super) fn select(findings: &ComparisonFindings, has_too_few_runs: bool) -> (Vec<OverviewRow<'_>>, Vec<OverviewRow<'_>>) {
     let labelled = labelled(findings);
     let shows_keys = has_too_few_runs || !labelled.iter().any(|row| row.differs() && !row.is_calculated());
-    let (mut rows, mut unchanged): (Vec<Row<'_>>, Vec<Row<'_>>) = labelled.into_iter().partition(|row| {
+    let (mut rows, mut unchanged): (Vec<OverviewRow<'_>>, Vec<OverviewRow<'_>>) = labelled.into_iter().partition(|row| {
         row.differs() || row.has_gaps() || row.is_key && shows_keys || (row.is_key || has_too_few_runs) && row.is_notable()
     });
     unchanged.retain(|row| row.is_key);
     if rows.iter().any(|row| row.metric == "growth.cached.max") {
         rows.retain(|row| row.metric != "layer.client-cache.max");
     }
-    for figure in findings.figures.iter().filter(|figure| !is_superseded(findings, figure)) {
-        let row = Row { label: figure.name.to_string(), metric: &figure.name.metric, figure, is_key: false };
+    for finding in findings.figures.iter().filter(|finding| !is_superseded(findings, finding)) {
+        let row = OverviewRow { label: finding.name.to_string(), metric: &finding.name.metric, finding, is_key: false };
         if row.differs() && !rows.iter().any(|shown| shown.differs() && shown.family() == row.family()) {
             rows.push(row);
         }

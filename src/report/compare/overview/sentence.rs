@@ -1,9 +1,9 @@
 //! The overview's summary sentence: a variant's gains and costs, or why the runs are inconclusive.
 
-use super::rows::{REQUESTS, Row};
+use super::rows::{OverviewRow, REQUESTS};
 use crate::analyze::compare::findings::ComparisonFindings;
 use crate::analyze::compare::values::value;
-use crate::analyze::compare::{can_differ, runs_min};
+use crate::analyze::compare::{is_testable, runs_min};
 use crate::digits::{counted, listed};
 
 /// Maximum number of gains, and of costs, that the sentence names.
@@ -12,30 +12,31 @@ const CLAUSES_MAX: usize = 2;
 /// A notice if a variant has too few runs for any difference to be significant.
 pub(super) fn too_few_runs(findings: &ComparisonFindings) -> Option<String> {
     let (baseline, others) = findings.cells.split_first()?;
-    let short = others.iter().filter(|variant| !can_differ([baseline.runs, variant.runs], others.len()));
+    let short = others.iter().filter(|variant| !is_testable([baseline.runs, variant.runs], others.len()));
     let fewest = short.map(|variant| variant.runs.min(baseline.runs)).min()?;
     let (has, needed) = (counted(fewest, "usable run"), runs_min(others.len()));
-    let who = if findings.cells.iter().all(|variant| variant.runs == fewest) { "each" } else { "a" };
-    Some(format!("Too few runs to establish a difference: {who} variant has {has} and needs {needed} (--repeat {needed})."))
+    let article = if findings.cells.iter().all(|variant| variant.runs == fewest) { "each" } else { "a" };
+    Some(format!("Too few runs to establish a difference: {article} variant has {has} and needs {needed} (--repeat {needed})."))
 }
 
 /// The trade-off of the variant that differs in the most rows; `None` if no row differs.
-pub(super) fn trade_off(findings: &ComparisonFindings, rows: &[Row<'_>], has_too_few_runs: bool) -> Option<String> {
-    let is_established = |row: &&Row<'_>| !(has_too_few_runs && row.is_calculated());
+pub(super) fn trade_off(findings: &ComparisonFindings, rows: &[OverviewRow<'_>], has_too_few_runs: bool) -> Option<String> {
+    let is_established = |row: &&OverviewRow<'_>| !(has_too_few_runs && row.is_calculated());
     let changes = |variant: usize| rows.iter().filter(is_established).filter_map(move |row| Some((row, row.change(variant)?)));
     let variant = (1..findings.cells.len()).max_by_key(|variant| changes(*variant).count())?;
-    let mut named: Vec<(&Row<'_>, f64)> = Vec::new();
-    for (row, by) in changes(variant) {
+    let mut named: Vec<(&OverviewRow<'_>, f64)> = Vec::new();
+    for (row, delta) in changes(variant) {
         // A total grows with the length of the run, so a rate of the same family takes precedence in either direction.
-        let repeats =
-            |(other, other_by): &(&Row<'_>, f64)| other.family() == row.family() && (by * other_by > 0.0 || row.metric == REQUESTS);
+        let repeats = |(other, other_delta): &(&OverviewRow<'_>, f64)| {
+            other.family() == row.family() && (delta * other_delta > 0.0 || row.metric == REQUESTS)
+        };
         if !named.iter().any(repeats) {
-            named.push((row, by));
+            named.push((row, delta));
         }
     }
     let [gains, costs, neutral] = [Some(false), Some(true), None].map(|kind| {
-        let of_kind = named.iter().filter(|(row, by)| row.is_cost(*by) == kind).take(CLAUSES_MAX);
-        let clauses: Vec<String> = of_kind.map(|(row, by)| clause(row, variant, *by)).collect();
+        let of_kind = named.iter().filter(|(row, delta)| row.is_cost(*delta) == kind).take(CLAUSES_MAX);
+        let clauses: Vec<String> = of_kind.map(|(row, delta)| clause(row, variant, *delta)).collect();
         (!clauses.is_empty()).then(|| listed(&clauses.iter().map(String::as_str).collect::<Vec<_>>()))
     });
     let effect = match (gains, costs) {
@@ -47,12 +48,12 @@ pub(super) fn trade_off(findings: &ComparisonFindings, rows: &[Row<'_>], has_too
     Some(format!("Compared with {}, variant {} {effect}.", findings.cells[0].name, findings.cells[variant].name))
 }
 
-fn clause(row: &Row<'_>, variant: usize, by: f64) -> String {
-    let (verb, unit) = (if by > 0.0 { "raises" } else { "lowers" }, row.figure.unit);
+fn clause(row: &OverviewRow<'_>, variant: usize, delta: f64) -> String {
+    let (verb, unit) = (if delta > 0.0 { "raises" } else { "lowers" }, row.finding.unit);
     // The test is of means, and medians need not move with them.
-    match row.figure.cells[0].median.zip(row.figure.cells[variant].median).filter(|(from, to)| (to - from) * by > 0.0) {
+    match row.finding.cells[0].median.zip(row.finding.cells[variant].median).filter(|(from, to)| (to - from) * delta > 0.0) {
         Some((from, to)) => format!("{verb} the {} from {} to {}", row.label, value(unit, from), value(unit, to)),
-        None => format!("{verb} the {} by {} on average", row.label, value(unit, by.abs())),
+        None => format!("{verb} the {} by {} on average", row.label, value(unit, delta.abs())),
     }
 }
 

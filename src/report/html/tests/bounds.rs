@@ -1,6 +1,6 @@
 //! The page's size with every limit reached at once, which exceeds any real run.
 
-use super::{links_lead_somewhere, lost, markup};
+use super::{assert_links_resolve, lost, markup};
 use crate::analyze::Analysis;
 use crate::analyze::findings::{Findings, GroupFinding, StepFinding};
 use crate::analyze::layers::findings::{SegmentFinding, StageFinding};
@@ -13,7 +13,7 @@ use crate::record::error_sums::ErrorLedger;
 use crate::record::fact::{Fact, RunStarted, Stamped};
 use crate::record::layer::Layer;
 use crate::record::sample::Pair;
-use crate::record::sample::scenes::killed;
+use crate::record::sample::scenarios::killed;
 use crate::report::html::{Content, diagnosed_page};
 
 const BYTES_MAX: usize = 5_000_000;
@@ -22,7 +22,7 @@ const BYTES_MAX: usize = 5_000_000;
 const TOPIC: &str = "orders-enriched.v2";
 
 #[test]
-fn the_page_of_a_run_at_all_bounds_is_below_five_megabytes() {
+fn a_run_page_at_all_limits_is_below_five_megabytes() {
     let analysis = Analysis::of_sample(&killed().gap(Pair("steady", 0, 1), 12_000, None).end(40_000));
     let (mut findings, mut series) = (analysis.finish(), analysis.series());
     steps_at_bounds(&mut findings);
@@ -41,7 +41,7 @@ fn the_page_of_a_run_at_all_bounds_is_below_five_megabytes() {
     let page = diagnosed_page(content, &diagnosis).unwrap();
     assert!(page.len() < BYTES_MAX, "{} bytes", page.len());
     assert!(page.len() > BYTES_MAX / 2, "{} bytes: the bounds are not reached any more", page.len());
-    links_lead_somewhere(&markup(&page));
+    assert_links_resolve(&markup(&page));
     assert!(page.contains("1,700 more errors with lower counts are not shown"), "what is left out is told");
     assert!(page.contains("<td class=\"number\">1999</td><td class=\"number\">1,235</td>"), "the most frequent error has no row");
 }
@@ -72,11 +72,11 @@ fn layers_at_bounds(findings: &mut Findings) {
 fn errors_beyond_bounds() -> ErrorLedger {
     let mut errors = ErrorLedger::default();
     for of_code in 0..2_000 {
-        let mut fact = lost("steady", &"x".repeat(9_000));
-        if let Fact::RecordErrors { code, count, .. } = &mut fact {
+        let mut event = lost("steady", &"x".repeat(9_000));
+        if let Fact::RecordErrors { code, count, .. } = &mut event {
             (*code, *count) = (Some(of_code), if of_code == 1_999 { 1_235 } else { 1_234 });
         }
-        errors.fold(&Stamped { time_us: 0, worker: 0, fact });
+        errors.fold(&Stamped { time_us: 0, worker: 0, fact: event });
     }
     errors
 }

@@ -2,10 +2,10 @@
 
 use serde_json::json;
 
-use super::{data, links_lead_somewhere, markup, page_with};
+use super::{assert_links_resolve, data, markup, page_with};
 use crate::analyze::Analysis;
-use crate::analyze::incident::model::{Advice, Cause, Incident, Segment};
-use crate::record::sample::scenes::killed;
+use crate::analyze::incident::model::{Advice, Cause, CauseSegment, Incident};
+use crate::record::sample::scenarios::killed;
 use crate::report::html::{Content, page};
 
 /// Numbered copies, each with a longer outage than the one before.
@@ -29,7 +29,7 @@ fn between<'a>(page: &'a str, before: &str, after: &str) -> Vec<&'a str> {
 fn bars_have_one_part_per_cause_and_share_a_scale() {
     let page = page_of_copies(2, |incidents| {
         let template = incidents[0].breakdown[0].clone();
-        let segment = |(cause, duration_ms)| Segment { cause, duration_ms, ..template.clone() };
+        let segment = |(cause, duration_ms)| CauseSegment { cause, duration_ms, ..template.clone() };
         incidents[0].breakdown = [(Cause::Unknown, 1_000), (Cause::SessionTimeout, 15_000), (Cause::Unknown, 4_000)].map(segment).into();
         incidents[1].breakdown = vec![segment((Cause::NoQuorum, 40_000))];
     });
@@ -47,7 +47,7 @@ fn the_most_severe_incidents_come_first_and_the_omitted_ones_are_counted() {
     assert_eq!(page.matches("<svg class=\"stack\">").count(), 100);
     assert!(page.contains("500 more incidents are not shown"));
     assert_eq!(data(&page)["bands_left_out"], 100);
-    links_lead_somewhere(&page);
+    assert_links_resolve(&page);
 }
 
 #[test]
@@ -82,5 +82,5 @@ fn a_page_without_a_diagnosis_marks_steps_and_makes_no_claim_about_incidents() {
     let page = markup(&page(content).unwrap());
     assert_eq!(data(&page)["bands"], json!([{"label": "kill node 2", "from_ms": 10_000, "to_ms": 10_000}]));
     assert!(page.contains("id=\"fig-records\"") && !page.contains("No incidents"), "{page}");
-    links_lead_somewhere(&page);
+    assert_links_resolve(&page);
 }

@@ -15,24 +15,24 @@ pub(super) fn flaw(manifest: &Manifest) -> Option<String> {
     if manifest.runs.is_empty() {
         return Some("it has no runs".to_owned());
     }
-    let of_run = |(place, run): (u32, &RunEntry)| {
+    let of_run = |(position, run): (u32, &RunEntry)| {
         let RunEntry { number, cell, folder, .. } = run;
-        if *number != place {
-            return Some(format!("run {place} is numbered {number}"));
+        if *number != position {
+            return Some(format!("run {position} is numbered {number}"));
         }
         if *cell >= manifest.cells.len() {
-            return Some(format!("run {place} has variant index {cell}, but the number of variants is {}", manifest.cells.len()));
+            return Some(format!("run {position} has variant index {cell}, but the number of variants is {}", manifest.cells.len()));
         }
         if !is_plain(folder) {
-            return Some(format!("the directory of run {place}, `{folder}`, is not a plain file name"));
+            return Some(format!("the directory of run {position}, `{folder}`, is not a plain file name"));
         }
         None
     };
-    (1..).zip(&manifest.runs).find_map(of_run).or_else(|| twice(manifest))
+    (1..).zip(&manifest.runs).find_map(of_run).or_else(|| duplicate_folder(manifest))
 }
 
 /// Reports a directory that two runs share.
-fn twice(manifest: &Manifest) -> Option<String> {
+fn duplicate_folder(manifest: &Manifest) -> Option<String> {
     let mut folders = BTreeSet::new();
     let run = manifest.runs.iter().find(|run| !folders.insert(run.folder.as_str()))?;
     Some(format!("two runs share the directory `{}`", run.folder))
@@ -54,11 +54,11 @@ mod tests {
     type Row = (fn(&mut Manifest), &'static str);
 
     #[test]
-    fn a_manifest_that_leads_astray_is_none() {
+    fn an_inconsistent_manifest_is_rejected() {
         let plan = plan::read("p.toml", PLAN).unwrap().plan;
-        let cells = vary::variants("p.toml", PLAN, &[]).unwrap();
-        let whole = Manifest::of(&plan, &[], 3, None, &cells);
-        assert_eq!(flaw(&whole), None);
+        let variants = vary::variants("p.toml", PLAN, &[]).unwrap();
+        let valid = Manifest::of(&plan, &[], 3, None, &variants);
+        assert_eq!(flaw(&valid), None);
         let rows: [Row; 8] = [
             (|manifest| manifest.cells.clear(), "it has no variants"),
             (|manifest| manifest.runs.clear(), "it has no runs"),
@@ -73,7 +73,7 @@ mod tests {
             (|manifest| manifest.runs[1].folder = "001".to_owned(), "two runs share the directory `001`"),
         ];
         for (damage, expected) in rows {
-            let mut damaged = whole.clone();
+            let mut damaged = valid.clone();
             damage(&mut damaged);
             assert_eq!(flaw(&damaged).as_deref(), Some(expected));
         }

@@ -81,11 +81,11 @@ pub struct RunEntry {
 
 impl Manifest {
     /// The manifest of a new comparison. `seed` determines the run order and defaults to the plan's seed.
-    pub(crate) fn of(plan: &Scenario, changes: &[Change], repeats: u32, seed: Option<u64>, cells: &[Variant]) -> Self {
+    pub(crate) fn of(plan: &Scenario, changes: &[Change], repeats: u32, seed: Option<u64>, variants: &[Variant]) -> Self {
         let seed = seed.unwrap_or(plan.seed);
         let run = |slot: Slot| {
-            let (name, is_control) = (&cells[slot.cell].name, slot.role == Role::Control);
-            RunEntry { number: slot.number, cell: slot.cell, role: slot.role, folder: folder_name(slot.number, name, is_control) }
+            let (name, is_control) = (&variants[slot.variant].name, slot.role == Role::Control);
+            RunEntry { number: slot.number, cell: slot.variant, role: slot.role, folder: folder_name(slot.number, name, is_control) }
         };
         Self {
             format: FORMAT,
@@ -96,8 +96,8 @@ impl Manifest {
             changes: changes.to_vec(),
             repeats,
             seed,
-            one_cluster: can_share(cells),
-            cells: cells
+            one_cluster: can_share(variants),
+            cells: variants
                 .iter()
                 .map(|cell| CellEntry {
                     name: cell.name.clone(),
@@ -105,7 +105,7 @@ impl Manifest {
                     plan_sha256: cell.checked.plan.source.sha256.clone(),
                 })
                 .collect(),
-            runs: order(cells.len(), repeats, seed).into_iter().map(run).collect(),
+            runs: order(variants.len(), repeats, seed).into_iter().map(run).collect(),
             plan_text: crate::model::secret::mask_plan(&plan.source.text),
         }
     }
@@ -121,13 +121,13 @@ impl Manifest {
             Err(error) if matches!(error.kind(), std::io::ErrorKind::NotFound | std::io::ErrorKind::NotADirectory) => return Ok(None),
             Err(source) => return Err(CompareError::File { path, source }),
         };
-        let unread = |source| CompareError::Manifest { path: path.clone(), source };
+        let invalid = |source| CompareError::Manifest { path: path.clone(), source };
         // Checks the version first, because other formats may have other fields.
-        let Versioned { format } = serde_json::from_str(&text).map_err(unread)?;
+        let Versioned { format } = serde_json::from_str(&text).map_err(invalid)?;
         if format != FORMAT {
             return Err(CompareError::Format { path, found: format, known: FORMAT });
         }
-        let manifest: Self = serde_json::from_str(&text).map_err(unread)?;
+        let manifest: Self = serde_json::from_str(&text).map_err(invalid)?;
         match flaw(&manifest) {
             Some(what) => Err(CompareError::Flawed { path, what }),
             None => Ok(Some(manifest)),
@@ -146,7 +146,7 @@ impl Manifest {
 
     /// Rebuilds the variants from the stored plan. Fails if the plan was changed, or if this version would vary it differently.
     pub(crate) fn variants(&self, folder: &Path) -> Result<Vec<Variant>, CompareError> {
-        let cells = vary::stored_cells(&self.plan_path, &self.plan_text, &self.changes)?;
+        let variants = vary::stored_variants(&self.plan_path, &self.plan_text, &self.changes)?;
         let base = plan::read(&self.plan_path, &self.plan_text).map_err(VaryError::from)?.plan;
         if base.source.sha256 != self.plan_sha256 {
             if self.plan_text.contains("***") {
@@ -155,48 +155,48 @@ impl Manifest {
             }
             return Err(CompareError::Flawed { path: folder.join(MANIFEST), what: "the text of its plan was changed".to_owned() });
         }
-        let cells = self.as_begun(&base, &self.changes, cells);
-        match Self::of(&base, &self.changes, self.repeats, Some(self.seed), &cells).differs(self) {
+        let variants = self.variants_for_resume(&base, &self.changes, variants);
+        match Self::of(&base, &self.changes, self.repeats, Some(self.seed), &variants).differs(self) {
             Some(_) => Err(CompareError::MadeOtherwise { folder: folder.to_owned(), chaos: self.chaos.clone() }),
-            None => Ok(cells),
+            None => Ok(variants),
         }
     }
 
     /// The variants to resume with: as the first release built them if their hashes match the stored ones, otherwise `cells`.
-    pub(crate) fn as_begun(&self, plan: &Scenario, changes: &[Change], cells: Vec<Variant>) -> Vec<Variant> {
+    pub(crate) fn variants_for_resume(&self, plan: &Scenario, changes: &[Change], variants: Vec<Variant>) -> Vec<Variant> {
         let hashes = || self.cells.iter().map(|cell| &cell.plan_sha256);
-        let are_stored = |cells: &Vec<Variant>| hashes().eq(cells.iter().map(|cell| &cell.checked.plan.source.sha256));
-        if are_stored(&cells) {
-            return cells;
+        let are_stored = |variants: &Vec<Variant>| hashes().eq(variants.iter().map(|cell| &cell.checked.plan.source.sha256));
+        if are_stored(&variants) {
+            return variants;
         }
-        vary::released_cells(&plan.source.path, &plan.source.text, changes).ok().filter(are_stored).unwrap_or(cells)
+        vary::released_variants(&plan.source.path, &plan.source.text, changes).ok().filter(are_stored).unwrap_or(variants)
     }
 
-    /// Describes how the started comparison `begun` differs from this one; `None` if it is the same and can be resumed.
+    /// Describes how the started comparison `stored` differs from this one; `None` if it is the same and can be resumed.
     #[must_use]
-    pub fn differs(&self, begun: &Self) -> Option<String> {
+    pub fn differs(&self, stored: &Self) -> Option<String> {
         let changes = |changes: &[Change]| changes.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
-        if self.plan_sha256 != begun.plan_sha256 {
-            return Some(format!("the text of the plan ({})", begun.plan_path));
+        if self.plan_sha256 != stored.plan_sha256 {
+            return Some(format!("the text of the plan ({})", stored.plan_path));
         }
-        if self.changes != begun.changes {
-            return Some(format!("the varied settings: {}", changes(&begun.changes)));
+        if self.changes != stored.changes {
+            return Some(format!("the varied settings: {}", changes(&stored.changes)));
         }
-        if self.repeats != begun.repeats {
-            return Some(format!("--repeat {}", begun.repeats));
+        if self.repeats != stored.repeats {
+            return Some(format!("--repeat {}", stored.repeats));
         }
-        if self.seed != begun.seed {
-            return Some(format!("--seed {}", begun.seed));
+        if self.seed != stored.seed {
+            return Some(format!("--seed {}", stored.seed));
         }
-        let is_same = self.cells == begun.cells && self.runs == begun.runs && self.one_cluster == begun.one_cluster;
-        (!is_same).then(|| format!("the runs scheduled by version {} for the same arguments", begun.chaos))
+        let is_same = self.cells == stored.cells && self.runs == stored.runs && self.one_cluster == stored.one_cluster;
+        (!is_same).then(|| format!("the runs scheduled by version {} for the same arguments", stored.chaos))
     }
 }
 
 /// Whether the variants can share a cluster: they all specify the same one, and no plan changes it permanently.
-fn can_share(cells: &[Variant]) -> bool {
-    let specs = cells.iter().map(|cell| &cell.checked.plan.cluster);
-    cells.first().is_some_and(|first| specs.into_iter().all(|spec| *spec == first.checked.plan.cluster && spec.is_reusable()))
+fn can_share(variants: &[Variant]) -> bool {
+    let specs = variants.iter().map(|cell| &cell.checked.plan.cluster);
+    variants.first().is_some_and(|first| specs.into_iter().all(|spec| *spec == first.checked.plan.cluster && spec.is_reusable()))
 }
 
 /// A directory name that sorts in run order, identifies the variant, and is valid on every file system.

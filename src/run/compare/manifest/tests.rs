@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn cells(plan_text: &str, changes: &[Change]) -> (Scenario, Vec<Variant>) {
+fn variants(plan_text: &str, changes: &[Change]) -> (Scenario, Vec<Variant>) {
     (plan::read("p.toml", plan_text).unwrap().plan, vary::variants("p.toml", plan_text, changes).unwrap())
 }
 
@@ -14,8 +14,8 @@ fn plan_text(steps: &str) -> String {
 
 fn manifest(changes: &[&str], repeats: u32, steps: &str) -> Manifest {
     let changes: Vec<Change> = changes.iter().map(|text| Change::Vary((*text).to_owned())).collect();
-    let (plan, cells) = cells(&plan_text(steps), &changes);
-    Manifest::of(&plan, &changes, repeats, None, &cells)
+    let (plan, variants) = variants(&plan_text(steps), &changes);
+    Manifest::of(&plan, &changes, repeats, None, &variants)
 }
 
 #[test]
@@ -43,8 +43,8 @@ fn the_file_reads_back() {
 fn a_stored_comparison_that_varied_a_secret_still_resumes() {
     let (text, changes) = (plan_text(""), [Change::Vary("cluster.config.plugin.token=one,two".to_owned())]);
     assert!(vary::variants("p.toml", &text, &changes).is_err());
-    let (plan, cells) = (plan::read("p.toml", &text).unwrap().plan, vary::stored_cells("p.toml", &text, &changes).unwrap());
-    let stored = Manifest::of(&plan, &changes, 1, None, &cells);
+    let (plan, variants) = (plan::read("p.toml", &text).unwrap().plan, vary::stored_variants("p.toml", &text, &changes).unwrap());
+    let stored = Manifest::of(&plan, &changes, 1, None, &variants);
     assert_eq!(stored.variants(Path::new("stored")).unwrap().len(), 2);
 }
 
@@ -52,18 +52,18 @@ fn a_stored_comparison_that_varied_a_secret_still_resumes() {
 fn a_released_comparison_that_varied_another_spelling_of_a_property_still_resumes() {
     let text = |more: &str| plan_text(&format!("[cluster.config]\nKAFKA_NUM_IO_THREADS = 3\n{more}"));
     let changes = [Change::Vary("cluster.config.num.io.threads=4,5".to_owned())];
-    let (plan, current) = cells(&text(""), &changes);
-    assert!(current.iter().all(|cell| !cell.checked.plan.source.text.contains("KAFKA_")));
+    let (plan, current) = variants(&text(""), &changes);
+    assert!(current.iter().all(|variant| !variant.checked.plan.source.text.contains("KAFKA_")));
     let mut stored = Manifest::of(&plan, &changes, 1, None, &current);
     assert_eq!(stored.variants(Path::new("stored")).unwrap()[0].checked.plan.source.text, current[0].checked.plan.source.text);
 
     // The release appended the property and kept the variable.
     let released = [4, 5].map(|threads| text(&format!("\"num.io.threads\" = {threads}\n")));
-    for (cell, text) in stored.cells.iter_mut().zip(&released) {
-        cell.plan_sha256 = plan::read("p.toml", text).unwrap().plan.source.sha256;
+    for (variant, text) in stored.cells.iter_mut().zip(&released) {
+        variant.plan_sha256 = plan::read("p.toml", text).unwrap().plan.source.sha256;
     }
-    for resumed in [stored.variants(Path::new("stored")).unwrap(), stored.as_begun(&plan, &changes, current)] {
-        let plans: Vec<&Scenario> = resumed.iter().map(|cell| &cell.checked.plan).collect();
+    for resumed in [stored.variants(Path::new("stored")).unwrap(), stored.variants_for_resume(&plan, &changes, current)] {
+        let plans: Vec<&Scenario> = resumed.iter().map(|variant| &variant.checked.plan).collect();
         assert_eq!([&plans[0].source.text, &plans[1].source.text], [&released[0], &released[1]]);
         assert_eq!([&plans[0].cluster.config["num.io.threads"], &plans[1].cluster.config["num.io.threads"]], ["4", "5"]);
     }
@@ -72,13 +72,13 @@ fn a_released_comparison_that_varied_another_spelling_of_a_property_still_resume
 }
 
 #[test]
-fn a_damaged_manifest_is_told_as_such() {
+fn a_damaged_manifest_is_reported() {
     let folder = tempfile::tempdir().unwrap();
-    let whole = manifest(&["topic.a.partitions=1,2"], 2, "");
+    let valid = manifest(&["topic.a.partitions=1,2"], 2, "");
     let path = folder.path().join(MANIFEST);
-    whole.write(folder.path()).unwrap();
+    valid.write(folder.path()).unwrap();
     let text = fs::read_to_string(&path).unwrap();
-    let said = |text: &str| {
+    let message = |text: &str| {
         fs::write(&path, text).unwrap();
         let read = Manifest::read(folder.path()).map(Option::unwrap);
         read.and_then(|manifest| manifest.variants(folder.path()).map(drop)).unwrap_err().to_string()
@@ -89,31 +89,31 @@ fn a_damaged_manifest_is_told_as_such() {
         (text.replace("rate = \\\"1/s", "rate = \\\"2/s"), "is damaged: the text of its plan was changed"),
         (text.replace("\"repeats\": 2", "\"repeats\": 3"), "would schedule different runs"),
     ] {
-        let said = said(&damaged);
-        assert!(said.contains(expected), "{expected} is not in {said}");
+        let message = message(&damaged);
+        assert!(message.contains(expected), "{expected} is not in {message}");
     }
     assert!(matches!(Manifest::read(folder.path()), Ok(Some(_))), "the last one only counts otherwise");
 }
 
 #[test]
 fn only_the_same_comparison_is_resumed() {
-    let begun = manifest(&["topic.a.partitions=1,2"], 2, "");
-    assert_eq!(manifest(&["topic.a.partitions=1,2"], 2, "").differs(&begun), None);
+    let stored = manifest(&["topic.a.partitions=1,2"], 2, "");
+    assert_eq!(manifest(&["topic.a.partitions=1,2"], 2, "").differs(&stored), None);
     let rows = [
         (manifest(&["topic.a.partitions=1,3"], 2, ""), "the varied settings: --vary 'topic.a.partitions=1,2'"),
         (manifest(&["topic.a.partitions=1,2"], 3, ""), "--repeat 2"),
         (manifest(&["topic.a.partitions=1,2"], 2, "# other"), "the text of the plan (p.toml)"),
-        (Manifest { seed: 1, ..begun.clone() }, "--seed 9"),
-        (Manifest { one_cluster: false, ..begun.clone() }, "the runs scheduled by version"),
+        (Manifest { seed: 1, ..stored.clone() }, "--seed 9"),
+        (Manifest { one_cluster: false, ..stored.clone() }, "the runs scheduled by version"),
     ];
     for (other, expected) in rows {
-        let said = other.differs(&begun).unwrap();
-        assert!(said.starts_with(expected), "{said}");
+        let message = other.differs(&stored).unwrap();
+        assert!(message.starts_with(expected), "{message}");
     }
 }
 
 #[test]
-fn a_cluster_is_shared_only_by_plans_that_ask_for_the_same_and_leave_it_so() {
+fn a_cluster_is_shared_only_if_it_is_identical_and_reusable() {
     let joins = "[[step]]\nat = \"0s\"\nadd-broker = {}\n";
     let rows = [("topic.a.partitions=1,2", "", true), ("cluster.nodes=1,3", "", false), ("topic.a.partitions=1,2", joins, false)];
     for (change, steps, expected) in rows {
@@ -122,7 +122,7 @@ fn a_cluster_is_shared_only_by_plans_that_ask_for_the_same_and_leave_it_so() {
 }
 
 #[test]
-fn a_folder_tells_number_and_cell() {
+fn a_folder_name_has_the_run_number_and_variant() {
     let rows = [
         (1, "2s", true, "001-2s-control"),
         (12, "2s, 3", false, "012-2s-3"),
@@ -130,7 +130,7 @@ fn a_folder_tells_number_and_cell() {
         (1234, "", false, "1234"),
         (2, "äö/../x", false, "002-..-x"),
     ];
-    for (number, cell, is_control, expected) in rows {
-        assert_eq!(folder_name(number, cell, is_control), expected);
+    for (number, variant, is_control, expected) in rows {
+        assert_eq!(folder_name(number, variant, is_control), expected);
     }
 }

@@ -17,7 +17,7 @@ fn cost(setting: &str, results: &Results) -> (&'static str, f64) {
         _ => {
             // Stalls below the outage threshold count too.
             let end_ms = results.phase_ms("end");
-            let gaps = results.facts(&["gap"]).into_iter().filter(|gap| gap["first_due_us"].as_i64() >= Some(0));
+            let gaps = results.events(&["gap"]).into_iter().filter(|gap| gap["first_due_us"].as_i64() >= Some(0));
             let lengths =
                 gaps.map(|gap| gap["first_ok_us"].as_f64().map_or(end_ms, |us| us / 1e3) - gap["first_due_us"].as_f64().unwrap() / 1e3);
             ("longest stall (ms)", lengths.fold(0.0, f64::max).round())
@@ -28,8 +28,8 @@ fn cost(setting: &str, results: &Results) -> (&'static str, f64) {
 /// The runs of a comparison: three with the original value, counting the controls, and one with the suggested one.
 fn runs(out: &Path) -> [Vec<Results>; 2] {
     let manifest: serde_json::Value = serde_json::from_slice(&std::fs::read(out.join("comparison.json")).unwrap()).unwrap();
-    [0, 1].map(|cell| {
-        let runs = manifest["runs"].as_array().unwrap().iter().filter(|run| run["cell"] == cell);
+    [0, 1].map(|variant| {
+        let runs = manifest["runs"].as_array().unwrap().iter().filter(|run| run["cell"] == variant);
         runs.map(|run| Results::of(&out.join("runs").join(run["folder"].as_str().unwrap()), None, String::new(), String::new())).collect()
     })
 }

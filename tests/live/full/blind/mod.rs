@@ -59,8 +59,8 @@ async fn causes_are_named_without_the_kind_of_the_steps() {
 }
 
 fn record(scenario: &toml::Table, results: &Results) {
-    let facts = results.text("facts.jsonl").replace(results.run["plan_path"].as_str().unwrap(), "plan.toml");
+    let events = results.text("facts.jsonl").replace(results.run["plan_path"].as_str().unwrap(), "plan.toml");
     let mut file = flate2::write::GzEncoder::new(std::fs::File::create(recording(scenario)).unwrap(), flate2::Compression::best());
-    file.write_all(facts.as_bytes()).unwrap();
+    file.write_all(events.as_bytes()).unwrap();
     file.finish().unwrap();
 }

@@ -4,8 +4,8 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::plans::one_node;
-use crate::program::{Running, left_of, run_command};
-use crate::results::facts;
+use crate::program::{Running, leftovers, run_command};
+use crate::results::events;
 use crate::support;
 
 /// Paths of libfaketime on Debian-based systems.
@@ -13,25 +13,25 @@ const LIBRARIES: [&str; 2] =
     ["/usr/lib/x86_64-linux-gnu/faketime/libfaketime.so.1", "/usr/lib/aarch64-linux-gnu/faketime/libfaketime.so.1"];
 
 #[tokio::test]
-async fn a_clock_that_is_set_in_mid_run_changes_no_figure() {
+async fn a_clock_jump_during_a_run_changes_no_metric() {
     let _turn = support::turn(1).await;
     let library = LIBRARIES.into_iter().find(|library| Path::new(library).exists()).expect("libfaketime is missing: scripts/setup clock");
     let folder = tempfile::tempdir().unwrap();
     let offset = folder.path().join("offset");
     std::fs::write(&offset, "+0").unwrap();
     let (program, out) = run_command(folder.path(), &one_node("5s", ""));
-    let mut misled = Command::new(program.get_program());
-    misled.args(program.get_args()).env("NO_COLOR", "1").env("LD_PRELOAD", library);
+    let mut faked = Command::new(program.get_program());
+    faked.args(program.get_args()).env("NO_COLOR", "1").env("LD_PRELOAD", library);
     // Fake only the wall clock, and reread the offset file on every call.
-    misled.env("FAKETIME_TIMESTAMP_FILE", &offset).env("FAKETIME_NO_CACHE", "1").env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
-    let mut running = Running::of(&mut misled);
+    faked.env("FAKETIME_TIMESTAMP_FILE", &offset).env("FAKETIME_NO_CACHE", "1").env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
+    let mut running = Running::of(&mut faked);
     running.wait_for("steady");
     std::fs::write(&offset, "-2h").unwrap();
-    let is_set_back = |fact: &serde_json::Value| fact["wall_set_by_us"].as_i64().is_some_and(|by_us| by_us < -3_600_000_000);
-    support::until("the new time is recorded", || facts(&out, &["generator"]).iter().any(is_set_back)).await;
+    let is_set_back = |event: &serde_json::Value| event["wall_set_by_us"].as_i64().is_some_and(|by_us| by_us < -3_600_000_000);
+    support::until("the new time is recorded", || events(&out, &["generator"]).iter().any(is_set_back)).await;
     std::fs::write(&offset, "+3h").unwrap();
     let results = running.results(&out);
-    assert_eq!(left_of(&results.run), [""; 0]);
+    assert_eq!(leftovers(&results.run), [""; 0]);
 
     results.assert_all_acknowledged("lone");
     assert_eq!(results.run["totals"]["due"], 80 * 8, "80 records per second for 1, 5 and 2 s");

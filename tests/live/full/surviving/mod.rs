@@ -4,7 +4,7 @@
 //! `tools/torture` covers `chaos` itself being killed, stopped or starved of CPU.
 
 mod clock;
-mod nonsense;
+mod misbehaving_brokers;
 mod resources;
 
 use std::path::Path;
@@ -17,8 +17,8 @@ fn run_id_in(out: &Path) -> String {
 }
 
 /// Asserts that the verdict is UNKNOWN, with a reason that contains `expected`.
-pub(crate) fn assert_unknown(results: &Results, words: &str) {
+pub(crate) fn assert_unknown(results: &Results, expected: &str) {
     assert_eq!((results.code, results.run["verdict"].as_str()), (Some(4), Some("UNKNOWN")), "{}", results.stdout);
     let reasons = results.run["reasons"].as_array().unwrap();
-    assert!(reasons.iter().any(|reason| reason.as_str().unwrap().contains(words)), "{words} is not in {reasons:?}");
+    assert!(reasons.iter().any(|reason| reason.as_str().unwrap().contains(expected)), "{words} is not in {reasons:?}");
 }

@@ -7,14 +7,14 @@ use serde_json::Value;
 
 use super::{assert_unknown, run_id_in};
 use crate::plans::{self, one_node};
-use crate::program::{Running, chaos, left_of, run_command, text};
+use crate::program::{Running, chaos, leftovers, run_command, text};
 use crate::results::{has_written, run_json};
 use crate::support;
 
 /// A small tmpfs, unmounted on drop.
-struct Small(PathBuf);
+struct Tmpfs(PathBuf);
 
-impl Small {
+impl Tmpfs {
     fn mount(at: PathBuf, size: &str) -> Self {
         std::fs::create_dir_all(&at).unwrap();
         let mounted = Command::new("mount").args(["-t", "tmpfs", "-o", &format!("size={size}"), "tmpfs"]).arg(&at).output().unwrap();
@@ -23,7 +23,7 @@ impl Small {
     }
 }
 
-impl Drop for Small {
+impl Drop for Tmpfs {
     fn drop(&mut self) {
         let status = Command::new("umount").arg(&self.0).status();
         assert!(status.is_ok_and(|status| status.success()) || std::thread::panicking(), "{} is still mounted", self.0.display());
@@ -38,29 +38,29 @@ fn report(out: &Path, more: &[&str]) -> Output {
 async fn as_root_a_full_disk_ends_the_run_at_once_and_what_was_recorded_stays() {
     let _turn = support::turn(1).await;
     let folder = tempfile::tempdir().unwrap();
-    let small = Small::mount(folder.path().join("small"), "64k");
-    let (plan, out) = (plans::write(folder.path(), &one_node("60s", "")), small.0.join("out"));
+    let tmpfs = Tmpfs::mount(folder.path().join("small"), "64k");
+    let (plan, out) = (plans::write(folder.path(), &one_node("60s", "")), tmpfs.0.join("out"));
     let mut running = Running::start(&["run", plan.to_str().unwrap(), "--out", out.to_str().unwrap()]);
     let (status, _) = running.end();
-    assert_eq!(status.code(), Some(3), "{}", running.said);
-    let (refused, hint) = (format!("error: cannot write {}", out.display()), "free some space, or choose another directory with --out");
-    for words in [&*refused, "No space left on device", hint] {
-        assert!(running.said.contains(words), "{words}");
+    assert_eq!(status.code(), Some(3), "{}", running.stderr);
+    let (message, hint) = (format!("error: cannot write {}", out.display()), "free some space, or choose another directory with --out");
+    for expected in [&*message, "No space left on device", hint] {
+        assert!(running.stderr.contains(expected), "{words}");
     }
-    assert!(!running.said.contains("drain"), "figures with holes are none, so why wait for more?");
+    assert!(!running.stderr.contains("drain"), "figures with holes are none, so why wait for more?");
 
     let run = run_json(&out);
-    assert_eq!((left_of(&run), run["verdict"].as_str()), (vec![], Some("INTERRUPTED")));
-    let facts = std::fs::read_to_string(out.join("facts.jsonl")).unwrap();
-    let whole: Vec<&str> = facts.split_inclusive('\n').filter(|line| line.ends_with('\n')).collect();
+    assert_eq!((leftovers(&run), run["verdict"].as_str()), (vec![], Some("INTERRUPTED")));
+    let events = std::fs::read_to_string(out.join("facts.jsonl")).unwrap();
+    let whole: Vec<&str> = events.split_inclusive('\n').filter(|line| line.ends_with('\n')).collect();
     assert!(whole.len() > 50 && whole.iter().all(|line| serde_json::from_str::<Value>(line).is_ok()), "{} facts", whole.len());
-    let told = report(&out, &["--json"]);
-    let told_again: Value = serde_json::from_slice(&told.stdout).unwrap();
-    assert_eq!((told.status.code(), told_again["verdict"].as_str()), (Some(130), Some("INTERRUPTED")));
-    assert!(told_again["totals"]["ok"].as_u64() > Some(0), "{}", told_again["totals"]);
+    let output = report(&out, &["--json"]);
+    let replayed: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!((output.status.code(), replayed["verdict"].as_str()), (Some(130), Some("INTERRUPTED")));
+    assert!(replayed["totals"]["ok"].as_u64() > Some(0), "{}", replayed["totals"]);
     let shown = report(&out, &[]);
-    let complaint = String::from_utf8_lossy(&shown.stderr).into_owned();
-    assert!(shown.status.code() == Some(130) && complaint.contains("cannot update report.html"), "{complaint}");
+    let errors = String::from_utf8_lossy(&shown.stderr).into_owned();
+    assert!(shown.status.code() == Some(130) && errors.contains("cannot update report.html"), "{complaint}");
 }
 
 #[tokio::test]
@@ -75,38 +75,38 @@ async fn too_few_open_files_are_not_blamed_on_the_brokers() {
     let mut running = Running::of(&mut limited);
     let results = running.results(&out);
     assert_unknown(&results, "connections to brokers failed: too many open files (`chaos doctor` shows the limit)");
-    assert_eq!(left_of(&results.run), [""; 0]);
+    assert_eq!(leftovers(&results.run), [""; 0]);
 }
 
 /// Runs a `docker` command on the run's only node, without the run's knowledge.
-fn to_its_node(out: &Path, doing: &[&str]) {
-    let done = Command::new("docker").args(doing).arg(format!("chaos-{}-1", run_id_in(out))).output().unwrap();
+fn docker_on_node(out: &Path, arguments: &[&str]) {
+    let done = Command::new("docker").args(arguments).arg(format!("chaos-{}-1", run_id_in(out))).output().unwrap();
     assert!(done.status.success(), "{done:?}");
 }
 
 #[tokio::test]
-async fn a_container_that_somebody_freezes_is_told() {
+async fn an_externally_paused_container_is_reported() {
     let _turn = support::turn(1).await;
     let folder = tempfile::tempdir().unwrap();
     let (mut command, out) = run_command(folder.path(), &one_node("6s", "[audit]\nwithin = \"5s\""));
     let mut running = Running::of(&mut command);
     running.wait_for("steady");
-    to_its_node(&out, &["pause"]);
+    docker_on_node(&out, &["pause"]);
     support::until("the pause is recorded", || has_written(&out, "brokers.csv", ",paused")).await;
-    to_its_node(&out, &["unpause"]);
+    docker_on_node(&out, &["unpause"]);
     let results = running.results(&out);
     assert_unknown(&results, "the container of node 1 was paused (observed at");
     assert_eq!(results.run["totals"]["ok"], results.run["totals"]["due"], "{}", results.stdout);
 }
 
 #[tokio::test]
-async fn a_container_that_somebody_removes_is_told_and_the_run_goes_to_its_end() {
+async fn an_externally_removed_container_is_reported_and_the_run_completes() {
     let _turn = support::turn(1).await;
     let folder = tempfile::tempdir().unwrap();
     let (mut command, out) = run_command(folder.path(), &one_node("6s", "[audit]\nwithin = \"5s\""));
     let mut running = Running::of(&mut command);
     running.wait_for("steady");
-    to_its_node(&out, &["rm", "-f"]);
+    docker_on_node(&out, &["rm", "-f"]);
     let results = running.results(&out);
     assert_unknown(&results, "the container of node 1 was removed (observed at");
     assert!(
@@ -114,7 +114,7 @@ async fn a_container_that_somebody_removes_is_told_and_the_run_goes_to_its_end()
         "{}",
         results.stdout
     );
-    assert!(running.said.contains("a node's log could not be saved: "), "{}", running.said);
+    assert!(running.stderr.contains("a node's log could not be saved: "), "{}", running.stderr);
     assert_eq!(results.run["unplanned"][0]["state"], "absent");
-    assert_eq!(left_of(&results.run), [""; 0]);
+    assert_eq!(leftovers(&results.run), [""; 0]);
 }

@@ -51,7 +51,7 @@ fn token(chars: &mut std::iter::Peekable<std::str::Chars<'_>>) -> Option<String>
 #[cfg(test)]
 mod tests {
     #[test]
-    fn a_line_of_jaas_gives_user_and_password() {
+    fn user_and_password_are_parsed_from_a_jaas_entry() {
         let module = "org.apache.kafka.common.security.scram.ScramLoginModule";
         let rows = [
             (format!("{module} required username=\"ann\" password=\"a \\\"b\\\\ = ;\";"), Some(("ann", "a \"b\\ = ;"))),

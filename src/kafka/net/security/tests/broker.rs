@@ -26,22 +26,22 @@ const ITERATIONS: u32 = 4096;
 const SALT: &[u8] = b"salt of the earth";
 
 /// The broker's TLS settings.
-pub(super) struct Server {
+pub(super) struct ServerTls {
     certificate: (String, String),
     clients: Option<String>,
 }
 
-impl Server {
+impl ServerTls {
     pub(super) fn of(certificate: (String, String)) -> Self {
         Self { certificate, clients: None }
     }
 
     /// Requires a client certificate signed by this CA.
-    pub(super) fn wanting_clients_of(self, authority: &Authority) -> Self {
-        self.wanting_clients_of_pem(authority.pem())
+    pub(super) fn with_client_ca(self, authority: &Authority) -> Self {
+        self.with_client_ca_pem(authority.pem())
     }
 
-    pub(super) fn wanting_clients_of_pem(self, authority: String) -> Self {
+    pub(super) fn with_client_ca_pem(self, authority: String) -> Self {
         Self { clients: Some(authority), ..self }
     }
 
@@ -67,7 +67,7 @@ impl Server {
 /// The behaviour of the fake broker.
 #[derive(Default)]
 pub(super) struct Broker {
-    pub(super) tls: Option<Server>,
+    pub(super) tls: Option<ServerTls>,
     /// The supported mechanisms. If empty, it closes the connection on a SaslHandshake, unless `bearer` is set.
     pub(super) mechanisms: Vec<Mechanism>,
     pub(super) password: String,
@@ -89,16 +89,16 @@ impl Broker {
 
     /// Starts the broker and returns the client's end of the connection.
     pub(super) fn start(self) -> DuplexStream {
-        let (near, far) = tokio::io::duplex(16 * 1024);
+        let (client_end, broker_end) = tokio::io::duplex(16 * 1024);
         let acceptor = self.tls.as_ref().map(|server| TlsAcceptor::from(Arc::new(server.config())));
         let handler = Arc::new(self).handler();
         tokio::spawn(async move {
             match acceptor {
-                None => serve(far, handler).await,
-                Some(acceptor) => serve(acceptor.accept(far).await.map_err(|error| error.to_string())?, handler).await,
+                None => serve(broker_end, handler).await,
+                Some(acceptor) => serve(acceptor.accept(broker_end).await.map_err(|error| error.to_string())?, handler).await,
             }
         });
-        near
+        client_end
     }
 
     /// Serves on a loopback port, without TLS.
@@ -127,7 +127,7 @@ impl Broker {
             }),
             ApiKey::SaslAuthenticate => call.respond(|request: SaslAuthenticateRequest| {
                 let response = SaslAuthenticateResponse::default();
-                match conversation.answer(self, std::str::from_utf8(&request.auth_bytes).unwrap()) {
+                match conversation.respond(self, std::str::from_utf8(&request.auth_bytes).unwrap()) {
                     Ok(token) => response.with_auth_bytes(token.into()).with_session_lifetime_ms(self.lifetime_ms),
                     Err(text) => response.with_error_code(58).with_error_message(Some(StrBytes::from_string(text))),
                 }
@@ -147,7 +147,7 @@ struct Conversation {
 }
 
 impl Conversation {
-    fn answer(&mut self, broker: &Broker, token: &str) -> Result<String, String> {
+    fn respond(&mut self, broker: &Broker, token: &str) -> Result<String, String> {
         if let Some(expected) = &broker.bearer {
             return Ok(if token == expected { "" } else { r#"{"status":"invalid_token"}"# }.to_owned());
         }
@@ -189,7 +189,7 @@ impl Conversation {
 }
 
 /// Sends ApiVersions and reads the first byte of the response.
-pub(super) async fn greets(mut stream: Stream<DuplexStream>) -> std::io::Result<u8> {
+pub(super) async fn send_api_versions(mut stream: Stream<DuplexStream>) -> std::io::Result<u8> {
     let request = encode_api_versions(1, &StrBytes::from_static_str("test"), 4).unwrap();
     stream.write_all(&request).await?;
     stream.flush().await?;

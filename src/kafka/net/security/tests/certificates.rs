@@ -5,9 +5,9 @@ use rcgen::{BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose
 /// When a certificate is valid.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Validity {
-    Now,
-    LongAgo,
-    MuchLater,
+    Current,
+    Expired,
+    NotYetValid,
 }
 
 /// Signs certificates.
@@ -38,9 +38,9 @@ impl Authority {
         let mut params = CertificateParams::new(names.iter().map(ToString::to_string).collect::<Vec<_>>()).unwrap();
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
         match validity {
-            Validity::Now => {}
-            Validity::LongAgo => params.not_after = date_time_ymd(2001, 1, 1),
-            Validity::MuchLater => params.not_before = date_time_ymd(3001, 1, 1),
+            Validity::Current => {}
+            Validity::Expired => params.not_after = date_time_ymd(2001, 1, 1),
+            Validity::NotYetValid => params.not_before = date_time_ymd(3001, 1, 1),
         }
         self.sign(&params)
     }

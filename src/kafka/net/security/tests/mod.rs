@@ -2,10 +2,10 @@
 
 mod broker;
 mod certificates;
+mod handshake_errors;
 mod oauth;
 mod properties;
 mod reauthentication;
-mod refusals;
 mod stores;
 mod verification;
 
@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use kafka_protocol::protocol::StrBytes;
 
-use self::broker::{Broker, Server};
+use self::broker::{Broker, ServerTls};
 use self::certificates::{Authority, Validity};
 use crate::clock::Clock;
 use crate::kafka::net::rpc::Rpc;
@@ -52,14 +52,14 @@ async fn secure(security: &Security, broker: Broker, host: &str) -> Result<Secur
 }
 
 #[tokio::test]
-async fn every_mechanism_gets_in_with_and_without_tls() {
+async fn every_mechanism_authenticates_with_and_without_tls() {
     let authority = Authority::new();
     for mechanism in Mechanism::ALL {
         for tls in [false, true] {
             let settings = tls.then(|| trusting(&authority));
             let security = Security::new(settings.as_ref(), Some(credentials(mechanism, PASSWORD))).unwrap();
             let mut broker = Broker::with_sasl(&[mechanism], PASSWORD);
-            broker.tls = tls.then(|| Server::of(authority.server(&["localhost"], Validity::Now)));
+            broker.tls = tls.then(|| ServerTls::of(authority.server(&["localhost"], Validity::Current)));
             broker.lifetime_ms = 90_000;
             let secured = secure(&security, broker, "localhost").await.unwrap();
             assert_eq!(secured.lifetime, Some(Duration::from_secs(90)), "{mechanism:?}, TLS {tls}");
@@ -74,14 +74,14 @@ async fn a_broker_sees_the_clients_certificate() {
     let (chain, key) = authority.client("chaos");
     let settings = TlsSettings { client: Some(ClientCertificate { chain, key: Secret::new(key) }), ..trusting(&authority) };
     let security = Security::new(Some(&settings), None).unwrap();
-    let server = Server::of(authority.server(&["127.0.0.1"], Validity::Now)).wanting_clients_of(&authority);
+    let server = ServerTls::of(authority.server(&["127.0.0.1"], Validity::Current)).with_client_ca(&authority);
     let secured = secure(&security, Broker { tls: Some(server), ..Broker::default() }, "127.0.0.1").await.unwrap();
     assert_eq!((security.protocol(), secured.lifetime), ("SSL", None));
-    assert!(broker::greets(secured.stream).await.is_ok(), "who was not accepted could not read");
+    assert!(broker::send_api_versions(secured.stream).await.is_ok(), "who was not accepted could not read");
 }
 
 #[tokio::test]
-async fn a_connection_whose_session_is_nearly_over_is_not_used_again() {
+async fn a_connection_whose_session_is_about_to_expire_is_not_reused() {
     let security = Security::new(None, Some(credentials(Mechanism::Plain, PASSWORD))).unwrap();
     for (lifetime_ms, is_usable) in [(0, true), (60_000, true), (1, false)] {
         let broker = Broker { lifetime_ms, ..Broker::with_sasl(&[Mechanism::Plain], PASSWORD) }.listen().await;
@@ -104,7 +104,7 @@ fn nothing_secret_is_shown() {
 }
 
 #[test]
-fn what_is_no_pem_is_said_to_be_none() {
+fn invalid_pem_is_reported() {
     let authority = Authority::new();
     let (chain, key) = authority.client("chaos");
     let client = |chain: &str, key: &str| Some(ClientCertificate { chain: chain.to_owned(), key: Secret::new(key) });

@@ -21,7 +21,7 @@ async fn client_of(status: &'static str, body: String, more: &str) -> (Security,
          ssl.truststore.location='ca.pem';\n{more}",
         listener.local_addr().unwrap()
     );
-    let acceptor = TlsAcceptor::from(Arc::new(Server::of((text("broker.pem"), text("broker.key"))).config()));
+    let acceptor = TlsAcceptor::from(Arc::new(ServerTls::of((text("broker.pem"), text("broker.key"))).config()));
     let requests = Arc::new(Mutex::new(Vec::new()));
     let received = Arc::clone(&requests);
     tokio::spawn(async move {

@@ -15,7 +15,7 @@ async fn case_white_space_line_ends_and_unrelated_properties_do_not_matter() {
     for file in [file.to_owned(), format!("\u{feff}{}", file.replace('\n', " \t\r\n"))] {
         let security = configured(&file).unwrap();
         assert!(!format!("{security:?}").contains(PASSWORD));
-        let tls = Some(Server::of((text("broker.pem"), text("broker.key"))));
+        let tls = Some(ServerTls::of((text("broker.pem"), text("broker.key"))));
         let secured = secure(&security, Broker { tls, ..Broker::with_sasl(&[Mechanism::ScramSha512], PASSWORD) }, "localhost").await;
         let super::super::Stream::Tls(stream) = secured.unwrap().stream else { panic!("no TLS") };
         let suite = stream.get_ref().1.negotiated_cipher_suite().unwrap().suite();

@@ -11,7 +11,7 @@ use super::super::Stream;
 use super::*;
 use crate::ids::BrokerId;
 use crate::kafka::core::connections::ConnectionId;
-use crate::kafka::net::link::{Link, News};
+use crate::kafka::net::link::{Link, LinkEvent};
 use crate::kafka::wire::frame::correlation_id_of;
 use crate::kafka::wire::messages::encode_api_versions;
 
@@ -39,20 +39,20 @@ impl Client {
 
     /// Polls until there are at least `count` events.
     async fn events(&mut self, count: usize) -> Vec<String> {
-        let mut news = Vec::new();
+        let mut events = Vec::new();
         let polls = poll_fn(|context| {
-            self.link.poll(context, &self.clock, &mut news);
-            if news.len() < count { Poll::Pending } else { Poll::Ready(()) }
+            self.link.poll(context, &self.clock, &mut events);
+            if events.len() < count { Poll::Pending } else { Poll::Ready(()) }
         });
         tokio::time::timeout(Duration::from_secs(1), polls).await.unwrap();
         let describe = |item| match item {
-            News::Connected(..) => "connected".to_owned(),
-            News::Written(..) => "written".to_owned(),
-            News::Frame(_, _, frame) => format!("response {}", correlation_id_of(&frame).unwrap()),
-            News::Refused(_, _, failure) => failure.text,
+            LinkEvent::Connected(..) => "connected".to_owned(),
+            LinkEvent::Written(..) => "written".to_owned(),
+            LinkEvent::Frame(_, _, frame) => format!("response {}", correlation_id_of(&frame).unwrap()),
+            LinkEvent::AuthFailed(_, _, failure) => failure.text,
             _ => "closed".to_owned(),
         };
-        news.into_iter().map(describe).collect()
+        events.into_iter().map(describe).collect()
     }
 }
 

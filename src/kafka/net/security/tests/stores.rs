@@ -26,9 +26,9 @@ async fn every_store_format_completes_mutual_tls() {
     ];
     for (trust, keys) in rows {
         let security = configured(&format!("security.protocol=SSL\n{trust}\n{keys}")).unwrap_or_else(|error| panic!("{keys}: {error}"));
-        let server = Server::of((text("broker.pem"), text("broker.key"))).wanting_clients_of_pem(text("ca.pem"));
+        let server = ServerTls::of((text("broker.pem"), text("broker.key"))).with_client_ca_pem(text("ca.pem"));
         let secured = secure(&security, Broker { tls: Some(server), ..Broker::default() }, "localhost").await.unwrap();
-        assert!(broker::greets(secured.stream).await.is_ok(), "{keys}");
+        assert!(broker::send_api_versions(secured.stream).await.is_ok(), "{keys}");
     }
 }
 
@@ -66,10 +66,10 @@ async fn the_key_from_the_brokers_ca_is_selected() {
     let (chain, key) = other.client("other");
     let keys = vec![pem_key(&chain, &key, "").unwrap(), pem_key(&text("client.pem"), &text("client.key"), "").unwrap()];
     let tls = Tls { keys, ..Tls::of(&trusting(&authority)).unwrap() }.into_config().unwrap();
-    let server = Server::of(authority.server(&["localhost"], Validity::Now)).wanting_clients_of_pem(text("ca.pem"));
+    let server = ServerTls::of(authority.server(&["localhost"], Validity::Current)).with_client_ca_pem(text("ca.pem"));
     let secured =
         secure(&Security { tls: Some(tls), ..Security::default() }, Broker { tls: Some(server), ..Broker::default() }, "localhost").await;
-    assert!(broker::greets(secured.unwrap().stream).await.is_ok());
+    assert!(broker::send_api_versions(secured.unwrap().stream).await.is_ok());
 }
 
 #[test]

@@ -6,7 +6,7 @@ use super::*;
 
 async fn verify(trusted: &str, certificate: &(String, String), host: &str) -> Result<(), HandshakeError> {
     let settings = TlsSettings { authorities: trusted.to_owned(), client: None, verifies_host: true };
-    let broker = Broker { tls: Some(Server::of(certificate.clone())), ..Broker::default() };
+    let broker = Broker { tls: Some(ServerTls::of(certificate.clone())), ..Broker::default() };
     secure(&Security::new(Some(&settings), None).unwrap(), broker, host).await.map(drop)
 }
 

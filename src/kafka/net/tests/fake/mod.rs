@@ -1,9 +1,9 @@
 //! A scripted cluster of brokers over in-memory pipes, for tests of the driver under tokio's paused clock.
 //!
-//! All brokers share one [`State`], which a test can change while the client runs. They respond like real brokers after `latency`, unless a
+//! All brokers share one [`ClusterState`], which a test can change while the client runs. They respond like real brokers after `latency`, unless a
 //! [`Reaction`] is scripted for the broker and API. Every request is recorded with its time. TCP, TLS, SASL and Fetch are not simulated.
 
-mod answers;
+mod responses;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -23,20 +23,20 @@ use crate::kafka::wire::fake_broker::{Call, Hooks, Reply, serve_pipelined};
 
 /// How a broker treats connection attempts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Door {
+pub(crate) enum ConnectMode {
     #[default]
-    Open,
+    Accept,
     /// The TCP connection is refused.
-    Shut,
+    Refuse,
     /// The client's password is rejected.
-    Denies,
+    FailAuth,
     /// Packets are dropped, so the attempt hangs.
-    Swallows,
+    Blackhole,
 }
 
 /// A request that a broker received.
 #[derive(Clone, Debug)]
-pub(crate) struct Asked {
+pub(crate) struct ReceivedRequest {
     /// When it was fully received.
     pub(crate) at: Moment,
     pub(crate) node: i32,
@@ -61,22 +61,22 @@ pub(crate) struct FakeTopic {
     pub(crate) partitions: Vec<FakePartition>,
 }
 
-/// One broker of a [`State`].
+/// One broker of a [`ClusterState`].
 #[derive(Debug, Default)]
 pub(crate) struct FakeBroker {
-    pub(crate) door: Door,
+    pub(crate) connect_mode: ConnectMode,
     /// Whether Metadata responses list this broker.
     pub(crate) is_listed: bool,
     /// If set, the outdated topics that its Metadata responses contain.
     pub(crate) stale_topics: Option<BTreeMap<String, FakeTopic>>,
     hooks: Hooks,
     /// Cancel to close all its connections.
-    pub(crate) life: CancellationToken,
+    pub(crate) shutdown: CancellationToken,
 }
 
 /// The cluster's state and the requests that it has received.
 #[derive(Debug)]
-pub(crate) struct State {
+pub(crate) struct ClusterState {
     /// By node id.
     pub(crate) brokers: BTreeMap<i32, FakeBroker>,
     /// By name.
@@ -90,9 +90,9 @@ pub(crate) struct State {
     /// The capacity of each pipe. A value smaller than a frame causes partial writes.
     pub(crate) pipe_bytes: usize,
     /// Whether Produce errors 6 and 74 name the leader (KIP-951).
-    pub(crate) tells_leaders: bool,
+    pub(crate) sends_hints: bool,
     /// In order of arrival.
-    pub(crate) asked: Vec<Asked>,
+    pub(crate) requests: Vec<ReceivedRequest>,
     /// The time and address of each connection attempt.
     pub(crate) attempts: Vec<(Moment, HostPort)>,
     next_producer_id: i64,
@@ -101,7 +101,7 @@ pub(crate) struct State {
 /// The cluster, shared between clones. It is also the client's connector.
 #[derive(Clone, Debug)]
 pub(crate) struct FakeCluster {
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<ClusterState>>,
     /// The clock that the client must use too.
     pub(crate) clock: Clock,
 }
@@ -110,15 +110,15 @@ impl FakeCluster {
     /// Creates running brokers 1 to `brokers`, without topics. Call it inside the test's runtime.
     pub(crate) fn new(brokers: i32) -> Self {
         let broker = |id| (id, FakeBroker { is_listed: true, ..FakeBroker::default() });
-        let state = State {
+        let state = ClusterState {
             brokers: (1..=brokers).map(broker).collect(),
             topics: BTreeMap::new(),
             produce_max: 12,
             api_versions_max: 4,
             latency: Duration::from_millis(10),
             pipe_bytes: 64 * 1024,
-            tells_leaders: false,
-            asked: Vec::new(),
+            sends_hints: false,
+            requests: Vec::new(),
             attempts: Vec::new(),
             next_producer_id: 1_000,
         };
@@ -126,7 +126,7 @@ impl FakeCluster {
     }
 
     /// Locks the state. Do not hold the guard across an await.
-    pub(crate) fn state(&self) -> MutexGuard<'_, State> {
+    pub(crate) fn state(&self) -> MutexGuard<'_, ClusterState> {
         self.state.lock().unwrap()
     }
 
@@ -144,7 +144,7 @@ impl FakeCluster {
     }
 
     /// Adds partitions to a topic.
-    pub(crate) fn grow(&self, topic: &str, leaders: &[i32]) {
+    pub(crate) fn add_partitions(&self, topic: &str, leaders: &[i32]) {
         let added = leaders.iter().map(|leader| FakePartition { leader: *leader, epoch: 0, log: Vec::new() });
         self.state().topics.get_mut(topic).unwrap().partitions.extend(added);
     }
@@ -161,25 +161,25 @@ impl FakeCluster {
     pub(crate) fn kill(&self, node: i32) {
         let mut state = self.state();
         let broker = state.brokers.get_mut(&node).unwrap();
-        broker.door = Door::Shut;
+        broker.connect_mode = ConnectMode::Refuse;
         broker.is_listed = false;
-        std::mem::take(&mut broker.life).cancel();
+        std::mem::take(&mut broker.shutdown).cancel();
     }
 
     /// Restarts a killed broker.
-    pub(crate) fn revive(&self, node: i32) {
+    pub(crate) fn restart(&self, node: i32) {
         let mut state = self.state();
         let broker = state.brokers.get_mut(&node).unwrap();
-        broker.door = Door::Open;
+        broker.connect_mode = ConnectMode::Accept;
         broker.is_listed = true;
     }
 
-    pub(crate) fn set_door(&self, node: i32, door: Door) {
-        self.state().brokers.get_mut(&node).unwrap().door = door;
+    pub(crate) fn set_connect_mode(&self, node: i32, connect_mode: ConnectMode) {
+        self.state().brokers.get_mut(&node).unwrap().connect_mode = connect_mode;
     }
 
     /// Freezes the topics in this broker's Metadata responses at their current state.
-    pub(crate) fn fall_behind(&self, node: i32) {
+    pub(crate) fn freeze_metadata(&self, node: i32) {
         let mut state = self.state();
         let seen = state.topics.clone();
         state.brokers.get_mut(&node).unwrap().stale_topics = Some(seen);
@@ -196,8 +196,8 @@ impl FakeCluster {
     }
 
     /// The received requests of one API.
-    pub(crate) fn asked(&self, api: ApiKey) -> Vec<Asked> {
-        self.state().asked.iter().filter(|asked| asked.api == api).cloned().collect()
+    pub(crate) fn requests(&self, api: ApiKey) -> Vec<ReceivedRequest> {
+        self.state().requests.iter().filter(|request| request.api == api).cloned().collect()
     }
 
     /// The values in a partition's log.
@@ -207,16 +207,16 @@ impl FakeCluster {
 
     fn reply(&self, node: i32, call: &Call) -> Reply {
         let mut state = self.state();
-        state.asked.push(Asked { at: self.clock.now(), node, api: call.api, version: call.version });
+        state.requests.push(ReceivedRequest { at: self.clock.now(), node, api: call.api, version: call.version });
         let reply = match state.brokers.get_mut(&node).unwrap().hooks.take(call.api) {
-            Some(reaction) => reaction.apply(call, |call| answers::reply(&mut state, node, call)),
-            None => answers::reply(&mut state, node, call),
+            Some(reaction) => reaction.apply(call, |call| responses::reply(&mut state, node, call)),
+            None => responses::reply(&mut state, node, call),
         };
         reply.after(state.latency)
     }
 }
 
-impl State {
+impl ClusterState {
     /// The broker that listens on `address`.
     fn node_at(&self, address: &HostPort) -> Option<i32> {
         self.brokers.keys().copied().find(|node| FakeCluster::address(*node) == *address)
@@ -230,23 +230,23 @@ impl Connector for FakeCluster {
         let cluster = self.clone();
         async move {
             let refused = || io::Error::from(io::ErrorKind::ConnectionRefused);
-            let (node, door, life, pipe_bytes) = {
+            let (node, connect_mode, shutdown, pipe_bytes) = {
                 let mut state = cluster.state();
                 state.attempts.push((cluster.clock.now(), address.clone()));
                 let node = state.node_at(&address).ok_or_else(refused)?;
                 let broker = &state.brokers[&node];
-                (node, broker.door, broker.life.clone(), state.pipe_bytes)
+                (node, broker.connect_mode, broker.shutdown.clone(), state.pipe_bytes)
             };
-            match door {
-                Door::Open => {
+            match connect_mode {
+                ConnectMode::Accept => {
                     let (client, broker) = tokio::io::duplex(pipe_bytes);
                     let serving = serve_pipelined(broker, move |call: Call| cluster.reply(node, &call));
-                    tokio::spawn(async move { life.run_until_cancelled(serving).await.transpose().unwrap() });
+                    tokio::spawn(async move { shutdown.run_until_cancelled(serving).await.transpose().unwrap() });
                     Ok(client)
                 }
-                Door::Shut => Err(refused()),
-                Door::Denies => Err(io::Error::other(HandshakeError::Denied("wrong password".to_owned()))),
-                Door::Swallows => std::future::pending().await,
+                ConnectMode::Refuse => Err(refused()),
+                ConnectMode::FailAuth => Err(io::Error::other(HandshakeError::Denied("wrong password".to_owned()))),
+                ConnectMode::Blackhole => std::future::pending().await,
             }
         }
     }

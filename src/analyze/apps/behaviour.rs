@@ -1,0 +1,246 @@
+//! Finds the loops, waits and repeated errors in an application's requests that explain why it made no progress.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use super::model::{App, AppHang};
+use crate::analyze::groups::model::ConsumerGroup;
+use crate::analyze::incident::model::Cause;
+use crate::analyze::layers::path::behaviour::{AppBehaviour, Periods};
+use crate::analyze::layers::path::{Why, reason};
+use crate::analyze::layers::text::seconds;
+use crate::analyze::window::SECOND_US;
+use crate::digits::grouped;
+use crate::ids::BrokerId;
+use crate::kafka::wire::names::{api_key, error_named};
+use crate::record::apps::{AppSecond, Response, Stall};
+use crate::record::files::millis;
+use crate::record::layer::Layer;
+
+/// A loop is this many requests of one API per second, for `LOOP_SECONDS` in a row. With the usual 100 ms backoff, a client sends 10.
+const LOOP_PER_SECOND: u64 = 100;
+const LOOP_SECONDS: usize = 3;
+
+/// A stalled application that sends this many requests of one API per second, for `REPEAT_SECONDS`, is retrying with a backoff.
+const REPEATS_PER_SECOND: u64 = 3;
+const REPEAT_SECONDS: usize = 10;
+
+/// A broker that is down is fenced, and its coordinators have moved, within this time by default.
+const COORDINATOR_MOVES_US: i64 = 15 * SECOND_US;
+
+/// The APIs that a working application can send at any rate.
+const DATA_APIS: [&str; 10] = [
+    "Produce",
+    "Fetch",
+    "ShareFetch",
+    "ShareAcknowledge",
+    "OffsetCommit",
+    "TxnOffsetCommit",
+    "AddPartitionsToTxn",
+    "AddOffsetsToTxn",
+    "EndTxn",
+    "ListOffsets",
+];
+
+/// The events that only explain stalls.
+#[derive(Clone, Debug, Default)]
+pub(super) struct StallEvidence {
+    pub(super) unanswered: Vec<(Range<i64>, String, BrokerId)>,
+    pub(super) lost_coordinators: Vec<(Range<i64>, BrokerId)>,
+    pub(super) transactions: Vec<Range<i64>>,
+    /// When an instance was stopped, paused or exited, and when it ran again.
+    pub(super) down: Vec<(u32, Range<i64>)>,
+    pub(super) stalls: Vec<(i64, Stall)>,
+    /// By instance: its last lines, and the error that it logged.
+    pub(super) last_output: BTreeMap<u32, (Vec<String>, Option<String>)>,
+}
+
+impl StallEvidence {
+    pub(super) fn record_state(&mut self, at_us: i64, instance: u32, is_running: bool) {
+        match self.down.iter_mut().rfind(|(of, during)| *of == instance && during.end == i64::MAX) {
+            Some((_, during)) if is_running => during.end = at_us,
+            None if !is_running => self.down.push((instance, at_us..i64::MAX)),
+            _ => {}
+        }
+    }
+}
+
+/// Consecutive seconds in which one instance repeated a request without producing or consuming a record.
+#[derive(Clone, Debug)]
+pub(super) struct RequestLoop {
+    pub(super) instance: u32,
+    pub(super) api: String,
+    pub(super) during: Range<i64>,
+    pub(super) requests: u64,
+    /// The client backed off between requests. Such a loop is harmless unless nothing else explains a stall.
+    has_backoff: bool,
+}
+
+fn during(seconds: &[&AppSecond]) -> Range<i64> {
+    seconds.first().map_or(0, |first| first.second * SECOND_US)..seconds.last().map_or(0, |last| (last.second + 1) * SECOND_US)
+}
+
+pub(super) fn by_instance<'a>(seconds: impl IntoIterator<Item = &'a AppSecond>) -> BTreeMap<u32, Vec<&'a AppSecond>> {
+    let mut all: BTreeMap<u32, Vec<&AppSecond>> = BTreeMap::new();
+    seconds.into_iter().for_each(|one| all.entry(one.instance).or_default().push(one));
+    all
+}
+
+pub(super) fn loops(app: &App) -> Vec<RequestLoop> {
+    let mut all = Vec::new();
+    for (instance, seconds) in by_instance(&app.seconds) {
+        for api in app.counts.requests.keys() {
+            let requests = |one: &AppSecond| one.counts.requests.get(api).copied().unwrap_or(0);
+            let is_working = |one: &AppSecond| {
+                DATA_APIS.contains(&api.as_str()) && one.counts.acknowledged + one.counts.fetched + one.counts.commits > 0
+            };
+            let can_repeat = !DATA_APIS.contains(&api.as_str()) && !api.ends_with("Heartbeat") && api != "ApiVersions";
+            let limits = [Some((LOOP_PER_SECOND, LOOP_SECONDS)), can_repeat.then_some((REPEATS_PER_SECOND, REPEAT_SECONDS))];
+            for (per_second, length) in limits.into_iter().flatten() {
+                let is_looping = |one: &&AppSecond| requests(one) >= per_second && !is_working(one) && one.counts.sent_without_acks == 0;
+                all.extend(seconds.split(|one| !is_looping(one)).filter(|run| run.len() >= length).map(|run| RequestLoop {
+                    instance,
+                    api: api.clone(),
+                    during: during(run),
+                    requests: run.iter().map(|one| requests(one)).sum(),
+                    has_backoff: per_second < LOOP_PER_SECOND,
+                }));
+            }
+        }
+    }
+    // A client refreshes its metadata after each failure of another request.
+    all.sort_by_key(|one| one.api == "Metadata");
+    all
+}
+
+/// Periods with an error that identifies the cause. Sequence errors briefly follow any other error, so they count only if they persist.
+fn repeated_errors(app: &App, wanted: &[&str], cause: Cause, seconds_min: usize) -> Periods {
+    let mut periods = Vec::new();
+    for key in app.counts.errors.keys() {
+        let Some((api, error)) = key.split_once(' ').filter(|(_, error)| wanted.contains(error)) else { continue };
+        let Some((api, code)) = api_key(api).zip(error_named(error)) else { continue };
+        let failing: Vec<&AppSecond> = app.seconds.iter().filter(|one| one.counts.errors.contains_key(key)).collect();
+        let runs = failing.chunk_by(|one, next| next.second - one.second <= 2).filter(|run| run.len() >= seconds_min);
+        periods.extend(runs.map(|run| (during(run), reason(cause, Layer::Delivery, None, Why::Repeats(api, code.0)))));
+    }
+    periods
+}
+
+/// Having no connection counts as lost contact only if the last connections were lost and the application may be reconnecting.
+fn lost_contact(app: &App) -> Vec<Range<i64>> {
+    let mut periods = Vec::new();
+    for seconds in by_instance(&app.seconds).values() {
+        let mut is_cut_off = false;
+        for one in seconds {
+            is_cut_off = one.counts.lost_connections > 0 || (is_cut_off && one.established == 0);
+            let is_trying = is_cut_off && (one.is_refusing || one.counts.connections + one.counts.lost_connections > 0);
+            match periods.last_mut().filter(|_| is_trying) {
+                Some(Range { end, .. }) if *end == one.second * SECOND_US => *end += SECOND_US,
+                _ => periods.extend(is_trying.then(|| during(&[one]))),
+            }
+        }
+    }
+    periods
+}
+
+pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>) -> AppBehaviour {
+    const COORDINATOR_ERRORS: [&str; 3] = ["COORDINATOR_NOT_AVAILABLE", "NOT_COORDINATOR", "COORDINATOR_LOAD_IN_PROGRESS"];
+    let mut behaviour = AppBehaviour { topics: &app.topics | &app.inputs, lost_contact: lost_contact(app), ..AppBehaviour::default() };
+    let looping = |one: RequestLoop| Some((one.during, reason(Cause::RequestLoop, Layer::Delivery, None, Why::Loop(api_key(&one.api)?))));
+    let (slow, fast): (Vec<RequestLoop>, Vec<RequestLoop>) = loops(app).into_iter().partition(|one| one.has_backoff);
+    behaviour.common.extend(fast.into_iter().filter_map(looping));
+    // A request that has been repeated since the warm-up is routine, such as a lag check.
+    let routine: BTreeSet<String> = slow.iter().filter(|one| one.during.start < 0).map(|one| one.api.clone()).collect();
+    behaviour.while_idle.extend(slow.into_iter().filter(|one| !routine.contains(&one.api)).filter_map(looping));
+    for (during, api, node) in &waits.unanswered {
+        match api_key(api).filter(|_| !["Produce", "Fetch", "ShareFetch", "Metadata", "ApiVersions"].contains(&api.as_str())) {
+            Some(api) => {
+                behaviour.common.push((during.clone(), reason(Cause::UnansweredRequest, Layer::Route, Some(*node), Why::NoResponse(api))));
+            }
+            None => behaviour.lost_contact.push(during.clone()),
+        }
+    }
+    behaviour.common.extend(repeated_errors(app, &COORDINATOR_ERRORS, Cause::CoordinatorUnavailable, 2));
+    behaviour.of_writes.extend(repeated_errors(app, &["OUT_OF_ORDER_SEQUENCE_NUMBER"], Cause::SequenceStuck, 3));
+    for (during, node) in &waits.lost_coordinators {
+        let moved_us = during.end.min(during.start + COORDINATOR_MOVES_US);
+        let lost = reason(Cause::CoordinatorUnavailable, Layer::Route, Some(*node), Why::NoCoordinator);
+        let stale = reason(Cause::ApplicationStalled, Layer::Route, Some(*node), Why::FormerCoordinator);
+        behaviour.of_writes.extend([(during.start..moved_us, lost), (moved_us..during.end, stale)]);
+    }
+    for (instance, during) in &waits.down {
+        let has_resumed =
+            |one: &&AppSecond| one.instance == *instance && one.counts.responses > 0 && (one.second + 1) * SECOND_US > during.end;
+        let resumed_us = app.seconds.iter().find(has_resumed).map_or(i64::MAX, |one| (one.second + 1) * SECOND_US);
+        let down = reason(Cause::MemberDown, Layer::Delivery, None, Why::WriterDown);
+        behaviour.of_instances.entry(*instance).or_default().push((during.start..resumed_us, down));
+    }
+    let in_transaction = reason(Cause::OpenTransaction, Layer::Delivery, None, Why::InTransaction);
+    behaviour.of_writes.extend(waits.transactions.iter().map(|during| (during.clone(), in_transaction)));
+    for (_, pause) in group.iter().flat_map(|group| &group.history.pauses) {
+        let periods = behaviour.of_reads.entry((pause.partition.topic.to_string(), pause.partition.partition.0)).or_default();
+        for part in &pause.breakdown {
+            if !matches!(part.cause, Cause::NoReadableRecords | Cause::FetchStalled | Cause::ApplicationStalled | Cause::Unknown) {
+                let during = part.start_ms * 1_000 - 1_000..(part.start_ms + part.duration_ms + 1) * 1_000;
+                periods.push((during, reason(part.cause, Layer::Delivery, None, Why::OfGroup)));
+            }
+        }
+    }
+    behaviour
+}
+
+pub(super) fn hangs(app: &App, waits: &StallEvidence) -> Vec<AppHang> {
+    let hang = |(at_us, stall): &(i64, Stall)| {
+        let during = at_us - stall.for_us..*at_us;
+        let lasts = |other: &Range<i64>| other.end >= during.end && other.end - other.start > stall.for_us / 2;
+        let waiting =
+            waits.unanswered.iter().filter(|(other, ..)| lasts(other)).take(2).map(|(other, api, node)| {
+                format!("its {api} request to broker {node} has had no response since {} s", seconds(other.start))
+            });
+        let lost = waits.lost_coordinators.iter().filter(|(other, _)| lasts(other)).take(1).map(|(other, node)| {
+            format!("it lost its transaction coordinator, broker {node}, at {} s and has reached none since", seconds(other.start))
+        });
+        let output = stall.instance.map_or(waits.last_output.values().next(), |instance| waits.last_output.get(&instance));
+        let (last_output, logged_error) = output.cloned().unwrap_or_default();
+        AppHang {
+            symptom: stall.symptom,
+            instance: stall.instance,
+            start_ms: millis(during.start),
+            duration_ms: millis(stall.for_us),
+            partitions: stall.partitions.iter().map(ToString::to_string).collect(),
+            unread: stall.unread,
+            evidence: waiting.chain(lost).chain(repeats(app, stall, &during)).chain(responses(*at_us, &stall.responses)).collect(),
+            last_output,
+            logged_error,
+        }
+    };
+    waits.stalls.iter().map(hang).collect()
+}
+
+/// The request that the application sent most often during a stall, if that is more than polling.
+fn repeats(app: &App, stall: &Stall, during: &Range<i64>) -> Option<String> {
+    let is_within = |one: &&AppSecond| during.contains(&(one.second * SECOND_US)) && stall.instance.is_none_or(|only| only == one.instance);
+    let mut counts = crate::record::apps::WireCounts::default();
+    app.seconds.iter().filter(is_within).for_each(|one| counts.add(&one.counts));
+    let length = (stall.for_us / SECOND_US).max(1).unsigned_abs();
+    let is_idle = counts.fetched + counts.acknowledged == 0;
+    let is_repeated = |(api, count): &(&String, &u64)| match api.as_str() {
+        "Fetch" | "ShareFetch" => is_idle && **count >= LOOP_PER_SECOND * length / 2,
+        api => (is_idle || !DATA_APIS.contains(&api)) && !api.ends_with("Heartbeat") && **count >= REPEATS_PER_SECOND * length,
+    };
+    let (api, count) = counts.requests.iter().filter(is_repeated).max_by_key(|(_, count)| **count)?;
+    Some(format!("it sent {} {api} requests in that time", grouped(*count)))
+}
+
+fn responses(at_us: i64, all: &[Response]) -> Vec<String> {
+    let list = |are_errors: bool| {
+        let kind = all.iter().filter(|one| one.error.is_some() == are_errors);
+        let mut seen = BTreeSet::new();
+        let texts = kind.rev().filter(|one| seen.insert((&one.api, &one.error))).take(3).map(|Response { api, error, ago_us }| {
+            format!("{api}{} at {} s", error.as_ref().map_or_else(String::new, |error| format!(" {error}")), seconds(at_us - ago_us))
+        });
+        Some(texts.collect::<Vec<_>>().join(", ")).filter(|text| !text.is_empty())
+    };
+    let errors = list(true).map(|text| format!("last errors: {text}"));
+    errors.into_iter().chain(list(false).map(|text| format!("last successful responses: {text}"))).collect()
+}

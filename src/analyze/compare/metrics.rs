@@ -1,0 +1,234 @@
+//! Summarises every metric per variant and tests each variant against the first.
+
+use std::collections::BTreeMap;
+
+use crate::analyze::compare::duplicates::{DistinctMetric, distinct};
+use crate::analyze::compare::findings::{Basis, Deals, DifferenceFinding, FigureFinding, Judgement};
+use crate::analyze::compare::model::{FigureName, RunFigure, RunFigures};
+use crate::analyze::compare::multiplicity::{adjusted, can_be_significant, combinations, power_penalty, runs_needed, weights};
+use crate::analyze::compare::permutation::{MetricSample, SECONDARY_WEIGHT, p_values, permutations_max};
+use crate::analyze::compare::sample::{Sample, float, mean, summary_statistics, variance_floor};
+use crate::analyze::compare::welch::Welch;
+use crate::analyze::compare::{Options, SIGNIFICANCE, seconds};
+
+/// A variant with its usable runs, in run order.
+#[derive(Clone, Debug)]
+pub(super) struct UsableVariant<'a> {
+    pub(super) name: &'a str,
+    pub(super) runs: Vec<&'a RunFigures>,
+}
+
+impl UsableVariant<'_> {
+    /// A metric's value in each run.
+    pub(super) fn values(&self, name: &FigureName) -> Vec<Option<f64>> {
+        self.runs.iter().map(|run| run.figures.iter().find(|metric| metric.name == *name)?.value).collect()
+    }
+}
+
+/// A difference that can be tested.
+struct Test {
+    metric: usize,
+    /// The index among the metric's differences.
+    pair: usize,
+    welch: Welch,
+    is_main: bool,
+}
+
+/// The results of all tests.
+pub(super) struct TestResults {
+    /// All metrics, main metrics first.
+    pub(super) metrics: Vec<FigureFinding>,
+    /// The number of tests.
+    pub(super) tests: usize,
+    /// `None` if no permutation test was run.
+    pub(super) permutations: Option<Deals>,
+}
+
+/// Tests every metric for every pair of variants.
+pub(super) fn metrics(variants: &[UsableVariant<'_>], basis: Basis, options: Options) -> TestResults {
+    let names = names(variants);
+    // With single runs, equal values do not imply equal per-second series, so metrics are not merged.
+    let distinct_metrics =
+        if basis == Basis::Runs { distinct(variants, names) } else { names.into_iter().map(DistinctMetric::without_aliases).collect() };
+    let mut metrics: Vec<FigureFinding> = distinct_metrics.into_iter().map(|merged| summarise(variants, merged)).collect();
+    let mut tests = Vec::new();
+    for (at, metric) in metrics.iter_mut().enumerate() {
+        for (pair, variant) in variants.iter().enumerate().skip(1) {
+            let welch = match basis {
+                Basis::Runs => of_runs(&variants[0], variant, metric, variants.len() - 1),
+                Basis::Seconds => of_seconds(&variants[0], variant, metric),
+            };
+            let (difference, welch) = unadjusted(variant.name, basis, metric, pair, welch);
+            metric.differences.push(difference);
+            tests.extend(welch.map(|welch| Test { metric: at, pair: pair - 1, welch, is_main: metric.is_main }));
+        }
+    }
+    let main = tests.iter().filter(|test| test.is_main).count();
+    let [of_main, of_others] = weights(main, tests.len() - main);
+    let weight = |test: &Test| if test.is_main { of_main } else { of_others };
+    let p = adjusted(&tests.iter().map(|test| (test.welch.p(), weight(test))).collect::<Vec<_>>());
+    tests.iter().zip(p).for_each(|(test, p)| difference_of(&mut metrics, test).p_adjusted = Some(p));
+    let permutations = if basis == Basis::Runs { permutation_test(variants, &mut metrics, &tests, options) } else { None };
+    let all: f64 = tests.iter().map(weight).sum();
+    for test in &tests {
+        let sizes = [0, test.pair + 1].map(|variant| metrics[test.metric].cells[variant].runs);
+        let cost = if basis == Basis::Runs { power_penalty(SIGNIFICANCE, sizes, variants.len() - 1) } else { 1.0 };
+        let smallest_detectable = cost * test.welch.detectable(SIGNIFICANCE * weight(test) / all);
+        let difference = difference_of(&mut metrics, test);
+        difference.judgement = judge(difference, smallest_detectable);
+    }
+    TestResults { metrics, tests: tests.len(), permutations }
+}
+
+/// The metrics of all runs: main metrics first, then in order of first appearance.
+fn names<'a>(variants: &[UsableVariant<'a>]) -> Vec<&'a RunFigure> {
+    let mut seen = BTreeMap::new();
+    for metric in variants.iter().flat_map(|variant| &variant.runs).flat_map(|run| &run.figures) {
+        let next = seen.len();
+        seen.entry(&metric.name).or_insert((next, metric));
+    }
+    let mut metrics: Vec<(usize, &RunFigure)> = seen.into_values().collect();
+    metrics.sort_by_key(|(order, metric)| (!metric.is_main, *order));
+    metrics.into_iter().map(|(_, metric)| metric).collect()
+}
+
+fn summarise(variants: &[UsableVariant<'_>], DistinctMetric { metric, aliases: also }: DistinctMetric<'_>) -> FigureFinding {
+    let of_variant = |variant: &UsableVariant<'_>| {
+        let values = variant.values(&metric.name);
+        let known: Vec<f64> = values.iter().flatten().copied().collect();
+        let unknown = values.len() - known.len();
+        summary_statistics(known, unknown, metric.unit)
+    };
+    FigureFinding {
+        name: metric.name.clone(),
+        also,
+        unit: metric.unit,
+        is_main: metric.is_main,
+        about: metric.about.clone(),
+        cells: variants.iter().map(of_variant).collect(),
+        differences: Vec::new(),
+        drift: Vec::new(),
+    }
+}
+
+/// A test, or the reason why none is possible.
+type TestOutcome = Result<Welch, Judgement>;
+
+fn of_runs(first: &UsableVariant<'_>, second: &UsableVariant<'_>, metric: &FigureFinding, pairs: usize) -> TestOutcome {
+    let [from, to] = [first, second].map(|variant| in_sequence(variant, &metric.name));
+    let [of_first, of_second] = [&from, &to].map(|values| values.iter().map(|(_, value)| *value).collect::<Vec<f64>>());
+    let samples = [Sample::of(&of_first, metric.unit), Sample::of(&of_second, metric.unit)];
+    let [Some(one), Some(other)] = samples else { return Err(Judgement::NotMeasured) };
+    if let Some(few) = known_in_few([(from.len(), first.runs.len()), (to.len(), second.runs.len())]) {
+        return Err(few);
+    }
+    let is_known_in_all = from.len() == first.runs.len() && to.len() == second.runs.len();
+    if is_known_in_all && of_second.iter().chain(&of_first).all(|value| value.total_cmp(&of_first[0]).is_eq()) {
+        return Err(Judgement::SameInEveryRun);
+    }
+    if !can_be_significant(SIGNIFICANCE, [from.len(), to.len()], pairs) {
+        return Err(Judgement::TooFewRuns { needed: runs_needed(SIGNIFICANCE, pairs), is_apart: are_disjoint(&of_first, &of_second) });
+    }
+    let mut observations: Vec<(u32, usize, f64)> = from.iter().map(|(order, value)| (*order, 0, *value)).collect();
+    observations.extend(to.iter().map(|(order, value)| (*order, 1, *value)));
+    observations.sort_by_key(|(order, ..)| *order);
+    let observations: Vec<(usize, f64)> = observations.into_iter().map(|(_, variant, value)| (variant, value)).collect();
+    Ok(Welch::of_runs([one, other], &observations))
+}
+
+/// Rejects the test if a variant has the metric in fewer than half of its runs. Takes (known, total) counts and reports the worse one.
+fn known_in_few(variants: [(usize, usize); 2]) -> Option<Judgement> {
+    let few = variants.into_iter().filter(|(known, of)| 2 * known < *of);
+    let worst = few.min_by(|(known, of), (other_known, other_of)| (known * other_of).cmp(&(other_known * of)));
+    worst.map(|(known, of)| Judgement::KnownInFewRuns { known, of })
+}
+
+/// The position and value of each run in which the metric is known.
+fn in_sequence(variant: &UsableVariant<'_>, name: &FigureName) -> Vec<(u32, f64)> {
+    variant.runs.iter().zip(variant.values(name)).filter_map(|(run, value)| Some((run.order, value?))).collect()
+}
+
+/// Whether the two ranges of values do not overlap.
+fn are_disjoint(one: &[f64], other: &[f64]) -> bool {
+    let ends = |values: &[f64]| values.iter().fold((f64::INFINITY, f64::NEG_INFINITY), |(min, max), v| (min.min(*v), max.max(*v)));
+    let ((one_min, one_max), (other_min, other_max)) = (ends(one), ends(other));
+    one_max < other_min || other_max < one_min
+}
+
+fn of_seconds(first: &UsableVariant<'_>, second: &UsableVariant<'_>, metric: &FigureFinding) -> TestOutcome {
+    if [first, second].iter().any(|variant| variant.values(&metric.name).iter().flatten().next().is_none()) {
+        return Err(Judgement::NotMeasured);
+    }
+    let series =
+        |variant: &UsableVariant<'_>| variant.runs.iter().flat_map(|run| &run.series).find(|series| series.name == metric.name).cloned();
+    let welch = series(first).zip(series(second)).and_then(|(first, second)| seconds::welch(&first, &second));
+    welch.ok_or(Judgement::OneRunEach)
+}
+
+/// A difference before the multiple-comparison correction.
+fn unadjusted(variant: &str, basis: Basis, metric: &FigureFinding, pair: usize, tested: TestOutcome) -> (DifferenceFinding, Option<Welch>) {
+    let means = metric.cells[0].mean.zip(metric.cells[pair].mean);
+    let welch = tested.ok();
+    let finding = DifferenceFinding {
+        cell: variant.to_owned(),
+        basis,
+        difference: welch.map(|welch| welch.difference).or_else(|| means.map(|(from, to)| to - from)),
+        interval: welch.and_then(|welch| welch.interval()),
+        p: welch.map(|welch| welch.p()),
+        p_adjusted: None,
+        p_permutation: None,
+        judgement: tested.err().unwrap_or(Judgement::NotMeasured),
+    };
+    (finding, welch)
+}
+
+fn difference_of<'a>(metrics: &'a mut [FigureFinding], test: &Test) -> &'a mut DifferenceFinding {
+    &mut metrics[test.metric].differences[test.pair]
+}
+
+/// Runs the permutation test, only for pairs in which the t-test found a difference.
+fn permutation_test(variants: &[UsableVariant<'_>], metrics: &mut [FigureFinding], tests: &[Test], options: Options) -> Option<Deals> {
+    let pairs = variants.len().saturating_sub(1);
+    let mut largest: Option<Deals> = None;
+    for pair in 0..pairs {
+        let of_pair: Vec<&Test> = tests.iter().filter(|test| test.pair == pair).collect();
+        let is_found = |test: &&Test| metrics[test.metric].differences[pair].p_adjusted.is_some_and(|p| p <= SIGNIFICANCE);
+        if !of_pair.iter().any(is_found) {
+            continue;
+        }
+        let samples: Vec<MetricSample> =
+            of_pair.iter().map(|test| metric_sample(&variants[0], &variants[pair + 1], &metrics[test.metric])).collect();
+        let (first, second) = (variants[0].runs.len(), variants[pair + 1].runs.len());
+        let result = p_values(&samples, first, first + second, permutations_max(options.permutations, pairs), options.seed);
+        let permutations = Deals {
+            ways: combinations(first, second),
+            looked_at: result.permutations,
+            p_min: (float(pairs) / result.permutations).min(1.0),
+        };
+        largest = largest.filter(|largest| largest.ways >= permutations.ways).or(Some(permutations));
+        for (test, p) in of_pair.into_iter().zip(result.p) {
+            // Pairs are permuted separately, so apply a Bonferroni correction over the pairs.
+            difference_of(metrics, test).p_permutation = Some((p * float(pairs)).min(1.0));
+        }
+    }
+    largest
+}
+
+fn metric_sample(first: &UsableVariant<'_>, second: &UsableVariant<'_>, metric: &FigureFinding) -> MetricSample {
+    let mut values = first.values(&metric.name);
+    values.extend(second.values(&metric.name));
+    let known: Vec<f64> = values.iter().flatten().copied().collect();
+    let floor = variance_floor(metric.unit, mean(&known).unwrap_or(0.0));
+    MetricSample::new(&values, floor, if metric.is_main { 1.0 } else { SECONDARY_WEIGHT })
+}
+
+/// Both the t-test and the permutation test must be significant. A comparison of seconds has only the t-test.
+fn judge(difference: &DifferenceFinding, smallest_detectable: f64) -> Judgement {
+    let is_significant = |p: Option<f64>| p.is_some_and(|p| p <= SIGNIFICANCE);
+    let by_permutation = difference.basis == Basis::Seconds || is_significant(difference.p_permutation);
+    if is_significant(difference.p_adjusted) && by_permutation {
+        Judgement::Difference
+    } else {
+        Judgement::NoDifferenceShown { smallest_detectable }
+    }
+}

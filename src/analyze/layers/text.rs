@@ -1,0 +1,185 @@
+//! Describes layer findings in text, for the screen and `run.json`.
+
+use super::Layers;
+use super::clients::Discovery;
+use super::log::{ChangeKind, EventKind, LeaderAndIsr, LogEvent, PartitionChange};
+use super::path::{OutageSegment, Reason, Why};
+use super::remarks::describe_leader;
+use super::scan::LateLayer;
+use super::step::{ExplainedWait, LayerStep};
+use crate::analyze::incident::model::Cause;
+use crate::ids::BrokerId;
+use crate::kafka::wire::error::ErrorCode;
+use crate::kafka::wire::names::api_name;
+use crate::record::layer::Layer;
+
+/// The reason recorded when a Produce response, not a Metadata request, named the leader.
+const LEADER_HINT: &str = "leader_hint";
+
+/// A duration in seconds with one decimal, without its unit.
+pub(crate) fn seconds(us: i64) -> String {
+    let tenths = (us + 50_000).div_euclid(100_000);
+    format!("{}{}.{}", if tenths < 0 { "-" } else { "" }, tenths.abs() / 10, tenths.abs() % 10)
+}
+
+/// A duration with its unit.
+pub(crate) fn span(us: i64) -> String {
+    if us.abs() < 1_000_000 { format!("{} ms", (us + 500).div_euclid(1_000)) } else { format!("{} s", seconds(us)) }
+}
+
+fn nodes(nodes: &[BrokerId]) -> String {
+    if nodes.is_empty() { "none".to_owned() } else { nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ") }
+}
+
+fn leader(leader: Option<BrokerId>) -> String {
+    leader.map_or_else(|| "none".to_owned(), |leader| leader.to_string())
+}
+
+/// `leader 3, epoch 5`.
+pub(super) fn leader_and_epoch(state: LeaderAndIsr) -> String {
+    let leader = state.leader.map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
+    format!("{leader}, epoch {}", state.epoch.0)
+}
+
+/// A partition's state after a change.
+pub(super) fn state(layers: &Layers, change: &PartitionChange) -> String {
+    match change.kind {
+        ChangeKind::Created => format!("created: {}", leader_and_epoch(change.after)),
+        ChangeKind::NewEpoch => leader_and_epoch(change.after),
+        ChangeKind::IsrShrunk | ChangeKind::Other => format!("ISR {}", nodes(layers.index.nodes(change.after.isr))),
+    }
+}
+
+/// What changed: `leader 2 -> 3, epoch 4 -> 5`.
+pub(super) fn change(layers: &Layers, change: &PartitionChange) -> String {
+    let after = change.after;
+    match change.before {
+        Some(before) if change.kind == ChangeKind::NewEpoch => {
+            format!("leader {} -> {}, epoch {} -> {}", leader(before.leader), leader(after.leader), before.epoch.0, after.epoch.0)
+        }
+        Some(before) if change.kind != ChangeKind::Created => {
+            let isr = |state: LeaderAndIsr| nodes(layers.index.nodes(state.isr));
+            format!("ISR {} -> {}", isr(before), isr(after))
+        }
+        _ => state(layers, change),
+    }
+}
+
+/// Describes a controller record, without naming its node.
+pub(super) fn describe_event(layers: &Layers, event: &LogEvent) -> String {
+    match &event.kind {
+        EventKind::Fenced if layers.uses_zookeeper => "ZooKeeper session ended".to_owned(),
+        EventKind::Fenced => "fenced".to_owned(),
+        EventKind::Unfenced => "unfenced".to_owned(),
+        EventKind::Stopping => "in controlled shutdown".to_owned(),
+        EventKind::Registered { broker_epoch } => format!("registered, broker epoch {broker_epoch}"),
+        EventKind::Unregistered => "unregistered".to_owned(),
+        EventKind::Elected => "active controller".to_owned(),
+        EventKind::TopicRemoved { topic, .. } => format!("topic {topic} deleted"),
+        EventKind::Other(description) => description.clone(),
+    }
+}
+
+/// The reason for a client's Metadata request, or `leader_hint` if there was none.
+pub(super) fn reason(layers: &Layers, discovery: &Discovery) -> String {
+    let known = discovery.reason.and_then(|reason| layers.index.reasons.get(reason));
+    match known {
+        Some(reason) => reason.clone(),
+        None if discovery.is_hint => LEADER_HINT.to_owned(),
+        None => "unknown".to_owned(),
+    }
+}
+
+/// A wait that ended: `orders/3: 9.0 of 9.3 s because the controller had not yet fenced broker 2`.
+pub(super) fn delayed_in(layers: &Layers, path: &ExplainedWait, segment: &OutageSegment, for_us: i64, of_us: i64) -> String {
+    let because = because(segment.reason, layers.index.group_name(path.wait.producer_key.group));
+    format!("{}: {} of {} s because {because}", layers.index.part_name(path.wait.part), seconds(for_us), seconds(of_us))
+}
+
+/// A wait that did not end.
+pub(super) fn stuck_in(layers: &Layers, path: &ExplainedWait, segment: &OutageSegment) -> String {
+    let because = because(segment.reason, layers.index.group_name(path.wait.producer_key.group));
+    format!("{}: from {} s to the end of the run because {because}", layers.index.part_name(path.wait.part), seconds(segment.from_us))
+}
+
+/// The reason as the rest of a sentence, after "because".
+pub(crate) fn because(reason: Reason, group: &str) -> String {
+    let group = crate::record::apps::owner_of(group);
+    let broker = reason.node.map_or_else(|| "a replica".to_owned(), |node| format!("broker {node}"));
+    match reason.why {
+        Why::Fenced => format!("{broker} stayed in the ISR until its session expired and the controller fenced it"),
+        Why::NotFenced => format!("{broker} was down, but the controller had not fenced it"),
+        Why::NoController if reason.cause == Cause::NoQuorum => {
+            "the controllers had no quorum, so no leader or ISR could change".to_owned()
+        }
+        Why::NoController => "no leader or ISR could change until a new controller was elected".to_owned(),
+        Why::NoZooKeeper => "ZooKeeper was unavailable, so no leader or ISR could change".to_owned(),
+        Why::Electing => "the new controller had removed the failed leader but not yet elected another".to_owned(),
+        Why::NoLeader => format!("{broker} was down and no other in-sync replica could lead"),
+        Why::Gone => "the partition had been deleted".to_owned(),
+        Why::BelowMinIsr => "fewer replicas were in sync than min.insync.replicas requires".to_owned(),
+        Why::NotReplicated => format!("{broker} had stopped replicating but was still in the ISR"),
+        Why::LogDirectory => format!("a log directory of {broker} had failed"),
+        Why::Unresponsive => format!("{broker} was running but took over a second to respond"),
+        Why::Uncommitted => "the change was not yet committed to the metadata log".to_owned(),
+        Why::StaleLeader => format!("{broker} had stale metadata and still acted as the leader"),
+        Why::NotApplied => format!("{broker} had not applied the controller's change"),
+        Why::NotRefreshed => format!("`{group}` had not refreshed its metadata"),
+        Why::RefreshedOnTimeout => format!("`{group}` kept using the former leader until a request timed out"),
+        Why::Unanswered => format!("`{group}` waited for metadata from {broker}, which did not respond"),
+        Why::InFlight => format!("earlier batches were still in flight to the former leader, {broker}"),
+        Why::TakingOver => format!("{broker} and its followers were still adjusting to the change"),
+        Why::Rejected(code) => format!("{broker} returned {}", ErrorCode(code)),
+        Why::TimedOut => format!("`{group}` got no response from {broker} until its own request timeout expired"),
+        Why::NotReached => format!("`{group}` could not reach the leader, {broker}"),
+        Why::Late => format!("{broker}, or the network to it, was slow"),
+        Why::Unreported => format!("of an unknown cause: the client of `{group}` does not report which leader it uses"),
+        Why::Injected => format!("the proxy injected a protocol fault, and `{group}` had to wait or retry"),
+        Why::Rebalancing => format!("the consumer group of `{group}` was rebalancing"),
+        Why::ProcessDown => format!("the instance of `{group}` that read it was down, and no other had taken over"),
+        Why::Loop(api) => format!("`{group}` sent {} requests in a loop, although the cluster could serve it", api_name(api)),
+        Why::NoResponse(api) => format!("`{group}` waited for the response to its {} request to {broker}", api_name(api)),
+        Why::Repeats(api, code) => format!("the {} requests of `{group}` kept failing with {}", api_name(api), ErrorCode(code).name()),
+        Why::InTransaction => format!("`{group}` did not end its transaction"),
+        Why::NoCoordinator => format!("`{group}` had lost its transaction coordinator, {broker}"),
+        Why::FormerCoordinator => format!("`{group}` did not find its new transaction coordinator after it had lost {broker}"),
+        Why::WriterDown => format!("the process of `{group}` was down or starting"),
+        Why::OfGroup => reason.cause.of_group().unwrap_or(reason.cause.label()).to_owned(),
+        Why::Idle => format!("`{group}` did not continue, although the cluster was healthy"),
+        Why::Unobserved => "of an unknown cause: the probes and the client reported no failure".to_owned(),
+    }
+}
+
+/// Describes a layer that caught up late or never, although no record waited for it.
+pub(super) fn late(layers: &Layers, step: &LayerStep<'_>, late: &LateLayer<'_>) -> String {
+    let node = late.node.map_or_else(|| "?".to_owned(), |node| node.to_string());
+    let offset = late.offset.map_or_else(String::new, |offset| offset.to_string());
+    let (since, took) = (seconds(late.since_us), span(late.for_us(step)));
+    let part = late.part().map_or_else(|| "the change".to_owned(), |part| layers.index.part_name(part));
+    let cached = late.node.zip(late.part()).and_then(|(node, part)| layers.caches.at(node, part, late.since_us));
+    let still = cached
+        .map_or_else(String::new, |cached| format!("; it still reported {} for {part}", describe_leader(cached.leader, cached.epoch)));
+    let silent = late.node.and_then(|node| layers.caches.silent(node, late.until_us.unwrap_or(step.end_us))).map(|(_, why)| why);
+    let (group, (missing, all)) = (late.group.map_or("", |group| layers.index.group_name(group)), late.producers);
+    match (late.layer, late.until_us) {
+        (Layer::Committed, None) if late.is_without_controller => format!("no controller was active from {since} s to the end of the run"),
+        (Layer::Committed, None) => format!("offset {offset} of the metadata log, written at {since} s, was never committed"),
+        (Layer::Committed, Some(_)) => format!("offset {offset} of the metadata log took {took} to commit"),
+        (Layer::Fetched, None) => format!("node {node} never fetched offset {offset} of the metadata log, written at {since} s{still}"),
+        (Layer::Fetched, Some(_)) => format!("node {node} took {took} to fetch offset {offset} of the metadata log"),
+        (Layer::BrokerCache, None) => match silent {
+            Some(why) => format!("broker {node} did not respond to Metadata requests ({why})"),
+            None if layers.uses_zookeeper => format!("broker {node} never applied the change written at {since} s{still}"),
+            None => format!("broker {node} fetched offset {offset} at {since} s but never applied it{still}"),
+        },
+        (Layer::BrokerCache, Some(_)) => format!("broker {node} took {took} to update its metadata for {part}"),
+        (Layer::Servable, None) => format!("leader {node} never served {part}: it {}", late.what),
+        (Layer::Servable, Some(_)) => format!("leader {node} took {took} to serve {part}"),
+        (Layer::ClientCache, None) => format!("{missing} of {all} producers of `{group}` had not discovered {part} after {took}"),
+        (Layer::ClientCache, Some(_)) => format!("the producers of `{group}` took up to {took} to discover {part}"),
+        (Layer::Detected | Layer::Route | Layer::Delivery, _) => {
+            let store = if layers.uses_zookeeper { "ZooKeeper" } else { "the metadata log" };
+            format!("the request at {since} s left no record in {store}: {}", step.record.detail)
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! Metadata requests of a third-party client, which reports their times and nodes, but not their reasons or sizes.
+
+use crate::clock::{Moment, micros};
+use crate::engine::recorder::client::ClientRecorder;
+use crate::engine::recorder::lifecycle::outcome_name;
+use crate::engine::recorder::metrics::{REASONS, Series};
+use crate::engine::recorder::{GroupRecorder, lock};
+use crate::ids::{BrokerId, ProducerIndex, UpdateVersion};
+use crate::kafka::event::MetadataOutcome;
+use crate::record::fact::{Fact, UNKNOWN_REASON};
+
+/// A Metadata request in flight.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ThirdPartyRequest {
+    sent_at: Moment,
+    node: BrokerId,
+}
+
+impl ThirdPartyRequest {
+    /// The event for its completion.
+    pub(super) fn fact(
+        self,
+        at: Moment,
+        group: &GroupRecorder,
+        producer: ProducerIndex,
+        update_version: UpdateVersion,
+        outcome: &str,
+    ) -> Fact {
+        Fact::MetadataRequest {
+            group: group.name.clone(),
+            producer,
+            reason: UNKNOWN_REASON.to_owned(),
+            code: None,
+            full: None,
+            topics: None,
+            request_bytes: None,
+            response_bytes: None,
+            round_trip_us: micros(at.since(self.sent_at)),
+            node: self.node,
+            update_version,
+            outcome: outcome.to_owned(),
+        }
+    }
+}
+
+impl ClientRecorder {
+    /// Records a transaction of this client for the audit.
+    #[cfg(feature = "librdkafka")]
+    pub(crate) fn transaction(&self, transaction: crate::audit::consumed::transactions::Transaction) {
+        self.group.ledger.claims().transactions.record(&self.group.name, self.first, transaction);
+    }
+
+    /// Records a Metadata request. A previous one that is still in flight is reported as `unanswered`.
+    pub(crate) fn metadata_request_sent(&self, at: Moment, node: BrokerId) {
+        let mut state = lock(&self.state);
+        let lifecycle = &mut state.lifecycle;
+        let unanswered = lifecycle.third_party_request.replace(ThirdPartyRequest { sent_at: at, node });
+        let unanswered = unanswered.map(|request| request.fact(at, &self.group, self.first, lifecycle.update_version, "unanswered"));
+        // The last reason is the unknown one.
+        lifecycle.metadata_requests[REASONS.len() - 1] += 1;
+        self.group.shards.local().metadata_requests[REASONS.len() - 1] += 1;
+        drop(state);
+        if let Some(fact) = unanswered {
+            self.group.facts.emit(at, fact);
+        }
+    }
+
+    /// Completes the request in flight, if any. `update_version` is the client's new version, if it changed.
+    pub(crate) fn metadata_request_done(&self, at: Moment, outcome: MetadataOutcome, update_version: Option<UpdateVersion>) {
+        let mut state = lock(&self.state);
+        let lifecycle = &mut state.lifecycle;
+        lifecycle.update_version = update_version.unwrap_or(lifecycle.update_version);
+        let Some(request) = lifecycle.third_party_request.take() else { return };
+        let fact = request.fact(at, &self.group, self.first, lifecycle.update_version, outcome_name(outcome));
+        if outcome == MetadataOutcome::Updated {
+            self.group.shards.local().series(Series::MetadataRoundTrip).record(micros(at.since(request.sent_at)));
+        }
+        drop(state);
+        self.group.facts.emit(at, fact);
+    }
+}

@@ -1,0 +1,62 @@
+//! Reads a step's resource limits: a number, a size or `"none"`.
+//!
+//! As in `values`, `None` means absent or invalid, and an invalid value also records a problem.
+
+use toml::de::DeValue;
+
+use super::Fields;
+use crate::grammar::problem::Problem;
+use crate::grammar::{CPU_THOUSANDTHS, Key, Kind};
+use crate::model::{Ceiling, units};
+
+/// The keyword that removes a limit.
+const NONE: &str = "none";
+
+impl Fields<'_> {
+    /// A size within the grammar's bounds, or "none".
+    pub(crate) fn size_or_none(&self, key: &str) -> Option<Ceiling> {
+        let Some((Key { kind: Kind::SizeOrNone { min, max }, .. }, Some(value))) = self.lookup(key) else { return None };
+        let text = self.text(key)?;
+        if text.value == NONE {
+            return Some(Ceiling::Usual);
+        }
+        match units::size(text.value) {
+            Ok(size) if (*min..=*max).contains(&size) => return Some(Ceiling::AtMost(size)),
+            Ok(_) => {
+                let message = format!("`{key}` must be between \"{}\" and \"{}\"", units::show_size(*min), units::show_size(*max));
+                self.problems.push(Problem::error(value.span(), message).hint(self.example_hint(key)));
+            }
+            Err(error) => {
+                let message = format!("`{key}` = \"{}\": {error}", text.value);
+                self.problems.push(Problem::error(text.span, message).hint(format!("{}, or \"{NONE}\"", error.hint())));
+            }
+        }
+        None
+    }
+
+    /// A number of cores in thousandths, or "none".
+    pub(crate) fn cpus_or_none(&self, key: &str) -> Option<Ceiling> {
+        let (rule, value) = self.lookup(key)?;
+        let value = value?;
+        let number = match value.get_ref() {
+            DeValue::String(text) if text == NONE => return Some(Ceiling::Usual),
+            DeValue::Integer(number) => number.to_string().parse::<f64>().ok(),
+            DeValue::Float(number) => number.as_str().parse::<f64>().ok(),
+            _ => {
+                self.wrong_type(rule.name, &rule.kind, value);
+                return None;
+            }
+        };
+        // The cast saturates and turns NaN into 0; both results are out of bounds.
+        let thousandths = number.map(|cores| (cores * 1000.0).round() as u64).filter(|cores| CPU_THOUSANDTHS.contains(cores));
+        if thousandths.is_none() {
+            let message = format!("`{key}` must be between {} and {}", cores(*CPU_THOUSANDTHS.start()), cores(*CPU_THOUSANDTHS.end()));
+            self.problems.push(Problem::error(value.span(), message).hint(self.example_hint(key)));
+        }
+        thousandths.map(Ceiling::AtMost)
+    }
+}
+
+fn cores(thousandths: u64) -> f64 {
+    thousandths as f64 / 1000.0
+}

@@ -1,0 +1,135 @@
+//! A test producer on a fake cluster, with an observer that records everything.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use super::fake::FakeCluster;
+use crate::clock::Moment;
+use crate::ids::{HostPort, PartitionIndex, TopicName};
+use crate::kafka::core::config::ProducerConfig;
+use crate::kafka::event::{BatchDelivery, ClientEvent, ClientObserver, Failure, Outcome};
+use crate::kafka::net::producer::{Producer, Record};
+
+/// Records a client's events and delivery outcomes.
+#[derive(Debug, Default)]
+pub(crate) struct Recorder {
+    events: Mutex<Vec<(Moment, ClientEvent)>>,
+    outcomes: Mutex<Vec<RecordOutcome>>,
+}
+
+/// The outcome of one record.
+#[derive(Clone, Debug)]
+pub(crate) struct RecordOutcome {
+    /// When it was reported.
+    pub(crate) at: Moment,
+    pub(crate) mark: u64,
+    pub(crate) outcome: Outcome,
+}
+
+impl ClientObserver for Recorder {
+    fn event(&self, at: Moment, event: &ClientEvent) {
+        self.events.lock().unwrap().push((at, event.clone()));
+    }
+
+    fn delivered(&self, at: Moment, delivery: &BatchDelivery<'_>) {
+        let reported = delivery.records.iter().map(|tag| RecordOutcome { at, mark: tag.mark, outcome: delivery.outcome.clone() });
+        self.outcomes.lock().unwrap().extend(reported);
+    }
+}
+
+/// A producer on a fake cluster, with its observer.
+#[derive(Debug)]
+pub(crate) struct Client {
+    pub(crate) producer: Producer,
+    pub(crate) recorder: Arc<Recorder>,
+    pub(crate) cluster: FakeCluster,
+    started: Moment,
+}
+
+/// Builds a producer configuration from name-value pairs.
+pub(crate) fn config(pairs: &[(&str, &str)]) -> ProducerConfig {
+    ProducerConfig::from_properties(&pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()).unwrap()
+}
+
+impl Client {
+    /// Starts a client that bootstraps from broker 1.
+    pub(crate) fn start(cluster: &FakeCluster, properties: &[(&str, &str)]) -> Self {
+        Self::start_at(cluster, vec![FakeCluster::address(1)], properties)
+    }
+
+    /// Starts a client with this bootstrap list.
+    pub(crate) fn start_at(cluster: &FakeCluster, bootstrap: Vec<HostPort>, properties: &[(&str, &str)]) -> Self {
+        let recorder = Arc::new(Recorder::default());
+        let observer = Arc::clone(&recorder) as Arc<dyn ClientObserver>;
+        let started = cluster.clock.now();
+        let producer = Producer::start_with(cluster.clone(), config(properties), bootstrap, "fake", cluster.clock.clone(), 1, observer);
+        Self { producer, recorder, cluster: cluster.clone(), started }
+    }
+
+    /// Sends a record to a partition of `orders`; its value is its mark, in decimal.
+    pub(crate) async fn send(&self, partition: i32, mark: u64) -> Result<(), Failure> {
+        self.send_to("orders", Some(partition), mark).await
+    }
+
+    /// Sends a record; its value is its mark, in decimal.
+    pub(crate) async fn send_to(&self, topic: &str, partition: Option<i32>, mark: u64) -> Result<(), Failure> {
+        let value = mark.to_string();
+        let topic = TopicName::from(topic);
+        let partition = partition.map(PartitionIndex);
+        let record = Record { topic: &topic, partition, key: None, value: value.as_bytes(), timestamp_ms: 0, mark, number: mark };
+        self.producer.send(&record).await
+    }
+
+    /// Milliseconds since the client's start.
+    pub(crate) fn elapsed_ms(&self) -> u128 {
+        self.ms_of(self.cluster.clock.now())
+    }
+
+    /// A moment in milliseconds since the client's start.
+    pub(crate) fn ms_of(&self, at: Moment) -> u128 {
+        at.since(self.started).as_millis()
+    }
+
+    /// The record outcomes reported so far.
+    pub(crate) fn outcomes(&self) -> Vec<RecordOutcome> {
+        self.recorder.outcomes.lock().unwrap().clone()
+    }
+
+    /// The client events reported so far.
+    pub(crate) fn events(&self) -> Vec<(Moment, ClientEvent)> {
+        self.recorder.events.lock().unwrap().clone()
+    }
+
+    /// Advances time until `count` outcomes are known. Panics after `timeout`.
+    pub(crate) async fn wait_for_outcomes(&self, count: usize, timeout: Duration) -> Vec<RecordOutcome> {
+        let deadline = self.cluster.clock.now() + timeout;
+        while self.outcomes().len() < count {
+            assert!(self.cluster.clock.now() < deadline, "{} of {count} outcomes after {timeout:?}", self.outcomes().len());
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+        self.outcomes()
+    }
+
+    /// An idle client that bootstrapped from broker `bootstrap` and is connected to all partition leaders of `orders`.
+    pub(crate) async fn warmed_up(cluster: &FakeCluster, bootstrap: i32, properties: &[(&str, &str)]) -> Self {
+        let mut client = Self::start_at(cluster, vec![FakeCluster::address(bootstrap)], properties);
+        let partitions = cluster.state().topics["orders"].partitions.len();
+        for partition in 0..partitions {
+            client.send(i32::try_from(partition).unwrap(), 900 + partition as u64).await.unwrap();
+        }
+        let outcomes = client.wait_for_outcomes(partitions, Duration::from_secs(5)).await;
+        assert!(outcomes.iter().all(|reported| matches!(reported.outcome, Outcome::Ok { .. })), "{outcomes:?}");
+        tokio::time::sleep(Duration::from_millis(300)).await;
+        client.recorder.events.lock().unwrap().clear();
+        client.recorder.outcomes.lock().unwrap().clear();
+        let mut state = cluster.state();
+        state.requests.clear();
+        state.attempts.clear();
+        for partition in &mut state.topics.get_mut("orders").unwrap().partitions {
+            partition.log.clear();
+        }
+        drop(state);
+        client.started = cluster.clock.now();
+        client
+    }
+}

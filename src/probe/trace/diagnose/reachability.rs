@@ -1,0 +1,85 @@
+//! Checks that some broker is reachable, and that all addresses belong to one cluster.
+
+use std::collections::BTreeMap;
+
+use super::Case;
+use crate::digits::listed;
+use crate::ids::HostPort;
+use crate::probe::trace::diagnosis::{Cause, Finding};
+use crate::probe::trace::observation::{Silence, Unheard, Voice};
+
+/// The maximum number of addresses named in a sentence.
+const NAMED_MAX: usize = 6;
+
+pub(super) fn findings(case: &Case<'_>) -> Vec<Finding> {
+    match case.sighting.views().next() {
+        None => vec![no_broker_responds(case)],
+        Some(_) => two_clusters(case).into_iter().chain(unresponsive_bootstrap(case)).collect(),
+    }
+}
+
+fn no_broker_responds(case: &Case<'_>) -> Finding {
+    let voices = &case.sighting.voices;
+    let is_controller = voices.iter().any(|voice| matches!(&voice.view, Err(failure) if failure.why == Silence::Unsupported));
+    let handshake = voices.iter().filter_map(|voice| voice.view.as_ref().err()).find(|failure| failure.why == Silence::Insecure);
+    let next = if is_controller {
+        "A Kafka endpoint that does not support Metadata requests is a controller listener. Pass it to --controller, and pass a broker \
+         address to --bootstrap."
+    } else if handshake.is_some() {
+        "Compare the file given to --command-config with the listener's protocol, certificates, SASL mechanism and credentials."
+    } else {
+        "Check the host name, port and firewall for each address, and that the broker is running. If the listener requires TLS or SASL, \
+         use --command-config; otherwise the connection is closed or times out. On a slow network, raise --timeout."
+    };
+    let who = if voices.len() == 1 {
+        "The address does not respond".to_owned()
+    } else {
+        format!("None of {} responds", format_args!("the {} addresses", voices.len()))
+    };
+    let detail = handshake.map(|failure| format!(" {}.", failure.detail.trim_end_matches('.'))).unwrap_or_default();
+    Finding::new(Cause::NobodyAnswers, format!("{who} as a broker: {}.{detail}", reasons(voices)), next)
+}
+
+/// Reports addresses with different cluster IDs.
+fn two_clusters(case: &Case<'_>) -> Option<Finding> {
+    let mut clusters: BTreeMap<&str, Vec<&HostPort>> = BTreeMap::new();
+    for (address, view) in case.sighting.views() {
+        if let Some(id) = &view.cluster_id {
+            clusters.entry(id).or_default().push(address);
+        }
+    }
+    let descriptions: Vec<String> = clusters.iter().map(|(id, addresses)| format!("{} to {id}", listed(addresses))).collect();
+    (clusters.len() > 1).then(|| {
+        Finding::new(
+            Cause::TwoClusters,
+            format!("The addresses belong to {} different clusters: {}.", clusters.len(), listed(&descriptions)),
+            "A client uses whichever cluster responds first. Remove the wrong addresses from bootstrap.servers, or fix their DNS records.",
+        )
+    })
+}
+
+/// Reports bootstrap addresses that do not respond and that no broker advertises.
+fn unresponsive_bootstrap(case: &Case<'_>) -> Option<Finding> {
+    let given = |voice: &&Voice| case.sighting.bootstrap.contains(&voice.address) && voice.view.is_err();
+    let silent: Vec<Voice> =
+        case.sighting.voices.iter().filter(given).filter(|voice| case.members.is_unadvertised(&voice.address)).cloned().collect();
+    (!silent.is_empty()).then(|| {
+        let (noun, verb) = if silent.len() == 1 { ("A bootstrap address", "does") } else { ("Bootstrap addresses", "do") };
+        Finding::new(
+            Cause::BootstrapSilent,
+            format!("{noun} {verb} not respond as a broker: {}.", reasons(&silent)),
+            "A client with only this address cannot bootstrap. Correct its bootstrap.servers, or start the broker at that address.",
+        )
+    })
+}
+
+/// Formats addresses as `host:1 (connection failed), host:2 (timed out)`.
+fn reasons(voices: &[Voice]) -> String {
+    let reason =
+        |voice: &Voice| format!("{} ({})", voice.address, voice.view.as_ref().map_or_else(Unheard::summary, |_| "responds".to_owned()));
+    let mut reasons: Vec<String> = voices.iter().take(NAMED_MAX).map(reason).collect();
+    if voices.len() > NAMED_MAX {
+        reasons.push(format!("{} more", voices.len() - NAMED_MAX));
+    }
+    listed(&reasons)
+}

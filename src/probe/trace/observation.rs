@@ -1,0 +1,253 @@
+//! An observation: the uninterpreted results of one round of requests to a cluster. Each request has a response or the reason for its
+//! failure.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicId, TopicName, TopicPartition};
+use crate::kafka::admin::{AdminError, BrokerView, ClusterDescription, EligibleReplicas, ErrorCode, QuorumView, RpcError, TopicView};
+use crate::kafka::raft::image::{Image, Partition};
+
+/// A response, or the reason that there is none.
+pub type Heard<T> = Result<T, Unheard>;
+
+/// A leader's ListOffsets result for each partition: the high watermark or an error code.
+pub type Served = BTreeMap<TopicPartition, Result<i64, ErrorCode>>;
+
+/// The topics and partitions to examine.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Scope {
+    /// Only this topic; `None`: all.
+    pub topic: Option<TopicName>,
+    /// Only this partition of it; `None`: all.
+    pub partition: Option<PartitionIndex>,
+}
+
+/// An observation: the results of one round of concurrent requests.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Sighting {
+    /// The requested topic and partition.
+    pub scope: Scope,
+    /// When the round ended, since 1970.
+    pub ended_at: Duration,
+    /// The duration of the round.
+    pub took: Duration,
+    /// The bootstrap addresses.
+    pub bootstrap: Vec<HostPort>,
+    /// The responses of every address that was queried as a broker, sorted by address.
+    pub voices: Vec<Voice>,
+    /// The specified controller listeners, each with its DescribeQuorum result.
+    pub controllers: Vec<(HostPort, Heard<QuorumView>)>,
+    /// The metadata log. It is read only if a controller listener was specified.
+    pub log: Heard<ControllerLog>,
+    /// The metadata log before any broker was queried. `None` if it had not been read by then.
+    pub log_before: Option<Arc<Image>>,
+    /// Each leader's ListOffsets results for the partitions that the metadata assigns to it.
+    pub served: BTreeMap<BrokerId, Heard<Served>>,
+    /// The eligible leader replicas of the partitions that needed them.
+    pub eligible: Heard<BTreeMap<TopicPartition, EligibleReplicas>>,
+    /// The number of topics whose eligible leader replicas were not queried because of the limit.
+    pub topics_left_out: usize,
+    /// The number of brokers that were not queried because of the limit.
+    pub brokers_left_out: usize,
+    /// The number of partitions whose leader was not queried because of the limit.
+    pub partitions_left_out: usize,
+}
+
+/// The committed state of the KRaft metadata log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ControllerLog {
+    /// The cluster's metadata after replaying the records.
+    pub image: Arc<Image>,
+    /// The offset of the last record in the image.
+    pub offset: i64,
+    /// The active controller that it was read from.
+    pub controller: BrokerId,
+    /// The number of later records not yet known to be committed. Brokers may already have applied them.
+    pub pending: usize,
+}
+
+/// The responses from one address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Voice {
+    /// The queried address.
+    pub address: HostPort,
+    /// Its own Metadata.
+    pub view: Heard<View>,
+    /// Its own DescribeCluster.
+    pub cluster: Heard<ClusterDescription>,
+    /// The active controller's DescribeQuorum response, forwarded through this address.
+    pub quorum: Heard<QuorumView>,
+}
+
+/// One broker's own Metadata.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct View {
+    /// The cluster ID.
+    pub cluster_id: Option<String>,
+    /// The brokers that it lists to clients, sorted by ID.
+    pub brokers: Vec<BrokerView>,
+    /// The known or requested topics, sorted by name. Equal ones are shared between brokers and rounds.
+    pub topics: Vec<Arc<TopicView>>,
+}
+
+/// Why a request has no usable response.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unheard {
+    /// The kind of failure.
+    pub why: Silence,
+    /// A description of the failure.
+    pub detail: String,
+}
+
+/// The kinds of request failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Silence {
+    /// The request was not sent.
+    NotAsked,
+    /// The request timed out.
+    Silent,
+    /// No connection: refused, no route, or a name that does not resolve.
+    Unreachable,
+    /// The TLS or SASL handshake failed.
+    Insecure,
+    /// The peer accepted the connection and closed it.
+    Closed,
+    /// The peer does not support the request.
+    Unsupported,
+    /// Authorization or authentication failed.
+    Denied,
+    /// The response has an error code.
+    Refused(ErrorCode),
+    /// The response could not be decoded.
+    Malformed,
+}
+
+/// TOPIC_, GROUP_ and CLUSTER_AUTHORIZATION_FAILED, SASL_AUTHENTICATION_FAILED
+const DENIAL_CODES: [i16; 4] = [29, 30, 31, 58];
+
+impl Unheard {
+    /// A request that was skipped, with the reason.
+    #[must_use]
+    pub fn not_asked(detail: &str) -> Self {
+        Self { why: Silence::NotAsked, detail: detail.to_owned() }
+    }
+
+    /// A request that timed out.
+    #[must_use]
+    pub fn silent(within: Duration) -> Self {
+        Self { why: Silence::Silent, detail: format!("no response within {:.1} s", within.as_secs_f64()) }
+    }
+
+    /// The reason as a short phrase for messages. The values of [`Self::word`] appear in JSON and cannot be reworded.
+    pub(super) fn summary(&self) -> String {
+        match self.why {
+            Silence::NotAsked => "not queried".to_owned(),
+            Silence::Silent => "timed out".to_owned(),
+            Silence::Unreachable => "connection failed".to_owned(),
+            Silence::Insecure => "handshake failed".to_owned(),
+            Silence::Closed => "connection closed".to_owned(),
+            Silence::Unsupported => "unsupported request".to_owned(),
+            Silence::Denied => "access denied".to_owned(),
+            Silence::Refused(code) => code.name(),
+            Silence::Malformed => "malformed response".to_owned(),
+        }
+    }
+
+    /// The failure in a word or two, as it appears in JSON.
+    #[must_use]
+    pub fn word(&self) -> String {
+        match self.why {
+            Silence::NotAsked => "not asked".to_owned(),
+            Silence::Silent => "silent".to_owned(),
+            Silence::Unreachable => "no connection".to_owned(),
+            Silence::Insecure => "no handshake".to_owned(),
+            Silence::Closed => "closes".to_owned(),
+            Silence::Unsupported => "not known there".to_owned(),
+            Silence::Denied => "denied".to_owned(),
+            Silence::Refused(code) => code.name(),
+            Silence::Malformed => "no Kafka answer".to_owned(),
+        }
+    }
+}
+
+impl fmt::Display for Unheard {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.detail)
+    }
+}
+
+impl From<AdminError> for Unheard {
+    fn from(error: AdminError) -> Self {
+        let why = match &error {
+            AdminError::Rpc(RpcError::Connect { .. }) => Silence::Unreachable,
+            AdminError::Rpc(RpcError::Handshake { .. }) => Silence::Insecure,
+            AdminError::Rpc(RpcError::TimedOut { .. }) => Silence::Silent,
+            AdminError::Rpc(RpcError::Closed { .. }) => Silence::Closed,
+            AdminError::Rpc(RpcError::Unsupported { .. } | RpcError::Unsendable { .. }) => Silence::Unsupported,
+            AdminError::Rpc(RpcError::Refused { code, .. }) | AdminError::Refused { code, .. } if DENIAL_CODES.contains(&code.0) => {
+                Silence::Denied
+            }
+            AdminError::Rpc(RpcError::Refused { code, .. }) | AdminError::Refused { code, .. } => Silence::Refused(*code),
+            _ => Silence::Malformed,
+        };
+        Self { why, detail: error.to_string() }
+    }
+}
+
+impl Sighting {
+    /// The successful Metadata responses, with their addresses.
+    pub fn views(&self) -> impl Iterator<Item = (&HostPort, &View)> {
+        self.voices.iter().filter_map(|voice| Some((&voice.address, voice.view.as_ref().ok()?)))
+    }
+
+    /// The most recent DescribeQuorum response from any source.
+    #[must_use]
+    pub fn quorum(&self) -> Option<&QuorumView> {
+        let results = self.voices.iter().map(|voice| &voice.quorum).chain(self.controllers.iter().map(|(_, results)| results));
+        results.filter_map(|result| result.as_ref().ok()).max_by_key(|view| (view.leader_epoch, view.leader_time_ms()))
+    }
+
+    /// A partition's state in the metadata log. `None` if it is absent, or the log was not read.
+    #[must_use]
+    pub fn logged(&self, partition: &TopicPartition) -> Option<(TopicId, &Partition)> {
+        logged_in(&self.log.as_ref().ok()?.image, partition)
+    }
+
+    /// A partition's state in the metadata log before any broker was queried.
+    #[must_use]
+    pub fn logged_before(&self, partition: &TopicPartition) -> Option<(TopicId, &Partition)> {
+        logged_in(self.log_before.as_ref()?, partition)
+    }
+
+    /// A partition's state in the log, if it did not change while brokers were queried. Only then is a broker that differs behind.
+    #[must_use]
+    pub fn logged_throughout(&self, partition: &TopicPartition) -> Option<(TopicId, &Partition)> {
+        // A broker that has applied a pending record is ahead, not behind.
+        self.log.as_ref().ok().filter(|log| log.pending == 0)?;
+        let logged = self.logged(partition)?;
+        (self.logged_before(partition) == Some(logged)).then_some(logged)
+    }
+
+    /// A partition's eligible leader replicas, from a broker or else from the metadata log. `None` if unknown.
+    #[must_use]
+    pub fn eligible(&self, partition: &TopicPartition) -> Option<EligibleReplicas> {
+        let reported = self.eligible.as_ref().ok().and_then(|eligible| eligible.get(partition).cloned());
+        let logged =
+            |(_, logged): (TopicId, &Partition)| EligibleReplicas { elr: logged.elr.clone(), last_known: logged.last_known_elr.clone() };
+        reported.or_else(|| self.logged(partition).map(logged))
+    }
+
+    /// A leader's ListOffsets result for a partition. `None` if it was not queried, or did not respond.
+    #[must_use]
+    pub fn served(&self, leader: BrokerId, partition: &TopicPartition) -> Option<Result<i64, ErrorCode>> {
+        self.served.get(&leader)?.as_ref().ok()?.get(partition).copied()
+    }
+}
+
+fn logged_in<'a>(image: &'a Image, partition: &TopicPartition) -> Option<(TopicId, &'a Partition)> {
+    let (id, topic) = image.topic(&partition.topic)?;
+    Some((id, topic.partitions.get(&partition.partition)?))
+}

@@ -1,0 +1,258 @@
+//! An observation and its diagnosis as rows, for output as a table or as JSON.
+//!
+//! The field names are a public interface (docs/trace.md).
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+
+use super::comparison::{self, ComparedPartition, PartitionVersion};
+use super::diagnosis::{Diagnosis, Finding, Outcome};
+use super::membership::{ClusterMembers, TracedNode};
+use super::observation::{Heard, Sighting, Silence, Unheard, Voice};
+use super::rows::{AddressRow, ControllerRow, FindingRow, LoggedRow, NodeRow, PartitionRow, QuorumRow, VersionRow};
+use crate::clock::millis;
+use crate::ids::{BrokerId, HostPort, TopicName};
+use crate::kafka::admin::{ErrorCode, PartitionView, QuorumView};
+use crate::record::layer::Layer;
+
+/// The maximum number of partitions shown. The rest are only counted.
+const PARTITIONS_MAX: usize = 200;
+
+/// A cluster snapshot: the complete output for one observation.
+#[derive(Clone, Debug, Serialize)]
+pub struct Picture {
+    /// When the round ended, in milliseconds since 1970.
+    pub time_ms: u64,
+    /// The duration of the round.
+    pub took_ms: u64,
+    /// The overall result.
+    pub outcome: Outcome,
+    /// The layer that is stuck.
+    pub layer: Option<Layer>,
+    /// A summary of the diagnosis.
+    pub sentence: String,
+    /// Advice on what to check next.
+    pub next: String,
+    /// All problems, root causes first.
+    pub findings: Vec<FindingRow>,
+    /// The checks that could not be made.
+    pub unknown: Vec<String>,
+    /// The cluster ID.
+    pub cluster_id: Option<String>,
+    /// The metadata quorum; `None`: unknown.
+    pub quorum: Option<QuorumRow>,
+    /// The offset of the last metadata log record that was read. `None` if the log was not read.
+    pub controller_log_offset: Option<i64>,
+    /// The nodes, sorted by ID.
+    pub nodes: Vec<NodeRow>,
+    /// Bootstrap addresses that no broker advertises.
+    pub addresses: Vec<AddressRow>,
+    /// The specified controller listeners.
+    pub controllers: Vec<ControllerRow>,
+    /// The requested topic. `None` means all topics.
+    pub topic: Option<TopicName>,
+    /// The number of topics examined.
+    pub topics: usize,
+    /// The number of partitions examined.
+    pub partitions_seen: usize,
+    /// The number of those that are inconsistent or unhealthy.
+    pub partitions_notable: usize,
+    /// All partitions of the requested topic. Without one, the notable partitions, with unavailable or inconsistent ones first.
+    pub partitions: Vec<PartitionRow>,
+    /// The number of partitions omitted because of the limit.
+    pub partitions_left_out: usize,
+}
+
+impl Picture {
+    /// Builds the rows for an observation.
+    #[must_use]
+    pub fn of(sighting: &Sighting, diagnosis: &Diagnosis) -> Self {
+        let members = ClusterMembers::of(sighting);
+        let table = PartitionTable::of(sighting, &members);
+        let node = |node: &TracedNode<'_>| node_row(node, sighting, table.leads.get(&node.id).copied().unwrap_or(0), diagnosis);
+        let nodes = members.nodes().iter().map(node).collect();
+        let (topics, partitions_seen, partitions_notable) = (table.topics, table.seen, table.notable);
+        let (partitions, partitions_left_out) = table.rows();
+        Self {
+            time_ms: millis(sighting.ended_at),
+            took_ms: millis(sighting.took),
+            outcome: diagnosis.outcome,
+            layer: diagnosis.layer(),
+            sentence: diagnosis.sentence.clone(),
+            next: diagnosis.next.clone(),
+            findings: diagnosis.findings.iter().map(finding_row).collect(),
+            unknown: diagnosis.unknown.clone(),
+            cluster_id: sighting.views().find_map(|(_, view)| view.cluster_id.clone()),
+            quorum: sighting.quorum().map(quorum_row),
+            controller_log_offset: sighting.log.as_ref().ok().map(|log| log.offset),
+            nodes,
+            addresses: sighting.voices.iter().filter(|voice| members.is_unadvertised(&voice.address)).map(address_row).collect(),
+            controllers: sighting.controllers.iter().map(|(address, result)| controller_row(address, result)).collect(),
+            topic: sighting.scope.topic.clone(),
+            topics,
+            partitions_seen,
+            partitions_notable,
+            partitions,
+            partitions_left_out,
+        }
+    }
+}
+
+/// The partition rows and counts.
+#[derive(Default)]
+struct PartitionTable {
+    topics: usize,
+    seen: usize,
+    notable: usize,
+    /// The urgent rows, then the others.
+    rows: [Vec<PartitionRow>; 2],
+    omitted: usize,
+    leads: BTreeMap<BrokerId, usize>,
+}
+
+impl PartitionTable {
+    fn of(sighting: &Sighting, members: &ClusterMembers<'_>) -> Self {
+        let mut table = Self::default();
+        let mut last: Option<TopicName> = None;
+        for compared in comparison::partitions(sighting, members) {
+            table.seen += 1;
+            if last.as_ref() != Some(&compared.partition.topic) {
+                table.topics += 1;
+                last = Some(compared.partition.topic.clone());
+            }
+            if let Some(leader) = compared.newest().and_then(|view| view.leader) {
+                *table.leads.entry(leader).or_default() += 1;
+            }
+            let is_notable = compared.is_notable(sighting);
+            table.notable += usize::from(is_notable);
+            if is_notable || sighting.scope.topic.is_some() {
+                let is_urgent = sighting.scope.topic.is_none() && compared.is_urgent(sighting);
+                let rows = &mut table.rows[usize::from(!is_urgent)];
+                match rows.len() < PARTITIONS_MAX {
+                    true => rows.push(partition_row(&compared, sighting, is_notable)),
+                    false => table.omitted += 1,
+                }
+            }
+        }
+        table
+    }
+
+    /// The rows, and the number omitted.
+    fn rows(self) -> (Vec<PartitionRow>, usize) {
+        let mut rows: Vec<PartitionRow> = self.rows.into_iter().flatten().collect();
+        let beyond = rows.len().saturating_sub(PARTITIONS_MAX);
+        rows.truncate(PARTITIONS_MAX);
+        (rows, self.omitted + beyond)
+    }
+}
+
+fn finding_row(finding: &Finding) -> FindingRow {
+    FindingRow {
+        cause: finding.cause.name(),
+        layer: finding.cause.layer(),
+        nodes: finding.nodes.clone(),
+        partitions: finding.partitions.iter().map(ToString::to_string).collect(),
+        partition_count: finding.partition_count,
+        sentence: finding.sentence.clone(),
+        next: finding.next.clone(),
+    }
+}
+
+fn quorum_row(quorum: &QuorumView) -> QuorumRow {
+    QuorumRow {
+        leader: quorum.leader,
+        leader_epoch: quorum.leader_epoch.0,
+        high_watermark: quorum.high_watermark,
+        voters: quorum.voters.iter().map(|voter| voter.id).collect(),
+    }
+}
+
+fn node_row(node: &TracedNode<'_>, sighting: &Sighting, leads: usize, diagnosis: &Diagnosis) -> NodeRow {
+    let view = node.voice.and_then(|voice| voice.view.as_ref().ok());
+    let why = node.voice.and_then(|voice| voice.view.as_ref().err());
+    let known = view.map(|view| view.topics.iter().filter(|topic| topic.error.is_none()));
+    NodeRow {
+        node: node.id,
+        is_broker: node.is_broker(),
+        address: node.address.map(ToString::to_string),
+        answers: node.voice.map(|voice| voice.view.is_ok()),
+        why: why.map(ToString::to_string),
+        why_short: why.map(Unheard::word),
+        listed_by: node.listed_by.clone(),
+        listed_of: sighting.views().count(),
+        fenced: node.is_fenced,
+        stopping: node.registration.map(|registration| registration.in_controlled_shutdown),
+        broker_epoch: node.registration.map(|registration| registration.epoch),
+        role: node.role,
+        log_end_offset: node.log.and_then(|log| log.offset),
+        behind: node.log.and_then(|log| log.behind),
+        fetched_ms_ago: node.log.and_then(|log| log.fetched_ms_ago),
+        caught_up_ms_ago: node.log.and_then(|log| log.caught_up_ms_ago),
+        reaches_controller: node.reaches_controller(),
+        topics: known.clone().map(Iterator::count),
+        partitions: known.map(|topics| topics.map(|topic| topic.partitions.len()).sum()),
+        leads,
+        is_marked: diagnosis.findings.iter().any(|finding| finding.nodes.contains(&node.id)),
+    }
+}
+
+fn address_row(voice: &Voice) -> AddressRow {
+    AddressRow { address: voice.address.to_string(), answers: voice.view.is_ok(), why: voice.view.as_ref().err().map(ToString::to_string) }
+}
+
+fn controller_row(address: &HostPort, result: &Heard<QuorumView>) -> ControllerRow {
+    let (active, why) = match result {
+        Ok(_) => (Some(true), None),
+        Err(Unheard { why: Silence::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER), .. }) => (Some(false), None),
+        Err(failure) => (None, Some(failure.to_string())),
+    };
+    ControllerRow { address: address.to_string(), active, why }
+}
+
+fn partition_row(compared: &ComparedPartition<'_>, sighting: &Sighting, is_marked: bool) -> PartitionRow {
+    let eligible = sighting.eligible(&compared.partition);
+    let served = compared.newest().and_then(|view| sighting.served(view.leader?, &compared.partition));
+    let refused = served.and_then(Result::err);
+    PartitionRow {
+        topic: compared.partition.topic.clone(),
+        partition: compared.partition.partition,
+        versions: compared.versions.iter().map(version_row).collect(),
+        logged: logged_row(compared, sighting),
+        elr: eligible.as_ref().map(|eligible| eligible.elr.clone()),
+        last_known_elr: eligible.map(|eligible| eligible.last_known),
+        high_watermark: served.and_then(Result::ok),
+        refused: refused.map(|code| code.0),
+        refused_name: refused.map(ErrorCode::name),
+        is_marked,
+    }
+}
+
+fn logged_row(compared: &ComparedPartition<'_>, sighting: &Sighting) -> Option<LoggedRow> {
+    let (topic_id, logged) = sighting.logged(&compared.partition)?;
+    Some(LoggedRow {
+        topic_id,
+        leader: logged.leader,
+        leader_epoch: logged.leader_epoch.0,
+        partition_epoch: logged.partition_epoch,
+        replicas: logged.replicas.clone(),
+        isr: logged.isr.clone(),
+        is_newer: compared.is_behind_log(sighting),
+    })
+}
+
+fn version_row(version: &PartitionVersion<'_>) -> VersionRow {
+    let view = version.view;
+    let nodes = |of: fn(&PartitionView) -> &Vec<BrokerId>| view.map(of).cloned().unwrap_or_default();
+    VersionRow {
+        shown_by: version.speakers.to_vec(),
+        known: view.is_some(),
+        topic_id: version.topic_id,
+        leader: view.and_then(|view| view.leader),
+        leader_epoch: view.and_then(|view| view.leader_epoch).map(|epoch| epoch.0),
+        replicas: nodes(|view| &view.replicas),
+        isr: nodes(|view| &view.isr),
+        offline: nodes(|view| &view.offline),
+        error: view.and_then(|view| view.error).map(|code| code.0),
+    }
+}
