@@ -73,7 +73,8 @@ impl Records {
     /// The index of the current record's topic.
     #[inline]
     pub(super) fn topic_index(&self, topics: &[TopicName]) -> usize {
-        (self.sequence % topics.len().max(1) as u64) as usize
+        // Most producers have one topic, and a division is slow.
+        if topics.len() <= 1 { 0 } else { (self.sequence % topics.len() as u64) as usize }
     }
 
     #[inline]

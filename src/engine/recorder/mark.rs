@@ -11,6 +11,7 @@ pub const MAX_SENDERS: u32 = 1 << (u64::BITS - DUE_BITS);
 
 /// A mark for the record of a client's `slot`-th sender (below [`MAX_SENDERS`]).
 #[must_use]
+#[inline]
 pub fn pack(slot: u32, due: Moment) -> u64 {
     debug_assert!(slot < MAX_SENDERS && due.0 <= DUE_MASK);
     u64::from(slot) << DUE_BITS | due.0.min(DUE_MASK)

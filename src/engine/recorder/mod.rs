@@ -145,6 +145,7 @@ impl SenderProgress {
     }
 
     /// Counts a send. Call it before the client can report the outcome, so that outcomes never exceed sends.
+    #[inline]
     pub(crate) fn count_send(&self) {
         // One writer: no read-modify-write needed.
         self.sent.store(self.sent.load(Ordering::Relaxed) + 1, Ordering::Release);

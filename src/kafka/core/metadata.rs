@@ -159,6 +159,7 @@ impl MetadataMachine {
     }
 
     /// Notes the use of a topic. Requests an update and returns true if the topic is new.
+    #[inline]
     pub fn add_topic(&mut self, topic: &TopicName, now: Moment) -> bool {
         let is_new = self.interest.add(topic, now);
         if is_new {

@@ -110,8 +110,7 @@ impl BatchBuilder {
     /// `expected_bytes`.
     #[must_use]
     pub fn new(limit_bytes: usize, expected_bytes: usize) -> Self {
-        let capacity =
-            (expected_bytes + expected_bytes / 8).max(FIRST_BUFFER_BYTES_MIN).min(limit_bytes.max(HEADER_BYTES)) + VARINT_BYTES_MAX;
+        let capacity = (expected_bytes + expected_bytes / 8).max(FIRST_BUFFER_BYTES_MIN).min(limit_bytes.max(HEADER_BYTES));
         let mut buffer = Vec::with_capacity(capacity);
         buffer.resize(HEADER_BYTES, 0);
         Self { buffer, packing: None, limit_bytes, count: 0, base_timestamp_ms: 0, max_timestamp_ms: 0 }
@@ -177,23 +176,20 @@ impl BatchBuilder {
         if self.count > 0 && self.bytes() + record_bytes > self.limit_bytes {
             return false;
         }
-        let mut head = VarintBuffer::default();
-        head.put((body_bytes as u64) << 1);
-        head.put(0);
-        head.put(timestamp_delta);
-        head.put(offset_delta);
-        self.buffer.reserve(record_bytes + VARINT_BYTES_MAX);
+        self.buffer.reserve(record_bytes);
+        push_varint(&mut self.buffer, (body_bytes as u64) << 1);
+        // The record's attributes are unused.
+        self.buffer.push(0);
+        push_varint(&mut self.buffer, timestamp_delta);
+        push_varint(&mut self.buffer, offset_delta);
         match key {
             Some(key) => {
-                head.put((key.len() as u64) << 1);
-                head.append_to(&mut self.buffer);
+                push_varint(&mut self.buffer, (key.len() as u64) << 1);
                 self.buffer.extend_from_slice(key);
-                head = VarintBuffer::default();
             }
-            None => head.put(zigzag(-1)),
+            None => push_varint(&mut self.buffer, zigzag(-1)),
         }
-        head.put(if extras.is_tombstone { zigzag(-1) } else { (value.len() as u64) << 1 });
-        head.append_to(&mut self.buffer);
+        push_varint(&mut self.buffer, if extras.is_tombstone { zigzag(-1) } else { (value.len() as u64) << 1 });
         self.buffer.extend_from_slice(value);
         match headers {
             [count] => self.buffer.push(*count),
@@ -255,6 +251,7 @@ fn compressed(plain: &[u8], packing: Packing) -> Vec<u8> {
     buffer
 }
 
+#[inline]
 fn zigzag(value: i64) -> u64 {
     (value.cast_unsigned() << 1) ^ (value >> 63).cast_unsigned()
 }
@@ -271,39 +268,14 @@ fn varint_u64_bytes(value: u64) -> usize {
     bits.div_ceil(7)
 }
 
-/// An upper bound on the consecutive varints of a record: lengths, deltas and attributes.
-const VARINT_BYTES_MAX: usize = 48;
-
-/// Varints assembled on the stack and copied as one fixed-size block, which takes a few moves instead of a call per byte.
-struct VarintBuffer {
-    bytes: [u8; VARINT_BYTES_MAX],
-    length: usize,
-}
-
-impl Default for VarintBuffer {
-    fn default() -> Self {
-        Self { bytes: [0; VARINT_BYTES_MAX], length: 0 }
+#[inline(always)]
+#[allow(clippy::inline_always, reason = "called five times per record")]
+fn push_varint(buffer: &mut Vec<u8>, mut value: u64) {
+    while value >= 0x80 {
+        buffer.push((value as u8 & 0x7f) | 0x80);
+        value >>= 7;
     }
-}
-
-impl VarintBuffer {
-    #[inline]
-    fn put(&mut self, mut value: u64) {
-        while value >= 0x80 {
-            self.bytes[self.length] = (value as u8 & 0x7f) | 0x80;
-            self.length += 1;
-            value >>= 7;
-        }
-        self.bytes[self.length] = value as u8;
-        self.length += 1;
-    }
-
-    #[inline]
-    fn append_to(&self, buffer: &mut Vec<u8>) {
-        let end = buffer.len() + self.length;
-        buffer.extend_from_slice(&self.bytes);
-        buffer.truncate(end);
-    }
+    buffer.push(value as u8);
 }
 
 #[cfg(test)]
