@@ -2,6 +2,7 @@
 //!
 //! A number takes at most 16 bits, however a producer's records are spread over partitions, and consecutive numbers take almost nothing.
 
+use std::borrow::Cow;
 use std::io;
 use std::ops::{Bound, RangeInclusive};
 
@@ -11,14 +12,66 @@ use roaring::RoaringBitmap;
 /// Longer runs of consecutive numbers are inserted as a range. Shorter ones are faster one by one.
 const RUN_MIN: u32 = 8;
 
+/// The most numbers that are stored without an allocation.
+const INLINE_MAX: usize = 5;
+
 /// A set of sequence numbers up to 2^32 - 1.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Sequences(RoaringBitmap);
+#[derive(Clone, Debug)]
+pub struct Sequences(Storage);
+
+/// A bitmap allocates about 150 bytes for its first number, and most producer-partition pairs of a large fleet get only a few.
+#[derive(Clone, Debug)]
+enum Storage {
+    Inline { numbers: [u32; INLINE_MAX], count: u8 },
+    Bitmap(Box<RoaringBitmap>),
+}
+
+impl Default for Sequences {
+    fn default() -> Self {
+        Self(Storage::Inline { numbers: [0; INLINE_MAX], count: 0 })
+    }
+}
+
+impl PartialEq for Sequences {
+    fn eq(&self, other: &Self) -> bool {
+        self.bitmap() == other.bitmap()
+    }
+}
 
 impl Sequences {
+    fn of_bitmap(bitmap: RoaringBitmap) -> Self {
+        if bitmap.len() <= INLINE_MAX as u64 { bitmap.iter().collect() } else { Self(Storage::Bitmap(Box::new(bitmap))) }
+    }
+
+    fn bitmap(&self) -> Cow<'_, RoaringBitmap> {
+        match &self.0 {
+            Storage::Inline { numbers, count } => Cow::Owned(numbers[..usize::from(*count)].iter().collect()),
+            Storage::Bitmap(bitmap) => Cow::Borrowed(bitmap),
+        }
+    }
+
+    /// Changes the set as a bitmap, and keeps it in that form.
+    fn update_bitmap<T>(&mut self, update: impl FnOnce(&mut RoaringBitmap) -> T) -> T {
+        if let Storage::Bitmap(bitmap) = &mut self.0 {
+            return update(bitmap);
+        }
+        let mut bitmap = Box::new(self.bitmap().into_owned());
+        let result = update(&mut bitmap);
+        self.0 = Storage::Bitmap(bitmap);
+        result
+    }
+
     /// Inserts a number. Returns `false` if it was already present.
     pub fn insert(&mut self, number: u32) -> bool {
-        self.0.insert(number)
+        match &mut self.0 {
+            Storage::Inline { numbers, count } if numbers[..usize::from(*count)].contains(&number) => false,
+            Storage::Inline { numbers, count } if usize::from(*count) < INLINE_MAX => {
+                numbers[usize::from(*count)] = number;
+                *count += 1;
+                true
+            }
+            _ => self.update_bitmap(|bitmap| bitmap.insert(number)),
+        }
     }
 
     /// Inserts numbers. Fastest if they are consecutive.
@@ -39,10 +92,10 @@ impl Sequences {
 
     fn insert_run(&mut self, from: u32, to: u32) {
         if to - from >= RUN_MIN {
-            self.0.insert_range(from..=to);
+            self.update_bitmap(|bitmap| bitmap.insert_range(from..=to));
         } else {
             (from..=to).for_each(|number| {
-                self.0.insert(number);
+                self.insert(number);
             });
         }
     }
@@ -50,55 +103,62 @@ impl Sequences {
     /// The size of the set.
     #[must_use]
     pub fn len(&self) -> u64 {
-        self.0.len()
+        match &self.0 {
+            Storage::Inline { count, .. } => u64::from(*count),
+            Storage::Bitmap(bitmap) => bitmap.len(),
+        }
     }
 
     /// Whether the set is empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        // A bitmap always has at least one number.
+        matches!(self.0, Storage::Inline { count: 0, .. })
     }
 
     /// Whether the set contains `number`.
     #[must_use]
     pub fn contains(&self, number: u32) -> bool {
-        self.0.contains(number)
+        match &self.0 {
+            Storage::Inline { numbers, count } => numbers[..usize::from(*count)].contains(&number),
+            Storage::Bitmap(bitmap) => bitmap.contains(number),
+        }
     }
 
     /// The size of the intersection with `other`.
     #[must_use]
     pub fn count_in(&self, other: &Self) -> u64 {
-        self.0.intersection_len(&other.0)
+        self.bitmap().intersection_len(&other.bitmap())
     }
 
     /// The numbers that are not in `other`.
     #[must_use]
     pub fn without(&self, other: &Self) -> Self {
-        Self(&self.0 - &other.0)
+        Self::of_bitmap(&*self.bitmap() - &*other.bitmap())
     }
 
     /// Counts the numbers strictly between `after` and `before`.
     #[must_use]
     pub fn count_between(&self, after: u32, before: u32) -> u64 {
-        self.0.range_cardinality((Bound::Excluded(after), Bound::Excluded(before)))
+        self.bitmap().range_cardinality((Bound::Excluded(after), Bound::Excluded(before)))
     }
 
     /// Roaring's portable format in Base64. An empty set is an empty string.
     pub(crate) fn encode(&self) -> String {
         let mut bytes = Vec::new();
         // Writing to memory cannot fail.
-        let _ = (!self.is_empty()).then(|| self.0.serialize_into(&mut bytes));
+        let _ = (!self.is_empty()).then(|| self.bitmap().serialize_into(&mut bytes));
         BASE64_STANDARD.encode(bytes)
     }
 
     pub(crate) fn decode(text: &str) -> io::Result<Self> {
         let bytes = BASE64_STANDARD.decode(text).map_err(io::Error::other)?;
-        if bytes.is_empty() { Ok(Self::default()) } else { RoaringBitmap::deserialize_from(&bytes[..]).map(Self) }
+        if bytes.is_empty() { Ok(Self::default()) } else { RoaringBitmap::deserialize_from(&bytes[..]).map(Self::of_bitmap) }
     }
 
     /// The numbers as ascending ranges.
     pub fn ranges(&self) -> impl Iterator<Item = RangeInclusive<u32>> {
-        let mut numbers = self.0.iter();
+        let mut numbers = self.bitmap().into_owned().into_iter();
         std::iter::from_fn(move || numbers.next_range())
     }
 }
@@ -131,6 +191,20 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn small_sets_behave_the_same_on_both_sides_of_the_inline_limit(numbers in prop::collection::vec(0_u32..12, 0..20)) {
+            let mut set = Sequences::default();
+            let mut plain = BTreeSet::new();
+            for number in numbers {
+                prop_assert_eq!(set.insert(number), plain.insert(number));
+                prop_assert!((0..12).all(|number| set.contains(number) == plain.contains(&number)));
+                prop_assert_eq!(set.ranges().collect::<Vec<_>>(), ranges(&plain));
+                prop_assert_eq!(&set, &plain.iter().copied().collect::<Sequences>());
+                prop_assert_eq!(&set, &Sequences::decode(&set.encode()).unwrap());
+                prop_assert!(!set.is_empty() && set.without(&set).is_empty());
+            }
+        }
+
         #[test]
         fn it_behaves_like_a_plain_set(
             runs in prop::collection::vec((0_u32..200_000, 1_u32..300), 0..40),

@@ -223,9 +223,11 @@ impl ClientHistory {
         let at = FirstAck { time_us, producer_key: index.producer_key(group, *producer), node, due_us };
         let of_part = self.parts.entry(index.part(topic, *partition)).or_default();
         match &stamped.fact {
-            Fact::RouteChanged { to, .. } => of_part.routed.entry(at.producer_key).or_default().push((time_us, *to)),
+            Fact::RouteChanged { to, .. } => {
+                of_part.routed.entry(at.producer_key).or_insert_with(|| Vec::with_capacity(1)).push((time_us, *to))
+            }
             Fact::BatchError { node, code, .. } => {
-                let errors = of_part.errors.entry(at.producer_key).or_default();
+                let errors = of_part.errors.entry(at.producer_key).or_insert_with(|| Vec::with_capacity(1));
                 errors.insert(errors.partition_point(|error| error.time_us <= time_us), BatchError { time_us, node: *node, code: *code });
             }
             _ => of_part.delivered.push(at),

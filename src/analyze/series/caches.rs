@@ -194,7 +194,7 @@ impl<E> CacheLanes<E> {
             self.dropped += 1;
             return;
         }
-        let lane = self.lanes.entry(key).or_insert_with(|| CacheLane { events: Vec::new(), left_out: 0, known_until_ms: None });
+        let lane = self.lanes.entry(key).or_insert_with(|| CacheLane { events: Vec::with_capacity(1), left_out: 0, known_until_ms: None });
         if lane.events.len() < EVENTS_MAX {
             lane.events.push(event);
         } else {
