@@ -23,7 +23,7 @@ const ALLOWED: [(&str, &[&str]); 28] = [
     ("record", &["compat::stored"]),
     ("grammar", &["model"]),
     ("properties", &["grammar", "model"]),
-    ("load", &["model", "kafka::wire::headers", "kafka::wire::log", "kafka::wire::marks"]),
+    ("load", &["model", "kafka::wire::headers", "kafka::wire::log", "kafka::wire::step_marker"]),
     ("cluster", &["kafka", "model", "compat::cluster"]),
     ("audit", &["kafka", "load", "model", "record"]),
     ("probe", &["kafka", "record"]),
