@@ -36,7 +36,8 @@ fn run(plan: &str) -> (Value, u64) {
     std::fs::write(folder.path().join("plan.toml"), format!("{HEAD}{plan}")).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_chaos"));
     command.args(["run", "plan.toml", "--out", "out"]).current_dir(folder.path()).stdout(Stdio::null()).stderr(Stdio::piped());
-    let (mut child, mut peak_kb) = (command.spawn().unwrap(), 0);
+    let mut child = command.spawn().unwrap();
+    let mut peak_kb = 0;
     let mut progress = BufReader::new(child.stderr.take().unwrap()).lines().map_while(Result::ok);
     progress.find(|line| line.contains("checking the flow"));
     let rest = std::thread::spawn(move || progress.count());

@@ -84,7 +84,8 @@ fn throughput(folder: &Path) {
             *records += row[4].parse::<f64>().unwrap();
             Some((row[1].parse::<f64>().unwrap() / 1e3, *records))
         });
-        let (member, bare) = (rate(&progress.collect::<Vec<_>>()), bare(bootstrap, round));
+        let member = rate(&progress.collect::<Vec<_>>());
+        let bare = bare(bootstrap, round);
         println!("member / bare loop: {member:.0} / {bare:.0} records/s = {:.2}", member / bare);
     }
 }
@@ -94,7 +95,10 @@ fn bare(bootstrap: &str, round: u32) -> f64 {
     config.set("bootstrap.servers", bootstrap).set("group.id", format!("bare{round}")).set("auto.offset.reset", "earliest");
     let consumer: BaseConsumer = config.set(BACKOFF.0, BACKOFF.1).create().unwrap();
     consumer.subscribe(&["t"]).unwrap();
-    let (clock, mut records, mut progress, mut idle) = (Clock::real(), 0_u32, Vec::new(), 0);
+    let clock = Clock::real();
+    let mut records = 0_u32;
+    let mut progress = Vec::new();
+    let mut idle = 0;
     while f64::from(records) < 0.9 * RECORDS {
         if consumer.poll(Duration::from_millis(100)).map(Result::unwrap).is_none() {
             idle += 1;
@@ -111,7 +115,8 @@ fn bare(bootstrap: &str, round: u32) -> f64 {
 
 /// RSS counts the shared program once per member; PSS counts it once.
 fn memory(folder: &Path) {
-    let (mut child, mut peak_mb) = (run(folder, FIFTY).spawn().unwrap(), [("Pss:", 0.0), ("Rss:", 0.0)]);
+    let mut child = run(folder, FIFTY).spawn().unwrap();
+    let mut peak_mb = [("Pss:", 0.0), ("Rss:", 0.0)];
     while child.try_wait().unwrap().is_none() {
         let members = text(&Command::new("pgrep").args(["-P", &child.id().to_string()]).output().unwrap());
         let rollups: String = members.lines().filter_map(|pid| std::fs::read_to_string(format!("/proc/{pid}/smaps_rollup")).ok()).collect();

@@ -79,7 +79,8 @@ fn main() {
 
 /// Each proxied connection uses three file descriptors in this process.
 fn raise_open_file_limit() {
-    let (limit, needed) = (getrlimit(Resource::Nofile), 4 * FULL.connections as u64);
+    let limit = getrlimit(Resource::Nofile);
+    let needed = 4 * FULL.connections as u64;
     if limit.current.is_some_and(|current| current < needed) {
         let raised = setrlimit(Resource::Nofile, Rlimit { current: Some(needed), ..limit });
         raised.unwrap_or_else(|error| panic!("cannot raise the open-file limit to {needed}: {error}"));
@@ -186,7 +187,8 @@ fn throughput(routes: &[Route], name: &str, batch_bytes: usize, scale: Scale) {
 /// Returns the time to get each request acknowledged `count` times, using one connection per request.
 fn stream_seconds(route: &Route, requests: &[Produce], count: usize) -> f64 {
     let streams: Vec<_> = requests.iter().map(|_| route.connect_and_use()).collect();
-    let (clock, start) = (Clock::real(), &Barrier::new(requests.len() + 1));
+    let clock = Clock::real();
+    let start = &Barrier::new(requests.len() + 1);
     let started_at = thread::scope(|scope| {
         for (request, mut stream) in requests.iter().zip(streams) {
             scope.spawn(move || {
@@ -219,7 +221,9 @@ fn latency(routes: &[Route], scale: Scale) {
 }
 
 fn round_trips_us(route: &Route, count: usize) -> Vec<f64> {
-    let (mut stream, request, clock) = (route.connect_and_use(), Produce::new(0, 0), Clock::real());
+    let mut stream = route.connect_and_use();
+    let request = Produce::new(0, 0);
+    let clock = Clock::real();
     let round_trip = |_| {
         let sent_at = clock.now();
         stream.write_all(&request.frame).unwrap();
@@ -231,7 +235,8 @@ fn round_trips_us(route: &Route, count: usize) -> Vec<f64> {
 
 /// Opens all connections, then sends one request on each concurrently. Returns the number of acknowledged requests.
 fn serve_concurrently(route: &Route, connections: usize) -> usize {
-    let (mut streams, request) = ((0..connections).map(|_| route.connect_and_use()).collect::<Vec<_>>(), Produce::new(0, 0));
+    let mut streams = (0..connections).map(|_| route.connect_and_use()).collect::<Vec<_>>();
+    let request = Produce::new(0, 0);
     streams.iter_mut().for_each(|stream| stream.write_all(&request.frame).unwrap());
     streams.iter_mut().for_each(|stream| route.await_ack(stream, &request));
     streams.len()
@@ -258,7 +263,8 @@ impl Produce {
         let clock = Clock::real();
         let timestamp_ms = i64::try_from(clock.unix_time_of(clock.now()).as_millis()).unwrap();
         let value = vec![b'x'; if batch_bytes == 0 { 100 } else { 1_000 }];
-        let (mut builder, mut records) = (BatchBuilder::new(batch_bytes.max(200), batch_bytes), 0);
+        let mut builder = BatchBuilder::new(batch_bytes.max(200), batch_bytes);
+        let mut records = 0;
         while builder.try_append(timestamp_ms, None, &value) {
             records += 1;
         }
@@ -305,7 +311,8 @@ impl Route {
 
     /// Connects and completes one round trip, which ensures that a proxy has opened its connection to the broker.
     fn connect_and_use(&self) -> TcpStream {
-        let (mut stream, request) = (self.connect(), Produce::new(0, 0));
+        let mut stream = self.connect();
+        let request = Produce::new(0, 0);
         stream.write_all(&request.frame).unwrap();
         self.await_ack(&mut stream, &request);
         stream

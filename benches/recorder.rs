@@ -72,7 +72,8 @@ impl Batches {
 }
 
 fn report_delivery(client: &ClientRecorder, topic: &TopicName, batch: &Acknowledged) {
-    let (records, outcome) = (black_box(batch.tags.as_slice()), &Outcome::Ok { base_offset: 0 });
+    let records = black_box(batch.tags.as_slice());
+    let outcome = &Outcome::Ok { base_offset: 0 };
     client.delivered(batch.at, &BatchDelivery { topic, partition: PartitionIndex(0), records, outcome, sends: 1 });
 }
 

@@ -85,7 +85,8 @@ fn probes() {
     let output = chaos(&["run", PLAN, "--out"]).arg(&out).output().unwrap();
     assert!(output.status.success(), "{}", text(&output));
     let run: serde_json::Value = serde_json::from_slice(&std::fs::read(out.join("run.json")).unwrap()).unwrap();
-    let (probes, process) = (&run["probes"]["quiet_cpu_percent"], &run["generator"]["baseline_cpu_percent"]);
+    let probes = &run["probes"]["quiet_cpu_percent"];
+    let process = &run["generator"]["baseline_cpu_percent"];
     print("CPU without faults, probes / whole process", probes.as_f64().unwrap(), process.as_f64().unwrap(), "% of a core");
 }
 

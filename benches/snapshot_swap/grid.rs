@@ -126,7 +126,9 @@ fn show(rows: &[Row]) {
             Spread::of(rows.iter().filter(|other| key(other) == key(row)).filter_map(metric)).map(|spread| spread.median)
         };
         let text = |value: Option<f64>| value.map_or_else(|| "-".to_owned(), |value| format!("{value:.1}"));
-        let (cpu, wall, swap) = (text(of(|row| row.cpu_ns)), text(of(|row| Some(row.wall_ns))), text(of(|row| row.swap_ns)));
+        let cpu = text(of(|row| row.cpu_ns));
+        let wall = text(of(|row| Some(row.wall_ns)));
+        let swap = text(of(|row| row.swap_ns));
         let achieved = of(|row| row.swaps_per_second_made).map_or_else(|| "-".to_owned(), |achieved| format!("{achieved:.0}"));
         println!(
             "{:<12} {:<15} {:>10} {:>7} {:>8} {achieved:>8} {cpu:>10} {wall:>12} {swap:>10}",

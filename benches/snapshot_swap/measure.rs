@@ -53,7 +53,8 @@ pub(crate) struct Reads {
 /// through `pool`, which keeps the snapshots alive.
 pub(crate) fn reads_under_swaps(handles: Handles, pool: &[Arc<Snapshot>], swaps_per_second: u32, length: Duration) -> Reads {
     let (mut writer, readers) = handles;
-    let (stop, all_ready) = (AtomicBool::new(false), Barrier::new(readers.len() + 1));
+    let stop = AtomicBool::new(false);
+    let all_ready = Barrier::new(readers.len() + 1);
     thread::scope(|scope| {
         let (stop, all_ready) = (&stop, &all_ready);
         let running: Vec<_> = readers.into_iter().map(|reader| scope.spawn(|| read(reader, stop, all_ready))).collect();
@@ -120,7 +121,8 @@ fn read(mut reader: Box<dyn ReadMany>, stop: &AtomicBool, all_ready: &Barrier) -
 /// the first swap.
 pub(crate) fn visibility_delays(handles: Handles, template: &Snapshot, swaps: u32) -> Vec<u64> {
     let (mut writer, readers) = handles;
-    let (stop, all_ready) = (AtomicBool::new(false), Barrier::new(readers.len() + 1));
+    let stop = AtomicBool::new(false);
+    let all_ready = Barrier::new(readers.len() + 1);
     let seen: Vec<(AtomicU64, AtomicU64)> = readers.iter().map(|_| (AtomicU64::new(0), AtomicU64::new(0))).collect();
     thread::scope(|scope| {
         for (reader, seen) in readers.into_iter().zip(&seen) {

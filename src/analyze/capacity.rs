@@ -167,11 +167,14 @@ pub(crate) mod tests {
 
     /// A complete search from 100 to 3,000. `outcome` takes the load and the run's index.
     pub(crate) fn run_search(outcome: impl Fn(u64, usize) -> Outcome) -> Search {
-        let (plan, thresholds) = ("<p>".to_owned(), vec![15_000.0]);
+        let plan = "<p>".to_owned();
+        let thresholds = vec![15_000.0];
         let mut search = Search { plan, raised: Axis::Rate, from: 100, to: 3_000, precision_percent: 10, thresholds, runs: Vec::new() };
         while let Some(load) = search.next() {
-            let (outcome, value) = (outcome(load, search.runs.len()), Some(load as f64 * 30.0));
-            let (text, value_in_words) = ("outage.max <= 15000 ms".to_owned(), format!("{} ms", load * 30));
+            let outcome = outcome(load, search.runs.len());
+            let value = Some(load as f64 * 30.0);
+            let text = "outage.max <= 15000 ms".to_owned();
+            let value_in_words = format!("{} ms", load * 30);
             search.runs.push(SearchRun {
                 run: format!("runs/{}", search.runs.len()),
                 load,

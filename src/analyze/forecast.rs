@@ -169,7 +169,9 @@ pub(crate) mod tests {
     /// With a max.age of 10 s and responses of 500 bytes.
     pub(crate) fn measured(clients: u32, steady: f64, peak: Option<f64>) -> Measurement {
         let rates = |requests| Rates { requests_per_second: requests, response_bytes_per_second: Some(requests * 500.0) };
-        let (run, plan, group) = (format!("run-{clients}"), "p".to_owned(), "g".to_owned());
+        let run = format!("run-{clients}");
+        let plan = "p".to_owned();
+        let group = "g".to_owned();
         Measurement { run, plan, group, clients, max_age_ms: 10_000, baseline_seconds: 20, steady: rates(steady), peak: peak.map(rates) }
     }
 

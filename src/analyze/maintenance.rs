@@ -141,7 +141,8 @@ impl Detector {
 
     fn report(&mut self, kind: Detected, target: String, nodes: Vec<BrokerId>, time_us: i64, detail: String) {
         (self.steps, self.last_us) = (self.steps + 1, self.last_us.max(time_us));
-        let (step, action) = (StepNumber(self.steps), kind.name().to_owned());
+        let step = StepNumber(self.steps);
+        let action = kind.name().to_owned();
         let facts = [
             RunEvent::Step { step, effect: kind.effect(), subject: Subject::Cluster }.into_fact(),
             Fact::StepRequested { step, parent: None, round: None, action, target, nodes, was_controller: None },
@@ -173,8 +174,10 @@ mod tests {
             RefusesConnection(node) | TimesOut(node) => shows(node, BrokerShows::Nothing { why: String::new() }),
             Responds(node) => shows(node, BrokerShows::Brokers { brokers: Vec::new() }),
             Leader(epoch, leader) => {
-                let (leader, leader_epoch, topic, partition) =
-                    (Some(BrokerId(leader)), Some(LeaderEpoch(epoch)), "t".into(), PartitionIndex(0));
+                let leader = Some(BrokerId(leader));
+                let leader_epoch = Some(LeaderEpoch(epoch));
+                let topic = "t".into();
+                let partition = PartitionIndex(0);
                 let (isr, offline) = Default::default();
                 shows(9, BrokerShows::Partition { topic, topic_id: None, partition, leader, leader_epoch, isr, offline, error: None })
             }

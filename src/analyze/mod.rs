@@ -338,7 +338,8 @@ impl Analysis {
         let load = self.loads.get(group);
         let p99_us = load.and_then(load::GroupLoad::baseline_p99_us).unwrap_or(0);
         let planned_us = self.settings.outage_threshold_us();
-        let (threshold_us, bottleneck_us) = (planned_us.unwrap_or(p99_us + ABOVE_BASELINE_US), layers::bottleneck_us(p99_us, planned_us));
+        let threshold_us = planned_us.unwrap_or(p99_us + ABOVE_BASELINE_US);
+        let bottleneck_us = layers::bottleneck_us(p99_us, planned_us);
         let due_until_us = load.map_or(if app_of_reader(group).is_some() { self.end_us() } else { i64::MIN }, |load| load.due_until_us);
         GroupBasis { bottleneck_us, threshold_us, due_until_us }
     }

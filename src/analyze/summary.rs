@@ -45,10 +45,8 @@ pub(crate) fn notes(findings: &Findings, diagnosis: &Diagnosis) -> Vec<String> {
 
 fn incident(incident: &Incident) -> String {
     let Incident { incident: number, name, stalled_pairs, explanation, .. } = incident;
-    let (all, longest) = (
-        if incident.is_of_group() { format!("{} partitions", incident.total_pairs) } else { pairs(incident.total_pairs) },
-        seconds(incident.longest_outage_ms * 1_000),
-    );
+    let all = if incident.is_of_group() { format!("{} partitions", incident.total_pairs) } else { pairs(incident.total_pairs) };
+    let longest = seconds(incident.longest_outage_ms * 1_000);
     let stalled = if *stalled_pairs == 0 { String::new() } else { format!(", stalled {stalled_pairs} of {all} for up to {longest} s") };
     format!("Incident {number}, {name}{stalled}. {explanation}")
 }

@@ -57,7 +57,8 @@ pub(super) fn of(analysis: &Analysis) -> Vec<String> {
 /// The length of an outage comes from one clock, but its causes compare a worker's times with the coordinator's.
 pub(super) fn of_clocks(workers: &[Worker]) -> Option<String> {
     let worst = workers.iter().max_by_key(|worker| worker.clock_error_us).filter(|worst| worst.clock_error_us > CLOCK_ERROR_MAX_US)?;
-    let (title, error) = (worst.title(), span(worst.clock_error_us.cast_signed()));
+    let title = worst.title();
+    let error = span(worst.clock_error_us.cast_signed());
     Some(format!(
         "the clock of {title} is known only to {error}, and so are causes and end-to-end latency; run the coordinator closer to it"
     ))

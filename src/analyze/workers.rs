@@ -102,7 +102,8 @@ mod tests {
         let of_worker =
             |event| Stamped { time_us: 4_200_000, worker: 1, fact: Fact::Worker(Box::new(WorkerFact { event, clock_error_us })) };
         let run = Sample::new(&[("g", 1)]).expect("records.failed", "==", 0.0).load("g", -2, 20).generator(-2, 20, 1_000);
-        let (mut analysis, mut facts) = (Analysis::new(), run.end(20_000).facts);
+        let mut analysis = Analysis::new();
+        let mut facts = run.end(20_000).facts;
         facts.splice(1..1, [of_worker(started), of_worker(end)]);
         facts.iter().for_each(|fact| analysis.fold(fact));
         analysis

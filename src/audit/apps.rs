@@ -173,7 +173,8 @@ pub(super) struct AppLogCheck<'a> {
 impl AppLogCheck<'_> {
     pub(super) fn batch(&mut self, batch: &LogBatch) {
         for (claims, seen) in self.apps.claims.values().zip(&mut self.seen) {
-            let (of_partition, reported) = (claims.partitions.get(self.partition), claims.reported.get(&self.partition.topic));
+            let of_partition = claims.partitions.get(self.partition);
+            let reported = claims.reported.get(&self.partition.topic);
             seen.has_transactions |= batch.txn_producer_id.is_some();
             if batch.is_control {
                 let ended = batch.txn_producer_id.and_then(|producer| seen.pending.remove(&producer));

@@ -176,7 +176,9 @@ impl PartitionCheck {
             let epochs = self.summary.epochs.iter().map(|epoch| epoch.start_offset.unsigned_abs()).collect();
             index.shapes().insert(self.partition.clone(), shape.finish(offsets, epochs));
         }
-        let (mut pairs, mut lost, mut lost_untold) = (Vec::new(), Vec::new(), 0);
+        let mut pairs = Vec::new();
+        let mut lost = Vec::new();
+        let mut lost_untold = 0;
         // Each offset that the plan deleted accounts for at most one record that precedes its producer's first remaining record.
         let deleted_before = self.topic_id.and_then(|id| index.deleted.get(&(id, self.partition.partition)));
         let mut deletable = deleted_before.map_or(0, |before| self.summary.log_start_offset.min(*before) as usize);

@@ -47,7 +47,8 @@ pub fn of(reading: Reading, index: &Index, circumstances: Circumstances) -> Vec<
         for pair in producer.pairs.iter().filter(|pair| pair.partition == NO_PARTITION) {
             let (failed, indeterminate) = (pair.outcomes.failed().len(), pair.outcomes.indeterminate().len());
             let counts = AuditCounts { failed, indeterminate, ..AuditCounts::default() };
-            let (group, topic) = (producer.group.clone(), pair.topic.clone());
+            let group = producer.group.clone();
+            let topic = pair.topic.clone();
             facts.push(Fact::AuditPair(Box::new(AuditPair { group, producer: producer.producer, topic, partition: NO_PARTITION, counts })));
         }
     }

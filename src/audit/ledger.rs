@@ -209,7 +209,8 @@ impl Index {
     fn new(entries: impl Iterator<Item = ProducerEntry>) -> Self {
         let mut index = Self::default();
         for entry in entries {
-            let (position, author) = (index.producers.len(), (group_hash(&entry.group), entry.producer));
+            let position = index.producers.len();
+            let author = (group_hash(&entry.group), entry.producer);
             for (pair_position, pair) in entry.pairs.iter().enumerate() {
                 let partition = TopicPartition { topic: pair.topic.clone(), partition: pair.partition };
                 index.by_partition.entry(partition).or_default().push((position, pair_position));

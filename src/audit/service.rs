@@ -93,7 +93,8 @@ mod tests {
 
     #[test]
     fn a_stalled_feeder_does_not_keep_applications_from_counting_as_recovered() {
-        let (service, apps) = (ServiceReports::default(), ["billing".to_owned()]);
+        let service = ServiceReports::default();
+        let apps = ["billing".to_owned()];
         let report = |at, stalled_pairs| GroupService { at: Some(Moment(at)), stalled_pairs, ..GroupService::default() };
         service.report("feed", report(5, 3));
         service.report("billing", report(1, 0));

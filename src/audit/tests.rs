@@ -317,7 +317,8 @@ fn a_deletion_before_the_topic_was_recreated_excuses_no_loss() {
 fn app_audit(values: &[&str], start: i64, claim: impl Fn(&mut AppClaims, &[(i64, u64)])) -> AppAudit {
     let mut log = values.iter().fold(Log::new(), |log, value| log.values(vec![value.as_bytes().to_vec()], false)).bytes.freeze();
     let batches: Vec<_> = std::iter::from_fn(|| next_unpacked(&mut log).unwrap()).collect();
-    let (mut apps, of) = (AppAuditor::default(), partition());
+    let mut apps = AppAuditor::default();
+    let of = partition();
     claim(
         apps.claims.entry("app".to_owned()).or_default(),
         &batches.iter().map(|batch| (batch.base_offset, batch.fingerprint)).collect::<Vec<_>>(),

@@ -100,7 +100,8 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     let mut search = arguments.search(&checked.plan, &scaling)?;
     permissions.check_programs(&checked.plan)?;
     run::check_cluster(existing.as_ref(), permissions, &checked.plan)?;
-    let (clock, stop) = (Clock::real(), Stop::default());
+    let clock = Clock::real();
+    let stop = Stop::default();
     let screen = globals.screen(arguments.quiet, &clock);
     stop.listen_to_signals()?;
     let folder = results_folder(arguments.out.as_deref(), &format!("capacity-{}", search.plan), &clock)?.path().to_owned();
@@ -140,7 +141,8 @@ impl SearchRunner<'_> {
     async fn until_found(&self, search: &mut Search) -> anyhow::Result<()> {
         while let Some(load) = search.next().filter(|_| self.stop.cause().is_none()) {
             let number = search.runs.len() + 1;
-            let (head, name) = (format!("run {number} ({})", search.raised.describe(load)), format!("{RUNS}/{number:02}-{load}"));
+            let head = format!("run {number} ({})", search.raised.describe(load));
+            let name = format!("{RUNS}/{number:02}-{load}");
             self.screen.note(Tone::Plain, &format!("{head}: starting"));
             let prepared = self.plan.load(&self.scaling.assignments(load)).await?;
             let options = prepared.options(self.workers.as_ref(), Some(self.folder.join(&name)));

@@ -317,8 +317,10 @@ mod tests {
 
     #[test]
     fn without_a_name_only_an_unambiguous_cluster_is_removed() {
-        let (alive, dead) = (Owner::current(), Owner { start_ticks: 1, ..Owner::current() });
-        let (in_use, kept) = (|id: &str| (id.to_owned(), run(&alive)), |id: &str| (id.to_owned(), run(&dead)));
+        let alive = Owner::current();
+        let dead = Owner { start_ticks: 1, ..Owner::current() };
+        let in_use = |id: &str| (id.to_owned(), run(&alive));
+        let kept = |id: &str| (id.to_owned(), run(&dead));
         let this = |id: &str| Choice::Selected(id.to_owned());
         let cases = [
             ("none", None, vec![], Some(Choice::Nothing)),

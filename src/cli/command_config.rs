@@ -28,7 +28,8 @@ pub(super) fn read(path: &Path) -> anyhow::Result<Security> {
 }
 
 fn read_file(path: &Path) -> io::Result<Vec<u8>> {
-    let (limit, mut bytes) = (FILE_MIB_MAX << 20, Vec::new());
+    let limit = FILE_MIB_MAX << 20;
+    let mut bytes = Vec::new();
     File::open(path)?.take(limit as u64 + 1).read_to_end(&mut bytes)?;
     if bytes.len() > limit { Err(io::Error::other(format!("the file is larger than {FILE_MIB_MAX} MiB"))) } else { Ok(bytes) }
 }

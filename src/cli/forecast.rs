@@ -46,7 +46,8 @@ fn max_age(text: &str) -> Result<i64, &'static str> {
 
 /// The directory's runs, or the directory itself.
 fn runs_in(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let (runs, unreadable) = (folder.join(RUNS), || UsageError(format!("{}: cannot be read", folder.display())));
+    let runs = folder.join(RUNS);
+    let unreadable = || UsageError(format!("{}: cannot be read", folder.display()));
     if !runs.is_dir() {
         return Ok(vec![folder.components().collect()]);
     }
@@ -63,7 +64,8 @@ pub(super) fn run(arguments: &Arguments, out: &mut dyn Write, colour: bool) -> a
     let folders: Vec<Vec<PathBuf>> = arguments.folders.iter().map(|folder| runs_in(folder)).collect::<Result<_, _>>()?;
     let (mut runs, mut excluded) = (Vec::new(), Vec::new());
     for folder in folders.into_iter().flatten().collect::<BTreeSet<_>>() {
-        let (name, replay) = (folder.display().to_string(), Replay::read(&folder).map_err(|error| UsageError(error.to_string()))?);
+        let name = folder.display().to_string();
+        let replay = Replay::read(&folder).map_err(|error| UsageError(error.to_string()))?;
         match Measurement::of(name.clone(), replay.analysis(), arguments.group.as_deref()) {
             Ok(run) => runs.push(run),
             Err(why) => excluded.push(format!("{name} is left out: {why}")),

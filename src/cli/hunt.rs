@@ -118,7 +118,8 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let base = arguments.plan(None, None, "")?;
     crate::run::samples(&base.plan)?;
     crate::run::warnings(&base.plan)?;
-    let (clock, plan) = (Clock::real(), mask_plan(&base.plan.source.text));
+    let clock = Clock::real();
+    let plan = mask_plan(&base.plan.source.text);
     let (folder, mut search) = match &arguments.resume {
         Some(folder) => (folder.clone(), resumed(folder, &plan)?),
         None => {
@@ -128,7 +129,8 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
             (folder.path().to_owned(), Search::new(settings))
         }
     };
-    let (stop, screen) = (Stop::default(), globals.screen(arguments.quiet, &clock));
+    let stop = Stop::default();
+    let screen = globals.screen(arguments.quiet, &clock);
     stop.listen_to_signals()?;
     let save = |search: &Search, is_interrupted| {
         let state = State { format: STATE_FORMAT, plan: plan.clone(), search };

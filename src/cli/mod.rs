@@ -238,7 +238,8 @@ fn exit_of_internal(outcome: Result<(), impl std::fmt::Display>) -> ExitCode {
 fn execute(command: Command, globals: Globals) -> anyhow::Result<Exit> {
     let is_trace = matches!(command, Command::Trace(_));
     let runtime = runtime(if is_trace { trace::LOOKUPS_MAX } else { 2 })?;
-    let (mut output, colours) = (Output::stdout(), globals.colours_on(&std::io::stdout()));
+    let mut output = Output::stdout();
+    let colours = globals.colours_on(&std::io::stdout());
     let exit = runtime.block_on(async {
         match command {
             Command::Run(arguments) => run::run(arguments, globals).await,

@@ -124,7 +124,8 @@ pub(super) async fn execute(
     if !output.quiet {
         super::plan::print_notes(&prepared.checked.warnings);
     }
-    let (clock, stop) = (Clock::real(), Stop::default());
+    let clock = Clock::real();
+    let stop = Stop::default();
     let screen = globals.screen(output.quiet, &clock);
     stop.listen_to_signals()?;
     let mut options = RunOptions { metrics: output.metrics, ..prepared.options(workers, output.out.clone()) };

@@ -48,7 +48,8 @@ pub(super) async fn run(args: &SetupArgs, out: &mut dyn Write) -> anyhow::Result
 }
 
 async fn prepare(args: &SetupArgs, folder: &Path, out: &mut dyn Write) -> anyhow::Result<()> {
-    let (daemon, kafka) = (Daemon::connect().await?, args.kafka.as_str());
+    let daemon = Daemon::connect().await?;
+    let kafka = args.kafka.as_str();
     let image = match find_or_pull(&daemon, kafka, out).await? {
         Some(image) => image,
         None => {

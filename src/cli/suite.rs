@@ -151,7 +151,9 @@ async fn measure(arguments: &Arguments, baseline: Option<&Baseline>, globals: Gl
         return Err(UsageError(format!("the suite needs three brokers, but the cluster has {brokers}; use `chaos run` with a plan")).into());
     }
     let app_keys = arguments.app.keys();
-    let (feeds, flow_topics, tables) = (arguments.flows.feeds()?, arguments.flows.topics(), arguments.flows.tables()?);
+    let feeds = arguments.flows.feeds()?;
+    let flow_topics = arguments.flows.topics();
+    let tables = arguments.flows.tables()?;
     let options = Options {
         app_keys: &app_keys,
         faults: &arguments.faults,
@@ -169,7 +171,8 @@ async fn measure(arguments: &Arguments, baseline: Option<&Baseline>, globals: Gl
     };
     // Invalid options must not leave a directory behind.
     let plan = build(PLAN, options).map_err(PlanError::from)?.plan;
-    let (text, samples) = (mask_plan(&plan.source.text), crate::run::samples(&plan)?);
+    let text = mask_plan(&plan.source.text);
+    let samples = crate::run::samples(&plan)?;
     if arguments.dry_run {
         let mut out = Output::stdout();
         write!(out, "{text}")?;

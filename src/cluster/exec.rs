@@ -14,7 +14,8 @@ const SCRIPT_TIMEOUT: Duration = Duration::from_secs(20);
 impl Daemon {
     /// Returns the exit code and all output. Without `user`, the script runs as the container's user.
     pub(super) async fn shell(&self, container: &str, user: Option<&str>, script: &str) -> Result<(i64, Vec<u8>), ClusterError> {
-        let (mut output, action) = (Vec::new(), format!("run a command in the container {container}"));
+        let mut output = Vec::new();
+        let action = format!("run a command in the container {container}");
         let code =
             with_timeout(SCRIPT_TIMEOUT, &action, self.stream_shell(container, user, script, &mut |chunk| output.extend(chunk))).await?;
         Ok((code, output))
@@ -35,7 +36,8 @@ impl Daemon {
             user,
             ..CreateExecOptions::default()
         };
-        let (client, failed) = (self.client(), || engine_error(format!("run a command in the container {container}")));
+        let client = self.client();
+        let failed = || engine_error(format!("run a command in the container {container}"));
         let id = client.create_exec(container, options).await.map_err(failed())?.id;
         if let StartExecResults::Attached { mut output, .. } = client.start_exec(&id, None::<StartExecOptions>).await.map_err(failed())? {
             while let Some(chunk) = output.next().await {

@@ -120,7 +120,8 @@ impl GuestHost {
     }
 
     async fn start_created(&self, remover: &GuestRemover) -> Result<Guest, ClusterError> {
-        let (client, name) = (self.daemon.client(), &remover.name);
+        let client = self.daemon.client();
+        let name = &remover.name;
         let streams = AttachContainerOptionsBuilder::new().stream(true).stdin(true).stdout(true).stderr(true).build();
         let attached = client.attach_container(name, Some(streams)).await;
         let AttachContainerResults { output, input } = attached.map_err(engine_error(format!("attach to the container {name}")))?;

@@ -89,7 +89,9 @@ pub struct Node {
 impl Node {
     /// A broker that is known only by its listener.
     pub(crate) fn broker(id: BrokerId, listener: HostPort) -> Self {
-        let (client_listener, relay_listener, controller_listener) = (Some(listener), None, None);
+        let client_listener = Some(listener);
+        let relay_listener = None;
+        let controller_listener = None;
         Self { id, is_broker: true, is_controller: false, client_listener, relay_listener, controller_listener, joins_later: false }
     }
 

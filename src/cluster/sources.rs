@@ -32,7 +32,8 @@ mod tests {
 
     #[test]
     fn the_extracted_files_equal_the_checkout() {
-        let (folder, checkout) = (tempfile::tempdir().unwrap(), Path::new(env!("CARGO_MANIFEST_DIR")));
+        let folder = tempfile::tempdir().unwrap();
+        let checkout = Path::new(env!("CARGO_MANIFEST_DIR"));
         extract(folder.path()).unwrap();
         for part in ["images/kafka", "clients/java"] {
             let diff = Command::new("diff").arg("-r").args([folder.path().join(part), checkout.join(part)]).output().unwrap();

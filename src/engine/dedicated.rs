@@ -119,8 +119,10 @@ pub(super) struct TaskThread {
 
 impl TaskThread {
     pub(super) fn start(name: &str) -> std::io::Result<Self> {
-        let (owned_runtime, stop) = (tokio::runtime::Builder::new_current_thread().enable_all().build()?, CancellationToken::new());
-        let (runtime, stopped) = (owned_runtime.handle().clone(), stop.clone().cancelled_owned());
+        let owned_runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let stop = CancellationToken::new();
+        let runtime = owned_runtime.handle().clone();
+        let stopped = stop.clone().cancelled_owned();
         let thread = std::thread::Builder::new().name(name.to_owned()).spawn(move || owned_runtime.block_on(stopped))?;
         Ok(Self { runtime, stop, thread: Some(thread) })
     }

@@ -83,7 +83,9 @@ impl Workload for Producers<'_> {
 
     fn prepare<'a>(&'a self, SetupContext { cluster, clock, .. }: SetupContext<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
         Box::pin(async move {
-            let (mut bootstrap, mut access, seed) = (load_bootstrap(cluster.nodes()), cluster.access(), self.plan.seed);
+            let mut bootstrap = load_bootstrap(cluster.nodes());
+            let mut access = cluster.access();
+            let seed = self.plan.seed;
             if self.is_observed {
                 let role = if self.group.engine == EngineKind::Native { Role::Complete } else { Role::ForeignProducers };
                 let wire = Wire::start(cluster, &self.group.name, role, seed, clock)?;

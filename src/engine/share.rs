@@ -76,7 +76,8 @@ impl Division {
                 division.undivided.push(name.clone());
                 continue;
             }
-            let (clients, mut next) = (count.div_ceil(per_client), 0);
+            let clients = count.div_ceil(per_client);
+            let mut next = 0;
             for (share, worker) in division.workers.iter_mut().zip(0..) {
                 let turn = (worker + workers - assigned % workers) % workers;
                 let end = count.min(next + per_client * (clients / workers + u32::from(turn < clients % workers)));

@@ -60,7 +60,8 @@ impl Witness {
         view: &ClusterView,
         has_transactions: bool,
     ) -> Result<BTreeMap<TopicPartition, Ends>, AdminError> {
-        let (listener, mut led) = (&self.brokers[&broker], Vec::<InEpoch>::new());
+        let listener = &self.brokers[&broker];
+        let mut led = Vec::<InEpoch>::new();
         for topic in &view.topics {
             let own = topic.partitions.iter().filter(|view| view.leader == Some(broker));
             led.extend(own.map(|view| (TopicPartition { topic: topic.name.clone(), partition: view.partition }, view.leader_epoch)));

@@ -68,7 +68,9 @@ async fn run(cluster: &Arc<FakeCluster>, actions: impl IntoIterator<Item = Actio
 
 async fn run_observing(cluster: &Arc<FakeCluster>, actions: impl IntoIterator<Item = Action>, within: Duration) -> Run {
     let steps: Vec<_> = actions.into_iter().map(|action| Step { at: Duration::ZERO, action, line: 1 }).collect();
-    let (clock, log, guards) = (Clock::real(), Arc::new(Log::default()), Arc::new(Guards::default()));
+    let clock = Clock::real();
+    let log = Arc::new(Log::default());
+    let guards = Arc::new(Guards::default());
     let sink: Arc<dyn StepSink> = Arc::<Log>::clone(&log);
     let cluster: Arc<dyn Cluster> = Arc::<FakeCluster>::clone(cluster);
     let runner = StepRunner::new(cluster, clock.clone(), 7, Arc::clone(&guards), sink).with_observe_within(within);
@@ -355,7 +357,8 @@ async fn connecting_a_connected_node_is_a_no_op() {
 async fn a_run_that_is_cut_off_leaves_guards_that_heal_in_reverse_order() {
     let cluster = Arc::new(FakeCluster::start(3).await);
     let guards = Arc::new(Guards::default());
-    let (clock, sink) = (Clock::real(), Arc::new(Log::default()));
+    let clock = Clock::real();
+    let sink = Arc::new(Log::default());
     let shared: Arc<dyn Cluster> = Arc::<FakeCluster>::clone(&cluster);
     let runner = StepRunner::new(shared, clock.clone(), 7, Arc::clone(&guards), sink);
     let step = |action| Step { at: Duration::ZERO, action, line: 1 };

@@ -49,7 +49,9 @@ pub(crate) struct Origin {
 impl Problem {
     /// A problem that prevents a run.
     pub(crate) fn error(span: Range<usize>, message: impl Into<String>) -> Self {
-        let (message, label, hints) = (message.into(), String::new(), Vec::new());
+        let message = message.into();
+        let label = String::new();
+        let hints = Vec::new();
         Self { severity: Severity::Error, span, message, label, hints, absent: false, is_note: false, origin: None }
     }
 

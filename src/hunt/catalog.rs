@@ -205,7 +205,8 @@ fn at(point: &Point, action: RuleAction, delay_ms: Option<u64>) -> RequestFault 
 
 fn at_point(point: &Point) -> Vec<(u32, RequestFault)> {
     let api = point.api.as_str();
-    let (is_data, is_writing) = (DATA.contains(&api), WRITING.contains(&api));
+    let is_data = DATA.contains(&api);
+    let is_writing = WRITING.contains(&api);
     let is_routine = point.phase >= ClientPhase::Transaction;
     let joining = if JOINING.contains(&api) { SLOW } else { 0 };
     let times = if is_writing { WRITE_RESETS } else { READ_RESETS };

@@ -188,7 +188,8 @@ impl Search {
         };
         pending.sort_by_key(order);
         let first_rank = pending.first().map_or(0, |at| order(at).0);
-        let (mut parts, mut cost) = (Vec::<TrialFault>::new(), Duration::ZERO);
+        let mut parts = Vec::<TrialFault>::new();
+        let mut cost = Duration::ZERO;
         for entry in pending.into_iter().take_while(|at| order(at).0 < first_rank + RANKS_PER_TRIAL) {
             let fault = self.entries[entry].fault.clone();
             // The proxy cannot tell when the application has recovered from these.

@@ -166,7 +166,8 @@ impl Suspect {
     /// One defect can show as a hang in one trial, and as failed sends or a request loop in the next.
     /// Fewer faults with any symptom are a better suspect.
     fn symptom_in<'a>(&self, outcome: &'a Outcome) -> Option<&'a Symptom> {
-        let (kind, all) = (self.symptom.kind, || outcome.symptoms.iter().filter(|_| !outcome.fired.is_empty()));
+        let kind = self.symptom.kind;
+        let all = || outcome.symptoms.iter().filter(|_| !outcome.fired.is_empty());
         let is_stall = |kind: SymptomKind| kind.is_stopping() || kind == SymptomKind::RequestLoop;
         let is_similar = |other: &&Symptom| self.stage == SuspectStage::Isolating || (is_stall(kind) && is_stall(other.kind));
         all().find(|other| other.kind == kind).or_else(|| all().find(is_similar))

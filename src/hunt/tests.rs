@@ -53,7 +53,8 @@ fn symptom(kind: SymptomKind) -> Symptom {
 type Bug<'a> = &'a dyn Fn(&Trial, &Fault) -> Option<SymptomKind>;
 
 fn simulate(trial: &Trial, bug: Bug<'_>) -> (Outcome, Duration) {
-    let (mut outcome, mut took) = (Outcome { profile: profile(), ..Outcome::default() }, Duration::from_secs(5));
+    let mut outcome = Outcome { profile: profile(), ..Outcome::default() };
+    let mut took = Duration::from_secs(5);
     for (position, part) in trial.parts.iter().enumerate() {
         took += profile().cost(&part.fault);
         outcome.fired.push(Fired { part: part.clone(), is_complete: true, times: part.fault.times(), last_ms: took.as_millis() as i64 });
@@ -139,7 +140,8 @@ fn a_bug_is_reduced_to_its_fault_and_repeated_with_and_without_it() {
 
 #[test]
 fn a_broken_guarantee_is_first_blamed_on_a_kill() {
-    let (bug, mut broken) = (on("is killed at one Fetch", SymptomKind::BrokenGuarantee), Vec::new());
+    let bug = on("is killed at one Fetch", SymptomKind::BrokenGuarantee);
+    let mut broken = Vec::new();
     hunt_with(TEN_MINUTES, |trial| {
         let (outcome, took) = simulate(trial, &bug);
         broken.extend((!outcome.symptoms.is_empty()).then_some((trial.number, trial.parts.len())));
@@ -281,7 +283,8 @@ fn brokers_are_starved_if_most_simple_requests_are_slow() {
 fn the_seed_decides_the_trials_and_a_stored_state_continues_them() {
     let bug = on("one Heartbeat gets NOT_COORDINATOR", SymptomKind::Loss);
     let trials = |seed, is_stored: bool| {
-        let (mut search, mut trials) = (new_search(seed), Vec::new());
+        let mut search = new_search(seed);
+        let mut trials = Vec::new();
         for _ in 0..12 {
             if is_stored {
                 search = serde_json::from_str(&serde_json::to_string(&search).unwrap()).unwrap();
@@ -300,7 +303,9 @@ fn the_seed_decides_the_trials_and_a_stored_state_continues_them() {
 
 #[test]
 fn parallel_trials_share_no_fault_and_a_broker_kill_runs_alone() {
-    let (mut search, mut running, mut kills) = (new_search(1), Vec::<Trial>::new(), 0);
+    let mut search = new_search(1);
+    let mut running = Vec::<Trial>::new();
+    let mut kills = 0;
     loop {
         while let Some(trial) =
             (running.len() < 4).then(|| search.start(Budget { total: TEN_MINUTES, remaining: TEN_MINUTES, is_parallel: true })).flatten()
@@ -331,7 +336,8 @@ fn every_fault_is_one_that_a_broker_can_cause_and_makes_a_valid_plan() {
         let known = broker_error(&request.api, error).unwrap();
         assert!(known.origin == Origin::Injected && (request.action == RuleAction::Error || known.effect == Effect::Unknown), "{request}");
     }
-    let (command, feeds) = (["true".to_owned()], [Feed { topic: "orders".to_owned(), record: None }]);
+    let command = ["true".to_owned()];
+    let feeds = [Feed { topic: "orders".to_owned(), record: None }];
     let (steps, rules): (Vec<_>, Vec<_>) = search.entries.iter().map(|entry| entry.fault.clone()).partition(Fault::is_step);
     for faults in rules.chunks(90).chain(steps.chunks(1)) {
         let trial =

@@ -159,7 +159,9 @@ mod tests {
         #[test]
         fn counting_equals_stepping(rate in 0.01_f64..5_000.0, producer in 0_u32..10, steps in prop::collection::vec(0_u64..700_000, 1..20)) {
             for due in [DueTimes::constant(rate, ProducerIndex(producer), 10), DueTimes::poisson(rate, [9; 32])] {
-                let (mut counted, mut stepped, mut at) = (due.clone(), due, 0);
+                let mut counted = due.clone();
+                let mut stepped = due;
+                let mut at = 0;
                 for step in &steps {
                     at += step;
                     let mut passed = 0;

@@ -41,7 +41,9 @@ pub(crate) struct TemplateError {
 
 impl Template {
     pub(crate) fn parse(text: &str) -> Result<Self, TemplateError> {
-        let (mut pieces, mut literal, mut next) = (Vec::new(), String::new(), 0);
+        let mut pieces = Vec::new();
+        let mut literal = String::new();
+        let mut next = 0;
         while let Some(start) = next_placeholder(text, next) {
             let before = &text[next..start];
             if let Some(before) = before.strip_suffix('\\') {

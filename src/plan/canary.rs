@@ -11,7 +11,8 @@ const REPLICAS: usize = 3;
 /// `brokers` are given with their racks. `lasts` is `None` for a watch that ends with a signal.
 pub(crate) fn text(brokers: &[(BrokerId, Option<&str>)], duration: Option<Duration>) -> String {
     let duration = duration.map(|duration| format!("for = \"{}\"\n", super::units::show_duration(duration))).unwrap_or_default();
-    let (assignment, rate) = (toml::Value::from(assignment(brokers)), RECORDS_PER_PARTITION_SECOND * brokers.len());
+    let assignment = toml::Value::from(assignment(brokers));
+    let rate = RECORDS_PER_PARTITION_SECOND * brokers.len();
     let expectations = ["records.failed", "records.indeterminate", "records.lost", "outage.hang"];
     let expectations = expectations.map(|metric| format!("\n[[expect]]\nmetric = \"{metric}\"\nis = \"== 0\"\n")).concat();
     format!(

@@ -8,7 +8,8 @@ pub(crate) fn extendable(text: &str, key: &str) -> String {
         let entries = text.parse::<toml::Table>().ok()?.remove(key)?;
         let syntax = super::syntax::parse(text);
         let (name, list) = syntax.tree.get_ref().iter().find(|(name, _)| name.get_ref() == key)?;
-        let (start, end) = (name.span().start, list.span().end);
+        let start = name.span().start;
+        let end = list.span().end;
         if has_array_header(text, start) || entries.as_array()?.is_empty() || !entries.as_array()?.iter().all(toml::Value::is_table) {
             return None;
         }
@@ -40,7 +41,8 @@ pub(crate) fn command_topic(name: &str, brokers: usize) -> String {
 
 /// A `[[topic]]` table that survives the loss of one broker, if there are enough of them. `more` continues its `config`.
 pub(super) fn topic_table(name: &str, brokers: usize, more: &str) -> String {
-    let (name, replicas) = (toml::Value::from(name), brokers.min(3));
+    let name = toml::Value::from(name);
+    let replicas = brokers.min(3);
     let config = format!("config = {{ \"min.insync.replicas\" = {}{more} }}", replicas.saturating_sub(1).max(1));
     format!("[[topic]]\nname = {name}\npartitions = 6\nreplication = {replicas}\n{config}\n")
 }

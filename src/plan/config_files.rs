@@ -31,7 +31,8 @@ pub(crate) fn embed(plan: &Path, text: &str) -> Result<String, Problems> {
 
 /// Like `embed`, for the files that any variant of the text names.
 pub(crate) fn embed_for(plan: &Path, text: &str, variants: &[impl AsRef<str>]) -> Result<String, Problems> {
-    let (mut copies, mut bytes) = (BTreeMap::new(), text.len());
+    let mut copies = BTreeMap::new();
+    let mut bytes = text.len();
     for variant in variants.iter().map(AsRef::as_ref) {
         let mut problems = Vec::new();
         for (name, span) in missing(variant) {

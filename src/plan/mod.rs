@@ -114,7 +114,8 @@ pub(crate) fn own_text_of(path: &Path) -> Result<String, PlanError> {
 
 /// A TOML file that is a plan or becomes part of one.
 pub(crate) fn read_text(path: &Path) -> io::Result<String> {
-    let (file, mut text) = (std::fs::File::open(path)?, String::new());
+    let file = std::fs::File::open(path)?;
+    let mut text = String::new();
     let bytes = file.metadata()?.len();
     if bytes > PLAN_BYTES_MAX {
         return Err(io::Error::other(format!("the file has {bytes} bytes; the limit is {PLAN_BYTES_MAX}")));

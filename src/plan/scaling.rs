@@ -53,7 +53,8 @@ impl Scaling {
 
     /// The `--set` arguments for a load. Every group keeps at least one producer.
     pub(crate) fn assignments(&self, load: u64) -> Vec<String> {
-        let (factor, mut exact) = (load as f64 / self.planned(), 0.0_f64);
+        let factor = load as f64 / self.planned();
+        let mut exact = 0.0_f64;
         let assignment = |(name, count, rate): &(String, u32, f64)| {
             let before = exact.round();
             exact += f64::from(*count) * factor;

@@ -143,7 +143,8 @@ fn producer_properties() -> Value {
     let others: BTreeSet<&str> = others.collect();
     let heads = properties.keys().map(String::as_str).chain(others.iter().copied()).filter_map(|name| Some(name.split_once('.')?.0));
     let alternatives = |names: &BTreeSet<&str>| format!("^({})$", Vec::from_iter(names.iter().copied()).join("|").replace('.', "\\."));
-    let (heads, others) = (alternatives(&heads.filter(|head| !others.contains(head)).collect()), alternatives(&others));
+    let heads = alternatives(&heads.filter(|head| !others.contains(head)).collect());
+    let others = alternatives(&others);
     let patterns = json!({ heads: { "type": "object" }, others: property_value(), "^[A-Z0-9_]+$": property_value() });
     json!({ "type": "object", "properties": properties, "patternProperties": patterns, "additionalProperties": false })
 }

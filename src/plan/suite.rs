@@ -132,7 +132,8 @@ pub(super) fn only_tables(path: &str, text: &str, option: &str, allowed: &[&str]
 }
 
 fn misplaced(root: &DeTable<'_>, text: &str, option: &str, allowed: &[&str]) -> Vec<Problem> {
-    let (mut problems, tables) = (Vec::new(), Vec::from_iter(allowed.iter().map(|name| format!("`[[{name}]]`"))));
+    let mut problems = Vec::new();
+    let tables = Vec::from_iter(allowed.iter().map(|name| format!("`[[{name}]]`")));
     for (key, value) in root {
         let name: &str = key.get_ref();
         if !allowed.contains(&name) {
@@ -276,7 +277,8 @@ mod tests {
     #[test]
     fn faults_are_selected_by_name_or_set_and_those_of_the_application_come_first() {
         let labels = |words: &[&str], app_keys| {
-            let (command, faults) = (["true".to_owned()], Vec::from_iter(words.iter().map(|word| (*word).to_owned())));
+            let command = ["true".to_owned()];
+            let faults = Vec::from_iter(words.iter().map(|word| (*word).to_owned()));
             let plan = build("suite.toml", Options { command: &command, faults: &faults, app_keys, ..Options::default() }).unwrap().plan;
             let mut labels: Vec<String> = plan.steps.iter().filter_map(|step| step.operation.label.clone()).collect();
             labels.dedup();

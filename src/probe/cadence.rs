@@ -121,7 +121,8 @@ mod tests {
     fn fast_times(events: &[(u64, Event)], end_ms: u64) -> Vec<(u64, u64)> {
         let clock = Clock::manual();
         let mut cadence = Cadence::new(clock.now());
-        let (mut events, mut spans) = (events.iter().peekable(), Vec::<(u64, u64)>::new());
+        let mut events = events.iter().peekable();
+        let mut spans = Vec::<(u64, u64)>::new();
         for at_ms in (0..end_ms).step_by(100) {
             let now = clock.now();
             while let Some((_, event)) = events.next_if(|(event_ms, _)| *event_ms == at_ms) {

@@ -139,7 +139,9 @@ fn config_of(resource: &ConfigResource, key: &str, value: Option<&str>, watched:
         ConfigKind::Topic if watched.contains(&TopicName::from(resource.name.as_str())) => "topic",
         _ => return None,
     };
-    let (name, key, value) = (resource.name.clone(), key.to_owned(), value.map(str::to_owned));
+    let name = resource.name.clone();
+    let key = key.to_owned();
+    let value = value.map(str::to_owned);
     Some(ControllerChange::Config { kind: kind.to_owned(), name, key, value })
 }
 
@@ -293,7 +295,8 @@ mod tests {
         let (shared, mut source) = probe_state();
         let now = shared.clock.now();
         let committed = |high_watermark| TailEvent::Committed { high_watermark, not_before: Some(now) };
-        let (change, nothing) = (record(40, Change::PartitionChanged(step("orders"))), record(41, Change::Nothing));
+        let change = record(40, Change::PartitionChanged(step("orders")));
+        let nothing = record(41, Change::Nothing);
         let elected = record(43, Change::ControllerElected { node: BrokerId(3) });
         let rejected = record(44, Change::Refused { reason: "no such topic".into() });
         let events = [

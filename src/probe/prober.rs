@@ -189,7 +189,9 @@ impl Probes {
             Tail::start(config, self.shared.clock.clone(), self.traffic.clone(), Arc::<ProbeState>::clone(&self.shared))
         });
         tasks.spawn(quorum::watch(Arc::clone(&self.shared), controllers, self.controller_identity.clone(), self.traffic.clone()));
-        let (clock, mut cpu_before, mut last_second) = (&self.shared.clock, cost::thread_cpu(), 0);
+        let clock = &self.shared.clock;
+        let mut cpu_before = cost::thread_cpu();
+        let mut last_second = 0;
         let mut report_cost = |second, at| {
             let cpu = cost::thread_cpu();
             let used = cpu.zip(std::mem::replace(&mut cpu_before, cpu)).map(|(now, before)| now.saturating_sub(before));

@@ -46,7 +46,8 @@ fn short(fact: &Fact) -> Option<String> {
                 BrokerShows::Brokers { brokers } => format!("{} brokers", brokers.len()),
                 BrokerShows::Topic { topic, partition_count, .. } => format!("{topic} with {partition_count}"),
                 BrokerShows::Partition { topic, partition, leader, leader_epoch, .. } => {
-                    let (leader, epoch) = (leader.map_or(-1, |leader| leader.0), leader_epoch.map_or(-1, |epoch| epoch.0));
+                    let leader = leader.map_or(-1, |leader| leader.0);
+                    let epoch = leader_epoch.map_or(-1, |epoch| epoch.0);
                     format!("{topic}/{partition} led by {leader} in {epoch}")
                 }
             };
@@ -81,8 +82,10 @@ async fn assert_events(source: &mut FactSource, expected: &[&str]) {
 
 #[tokio::test(start_paused = true)]
 async fn each_broker_is_polled_for_its_own_metadata() {
-    let (state, clock) = (cluster(), Clock::real());
-    let (one, two) = (FakeBroker::start(1, 0, &state).await, FakeBroker::start(2, 0, &state).await);
+    let state = cluster();
+    let clock = Clock::real();
+    let one = FakeBroker::start(1, 0, &state).await;
+    let two = FakeBroker::start(2, 0, &state).await;
     let (facts, mut source) = sink(&clock);
     let nodes = vec![node(1, Some(one.host_port())), node(2, Some(two.host_port())), node(3, None)];
     let (prober, work) = Prober::split(config(nodes, facts), super::ProbeExtras::default(), &clock);
@@ -119,7 +122,8 @@ async fn each_broker_is_polled_for_its_own_metadata() {
 
 #[tokio::test(start_paused = true)]
 async fn an_unresponsive_broker_has_only_one_request_in_flight() {
-    let (state, clock) = (cluster(), Clock::real());
+    let state = cluster();
+    let clock = Clock::real();
     let one = FakeBroker::start(1, 0, &state).await;
     let (facts, mut source) = sink(&clock);
     let nodes = vec![node(1, Some(one.host_port()))];
@@ -155,8 +159,10 @@ async fn an_unresponsive_broker_has_only_one_request_in_flight() {
 
 #[tokio::test(start_paused = true)]
 async fn only_the_active_controller_is_queried_for_fetch_progress() {
-    let (state, clock) = (cluster(), Clock::real());
-    let (one, two) = (FakeBroker::start(1, 0, &state).await, FakeBroker::start(2, 0, &state).await);
+    let state = cluster();
+    let clock = Clock::real();
+    let one = FakeBroker::start(1, 0, &state).await;
+    let two = FakeBroker::start(2, 0, &state).await;
     let (facts, mut source) = sink(&clock);
     let probes = std::sync::Arc::new(ProbeState::new(Vec::new(), clock, facts));
     let controllers = [(BrokerId(1), one.host_port()), (BrokerId(2), two.host_port())].into();
@@ -176,7 +182,8 @@ async fn only_the_active_controller_is_queried_for_fetch_progress() {
 
 #[tokio::test]
 async fn a_dropped_prober_stops_polling() {
-    let (state, clock) = (cluster(), Clock::real());
+    let state = cluster();
+    let clock = Clock::real();
     let one = FakeBroker::start(1, 0, &state).await;
     let (facts, mut source) = sink(&clock);
     let nodes = vec![node(1, Some(one.host_port()))];

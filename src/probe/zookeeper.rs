@@ -53,7 +53,8 @@ impl ZnodeRecorder {
     }
 
     fn record(&mut self, shared: &ProbeState, before: &Metadata, after: &Metadata) {
-        let (at, epoch) = (shared.clock.now(), after.controller_epoch.unwrap_or(LeaderEpoch(0)));
+        let at = shared.clock.now();
+        let epoch = after.controller_epoch.unwrap_or(LeaderEpoch(0));
         for (write, change) in zookeeper::changes(before, after) {
             self.offset += 1;
             let written_us = write.map_or(shared.facts.time_us(at), |write| us_from(&shared.clock, write.unix_ms, shared.facts.origin()));
@@ -90,7 +91,8 @@ mod tests {
     fn a_failover_and_an_outage_become_the_events_of_a_metadata_log() {
         let clock = Clock::manual();
         let (facts, mut source) = sink::channel(clock.now(), 0, 64);
-        let (shared, mut recorder) = (ProbeState::new(vec!["orders".into()], clock, facts), ZnodeRecorder::default());
+        let shared = ProbeState::new(vec!["orders".into()], clock, facts);
+        let mut recorder = ZnodeRecorder::default();
         let healthy = Metadata::sample();
         let expired = healthy.clone().delete("/brokers/ids/1").delete("/controller");
         let elected = expired.clone().elect(30, 2, 8).state(31, 0, (2, 5), &[2, 3]);

@@ -145,8 +145,11 @@ fn of_consumer_protocol(group: &GroupSpec, kafka: &str) -> Vec<Rejection> {
 fn of_classic(group: &GroupSpec, brokers: &BTreeMap<String, String>) -> Vec<Rejection> {
     let own = |key, default: i64| group.property(key).and_then(|value| value.parse().ok()).unwrap_or(default);
     let limit = |key, default: i64| brokers.get(key).and_then(|value| value.trim().parse().ok()).unwrap_or(default);
-    let (session, heartbeat, poll) = (own(SESSION_TIMEOUT, 45_000), own(HEARTBEAT_INTERVAL, 3_000), own("max.poll.interval.ms", 300_000));
-    let (min, max) = (limit("group.min.session.timeout.ms", 6_000), limit("group.max.session.timeout.ms", 1_800_000));
+    let session = own(SESSION_TIMEOUT, 45_000);
+    let heartbeat = own(HEARTBEAT_INTERVAL, 3_000);
+    let poll = own("max.poll.interval.ms", 300_000);
+    let min = limit("group.min.session.timeout.ms", 6_000);
+    let max = limit("group.max.session.timeout.ms", 1_800_000);
     let mut found = Vec::new();
     if !(min..=max).contains(&session) {
         let hint = "change it, or set `group.min.session.timeout.ms` or `group.max.session.timeout.ms` in [cluster] `config`";

@@ -57,7 +57,8 @@ pub(crate) fn is_security(name: &str) -> bool {
 impl Scope {
     /// The property under its Java name, with its value trimmed, in that name's unit and in Kafka's letter case.
     pub(crate) fn canonical(self, name: &str, value: &str) -> (String, String) {
-        let (name, value) = (dotted(name), value.trim());
+        let name = dotted(name);
+        let value = value.trim();
         match self {
             Self::Broker | Self::Topic => {
                 let value = server_config::respelled(self, &name, value);
@@ -118,7 +119,8 @@ mod tests {
 
     #[test]
     fn every_spelling_leads_to_the_java_name() {
-        let (native, librdkafka) = (Scope::Producer(EngineKind::Native), Scope::Producer(EngineKind::Librdkafka));
+        let native = Scope::Producer(EngineKind::Native);
+        let librdkafka = Scope::Producer(EngineKind::Librdkafka);
         for (scope, written, expected) in [
             (Scope::Broker, "KAFKA_NUM_IO_THREADS= 4 ", "num.io.threads=4"),
             (Scope::Broker, "KAFKA_CFG_COMPRESSION_TYPE=ZSTD", "compression.type=zstd"),

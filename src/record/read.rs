@@ -129,7 +129,8 @@ mod tests {
             let mut reader = FactReader::open(folder.path()).unwrap();
             (reader.by_ref().map(Result::unwrap).count(), reader.was_cut())
         };
-        let (path, mut sizes) = (folder.path().join(FACTS_GZIP), Vec::new());
+        let path = folder.path().join(FACTS_GZIP);
+        let mut sizes = Vec::new();
         for total in [1_000, 2_000] {
             (0..1_000).for_each(|_| files.write(&serde_json::from_str(LINE).unwrap()).unwrap());
             files.tick().unwrap();

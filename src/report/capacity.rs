@@ -71,8 +71,11 @@ pub(crate) fn json(search: &Search) -> String {
 /// Replaces all three files.
 pub(crate) fn write(search: &Search, folder: &Path) -> Result<()> {
     let row = |point: &SearchRun| {
-        let (rate, latency) = (point.records_per_second.map(|rate| rate.to_string()), point.latency_p99_us.map(|us| us.to_string()));
-        let (load, outcome, outage) = (point.load.to_string(), code(point.outcome), point.longest_outage_ms.to_string());
+        let rate = point.records_per_second.map(|rate| rate.to_string());
+        let latency = point.latency_p99_us.map(|us| us.to_string());
+        let load = point.load.to_string();
+        let outcome = code(point.outcome);
+        let outage = point.longest_outage_ms.to_string();
         [point.run.clone(), load, outcome, rate.unwrap_or_default(), latency.unwrap_or_default(), outage]
     };
     replace_table(&folder.join("capacity.csv"), COLUMNS, search.runs.iter().map(row))?;
@@ -161,8 +164,8 @@ mod tests {
 
     #[test]
     fn the_files_agree_and_the_page_plots_each_load_against_the_threshold() {
-        let (search, folder) =
-            (run_search(|load, _| if load <= 500 { Outcome::Passed } else { Outcome::Failed }), tempfile::tempdir().unwrap());
+        let search = run_search(|load, _| if load <= 500 { Outcome::Passed } else { Outcome::Failed });
+        let folder = tempfile::tempdir().unwrap();
         write(&search, folder.path()).unwrap();
         let [csv, json, page] =
             ["capacity.csv", "capacity.json", PAGE].map(|name| std::fs::read_to_string(folder.path().join(name)).unwrap());

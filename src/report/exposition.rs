@@ -75,7 +75,9 @@ fn labelled(labels: &[(&str, &str)]) -> Metric {
 
 /// A sample of a counter or a gauge: the family's type selects which is encoded.
 fn sample(labels: &[(&str, &str)], value: f64) -> Metric {
-    let (mut metric, mut counter, mut gauge) = (labelled(labels), Counter::default(), Gauge::default());
+    let mut metric = labelled(labels);
+    let mut counter = Counter::default();
+    let mut gauge = Gauge::default();
     counter.set_value(value);
     gauge.set_value(value);
     metric.set_counter(counter);
@@ -91,7 +93,8 @@ fn histogram(labels: &[(&str, &str)], buckets: &Classes) -> Metric {
         bucket.set_cumulative_count(count);
         bucket
     };
-    let (mut metric, mut histogram) = (labelled(labels), Histogram::default());
+    let mut metric = labelled(labels);
+    let mut histogram = Histogram::default();
     histogram.set_bucket(buckets.up_to().map(bucket).collect());
     histogram.set_sample_sum(seconds(buckets.sum_us));
     histogram.set_sample_count(buckets.count());

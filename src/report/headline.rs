@@ -136,7 +136,8 @@ fn bugs(app: &App) -> impl Iterator<Item = HeadlineRow> {
 
 fn stuck(diagnosis: &Diagnosis) -> Option<HeadlineRow> {
     let incident = diagnosis.by_severity().into_iter().find(|incident| incident.is_partial)?;
-    let (partition, time) = (incident.partition.as_ref()?, span_ms(incident.longest_outage_ms));
+    let partition = incident.partition.as_ref()?;
+    let time = span_ms(incident.longest_outage_ms);
     let text = format!("a batch for {partition} was retried for {time} while later ones passed ({})", incident.cause.code());
     Some(HeadlineRow { label: "Stuck", text, is_alarming: true })
 }
@@ -238,7 +239,8 @@ fn groups(all: &[ConsumerGroup]) -> Option<HeadlineRow> {
 
 fn transactions(diagnosis: &Diagnosis) -> Option<HeadlineRow> {
     let sum = |of: fn(&TransactionCounts) -> Option<u64>| diagnosis.transactions.values().filter_map(of).reduce(|sum, count| sum + count);
-    let (committed, aborted) = (sum(|counts| Some(counts.committed))?, sum(|counts| Some(counts.aborted))?);
+    let committed = sum(|counts| Some(counts.committed))?;
+    let aborted = sum(|counts| Some(counts.aborted))?;
     let mut text = format!("{} transactions committed, {} aborted", grouped(committed), grouped(aborted));
     text.extend(
         sum(|counts| Some(counts.indeterminate)).filter(|count| *count > 0).map(|count| format!(", {} indeterminate", grouped(count))),

@@ -67,7 +67,9 @@ impl Replay {
             _ => ReplayError::NoFacts { folder: folder.to_path_buf(), source },
         };
         let mut events = FactReader::open(folder).map_err(no_events)?;
-        let (mut analysis, mut budget, mut layers) = (Analysis::new(), RowBudget::default(), LayerRows::default());
+        let mut analysis = Analysis::new();
+        let mut budget = RowBudget::default();
+        let mut layers = LayerRows::default();
         for stamped in events.by_ref() {
             let stamped = stamped.map_err(no_events)?;
             if let Fact::MetadataRequest { group, .. } = &stamped.fact {

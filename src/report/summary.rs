@@ -144,7 +144,8 @@ impl Summary<'_> {
 }
 
 pub(super) fn opening_text(summary: Summary<'_>, style: Style) -> Paragraphs {
-    let (findings, headline) = (summary.findings, Headline::of(summary.findings, summary.diagnosis));
+    let findings = summary.findings;
+    let headline = Headline::of(summary.findings, summary.diagnosis);
     let mut top = vec![format!("{}  {} ({})", style.heading(summary.name()), style.verdict(findings.verdict), headline.qualifier)];
     for row in headline.apps.iter().flatten().chain(&headline.rows) {
         top.extend(labelled(row.label, &row.text).map(|line| if row.is_alarming { style.bad(&line) } else { line }));
@@ -176,7 +177,8 @@ pub(super) fn damage_markdown(summary: Summary<'_>) -> Paragraphs {
 }
 
 pub(super) fn opening_markdown(summary: Summary<'_>) -> Paragraphs {
-    let (findings, headline) = (summary.findings, Headline::of(summary.findings, summary.diagnosis));
+    let findings = summary.findings;
+    let headline = Headline::of(summary.findings, summary.diagnosis);
     let item = |label: &str, text: &str| format!("- **{label}:** {}", escape(text));
     let items = |label: &str, texts: Vec<String>| texts.iter().map(|text| item(label, text)).collect::<Vec<_>>();
     let mut top: Vec<String> = headline.apps.iter().flatten().chain(&headline.rows).map(|row| item(row.label, &row.text)).collect();
@@ -279,7 +281,8 @@ fn cells(incident: &Incident, available: usize) -> [String; 4] {
 
 /// `controller election 3.8 s + session timeout 9.1 s + other 1.4 s`. Minor causes are named only while there is room.
 fn causes(incident: &Incident, available: usize) -> String {
-    let (tenths, total_ms) = (|ms: i64| (ms + 50) / 100, incident.longest_outage_ms);
+    let tenths = |ms: i64| (ms + 50) / 100;
+    let total_ms = incident.longest_outage_ms;
     let mut parts = incident.by_cause();
     parts.retain(|(cause, ms)| *cause == incident.cause || (20 * ms >= total_ms && *ms >= 100));
     if parts.is_empty() || 50 * (total_ms - parts[0].1) < total_ms {

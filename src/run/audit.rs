@@ -59,7 +59,8 @@ pub(super) async fn audit(plan: &Scenario, cluster: &dyn Cluster, ledger: &Ledge
 fn stage(index: &Index, progress: &reader::Progress) -> String {
     let sent: u64 = index.producers().map(|producer| producer.sent).sum();
     let records = progress.records.load(Ordering::Relaxed);
-    let (read, all) = (progress.partitions_read.load(Ordering::Relaxed), progress.partitions.load(Ordering::Relaxed));
+    let read = progress.partitions_read.load(Ordering::Relaxed);
+    let all = progress.partitions.load(Ordering::Relaxed);
     // The index counts only the plan's producers, not applications.
     let expected = if sent > 0 && sent >= records { format!(" of about {}", grouped(sent)) } else { String::new() };
     format!("auditing topics: {}{expected} records, {read} of {all} partitions", grouped(records))

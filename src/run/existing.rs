@@ -98,7 +98,8 @@ impl Existing {
             has_client_containers: workload::of(&plan).iter().flatten().any(|one| one.needs().contains(&Capability::ClientContainers)),
             uses: uses(&plan),
         };
-        let (node_map, journals) = (plan.node_map.clone(), existing::journal_directory()?);
+        let node_map = plan.node_map.clone();
+        let journals = existing::journal_directory()?;
         Ok((
             plan,
             ExistingRuntime { endpoint: &self.endpoint, expected: &self.survey, node_map, kubernetes: &self.kubernetes, needs, journals },
@@ -129,7 +130,8 @@ impl Existing {
     }
 
     fn permit(&self, permissions: Permissions, plan: &Scenario) -> Result<(), ClusterError> {
-        let (faults, steps) = (self.faults(plan), flatten(&plan.steps));
+        let faults = self.faults(plan);
+        let steps = flatten(&plan.steps);
         let changes_broker =
             |operation: &Operation| operation.effect() == Effect::AdminChange && matches!(operation.work, Work::EachNode(..));
         let disturbing = steps.iter().find(|step| changes_broker(&step.operation) || !self.faults_of(&step.operation).is_empty());

@@ -71,7 +71,8 @@ impl Hunt<'_> {
 
     /// After an error, the running trials are stopped in order, so that their processes end.
     async fn trials(&self, cluster: &Arc<dyn Deployment>, search: &mut Search, began: Moment) -> anyhow::Result<()> {
-        let (earlier, deadline) = (search.elapsed, began + self.time);
+        let earlier = search.elapsed;
+        let deadline = began + self.time;
         let mut running = FuturesUnordered::new();
         let mut failure = None;
         loop {
@@ -101,13 +102,15 @@ impl Hunt<'_> {
 
     /// `None`: it was cut short.
     async fn trial(&self, cluster: &Arc<dyn Deployment>, trial: &Trial, deadline: Moment) -> anyhow::Result<Option<Outcome>> {
-        let (namespace, folder) = (format!("trial-{}-", trial.number), self.folder.join(trial_folder(trial.number)));
+        let namespace = format!("trial-{}-", trial.number);
+        let folder = self.folder.join(trial_folder(trial.number));
         // A hunt that was killed may have begun a trial with this number.
         let _ = std::fs::remove_dir_all(&folder);
         let permissions = Permissions { programs: true, ..Permissions::default() };
         let mut options = RunOptions::new(&(self.plan)(trial, &namespace)?, Site::default(), permissions, Some(folder.clone()));
         options.lent = Some(Arc::clone(cluster));
-        let (stop, screen) = (Stop::without_panic_hook(), Screen::new(Style::Quiet, false, self.clock.clone()));
+        let stop = Stop::without_panic_hook();
+        let screen = Screen::new(Style::Quiet, false, self.clock.clone());
         let cut_short = || async {
             let _ = tokio::time::timeout_at(self.clock.instant_of(deadline), self.stop.requested()).await;
         };

@@ -48,7 +48,8 @@ async fn post(registry: &RegistrySpec, ending: &str, schema: &str) -> Result<(St
     if let Ok(user_info) = std::env::var(USER_INFO) {
         request = request.header(AUTHORIZATION, format!("Basic {}", BASE64.encode(user_info)));
     }
-    let (tls, request) = (system_tls(&url)?, request.body(Full::from(json!({ "schema": schema }).to_string())));
+    let tls = system_tls(&url)?;
+    let request = request.body(Full::from(json!({ "schema": schema }).to_string()));
     let response = tokio::time::timeout(REQUEST_TIMEOUT, exchange(&url, tls.as_ref(), request)).await;
     let (status, body) = response.map_err(|_| format!("did not respond within {} s", REQUEST_TIMEOUT.as_secs()))??;
     Ok((status, serde_json::from_slice(&body).unwrap_or_default()))

@@ -18,7 +18,9 @@ const TRACED_MAX: u32 = 2_000;
 /// The topics to watch, within the limits, and a warning about any omissions. They are in plan order, with topics created by steps last.
 pub(super) fn watched(plan: &Scenario) -> (Vec<WatchedTopic>, Option<String>) {
     let sizes = sizes(plan);
-    let (mut watched, mut watched_partitions, mut probed_partitions) = (Vec::new(), 0_u32, 0);
+    let mut watched = Vec::new();
+    let mut watched_partitions = 0_u32;
+    let mut probed_partitions = 0;
     for (name, partitions) in &sizes {
         if watched_partitions.saturating_add(*partitions) > WATCHED_MAX {
             continue;

@@ -56,7 +56,8 @@ impl Supervisor {
         }
         let began = self.clock.now();
         self.next_check.filter(|due| *due <= began && !self.abort_if.is_empty())?;
-        let (reason, now) = (analysis.abort_reason(&self.abort_if, live.groups()), self.clock.now());
+        let reason = analysis.abort_reason(&self.abort_if, live.groups());
+        let now = self.clock.now();
         self.next_check = Some(now + now.since(began) * PAUSE_PER_CHECK);
         reason.map(|reason| (EndCause::AbortIf, reason))
     }

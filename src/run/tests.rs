@@ -30,7 +30,8 @@ async fn run(cluster: &Arc<FakeCluster>, actions: &[&str]) -> (Vec<Outcome>, Arc
     let text = "name = 'p'\nproducers = []\ntopic = [{ name = 'orders', partitions = 1, replication = 3 }]\n\
                 cluster = { kafka = '3.9', security = { protocol = 'SSL' } }\n";
     let plan = read("p.toml", &format!("{text}{steps}")).unwrap().plan;
-    let (clock, guards) = (Clock::real(), Arc::new(Guards::default()));
+    let clock = Clock::real();
+    let guards = Arc::new(Guards::default());
     let runner = StepRunner::new(Arc::clone(cluster) as _, clock.clone(), 7, Arc::clone(&guards), Arc::new(Discard));
     let summary = runner.run_timed(&plan.steps, clock.now()).await;
     (summary.failed.into_iter().map(|(_, outcome)| outcome).collect(), guards)

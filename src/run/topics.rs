@@ -37,7 +37,8 @@ pub(super) async fn create(admin: &Admin, nodes: &[Node], topics: &[TopicSpec]) 
     }
     let new: Vec<NewTopic> = topics.iter().map(new_topic).collect();
     admin.create_topics(&new).await.map_err(RunError::Topics)?;
-    let (listeners, names) = (listeners(nodes), Vec::from_iter(topics.iter().map(|topic| topic.name.clone())));
+    let listeners = listeners(nodes);
+    let names = Vec::from_iter(topics.iter().map(|topic| topic.name.clone()));
     until_none(async || match in_views(admin, &listeners, &names, |view| missing(topics, view)).await {
         None => unserved(admin, &listeners, topics).await,
         missing => missing,

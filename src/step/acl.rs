@@ -31,9 +31,11 @@ const RETRY_TIMEOUT: Duration = Duration::from_secs(15);
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let (revokes, lasts) = (arguments.has("revoke"), super::link::duration(arguments, scene));
+    let revokes = arguments.has("revoke");
+    let lasts = super::link::duration(arguments, scene);
     let verb = if revokes { "revoke" } else { "grant" };
-    let (word, principal) = (arguments.choice(verb), principal(arguments, scene));
+    let word = arguments.choice(verb);
+    let principal = principal(arguments, scene);
     let (noun, resource) = if arguments.has("group") { ("group", AclResource::Group) } else { ("topic", AclResource::Topic) };
     let name = arguments.text(noun)?;
     let exists = if resource == AclResource::Group { scene.group(&name).is_some() } else { scene.topic(&name).is_some() };

@@ -74,7 +74,8 @@ pub(super) fn listed<'p>(
     arguments: &Fields<'_>,
     scene: &Scene<'p>,
 ) -> Vec<BrokerId> {
-    let (mut nodes, noun) = (Vec::new(), key.trim_end_matches('s'));
+    let mut nodes = Vec::new();
+    let noun = key.trim_end_matches('s');
     for id in ids {
         let Some(node) = find(scene, id) else { continue };
         if nodes.contains(&node) {

@@ -53,7 +53,9 @@ enum Records {
 }
 
 fn read_poison(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let (kind, size, value) = (arguments.choice("kind"), arguments.size("size"), arguments.text("value"));
+    let kind = arguments.choice("kind");
+    let size = arguments.size("size");
+    let value = arguments.text("value");
     if arguments.has("size") && kind != Some("oversized") {
         scene.report(Problem::error(arguments.key_span("size"), "`size` requires `kind = \"oversized\"`").hint("remove it"));
     }
@@ -93,7 +95,8 @@ async fn perform(step: Attempt, (topic, only, records): (TopicName, Option<Parti
             let may_retry =
                 |error: &AdminError| matches!(error.code(), Some(ErrorCode::NOT_LEADER_OR_FOLLOWER | ErrorCode::NOT_ENOUGH_REPLICAS));
             let offset = on_leader(&step, &partition, may_retry, |led| {
-                let (admin, batch) = (&step.injector.admin, &batch);
+                let admin = &step.injector.admin;
+                let batch = &batch;
                 async move { admin.produce(&led, batch).await }
             });
             positions.push(format!("{partition}@{}", offset.await?));

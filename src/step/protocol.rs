@@ -37,7 +37,9 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let (name, group) = (arguments.choice("fault")?, arguments.text("group"));
     let is_known = check_group(group.as_ref(), arguments, scene);
     let has_keys = check_keys(name, arguments, scene);
-    let (share, lasts, delay) = (arguments.ratio("share"), arguments.duration("for"), arguments.duration("delay"));
+    let share = arguments.ratio("share");
+    let lasts = arguments.duration("for");
+    let delay = arguments.duration("delay");
     for (key, is_zero) in [("share", share == Some(0.0)), ("for", lasts == Some(Duration::ZERO)), ("delay", delay == Some(Duration::ZERO))]
     {
         if is_zero {
@@ -50,7 +52,8 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     (is_known && has_keys).then_some(())?;
     let (fault, what) = match name {
         "error" => {
-            let (api, code) = (api(arguments, true, scene), error(arguments, scene));
+            let api = api(arguments, true, scene);
+            let code = error(arguments, scene);
             let (api, code) = api.zip(code)?;
             (Some(Fault::Error { api, code }), format!("{} {}", names::api_name(api), code.name()))
         }

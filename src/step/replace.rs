@@ -26,7 +26,8 @@ static KEYS: Table = arguments(
 pub(super) static KIND: Definition = define(&KEYS, Effect::Group, read, "replace = { broker = 2, address = \"new\" }");
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let (how, down) = (shutdown_method("how", arguments, scene), arguments.duration("down"));
+    let how = shutdown_method("how", arguments, scene);
+    let down = arguments.duration("down");
     let (disk, address) = (arguments.choice("disk"), arguments.choice("address"));
     // The grammar has reported this key: only brokers can be replaced.
     if arguments.has("node") {
@@ -67,9 +68,11 @@ fn operation(target: &Target, replacement: Replacement, how: Down, down: Duratio
     let changes = [(replacement.has_empty_disk, "empty disk"), (replacement.has_new_address, "new address")];
     let changes = changes.iter().filter_map(|(applies, words)| applies.then_some(*words)).collect::<Vec<_>>().join(", ");
     let summary = format!("{target}: {how}, {} down, {changes}", show_duration(down));
-    let (role, details) = (target.clone(), format!("({changes})"));
+    let role = target.clone();
+    let details = format!("({changes})");
     let then = Arc::new(move |nodes: Vec<BrokerId>| {
-        let (target, replacement) = (node::pinned(&role, &nodes), replacement.clone());
+        let target = node::pinned(&role, &nodes);
+        let replacement = replacement.clone();
         let start = node::each(super::process::START.kind(), &target, "", move |node| Call::new(perform, (node, replacement.clone())));
         Ok(Work::temporary(take_down(&target, how), down, start.details(&details)))
     });

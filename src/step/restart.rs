@@ -90,7 +90,8 @@ pub(crate) fn operation(target: &Target, how: Down, down: Duration) -> Operation
 }
 
 fn by_fault(target: &Target, fault: impl Fn(&Target) -> Operation + ThreadSafe, how: impl Display, down: Duration) -> Operation {
-    let (role, sample) = (target.clone(), fault(&Target::All));
+    let role = target.clone();
+    let sample = fault(&Target::All);
     let then = Arc::new(move |nodes: Vec<BrokerId>| {
         let target = node::pinned(&role, &nodes);
         Ok(Work::temporary(fault(&target), down, start(&target)))

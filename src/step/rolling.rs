@@ -30,8 +30,8 @@ pub(super) const ISR_AFTER_STOP: Duration = Duration::from_secs(4);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let how = shutdown_method("restart", arguments, scene);
-    let (down, within) =
-        (if arguments.has("group") { arguments.duration("down") } else { downtime(arguments, scene) }, arguments.duration("within"));
+    let down = if arguments.has("group") { arguments.duration("down") } else { downtime(arguments, scene) };
+    let within = arguments.duration("within");
     let then = wait::condition("then", arguments, scene);
     let listed = arguments.ids_or_all("brokers");
     let brokers = listed.as_ref().map(|ids| listed_brokers(ids, arguments, scene));
@@ -74,7 +74,8 @@ pub(super) fn waits(then: Option<&Condition>, within: Duration) -> Vec<Operation
 /// Empty `brokers` means all.
 pub(crate) fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then: Option<Condition>, within: Duration) -> Operation {
     let waits = waits(then.as_ref(), within);
-    let (listed, longest_wait) = (brokers.clone(), within * waits.len() as u32);
+    let listed = brokers.clone();
+    let longest_wait = within * waits.len() as u32;
     let parts = Arc::new(move |all: Vec<BrokerId>| {
         let round = |(node, round): (&BrokerId, u32)| {
             let restart = [(None, take_down(&Target::Node(*node), how)), (Some(down), start(&Target::Node(*node)))];
@@ -89,7 +90,9 @@ pub(crate) fn operation(brokers: Vec<BrokerId>, how: Down, down: Duration, then:
     let summary = format!("{subject}: {how}, {} down{after}", show_duration(down));
     let operation = restarting(Operation::new(KIND.kind(), summary, Work::Parts(parts)), how, down);
 
-    let (listed, outage, startup) = (brokers.len(), (operation.length)(1).acknowledged, StepDuration::start().observed);
+    let listed = brokers.len();
+    let outage = (operation.length)(1).acknowledged;
+    let startup = StepDuration::start().observed;
     let isr = if how == Down::Kill { ISR_AFTER_KILL } else { ISR_AFTER_STOP };
     let waited = then.as_ref().map_or_else(Estimate::default, |until| wait::estimate(until, startup.expected + isr, longest_wait));
     let length = Arc::new(move |all| {

@@ -12,8 +12,13 @@ static KEYS: Table =
 pub(super) static KIND: Definition = define(&KEYS, Effect::AdminChange, read, "scale = { group = \"billing\", to = 3 }");
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let (to, grace, name) = (arguments.integer("to"), arguments.duration("grace"), arguments.text("group")?);
-    let (states, to, grace, group) = (scene.group(&name)?, to? as u32, grace?, name.value.to_owned());
+    let to = arguments.integer("to");
+    let grace = arguments.duration("grace");
+    let name = arguments.text("group")?;
+    let states = scene.group(&name)?;
+    let to = to? as u32;
+    let grace = grace?;
+    let group = name.value.to_owned();
     if to > 1 && scene.members.listening.contains(&group) {
         let problem = Problem::error(arguments.span_of("to"), format!("`{group}` has `listen`, which serves one instance"));
         scene.report(problem.hint("make it read KAFKA_BOOTSTRAP_SERVERS, and remove `listen`"));

@@ -46,9 +46,13 @@ impl Releases {
 }
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let (kafka, image) = (release::kafka(arguments), release::image(arguments));
-    let (grace, down, within) = (arguments.duration("grace"), arguments.duration("down"), arguments.duration("within"));
-    let (then, listed) = (wait::condition("then", arguments, scene), arguments.ids_or_all("nodes"));
+    let kafka = release::kafka(arguments);
+    let image = release::image(arguments);
+    let grace = arguments.duration("grace");
+    let down = arguments.duration("down");
+    let within = arguments.duration("within");
+    let then = wait::condition("then", arguments, scene);
+    let listed = arguments.ids_or_all("nodes");
     let release = Release { kafka: kafka?, image: image.map(str::to_owned) };
     let nodes = match listed {
         Some(ids) => node::listed("nodes", &ids, Scene::node, arguments, scene),
@@ -87,8 +91,10 @@ fn operation(
     (how, down): (Down, Duration),
     (then, within): (&Condition, Duration),
 ) -> Operation {
-    let (mut parts, mut total) = (Vec::new(), Estimate::default());
-    let (stop, startup) = (take_down(&Target::All, how), StepDuration::start().observed);
+    let mut parts = Vec::new();
+    let mut total = Estimate::default();
+    let stop = take_down(&Target::All, how);
+    let startup = StepDuration::start().observed;
     for (&(node, is_broker), round) in nodes.iter().zip(1..) {
         // ISRs say nothing about a dedicated controller.
         let until = if is_broker { then } else { &Condition::CaughtUp };

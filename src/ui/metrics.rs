@@ -52,7 +52,8 @@ mod tests {
 
     #[test]
     fn an_application_shows_its_progress_and_its_feeder_is_named() {
-        let (mut group, painter) = (LiveGroup::default(), Painter { enabled: false });
+        let mut group = LiveGroup::default();
+        let painter = Painter { enabled: false };
         group.role = LiveRole::App(Some(Progress { input: Some(1_500), done: 400, ..Progress::default() }));
         assert_eq!(text(&group, painter), "read 400 of 1,500, lag 1,100");
         group.role = LiveRole::App(None);

@@ -23,7 +23,8 @@ pub(super) struct Delivery {
 
 impl Delivery {
     pub(super) fn of(plan: &Scenario, loaded: &Contents, is_remote: bool) -> Result<Self, String> {
-        let (files, mut copies) = (contents::files(plan), BTreeMap::new());
+        let files = contents::files(plan);
+        let mut copies = BTreeMap::new();
         for path in plan.contents.values().flat_map(ContentSpec::paths).filter(|_| is_remote) {
             copies.insert(path.to_owned(), BASE64.encode(files.copy(path).map_err(|error| error.to_string())?).into());
         }

@@ -45,7 +45,8 @@ pub(super) struct Job {
 
 impl Job {
     pub(super) fn new(settings: JobSettings, count: u32, plan: &Scenario, run: &RunId, clock: &Clock) -> Self {
-        let (manifest, run) = (settings.job(count, plan, run.as_str()), run.to_string());
+        let manifest = settings.job(count, plan, run.as_str());
+        let run = run.to_string();
         Self { settings, count, run, manifest, clock: clock.clone(), kube: OnceLock::new() }
     }
 
@@ -63,7 +64,8 @@ impl Job {
     }
 
     async fn connect_all(&self, kube: &Kube, connected: Connected<'_>) -> Result<(), ClusterError> {
-        let (began, mut waiting) = (self.clock.now(), (1..=self.count).collect::<BTreeSet<u32>>());
+        let began = self.clock.now();
+        let mut waiting = (1..=self.count).collect::<BTreeSet<u32>>();
         let mut pull_failed_after = BTreeMap::new();
         loop {
             let (pods, elapsed) = (self.pods(kube).await?, self.clock.now().since(began));

@@ -55,7 +55,8 @@ impl WorkerLink {
     /// Commands wait until the worker is connected.
     pub(super) fn new(worker: u32, share: Share, clock: Clock) -> Self {
         let ((commands, unsent), (pipes, name, offset, results)) = (mpsc::unbounded_channel(), Default::default());
-        let (stage, unsent) = (watch::Sender::new(WorkerStage::Starting), Mutex::new(Some(unsent)));
+        let stage = watch::Sender::new(WorkerStage::Starting);
+        let unsent = Mutex::new(Some(unsent));
         Self { worker, share, stage, pipes, name, clock, commands, unsent, offset, results }
     }
 
@@ -90,7 +91,8 @@ impl WorkerLink {
             .groups(ClientKind::Producers)
             .for_each(|(group, _)| ledger.service.report_of(self.worker, group, GroupService::default()));
         let [producers, requesters, members] = self.share.counts();
-        let (name, system_clock_offset_us) = (self.name.get().cloned().unwrap_or_default(), self.offset().fix().system_offset_us);
+        let name = self.name.get().cloned().unwrap_or_default();
+        let system_clock_offset_us = self.offset().fix().system_offset_us;
         self.emit(WorkerEvent::Started { name, producers, requesters, members, system_clock_offset_us });
     }
 
@@ -124,7 +126,9 @@ impl WorkerLink {
     }
 
     async fn write(&self, writer: &mut (dyn AsyncWrite + Send + Unpin), mut commands: mpsc::UnboundedReceiver<Command>) -> io::Result<()> {
-        let (mut ticks, mut count, mut buffer) = (interval(PING_INTERVAL), 0_u64, Vec::new());
+        let mut ticks = interval(PING_INTERVAL);
+        let mut count = 0_u64;
+        let mut buffer = Vec::new();
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let command = tokio::select! {
@@ -163,7 +167,8 @@ impl WorkerLink {
                 }
                 WorkerReport::Drained => self.advance(WorkerStage::Drained),
                 WorkerReport::Producer(producer) => {
-                    let (mut entry, ledger) = (producer.into_entry()?, &results()?.1);
+                    let mut entry = producer.into_entry()?;
+                    let ledger = &results()?.1;
                     if !ledger.admit(entry.pairs.iter().map(|pair| pair.outcomes.len()).sum()) {
                         entry.pairs.clear();
                     }

@@ -49,7 +49,8 @@ impl Pipes {
     /// Send errors are ignored: the member's supervisor may already have ended.
     pub(super) fn deliver(&self, id: u64, report: MemberReport) {
         let decoded = |text| BASE64_STANDARD.decode(text).map(Into::into).map_err(io::Error::other);
-        let (mut state, is_last) = (self.state(), matches!(report, MemberReport::Failed(_)));
+        let mut state = self.state();
+        let is_last = matches!(report, MemberReport::Failed(_));
         let chunk = match report {
             MemberReport::Out(text) => decoded(text).map(GuestOutput::Out),
             MemberReport::Err(text) => decoded(text).map(GuestOutput::Err),

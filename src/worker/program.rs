@@ -90,7 +90,8 @@ pub(super) async fn serve(stream: Box<dyn Stream>, credentials: Option<ClientFil
     let ((urgent, urgent_reports), (results, result_reports)) = (mpsc::channel(REPORTS_MAX), mpsc::channel(REPORTS_MAX));
     let (worker, (commands, load_commands)) =
         (Worker { clock, credentials, access: OnceLock::new(), urgent, results }, mpsc::unbounded_channel());
-    let (mut reader, is_over) = (BufReader::new(reader), OnceLock::new());
+    let mut reader = BufReader::new(reader);
+    let is_over = OnceLock::new();
     let load = async {
         let last = worker.load(load_commands).await.unwrap_or_else(WorkerReport::Failed);
         is_over.get_or_init(|| ());
@@ -130,7 +131,9 @@ impl Worker {
         reader: &mut (dyn AsyncBufRead + Send + Unpin),
         load: mpsc::UnboundedSender<LoadCommand>,
     ) -> io::Result<Infallible> {
-        let (mut line, mut relays, mut signals) = (Vec::new(), JoinSet::new(), BTreeMap::new());
+        let mut line = Vec::new();
+        let mut relays = JoinSet::new();
+        let mut signals = BTreeMap::new();
         loop {
             match protocol::receive(reader, &mut line).await? {
                 Command::Ping(ping) => {
@@ -168,7 +171,8 @@ impl Worker {
         let nodes: Vec<Node> =
             brokers.into_iter().map(|(id, listener, joins_later)| Node { joins_later, ..Node::broker(id, listener) }).collect();
         let clients = engine::remote::Clients::of(&plan, &share, &nodes, access).map_err(|error| error.to_string())?;
-        let (admin, brokers) = (Admin::new(Vec::new(), security.named("chaos-worker"), self.clock.clone()), load_listeners(&nodes));
+        let admin = Admin::new(Vec::new(), security.named("chaos-worker"), self.clock.clone());
+        let brokers = load_listeners(&nodes);
         let admin = admin.with_call_timeout(BROKER_TIMEOUT);
         let reach = brokers.iter().map(async |(id, listener)| {
             admin.api_versions(listener).await.map_err(|error| format!("it cannot reach broker {id} at its advertised listener: {error}"))

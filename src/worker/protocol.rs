@@ -159,7 +159,8 @@ pub(super) enum OpenError {
 
 impl Connection {
     pub(super) async fn open(name: String, stream: Box<dyn Stream>) -> Result<Self, OpenError> {
-        let (mut stream, mut line) = (BufReader::with_capacity(BUFFER_BYTES, stream), Vec::new());
+        let mut stream = BufReader::with_capacity(BUFFER_BYTES, stream);
+        let mut line = Vec::new();
         read_line(&mut stream, &mut line).await?;
         let greeting = super::last_line(&String::from_utf8_lossy(&line));
         if greeting == GREETING { Ok(Self { name, stream }) } else { Err(OpenError::OtherVersion(greeting)) }

@@ -19,7 +19,9 @@ fn a_junit_file_inside_the_results_folder_is_rejected_before_anything_is_written
 #[test]
 fn a_plan_that_cannot_be_run_is_an_error_in_the_junit_file() {
     let folder = tempfile::tempdir().unwrap();
-    let (plan, out, file) = (folder.path().join("bad.toml"), folder.path().join("out"), folder.path().join("chaos.xml"));
+    let plan = folder.path().join("bad.toml");
+    let out = folder.path().join("out");
+    let file = folder.path().join("chaos.xml");
     std::fs::write(&plan, "name = \"bad\"\n").unwrap();
     // This path passes through the output folder but ends outside it.
     let beside = out.join("..").join("chaos.xml");

@@ -39,7 +39,8 @@ fn write_plan(folder: &Path, text: &str) -> PathBuf {
 fn invalid_arguments_exit_with_2_and_name_the_problem() {
     let folder = tempfile::tempdir().unwrap();
     let plan = write_plan(folder.path(), TINY);
-    let (plan, empty) = (plan.to_str().unwrap(), folder.path().to_str().unwrap());
+    let plan = plan.to_str().unwrap();
+    let empty = folder.path().to_str().unwrap();
     let cell = format!("before={empty}");
     let cell = cell.as_str();
     let rows: [(&[&str], &str); 20] = [
@@ -106,7 +107,8 @@ fn a_varied_version_and_existing_runs_override_the_version_from_the_environment(
 #[test]
 fn without_a_container_engine_a_comparison_fails_and_leaves_no_folder() {
     let folder = tempfile::tempdir().unwrap();
-    let (plan, out) = (write_plan(folder.path(), TINY), folder.path().join("out"));
+    let plan = write_plan(folder.path(), TINY);
+    let out = folder.path().join("out");
     let output = chaos(&["compare", plan.to_str().unwrap(), "--vary", "seed=1,2", "--out", out.to_str().unwrap()])
         .env("DOCKER_HOST", format!("unix://{}/no-such.sock", folder.path().display()))
         .output()

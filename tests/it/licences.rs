@@ -83,7 +83,8 @@ fn every_dependency_has_an_allowed_licence() {
         .filter(|(_, is_on)| *is_on)
         .map(|(name, _)| name)
         .collect();
-    let (features, host) = (features.join(","), host());
+    let features = features.join(",");
+    let host = host();
     let arguments = ["metadata", "--format-version", "1", "--offline", "--locked", "--features", &features, "--filter-platform", &host];
     let output = Command::new(env!("CARGO")).args(arguments).current_dir(env!("CARGO_MANIFEST_DIR")).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

@@ -419,7 +419,8 @@ proptest! {
     #[test]
     fn parse_never_panics_on_swapped_values(from in 0..40_usize, to in 0..40_usize) {
         let mut lines: Vec<&str> = BASE.lines().collect();
-        let (from, to) = (from % lines.len(), to % lines.len());
+        let from = from % lines.len();
+        let to = to % lines.len();
         lines.swap(from, to);
         let _ = plan::parse("plan.toml", &lines.join("\n"));
     }

@@ -31,7 +31,8 @@ fn assert_warns(text: &str, expected: &str) {
 
 #[test]
 fn a_rack_resolves_to_its_brokers() {
-    let (racks, kill) = ("brokers = 3\ncontrollers = 1\nracks = ['a', 'b']", "kill = { broker = 'rack(a)' }");
+    let racks = "brokers = 3\ncontrollers = 1\nracks = ['a', 'b']";
+    let kill = "kill = { broker = 'rack(a)' }";
     let link = |fault| format!("link = {{ from = 'clients', to = 'rack(b)', fault = '{fault}' }}");
     let checked = valid(&text(racks, &[kill, "start = { broker = 'rack(a)' }", &link("reset"), &link("none")]));
     assert_eq!(checked.plan.steps[0].action.to_string(), "kill rack(a)");
@@ -113,7 +114,8 @@ fn a_custom_image_runs_only_with_permission() {
 
 #[test]
 fn an_upgrade_begins_with_the_controllers_and_skips_a_canary() {
-    let (old, upgrade) = ("kafka = '3.9'\nbrokers = 2\ncontrollers = 3", "upgrade = { kafka = '4.3' }");
+    let old = "kafka = '3.9'\nbrokers = 2\ncontrollers = 3";
+    let upgrade = "upgrade = { kafka = '4.3' }";
     let plan = valid(&text(old, &["upgrade = { kafka = '4.3', nodes = [2] }", upgrade, "feature = {}"])).plan;
     let summaries: Vec<String> = plan.steps.iter().map(|step| step.action.to_string()).collect();
     assert!(summaries[1].starts_with("upgrade nodes 3, 4, 5, 1 to Kafka 4.3.0: stop"), "{summaries:?}");
@@ -137,7 +139,8 @@ fn an_upgrade_begins_with_the_controllers_and_skips_a_canary() {
 
 #[test]
 fn a_replacement_differs_in_its_disk_or_its_address() {
-    let (dedicated, moved) = ("brokers = 2\ncontrollers = 1", "replace = { broker = 2, address = 'new' }");
+    let dedicated = "brokers = 2\ncontrollers = 1";
+    let moved = "replace = { broker = 2, address = 'new' }";
     let has_proxy = |action| valid(&text(dedicated, &[action])).plan.cluster.links.clients;
     assert!(has_proxy(moved) && !has_proxy("replace = { broker = 'leader-of(orders/0)' }"));
     for (cluster, action, expected) in [
@@ -156,7 +159,8 @@ fn a_replacement_differs_in_its_disk_or_its_address() {
 #[test]
 fn an_acl_step_enables_the_authorizer_and_must_change_something() {
     let secured = "security = { protocol = 'SASL_PLAINTEXT', mechanism = 'PLAIN' }";
-    let (revoke, grant) = ("acl = { revoke = 'write', topic = 'orders' }", "acl = { grant = 'write', topic = 'orders' }");
+    let revoke = "acl = { revoke = 'write', topic = 'orders' }";
+    let grant = "acl = { grant = 'write', topic = 'orders' }";
     let brief = "acl = { revoke = 'write', topic = 'orders', for = '1s' }";
     let config = |cluster: &str, actions: &[&str]| valid(&text(cluster, actions)).plan.cluster.config;
     assert!(config(secured, &[]).is_empty());

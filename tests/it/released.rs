@@ -86,7 +86,8 @@ fn assert_superset(path: &str, stored: &Value, found: &Value, unpinned: &[&str])
             }
         }
         _ if stored.is_f64() && found.is_f64() => {
-            let (stored, found) = (stored.as_f64().unwrap(), found.as_f64().unwrap());
+            let stored = stored.as_f64().unwrap();
+            let found = found.as_f64().unwrap();
             assert!((found - stored).abs() <= stored.abs() * 1e-8, "{path} is {found}, was {stored}");
         }
         _ => assert_eq!(found, stored, "{path}"),

@@ -54,7 +54,8 @@ async fn a_killed_run_leaves_valid_files_and_clean_removes_only_its_leftovers() 
     let member = crate::groups::members(&running, "librdkafka/0").remove(0);
     assert_nothing_left(&first).await;
     let run = run_json(&out);
-    let (active, objects) = (run["run_id"].as_str().unwrap(), leftovers(&run));
+    let active = run["run_id"].as_str().unwrap();
+    let objects = leftovers(&run);
 
     let orphan = abandon_a_start().await;
     let dry = succeeded(&["clean", "--dry-run"]);

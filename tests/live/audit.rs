@@ -223,7 +223,8 @@ fn assert_consumer_kept_up(results: &Results) {
     assert_eq!(Some(read), consumer["records"].as_u64());
     // A record cannot reach a consumer much before its acknowledgement reaches the producer.
     let p50 = |times: &Value| times["p50_us"].as_u64().unwrap();
-    let (arrival, response) = (p50(&consumer["after"]), p50(&results.group("plain")["latency"]["after"]["response"]));
+    let arrival = p50(&consumer["after"]);
+    let response = p50(&results.group("plain")["latency"]["after"]["response"]);
     assert!((response / 2..response + 500_000).contains(&arrival), "{arrival} us to the consumer, {response} us to the acknowledgement");
 }
 

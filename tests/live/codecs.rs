@@ -42,7 +42,9 @@ fn value_of(mark: u64) -> String {
 
 async fn produce(bootstrap: Vec<HostPort>, topic: &TopicName, properties: &[(&str, &str)]) {
     let properties = properties.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-    let (config, clock, outcomes) = (ProducerConfig::from_properties(&properties).unwrap(), Clock::real(), Arc::new(Outcomes::default()));
+    let config = ProducerConfig::from_properties(&properties).unwrap();
+    let clock = Clock::real();
+    let outcomes = Arc::new(Outcomes::default());
     let producer = Producer::start(config, bootstrap, "codecs", clock, 1, Arc::<Outcomes>::clone(&outcomes));
     for mark in 0..RECORDS {
         let value = value_of(mark);

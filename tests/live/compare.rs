@@ -12,8 +12,10 @@ use crate::{plans, repeats, support};
 async fn a_comparison_is_interrupted_killed_resumed_and_told_again() {
     let _turn = support::turn(1).await;
     let folder = tempfile::tempdir().unwrap();
-    let (plan, out) = (plans::write(folder.path(), &plans::one_node("2s", "")), folder.path().join("out"));
-    let (plan, out) = (plan.to_str().unwrap(), out.to_str().unwrap());
+    let plan = plans::write(folder.path(), &plans::one_node("2s", ""));
+    let out = folder.path().join("out");
+    let plan = plan.to_str().unwrap();
+    let out = out.to_str().unwrap();
     let arguments = ["compare", plan, "--vary", "topic.orders.partitions=2,4", "--repeat", "2", "--seed", "3", "--out", out];
 
     let mut running = Running::start(&arguments);

@@ -16,7 +16,8 @@ async fn the_demo_passes_and_every_kill_stalls_all_pairs_until_the_broker_is_fen
     assert!(doctor.status.success(), "{}", text(&doctor));
 
     let folder = tempfile::tempdir().unwrap();
-    let (plan, demo) = (folder.path().join("demo.toml"), std::fs::read_to_string(shipped("rolling-restart")).unwrap());
+    let plan = folder.path().join("demo.toml");
+    let demo = std::fs::read_to_string(shipped("rolling-restart")).unwrap();
     std::fs::write(&plan, with_broker_defaults(&demo, &[QUICK_JIT])).unwrap();
     let results = repeats::until_on_time(&[], |_| run_at(Priority::Ordinary, &plan, &[]));
     results.assert_passed();

@@ -45,7 +45,8 @@ pub(crate) fn check_protocols(plan: &str) {
     let broker = format!("chaos-{}-1", kept.0);
     let log = docker(&["logs", "--until", &closing_time(&results), &broker]);
     for (name, revoked) in [("eager", 12), ("cooperative", 4), ("static", 12), ("kip848", 4), ("sync", 12)] {
-        let (totals, kill) = (group(&results.run, name), impact(&results, &format!("kill member {name}/0"), name));
+        let totals = group(&results.run, name);
+        let kill = impact(&results, &format!("kill member {name}/0"), name);
         assert_eq!(impact(&results, &format!("scale group {name} to 3"), name)["revoked"], revoked, "{name}");
         assert_eq!(kill["cause"], "member_session_timeout", "{kill}");
         assert!(count(totals, "commits") > 0, "{totals}");
@@ -100,7 +101,8 @@ async fn transactions_of_both_engines_are_atomic_and_exactly_once() {
 
 fn with_transactions_checked(results: Results) -> Results {
     crate::descriptions::assert_ignored(&results);
-    let (run, processed) = (&results.run, |group| count(group, "processed") - count(group, "reprocessed") + count(group, "unread"));
+    let run = &results.run;
+    let processed = |group| count(group, "processed") - count(group, "reprocessed") + count(group, "unread");
     for name in ["librdkafka-writer", "java-writer"] {
         let counts = &run["transactions"][name];
         results.assert_all_acknowledged(name);

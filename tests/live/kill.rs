@@ -195,7 +195,9 @@ fn assert_storm(results: &Results, ours: u64) {
         let group = results.run["requesters"].as_array().unwrap().iter().find(|group| group["name"] == name).unwrap();
         let count = |key: &str| group[key].as_u64().unwrap();
         let brokers = requests_in_logs(results, name).values().sum::<u64>();
-        let (sent, failed, unlogged) = (count("sent"), count("failed"), count("requesters") * UNLOGGED_RESPONSES_MAX);
+        let sent = count("sent");
+        let failed = count("failed");
+        let unlogged = count("requesters") * UNLOGGED_RESPONSES_MAX;
         assert_eq!((sent, count("ok")), (count("due"), sent - failed), "{group}");
         assert!(
             brokers <= sent && sent <= brokers + failed + unlogged,

@@ -158,7 +158,8 @@ fn obstacles_are_named(namespace: &Namespace) {
 
 fn records_and_times_do_not_depend_on_the_pods(namespace: &Namespace) {
     let all = plan(3, OTHER_CLIENTS);
-    let (one, four) = (namespace.run("one", &all, &namespace.pods(1, "chaos")), namespace.run("four", &all, &namespace.pods(4, "chaos")));
+    let one = namespace.run("one", &all, &namespace.pods(1, "chaos"));
+    let four = namespace.run("four", &all, &namespace.pods(4, "chaos"));
     assert_all_finished(&one, 1);
     assert_all_finished(&four, 4);
     assert_eq!(identities(&one), identities(&four));
@@ -211,7 +212,8 @@ fn the_coordinator_runs_in_a_pod_with_the_printed_role(namespace: &Namespace) {
     }
     // The private cluster has no kube-proxy to route the API server's Service.
     let own_server = format!("KUBERNETES_SERVICE_HOST={} KUBERNETES_SERVICE_PORT=6443 ", namespace.node_ip);
-    let (server, cluster) = (if namespace.context == "private" { &own_server } else { "" }, namespace.cluster_options());
+    let server = if namespace.context == "private" { &own_server } else { "" };
+    let cluster = namespace.cluster_options();
     let arguments =
         format!("exec chaos -- env {server}chaos run quiet.toml {cluster} --workers 2 --on kubernetes --worker-cpu 200m --json");
     let attempt = |attempt| {

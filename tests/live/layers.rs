@@ -57,7 +57,9 @@ pub(crate) fn assert_kill_is_traced(results: &Results, killed: i64, partitions: 
 /// Each partition's leader and epoch according to the metadata log, and the offset of the last reported record. Asserts that the records
 /// are in order and eventually committed.
 fn replayed(records: &[Value]) -> (Leaderships, i64) {
-    let (mut log, mut last_offset, mut high_watermark) = (Leaderships::new(), -1, 0);
+    let mut log = Leaderships::new();
+    let mut last_offset = -1;
+    let mut high_watermark = 0;
     for event in records {
         let offset = event["offset"].as_i64();
         match event["fact"].as_str().unwrap() {

@@ -33,7 +33,8 @@ pub(crate) fn assert_counted(results: &Results, partitions: u32, kills: u64) {
     assert_eq!(by_client.len() as u64, CLIENTS, "{by_client:?}");
     // Brokers log only the requests that they respond to. A client can have a refresh and a leader query in flight on each connection that
     // closes: the bootstrap connection, and the one to a killed broker.
-    let (ours, brokers) = (requests["total"].as_u64().unwrap(), by_client.values().sum::<u64>());
+    let ours = requests["total"].as_u64().unwrap();
+    let brokers = by_client.values().sum::<u64>();
     eprintln!("librdkafka: brokers {brokers}, ours {requests}");
     assert!((brokers..=brokers + CLIENTS * 2 * (1 + kills)).contains(&ours));
 }

@@ -158,7 +158,8 @@ impl KeptCluster {
 
 /// Writes a test plan into `folder`, and returns its `chaos run` command and results directory.
 pub(crate) fn run_command(folder: &Path, plan: &str) -> (Command, PathBuf) {
-    let (plan, out) = (plans::write(folder, plan), folder.join("out"));
+    let plan = plans::write(folder, plan);
+    let out = folder.join("out");
     (chaos(&["run", plan.to_str().unwrap(), "--out", out.to_str().unwrap()]), out)
 }
 

@@ -40,7 +40,8 @@ async fn a_client_link_fault_stalls_its_group_for_as_long_as_it_lasts() {
     results.assert_all_acknowledged("lone");
     results.assert_all_acknowledged("cut");
     let links = results.rows_with("steps.csv", "action", "link");
-    let (from_ms, until_ms) = (number(&links[0], "acknowledged_ms"), number(&links[1], "requested_ms"));
+    let from_ms = number(&links[0], "acknowledged_ms");
+    let until_ms = number(&links[1], "requested_ms");
     let acknowledged_meanwhile = |group: &str| -> f64 {
         let seconds = results.rows_with("seconds.csv", "group", group);
         let inside = seconds.iter().filter(|row| (from_ms..until_ms - 2e3).contains(&(number(row, "second") * 1e3)));

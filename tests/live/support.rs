@@ -40,7 +40,8 @@ struct Queue {
 impl Queue {
     /// Whether a measurement has just ended with CPU time to spare. The next one starts at once, so each admits at most one test.
     fn has_idle_cpu(&mut self) -> bool {
-        let (now, total) = (CLOCK.now(), idle_time());
+        let now = CLOCK.now();
+        let total = idle_time();
         let (began, before) = *self.idle.get_or_insert((now, total));
         if now.since(began) < IDLE_WINDOW {
             return false;
@@ -79,7 +80,8 @@ pub(crate) fn progress(line: &str) {
 
 /// Waits until the machine has memory for this many more JVMs, and idle CPU time.
 pub(crate) async fn turn(nodes: u32) -> Turn {
-    let (nodes, name) = (nodes.min(*CAPACITY), std::thread::current().name().unwrap_or_default().to_owned());
+    let nodes = nodes.min(*CAPACITY);
+    let name = std::thread::current().name().unwrap_or_default().to_owned();
     let entry = (Reverse(nodes), name.clone());
     QUEUE.lock().unwrap().waiting.insert(entry.clone());
     loop {

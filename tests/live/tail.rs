@@ -76,9 +76,11 @@ fn assert_all_kinds(compared: &BTreeMap<String, usize>, kafka: &str) {
 /// Reads the whole log of a cluster that a run has changed, and compares it with `kafka-dump-log.sh` in this container. Then follows new
 /// records.
 pub(crate) async fn assert_matches_dump(bootstrap: HostPort, controller: HostPort, container: &str) {
-    let (clock, traffic) = (Clock::real(), Traffic::default());
+    let clock = Clock::real();
+    let traffic = Traffic::default();
     let dumped = dump::dumped(container);
-    let (first, last) = (*dumped.first_key_value().unwrap().0, *dumped.last_key_value().unwrap().0);
+    let first = *dumped.first_key_value().unwrap().0;
+    let last = *dumped.last_key_value().unwrap().0;
     let (seen, tail) = Seen::start(vec![controller], &clock, &traffic, true);
     seen.until_offset(last).await;
     let reported: Vec<TailRecord> = committed(&seen).into_iter().take_while(|record| record.offset <= last).collect();
@@ -96,7 +98,9 @@ pub(crate) async fn assert_matches_dump(bootstrap: HostPort, controller: HostPor
 pub(crate) async fn follow_a_failover(kafka: &str) {
     let cluster = DockerCluster::up(&spec(kafka, Layout::Combined { nodes: 3 }, &[]), &run_id("tail"), &up_options()).await.unwrap();
     crate::priority::raise_cluster(&cluster);
-    let (clock, traffic, admin) = (Clock::real(), Traffic::default(), admin_of(&cluster));
+    let clock = Clock::real();
+    let traffic = Traffic::default();
+    let admin = admin_of(&cluster);
     let (seen, tail) = Seen::start(controllers_of(&cluster), &clock, &traffic, true);
     create_topic(&admin, "orders", 3, 3, &[("min.insync.replicas", "2")]).await;
     create_topic(&admin, "other", 2, 2, &[]).await;
@@ -170,7 +174,8 @@ pub(crate) async fn read_a_snapshot(kafka: &str) {
     let snapshots = [("metadata.log.max.record.bytes.between.snapshots", "2000")];
     let cluster =
         DockerCluster::up(&spec(kafka, Layout::Combined { nodes: 1 }, &snapshots), &run_id("snapshot"), &up_options()).await.unwrap();
-    let (clock, admin) = (Clock::real(), admin_of(&cluster));
+    let clock = Clock::real();
+    let admin = admin_of(&cluster);
     let (whole, first_tail) = Seen::start(controllers_of(&cluster), &clock, &Traffic::default(), true);
     assert_each_is_reported(&whole, &admin, &clock).await;
     let topic_count = whole.image().topics().len();

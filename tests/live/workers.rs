@@ -124,7 +124,8 @@ mod full {
         project.write("members.toml", &plan(1, &[OTHER_CLIENTS, atomic, &steps].concat()));
         let results = run(&project, "members", " --workers 2");
         assert_all_finished(&results, 2);
-        let (group, transactions) = (&results.run["consumer_groups"][0], &results.run["transactions"]["atomic"]);
+        let group = &results.run["consumer_groups"][0];
+        let transactions = &results.run["transactions"]["atomic"];
         assert!(group["skipped"] == 0 && transactions["committed"] != 0 && transactions["not_atomic"] == 0, "{group} {transactions}");
 
         project.write("long.toml", &plan(1, &WAIT.replace("4s", "10m")));

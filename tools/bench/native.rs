@@ -113,7 +113,9 @@ struct Sender<'a> {
 
 impl Sender<'_> {
     async fn send_all(&mut self, load: &LoadArgs) -> anyhow::Result<()> {
-        let (records, started, mut sent) = (load.records, self.clock.now(), 0);
+        let records = load.records;
+        let started = self.clock.now();
+        let mut sent = 0;
         let mut bursts = 0_usize;
         while sent < records {
             let burst = RECORDS_PER_BURST.min(records - sent);

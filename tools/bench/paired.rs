@@ -208,7 +208,8 @@ fn show_ratios(rows: &[Row], setting: Setting, other: Subject, out: &mut impl Wr
     let latency = ratios(rows, setting, other, |row| row.latency_p99_us.map(|us| us as f64));
     for (what, spread) in [("records/s", rate), ("CPU per record", cpu), ("p99 latency", latency)] {
         let Some(spread) = spread else { continue };
-        let (subject, setting) = (other.name(), setting.name());
+        let subject = other.name();
+        let setting = setting.name();
         writeln!(out, "{setting}: {what}, native / {subject}: {:.2} ({:.2} to {:.2})", spread.median, spread.min, spread.max)?;
     }
     Ok(())

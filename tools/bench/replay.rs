@@ -88,7 +88,8 @@ pub(crate) fn serve(worker: u32) -> anyhow::Result<()> {
         .status()?;
     ensure!(moved.success(), "taskset failed");
     let stream = UnixStream::from(std::io::stdin().as_fd().try_clone_to_owned()?);
-    let (commands, this) = (BufReader::new(stream.try_clone()?), Worker { clock: Clock::real(), stream: Mutex::new(stream) });
+    let commands = BufReader::new(stream.try_clone()?);
+    let this = Worker { clock: Clock::real(), stream: Mutex::new(stream) };
     this.send(GREETING)?;
     let (load, load_commands) = mpsc::channel();
     std::thread::scope(|scope| {
@@ -128,7 +129,9 @@ impl Worker {
         let steady = Moment(next("/Start/steady")?);
         let now_us = || self.clock.now().micros_from(steady);
         let is_finish = |command: Value| command.get("Finish").is_some();
-        let (mut is_finishing, mut due_us, mut delay_max_us) = (false, i64::MIN, 0);
+        let mut is_finishing = false;
+        let mut due_us = i64::MIN;
+        let mut delay_max_us = 0;
         for line in BufReader::new(File::open(folder.join(EVENTS))?).lines() {
             let (time_us, message) = message(&line?, worker, first_producer)?;
             // Some events are backdated to their start, so timestamps are not monotonic.

@@ -66,7 +66,8 @@ pub(crate) struct Row {
 /// Runs every case. The file is rewritten after each run, so it is always complete.
 pub(crate) async fn run(args: &ScaleArgs, out: &mut impl Write) -> anyhow::Result<()> {
     fs::create_dir_all(&args.out)?;
-    let (chaos, mut rows) = (program(args.chaos.as_deref())?, Vec::new());
+    let chaos = program(args.chaos.as_deref())?;
+    let mut rows = Vec::new();
     for case in if args.cases.is_empty() { Case::value_variants() } else { &args.cases } {
         let row = measure(*case, &chaos, &args.kafka).await.with_context(|| format!("case {case:?}"))?;
         writeln!(out, "{}", serde_json::to_string(&row)?)?;
@@ -101,7 +102,8 @@ async fn replay(chaos: &Path, kafka: &str, flags: &[&str]) -> anyhow::Result<(Fi
     let recording = Recording::of(&recorded.file("facts.jsonl"))?;
     let mut on_one_core = recording.coordinator()?;
     on_one_core.arg(chaos);
-    let (count, workers) = (count(WORKERS), WORKERS.to_string());
+    let count = count(WORKERS);
+    let workers = WORKERS.to_string();
     let finished =
         FinishedRun::run(on_one_core, &plan_of(Case::Replay), &[flags, &["--set", &count, "--workers", &workers]].concat()).await?;
     let expected = recorded.number("/totals/ok").map(|records| records * WORKERS);
@@ -116,7 +118,9 @@ async fn replay(chaos: &Path, kafka: &str, flags: &[&str]) -> anyhow::Result<(Fi
 
 fn plan_of(case: Case) -> String {
     let times = |scaled| if case == scaled { 10 } else { 1 };
-    let (producers, partitions, seconds) = (100 * times(Case::Producers), 30 * times(Case::Partitions), 20 * times(Case::Duration));
+    let producers = 100 * times(Case::Producers);
+    let partitions = 30 * times(Case::Partitions);
+    let seconds = 20 * times(Case::Duration);
     match case {
         Case::Replay => format!("{FLEET}\n[audit]\nread = 'none'\n"),
         Case::Kill => "name = 'scale'

@@ -7,7 +7,8 @@ use crate::{Arguments, documented};
 #[test]
 fn every_documented_command_line_is_accepted() {
     let text = include_str!("../../docs/measurements.md");
-    let (flags, commands) = (documented::flags(text, "CONFORMANCE_FLAGS"), documented::commands(text, "--example conformance -- "));
+    let flags = documented::flags(text, "CONFORMANCE_FLAGS");
+    let commands = documented::commands(text, "--example conformance -- ");
     assert!(!flags.is_empty() && !commands.is_empty(), "the documentation shows none any more");
     for words in flags.into_iter().chain(commands) {
         let arguments = Arguments::try_parse_from(std::iter::once("conformance".to_owned()).chain(words.clone()));

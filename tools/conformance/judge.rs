@@ -287,13 +287,17 @@ fn counts_of(store: &Store, run: &RunRow) -> Vec<RequestCounts> {
         };
         for (producer, brokers) in row.values.0.iter().enumerate() {
             let Some(brokers) = number(brokers) else { continue };
-            let (own, cut_off) = (of(Metric::MetadataRequestsOwn, producer), of(Metric::MetadataRequestsCutOff, producer));
+            let own = of(Metric::MetadataRequestsOwn, producer);
+            let cut_off = of(Metric::MetadataRequestsCutOff, producer);
             let agree = match (own, cut_off) {
                 (Some(own), _) if !run.takes_nodes_down || own < brokers => Some(own == brokers),
                 (Some(own), Some(cut_off)) => Some(own <= brokers + cut_off),
                 _ => None,
             };
-            let (plan, kafka, client, group) = (run.plan.clone(), run.kafka.clone(), row.client.clone(), row.group.clone());
+            let plan = run.plan.clone();
+            let kafka = run.kafka.clone();
+            let client = row.client.clone();
+            let group = row.group.clone();
             all.push(RequestCounts { plan, kafka, repeat: run.repeat, client, group, producer, brokers, own, cut_off, agree });
         }
     }

@@ -64,7 +64,9 @@ impl Runner<'_> {
             fs::remove_dir_all(&folder).with_context(|| format!("cannot remove {}", folder.display()))?;
         }
         fs::create_dir_all(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
-        let (plan, out, progress_file) = (folder.join("plan.toml"), folder.join("run"), folder.join("progress.txt"));
+        let plan = folder.join("plan.toml");
+        let out = folder.join("run");
+        let progress_file = folder.join("progress.txt");
         fs::write(&plan, &variant.text)?;
         let mut command = Command::new(self.program);
         command.arg("run").arg(&plan).arg("--out").arg(&out).args(["--kafka", &key.kafka, "--request-log"]).env("NO_COLOR", "1");
@@ -134,7 +136,8 @@ mod tests {
 
     #[test]
     fn a_stop_request_ends_the_run() {
-        let (clock, stop) = (Clock::real(), StopFlag::default());
+        let clock = Clock::real();
+        let stop = StopFlag::default();
         stop.request();
         let mut endless = shell("-", "while :; do sleep 0.1; done");
         let error = runner(&clock, &stop).wait(&mut endless, Duration::from_secs(60)).unwrap_err().to_string();
@@ -144,7 +147,8 @@ mod tests {
 
     #[test]
     fn only_a_run_that_times_out_is_interrupted() {
-        let (clock, stop) = (Clock::real(), StopFlag::default());
+        let clock = Clock::real();
+        let stop = StopFlag::default();
         let runner = runner(&clock, &stop);
         assert_eq!(runner.wait(&mut shell("-", "exit 4"), Duration::from_secs(60)).unwrap().code(), Some(4));
         let mut slow = shell("exit 7", "while :; do sleep 0.1; done");

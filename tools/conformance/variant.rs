@@ -196,7 +196,8 @@ mod tests {
         assert!(plans.len() >= 7);
         for text in plans {
             let variant = derive(&text, &CLIENTS, &|_| None).unwrap();
-            let (original, derived) = (plan::parse("original", &text).unwrap().plan, plan::parse("derived", &variant.text).unwrap().plan);
+            let original = plan::parse("original", &text).unwrap().plan;
+            let derived = plan::parse("derived", &variant.text).unwrap().plan;
             let (left_out, clients) =
                 if original.name == "exactly-once" { (original.producers.len(), CLIENTS.len() - 1) } else { (0, CLIENTS.len()) };
             assert_eq!(variant.left_out.len(), left_out, "{}: {:?}", variant.plan, variant.left_out);

@@ -135,7 +135,9 @@ fn legend(svg: &mut String, number: usize, series: &Series, style: (&str, Shape)
 }
 
 fn draw_point(svg: &mut String, point: &Point, style: (&str, Shape), x: Axis, y: Axis) {
-    let (at, median, max) = (x.at(point.x), y.at(point.median), y.at(point.max));
+    let at = x.at(point.x);
+    let median = y.at(point.median);
+    let max = y.at(point.max);
     let (from, to) = (at - 4.0, at + 4.0);
     let _ = writeln!(
         svg,

@@ -156,7 +156,8 @@ impl<'a> Instance<'a> {
         let is_lasting = |one: &&Misrouted| one.requests >= WRONG_LEADER_REQUESTS && one.during.end - one.during.start >= WRONG_LEADER_US;
         let Misrouted { partition, node, leader, known_since_us, during, .. } =
             self.evidence.misrouted.iter().filter(|one| one.instance == self.index).find(is_lasting)?;
-        let (since, lasted) = (known_since_us / SECOND_US, (during.end - known_since_us) / SECOND_US);
+        let since = known_since_us / SECOND_US;
+        let lasted = (during.end - known_since_us) / SECOND_US;
         let text = format!(
             "{} learned at {since} s that broker {leader} leads {partition}, but kept sending to broker {node} for {lasted} s.",
             self.name
@@ -197,7 +198,8 @@ impl<'a> Instance<'a> {
     fn endless_refresh(&self) -> Option<Bug> {
         let Range { start, end } = self.evidence.faults.clone()?;
         let end = end.div_euclid(SECOND_US) * SECOND_US;
-        let (baseline, last) = (self.within(0, start), self.within(end - LAST_SECONDS * SECOND_US, end));
+        let baseline = self.within(0, start);
+        let last = self.within(end - LAST_SECONDS * SECOND_US, end);
         let requests = |seconds: &[&AppSecond]| seconds.iter().map(|one| one.counts.metadata_requests).sum::<u64>();
         let quiet_from_us = end - QUIET_SECONDS * SECOND_US;
         let is_quiet = !self.within(quiet_from_us, end).iter().any(|one| has_errors(one) || one.counts.bootstrap_connections > 0)
@@ -297,7 +299,8 @@ mod tests {
         let mut seconds: Vec<_> = (-5..60).map(|second| AppSecond { second, established: 3, ..AppSecond::default() }).collect();
         seconds.iter_mut().for_each(change);
         let stall = stall.map(|(cause, why)| {
-            let (reason, from_us) = (Reason { cause, layer: Layer::ClientCache, node: None, why }, 20 * SECOND_US);
+            let reason = Reason { cause, layer: Layer::ClientCache, node: None, why };
+            let from_us = 20 * SECOND_US;
             let segment = OutageSegment { reason, origin: Origin::at(None, from_us), from_us, until_us: 50 * SECOND_US };
             StallSegment { instance: Some(0), partition: "t/0".to_owned(), began_us: from_us, segment }
         });
@@ -311,8 +314,8 @@ mod tests {
     #[test]
     fn each_bug_is_distinguished_from_similar_harmless_behaviour() {
         use BugKind::*;
-        let (stale, unreachable) =
-            (Some((Cause::StaleClientMetadata, Why::NotRefreshed)), Some((Cause::UnreachableLeader, Why::NotReached)));
+        let stale = Some((Cause::StaleClientMetadata, Why::NotRefreshed));
+        let unreachable = Some((Cause::UnreachableLeader, Why::NotReached));
         let is_cut_off = |one: &mut AppSecond| one.established = u64::from(one.second < 20);
         type Row = (&'static str, Box<dyn Fn(&mut AppSecond)>, Option<(Cause, Why)>, &'static [BugKind]);
         let rows: [Row; 14] = [
@@ -350,7 +353,8 @@ mod tests {
             assert_eq!(found(change, stall, &[]), expected, "{name}");
         }
         for (requests, lasts, expected) in [(3, 3, &[WrongLeader][..]), (2, 9, &[]), (9, 2, &[])] {
-            let (partition, during) = (TopicPartition { topic: "t".into(), partition: PartitionIndex(0) }, 0..lasts * SECOND_US);
+            let partition = TopicPartition { topic: "t".into(), partition: PartitionIndex(0) };
+            let during = 0..lasts * SECOND_US;
             let misrouted =
                 Misrouted { instance: 0, partition, node: BrokerId(1), leader: BrokerId(2), known_since_us: 0, during, requests };
             assert_eq!(found(|_| {}, None, &[misrouted]), expected);

@@ -48,7 +48,8 @@ impl Apps {
             self.drain_us.get_or_insert(*time_us);
         }
         let Fact::App(fact) = fact else { return };
-        let (app, at_ms) = (self.all.entry(fact.app.clone()).or_default(), millis(*time_us));
+        let app = self.all.entry(fact.app.clone()).or_default();
+        let at_ms = millis(*time_us);
         self.entries += u64::from(!matches!(fact.event, AppEvent::Observed { .. }));
         let waits = self.waits.entry(fact.app.clone()).or_default();
         self.event_bugs.entry(fact.app.clone()).or_default().extend(bugs::of_event(&fact.app, *time_us, &fact.event));
@@ -153,7 +154,8 @@ impl Apps {
                 app.resumed.push(Timed { at_ms, what });
             }
             AppEvent::Misrouted { instance, partition, node, leader, known_for_us } => {
-                let (all, known_since_us) = (self.misrouted.entry(fact.app.clone()).or_default(), time_us - known_for_us);
+                let all = self.misrouted.entry(fact.app.clone()).or_default();
+                let known_since_us = time_us - known_for_us;
                 let is_same =
                     |one: &&mut Misrouted| (one.instance, &one.partition, one.known_since_us) == (instance, &partition, known_since_us);
                 match all.iter_mut().rev().take(1_000).find(is_same) {
@@ -254,9 +256,12 @@ impl Analysis {
 
     /// The explained parts of an application's outages, and the length of the longest outage.
     fn stalls_of(&self, app: &str, explainer: &OutageExplainer<'_>) -> (Vec<StallSegment>, i64) {
-        let (all, mut stalls, mut longest_us) = (&self.intervals, Vec::new(), 0);
+        let all = &self.intervals;
+        let mut stalls = Vec::new();
+        let mut longest_us = 0;
         for interval in self.attribution().outages.iter().map(|at| &all.intervals[*at]) {
-            let (group, until_us) = (all.groups.name(interval.pair.group), interval.first_ok_us.unwrap_or(self.end_us()));
+            let group = all.groups.name(interval.pair.group);
+            let until_us = interval.first_ok_us.unwrap_or(self.end_us());
             if owner_of(group) != app || until_us < 0 {
                 continue;
             }
@@ -271,7 +276,8 @@ impl Analysis {
 
     /// Warnings that limit the conclusions about applications.
     pub(super) fn app_warnings(&self) -> Vec<String> {
-        let (mut warnings, first_step) = (Vec::new(), self.steps.steps().next().map(|step| step.requested_us / SECOND_US));
+        let mut warnings = Vec::new();
+        let first_step = self.steps.steps().next().map(|step| step.requested_us / SECOND_US);
         for app @ App { name, counts, .. } in self.apps.iter() {
             warnings.extend(app.protocol_errors.iter().map(|why| format!("the proxy closed a connection of `{name}`: {why}")));
             let used = app.capped_versions.iter().filter(|capped| counts.requests.contains_key(&capped.api));
@@ -331,7 +337,8 @@ impl Analysis {
 }
 
 fn impact(app: &App, incident: &Incident, next: Option<&Incident>) -> AppImpact {
-    let (start, end) = (incident.start_ms.div_euclid(1_000), next.map_or(i64::MAX, |next| next.start_ms.div_euclid(1_000)));
+    let start = incident.start_ms.div_euclid(1_000);
+    let end = next.map_or(i64::MAX, |next| next.start_ms.div_euclid(1_000));
     let seconds = |range: std::ops::Range<i64>| app.seconds.iter().filter(move |one| range.contains(&one.second));
     let own = incident.apps.get(&app.name);
     AppImpact {

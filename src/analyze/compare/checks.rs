@@ -55,7 +55,8 @@ fn integrity(variants: &[CellRuns], metric: &str, what: &str) -> Option<String> 
     let count = |run: &RunFigures| run.figures.iter().find(|figure| figure.name.metric == metric && figure.name.group.is_none())?.value;
     let of_variant = |variant: &CellRuns| {
         let counts: Vec<f64> = variant.runs.iter().filter_map(count).filter(|count| *count > 0.0).collect();
-        let (total, runs) = (value(Unit::Count, counts.iter().sum()), if variant.is_control { "controls" } else { "runs" });
+        let total = value(Unit::Count, counts.iter().sum());
+        let runs = if variant.is_control { "controls" } else { "runs" };
         (!counts.is_empty()).then(|| format!("{total} in variant {} ({} of {} {runs})", variant.name, counts.len(), variant.runs.len()))
     };
     let affected: Vec<String> = variants.iter().filter_map(of_variant).collect();

@@ -47,7 +47,8 @@ enum Amount {
 impl Tolerance {
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let (name, amount) = text.split_once('=').ok_or("write METRIC=AMOUNT, such as outage.max=20% or latency.p99=50ms")?;
-        let (name, amount) = (name.trim(), amount.trim());
+        let name = name.trim();
+        let amount = amount.trim();
         let metric = MetricId::find(name).ok_or_else(|| format!("`{name}` is not a metric; `chaos plan reference` lists them"))?;
         let number = |text: &str| text.trim().parse::<f64>().ok().filter(|number| number.is_finite() && *number >= 0.0);
         let is_time = metric.info().unit == Unit::Ms;

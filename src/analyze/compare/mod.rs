@@ -76,7 +76,8 @@ impl Default for Options {
 /// Compares each variant with the first. Without variants or usable runs, it finds nothing and does not fail.
 #[must_use]
 pub fn compare(variants: &[CellRuns], options: Options) -> ComparisonFindings {
-    let (mut controls, mut used) = (UsableVariant { name: "", runs: Vec::new() }, Vec::new());
+    let mut controls = UsableVariant { name: "", runs: Vec::new() };
+    let mut used = Vec::new();
     for variant in variants {
         let mut runs: Vec<&RunFigures> = variant.runs.iter().filter(|run| is_usable(run)).collect();
         runs.sort_by_key(|run| run.order);

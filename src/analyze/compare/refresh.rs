@@ -113,7 +113,8 @@ pub(crate) fn warnings(schedules: &[Schedule]) -> Vec<String> {
     let period = longest(|group| group.period);
     let mut warnings = Vec::new();
     if relevant.iter().any(|(plan, group, _)| plan.steady < group.window_needed()) {
-        let (needed, spread) = (longest(RefreshGroup::window_needed), longest(|group| WINDOW_FACTOR * group.period / group.clients));
+        let needed = longest(RefreshGroup::window_needed);
+        let spread = longest(|group| WINDOW_FACTOR * group.period / group.clients);
         let with_ramp = if spread < needed { format!(" ({spread}s with a ramp of one max.age)") } else { String::new() };
         warnings.push(format!(
             "the baseline window is too short for metadata.max.age.ms to measure the long-run Metadata rate. Set phases.steady to at \

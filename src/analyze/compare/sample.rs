@@ -78,7 +78,8 @@ fn variance(values: &[f64], mean: f64) -> Option<f64> {
 
 /// `None` without values.
 pub(super) fn median(sorted: &[f64]) -> Option<f64> {
-    let (low, high) = (sorted.get(sorted.len().checked_sub(1)? / 2)?, sorted.get(sorted.len() / 2)?);
+    let low = sorted.get(sorted.len().checked_sub(1)? / 2)?;
+    let high = sorted.get(sorted.len() / 2)?;
     Some(f64::midpoint(*low, *high))
 }
 

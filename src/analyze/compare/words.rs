@@ -55,7 +55,9 @@ fn differences(findings: &ComparisonFindings, metric: &FigureFinding) -> Option<
     let first = with_known(metric.unit, first.median?, first);
     let mut parts = Vec::new();
     for (difference, variant) in with_judgement(metric, |judgement| *judgement == Judgement::Difference) {
-        let (by, interval, median) = (difference.difference?, difference.interval?, variant.median?);
+        let by = difference.difference?;
+        let interval = difference.interval?;
+        let median = variant.median?;
         let (direction, low, high) =
             if by > 0.0 { ("higher", interval.low, interval.high) } else { ("lower", -interval.high, -interval.low) };
         let than = format!("{} is {direction} than {} by {}", difference.cell, findings.cells.first()?.name, value(metric.unit, by.abs()));
@@ -79,7 +81,9 @@ fn not_significant(findings: &ComparisonFindings, metric: &FigureFinding) -> Opt
     if names.is_empty() {
         return None;
     }
-    let (names, medians, base) = (listed(&names), medians.join(", "), &findings.cells.first()?.name);
+    let names = listed(&names);
+    let medians = medians.join(", ");
+    let base = &findings.cells.first()?.name;
     let seen = format!("a difference of {} would have been detected", value(metric.unit, detectable));
     Some(format!("{}: no significant difference between {names} and {base}: median {medians} against {first}; {seen}.", metric.name))
 }
@@ -160,7 +164,8 @@ fn main_names(findings: &ComparisonFindings, predicate: impl Fn(&Judgement) -> b
 
 /// Suggests a number of runs, if there were fewer.
 pub(crate) fn repeat(findings: &ComparisonFindings) -> Option<String> {
-    let (runs, needed) = (findings.cells.iter().map(|variant| variant.runs).min()?, findings.runs_suggested?);
+    let runs = findings.cells.iter().map(|variant| variant.runs).min()?;
+    let needed = findings.runs_suggested?;
     let what = "a difference of two standard deviations in a main metric";
     (runs < needed).then(|| format!("Detecting {what} with 95 % power takes {needed} runs per variant (--repeat {needed})."))
 }

@@ -35,7 +35,8 @@ impl Scope<'_> {
 
     /// Applications for which the wire cannot show the count are skipped. It is unknown only if no other group has it.
     fn of_apps(&self, what: Audited) -> Result<u64, Unknown> {
-        let (mut sum, mut is_counted) = (0, self.groups().next().is_none());
+        let mut sum = 0;
+        let mut is_counted = self.groups().next().is_none();
         for group in self.groups() {
             let Some(app @ App { name, audit, .. }) = self.measured.analysis.apps.process(&group.name) else {
                 is_counted = true;

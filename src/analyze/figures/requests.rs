@@ -100,8 +100,9 @@ impl Scope<'_> {
     }
 
     fn collect_stats(&self, client_kind: Asker, selection: &Selection) -> Result<Vec<RequestStats>, Unknown> {
-        let (is_in, clients, are_requesters) =
-            (selection.parts()?, &self.measured.analysis.storm.clients, client_kind == Asker::Requesters);
+        let is_in = selection.parts()?;
+        let clients = &self.measured.analysis.storm.clients;
+        let are_requesters = client_kind == Asker::Requesters;
         let names = clients.names(are_requesters).filter(|name| self.group.is_none_or(|group| group == *name));
         let stats: Vec<RequestStats> = names.filter_map(|name| clients.aggregate(name, are_requesters, is_in)).collect();
         if stats.is_empty() { Err(Unknown::NotSeen) } else { Ok(stats) }

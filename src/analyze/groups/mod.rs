@@ -173,7 +173,9 @@ impl GroupBuilder<'_> {
     }
 
     fn history(&self, is_audited: bool) -> (Option<i32>, History) {
-        let (timeline, is_static, threshold_us) = (self.timeline, self.spec.property("group.instance.id").is_some(), self.threshold_us());
+        let timeline = self.timeline;
+        let is_static = self.spec.property("group.instance.id").is_some();
+        let threshold_us = self.threshold_us();
         let (initial, rebalances) = rebalances::of(timeline, is_static);
         let explainer = PauseExplainer::new(timeline, &rebalances, is_static, self.is_app);
         // Cold brokers delay the first records of the warm-up.

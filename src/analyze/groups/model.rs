@@ -174,7 +174,9 @@ impl History {
     }
 
     pub(crate) fn totals(&self, keep: &dyn Fn(Source) -> bool) -> GroupTotals {
-        let (rebalances, pauses, samples) = (kept(&self.rebalances, keep), kept(&self.pauses, keep), kept(&self.samples, keep));
+        let rebalances = kept(&self.rebalances, keep);
+        let pauses = kept(&self.pauses, keep);
+        let samples = kept(&self.samples, keep);
         let sum = |of: fn(&Sample) -> u64| samples.iter().copied().map(of).sum();
         let max = |of: fn(&Sample) -> Option<u64>| samples.iter().copied().filter_map(of).max();
         let anomalies = self.anomalies.as_ref().map(|anomalies| kept(anomalies, keep));

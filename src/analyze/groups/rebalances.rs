@@ -74,7 +74,8 @@ impl RebalanceBuilder<'_> {
         let view_changes = &self.timeline.view_changes;
         for (seen, next) in view_changes.iter().zip((1..).map(|at| view_changes.get(at))) {
             let Some(view) = seen.view.as_ref().filter(|view| view.is_rebalancing()) else { continue };
-            let (from_us, until_us) = (seen.within.end, next.map_or(self.timeline.measured().end, |next| next.within.start));
+            let from_us = seen.within.end;
+            let until_us = next.map_or(self.timeline.measured().end, |next| next.within.start);
             let is_abandoned = next.and_then(|next| next.view.as_ref()).is_some_and(|next| next.processes.is_empty());
             let at = if view.state == "PreparingRebalance" { self.next(from_us - SKEW_US) } else { self.latest(from_us + SKEW_US) };
             if let Some(at) = at.filter(|_| !is_abandoned) {

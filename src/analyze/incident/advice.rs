@@ -36,7 +36,8 @@ impl Trial {
         let is_fixed = settings.existing().is_some() && changes.iter().any(|change| change.starts_with("cluster."));
         let can_compare = !changes.is_empty() && !is_fixed && settings.plan.as_ref().is_some_and(|plan| plan.watch.is_none());
         let command = settings.plan.as_ref().filter(|_| can_compare).map(|plan| {
-            let (path, text) = (shell_quote(&plan.source.path), &plan.source.text);
+            let path = shell_quote(&plan.source.path);
+            let text = &plan.source.text;
             let unprefixed = |change: &String| settings.existing().iter().fold(change.clone(), |change, of| change.replace(&of.prefix, ""));
             let varied: Vec<String> = changes.iter().map(|change| shell_quote(&unprefixed(change))).collect();
             format!("chaos compare {path}{} --vary {}{}", overrides(text, &changes), varied.join(" --along "), additions(settings, text))
@@ -270,7 +271,8 @@ pub(super) fn planned<'a>(settings: &'a Settings, steps: &StepLedger, step: Step
 pub(super) fn more_replicas(settings: &Settings, name: &str) -> Trial {
     let mut trial = Trial { setting: "replication factor", value: None, changes: Vec::new() };
     let Some((plan, topic)) = settings.plan.as_ref().zip(settings.topic(name)) else { return trial };
-    let (factor, brokers) = (topic.replication.count(), plan.cluster.layout.brokers().len());
+    let factor = topic.replication.count();
+    let brokers = plan.cluster.layout.brokers().len();
     trial.value = Some(factor.to_string());
     trial.changes.push(match &topic.replication {
         Replication::Factor(_) => change(&format!("{}.replication", topic_path(settings, name)), factor, factor + 1),

@@ -41,7 +41,8 @@ impl Episode {
     pub(super) fn name(&self, layers: &Layers, run: Option<&RunStarted>) -> String {
         let StepRecord { action, target, .. } = &self.first.record;
         let nodes: Vec<String> = self.nodes.iter().map(ToString::to_string).collect();
-        let (plural, nodes) = (if nodes.len() > 1 { "s" } else { "" }, nodes.join(", "));
+        let plural = if nodes.len() > 1 { "s" } else { "" };
+        let nodes = nodes.join(", ");
         if let Some(kind) = Detected::named(action) {
             let what = match kind {
                 Detected::LeaderMove => kind.describe(target),

@@ -36,8 +36,11 @@ pub(super) fn impacts(analysis: &Analysis, episode: Option<usize>) -> Vec<GroupI
 }
 
 fn impact(analysis: &Analysis, group: &ConsumerGroup, keep: &dyn Fn(Source) -> bool) -> GroupImpact {
-    let (history, spec) = (&group.history, analysis.settings.consumer_group(&group.name));
-    let (totals, pauses, rebalances) = (history.totals(keep), kept(&history.pauses, keep), kept(&history.rebalances, keep));
+    let history = &group.history;
+    let spec = analysis.settings.consumer_group(&group.name);
+    let totals = history.totals(keep);
+    let pauses = kept(&history.pauses, keep);
+    let rebalances = kept(&history.rebalances, keep);
     let longest = pauses.iter().copied().max_by_key(|pause| length_ms(&pause.during));
     let cause = match longest {
         Some(pause) => pause.cause,

@@ -72,7 +72,8 @@ pub(super) fn incidents(analysis: &Analysis, explainer: &OutageExplainer<'_>, la
 fn unexplained(mut shares: Vec<OutageShare>) -> Vec<Vec<OutageShare>> {
     shares.retain(|share| share.from_us >= 0 || share.until_us > BACKLOG_US);
     shares.sort_by_key(|share| share.from_us);
-    let (mut groups, mut until_us) = (Vec::<Vec<OutageShare>>::new(), i64::MIN);
+    let mut groups = Vec::<Vec<OutageShare>>::new();
+    let mut until_us = i64::MIN;
     for share in shares {
         match groups.last_mut().filter(|_| share.from_us <= until_us + BACKLOG_US) {
             Some(group) => group.push(share),
@@ -180,7 +181,8 @@ impl IncidentBuilder<'_> {
 
     /// Measures the incident for all clients, and for each application alone.
     fn measure(&self, incident: &mut Incident, shares: &[OutageShare], from_us: i64, until_us: i64) {
-        let (all, unmeasured) = (&self.analysis.intervals, incident.clone());
+        let all = &self.analysis.intervals;
+        let unmeasured = incident.clone();
         for app in self.analysis.apps.iter() {
             let is_own = |pair: Pair| owner_of(all.groups.name(pair.group)) == app.name;
             let own: Vec<OutageShare> = shares.iter().filter(|share| is_own(all.intervals[share.interval].pair)).copied().collect();
@@ -220,7 +222,8 @@ impl IncidentBuilder<'_> {
         incident.never_recovered = shares.iter().filter(is_open).map(pair).collect::<BTreeSet<_>>().len() as u64;
 
         let Some(longest) = shares.iter().max_by_key(|share| share.for_us()) else { return };
-        let (interval, group) = (&all.intervals[longest.interval], all.groups.name(pair(longest).group));
+        let interval = &all.intervals[longest.interval];
+        let group = all.groups.name(pair(longest).group);
         let topic = all.topics.name(interval.pair.topic);
         let partition = if interval.pair.has_partition() { format!("{topic}/{}", interval.pair.partition) } else { topic.to_owned() };
         let whole = self.explainer.explain(interval);

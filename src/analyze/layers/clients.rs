@@ -168,7 +168,9 @@ impl ClientHistory {
             Fact::MetadataRequest { group, producer, reason, round_trip_us, node, update_version, outcome, .. } if self.quota.take() => {
                 let producer_key = index.producer_key(group, *producer);
                 let sent_us = time_us - i64::try_from(*round_trip_us).unwrap_or(0);
-                let (reason, version, is_applied) = (index.reason(reason), update_version.0, outcome == "updated");
+                let reason = index.reason(reason);
+                let version = update_version.0;
+                let is_applied = outcome == "updated";
                 self.requests.entry(producer_key).or_default().push(CompletedRequest {
                     time_us,
                     sent_us,
@@ -185,7 +187,8 @@ impl ClientHistory {
                     self.attempts.entry(producer_key).or_default().push(ConnectAttempt { began_us, ended_us: time_us, node: *node });
                 }
                 if cause != CLIENT_CLOSING {
-                    let (is_timeout, has_in_flight) = (cause == "request_timeout", *in_flight > 0 && not_ready_us.is_none());
+                    let is_timeout = cause == "request_timeout";
+                    let has_in_flight = *in_flight > 0 && not_ready_us.is_none();
                     self.disconnected.entry(producer_key).or_default().push(Disconnect { time_us, node: *node, is_timeout, has_in_flight });
                 }
             }

@@ -68,7 +68,8 @@ impl Health {
 
     pub(super) fn sampled(&mut self, sample: &BrokerSecond) {
         let Some(state) = &sample.state else { return };
-        let (node, time_us) = (self.nodes.entry(sample.node).or_default(), (sample.second + 1) * SECOND_US);
+        let node = self.nodes.entry(sample.node).or_default();
+        let time_us = (sample.second + 1) * SECOND_US;
         node.is_sampled = true;
         let cpu_us_total = sample.usage.and_then(|usage| usage.cpu_us_total).or(node.cpu_us_total);
         let is_restarted = cpu_us_total < std::mem::replace(&mut node.cpu_us_total, cpu_us_total);

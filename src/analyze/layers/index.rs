@@ -153,7 +153,8 @@ mod tests {
         let parts: Vec<PartitionKey> = [0, 3, 0].map(|partition| index.part(&orders, PartitionIndex(partition))).to_vec();
         assert_eq!((parts, index.part_name(1)), (vec![0, 1, 0], "orders/3".to_owned()));
         assert_eq!(index.find_part(&orders, PartitionIndex(9)), None);
-        let (one, other) = (index.set(&[BrokerId(3), BrokerId(1)]), index.set(&[BrokerId(1), BrokerId(3)]));
+        let one = index.set(&[BrokerId(3), BrokerId(1)]);
+        let other = index.set(&[BrokerId(1), BrokerId(3)]);
         assert_eq!((one, index.nodes(other)), (other, &[BrokerId(1), BrokerId(3)][..]));
         assert_eq!(index.nodes(9), []);
         let producer_key = index.producer_key("steady", ProducerIndex(4));

@@ -130,7 +130,8 @@ impl MetadataLog {
             self.brokers.insert(broker.broker, (broker.is_fenced, broker.in_controlled_shutdown));
         }
         for partition in &image.partitions {
-            let (part, state) = (index.part(&partition.topic, partition.partition), state_of(partition, index));
+            let part = index.part(&partition.topic, partition.partition);
+            let state = state_of(partition, index);
             if is_first {
                 self.states.insert(part, state);
             } else if self.states.get(&part) != Some(&state) {
@@ -167,7 +168,8 @@ impl MetadataLog {
         let event = |node, kind| Some(LogEvent { offset: record.offset, written, node, kind });
         let event = match &record.change {
             ControllerChange::PartitionMade(state) | ControllerChange::PartitionChanged(state) => {
-                let (part, state) = (index.part(&state.topic, state.partition), state_of(state, index));
+                let part = index.part(&state.topic, state.partition);
+                let state = state_of(state, index);
                 self.changed(record.offset, written, part, state, index);
                 None
             }

@@ -44,7 +44,8 @@ impl NodeStates {
             }
             Fact::Broker(seen) => {
                 if let Some(state) = &seen.state {
-                    let (time_us, is_up) = ((seen.second + 1) * SECOND_US, state == "running");
+                    let time_us = (seen.second + 1) * SECOND_US;
+                    let is_up = state == "running";
                     self.change(seen.node, StateChange { time_us, is_up, is_by_step: false });
                 }
             }

@@ -221,7 +221,8 @@ impl<'a> OutageExplainer<'a> {
 
     /// `None`: nothing was observed of the partition.
     pub(crate) fn wait(&self, interval: &OutageInterval) -> Option<Wait> {
-        let (index, pair) = (&self.layers.index, interval.pair);
+        let index = &self.layers.index;
+        let pair = interval.pair;
         let part = index.find_part(&TopicName::from(self.intervals.topics.name(pair.topic)), PartitionIndex(pair.partition))?;
         let producer_key =
             ProducerKey { group: index.groups.find(&self.intervals.groups.name(pair.group).to_owned())?, producer: pair.producer };

@@ -72,8 +72,12 @@ impl LayerStages {
 }
 
 fn stage(layer: Layer, node: Option<BrokerId>, what: String) -> LayerStage {
-    let (group, is_down, never) = (None, false, 0);
-    let (times_us, by_reason, by_node) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
+    let group = None;
+    let is_down = false;
+    let never = 0;
+    let times_us = Vec::new();
+    let by_reason = BTreeMap::new();
+    let by_node = BTreeMap::new();
     LayerStage { layer, node, group, what, is_down, times_us, never, by_reason, by_node }
 }
 

@@ -66,7 +66,8 @@ impl Layers {
             for retries in retry_loops(&self.clients, part, producer_key) {
                 let (from_us, until_us) = retries.during.clone().into_inner();
                 if until_us - from_us - explainer.stalled_us(producer_key, part, from_us, until_us) > LOOP_MIN_US {
-                    let (group, partition) = (self.index.group_name(producer_key.group).to_owned(), self.index.part_name(part));
+                    let group = self.index.group_name(producer_key.group).to_owned();
+                    let partition = self.index.part_name(part);
                     stuck.push(StuckBatch { group, producer: producer_key.producer, partition, retries });
                 }
             }

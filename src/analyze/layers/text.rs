@@ -154,7 +154,8 @@ pub(crate) fn because(reason: Reason, group: &str) -> String {
 pub(super) fn late(layers: &Layers, step: &LayerStep<'_>, late: &LateLayer<'_>) -> String {
     let node = late.node.map_or_else(|| "?".to_owned(), |node| node.to_string());
     let offset = late.offset.map_or_else(String::new, |offset| offset.to_string());
-    let (since, took) = (seconds(late.since_us), span(late.for_us(step)));
+    let since = seconds(late.since_us);
+    let took = span(late.for_us(step));
     let part = late.part().map_or_else(|| "the change".to_owned(), |part| layers.index.part_name(part));
     let cached = late.node.zip(late.part()).and_then(|(node, part)| layers.caches.at(node, part, late.since_us));
     let still = cached

@@ -88,7 +88,8 @@ fn axes(all: &OutageIntervals, steps: &BTreeMap<usize, Cells>) -> (Axis<Producer
         columns.entry(partition(*pair)).or_default();
     }
     for (pair, (outage_us, _)) in steps.values().flatten() {
-        let (row, column) = (rows.entry(producer(*pair)).or_default(), columns.entry(partition(*pair)).or_default());
+        let row = rows.entry(producer(*pair)).or_default();
+        let column = columns.entry(partition(*pair)).or_default();
         (*row, *column) = ((*row).max(*outage_us), (*column).max(*outage_us));
     }
     (heaviest(rows), heaviest(columns))

@@ -28,7 +28,8 @@ impl Scale {
     /// Extends the scale to include `second`. Returns how many times all series must be halved.
     pub(super) fn admit(&mut self, second: i64) -> u32 {
         let (first, last) = self.span.unwrap_or((second, second));
-        let (first, last) = (first.min(second), last.max(second));
+        let first = first.min(second);
+        let last = last.max(second);
         self.span = Some((first, last));
         let mut halvings = 0;
         // A corrupt file can contain any value, so the difference must not overflow.
@@ -119,7 +120,8 @@ mod tests {
     }
 
     fn line(seconds: impl Iterator<Item = i64>) -> (Scale, Line<Sum>) {
-        let (mut scale, mut line) = (Scale::default(), Line::default());
+        let mut scale = Scale::default();
+        let mut line = Line::default();
         for second in seconds {
             for _ in 0..scale.admit(second) {
                 line.halve();

@@ -63,7 +63,8 @@ impl Merge for Sketch {
             return;
         }
         let mut merged = Vec::with_capacity(self.values.len() + later.values.len());
-        let (mut ours, mut theirs) = (self.values.iter().peekable(), later.values.iter().peekable());
+        let mut ours = self.values.iter().peekable();
+        let mut theirs = later.values.iter().peekable();
         while let Some((value_us, count)) = match (ours.peek(), theirs.peek()) {
             (Some(our), Some(their)) if our.0 <= their.0 => ours.next(),
             (Some(_), None) => ours.next(),

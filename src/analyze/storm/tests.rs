@@ -6,7 +6,8 @@ use crate::analyze::spread::Spread;
 use crate::record::sample::Sample;
 
 fn findings(stream: &Sample) -> Vec<StormFinding> {
-    let (mut storm, mut parts) = (Storm::default(), RunParts::default());
+    let mut storm = Storm::default();
+    let mut parts = RunParts::default();
     stream.replay(|fact, steps| {
         parts.fold(fact, steps);
         storm.fold(fact, &parts);

@@ -71,7 +71,8 @@ fn round_trips(findings: &Findings) -> Option<String> {
     let steps = findings.storm.iter().filter(|part| part.step.is_some());
     let worst = steps.max_by_key(|part| (part.clients.iter().filter_map(p99).max(), std::cmp::Reverse(part.step)))?;
     let clause = |client: &ClientFinding| {
-        let (after_us, before_us) = (p99(client)?, baseline(findings, client).and_then(p99)?);
+        let after_us = p99(client)?;
+        let before_us = baseline(findings, client).and_then(p99)?;
         Some(format!("`{}` {} to {} ms", client.group, tenths(before_us), tenths(after_us)))
     };
     let clauses: Vec<String> = worst.clients.iter().filter_map(clause).take(NAMED_MAX).collect();

@@ -98,7 +98,10 @@ impl GroupHistory {
         if incomplete.is_some() {
             return vec![GroupEvent::Audited(GroupAudit { incomplete, ..GroupAudit::default() })];
         }
-        let (mut events, mut unread, mut duplicated, mut lost) = (Vec::new(), 0, 0, 0);
+        let mut events = Vec::new();
+        let mut unread = 0;
+        let mut duplicated = 0;
+        let mut lost = 0;
         for (partition, history) in &self.partitions {
             // A partition that disappeared without a step has an empty log.
             let gone = LogShape::default();

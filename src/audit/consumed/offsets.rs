@@ -37,7 +37,8 @@ pub(super) fn check(partition: &TopicPartition, history: &PartitionHistory, log:
             }
         }
     };
-    let (records, mut processed) = (log.visible(false), RoaringTreemap::new());
+    let records = log.visible(false);
+    let mut processed = RoaringTreemap::new();
     // Where the group moved forward without reading. It may come back for those offsets.
     let (mut furthest, mut jumps) = (0, Vec::new());
     for (at, segment) in history.segments.iter().enumerate() {

@@ -24,7 +24,8 @@ fn value(number: u64) -> Vec<u8> {
 fn log(text: &str) -> LogShape {
     let mut shape = LogShape::new((0..100).collect());
     for (offset, kind) in (0..).zip(text.chars()) {
-        let (value, key) = (value(if kind == 'n' { offset + 1_000 } else { offset }), format!("{COPY_KEY_PREFIX}g/in/0/{kind}"));
+        let value = value(if kind == 'n' { offset + 1_000 } else { offset });
+        let key = format!("{COPY_KEY_PREFIX}g/in/0/{kind}");
         let record = LogRecord { offset: offset as i64, timestamp_ms: 0, key: None, value: Some(&value) };
         match kind {
             '-' => {}
@@ -141,8 +142,10 @@ fn a_transaction_is_atomic_and_agrees_with_its_outcome() {
 
 #[test]
 fn deleted_topics_and_deleted_markers_make_the_audit_unknown() {
-    let (partitions, shapes) = ([(partition("in", 0), history(&[(0, 2), (3, 5)], 5))].into(), [(partition("in", 0), log("---ttC"))].into());
-    let (group, logs) = (GroupHistory { partitions, ..GroupHistory::default() }, Logs { shapes: &shapes, unread: &BTreeMap::new() });
+    let partitions = [(partition("in", 0), history(&[(0, 2), (3, 5)], 5))].into();
+    let shapes = [(partition("in", 0), log("---ttC"))].into();
+    let group = GroupHistory { partitions, ..GroupHistory::default() };
+    let logs = Logs { shapes: &shapes, unread: &BTreeMap::new() };
     assert_eq!(group.why_incomplete(&logs, &["other".into()].into()), None);
     assert_eq!(group.why_incomplete(&logs, &["in".into()].into()).unwrap(), "the plan deletes topic `in`");
     assert!(

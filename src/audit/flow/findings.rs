@@ -51,7 +51,8 @@ pub(super) type ExampleSlots = BTreeMap<u32, Vec<usize>>;
 
 impl FlowFindings {
     fn count(&mut self, kind: FindingKind, at_ms: Option<i32>) -> &mut FindingSpan {
-        let (seconds, own) = (self.0.entry(kind).or_default(), at_ms.unwrap_or(0).div_euclid(1_000));
+        let seconds = self.0.entry(kind).or_default();
+        let own = at_ms.unwrap_or(0).div_euclid(1_000);
         let earlier = seconds.range(..=own).next_back().filter(|_| seconds.len() >= SECONDS_MAX).map(|(second, _)| *second);
         let span = seconds.entry(earlier.unwrap_or(own)).or_default();
         span.widen(1, at_ms.map(|ms| (ms.into(), ms.into())));
@@ -69,9 +70,11 @@ impl FlowFindings {
     }
 
     pub(super) fn finish(self) -> (Vec<FlowFinding>, ExampleSlots) {
-        let (mut findings, mut wanted) = (Vec::new(), ExampleSlots::new());
+        let mut findings = Vec::new();
+        let mut wanted = ExampleSlots::new();
         for (kind, seconds) in self.0 {
-            let (mut spans, mut gap_ms) = (merged(seconds.into_values(), GAP_MS), GAP_MS);
+            let mut spans = merged(seconds.into_values(), GAP_MS);
+            let mut gap_ms = GAP_MS;
             while spans.len() > FINDINGS_MAX {
                 gap_ms *= 2;
                 spans = merged(spans, gap_ms);

@@ -29,7 +29,8 @@ impl Log {
 
     fn visit(&self, from_ms: i64, mut visit: impl FnMut(&RecordEntry<'_>)) {
         for (offset, text) in (0..).zip(&self.0) {
-            let (words, mut headers) = (Vec::from_iter(text.split(' ')), HeaderBuffer::default());
+            let words = Vec::from_iter(text.split(' '));
+            let mut headers = HeaderBuffer::default();
             headers.begin(words.len() - 2);
             words[2..]
                 .iter()
@@ -70,7 +71,8 @@ fn committed(offset: i64) -> Option<ReadPosition> {
 }
 
 fn check(setup: FlowSetup, inputs: &str, outputs: &str, dead_letters: &str) -> FlowOutcome {
-    let (source, inputs) = (setup.spec.input_id.clone(), Log::of(inputs));
+    let source = setup.spec.input_id.clone();
+    let inputs = Log::of(inputs);
     let mut check = FlowCheck::new(setup);
     inputs.visit(0, |entry| _ = check.input(&partition("in"), entry));
     Log::of(outputs).visit(1_000, |entry| check.output(&source, &partition("out"), entry));

@@ -77,7 +77,8 @@ fn progress(states: &[State], remaining: usize, rerun: bool) -> String {
         return String::new();
     }
     let mut text = format!("; {} finished, {remaining} remaining", states.len() - remaining);
-    let (broken, unusable) = (count(|state| *state == State::Broken), count(|state| matches!(state, State::Unusable(_))));
+    let broken = count(|state| *state == State::Broken);
+    let unusable = count(|state| matches!(state, State::Unusable(_)));
     if broken > 0 {
         text.push_str(&format!(" ({broken} interrupted)"));
     }
@@ -119,7 +120,8 @@ mod tests {
     }
 
     fn text_with(changes: &[vary::Change], states: &[State], rerun: bool) -> String {
-        let (plan, variants) = (plan::read("p.toml", PLAN).unwrap().plan, vary::variants("p.toml", PLAN, changes).unwrap());
+        let plan = plan::read("p.toml", PLAN).unwrap().plan;
+        let variants = vary::variants("p.toml", PLAN, changes).unwrap();
         text(&Manifest::of(&plan, changes, 2, Some(3), &variants), &variants, states, rerun)
     }
 
@@ -149,7 +151,8 @@ mod tests {
 
     #[test]
     fn a_started_comparison_shows_the_remaining_runs() {
-        let (done, unusable) = (State::Finished(Verdict::Pass), State::Unusable(Verdict::Unknown));
+        let done = State::Finished(Verdict::Pass);
+        let unusable = State::Unusable(Verdict::Unknown);
         let changes = [vary::Change::Vary("topic.a.partitions=1,2".into())];
         let states = [done, unusable, done, State::Broken, State::Missing, State::Missing];
         let text = text_with(&changes, &states, false);

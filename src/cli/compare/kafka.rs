@@ -82,7 +82,8 @@ mod tests {
 
     #[test]
     fn a_version_is_a_change_unless_it_varies_already() {
-        let (age, both) = (Change::Vary("a.b=1,2".to_owned()), Change::Vary("cluster.\"kafka\"=3.9.2,4.3.0".to_owned()));
+        let age = Change::Vary("a.b=1,2".to_owned());
+        let both = Change::Vary("cluster.\"kafka\"=3.9.2,4.3.0".to_owned());
         let fixed = Change::Vary("cluster.kafka=4.3.0".to_owned());
         for is_explicit in [true, false] {
             assert_eq!(kafka(is_explicit).with(slice::from_ref(&age)).unwrap(), [fixed.clone(), age.clone()]);

@@ -170,7 +170,8 @@ async fn run_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyho
     if !arguments.quiet {
         super::plan::print_notes(&loaded.warnings);
     }
-    let (source, changes) = (loaded.plan.source, arguments.kafka.with(&arguments.changes.0)?);
+    let source = loaded.plan.source;
+    let changes = arguments.kafka.with(&arguments.changes.0)?;
     let varies_cluster = |change: &&Change| {
         let (Change::Vary(text) | Change::Along(text)) = change;
         text.split(['.', '=']).next().is_some_and(|table| ["cluster", "existing"].contains(&table.trim().trim_matches(['"', '\''])))

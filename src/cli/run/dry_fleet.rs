@@ -38,7 +38,8 @@ impl Preview {
     }
 
     pub(super) fn text(&self, style: Style) -> String {
-        let (mut lines, mut table) = (Vec::new(), Table::new(&["worker", "producers", "requesters", "members"]));
+        let mut lines = Vec::new();
+        let mut table = Table::new(&["worker", "producers", "requesters", "members"]);
         for (counts, worker) in self.workers.iter().zip(1..) {
             table.row([worker].into_iter().chain(*counts).map(|count| grouped(count.into())));
         }

@@ -125,8 +125,8 @@ impl TracePage {
 
     /// The cluster and its brokers in ZooKeeper mode, which has no quorum to show.
     fn zookeeper(&mut self, snapshot: &Picture, zookeeper: &ZooKeeperRow) {
-        let (id, took) =
-            (snapshot.cluster_id.as_deref().unwrap_or("unknown"), span_ms(i64::try_from(snapshot.took_ms).unwrap_or(i64::MAX)));
+        let id = snapshot.cluster_id.as_deref().unwrap_or("unknown");
+        let took = span_ms(i64::try_from(snapshot.took_ms).unwrap_or(i64::MAX));
         self.lines.push(String::new());
         self.lines.push(format!(
             "Cluster {id}: active controller {}, ZooKeeper {}; took {took}",

@@ -106,7 +106,8 @@ impl Project {
 
     /// Starts the other services and waits until they are healthy. With `listens`, the broker's host name resolves to the proxy.
     pub(crate) async fn create(host: &GuestHost, name: &str, spec: &ComposeService, file: &Path, listens: bool) -> Result<Self, String> {
-        let (daemon, file) = (host.daemon(), std::path::absolute(file).map_err(|error| error.to_string())?);
+        let daemon = host.daemon();
+        let file = std::path::absolute(file).map_err(|error| error.to_string())?;
         let compose = Compose::find(daemon.address(), file.parent().unwrap_or(&file)).await?;
         let model = compose.run(&["--file", &file.to_string_lossy(), "--profile", "*", "config", "--format", "json"], "").await?;
         let model: Value = serde_json::from_slice(&model).map_err(|error| format!("Compose printed no valid model: {error}"))?;
@@ -119,7 +120,8 @@ impl Project {
             daemon.client().inspect_image(image).await.map_err(missing)?;
         }
         let cleanup = Cleanup(LastResort::armed(daemon.address(), &run));
-        let (up, private) = (["--project-name", name, "--project-directory", ".", "--file", "-", "up"], private.to_string());
+        let up = ["--project-name", name, "--project-directory", ".", "--file", "-", "up"];
+        let private = private.to_string();
         compose.run(&[&up[..], &["--no-start"]].concat(), &private).await?;
         if !spec.with.is_empty() {
             let others = Vec::from_iter(spec.with.iter().map(String::as_str));

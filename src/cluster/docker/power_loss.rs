@@ -59,7 +59,8 @@ impl DockerCluster {
                 (code, output) => Err(failed(command, code, &output)),
             };
         self.start_container(helper).await?;
-        let (mut cut, mut commands) = (Truncation::default(), Vec::new());
+        let mut cut = Truncation::default();
+        let mut commands = Vec::new();
         for UnflushedTail { recovery_point, first, later } in unflushed::tails(&run("find", unflushed::LISTING).await?, flushed) {
             let mut boundary = BatchBoundary::at(recovery_point);
             if recovery_point > first.base_offset {

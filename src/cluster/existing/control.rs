@@ -194,9 +194,11 @@ async fn run(words: &[String], input: &str, directory: &Path, within: Duration, 
     let (program, arguments) = words.split_first().ok_or("is missing")?;
     let not_started = |error| format!("cannot be started: {error}");
     // Files rather than pipes: a daemon that the command starts may keep them open, and must be able to outlive chaos.
-    let (mut stdin, mut output) = (tempfile::tempfile().map_err(not_started)?, tempfile::tempfile().map_err(not_started)?);
+    let mut stdin = tempfile::tempfile().map_err(not_started)?;
+    let mut output = tempfile::tempfile().map_err(not_started)?;
     stdin.write_all(input.as_bytes()).and_then(|()| stdin.rewind()).map_err(not_started)?;
-    let (out, err) = (output.try_clone().map_err(not_started)?, output.try_clone().map_err(not_started)?);
+    let out = output.try_clone().map_err(not_started)?;
+    let err = output.try_clone().map_err(not_started)?;
     let mut command = Command::new(program);
     // Its own process group keeps the terminal's Ctrl-C from interrupting it half-way.
     command.args(arguments).current_dir(directory).process_group(0).stdin(stdin).stdout(out).stderr(err).kill_on_drop(true);

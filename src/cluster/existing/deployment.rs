@@ -116,7 +116,8 @@ impl ExistingCluster {
     fn act(&self, node: BrokerId, action: NodeAction, grace: Duration) -> Operation<'_, ()> {
         Box::pin(async move {
             let lock = Arc::clone(self.node_locks.get(&node).ok_or(ClusterError::NoSuchNode(node))?).lock_owned().await;
-            let (shared, is_broker) = (Arc::clone(&self.shared), self.is_broker(node));
+            let shared = Arc::clone(&self.shared);
+            let is_broker = self.is_broker(node);
             if action.repair().is_none() {
                 shared.state().repaired_at.insert(node, self.endpoint.clock.now());
             }
@@ -147,7 +148,8 @@ impl ExistingCluster {
         for lock in self.node_locks.values() {
             drop(lock.lock().await);
         }
-        let (mut journal, endpoint) = (self.shared.state().journal.clone(), self.endpoint.with_brokers(&self.survey.listeners()));
+        let mut journal = self.shared.state().journal.clone();
+        let endpoint = self.endpoint.with_brokers(&self.survey.listeners());
         let repaired = repair_nodes(&endpoint, &mut journal).await;
         // The run's client containers carry its label; the nodes' containers do not.
         let removed = match &self.shared.mapping.clients.daemon {

@@ -153,7 +153,8 @@ impl Mapping {
         if self.unverified(targets).len() == targets.len() {
             return Ok(());
         }
-        let (admin, brokers) = (endpoint.admin(survey.listeners()).with_patience(MARKER_TIMEOUT), survey.broker_ids());
+        let admin = endpoint.admin(survey.listeners()).with_patience(MARKER_TIMEOUT);
+        let brokers = survey.broker_ids();
         // Every broker gets a replica. Topic policies often require a replication factor of three.
         let replicas = |first| brokers.iter().cycle().skip(first).take(brokers.len().min(3)).copied().collect();
         let placement = Placement::Assigned((0..brokers.len()).step_by(3).map(replicas).collect());

@@ -188,7 +188,9 @@ impl ExistingRuntime<'_> {
     /// Runs the startup checks without waiting. Missing access to containers or pods is only a warning, since a dry run prints the Role for
     /// it.
     pub(crate) async fn preflight(&self, run: &RunId) -> Preflight {
-        let (survey, mut mapping, mut warnings) = (self.expected, Mapping::default(), Vec::new());
+        let survey = self.expected;
+        let mut mapping = Mapping::default();
+        let mut warnings = Vec::new();
         let checks = async {
             match self.clients().await {
                 Ok(clients) => mapping = self.map(clients, survey).await?,

@@ -78,7 +78,8 @@ impl NodeRepair {
 
     /// Returns whether the node is back. A node that was repaired externally counts, even if this repair fails.
     async fn advance(&mut self, endpoint: &ClusterEndpoint, journal: &Journal, deadline: Moment) -> Result<bool, ClusterError> {
-        let (now, node) = (endpoint.clock.now(), self.node);
+        let now = endpoint.clock.now();
+        let node = self.node;
         let check = || check_rejoined(endpoint, &journal.cluster_id, node, journal.disturbed.contains(&node));
         if now < self.settled_at && check().await.is_ok() {
             return Ok(false);

@@ -78,7 +78,8 @@ impl ClusterEndpoint {
         self.security.prefetch_token().await;
         let admin = &self.admin(Vec::new());
         let request = |server| async move { admin.metadata_of(server, Some(&[])).await.map(|view| (server, view)) };
-        let (mut requests, mut errors) = (self.bootstrap.iter().map(request).collect::<FuturesUnordered<_>>(), Vec::new());
+        let mut requests = self.bootstrap.iter().map(request).collect::<FuturesUnordered<_>>();
+        let mut errors = Vec::new();
         while let Some(response) = requests.next().await {
             match response {
                 Ok(found) => return Ok(found),
@@ -161,7 +162,8 @@ impl Survey {
         ids.dedup();
         let node = |id| {
             let client_listener = self.brokers.iter().find(|broker| broker.id == id).map(|broker| broker.listener.clone());
-            let (is_broker, is_controller) = (client_listener.is_some(), self.voters.contains(&id));
+            let is_broker = client_listener.is_some();
+            let is_controller = self.voters.contains(&id);
             Node { id, is_broker, is_controller, client_listener, relay_listener: None, controller_listener: None, joins_later: false }
         };
         ids.into_iter().map(node).collect()
@@ -198,7 +200,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_silent_bootstrap_server_is_named_within_ten_seconds_and_delays_no_other() {
         let state = shared(2);
-        let (silent, live, clock) = (FakeBroker::start(1, 0, &state).await, FakeBroker::start(2, 0, &state).await, Clock::real());
+        let silent = FakeBroker::start(1, 0, &state).await;
+        let live = FakeBroker::start(2, 0, &state).await;
+        let clock = Clock::real();
         silent.freeze(true);
         let endpoint =
             |bootstrap| ClusterEndpoint { bootstrap, controllers: Vec::new(), security: Security::default(), clock: clock.clone() };

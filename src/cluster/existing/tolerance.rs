@@ -98,7 +98,8 @@ impl Health {
         let fetching = left.clone().filter(|voter| {
             voter.id == quorum.leader || voter.last_fetch_ms.zip(latest_ms).is_some_and(|(own, latest)| latest - own <= FETCH_LAG_MAX_MS)
         });
-        let (all, fetching) = (quorum.voters.len(), fetching.count());
+        let all = quorum.voters.len();
+        let fetching = fetching.count();
         let why = format!("only {fetching} of {all} controllers would remain, so no leader could move");
         match (2 * left.count() > all, 2 * fetching > all) {
             (_, true) => Ok(()),

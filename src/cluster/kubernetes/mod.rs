@@ -117,7 +117,8 @@ impl Kube {
         if missing.is_empty() {
             return Ok(kube);
         }
-        let (namespace, missing) = (&kube.namespace, missing.join(", "));
+        let namespace = &kube.namespace;
+        let missing = missing.join(", ");
         let hint = "`chaos run --dry-run` prints the Role that is needed";
         Err(ClusterError::unusable(format!("missing RBAC permissions in the namespace `{namespace}`: {missing}\n  {hint}")))
     }
@@ -218,7 +219,8 @@ impl Kube {
 
     /// The standard output of a shell script, which may be incomplete. It is empty if the container has no shell.
     async fn shell(&self, pod: &str, container: &str, script: &str) -> Result<String, ClusterError> {
-        let (pods, parameters) = (self.pods(), AttachParams::default().container(container).stderr(false));
+        let pods = self.pods();
+        let parameters = AttachParams::default().container(container).stderr(false);
         let mut process =
             self.with_timeout(format!("run a command in the pod {pod}"), pods.exec(pod, ["sh", "-c", script], &parameters)).await?;
         let mut output = Vec::new();

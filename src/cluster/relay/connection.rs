@@ -126,7 +126,8 @@ impl Connection {
 
     /// Serves a client until both sides have ended.
     pub(super) async fn serve(mut self, mut client: TcpStream) {
-        let (group, mut identifier) = (self.decoder.as_ref().map(|decoder| decoder.group().to_owned()), ClientIdentifier::default());
+        let group = self.decoder.as_ref().map(|decoder| decoder.group().to_owned());
+        let mut identifier = ClientIdentifier::default();
         let fault = if group.is_some() {
             identifier.finish();
             self.links.borrow_and_update().fault(self.broker, group.as_deref())
@@ -181,7 +182,8 @@ impl Session {
                 // The client closed before the broker was reached.
                 return None;
             }
-            let (may_pass, mut links) = (!self.flow.is_black_hole(), self.connection.links.clone());
+            let may_pass = !self.flow.is_black_hole();
+            let mut links = self.connection.links.clone();
             tokio::select! {
                 connected = &mut connecting, if may_pass => {
                     return connected.inspect_err(|error| {
@@ -348,7 +350,9 @@ impl Session {
         if to == Side::Broker && self.connection.decoder.as_ref().and_then(Decoder::gate).is_some() {
             return false;
         }
-        let (now, mut stream, mut has_changed) = (self.now(), Pin::new(stream), false);
+        let now = self.now();
+        let mut stream = Pin::new(stream);
+        let mut has_changed = false;
         while self.directive == Directive::Continue {
             let mut decoder = self.connection.decoder.as_mut().filter(|_| to == Side::Client && !self.flow.is_black_hole());
             let due = match &mut decoder {

@@ -151,7 +151,9 @@ impl Decoder {
                 let _ = triggers.send(Trigger { rule, instance: source.instance.unwrap_or(0), request });
             }
         };
-        let (rules, view, phase) = (&mut faults.rules(), &mut view.borrow_mut(), &|| observer.phase(now, source));
+        let rules = &mut faults.rules();
+        let view = &mut view.borrow_mut();
+        let phase = &|| observer.phase(now, source);
         let outcome = work(&mut self.tap, &mut TapContext { now, view, rules, phase, rng, listener: &mut listener, observe: &mut observe });
         if let Err(CloseReason::Violation(why)) = &outcome {
             observe(ProxyEvent::Violation(why));

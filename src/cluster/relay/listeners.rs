@@ -57,7 +57,8 @@ impl Listeners {
 
     /// The proxy port for a broker's address.
     pub(super) fn port_of(self: &Rc<Self>, node: BrokerId, address: HostPort) -> io::Result<u16> {
-        let (mut advertised, key) = (self.advertised.borrow_mut(), (node, address));
+        let mut advertised = self.advertised.borrow_mut();
+        let key = (node, address);
         if let Some(port) = advertised.get(&key) {
             return Ok(*port);
         }
@@ -82,7 +83,8 @@ impl Listeners {
             Rc::clone(self.shared.sentinels.borrow_mut().entry(target.clone()).or_insert_with(|| Sentinel::spawn(target.clone())));
         let listener = Rc::new(Listener { owner: Rc::clone(self), node, target, port, is_bootstrap, sentinel });
         let retired = if is_bootstrap { CancellationToken::new() } else { self.retired.borrow().clone() };
-        let (faults, host) = (Arc::clone(&self.shared.faults), self.shared.config.host());
+        let faults = Arc::clone(&self.shared.faults);
+        let host = self.shared.config.host();
         spawn_local(async move {
             retired.run_until_cancelled(listener.accept_loop(socket)).await;
             faults.closed_listeners.fetch_add(1, Ordering::Relaxed);
@@ -96,7 +98,8 @@ impl Listeners {
 
 impl Listener {
     async fn accept_loop(self: Rc<Self>, socket: std::net::TcpListener) {
-        let (mut listening, mut accepted) = (TcpListener::from_std(socket), 0);
+        let mut listening = TcpListener::from_std(socket);
+        let mut accepted = 0;
         loop {
             match listening {
                 Ok(listener) => self.accept_until_refused(listener, &mut accepted).await,
@@ -137,7 +140,9 @@ impl Listener {
         let connection = shared.connections.replace(shared.connections.get() + 1);
         let source = ConnectionSource { instance: *instance, connection, node, is_bootstrap: self.is_bootstrap };
         let decoder = Decoder::new(Rc::clone(self), source, retired.borrow().clone());
-        let (target, links, thread) = (self.target.clone(), shared.links.clone(), Rc::clone(&shared.thread));
+        let target = self.target.clone();
+        let links = shared.links.clone();
+        let thread = Rc::clone(&shared.thread);
         let connection = Connection { broker: node, target, links, thread, rng, decoder: Some(decoder) };
         spawn_local(retired.borrow().clone().run_until_cancelled_owned(connection.serve(client)));
     }

@@ -109,8 +109,11 @@ impl Relay {
         }
         let (links, reader) = watch::channel(Arc::new(ClientLinks::default()));
         let (consumers, names) = watch::channel(BTreeSet::new());
-        let (end, refused) = (CancellationToken::new(), Arc::new(AtomicU64::new(0)));
-        let (until, clock, counter) = (end.clone(), clock.clone(), Arc::clone(&refused));
+        let end = CancellationToken::new();
+        let refused = Arc::new(AtomicU64::new(0));
+        let until = end.clone();
+        let clock = clock.clone();
+        let counter = Arc::clone(&refused);
         let work = async move || {
             let thread = Rc::new(ThreadState::new(clock, counter, names));
             let all = LocalSet::new();
@@ -236,7 +239,9 @@ async fn accept_loop(leg: Leg, (socket, mut next): Sockets, links: watch::Receiv
                 let mut rng = ChaCha12Rng::seed_from_u64(seed);
                 rng.set_stream(stream);
                 stream += 1;
-                let (target, links, thread) = (leg.target.into(), links.clone(), Rc::clone(&thread));
+                let target = leg.target.into();
+                let links = links.clone();
+                let thread = Rc::clone(&thread);
                 let connection = Connection { broker: leg.broker, target, links, thread, rng, decoder: None };
                 spawn_local(connection.serve(client));
             }

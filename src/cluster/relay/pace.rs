@@ -71,7 +71,9 @@ mod tests {
 
     #[test]
     fn a_rate_is_shared_and_allows_no_burst() {
-        let (mut lane, pace, start) = (Lane::default(), pace(0, 0, Some(1_000)), Moment(5_000_000));
+        let mut lane = Lane::default();
+        let pace = pace(0, 0, Some(1_000));
+        let start = Moment(5_000_000);
         assert_eq!(lane.reserve(start, 100, &pace), start + ms(100));
         assert_eq!(lane.reserve(start, 50, &pace), start + ms(150), "the second piece waits for the first");
         let later = start + ms(900);

@@ -191,7 +191,10 @@ mod tests {
         fn nothing_is_lost_or_swapped(
             steps in prop::collection::vec((0_u8..5, 1_usize..40, 0_u64..30), 1..120),
         ) {
-            let (mut pipe, mut now, mut sent, mut got) = (Pipe::default(), Moment(1000), Vec::new(), Vec::new());
+            let mut pipe = Pipe::default();
+            let mut now = Moment(1000);
+            let mut sent = Vec::new();
+            let mut got = Vec::new();
             let mut next = 0_u8;
             for (what, count, later) in steps {
                 match what {

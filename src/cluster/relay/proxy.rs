@@ -184,7 +184,10 @@ impl Proxy {
         let ports = config.port.into_iter().chain(std::iter::repeat(0)).take(config.bootstrap.len());
         let servers = ports.map(|port| (config.host(), port)).collect();
         let mut proxy = Self { servers, bootstrap, commands, faults, links: config.links.clone(), refused, end, thread: None };
-        let (clock, faults, refused, end) = (clock.clone(), Arc::clone(&proxy.faults), Arc::clone(&proxy.refused), proxy.end.clone());
+        let clock = clock.clone();
+        let faults = Arc::clone(&proxy.faults);
+        let refused = Arc::clone(&proxy.refused);
+        let end = proxy.end.clone();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let work = move || {
             // Connections end when the sender of their link faults does.

@@ -65,7 +65,8 @@ impl Harness {
     }
 
     async fn with(config: ProxyConfig) -> Self {
-        let (server, violations) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), Arc::new(Violations::default()));
+        let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let violations = Arc::new(Violations::default());
         let config = ProxyConfig { bootstrap: vec![(BrokerId(1), server.local_addr().unwrap().into())], ..config };
         Self {
             proxy: Proxy::start(config, Arc::clone(&violations) as _, &Clock::real()).unwrap(),

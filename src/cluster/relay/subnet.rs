@@ -13,7 +13,8 @@ impl AppSubnet {
     /// From `172.18.0.0/16`. The gateway is the first address by default.
     pub(crate) fn parse(cidr: &str, gateway: Option<&str>) -> Option<Self> {
         let (base, bits) = cidr.split_once('/')?;
-        let (base, bits) = (base.parse::<Ipv4Addr>().ok()?, bits.parse::<u32>().ok().filter(|bits| (1..32).contains(bits))?);
+        let base = base.parse::<Ipv4Addr>().ok()?;
+        let bits = bits.parse::<u32>().ok().filter(|bits| (1..32).contains(bits))?;
         let gateway = gateway.and_then(|gateway| gateway.parse().ok()).unwrap_or(Ipv4Addr::from_bits(base.to_bits() | 1));
         Some(Self { gateway, mask: u32::MAX << (32 - bits) })
     }

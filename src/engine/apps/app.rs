@@ -52,7 +52,9 @@ pub(super) struct App {
 
 impl App {
     pub(super) fn new(spec: AppSpec, wire: Wire, env: LaunchEnv, output: &Path, clock: &Clock, runtime: &Handle) -> Self {
-        let (size, supervisors, launches) = (spec.count.into(), Mutex::default(), AtomicU32::new(0));
+        let size = spec.count.into();
+        let supervisors = Mutex::default();
+        let launches = AtomicU32::new(0);
         Self { spec, wire, env, output: output.to_owned(), clock: clock.clone(), runtime: runtime.clone(), supervisors, size, launches }
     }
 
@@ -86,7 +88,8 @@ impl App {
     async fn supervise(self: Arc<Self>, instance: u32, started: Reply, acts: mpsc::Receiver<(Act, Reply)>) {
         let mut output =
             OutputLog::new(self.output.join(format!("{}-{instance}.log", self.spec.name)), self.env.secrets(&self.spec.program));
-        let (mut on_exit, launch) = (Vec::new(), self.launches.fetch_add(1, Ordering::Relaxed));
+        let mut on_exit = Vec::new();
+        let launch = self.launches.fetch_add(1, Ordering::Relaxed);
         let launched = match self.wire.bootstrap(Some(instance)) {
             Ok(bootstrap) => {
                 AppProcess::launch(&self.spec, &self.env, (instance, launch), &bootstrap).await.map_err(|error| error.to_string())

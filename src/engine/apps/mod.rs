@@ -63,7 +63,8 @@ struct Apps<'a> {
 
 /// The applications, and then the flows, checks and helpers around them.
 pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
-    let (shared, mut workloads) = (Arc::<SharedState>::default(), Workloads::new());
+    let shared = Arc::<SharedState>::default();
+    let mut workloads = Workloads::new();
     if !plan.apps.is_empty() {
         let (not_ready, launched, thread, projects) = Default::default();
         workloads.push(Ok(Box::new(Apps { plan, not_ready, shared: Arc::clone(&shared), launched, thread, projects })));
@@ -163,7 +164,8 @@ impl Workload for Apps<'_> {
         Box::pin(async move {
             for (index, spec) in self.plan.apps.iter().enumerate() {
                 let Some((compose, host)) = spec.compose.as_ref().zip(context.cluster.guests()) else { continue };
-                let (name, file) = (Project::name(context.run, index), self.plan.directory().join(&compose.file));
+                let name = Project::name(context.run, index);
+                let file = self.plan.directory().join(&compose.file);
                 let project = Project::create(&host, &name, compose, &file, spec.listen.is_some()).await;
                 lock(&self.projects).insert(index, Arc::new(project.map_err(|reason| failed(spec, reason, false))?));
             }
@@ -173,7 +175,8 @@ impl Workload for Apps<'_> {
 
     fn prepare<'a>(&'a self, context: SetupContext<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
         Box::pin(async move {
-            let (first, output) = (&self.plan.apps[0], context.folder.join(OUTPUT));
+            let first = &self.plan.apps[0];
+            let output = context.folder.join(OUTPUT);
             let thread =
                 TaskThread::start("chaos-apps").map_err(|error| failed(first, format!("cannot start a thread: {error}"), false))?;
             let mut apps = Vec::new();
@@ -218,7 +221,9 @@ impl Workload for Apps<'_> {
         let thread =
             lock(&self.thread).take().ok_or_else(|| failed(&self.plan.apps[0], "it was started before it was prepared".to_owned(), false));
         let wires = self.launched().iter().map(|app| app.wire.clone()).collect();
-        let (apps, shared, settle) = (self.launched().to_vec(), Arc::clone(&self.shared), self.plan.effects.settle);
+        let apps = self.launched().to_vec();
+        let shared = Arc::clone(&self.shared);
+        let settle = self.plan.effects.settle;
         let running = thread.map(|thread| RunningApps { apps, shared, settle, clock: context.clock.clone(), _thread: thread });
         Box::pin(async { Ok(wire::observed(Box::new(running?), wires, context)) })
     }

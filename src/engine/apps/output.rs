@@ -164,7 +164,8 @@ mod tests {
     fn output_is_bounded_masked_and_keeps_its_end() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("app-0.log");
-        let (mut output, mut lines) = (OutputLog::new(path.clone(), vec!["hunter2".to_owned()]), 0);
+        let mut output = OutputLog::new(path.clone(), vec!["hunter2".to_owned()]);
+        let mut lines = 0;
         let noise = GuestOutput::Out(format!("{}\n", "x".repeat(100_000)).into());
         (0..200).for_each(|_| output.write(Moment(0), &noise, |_| lines += 1));
         for chunk in ["\x1b[31mpassword hun", "ter2\x07\r\nno line end"] {

@@ -121,13 +121,16 @@ pub(in crate::engine) fn check_program(spec: &Program, plan_directory: &Path) ->
 
 /// Replaces the placeholders.
 fn substituter<'a>(env: &'a LaunchEnv, instance: u32, bootstrap: &[HostPort]) -> impl Fn(&str) -> String + use<'a> {
-    let (servers, instance) = (joined(bootstrap, ","), instance.to_string());
+    let servers = joined(bootstrap, ",");
+    let instance = instance.to_string();
     move |text| text.replace("{bootstrap}", &servers).replace("{instance}", &instance).replace("{prefix}", &env.prefix)
 }
 
 /// The variables of an instance, and its command, with the placeholders filled in.
 fn invocation(spec: &Program, env: &LaunchEnv, instance: u32, bootstrap: &[HostPort]) -> (Vec<(String, String)>, Vec<String>) {
-    let (substitute, servers, instance) = (substituter(env, instance, bootstrap), joined(bootstrap, ","), instance.to_string());
+    let substitute = substituter(env, instance, bootstrap);
+    let servers = joined(bootstrap, ",");
+    let instance = instance.to_string();
     let mut own = vec![("CHAOS_INSTANCE", instance.as_str()), ("CHAOS_RUN_ID", &env.run)];
     own.extend((!bootstrap.is_empty()).then_some(("KAFKA_BOOTSTRAP_SERVERS", servers.as_str())));
     own.extend(env.project_name.as_deref().map(|name| ("COMPOSE_PROJECT_NAME", name)));

@@ -43,7 +43,8 @@ pub(super) async fn settle(apps: &[Arc<App>], clock: &Clock, within: Duration) -
     let mut busy_at = began;
     loop {
         let now = clock.now();
-        let (waited, is_busy) = (now.since(began), |age| apps.iter().any(|app| app.wire.tracker().is_busy(now, age)));
+        let waited = now.since(began);
+        let is_busy = |age| apps.iter().any(|app| app.wire.tracker().is_busy(now, age));
         if is_busy(None) {
             busy_at = now;
         }

@@ -49,7 +49,8 @@ pub(super) async fn run(spec: &CheckSpec, mut command: Command, reader: &Committ
 async fn inputs_file(spec: &CheckSpec, reader: &CommittedReader, context: InputContext<'_>) -> Result<NamedTempFile, String> {
     let unwritable = |error: io::Error| format!("the file of its inputs cannot be written: {error}");
     let file = tempfile::Builder::new().prefix("chaos-inputs-").suffix(".jsonl").tempfile().map_err(unwritable)?;
-    let (mut out, mut written) = (BufWriter::new(file.as_file()), Ok(()));
+    let mut out = BufWriter::new(file.as_file());
+    let mut written = Ok(());
     for topic in &spec.topics {
         let readers = Readers::of(topic, None, context.readings, |_| true);
         let mut write = |partition: &TopicPartition, entry: &RecordEntry<'_>| {

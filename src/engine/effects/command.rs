@@ -98,7 +98,9 @@ impl Command {
             Until::Stop(stop) => (Duration::MAX, Some(stop)),
         };
         let stop = async { if let Some(stop) = stop { stop.await } else { std::future::pending().await } };
-        let (mut stop, mut deadline, mut was_stopped) = (std::pin::pin!(stop), Box::pin(sleep(within)), false);
+        let mut stop = std::pin::pin!(stop);
+        let mut deadline = Box::pin(sleep(within));
+        let mut was_stopped = false;
         let exit = loop {
             tokio::select! {
                 Some(chunk) = chunks.next() => if let Err(reason) = take(chunk) { return (Err(reason), was_stopped) },
@@ -126,7 +128,9 @@ impl Command {
 
     /// Passes each line of standard output on, with its number. Only standard error is logged.
     pub(super) async fn lines(&self, within: Duration, bytes_max: u64, on_line: &mut (dyn FnMut(u64, &[u8]) + Send)) -> CommandExit {
-        let (mut partial, mut number, mut bytes) = (Vec::new(), 1, 0);
+        let mut partial = Vec::new();
+        let mut number = 1;
+        let mut bytes = 0;
         let mut read = |chunk: &GuestOutput| {
             let GuestOutput::Out(chunk) = chunk else { return Ok(true) };
             bytes += chunk.len() as u64;

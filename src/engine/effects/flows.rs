@@ -89,7 +89,8 @@ fn gap(topic: &TopicName, read: Result<Extent, String>) -> Option<String> {
 
 pub(super) async fn check(setup: FlowSetup, reader: &CommittedReader, sink: Option<&Command>, progress: Progress<'_>) -> FlowOutcome {
     let spec = &setup.spec.clone();
-    let (mut check, mut counter) = (FlowCheck::new(setup), Counter::new(spec, &spec.from, progress));
+    let mut check = FlowCheck::new(setup);
+    let mut counter = Counter::new(spec, &spec.from, progress);
     let mut take = |partition: &TopicPartition, entry: &RecordEntry<'_>| {
         counter.count();
         check.input(partition, entry)

@@ -64,7 +64,8 @@ struct CommandContext {
 
 impl CommandContext {
     fn command(&self, log: &str, program: &Program) -> Command {
-        let (log, env) = (self.output.join(format!("{log}.log")), Arc::clone(&self.env));
+        let log = self.output.join(format!("{log}.log"));
+        let env = Arc::clone(&self.env);
         Command { program: program.clone(), env, bootstrap: Vec::new(), log, clock: self.clock.clone() }
     }
 }
@@ -109,14 +110,13 @@ impl<'a> Effects<'a> {
         let is_fed = |topic: &TopicName| self.plan.producers.iter().any(|group| group.topics.contains(topic));
         let is_end = |topic: &TopicName| is_fed(topic) || [spec.output_topic(), spec.dead_letter.as_ref()].contains(&Some(topic));
         let readers = Readers::of(&spec.from, spec.app.as_deref(), &lock(&self.shared.readings), is_end);
-        let (apps, began) = (self.apps_of(spec, &readers.apps), commands.clock.now());
-        let (origin_ms, stale) =
-            (commands.clock.unix_us_of(facts.origin()) / 1_000, lock(&self.stale).remove(&spec.name).unwrap_or_default());
+        let apps = self.apps_of(spec, &readers.apps);
+        let began = commands.clock.now();
+        let origin_ms = commands.clock.unix_us_of(facts.origin()) / 1_000;
+        let stale = lock(&self.stale).remove(&spec.name).unwrap_or_default();
         let setup = FlowSetup { spec: spec.clone(), seed: self.plan.seed, origin_ms, readers, stale };
-        let (sink, reader) = (
-            spec.command().map(|program| commands.command(&spec.name, program)),
-            CommittedReader { stall_timeout: spec.within, ..reader.clone() },
-        );
+        let sink = spec.command().map(|program| commands.command(&spec.name, program));
+        let reader = CommittedReader { stall_timeout: spec.within, ..reader.clone() };
         let outcome = flows::check(setup, &reader, sink.as_ref(), progress).await;
         let result = flows::result(spec, apps, outcome, millis(commands.clock.now().since(began)));
         emit(facts, &commands.clock, RunEvent::Flow(Box::new(result)));
@@ -136,8 +136,8 @@ impl<'a> Effects<'a> {
             Ok(proxy) => proxy,
             Err(error) => return CommandResult::unknown(CommandKind::Check, &spec.name, format!("could not get its proxy: {error}")),
         };
-        let (command, readings) =
-            (Command { bootstrap, ..commands.command(&spec.name, &spec.program) }, lock(&self.shared.readings).clone());
+        let command = Command { bootstrap, ..commands.command(&spec.name, &spec.program) };
+        let readings = lock(&self.shared.readings).clone();
         let namespace = self.plan.namespace.as_deref().unwrap_or_default();
         checks::run(spec, command, reader, checks::InputContext { seed: self.plan.seed, namespace, readings: &readings }).await
     }
@@ -168,11 +168,13 @@ impl Workload for Effects<'_> {
 
     fn set_up<'b>(&'b self, context: SetupContext<'b>) -> BoxFuture<'b, Result<(), EngineError>> {
         Box::pin(async move {
-            let (output, of_run) = (context.folder.join(OUTPUT), |error| failed(&self.plan.name, error, false));
+            let output = context.folder.join(OUTPUT);
+            let of_run = |error| failed(&self.plan.name, error, false);
             if self.plan.effects.programs().next().is_some() {
                 std::fs::create_dir_all(&output).map_err(of_run)?;
             }
-            let (env, thread) = (Arc::new(LaunchEnv::of(self.plan, context)), TaskThread::start("chaos-helpers").map_err(of_run)?);
+            let env = Arc::new(LaunchEnv::of(self.plan, context));
+            let thread = TaskThread::start("chaos-helpers").map_err(of_run)?;
             let commands = self.commands.get_or_init(|| CommandContext { env, output, clock: context.clock.clone(), thread });
             self.start_helpers(|role| matches!(role, HelperRole::Service(_)), &self.services).await?;
             for spec in &self.plan.effects.flows {

@@ -51,7 +51,8 @@ impl Records {
         now: Moment,
         due: Moment,
     ) -> Result<(Record<'a>, Extras<'a>), Failure> {
-        let (topic, due_us) = (&topics[self.topic_index(topics)], due.micros_from(self.steady));
+        let topic = &topics[self.topic_index(topics)];
+        let due_us = due.micros_from(self.steady);
         let (key, value, extras) = match &mut self.source {
             RecordSource::Binary(payload, keys) => {
                 let key = keys.as_mut().map(|keys| keys.key(self.sequence / topics.len() as u64));

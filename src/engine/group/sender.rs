@@ -201,7 +201,8 @@ impl<M: ClientFactory> Sender<M> {
 
     /// The same, but withdraws the record at `deadline`. It has then never entered the client.
     async fn send_blocking_until(&mut self, deadline: Instant, on: BlockedOn, tag: RecordTag, wait: Duration) {
-        let (sent_at, due) = (tag.sent_at, mark::due(tag.mark));
+        let sent_at = tag.sent_at;
+        let due = mark::due(tag.mark);
         let topic = self.records.topic_index(&self.group.spec.topics);
         if tokio::time::timeout_at(deadline, self.send_blocking(on, sent_at, due)).await.is_ok() {
             return;

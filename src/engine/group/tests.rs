@@ -70,7 +70,9 @@ impl ClientFactory for Fakes {
     fn create(&self, client_id: &str, _seed: u64, recorder: Arc<ClientRecorder>) -> Fake {
         self.created.lock().unwrap().insert(client_id.to_owned(), self.clock.now());
         let behaviour = self.behaviours.get(client_id).cloned().unwrap_or_else(|| watch::channel(Behaviour::Acknowledges).1);
-        let (values, in_flight, closed_count) = (Arc::clone(&self.values), Arc::default(), Arc::clone(&self.closed));
+        let values = Arc::clone(&self.values);
+        let in_flight = Arc::default();
+        let closed_count = Arc::clone(&self.closed);
         Fake { clock: self.clock.clone(), behaviour, closed: watch::channel(false).0, observer: recorder, values, in_flight, closed_count }
     }
 }
@@ -176,7 +178,9 @@ impl Harness {
         let start = clock.now();
         let (facts, source) = sink::channel(start + Duration::from_secs(1), 0, 100_000);
         let (behaviours, receivers): (Vec<_>, Vec<_>) = (0..2).map(|_| watch::channel(Behaviour::Acknowledges)).unzip();
-        let (created, values, closed) = (Arc::default(), Arc::default(), Arc::<AtomicUsize>::default());
+        let created = Arc::default();
+        let values = Arc::default();
+        let closed = Arc::<AtomicUsize>::default();
         let fakes = Fakes {
             clock: clock.clone(),
             behaviours: receivers.into_iter().enumerate().map(|(index, behaviour)| (format!("g-{index}"), behaviour)).collect(),
@@ -397,7 +401,8 @@ async fn a_client_is_created_when_its_first_record_is_due() {
     let mut group = open(2.0);
     group.active = Active { from: Duration::from_secs(2), until: Some(Duration::from_secs(3)) };
     let harness = Harness::start(&group);
-    let (created, start) = (Arc::clone(&harness.created), harness.start);
+    let created = Arc::clone(&harness.created);
+    let start = harness.start;
     harness.until(1_999).await;
     assert!(created.lock().unwrap().is_empty());
     harness.until(3_500).await;
@@ -415,7 +420,8 @@ async fn producers_start_one_after_the_other_over_the_ramp_whatever_their_load()
         (group.count, group.ramp) = (2, Duration::from_secs(4));
         group.active = Active { from: Duration::from_secs(1), until: Some(Duration::from_secs(5)) };
         let harness = Harness::start(&group);
-        let (created, start) = (Arc::clone(&harness.created), harness.start);
+        let created = Arc::clone(&harness.created);
+        let start = harness.start;
         harness.until(6_000).await;
         let reported = harness.finish(Duration::from_secs(1)).await;
         let created: Vec<u128> = created.lock().unwrap().values().map(|at| at.since(start).as_millis()).collect();

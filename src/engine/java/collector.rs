@@ -171,7 +171,8 @@ impl LineCollector {
                 for (index, to) in changes {
                     let cached = state.cached.get_mut(index).ok_or_else(|| unknown("topic", index))?;
                     let from = std::mem::replace(cached, to);
-                    let (topic, node) = (group.topics[index].clone(), state.last_node);
+                    let topic = group.topics[index].clone();
+                    let node = state.last_node;
                     let topic_id = None;
                     state.recorder.event(at, &ClientEvent::PartitionCountChanged { topic, topic_id, from, to, node, update_version });
                 }

@@ -128,7 +128,8 @@ async fn prepare(group: &ProducerGroup, transactions: Option<&TransactionConfig>
         Err(error) => {
             // Report the original error. A leftover container is removed with the run.
             let _ = remover.remove().await;
-            let (group, source) = (group.name.clone(), Box::new(error));
+            let group = group.name.clone();
+            let source = Box::new(error);
             Err(if matches!(*source, DriverError::Rejected(_)) {
                 EngineError::Config { group, source }
             } else {

@@ -70,7 +70,9 @@ impl Supply {
 
     /// The next lines, for the producers in turn. Empty if each has enough.
     pub(super) fn lines(&mut self) -> String {
-        let (mut text, now, bytes_max) = (String::new(), self.clock.now(), AHEAD_BYTES_MAX / self.producers.len() as u64);
+        let mut text = String::new();
+        let now = self.clock.now();
+        let bytes_max = AHEAD_BYTES_MAX / self.producers.len() as u64;
         loop {
             let before = text.len();
             for producer in &mut self.producers {

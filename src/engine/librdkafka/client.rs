@@ -173,7 +173,8 @@ impl SharedClient {
         // Only this thread and the polling thread hold the client.
         let is_abandoned = &|| Arc::strong_count(&self) <= 2;
         let is_closing = &|| self.is_closing.load(Ordering::Acquire) || is_abandoned();
-        let (recorder, clock) = (&*self.recorder, &self.clock);
+        let recorder = &*self.recorder;
+        let clock = &self.clock;
         match created {
             Ok(producer) => transactions.run(&transactions::ClientParts { producer, recorder, clock, is_closing, is_abandoned }),
             Err(failure) => transactions.fail(failure.clone()),

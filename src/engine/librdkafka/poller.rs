@@ -72,7 +72,8 @@ impl Drop for Pollers {
 
 fn run(inbox: &Inbox, clock: &Clock) {
     let mut clients: Vec<Arc<SharedClient>> = Vec::new();
-    let (mut polled_at, mut longest) = (clock.now(), Duration::ZERO);
+    let mut polled_at = clock.now();
+    let mut longest = Duration::ZERO;
     loop {
         let is_closed = inbox.is_closed.load(Ordering::Acquire);
         clients.append(&mut lock(&inbox.arrived));

@@ -62,7 +62,9 @@ async fn run(group: &ProducerGroup, load: Duration, mut is_done: impl FnMut(&[Gr
     let context = EngineContext { bootstrap: vec![closed], ..fixtures::context(&clock, start, facts) };
     let handle = LibrdkafkaEngine.start(group, &context).await.unwrap();
     handle.stop_sending(start + load);
-    let (mut seconds, mut totals, mut errors) = (Vec::new(), Vec::new(), BTreeMap::new());
+    let mut seconds = Vec::new();
+    let mut totals = Vec::new();
+    let mut errors = BTreeMap::new();
     let mut take = |fact, seconds: &mut Vec<_>| match fact {
         Fact::Second(second) => seconds.push(*second),
         Fact::ProducerTotals { totals: of_one, .. } => totals.push(of_one),
@@ -123,7 +125,9 @@ fn time_and_sleeps_of(name: &str) -> (u64, u64) {
 async fn polling_an_idle_client_sleeps_and_does_not_spin() {
     let mut group = group(&[]);
     (group.name, group.count) = ("alone".to_owned(), 1);
-    let (mut first, mut time_us, mut sleeps) = (None, 0, 0);
+    let mut first = None;
+    let mut time_us = 0;
+    let mut sleeps = 0;
     let has_slept = |_: &[GroupSecond]| {
         let now = time_and_sleeps_of("poll-0-alone");
         let before = first.get_or_insert(now);

@@ -56,7 +56,8 @@ impl Transactions {
             State::Busy => Err(TrySendError::WouldBlock(BlockedOn::Metadata)),
             State::Ended(failure) => Err(TrySendError::Failed(failure.clone())),
             State::Open(open) => send().map(|()| {
-                let (number, outcome) = (u32::try_from(number).unwrap_or(u32::MAX), TransactionOutcome::Indeterminate);
+                let number = u32::try_from(number).unwrap_or(u32::MAX);
+                let outcome = TransactionOutcome::Indeterminate;
                 let (_, open) = open.get_or_insert((now, Transaction { first: number, last: number, records: 0, outcome, duration_us: 0 }));
                 (open.last, open.records) = (number, open.records + 1);
             }),

@@ -150,7 +150,8 @@ impl Groups<'_> {
         } else {
             (Launcher::local(), Access::librdkafka_properties)
         };
-        let (mut bootstrap, mut access) = (load_bootstrap(cluster.nodes()), cluster.access());
+        let mut bootstrap = load_bootstrap(cluster.nodes());
+        let mut access = cluster.access();
         if let Some(own) = &spec.bootstrap {
             bootstrap = super::bootstrap::resolve(own, cluster.nodes()).map_err(|error| failed(spec, format!("`bootstrap`: {error}")))?;
         }
@@ -190,7 +191,8 @@ impl Groups<'_> {
 }
 
 async fn wait_until_stable(group: &Group) -> Result<(), String> {
-    let (began, within) = (group.clock.now(), FORM_TIMEOUT + Duration::from_secs(2) * group.spec.count + group.spec.on_assign * 4);
+    let began = group.clock.now();
+    let within = FORM_TIMEOUT + Duration::from_secs(2) * group.spec.count + group.spec.on_assign * 4;
     while let Err(reason) = group.stable_since(began) {
         if let Some(failure) = &group.tracker().failure {
             return Err(failure.describe(&group.spec.name));

@@ -98,7 +98,8 @@ impl Partition {
         };
         let part = |end: Moment| end.min(until).micros_from(from).max(0);
         let unavailable_us = part(if self.ends(until).is_some() { self.unavailable_until } else { until });
-        let (partition, blocked_us) = (partition.clone(), part(self.blocked_until));
+        let partition = partition.clone();
+        let blocked_us = part(self.blocked_until);
         Some(Pause { partition, for_us: part(until), unavailable_us, blocked_us, busy_us: 0, was_polling: false, resumed: true })
     }
 

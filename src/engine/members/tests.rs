@@ -23,7 +23,10 @@ fn partition() -> TopicPartition {
 /// Two running members, of which the first owns the only partition.
 fn tracker() -> GroupTracker {
     let (config, process, on_assign, output, transaction) = Default::default();
-    let (name, topics, engine, commit) = ("g".to_owned(), vec!["t".into()], EngineKind::Librdkafka, Commit::Auto);
+    let name = "g".to_owned();
+    let topics = vec!["t".into()];
+    let engine = EngineKind::Librdkafka;
+    let commit = Commit::Auto;
     let spec = GroupSpec { name, count: 2, topics, engine, config, process, on_assign, commit, output, transaction, bootstrap: None };
     let mut tracker = GroupTracker::new(spec, &[partition()], Duration::from_millis(500));
     for member in 0..2 {
@@ -134,7 +137,8 @@ fn a_transaction_that_stays_open_blocks_until_the_end() {
 
 #[test]
 fn a_group_is_not_stable_while_it_lists_a_killed_process() {
-    let (mut tracker, before) = (tracker(), [("a", "g-0"), ("b", "g-1")]);
+    let mut tracker = tracker();
+    let before = [("a", "g-0"), ("b", "g-1")];
     assert_eq!([100, 800].map(|ms| tracker.lists(ms, &before).is_ok()), [false, true]);
     tracker.set_state(at(900), 0, ProcessState::Exited);
     let successor = tracker.add_process(at(900), 0);
@@ -148,7 +152,8 @@ fn a_group_is_not_stable_while_it_lists_a_killed_process() {
 
 #[test]
 fn output_survives_split_invalid_and_endless_lines() {
-    let (mut output, mut times) = (OutputParser::default(), Vec::new());
+    let mut output = OutputParser::default();
+    let mut times = Vec::new();
     let mut feed = |ms, text: &str| output.events(at(ms), text.as_bytes(), |at, _| times.push(at));
     assert_eq!(feed(10, "{\"name\":\"heartbeat\",\"clockUs\":0}\r\n\n{\"name\":\"heart"), Ok(()));
     let error = feed(900, "beat\",\"clockUs\":5000}\n\x1b[31mboom\n{\"name\":\"heartbeat\"}\n").unwrap_err();

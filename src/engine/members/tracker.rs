@@ -216,8 +216,10 @@ impl GroupTracker {
     }
 
     fn consumed(&mut self, at: Moment, process: usize, range: &Consumed) {
-        let (name, steady) = (range.name(), self.steady.unwrap_or(at));
-        let (end, at_us) = (range.max_offset + 1, at.micros_from(steady));
+        let name = range.name();
+        let steady = self.steady.unwrap_or(at);
+        let end = range.max_offset + 1;
+        let at_us = at.micros_from(steady);
         let count = end.abs_diff(range.min_offset);
         self.measure(at_us, count, range);
         let is_foreign = self.partition(at, &name).assigned.is_some_and(|(owner, since)| owner != process && at > since + CLOCK_TOLERANCE);
@@ -382,7 +384,8 @@ impl GroupTracker {
         let committed_lag =
             self.lag(now, |partition| partition.committed.unwrap_or(0)).filter(|_| now.since(self.committed_at) <= STALE_AFTER);
         let running = self.processes.iter().filter(|process| process.state == ProcessState::Running);
-        let (lag, from_followers) = (self.lag(now, |partition| partition.position), running.map(|process| process.from_followers).sum());
+        let lag = self.lag(now, |partition| partition.position);
+        let from_followers = running.map(|process| process.from_followers).sum();
         self.events.push((now, GroupEvent::Sample(Sample { lag, committed_lag, from_followers, ..std::mem::take(&mut self.sample) })));
     }
 
@@ -422,8 +425,10 @@ impl GroupTracker {
         self.events.extend(self.spec.transaction.map(|_| (now, GroupEvent::Transactions(self.transactions))));
         let history = |(name, partition): (&TopicPartition, &mut Partition)| {
             let last = partition.processed.into_iter().chain(partition.assigned).map(|(_, at)| at).max().unwrap_or(now);
-            let (committed, position) = (partition.committed.map(i64::unsigned_abs), partition.position.unsigned_abs());
-            let (segments, last_us) = (std::mem::take(&mut partition.segments), last.micros_from(self.steady.unwrap_or(now)));
+            let committed = partition.committed.map(i64::unsigned_abs);
+            let position = partition.position.unsigned_abs();
+            let segments = std::mem::take(&mut partition.segments);
+            let last_us = last.micros_from(self.steady.unwrap_or(now));
             (name.clone(), PartitionHistory { segments, committed, position, last_us })
         };
         GroupHistory {

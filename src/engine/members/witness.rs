@@ -18,7 +18,8 @@ impl Witness {
     ///
     /// On a reused cluster, members of an earlier run can remain until their sessions expire. The ID then gets a suffix.
     pub(super) async fn establish(&self, name: &str, partitions: &[TopicPartition]) -> Result<String, AdminError> {
-        let (deadline, mut number) = (self.clock.now() + COORDINATOR_TIMEOUT, 1);
+        let deadline = self.clock.now() + COORDINATOR_TIMEOUT;
+        let mut number = 1;
         loop {
             let id = if number == 1 { name.to_owned() } else { format!("{name}+{number}") };
             match self.claim(&id, partitions).await {

@@ -179,7 +179,8 @@ impl ClientRecorder {
     /// Records a partition count change in a third-party client's cache.
     #[cfg(feature = "librdkafka")]
     pub(crate) fn partition_count(&self, at: Moment, topic: &TopicName, from: u32, to: u32) {
-        let (group, topic) = (self.group.name.clone(), topic.clone());
+        let group = self.group.name.clone();
+        let topic = topic.clone();
         let (topic_id, node, reason, update_version) = (None, None, None, None);
         let fact = Fact::PartitionCount { group, producer: self.first, topic, topic_id, from, to, node, reason, update_version };
         self.group.facts.emit(at, fact);
@@ -221,7 +222,8 @@ impl ClientRecorder {
 
     fn pair_fact(&self, producer: ProducerIndex, topic: &TopicName, partition: PartitionIndex, fact: PairFact) -> Fact {
         let us = |at| self.group.facts.time_us(at);
-        let (group, topic) = (self.group.name.clone(), topic.clone());
+        let group = self.group.name.clone();
+        let topic = topic.clone();
         match fact {
             PairFact::Gap { last_ok, first_due, first_error, first_ok } => Fact::Gap {
                 group,
@@ -369,7 +371,8 @@ impl ClientRecorder {
         records: &[RecordTag],
     ) -> Option<Fact> {
         let due_us = self.group.facts.time_us(mark::due(records.first()?.mark));
-        let (group, topic) = (self.group.name.clone(), delivery.topic.clone());
+        let group = self.group.name.clone();
+        let topic = delivery.topic.clone();
         Some(Fact::DeliveredAfterChange { group, producer, topic, partition: delivery.partition, node, due_us })
     }
 

@@ -100,7 +100,8 @@ impl Lifecycle {
                 }
                 let reason = self.request.map(|request| request.reason).or(self.last_reason);
                 let reason = node.and(reason).map(|reason| REASONS[reason_index(reason).0].to_owned());
-                let (topic, update_version) = (topic.clone(), *update_version);
+                let topic = topic.clone();
+                let update_version = *update_version;
                 Some(Fact::PartitionCount {
                     group: group(),
                     producer,

@@ -269,7 +269,8 @@ mod tests {
     }
 
     fn play(script: &[ScriptStep], end: u64) -> Vec<PairFact> {
-        let (mut pair, mut facts) = (Pair::default(), Vec::new());
+        let mut pair = Pair::default();
+        let mut facts = Vec::new();
         for step in script {
             match *step {
                 Ok(at, dues) => pair.ok(ms(at), dues.iter().copied().map(ms), &mut facts),
@@ -283,7 +284,8 @@ mod tests {
 
     #[test]
     fn the_oldest_open_outage_is_settled_at_the_limit() {
-        let (mut pair, mut facts) = (Pair::default(), Vec::new());
+        let mut pair = Pair::default();
+        let mut facts = Vec::new();
         let open = |at: u64| OpenOutage { before: Run::default(), first_due: Some(ms(at)), first_error: None, first_ok: ms(at + 900) };
         for outage in 0..=MAX_OPEN as u64 {
             assert_eq!(facts.len(), 0);
@@ -349,7 +351,8 @@ mod tests {
 
     #[test]
     fn an_ack_on_any_partition_ends_the_outage_of_unpartitioned_records() {
-        let (mut pair, mut facts) = (Pair::default(), Vec::new());
+        let mut pair = Pair::default();
+        let mut facts = Vec::new();
         pair.bad([ms(10)].into_iter(), &mut facts);
         pair.served(ms(900), None, &mut facts);
         pair.served(ms(950), None, &mut facts);
@@ -360,7 +363,10 @@ mod tests {
         /// For any delivery order, every acknowledged record is in exactly one run, runs do not overlap, and gaps lie between them.
         #[test]
         fn every_acknowledged_record_is_in_exactly_one_run(steps in prop::collection::vec((0_u64..400, prop::collection::vec(0_u64..600, 1..4), 0_u8..4), 1..60)) {
-            let (mut pair, mut facts, mut at, mut oks) = (Pair::default(), Vec::new(), 1_000, 0);
+            let mut pair = Pair::default();
+            let mut facts = Vec::new();
+            let mut at = 1_000;
+            let mut oks = 0;
             for (wait, ages, kind) in steps {
                 at += wait;
                 let dues: Vec<Moment> = ages.iter().map(|age| ms(at - age)).collect();

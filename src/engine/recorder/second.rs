@@ -99,7 +99,8 @@ impl SecondReporter {
         (self.reported.sent, self.reported.due) = (sent, due);
         row.in_flight = sent.saturating_sub(self.reported.ok + self.reported.failed + self.reported.indeterminate);
         let (stalled_pairs, overdue) = self.sample_clients(now, clients, &mut row);
-        let (is_idle, sent_after) = (at < self.active_from || at >= end, self.sent_after);
+        let is_idle = at < self.active_from || at >= end;
+        let sent_after = self.sent_after;
         self.group.ledger.service.report(&self.group.name, GroupService { at: Some(at), is_idle, stalled_pairs, overdue, sent_after });
         self.sent_after = self.previous.replace(at).filter(|_| row.counts.sent > 0 && !clients.is_empty()).or(sent_after);
         lock(&self.group.record_errors).flush(&self.group.name, &self.group.facts);

@@ -33,7 +33,8 @@ pub(super) struct Requester {
 
 impl Requester {
     pub(super) fn new(group: Arc<GroupState>, index: u32) -> Self {
-        let (client_id, due_times) = (format!("{}-{index}", group.spec.name), group.due_times(index));
+        let client_id = format!("{}-{index}", group.spec.name);
+        let due_times = group.due_times(index);
         // Each starts with a different broker, so that a group spreads over all of them.
         Self { group, client_id, due_times, broker: index as usize, connection: None, backoff: BACKOFF, is_behind: false }
     }

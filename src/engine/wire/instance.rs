@@ -142,7 +142,8 @@ impl Instance {
 
     fn partition_count(&self, at: Moment, topic: &TopicName, from: u32, node: Option<BrokerId>, outbox: &mut Outbox) {
         let (Some((topic_id, to)), (group, producer)) = (self.topics.get(topic).copied(), self.identity(outbox)) else { return };
-        let (topic, update_version) = (topic.clone(), Some(self.version));
+        let topic = topic.clone();
+        let update_version = Some(self.version);
         outbox.fact(at, Fact::PartitionCount { group, producer, topic, topic_id, from, to, node, reason: None, update_version });
     }
 
@@ -163,7 +164,8 @@ impl Instance {
             return None;
         }
         self.leaders.insert(partition.clone(), given);
-        let (from, identity) = (known.and_then(|known| known.node), self.identity(outbox));
+        let from = known.and_then(|known| known.node);
+        let identity = self.identity(outbox);
         if let Some(pair) = self.pairs.get_mut(partition) {
             pair.writes.is_changed = true;
             if from != given.leader.node {
@@ -201,7 +203,9 @@ impl Instance {
         let from = pair.writes.route.replace(node);
         if from != Some(node) {
             pair.writes.is_changed = true;
-            let (group, producer, topic) = (outbox.name.clone(), ProducerIndex(instance), of.topic.clone());
+            let group = outbox.name.clone();
+            let producer = ProducerIndex(instance);
+            let topic = of.topic.clone();
             outbox.fact(at, Fact::RouteChanged { group, producer, topic, partition: of.partition, from, to: node });
         }
         let known = given.and_then(|given| Some((given.leader.node?, at.since(given.at))));
@@ -223,13 +227,17 @@ impl Instance {
     }
 
     pub(super) fn acknowledged(&mut self, at: Moment, sent_at: Moment, of: &TopicPartition, outbox: &mut Outbox) {
-        let (producer, partition, due_us) = (ProducerIndex(self.index), of.partition, absolute_us(sent_at));
+        let producer = ProducerIndex(self.index);
+        let partition = of.partition;
+        let due_us = absolute_us(sent_at);
         let Some(Pair { writes, .. }) = self.pairs.get_mut(of) else { return };
-        let (is_first, is_changed) = (writes.last_ok.is_none(), std::mem::take(&mut writes.is_changed));
+        let is_first = writes.last_ok.is_none();
+        let is_changed = std::mem::take(&mut writes.is_changed);
         if is_first {
             outbox.fact(at, Fact::PartitionFirstUsed { group: outbox.name.clone(), producer, topic: of.topic.clone(), partition, due_us });
         } else if is_changed {
-            let (group, topic) = (outbox.name.clone(), of.topic.clone());
+            let group = outbox.name.clone();
+            let topic = of.topic.clone();
             outbox.fact(at, Fact::DeliveredAfterChange { group, producer, topic, partition, node: writes.route, due_us });
         }
         self.pace.partition = Some(of.clone());

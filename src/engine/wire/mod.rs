@@ -78,7 +78,8 @@ impl Wire {
     }
 
     fn with(config: ProxyConfig, role: Role, clock: &Clock) -> io::Result<Self> {
-        let (name, now) = (config.group.clone(), clock.now());
+        let name = config.group.clone();
+        let now = clock.now();
         let tracker = Arc::new(Mutex::new(Tracker::new(&name, role, now, clock.wall_time_of(now))));
         Ok(Self { name, proxy: Arc::new(Proxy::start(config, Arc::clone(&tracker) as _, clock)?), tracker })
     }

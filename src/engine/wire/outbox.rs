@@ -94,7 +94,9 @@ impl Outbox {
 
     pub(super) fn gap(&mut self, at: Moment, (group, producer): (String, ProducerIndex), of: &TopicPartition, gap: Gap) {
         let [last_ok_us, first_error_us, first_ok_us] = [gap.last_ok, gap.first_error, gap.until].map(|at| at.map(absolute_us));
-        let (topic, partition, first_due_us) = (of.topic.clone(), of.partition, absolute_us(gap.from));
+        let topic = of.topic.clone();
+        let partition = of.partition;
+        let first_due_us = absolute_us(gap.from);
         self.fact(at, Fact::Gap { group, producer, topic, partition, last_ok_us, first_due_us, first_error_us, first_ok_us });
     }
 
@@ -113,7 +115,8 @@ impl Outbox {
             *at = load_start.max(*at);
             rebase(fact, &|time_us| *time_us = absolute_us(load_start).max(*time_us) - absolute_us(steady));
         }
-        let (last, count) = (events.last().map_or(load_start, |(at, _)| *at), std::mem::take(&mut self.lost));
+        let last = events.last().map_or(load_start, |(at, _)| *at);
+        let count = std::mem::take(&mut self.lost);
         events.extend((count > 0).then_some((last, Fact::FactsLost { count })));
         events
     }

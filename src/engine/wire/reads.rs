@@ -103,7 +103,8 @@ impl Reads {
         let FetchedPartition { partition: of, offset, node, max_wait } = *wanted;
         self.profile.max_wait = self.profile.max_wait.max(max_wait);
         self.first_fetch.get_or_insert(at);
-        let (reader, is_member) = ((by.index, by.generation), self.is_subscribed(&of.topic));
+        let reader = (by.index, by.generation);
+        let is_member = self.is_subscribed(&of.topic);
         let read = self.read(of);
         let former = read.reader.replace(reader);
         if former != Some(reader) {

@@ -152,7 +152,8 @@ impl Tracker {
 
     /// A process that exits with 0 may have had nothing more to send, unless a batch is unacknowledged.
     pub(in crate::engine) fn exited(&mut self, at: Moment, exit: Exit) {
-        let (index, is_done) = (exit.instance, !exit.is_planned && exit.code == Some(0));
+        let index = exit.instance;
+        let is_done = !exit.is_planned && exit.code == Some(0);
         let is_open = exit.is_planned && self.closed_at.is_some();
         let instance = instance_of(&mut self.instances, index);
         if !self.recovery.is_concluded {

@@ -457,7 +457,9 @@ impl Tracker {
         let not_ready_us = (!is_established).then(|| at.since(connection.opened_at).as_micros() as u64);
         let groups = [Some((self.outbox.name.clone(), index)), is_read.then(|| (reader_of(&self.outbox.name), 0))];
         for (group, producer) in groups.into_iter().flatten() {
-            let (producer, cause, metadata_in_flight) = (ProducerIndex(producer), cause.to_owned(), connection.had_metadata_in_flight);
+            let producer = ProducerIndex(producer);
+            let cause = cause.to_owned();
+            let metadata_in_flight = connection.had_metadata_in_flight;
             self.outbox
                 .fact(at, Fact::Disconnected { group, producer, node, cause, in_flight: unanswered, metadata_in_flight, not_ready_us });
         }

@@ -64,7 +64,8 @@ impl Admin {
 
     /// `None` is a tombstone.
     pub(crate) fn poison(&self, value: Option<&[u8]>) -> MarkedBatches {
-        let (mut batches, extras) = (MarkedBatches::default(), Extras { is_tombstone: value.is_none(), ..Extras::default() });
+        let mut batches = MarkedBatches::default();
+        let extras = Extras { is_tombstone: value.is_none(), ..Extras::default() };
         batches.push(StepMarker::Poison, self.unix_ms(), None, value.unwrap_or_default(), extras);
         batches
     }
@@ -78,7 +79,8 @@ impl Admin {
         let mut caller = Caller::new(leader.clone(), self.identity.clone(), self.call_timeout, self.clock.clone(), self.traffic.clone());
         let end = caller.end_of(End::HighWatermark, partition).await?;
         let mut offset = caller.end_of(End::Start, partition).await?.max(end - offsets);
-        let (mut copies, unreadable) = (MarkedBatches::default(), || AdminError::Incomplete { asked: "Fetch", missing: "readable batch" });
+        let mut copies = MarkedBatches::default();
+        let unreadable = || AdminError::Incomplete { asked: "Fetch", missing: "readable batch" };
         while offset < end {
             let from = FetchFrom { topic: *topic_id, partition: partition.partition, leader_epoch: None, offset };
             let mut log =

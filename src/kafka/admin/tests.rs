@@ -44,7 +44,8 @@ async fn metadata_comes_from_the_queried_broker() {
     state.lock().unwrap().topics.insert("orders".to_owned(), vec![vec![2, 1], vec![1, 2]]);
     state.lock().unwrap().without_topics.insert(2);
     state.lock().unwrap().out_of_sync.insert(1);
-    let (one, two) = (FakeBroker::start(1, 0, &state).await, FakeBroker::start(2, 0, &state).await);
+    let one = FakeBroker::start(1, 0, &state).await;
+    let two = FakeBroker::start(2, 0, &state).await;
     let admin = admin(&[&one]);
     let view = admin.metadata_of(&one.host_port(), None).await.unwrap();
     let partition = &view.topic(&"orders".into()).unwrap().partitions[0];
@@ -123,7 +124,8 @@ async fn a_broker_reports_its_served_partitions_and_eligible_replicas() {
     let (state, broker) = one_broker().await;
     state.lock().unwrap().ends.insert(("orders".into(), 0), (40, 45));
     state.lock().unwrap().eligible.extend([(("orders".into(), 0), vec![2]), (("orders".into(), 1), vec![3])]);
-    let (admin, address) = (admin(&[&broker]), broker.host_port());
+    let admin = admin(&[&broker]);
+    let address = broker.host_port();
     let [served, refused] = [0, 1].map(|index| TopicPartition { topic: "orders".into(), partition: PartitionIndex(index) });
     let requested = [(served.clone(), Some(LeaderEpoch(3))), (refused.clone(), None)];
     let result = admin.served_by(&address, &requested).await.unwrap();
@@ -152,7 +154,8 @@ async fn only_transient_errors_are_retried() {
 async fn a_change_reaches_the_only_broker_that_is_the_controller() {
     let states = [shared(3), shared(3), shared(3)];
     states[..2].iter().for_each(|state| state.lock().unwrap().errors.extend([41; 200]));
-    let (one, two) = (FakeBroker::start(1, 0, &states[0]).await, FakeBroker::start(2, 0, &states[1]).await);
+    let one = FakeBroker::start(1, 0, &states[0]).await;
+    let two = FakeBroker::start(2, 0, &states[1]).await;
     let controller = FakeBroker::start(3, 0, &states[2]).await;
     admin(&[&one, &two, &controller]).create_topics(&[topic("orders", 1)]).await.unwrap();
     assert!(states[2].lock().unwrap().topics.contains_key("orders"));
@@ -251,7 +254,8 @@ async fn an_election_returns_the_partitions_that_it_changed() {
 #[tokio::test(start_paused = true)]
 async fn a_reassignment_is_in_progress_while_the_controller_lists_it() {
     let state = shared(1);
-    let (broker, _other) = (FakeBroker::start(1, 0, &state).await, FakeBroker::start(2, 0, &state).await);
+    let broker = FakeBroker::start(1, 0, &state).await;
+    let _other = FakeBroker::start(2, 0, &state).await;
     state.lock().unwrap().topics.insert("orders".into(), vec![vec![1], vec![1]]);
     state.lock().unwrap().reassignment_polls = 1;
     let admin = admin(&[&broker]);
@@ -269,7 +273,8 @@ async fn a_reassignment_is_in_progress_while_the_controller_lists_it() {
 #[tokio::test(start_paused = true)]
 async fn configs_are_described_and_altered_per_resource() {
     let state = shared(1);
-    let (one, two) = (FakeBroker::start(1, 0, &state).await, FakeBroker::start(2, 0, &state).await);
+    let one = FakeBroker::start(1, 0, &state).await;
+    let two = FakeBroker::start(2, 0, &state).await;
     state.lock().unwrap().topics.insert("orders".into(), vec![vec![1]]);
     let admin = admin(&[&one, &two]);
     let orders: TopicName = "orders".into();

@@ -306,7 +306,8 @@ mod tests {
         for sent_before in [false, true] {
             let message = Some(StrBytes::from_static_str("Topic 'a' is marked for deletion."));
             let outcome = TopicOutcome { name: wire_name(&topic.name), code: NewTopic::ALREADY_APPLIED.0, message, id: Uuid::nil() };
-            let (mut pending, mut rejected) = (vec![&topic], Vec::new());
+            let mut pending = vec![&topic];
+            let mut rejected = Vec::new();
             let transient = apply_results(vec![outcome], &mut pending, sent_before, &mut rejected);
             assert_eq!((transient.len(), pending.len(), rejected.len()), (1, 1, 0));
         }

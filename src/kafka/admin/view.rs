@@ -97,7 +97,8 @@ impl PartitionView {
     #[cfg(test)]
     pub(crate) fn sample(index: i32, epoch: Option<i32>, replicas: &[i32], isr: &[i32]) -> Self {
         let [replicas, isr] = [replicas, isr].map(|ids| ids.iter().copied().map(BrokerId).collect::<Vec<_>>());
-        let (leader, leader_epoch) = (isr.first().copied(), epoch.map(LeaderEpoch));
+        let leader = isr.first().copied();
+        let leader_epoch = epoch.map(LeaderEpoch);
         Self { partition: PartitionIndex(index), error: None, leader, leader_epoch, replicas, isr, offline: Vec::new() }
     }
 

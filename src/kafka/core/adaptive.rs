@@ -150,7 +150,8 @@ mod tests {
 
     #[test]
     fn a_node_is_slow_if_data_waited_longer_than_the_timeout() {
-        let (node, start) = (BrokerId(1), Moment(1_000_000));
+        let node = BrokerId(1);
+        let start = Moment(1_000_000);
         let after = |ms| start + Duration::from_millis(ms);
         let mut latencies = NodeLatencies::new(Duration::from_millis(100));
         latencies.note(node, true, start);

@@ -470,7 +470,8 @@ mod tests {
     fn setup_and_request_timeouts_are_strict() {
         let mut lab = Lab::new(2);
         lab.begin(1, NOW);
-        let (early, late) = (NOW + Duration::from_millis(7_999), NOW + Duration::from_millis(12_001));
+        let early = NOW + Duration::from_millis(7_999);
+        let late = NOW + Duration::from_millis(12_001);
         assert_eq!(lab.connections.overdue(early, Duration::from_secs(30)), (vec![], vec![]));
         assert_eq!(lab.connections.overdue(late, Duration::from_secs(30)), (vec![BrokerId(1)], vec![]));
         lab.make_ready(2, 1);

@@ -97,7 +97,9 @@ impl InFlightBatches {
                 continue;
             };
             batch.may_be_written = true;
-            let (topic, partition, number) = (batch.topic.clone(), batch.partition, number_of(&batch));
+            let topic = batch.topic.clone();
+            let partition = batch.partition;
+            let number = number_of(&batch);
             entry.sent = Some(InFlightBatch::Abandoned(Abandoned { topic, partition, number }));
             abandoned.push(*batch);
         }

@@ -73,7 +73,8 @@ impl ProducerCore {
             Some((version, frame))
         });
         let Some((version, frame)) = frame else { return self.close_connection(node, DisconnectCause::Protocol, now) };
-        let (topics, request_bytes) = (request.topics.len(), frame.len());
+        let topics = request.topics.len();
+        let request_bytes = frame.len();
         self.emit(now, ClientEvent::MetadataRequestSent { node, reason: request.reason, full: request.full, topics, request_bytes });
         self.metadata_in_flight = true;
         self.send_request(node, correlation_id, frame.into(), RequestKind::Metadata { request, version, request_bytes }, now);

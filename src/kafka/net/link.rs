@@ -312,7 +312,8 @@ mod tests {
     #[test]
     fn buffered_data_is_flushed_later_without_another_write() {
         let mut outgoing = VecDeque::from([OutgoingFrame::from(bytes::BytesMut::from(&b"a request"[..]))]);
-        let (mut stream, mut is_unflushed) = (Buffering::default(), false);
+        let mut stream = Buffering::default();
+        let mut is_unflushed = false;
         let mut context = Context::from_waker(std::task::Waker::noop());
         for can_send in [false, true] {
             stream.can_send = can_send;

@@ -61,7 +61,8 @@ fn the_driver_misses_no_record() {
         let bell = Arc::new(doorbell::Doorbell::new());
         let core = Arc::new(Mutex::new(0));
         let senders = [(); 2].map(|()| {
-            let (bell, core) = (bell.clone(), core.clone());
+            let bell = bell.clone();
+            let core = core.clone();
             thread::spawn(move || {
                 *core.lock().unwrap() += 1;
                 bell.ring();

@@ -56,7 +56,8 @@ pub(crate) enum Fault {
 
 /// One fault of each kind, and an error for each API.
 pub(super) fn samples() -> impl Iterator<Item = Fault> {
-    let (code, time) = (ErrorCode::NOT_LEADER_OR_FOLLOWER, Duration::ZERO);
+    let code = ErrorCode::NOT_LEADER_OR_FOLLOWER;
+    let time = Duration::ZERO;
     let errors = error_apis().filter_map(api_key).flat_map(move |api| [Fault::Error { api, code }, Fault::ErrorAfter { api, code }]);
     let timed = [Fault::LoseRequest, Fault::LoseResponse, Fault::Hold, Fault::Throttle].map(|fault| fault(time));
     let others = [Fault::Delay { api: 0, delay: time }, Fault::Action, Fault::StaleMetadata, Fault::WrongLeaderHint, Fault::CorruptFetch];

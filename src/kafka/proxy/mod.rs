@@ -41,7 +41,8 @@ use crate::ids::ClientPhase;
 #[must_use]
 pub fn fuzz(data: &[u8]) -> usize {
     let [choice, stream @ ..] = data else { return 0 };
-    let (mut rng, mut tap) = (ChaCha12Rng::seed_from_u64(0), Tap::default());
+    let mut rng = ChaCha12Rng::seed_from_u64(0);
+    let mut tap = Tap::default();
     let namespace = (*choice >= 128).then(|| Namespace("fuzz-".to_owned()));
     let mut view = ProxyView::new(std::net::Ipv4Addr::LOCALHOST, namespace, true);
     let mut rules = Rules::new(fault::samples().nth(usize::from(*choice % 64)).map(Rule::always).as_slice());
@@ -54,7 +55,8 @@ pub fn fuzz(data: &[u8]) -> usize {
         listener: &mut |_, _| Ok(1),
         observe: &mut |_: ProxyEvent<'_>| {},
     };
-    let (mut framer, mut frames) = (Framer::new(data.len()), Vec::new());
+    let mut framer = Framer::new(data.len());
+    let mut frames = Vec::new();
     let _ = stream.chunks(97).try_for_each(|piece| framer.push(Bytes::copy_from_slice(piece), &mut frames));
     let mut responses = frames.split_off(frames.len().div_ceil(2)).into_iter();
     let forwarded = frames.into_iter().map_while(|frame| tap.request(frame, &mut context).ok()).flatten().count();

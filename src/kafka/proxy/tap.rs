@@ -203,7 +203,8 @@ impl Tap {
             (context.observe)(ProxyEvent::Injected(Duration::ZERO));
             frame = replacement;
         }
-        let (bytes, fault) = (frame.len(), first.fault);
+        let bytes = frame.len();
+        let fault = first.fault;
         let mut rewrite = Rewrite { call, context, fault, is_changed: false, is_injected: false };
         let (mut frame, reply) = rewrite.response(frame).map_err(CloseReason::Violation)?;
         if rewrite.is_injected {

@@ -135,7 +135,8 @@ impl LocalLog {
     pub(super) fn emit_pending(&self, mut emit: impl FnMut(&TailRecord)) {
         let mut image = self.committed.clone();
         for record in &self.pending {
-            let (controller_epoch, entry) = (LeaderEpoch(record.epoch), record.entry.clone());
+            let controller_epoch = LeaderEpoch(record.epoch);
+            let entry = record.entry.clone();
             let change = apply_entry(&mut image, &entry);
             emit(&TailRecord { offset: record.offset, controller_epoch, timestamp_ms: record.timestamp_ms, entry, change });
         }

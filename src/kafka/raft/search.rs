@@ -43,7 +43,9 @@ impl LeaderSearch {
         let (tx, results) = mpsc::channel(controllers.len().max(1));
         let mut tasks = JoinSet::new();
         for (index, address) in controllers.iter().cloned().enumerate() {
-            let (tx, admin, clock) = (tx.clone(), Arc::clone(admin), clock.clone());
+            let tx = tx.clone();
+            let admin = Arc::clone(admin);
+            let clock = clock.clone();
             tasks.spawn(async move {
                 let began = clock.now();
                 while tx.send((index, admin.quorum_of(&address).await)).await.is_ok() && repeat == Repeat::UntilDropped {

@@ -184,7 +184,8 @@ pub fn next_unpacked(log: &mut Bytes) -> Result<Option<LogBatch>, LogError> {
 /// Removes the next batch without decompressing it, and returns it with its codec ID.
 fn next_raw(log: &mut Bytes) -> Result<Option<(LogBatch, i16)>, LogError> {
     let Some(prefix) = log.first_chunk::<PREFIX_BYTES>() else { return Ok(None) };
-    let (offset, bytes) = (i64_at(prefix, 0), i32_at(prefix, at::LENGTH));
+    let offset = i64_at(prefix, 0);
+    let bytes = i32_at(prefix, at::LENGTH);
     let length = usize::try_from(bytes).ok().filter(|bytes| (HEADER_BYTES - PREFIX_BYTES..=FRAME_BYTES_MAX).contains(bytes));
     let Some(length) = length else { return Err(LogError::Length { offset, bytes }) };
     if log.len() < PREFIX_BYTES + length {
@@ -193,7 +194,8 @@ fn next_raw(log: &mut Bytes) -> Result<Option<(LogBatch, i16)>, LogError> {
     let mut batch = log.split_to(PREFIX_BYTES + length);
     let header = batch.split_to(HEADER_BYTES);
     check(offset, &header, &batch)?;
-    let (records, last_delta) = (i32_at(&header, at::RECORD_COUNT), i32_at(&header, at::LAST_OFFSET_DELTA));
+    let records = i32_at(&header, at::RECORD_COUNT);
+    let last_delta = i32_at(&header, at::LAST_OFFSET_DELTA);
     let next_offset = offset.checked_add(i64::from(last_delta) + 1);
     let Some(next_offset) = next_offset.filter(|_| offset >= 0 && records >= 0 && last_delta >= 0 && records - 1 <= last_delta) else {
         return Err(LogError::Counts { offset, records, last_delta });

@@ -63,7 +63,8 @@ fn of_configs(before: &Metadata, after: &Metadata) -> Vec<WrittenChange> {
     for (resource, config) in &after.configs {
         let ((is, write), was) = (config.as_ref(), before.configs.get(resource).map(|config| &config.0));
         for key in was.into_iter().flat_map(BTreeMap::keys).chain(is.keys()).collect::<BTreeSet<_>>() {
-            let (before, after) = (was.and_then(|was| was.get(key)).cloned(), is.get(key).cloned());
+            let before = was.and_then(|was| was.get(key)).cloned();
+            let after = is.get(key).cloned();
             if before != after {
                 changes.push((Some(*write), Change::Config { resource: resource.clone(), key: key.clone(), before, after }));
             }

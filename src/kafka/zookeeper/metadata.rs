@@ -192,7 +192,8 @@ impl Metadata {
 
     /// Brokers and topics as a metadata log would hold them. A broker that has replicas but no session is fenced, with epoch -1.
     pub(crate) fn image(&self) -> Image {
-        let (mut records, mut replicas) = (Vec::new(), BTreeSet::new());
+        let mut records = Vec::new();
+        let mut replicas = BTreeSet::new();
         for (name, topic) in &self.topics {
             let Some((id, _)) = topic.id() else { continue };
             records.push(MetadataRecord::Topic { name: name.clone(), id });

@@ -90,7 +90,8 @@ impl Replay {
     pub(super) fn open(path: &str, format: Option<FileFormat>, source: FileSource, avro: Option<&Encoder>) -> Result<Self, ContentError> {
         let format = format.unwrap_or_else(|| detect(path, &source));
         let mut scanner = Scanner::new(source.clone(), format.is_json(), ScanPosition::default());
-        let (mut replay, mut stored) = (Self { source, format, index: Vec::new(), records: 0 }, FileRecord::default());
+        let mut replay = Self { source, format, index: Vec::new(), records: 0 };
+        let mut stored = FileRecord::default();
         loop {
             let position = scanner.position;
             let found = scanner.next(&mut stored.value);

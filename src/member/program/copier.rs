@@ -73,7 +73,9 @@ fn connect(config: &ClientConfig) -> KafkaResult<Arc<ThreadedProducer<Deliveries
 impl Copier {
     pub(super) fn new(topic: &TopicName, settings: &Settings, host: &Host) -> KafkaResult<Self> {
         let config: ClientConfig = settings.producer.clone().into_iter().collect();
-        let (host, group, topic) = (host.clone(), settings.group.clone(), topic.clone());
+        let host = host.clone();
+        let group = settings.group.clone();
+        let topic = topic.clone();
         Ok(Self { host, producer: connect(&config)?, config, group, topic, spec: settings.transaction, open: None, count: 0, last: None })
     }
 

@@ -87,7 +87,8 @@ impl Host {
     }
 
     pub(super) fn committed(&self, result: &KafkaResult<()>, offsets: &TopicPartitionList) {
-        let (error, duration_us) = (result.as_ref().err().map(name_of), self.commit_us());
+        let error = result.as_ref().err().map(name_of);
+        let duration_us = self.commit_us();
         self.commit_began.store(0, Ordering::Relaxed);
         self.report(Event::OffsetsCommitted { success: error.is_none(), error, offsets: positions(offsets), duration_us });
     }

@@ -22,7 +22,8 @@ pub(super) fn ranges<M: Message>(records: &[M]) -> Vec<Consumed> {
         |one: &M, next: &M| one.offset() + 1 == next.offset() && one.partition() == next.partition() && one.topic() == next.topic();
     let range = |run: &[M]| {
         let (first, last) = (&run[0], &run[run.len() - 1]);
-        let (mut bytes, mut due_us) = (0, Vec::<(i64, u32)>::new());
+        let mut bytes = 0;
+        let mut due_us = Vec::<(i64, u32)>::new();
         for record in run {
             let value = record.payload().unwrap_or_default();
             bytes += value.len() as u64;
@@ -33,7 +34,8 @@ pub(super) fn ranges<M: Message>(records: &[M]) -> Vec<Consumed> {
             }
         }
         let fingerprints = Some([first, last].map(|record| payload::fingerprint(record.payload().unwrap_or_default())));
-        let (topic, partition) = (first.topic().into(), PartitionIndex(first.partition()));
+        let topic = first.topic().into();
+        let partition = PartitionIndex(first.partition());
         Consumed { topic, partition, min_offset: first.offset(), max_offset: last.offset(), bytes, fingerprints, due_us }
     };
     records.chunk_by(follows).map(range).collect()

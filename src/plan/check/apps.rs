@@ -39,7 +39,8 @@ pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, scene: &Scene<'_
     if let Some(image) = image.as_ref().filter(|image| !is_reference(image.value) || image.value.contains("..")) {
         scene.report(Problem::error(image.span.clone(), "`image` is not an image reference").hint("for example `image = \"service:1.4\"`"));
     }
-    let (count, listen) = (fields.integer("count").map_or(1, |count| count as u32), fields.integer("listen").map(|port| port as u16));
+    let count = fields.integer("count").map_or(1, |count| count as u32);
+    let listen = fields.integer("listen").map(|port| port as u16);
     if listen.is_some() && count > 1 {
         let problem = Problem::error(fields.span_of("listen"), "`listen` serves one instance");
         scene.report(problem.hint("remove `count`, or make the application read KAFKA_BOOTSTRAP_SERVERS"));

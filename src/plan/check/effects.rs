@@ -51,7 +51,9 @@ fn id_source(fields: &Fields<'_>, key: &str) -> Option<IdSource> {
 
 fn flow(fields: &Fields<'_>, names: &mut Names, apps: &[AppSpec], prefix: &str) -> Option<FlowSpec> {
     let reject = |key, message: &str, hint: &str| fields.problems.push(Problem::error(fields.span_of(key), message).hint(hint));
-    let (from, to, dead_letter) = (topic(fields, "from"), topic(fields, "to"), topic(fields, "dead-letter"));
+    let from = topic(fields, "from");
+    let to = topic(fields, "to");
+    let dead_letter = topic(fields, "dead-letter");
     let (input_id, output_id) = (id_source(fields, "id"), id_source(fields, "output-id"));
     let keeps_order = fields.choice("order") == Some("per-key");
     if from.is_some() && from == to {

@@ -30,7 +30,8 @@ pub(super) fn read(
     let implied = if fields.has("transaction") { Commit::Transaction } else { Commit::Auto };
     let commit = fields.choice("commit").and_then(Commit::named).unwrap_or(implied);
     let engine = fields.choice("engine").and_then(EngineKind::of_name).unwrap_or(EngineKind::Librdkafka);
-    let (properties, mut topics) = (properties::merged(fields, Scope::Consumer(engine), context), super::consumers::topics(fields, scene));
+    let properties = properties::merged(fields, Scope::Consumer(engine), context);
+    let mut topics = super::consumers::topics(fields, scene);
     topics.sort();
     topics.dedup();
     let group = GroupSpec {
@@ -84,7 +85,8 @@ fn output(fields: &Fields<'_>, inputs: &[TopicName], scene: &Scene<'_>) -> Optio
 }
 
 fn transaction(owner: &Fields<'_>, cluster: &ClusterConfig) -> TransactionSpec {
-    let (empty, table) = (DeTable::new(), owner.table("transaction"));
+    let empty = DeTable::new();
+    let table = owner.table("transaction");
     let fields = table.unwrap_or_else(|| Fields::new(&TRANSACTION, &empty, owner.span.clone(), owner.problems));
     let timeout = fields.duration("timeout");
     let max_ms = cluster.config.get("transaction.max.timeout.ms").and_then(|ms| ms.trim().parse().ok()).unwrap_or(900_000);

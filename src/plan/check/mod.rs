@@ -50,7 +50,8 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     let mut cluster = cluster::read(&cluster_fields, &files);
     zookeeper::apply(&cluster_fields, &mut cluster);
     let existing = existing::read(root, &mut cluster);
-    let (node_map, watch) = (existing::node_map(root, existing.as_ref()), existing::watch(root));
+    let node_map = existing::node_map(root, existing.as_ref());
+    let watch = existing::watch(root);
     // The node IDs of an existing cluster follow no layout.
     let is_own = existing.is_none() && node_map.is_empty();
     let layout = cluster.layout.filter(|_| is_own && (root.table("cluster").is_some() || !root.has("cluster")));

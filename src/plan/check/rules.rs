@@ -39,7 +39,8 @@ pub(super) fn read(sections: &[Fields<'_>], apps: &[AppSpec], scene: &Scene<'_>)
             let problem = Problem::error(after.span.clone(), format!("`{}` is not an earlier rule of this application", after.value));
             scene.report(problem.hint("give that rule a `name`, and put it first"));
         }
-        let (fault, within) = (fault(fields, app, scene), fields.duration("within"));
+        let fault = fault(fields, app, scene);
+        let within = fields.duration("within");
         if let (Some(app), Some(fault), Some(within)) = (app, fault, within) {
             let after = after.map(|after| after.value.to_owned());
             rules.push(RuleSpec { name: name.clone(), app: app.name.clone(), after, within, fault });

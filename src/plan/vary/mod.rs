@@ -162,7 +162,9 @@ pub(crate) fn released_variants(plan_path: &str, text: &str, changes: &[Change])
 fn variants_with(plan_path: &str, text: &str, changes: &[Change], aliases: Aliases) -> Result<Vec<Variant>, VaryError> {
     let axes = axes(changes)?;
     let count = count(&axes)?;
-    let (mut variants, mut misses, mut problems) = (Vec::new(), BTreeSet::new(), Vec::new());
+    let mut variants = Vec::new();
+    let mut misses = BTreeSet::new();
+    let mut problems = Vec::new();
     for combination in 0..count {
         let chosen = chosen(&axes, combination);
         match patched(text, &axes, &chosen, aliases) {
@@ -221,7 +223,8 @@ fn axes(changes: &[Change]) -> Result<Vec<Axis>, VaryError> {
             }
             Change::Along(_) => {
                 let axis = axes.last_mut().ok_or_else(|| rejected("--along must follow a --vary".to_owned()))?;
-                let (wanted, found) = (axis.0[0].values.len(), varied.values.len());
+                let wanted = axis.0[0].values.len();
+                let found = varied.values.len();
                 if wanted != found {
                     return Err(rejected(format!("found {found} values, but the paired key `{}` has {wanted}", axis.0[0].path)));
                 }

@@ -25,7 +25,8 @@ pub(crate) fn set(text: &str, assignments: &[String]) -> Result<(String, Vec<Str
             return Err(malformed("the argument contains a line break or another control character"));
         }
         let (path, value) = split(assignment).ok_or_else(|| malformed("missing `=` after the path"))?;
-        let (path, value) = (path::read(path).map_err(malformed)?, value.trim());
+        let path = path::read(path).map_err(malformed)?;
+        let value = value.trim();
         // Unlike in `--vary`, a comma is part of the value, and the value may be empty.
         let is_single = value::list(value).is_some_and(|values| values.len() == 1);
         let value = if is_single { value.to_owned() } else { toml::Value::from(value).to_string() };

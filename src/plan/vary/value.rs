@@ -53,7 +53,9 @@ impl KeyValue {
 /// Splits a list at the commas outside quotes and brackets. Returns `None` if any value is empty.
 pub(super) fn list(text: &str) -> Option<Vec<KeyValue>> {
     let mut values = Vec::new();
-    let (mut depth, mut quote, mut start) = (0_u32, None, 0);
+    let mut depth = 0_u32;
+    let mut quote = None;
+    let mut start = 0;
     for (at, character) in text.char_indices() {
         match (quote, character) {
             (Some(open), close) if open == close => quote = None,

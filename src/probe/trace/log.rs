@@ -140,7 +140,8 @@ mod tests {
     /// A log that has been read to offset 7 and has no topics.
     fn read() -> (ImageUpdater, watch::Receiver<LogState>, Moment) {
         let (sender, state) = watch::channel(LogState::default());
-        let (updater, at) = (ImageUpdater(sender), Clock::real().now());
+        let updater = ImageUpdater(sender);
+        let at = Clock::real().now();
         updater.event(at, &TailEvent::Image { image: &Image::default(), offset: 7, controller: BrokerId(3), why: ImageReason::First });
         (updater, state, at)
     }

@@ -1,6 +1,4 @@
 //! The individual requests of a trace, each with its own timeout. `round` and `tracer` choose their targets.
-//!
-//! Not here: who is asked (`round`, `tracer`), what an answer means.
 
 use std::collections::BTreeMap;
 use std::future::Future;

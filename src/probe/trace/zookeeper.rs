@@ -144,7 +144,8 @@ impl Observation {
     }
 
     pub(crate) fn report(&self, diagnosis: &Diagnosis) -> TraceReport {
-        let (mut picture, zookeeper) = (Picture::of(&self.sighting, diagnosis), self.row());
+        let mut picture = Picture::of(&self.sighting, diagnosis);
+        let zookeeper = self.row();
         if zookeeper.is_some() {
             // ZooKeeper has no log offset, no record of a controlled shutdown, and no epoch for a broker without a session.
             picture.controller_log_offset = None;

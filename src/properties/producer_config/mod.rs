@@ -240,7 +240,8 @@ fn delivery_timeout_too_short(config: &BTreeMap<String, String>) -> Option<Findi
 /// As in Java, `acks` and `retries` conflict only with explicit idempotence, but the in-flight limit also applies by default.
 fn idempotence_conflicts(config: &BTreeMap<String, String>, engine: EngineKind) -> Vec<Finding> {
     let explicit = config.get("enable.idempotence").map(|explicit| explicit.trim().to_ascii_lowercase());
-    let (is_requested, off) = (explicit.as_deref() == Some("true"), explicit.as_deref() == Some("false"));
+    let is_requested = explicit.as_deref() == Some("true");
+    let off = explicit.as_deref() == Some("false");
     // librdkafka has it off by default.
     let off = off || engine == EngineKind::Librdkafka && !is_requested;
     let error = |key: &str, message, hint: &str| about_value(key, Severity::Error, message, hint.to_owned());

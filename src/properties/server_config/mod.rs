@@ -68,7 +68,8 @@ impl CatalogRow {
 }
 
 fn is_within<T: std::str::FromStr + PartialOrd>(value: &str, min: &str, max: &str) -> bool {
-    let (min, max) = (min.parse::<T>().ok(), max.parse::<T>().ok());
+    let min = min.parse::<T>().ok();
+    let max = max.parse::<T>().ok();
     value.parse::<T>().is_ok_and(|value| min.is_none_or(|min| value >= min) && max.is_none_or(|max| value <= max))
 }
 

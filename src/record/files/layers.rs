@@ -62,7 +62,8 @@ mod tests {
     #[test]
     fn each_layer_has_its_cells() {
         const ID: &str = "00000000-0000-0000-0000-000000000007";
-        let (pair, moved) = (Pair("steady", 0, 3), PartitionSpec(3, 3, 5, &[1, 3]));
+        let pair = Pair("steady", 0, 3);
+        let moved = PartitionSpec(3, 3, 5, &[1, 3]);
         let lost = PartitionSpec(3, 0, 6, &[]);
         let topic = crate::ids::TopicName::from("orders");
         let removed = ControllerChange::TopicRemoved { topic: topic.clone(), topic_id: topic_id() };

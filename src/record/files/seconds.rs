@@ -51,7 +51,9 @@ fn requests(second: &GroupSecond) -> [Option<u64>; 5] {
     let by = |names: &[&str]| names.iter().filter_map(|name| reasons.get(*name)).sum::<u64>();
     let all = reasons.values().sum::<u64>();
     let are_known = by(&[UNKNOWN_REASON]) == 0;
-    let (age, error, disconnect) = (by(&["age"]), by(&["produce_error", "metadata_error"]), by(&["disconnect"]));
+    let age = by(&["age"]);
+    let error = by(&["produce_error", "metadata_error"]);
+    let disconnect = by(&["disconnect"]);
     let of_reason = [age, error, disconnect, all - age - error - disconnect].map(|count| are_known.then_some(count));
     let [age, error, disconnect, other] = of_reason;
     [Some(all), age, error, disconnect, other]

@@ -8,7 +8,8 @@ use crate::record::fact::Fact;
 impl Sample {
     /// A partition that holds only the records of the group's first producer.
     pub(crate) fn audited(self, at_ms: i64, partition: i32, group: &str, counts: AuditCounts) -> Self {
-        let (records, end_offset) = (counts.found + counts.duplicated, (counts.found + counts.duplicated) as i64);
+        let records = counts.found + counts.duplicated;
+        let end_offset = (counts.found + counts.duplicated) as i64;
         let log = AuditPartition { records, end_offset, ..AuditPartition::empty(orders(partition), 0) };
         let TopicPartition { topic, partition } = orders(partition);
         let pair = AuditPair { group: group.to_owned(), producer: ProducerIndex(0), topic, partition, counts };

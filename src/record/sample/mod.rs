@@ -80,7 +80,8 @@ impl Sample {
     }
 
     pub(crate) fn expect(self, metric: &str, comparison: &str, value: f64) -> Self {
-        let (metric, comparison) = (metric.to_owned(), comparison.to_owned());
+        let metric = metric.to_owned();
+        let comparison = comparison.to_owned();
         self.at(-2_000, Fact::Expected { metric, group: None, window: None, except: Vec::new(), comparison, value })
     }
 
@@ -249,7 +250,8 @@ impl Sample {
         times.record_n(4_000, 98);
         times.record(9_000);
         for second in from..until {
-            let (group, behind) = (group.to_owned(), Some(5));
+            let group = group.to_owned();
+            let behind = Some(5);
             let mut metrics =
                 ConsumerSecond { group, second, records: 100, undated: 1, bytes: 20_000, behind, ..ConsumerSecond::default() };
             metrics.put_times(&times).unwrap();

@@ -113,7 +113,8 @@ fn drift_is_a_column_of_every_table() {
     assert!(!text::render(&findings, false).contains("  drift"));
     findings.figures[0].drift = vec![Drift::Trend { change: 300.0 }, Drift::TrendOfCell { cell: "600s".to_owned(), change: 1.0 }];
     assert!(text::render(&findings, false).contains("  drift\n") && text::render(&findings, false).contains("trend, trend-of-cell\n"));
-    let (variants, differences) = (csv::compare_csv(&findings).unwrap(), csv::differences_csv(&findings).unwrap());
+    let variants = csv::compare_csv(&findings).unwrap();
+    let differences = csv::differences_csv(&findings).unwrap();
     let rows: Vec<&str> = variants.lines().collect();
     assert!(rows[1].ends_with(",trend") && rows[2].ends_with(",\"trend, trend-of-cell\"") && rows[3].ends_with(','), "{variants}");
     assert!(differences.lines().nth(1).unwrap().ends_with(",\"trend, trend-of-cell\""), "{differences}");
@@ -217,7 +218,8 @@ fn rewording_the_warning_of_a_loss_does_not_clear_the_runs() {
         let mut variants = variants(6);
         add(&mut variants, "records.lost", "run", Unit::Count, |variant, at| Some(if (variant, at) == (1, 2) { lost } else { 0.0 }));
         variants[1].runs[2].verdict = Verdict::Unknown;
-        let (mut findings, mut alerts) = (compare(&variants, Options::default()), alerts(&variants));
+        let mut findings = compare(&variants, Options::default());
+        let mut alerts = alerts(&variants);
         assert_eq!(findings.released_alerts(), alerts);
         findings.warnings.iter_mut().chain(&mut alerts).for_each(|warning| *warning = warning.replace("Records lost", "Missing"));
         let screen = screen::render(&findings, &alerts, false);

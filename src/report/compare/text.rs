@@ -177,7 +177,8 @@ fn differences(findings: &ComparisonFindings, shown: &[&FigureFinding]) -> Title
 
 /// The number of permutations tested, and the smallest p-value that it allows.
 pub(super) fn permutation_note(permutations: &Deals) -> String {
-    let (total, tested) = (value(Unit::Count, permutations.ways), value(Unit::Count, permutations.looked_at));
+    let total = value(Unit::Count, permutations.ways);
+    let tested = value(Unit::Count, permutations.looked_at);
     let how = if permutations.looked_at < permutations.ways { format!("{tested} of the {total}") } else { format!("all {total}") };
     format!("The permutation test used {how} permutations; the smallest possible p is {}.", probability(permutations.p_min))
 }

@@ -55,7 +55,8 @@ impl GroupPage {
 
 /// Empty for a run without consumer groups.
 fn text(analysis: &Analysis) -> String {
-    let (mut page, groups) = (MetricsPage::default(), analysis.consumer_groups());
+    let mut page = MetricsPage::default();
+    let groups = analysis.consumer_groups();
     if groups.is_empty() {
         return page.0;
     }

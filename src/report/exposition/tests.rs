@@ -102,7 +102,8 @@ fn check_histograms(samples: &Samples) -> Result<(), String> {
 }
 
 fn page(stream: &Sample) -> String {
-    let (mut meters, mut live) = (Meters::default(), Live::default());
+    let mut meters = Meters::default();
+    let mut live = Live::default();
     for event in &stream.facts {
         meters.fold(event);
         live.fold(event);

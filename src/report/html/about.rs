@@ -16,7 +16,8 @@ pub(crate) fn section(content: Content<'_>) -> Markup {
     let ended = content.findings.ended_ms.map_or_else(
         || "not recorded: the run was aborted".to_owned(),
         |ms| {
-            let (side, ms) = (if ms < 0 { "before" } else { "after" }, ms.unsigned_abs());
+            let side = if ms < 0 { "before" } else { "after" };
+            let ms = ms.unsigned_abs();
             format!("{}.{:03} s {side} the start of the steady phase", ms / 1_000, ms % 1_000)
         },
     );

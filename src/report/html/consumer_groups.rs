@@ -77,7 +77,8 @@ impl Chart<'_> {
     }
 
     fn axes(&self) -> Markup {
-        let (from_s, until_s) = (self.history.measured.start / 1_000_000, self.history.measured.end / 1_000_000);
+        let from_s = self.history.measured.start / 1_000_000;
+        let until_s = self.history.measured.end / 1_000_000;
         let steps = (0..13).flat_map(|power| [1, 2, 5].map(|digit| digit * 10_i64.pow(power)));
         let step = steps.into_iter().find(|step| (until_s - from_s) / step <= 12).unwrap_or(i64::MAX);
         html! {
@@ -123,7 +124,9 @@ impl Chart<'_> {
 
     /// Unknown lag leaves a gap.
     fn line(&self, of: fn(&Sample) -> Option<u64>) -> String {
-        let (mut path, mut command, samples) = (String::new(), 'M', &self.history.samples);
+        let mut path = String::new();
+        let mut command = 'M';
+        let samples = &self.history.samples;
         for chunk in samples.chunks(samples.len().div_ceil(POINTS_MAX).max(1)).filter(|chunk| chunk[0].0.at_us <= self.history.measured.end)
         {
             let lag = chunk.iter().filter_map(|(_, sample)| of(sample)).max();

@@ -30,7 +30,8 @@ impl Scorecard {
     pub(crate) fn of(runs: &[Run]) -> Self {
         let finished: Vec<(u32, &RunFile)> = runs.iter().filter_map(|run| Some((run.number, run.file.as_ref()?))).collect();
         let unfinished_runs: Vec<String> = runs.iter().filter(|run| run.file.is_none()).map(|run| Run::folder(run.number)).collect();
-        let (mut by_name, mut warnings) = (Vec::<Vec<AppRun<'_>>>::new(), Vec::new());
+        let mut by_name = Vec::<Vec<AppRun<'_>>>::new();
+        let mut warnings = Vec::new();
         for &(number, file) in &finished {
             warnings.extend(file.warnings().into_iter().map(|warning| with_run_prefix(number, warning)));
             for app in &file.apps {
@@ -108,7 +109,9 @@ fn score(entries: &[AppRun<'_>], included: &[usize]) -> AppScore {
     };
     let early = trusted.iter().map(|entry| entry.file.sample(entry.app, None));
     let early_failures = early.filter(|sample| sample.is_crash || sample.is_hang).count();
-    let (lost, bugs, unknown) = (worst(|app| app.lost), bugs(&trusted), unknown(entries, included, &faults));
+    let lost = worst(|app| app.lost);
+    let bugs = bugs(&trusted);
+    let unknown = unknown(entries, included, &faults);
     let failures: Vec<String> =
         trusted.iter().flat_map(|entry| entry.app.failures().map(|text| with_run_prefix(entry.number, text))).collect();
     let has_failed_fault = faults.iter().any(|cell| cell.verdict == Some(Verdict::Fail));
@@ -143,7 +146,8 @@ fn fault_score(trusted: &[AppRun<'_>], fault: usize) -> FaultScore {
     let hangs = samples.iter().filter(|sample| sample.is_hang).count();
     let crashes = samples.iter().filter(|sample| sample.is_crash).count();
     let outage_ms = summary_stats(samples.iter().filter_map(|sample| sample.outage_ms).collect());
-    let (is_failure, is_unknown) = (hangs + crashes > 0, trusted.is_empty());
+    let is_failure = hangs + crashes > 0;
+    let is_unknown = trusted.is_empty();
     let verdict = (is_failure || is_unknown || outage_ms.is_some()).then(|| verdict(is_failure, is_unknown));
     FaultScore { fault: FAULTS[fault].name, verdict, outage_ms, hangs, crashes }
 }
@@ -184,7 +188,8 @@ fn clients(entries: &[AppRun<'_>]) -> Vec<String> {
 }
 
 fn bugs(trusted: &[AppRun<'_>]) -> Vec<BugScore> {
-    let (mut seen, mut bugs) = (BTreeSet::new(), Vec::new());
+    let mut seen = BTreeSet::new();
+    let mut bugs = Vec::new();
     for entry in trusted {
         for found in entry.app.bugs.iter().filter(|found| seen.insert(found.bug.clone())) {
             bugs.push(BugScore {

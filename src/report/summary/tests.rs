@@ -41,7 +41,8 @@ proptest! {
         gaps in prop::collection::vec((0_u32..2, 0_i32..3, 0_i64..38_000, prop::option::weighted(0.9, 100_i64..15_000), 0_i64..1_000), 0..12),
         failed in 0_u64..2_000,
     ) {
-        let (mut stream, mut at_ms) = (cluster().second("steady", 40, |second| second.counts.failed = failed), 10_000);
+        let mut stream = cluster().second("steady", 40, |second| second.counts.failed = failed);
+        let mut at_ms = 10_000;
         for (number, (which, node, after_ms)) in (1..).zip(events) {
             at_ms += after_ms;
             stream = match which {
@@ -62,7 +63,8 @@ proptest! {
         let folder = tempfile::tempdir().unwrap();
         let (replay, diagnosis) = written(&stream.end(60_000), folder.path());
         let [seconds, recovery, incidents] = ["seconds.csv", "recovery.csv", "incidents.csv"].map(|file| rows(folder.path(), file));
-        let (screen, details) = (replay.view(View::Screen, false, false), replay.view(View::Details, false, false));
+        let screen = replay.view(View::Screen, false, false);
+        let details = replay.view(View::Details, false, false);
         prop_assert!(screen.lines().all(|line| line.len() <= WIDTH || line.starts_with("Files")), "{screen}");
         let [ok, failed] = ["ok", "failed"].map(|column| grouped(seconds.iter().map(|row| row[column].parse::<u64>().unwrap()).sum()));
         prop_assert!(screen.contains(&format!("Records     {ok} acknowledged, {failed} failed;")), "{screen}");

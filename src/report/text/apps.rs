@@ -17,7 +17,8 @@ fn known(count: Option<u64>) -> String {
 
 /// One application for the headline, and whether it has lost or duplicated records.
 pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, bool) {
-    let (mut parts, work) = (Vec::new(), app.work.as_ref());
+    let mut parts = Vec::new();
+    let work = app.work.as_ref();
     if counts.requests.contains_key("Produce") {
         let count =
             |count: Option<u64>, what| count.map_or_else(|| format!("{what} unknown"), |count| format!("{} {what}", grouped(count)));
@@ -119,8 +120,8 @@ pub(crate) fn tables(diagnosis: &Diagnosis) -> [(&'static str, Titled); 6] {
             let incident =
                 diagnosis.incidents.iter().find(|incident| incident.incident == impact.incident).map_or("", |incident| &incident.name);
             let cause = if impact.is_active || impact.stalled_pairs > 0 { impact.cause.label() } else { "not active" };
-            let (stalled, longest) =
-                (grouped(impact.stalled_pairs), or_dash((impact.stalled_pairs > 0).then(|| span_ms(impact.longest_outage_ms))));
+            let stalled = grouped(impact.stalled_pairs);
+            let longest = or_dash((impact.stalled_pairs > 0).then(|| span_ms(impact.longest_outage_ms)));
             incidents.row([
                 name.clone(),
                 format!("{} {incident}", impact.incident),
@@ -148,8 +149,8 @@ pub(crate) fn tables(diagnosis: &Diagnosis) -> [(&'static str, Titled); 6] {
             } else {
                 "itself"
             };
-            let (code, last) =
-                (or_dash(one.exit.code.map(|code| code.to_string())), one.exit.last_output.last().cloned().unwrap_or_default());
+            let code = or_dash(one.exit.code.map(|code| code.to_string()));
+            let last = one.exit.last_output.last().cloned().unwrap_or_default();
             exits.row([format!("{name}/{}", one.exit.instance), moment_ms(*at_ms), code, by.to_owned(), last]);
         }
     }

@@ -45,8 +45,9 @@ pub(crate) fn tables(diagnosis: &Diagnosis) -> [(&'static str, Titled); 4] {
         let counts = [totals.reprocessed, totals.skipped, totals.out_of_order, totals.truncated, totals.two_owners, totals.aborted_seen];
         audit.row([name.clone()].into_iter().chain(counts.map(known)).chain([known(group.unread)]));
         for (source, one) in history.rebalances.iter().take(REBALANCES_MAX) {
-            let (start, duration, generation) =
-                (moment_ms(millis(one.during.start)), span_ms(length_ms(&one.during)), one.generation.to_string());
+            let start = moment_ms(millis(one.during.start));
+            let duration = span_ms(length_ms(&one.during));
+            let generation = one.generation.to_string();
             let trigger = code(one.trigger).replace('_', " ");
             rebalances.row([
                 name.clone(),

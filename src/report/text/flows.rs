@@ -59,7 +59,8 @@ pub(crate) fn findings(diagnosis: &Diagnosis) -> Titled {
     let mut table = Table::new(&["<flow", "<finding", "records", "<sent at", "<incident", "<examples"]);
     for (flow, finding @ AttributedFinding { records, .. }) in all(diagnosis) {
         let example = |Example { id, place }: &Example| id.as_ref().map_or_else(|| place.clone(), |id| format!("{id} ({place})"));
-        let (kind, examples) = (records.kind.label().to_owned(), joined(records.examples.iter().map(example), ", "));
+        let kind = records.kind.label().to_owned();
+        let examples = joined(records.examples.iter().map(example), ", ");
         table.row([flow.name.clone(), kind, grouped(records.count), time(finding), incident(finding, diagnosis), examples]);
     }
     Titled::new("Findings of flows", table)

@@ -150,7 +150,8 @@ pub(crate) fn generator(findings: &Findings) -> Vec<String> {
     if generator.threads_max > 0 {
         let percent =
             generator.baseline_cpu_percent.map_or_else(String::new, |percent| format!("{percent} % of one core in the baseline, "));
-        let (cpu, memory) = (generator.cpu_seconds, bytes(generator.rss_bytes_max));
+        let cpu = generator.cpu_seconds;
+        let memory = bytes(generator.rss_bytes_max);
         parts.push(format!("CPU {percent}{cpu:.1} s in total; memory {memory}; {} threads", generator.threads_max));
     }
     parts
@@ -159,7 +160,8 @@ pub(crate) fn generator(findings: &Findings) -> Vec<String> {
 /// The resource usage of external client processes.
 pub(crate) fn processes(findings: &Findings) -> Vec<String> {
     let process = |process: &ProcessFinding| {
-        let (cpu, memory) = (process.cpu_seconds, bytes(process.rss_bytes_max));
+        let cpu = process.cpu_seconds;
+        let memory = bytes(process.rss_bytes_max);
         format!("CPU {cpu:.1} s in total; memory {memory}; {} threads", process.threads_max)
     };
     findings.groups.iter().filter_map(|group| Some(format!("{}: {}", group.name, process(group.process.as_ref()?)))).collect()

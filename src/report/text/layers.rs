@@ -157,7 +157,8 @@ fn merged(waterfall: &Waterfall) -> Vec<WaterfallRow> {
         rows.push(row_of(stage));
     }
     for (layer, at) in first {
-        let (down, row) = (down(layer), &mut rows[at]);
+        let down = down(layer);
+        let row = &mut rows[at];
         if !down.is_empty() {
             row.what = format!("{down} down");
         }

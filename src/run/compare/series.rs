@@ -159,7 +159,8 @@ impl ComparisonRunner<'_> {
     /// The shared cluster, started if necessary; `None` if a stop was requested meanwhile.
     async fn cluster(&self, shared: &mut SharedCluster) -> Result<Option<Arc<dyn Deployment>>, RunError> {
         if shared.is_none() {
-            let (plan, id) = (&self.variants[0].checked.plan, RunId::fresh(self.clock));
+            let plan = &self.variants[0].checked.plan;
+            let id = RunId::fresh(self.clock);
             let mut options = up_options(self.screen, self.clock);
             options.seed = plan.seed;
             // No run directory exists yet to hold the logs. Logs of an earlier start are stale, and are removed.

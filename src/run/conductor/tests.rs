@@ -72,7 +72,9 @@ async fn a_run_starts_only_what_is_supported_and_tears_down_only_what_it_started
         (PAUSE, true, vec![], "", "needs to pause nodes"),
         ("engine = 'java'", false, vec![], "", "needs to run clients in containers"),
     ] {
-        let (folder, clock, stop) = (tempfile::tempdir().unwrap(), Clock::real(), Stop::without_panic_hook());
+        let folder = tempfile::tempdir().unwrap();
+        let clock = Clock::real();
+        let stop = Stop::without_panic_hook();
         let parsed = crate::plan::read("p.toml", &[PLAN, more].concat()).unwrap();
         let out = Some(folder.path().join("run"));
         let options = RunOptions { reuse: true, ..RunOptions::new(&parsed, Default::default(), Default::default(), out) };

@@ -82,13 +82,15 @@ type Outcome = (Result<(), RunError>, Vec<(u64, String)>, Vec<(u64, Phase)>);
 
 /// Like `run`, with a group that fails after `fails_after_s`.
 async fn outcome(steps_s: Option<u64>, outstanding_s: u64, stop_after_s: Option<f64>, fails_after_s: Option<u64>) -> Outcome {
-    let (clock, stop) = (Clock::real(), Stop::default());
+    let clock = Clock::real();
+    let stop = Stop::default();
     let load_start = clock.now();
     let plan = model::Phases { warmup: Duration::from_secs(2), steady: Duration::from_secs(3), recovery: Duration::from_secs(4) };
     let phases = PhaseMachine::start(plan, steps_s.is_some(), load_start);
     let (facts, mut source) = sink::channel(load_start, 0, 64);
     let calls = Calls::default();
-    let (outstanding, fails_after) = (Duration::from_secs(outstanding_s), fails_after_s.map(Duration::from_secs));
+    let outstanding = Duration::from_secs(outstanding_s);
+    let fails_after = fails_after_s.map(Duration::from_secs);
     let workloads = [&FakeGroup { calls: Arc::clone(&calls), outstanding, fails_after, clock: clock.clone(), load_start } as _];
     let context = fixtures::context(&clock, load_start, facts);
     let screen = Screen::new(Style::Quiet, false, clock);

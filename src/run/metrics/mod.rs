@@ -73,7 +73,8 @@ impl MetricsEndpoint {
         listener.set_nonblocking(true).map_err(cannot_listen)?;
         let address = listener.local_addr().map_err(cannot_listen)?;
         let (page, latest) = watch::channel(exposition::text(&crate::analyze::meters::Meters::default(), &[]).into());
-        let (rejected, ended) = (Arc::<AtomicU64>::default(), CancellationToken::new());
+        let rejected = Arc::<AtomicU64>::default();
+        let ended = CancellationToken::new();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(RunError::Thread)?;
         let shared = Arc::new(ServerState { latest, rejected: Arc::clone(&rejected), limits });
         let until = ended.clone();
@@ -138,7 +139,8 @@ async fn accept(listener: TcpListener, shared: Arc<ServerState>) {
 
 /// Serves one request; `false` if it was rejected or timed out.
 async fn serve(mut stream: TcpStream, shared: &ServerState) -> bool {
-    let (status, requested) = (OnceLock::new(), Notify::new());
+    let status = OnceLock::new();
+    let requested = Notify::new();
     let service = hyper::service::service_fn(|request| {
         requested.notify_one();
         std::future::ready(respond(&request, shared).inspect(|response| _ = status.set(response.status())))

@@ -174,7 +174,8 @@ fn connections_over_the_limit_are_closed_and_counted() {
 fn a_port_in_use_is_reported_with_a_hint() {
     let first = endpoint(LIMITS);
     let error = MetricsEndpoint::start(first.address()).unwrap_err();
-    let (message, port) = (error.to_string(), first.address().port());
+    let message = error.to_string();
+    let port = first.address().port();
     assert!(message.starts_with(&format!("cannot serve metrics at 127.0.0.1:{port}: ")) && message.contains("--metrics="), "{message}");
     assert!(!error.is_request_fault(), "it is the environment's fault");
 }

@@ -125,7 +125,9 @@ pub(crate) fn of_broker(target: &Target, change: PropertyChange) -> Operation {
 }
 
 async fn configure_topic(step: Attempt, (topic, change): (TopicName, PropertyChange)) -> Confirmed {
-    let (admin, resource, names) = (&step.injector.admin, &ConfigResource::Topic(topic.clone()), names(&change));
+    let admin = &step.injector.admin;
+    let resource = &ConfigResource::Topic(topic.clone());
+    let names = names(&change);
     step.request();
     before(&step.injector, &change, || admin.topic_configs(&topic, Some(&names))).await?;
     step.inject(admin.alter_topic_configs(&topic, &to_request(&change)).err_into()).await?;
@@ -139,7 +141,9 @@ async fn configure_topic(step: Attempt, (topic, change): (TopicName, PropertyCha
 }
 
 async fn configure_broker(step: Attempt, (broker, change): (BrokerId, PropertyChange)) -> Confirmed {
-    let (admin, resource, names) = (&step.injector.admin, &ConfigResource::Broker(broker), names(&change));
+    let admin = &step.injector.admin;
+    let resource = &ConfigResource::Broker(broker);
+    let names = names(&change);
     let listener = client_listener_of(step.cluster(), broker).ok_or_else(|| Outcome::Failed(format!("node {broker} is not a broker")))?;
     step.request();
     let reverse = reverse_change(&before(&step.injector, &change, || admin.configs_of(listener, resource, Some(&names))).await?, &change);

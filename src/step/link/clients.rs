@@ -84,7 +84,9 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
 
 /// Reads the fault to inject.
 fn client_fault(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<ClientFault> {
-    let (delay, jitter, rate) = (arguments.duration("delay"), arguments.duration("jitter"), arguments.byte_rate("rate"));
+    let delay = arguments.duration("delay");
+    let jitter = arguments.duration("jitter");
+    let rate = arguments.byte_rate("rate");
     if arguments.has("jitter") && !arguments.has("delay") {
         let problem = Problem::error(arguments.key_span("jitter"), "`jitter` requires `delay`");
         scene.report(problem.hint("for example `delay = \"50ms\", jitter = \"10ms\"`"));
@@ -130,7 +132,8 @@ pub(crate) fn check_groups(scene: &mut Scene<'_>, names: Option<&[String]>) {
 
 pub(crate) fn operation(to: &Target, group: Option<String>, fault: ClientFault, lasts: Option<Duration>) -> Operation {
     let clients = group.as_ref().map_or("clients".to_owned(), |group| format!("clients of {group}"));
-    let (role, name) = (to.clone(), group.clone());
+    let role = to.clone();
+    let name = group.clone();
     let then = Arc::new(move |to: Vec<BrokerId>| {
         let part = |fault| operation(&node::pinned(&role, &to), name.clone(), fault, None);
         let call = Call::new(perform, (to.clone(), name.clone(), fault));
@@ -148,7 +151,8 @@ pub(crate) fn operation(to: &Target, group: Option<String>, fault: ClientFault, 
 
 async fn perform(step: Attempt, (to, group, fault): (Vec<BrokerId>, Option<String>, ClientFault)) -> Confirmed {
     let no_relay = || Outcome::Failed("the cluster was started without a client proxy".to_owned());
-    let (relay, group) = (step.cluster().relay().ok_or_else(no_relay)?, group.as_deref());
+    let relay = step.cluster().relay().ok_or_else(no_relay)?;
+    let group = group.as_deref();
     if relay.is_so(&to, group, fault) {
         return Err(Outcome::NoOp(format!("the links between these clients and broker {} are already in this state", text::nodes(&to))));
     }
@@ -251,7 +255,8 @@ mod tests {
 
     #[test]
     fn a_step_that_is_certain_to_have_no_effect_is_detected() {
-        let (mut clients, two) = (ClientLinkState::default(), [BrokerId(2)]);
+        let mut clients = ClientLinkState::default();
+        let two = [BrokerId(2)];
         let mut apply = |brokers: Option<&[BrokerId]>, group, fault, lasts| clients.apply(brokers, group, fault, lasts);
         assert!(apply(Some(&two), None, ClientFault::None, false));
         assert!(!apply(Some(&two), Some("a"), ClientFault::Reset, false));

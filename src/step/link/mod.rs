@@ -49,7 +49,8 @@ const KEYS: &[Key] = &[
 ];
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
-    let (fault, lasts) = (arguments.choice("fault"), duration(arguments, scene));
+    let fault = arguments.choice("fault");
+    let lasts = duration(arguments, scene);
     if scene.network == NetworkMode::Host {
         let problem = Problem::error(arguments.span.clone(), "link faults are not supported on the host network");
         scene.report(problem.hint("set `network = \"bridge\"` in [cluster]"));

@@ -56,7 +56,8 @@ impl NodeLinkState {
 
 pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let act = node_act(fault, arguments, scene);
-    let (from, to) = (targets::node_or_role("from", arguments, scene), targets::node_or_role("to", arguments, scene));
+    let from = targets::node_or_role("from", arguments, scene);
+    let to = targets::node_or_role("to", arguments, scene);
     let (Some(from), Some(to), Some(act)) = (from, to, act) else {
         scene.links.forget_all();
         return None;

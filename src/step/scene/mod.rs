@@ -86,8 +86,9 @@ impl<'p> Scene<'p> {
             ever: BTreeSet::new(),
             complete: true,
         };
-        let (nodes, links, client_links) =
-            (NodeStates::new(layout).with_zookeeper(cluster.uses_zookeeper), NodeLinkState::new(layout), ClientLinkState::default());
+        let nodes = NodeStates::new(layout).with_zookeeper(cluster.uses_zookeeper);
+        let links = NodeLinkState::new(layout);
+        let client_links = ClientLinkState::default();
         Self {
             problems,
             text,

@@ -28,7 +28,8 @@ fn assert_rejected(folder: &Path, file: &str, commands: &[&[&str]], code: i32) {
 
 #[test]
 fn new_runs_name_their_format_without_a_new_line() {
-    let (stored, new) = (unpack("runs/only-broker-down"), tempfile::tempdir().unwrap());
+    let stored = unpack("runs/only-broker-down");
+    let new = tempfile::tempdir().unwrap();
     let read = |folder: &Path| FactReader::open(folder).unwrap().take(3).map(Result::unwrap).collect::<Vec<_>>();
     let events = read(stored.path());
     let mut results = Results::create(RunFolder::exactly(new.path()).unwrap()).unwrap();
@@ -45,7 +46,8 @@ fn new_runs_name_their_format_without_a_new_line() {
 #[test]
 fn a_manifest_without_a_format_has_format_1() {
     let folder = unpack("comparisons/max-age");
-    let (path, expected) = (folder.path().join("comparison.json"), Manifest::read(folder.path()).unwrap().unwrap());
+    let path = folder.path().join("comparison.json");
+    let expected = Manifest::read(folder.path()).unwrap().unwrap();
     let mut manifest = read_json(&path);
     assert_eq!(manifest.as_object_mut().unwrap().remove("format").unwrap(), 1);
     fs::write(path, manifest.to_string()).unwrap();

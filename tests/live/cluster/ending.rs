@@ -98,7 +98,8 @@ mod full {
     #[tokio::test(flavor = "multi_thread")]
     async fn a_cancelled_start_leaves_nothing() {
         let _turn = support::turn(1).await;
-        let (spec, run) = (cluster_spec(KAFKA, THREE_NODES), run_id("cancelled"));
+        let spec = cluster_spec(KAFKA, THREE_NODES);
+        let run = run_id("cancelled");
         let stages: [fn(&Progress) -> bool; 3] = [
             |progress| matches!(progress, Progress::PortsChosen { .. }),
             |progress| matches!(progress, Progress::Started { .. }),

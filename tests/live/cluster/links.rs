@@ -85,7 +85,9 @@ impl Client {
 
     /// Sends a record and returns its acknowledgement latency, or `None` on timeout.
     async fn send(&self, within: Duration) -> Option<Duration> {
-        let (clock, topic, before) = (Clock::real(), TopicName::from("orders"), self.acks.0.load(Ordering::Relaxed));
+        let clock = Clock::real();
+        let topic = TopicName::from("orders");
+        let before = self.acks.0.load(Ordering::Relaxed);
         let sent_at = clock.now();
         let timestamp_ms = i64::try_from(clock.unix_time_of(sent_at).as_millis()).unwrap();
         let record = Record { topic: &topic, partition: None, key: None, value: b"x", timestamp_ms, mark: 0, number: 0 };
@@ -169,7 +171,8 @@ async fn requesters_are_counted_as_the_brokers_count_them(cluster: &DockerCluste
 async fn a_kill_closes_proxied_connections_like_direct_ones(cluster: &DockerCluster) {
     let node = cluster.nodes().iter().find(|node| node.id == OTHER).unwrap();
     let connect = async |listener: &Option<HostPort>| TcpStream::connect(listener.as_ref().unwrap().to_string()).await.unwrap();
-    let (direct, proxied) = (connect(&node.client_listener).await, connect(&node.relay_listener).await);
+    let direct = connect(&node.client_listener).await;
+    let proxied = connect(&node.relay_listener).await;
     cluster.kill(OTHER).await.unwrap();
     wait_for_exit(cluster, OTHER).await;
     // A dead broker's port accepts connections and then closes them, through the proxy too.

@@ -15,7 +15,8 @@ use crate::program::{KeptCluster, chaos};
 use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};
 
 async fn restart_node_2_off_its_network(cluster: &DockerCluster) {
-    let (node, clock) = (BrokerId(2), Clock::real());
+    let node = BrokerId(2);
+    let clock = Clock::real();
     let listener = cluster.bootstrap()[1].clone();
     let admin = Admin::new(vec![], "test", clock.clone()).with_call_timeout(Duration::from_secs(2));
     let mut open = TcpStream::connect(("127.0.0.1", listener.port)).await.unwrap();
@@ -54,7 +55,8 @@ mod full {
     #[tokio::test(flavor = "multi_thread")]
     async fn a_node_goes_through_its_states_and_a_panic_removes_it() {
         let _turn = support::turn(1).await;
-        let (run, options) = (run_id("states"), UpOptions { request_log: true, ..up_options() });
+        let run = run_id("states");
+        let options = UpOptions { request_log: true, ..up_options() };
         let cluster = DockerCluster::up(&cluster_spec(KAFKA, ONE_NODE), &run, &options).await.unwrap();
         let node = BrokerId(1);
 

@@ -200,13 +200,15 @@ impl Project {
 
     /// Its containers, topics, groups and dynamic broker properties, and the journals of runs.
     pub(crate) async fn state(&self) -> BTreeSet<String> {
-        let (admin, filter) = (self.admin(), format!("label=com.docker.compose.project={}", self.name));
+        let admin = self.admin();
+        let filter = format!("label=com.docker.compose.project={}", self.name);
         let containers = docker(&["ps", "--all", "--filter", &filter, "--format", "{{.ID}} {{.State}}"]);
         let mut state: BTreeSet<String> = containers.lines().map(str::to_owned).collect();
         let journals = std::fs::read_dir(self.folder.path().join("chaos/journal")).into_iter().flatten();
         state.extend(journals.map(|journal| journal.unwrap().path().display().to_string()));
         for node in 0..self.ports.len() {
-            let (listener, resource) = (self.listener(node, "OPEN"), ConfigResource::Broker(BrokerId(node as i32)));
+            let listener = self.listener(node, "OPEN");
+            let resource = ConfigResource::Broker(BrokerId(node as i32));
             let topics = admin.metadata_of(&listener, None).await.unwrap().topics.into_iter().filter(|topic| !topic.is_internal);
             state.extend(topics.map(|topic| format!("topic {} {:?}", topic.name, topic.id)));
             let own = admin.configs_of(&listener, &resource, None).await.unwrap().into_iter().filter(|(_, property)| property.is_own);

@@ -42,8 +42,10 @@ async fn the_demo_has_three_incidents_and_interruptions_are_undone() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watch_names_the_broker_and_time_of_each_restart() {
     let _turn = support::alone().await;
-    let (project, clock) = (Project::start(3).await, Clock::real());
-    let (mut watch, mut spans) = (project.spawn("watch --out watched"), Vec::new());
+    let project = Project::start(3).await;
+    let clock = Clock::real();
+    let mut watch = project.spawn("watch --out watched");
+    let mut spans = Vec::new();
     watch.wait_for("start the maintenance");
     for (node, how) in [(2, "kill"), (0, "stop"), (1, "kill")] {
         let began = clock.unix_time_of(clock.now());

@@ -41,7 +41,8 @@ step = [
 fn planted_plan(directory: &Path) -> String {
     let topic = |name: &str| format!("[[topic]]\nname = '{name}'\npartitions = 1\nreplication = 1\n");
     let mut plan = PLANTED.to_owned() + &["orders", "fragile", "rejected"].map(topic).concat();
-    let (python, service) = (path("examples/out/confluent-kafka/bin/python"), path("tests/data/flows/service.py"));
+    let python = path("examples/out/confluent-kafka/bin/python");
+    let service = path("tests/data/flows/service.py");
     for (kind, variant) in KINDS.into_iter().flat_map(|kind| [(kind, "bug"), (kind, "fixed")]) {
         let name = format!("{kind}-{variant}");
         plan += &topic(&name);
@@ -85,7 +86,8 @@ async fn each_planted_bug_is_counted_exactly_and_each_twin_passes_three_times() 
                 "{fixed}"
             );
             let received = logged(&results, &bug, "got ");
-            let (got, file) = (BTreeSet::from_iter(received.iter().cloned()), fs::read_to_string(folder.path().join(format!("{bug}.txt"))));
+            let got = BTreeSet::from_iter(received.iter().cloned());
+            let file = fs::read_to_string(folder.path().join(format!("{bug}.txt")));
             let wrote: BTreeSet<String> =
                 file.iter().flat_map(|text| text.lines()).map(str::to_owned).chain(logged(&results, &bug, "wrote ")).collect();
             let found = flow(run, &bug);

@@ -45,7 +45,8 @@ fn suggested<'a>(run: &'a Value, name: &str, setting: &str) -> Vec<&'a str> {
 async fn advice_for_groups_helps() {
     let _turn = support::alone().await;
     let folder = tempfile::tempdir().unwrap();
-    let (plan, out) = (plans::write(folder.path(), include_str!("../../data/groups/causes.toml")), folder.path().join("out"));
+    let plan = plans::write(folder.path(), include_str!("../../data/groups/causes.toml"));
+    let out = folder.path().join("out");
     let first = run_plan(&plan, &[]);
     let mut compare = chaos(&["compare", plan.to_str().unwrap(), "--repeat", "1", "--out", out.to_str().unwrap()]);
     for (at, change) in ADVICE.iter().flat_map(|(name, setting, _)| suggested(&first.run, name, setting)).enumerate() {

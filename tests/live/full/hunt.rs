@@ -43,7 +43,8 @@ async fn every_action_fires_once_in_a_namespace_and_a_correct_service_loses_noth
         ACTIONS.map(rule).concat()
     );
     let results = run_text_once(&plan, &["--allow-exec"]);
-    let (app, flow) = (app(&results.run, "app"), &results.run["flows"][0]);
+    let app = app(&results.run, "app");
+    let flow = &results.run["flows"][0];
     let rules = app["rules"].as_array().unwrap().iter().map(|rule| json!([rule["name"], rule["fired"], rule["failure"]]));
     assert_eq!(Vec::from_iter(rules), ACTIONS.map(|(action, ..)| json!([action, 1, null])), "{}", results.stdout);
     assert_eq!(json!([flow["from"], flow["verdict"], flow["missing"]]), json!(["own-orders", "PASS", 0]), "{flow}");

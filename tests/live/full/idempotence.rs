@@ -76,8 +76,9 @@ async fn a_rolling_kill_leaves_every_acknowledged_record_once() {
     let ends = support::high_watermarks(&cluster, &topic, PARTITIONS).await;
     assert_eq!(ends.len(), PARTITIONS as usize, "every partition has a leader");
     let written = ends.values().map(|end| u64::try_from(*end).unwrap()).sum::<u64>();
-    let (ok, lost, retried) =
-        (counts.ok.load(Ordering::Relaxed), counts.lost.lock().unwrap().clone(), counts.retried.lock().unwrap().clone());
+    let ok = counts.ok.load(Ordering::Relaxed);
+    let lost = counts.lost.lock().unwrap().clone();
+    let retried = counts.retried.lock().unwrap().clone();
     eprintln!("{ok} ok, {written} written, sent again: {retried:?}");
     assert!(!retried.is_empty(), "kills under load cut batches off");
     assert!(ok > 1_000, "{ok} ok");

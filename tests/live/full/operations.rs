@@ -70,7 +70,8 @@ async fn a_secured_cluster_is_rolled_back_upgraded_and_replaced() {
 #[tokio::test]
 async fn an_image_of_another_release_is_rejected() {
     let _turn = support::turn(1).await;
-    let (folder, image) = (tempfile::tempdir().unwrap(), image_of("3.9.2").await);
+    let folder = tempfile::tempdir().unwrap();
+    let image = image_of("3.9.2").await;
     let (mut command, _) = run_command(folder.path(), &one_node("1s", ""));
     let output = command.args(["--allow-exec", "--set", &format!("cluster.image={image}")]).output().unwrap();
     let message = String::from_utf8_lossy(&output.stderr);

@@ -12,7 +12,8 @@ async fn properties_from_files_take_effect_and_the_broker_names_those_it_ignores
     std::fs::write(folder.path().join("server.properties"), "KAFKA_SHARE_COORDINATOR_THREADS=2\nmin.insync.replicas=2\n").unwrap();
     std::fs::write(folder.path().join("producer.properties"), include_str!("../../data/properties/producer.properties")).unwrap();
     let plan = plans::write(folder.path(), &plans::one_node("2s", ""));
-    let (brokers, producers) = ("cluster.config-file=server.properties", "producers.lone.config-file=producer.properties");
+    let brokers = "cluster.config-file=server.properties";
+    let producers = "producers.lone.config-file=producer.properties";
     let results = run_plan(&plan, &["--kafka", "3.9.2", "--set", brokers, "--set", producers]);
     results.assert_all_acknowledged("lone");
     let warnings = results.run["warnings"].to_string();

@@ -133,7 +133,9 @@ async fn no_command_for_one_cluster_changes_another_with_the_same_ids() {
     let _turn = support::turn(2).await;
     let (own, other) = tokio::join!(Project::start(1), Project::start(1));
     let settled = async |project: &Project| support::eventually(async || project.state().await, |state| state.len() == 2).await;
-    let (own_before, other_before, starts) = (settled(&own).await, settled(&other).await, other.starts());
+    let own_before = settled(&own).await;
+    let other_before = settled(&other).await;
+    let starts = other.starts();
     let actions = ["config = { broker = 0, set = { log.cleaner.backoff.ms = 20000 } }", "kill = { broker = 0 }", "wait = { for = '10m' }"];
     own.write("kill.toml", &plan(&steps(&actions)));
     let command = |arguments: &str| format!("['docker', {words}, '{}'", other.container(0));

@@ -14,7 +14,8 @@ pub(super) const AUTHORIZER: &str = r#""authorizer.class.name" = "org.apache.kaf
 /// Denies Write to the clients' user. The topic then has an ACL, so all other operations on it are denied too.
 pub(super) async fn an_acl_denial_during_a_run_gives_clear_errors(secured: &SecuredCluster) {
     let container = secured.cluster.run_id().container_name(kafka_chaos::ids::BrokerId(1));
-    let (out, stop) = (secured.out("300s"), Stop::default());
+    let out = secured.out("300s");
+    let stop = Stop::default();
     let denying = async {
         let deny = move || {
             let script = format!(

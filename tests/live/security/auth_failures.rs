@@ -34,7 +34,8 @@ pub(crate) fn tls(secured: &SecuredCluster) -> TlsSettings {
 
 /// Failures of mutual TLS.
 pub(super) async fn assert_certificate_errors(secured: &SecuredCluster) {
-    let (broker, valid) = (secured.broker(), tls(secured));
+    let broker = secured.broker();
+    let valid = tls(secured);
     let security = |settings: &TlsSettings| Security::new(Some(settings), None).unwrap();
     let without = admin_error(&security(&TlsSettings { client: None, ..valid.clone() }), &broker).await;
     assert!(without.contains("rejected the TLS connection with alert CertificateRequired: a client certificate is required"), "{without}");

@@ -58,7 +58,8 @@ add-partitions = {{ topic = "orders", to = 4 }}
 
 impl SecuredCluster {
     pub(crate) async fn up(test: &str, security: &str, config: &str) -> Self {
-        let (security, config) = (security.to_owned(), config.to_owned());
+        let security = security.to_owned();
+        let config = config.to_owned();
         let checked = plan::parse("secured.toml", &plan_text(&security, &config, "1s")).unwrap();
         let cluster = DockerCluster::up(&checked.plan.cluster, &run_id(test), &up_options()).await.unwrap();
         Self { cluster: Arc::new(cluster), folder: tempfile::tempdir().unwrap(), security, config }

@@ -33,7 +33,8 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
         return Ok(Section { text, targets: targets(&measured) });
     }
     fs::write(folder.join(CHART), chart(&measured))?;
-    let (records, rounds) = (grouped(measured[0].records), measured.iter().map(|row| row.round).max().unwrap_or(0));
+    let records = grouped(measured[0].records);
+    let rounds = measured.iter().map(|row| row.round).max().unwrap_or(0);
     let short = measured[0].short_records.map_or_else(|| "unknown".to_owned(), grouped);
     text.push_str(&format!(
         "{records} records per run, {rounds} rounds, three brokers, 6 partitions, 3 replicas. CPU time covers the whole process,\n\

@@ -75,7 +75,8 @@ fn reads_table(measured: &[Row]) -> String {
         let reads = |readers| shown(measured, READS, way, readers);
         let mut cells = vec![format!("`{way}`")];
         for readers in READERS {
-            let (cpu, wall) = (Spread::of(reads(readers).filter_map(|row| row.cpu_ns)), Spread::of(reads(readers).map(|row| row.wall_ns)));
+            let cpu = Spread::of(reads(readers).filter_map(|row| row.cpu_ns));
+            let wall = Spread::of(reads(readers).map(|row| row.wall_ns));
             // Markdown would treat an unescaped asterisk as emphasis.
             let mark = mark(measured, way, readers).replace('*', "\\*");
             cells.push(format!("{} / {}{mark}", median(cpu), median(wall)));

@@ -115,7 +115,8 @@ step,worker,group,producer,topic,partition,last_ok_ms,first_due_unserved_ms,firs
 1,0,native-g,0,orders,2,,,,,0,true
 1,0,native-g,2,orders,-1,990,1000,,1600,600,true
 ";
-    let (steps, outages) = (parsed(STEPS), own_outages(parsed(recovery)));
+    let steps = parsed(STEPS);
+    let outages = own_outages(parsed(recovery));
     let group = VariantGroup { name: "native-g".to_owned(), client: "native", of: "g".to_owned(), count: 3 };
     let mut found = Vec::new();
     add_outages(&outages, &steps[0], &group, &mut |metric, _, values| {

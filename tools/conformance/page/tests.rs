@@ -50,7 +50,8 @@ fn store() -> Store {
 
 fn pages() -> (String, String) {
     let store = store();
-    let (comparisons, counts) = (judge::compare(&store), judge::counts(&store));
+    let comparisons = judge::compare(&store);
+    let counts = judge::counts(&store);
     let notes: Vec<Note> = csv::Reader::from_reader(NOTES.as_bytes()).deserialize().map(Result::unwrap).collect();
     let run_key = |plan: &str, repeat| RunKey { plan: plan.to_owned(), kafka: "4.3.0".to_owned(), repeat };
     let requested = [run_key("growth", 1), run_key("growth", 2), run_key("growth", 3)];

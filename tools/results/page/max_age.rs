@@ -23,7 +23,8 @@ const COST: &str = "Metadata requests per second per 1,000 clients";
 /// # Errors
 /// A file cannot be written, or a claim does not hold.
 pub(crate) fn write(all: &MaxAge, out: &Path) -> anyhow::Result<()> {
-    let (growth, pause) = (growth_series(&all.growth), pause_series(&all.pause));
+    let growth = growth_series(&all.growth);
+    let pause = pause_series(&all.pause);
     let chart = |title, description, y, series: &[Series]| draw(Labels { title, description, x: COST, y }, series);
     let seen = "time to discover new partitions (point: median, line: maximum)";
     let waited = "outage per producer-partition pair (point: median, line: maximum)";
@@ -182,7 +183,8 @@ fn growth_table(rows: &[GrowthRow]) -> String {
         "| age | runs | producers | median discovery time | maximum | requests/s per 1,000 clients |\n|---|---|---|---|---|---|\n"
             .to_owned();
     for (age_ms, rows) in by(rows, |row| row.age_ms) {
-        let (medians, all) = (spread(&rows, |row| row.seen_median_ms), spread(&rows, |row| row.seen_max_ms));
+        let medians = spread(&rows, |row| row.seen_median_ms);
+        let all = spread(&rows, |row| row.seen_max_ms);
         let producers: u64 = rows.iter().map(|row| row.producers).sum();
         let _ = writeln!(
             text,
@@ -206,7 +208,8 @@ fn pause_table(rows: &[PauseRow]) -> String {
         "| producers | age | runs | median outage | longest outage | requests/s per 1,000 clients |\n|---|---|---|---|---|---|\n"
             .to_owned();
     for ((group, age_ms), rows) in by(rows, |row| (row.group.clone(), row.age_ms)) {
-        let (medians, longest) = (spread(&rows, |row| row.outage_median_ms), spread(&rows, |row| row.outage_max_ms));
+        let medians = spread(&rows, |row| row.outage_median_ms);
+        let longest = spread(&rows, |row| row.outage_max_ms);
         let _ = writeln!(
             text,
             "| {group} | {} | {} | {} ({} to {}) | {} ({} to {}) | {} |",

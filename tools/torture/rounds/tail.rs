@@ -26,7 +26,9 @@ impl Tail {
     /// Follows a file, which may not exist yet.
     pub(crate) fn follow(path: &Path) -> Self {
         let (ended, is_complete) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicBool::new(false)));
-        let (until, complete, path) = (Arc::clone(&ended), Arc::clone(&is_complete), path.to_owned());
+        let until = Arc::clone(&ended);
+        let complete = Arc::clone(&is_complete);
+        let path = path.to_owned();
         Self { ended, is_complete, thread: std::thread::spawn(move || read(&path, &until, &complete)) }
     }
 

@@ -7,7 +7,8 @@ use crate::record::sample::Sample;
 use crate::record::sample::layers::{PartitionSpec as Partition, fenced, registered, stopping, unfenced};
 
 pub(crate) fn log(stream: &Sample) -> (MetadataLog, Index) {
-    let (mut log, mut index) = (MetadataLog::default(), Index::default());
+    let mut log = MetadataLog::default();
+    let mut index = Index::default();
     for stamped in &stream.facts {
         match &stamped.fact {
             Fact::ControllerImage(image) => log.image(stamped.time_us, image, &mut index),

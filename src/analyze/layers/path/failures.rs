@@ -107,7 +107,9 @@ fn before_removal(
     node: BrokerId,
     silent: &[ReplicaFailure],
 ) -> Option<ReplicaFailure> {
-    let (layers, settings, written_us) = (explainer.layers, explainer.settings, change.written.earliest_us());
+    let layers = explainer.layers;
+    let settings = explainer.settings;
+    let written_us = change.written.earliest_us();
     let has_event = |wanted: EventKind| layers.log.events_near(written_us).any(|event| event.node == Some(node) && event.kind == wanted);
     let is_reported = |(offline, seen_us): (BrokerId, i64)| offline == node && (seen_us - written_us).abs() < DIRECTORY_REPORTED_US;
     if has_event(EventKind::Stopping) || layers.health.offline_replicas(change.part).any(is_reported) {

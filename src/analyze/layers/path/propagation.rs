@@ -77,7 +77,8 @@ impl<'a> Walk<'a> {
 
     /// When a broker had fetched a change, and when its responses showed it: `i64::MAX` if never, `i64::MIN` if it was not observed.
     fn applied_us(&self, broker: BrokerId, update: Update<'_>) -> (i64, i64) {
-        let (layers, change) = (self.layers, update.change);
+        let layers = self.layers;
+        let change = update.change;
         let reported_us = layers.first_reported(broker, change).map_or(i64::MAX, |bounds| bounds.time_us);
         let fetched_us = layers.quorum.fetched(broker, change.offset, update.written_us()).map_or(i64::MAX, |bounds| bounds.time_us);
         (
@@ -147,7 +148,8 @@ impl<'a> Walk<'a> {
     }
 
     fn until_learned(&mut self, update: Update<'_>, client: ProducerKey, learned: Option<Discovery>) {
-        let (clients, to_us) = (&self.layers.clients, learned.map_or(self.end_us, |learned| learned.time_us));
+        let clients = &self.layers.clients;
+        let to_us = learned.map_or(self.end_us, |learned| learned.time_us);
         if to_us <= self.at_us {
             return;
         }

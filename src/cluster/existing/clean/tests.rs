@@ -82,7 +82,8 @@ async fn a_cluster_at_the_same_address_must_have_the_runs_topics() {
     let cluster = Cluster::start().await;
     let journal = Journal::all(cluster.journal(&json!({ "has_topics": true })).path()).unwrap().remove(0);
     let mut view = ClusterView { cluster_id: Some("fake".to_owned()), ..ClusterView::default() };
-    let (addresses, scope) = ([cluster.broker.host_port()], CleanScope { all: false, dry_run: false });
+    let addresses = [cluster.broker.host_port()];
+    let scope = CleanScope { all: false, dry_run: false };
     assert!(is_of_cluster(&journal, &view, &addresses, scope).is_err());
     assert_eq!(is_of_cluster(&journal, &view, &addresses, CleanScope { all: true, ..scope }), Ok(true));
     let name = format!("chaos-{RUN}-orders").as_str().into();

@@ -14,11 +14,14 @@ fn the_first_ack_after_a_leader_or_route_change_is_reported_once() {
     let orders = TopicPartition { topic: "orders".into(), partition: PartitionIndex(0) };
     let ack = |ms| {
         let records = [RecordTag { mark: mark::pack(0, at(ms - 3)), number: 0, sent_at: at(ms - 3) }];
-        let (topic, outcome) = (&orders.topic, &Outcome::Ok { base_offset: 0 });
+        let topic = &orders.topic;
+        let outcome = &Outcome::Ok { base_offset: 0 };
         client.delivered(at(ms), &BatchDelivery { topic, partition: orders.partition, records: &records, outcome, sends: 1 });
     };
     let leader = |ms, to| {
-        let (partition, node, update_version) = (orders.clone(), Some(BrokerId(1)), UpdateVersion(2));
+        let partition = orders.clone();
+        let node = Some(BrokerId(1));
+        let update_version = UpdateVersion(2);
         let (from, to, epoch) = (Some(BrokerId(1)), Some(BrokerId(to)), Some(LeaderEpoch(1)));
         client.event(at(ms), &ClientEvent::LeaderChanged { partition, topic_id: None, from, to, epoch, node, update_version });
     };
@@ -48,7 +51,8 @@ fn a_sequence_number_beyond_the_audits_limit_is_counted_as_refused() {
     let client = ClientRecorder::new(Arc::new(GroupRecorder::native(&group(), facts, Arc::clone(&ledger))), ProducerIndex(0), 1, Moment(0));
     let tag = |number| RecordTag { mark: mark::pack(0, Moment(1)), number, sent_at: Moment(1) };
     let records = [tag(u64::from(u32::MAX)), tag(u64::from(u32::MAX) + 1)];
-    let (topic, outcome) = (&"orders".into(), &Outcome::Ok { base_offset: 0 });
+    let topic = &"orders".into();
+    let outcome = &Outcome::Ok { base_offset: 0 };
     client.delivered(Moment(2), &BatchDelivery { topic, partition: PartitionIndex(0), records: &records, outcome, sends: 1 });
     client.finish(Moment(3), &[(2, 2)], None);
     let index = ledger.take();

@@ -114,7 +114,8 @@ fn a_transaction_that_cannot_end_is_a_stall_even_if_it_is_the_first() {
 #[test]
 fn a_late_acknowledgement_is_no_recovery_until_its_transaction_ends() {
     for (ends, expected) in [(false, &[Symptom::InTransaction][..]), (true, &[])] {
-        let (id, mut pending) = (|| "copier".to_owned(), None);
+        let id = || "copier".to_owned();
+        let mut pending = None;
         let outcome = Script::new(Role::App).run(5_000, |script, ms| {
             let is_working = ms < 5_000 || (ends && ms > 15_000);
             if is_working || ms == 5_000 {

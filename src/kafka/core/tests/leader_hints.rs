@@ -74,7 +74,8 @@ fn a_newer_leader_is_accepted_and_the_retry_goes_there_without_backoff() {
 #[test]
 fn a_hint_is_not_a_metadata_update() {
     let mut lab = Lab::warmed_up(&[("linger.ms", "0")]);
-    let (version, refreshed) = (lab.core.snapshot().update_version, lab.core.last_successful_refresh());
+    let version = lab.core.snapshot().update_version;
+    let refreshed = lab.core.last_successful_refresh();
     let written = send_record(&mut lab);
     respond(&mut lab, &written, MOVED);
     let output = lab.core.take_output();

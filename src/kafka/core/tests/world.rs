@@ -82,7 +82,8 @@ impl World {
         let config = config(properties);
         let cluster =
             cluster_metadata(BROKERS, vec![topic_metadata("orders", 7, vec![partition(0, 1, 5), partition(1, 2, 5), partition(2, 3, 5)])]);
-        let (in_flight_max, acks_none) = (config.in_flight_max, properties.contains(&("acks", "0")));
+        let in_flight_max = config.in_flight_max;
+        let acks_none = properties.contains(&("acks", "0"));
         let core = ProducerCore::new(config, vec![HostPort::new("127.0.0.1", 9001)], "world", seed);
         Self {
             now: START,

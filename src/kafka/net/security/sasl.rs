@@ -129,7 +129,8 @@ impl<'a> Login<'a> {
         client_id: &StrBytes,
         authenticate_version: i16,
     ) -> Result<(Self, LoginStep), HandshakeError> {
-        let (client_id, correlation_id) = (client_id.clone(), REAUTHENTICATION_IDS_FROM);
+        let client_id = client_id.clone();
+        let correlation_id = REAUTHENTICATION_IDS_FROM;
         let mut login = Self { proof, client_id, correlation_id, authenticate_version, stage: LoginStage::Handshake };
         let step = login.send_handshake()?;
         Ok((login, step))

@@ -58,13 +58,16 @@ impl Session {
         stream: &mut S,
         client_id: &StrBytes,
     ) -> Result<Option<Self>, HandshakeError> {
-        let (mut message, mut frames) = (None, FrameReader::default());
+        let mut message = None;
+        let mut frames = FrameReader::default();
         let (mut login, mut step) = Login::begin(sasl.proof(&mut message).await?, client_id)?;
         loop {
             match step {
                 LoginStep::Send(request) => step = login.on_response(exchange(stream, &mut frames, &request, Some).await?)?,
                 LoginStep::Done { lifetime } => {
-                    let (sasl, client_id, authenticate_version) = (Arc::clone(sasl), client_id.clone(), login.authenticate_version);
+                    let sasl = Arc::clone(sasl);
+                    let client_id = client_id.clone();
+                    let authenticate_version = login.authenticate_version;
                     return Ok(lifetime.map(|lifetime| Self { lifetime, sasl, client_id, authenticate_version }));
                 }
             }
@@ -83,7 +86,8 @@ impl Session {
         frames: &mut FrameReader,
         mut earlier: impl FnMut(Bytes),
     ) -> Result<Option<Self>, HandshakeError> {
-        let (sasl, mut message) = (Arc::clone(&self.sasl), None);
+        let sasl = Arc::clone(&self.sasl);
+        let mut message = None;
         let (mut login, mut step) = Login::reauthenticate(sasl.proof(&mut message).await?, &self.client_id, self.authenticate_version)?;
         loop {
             let request = match step {

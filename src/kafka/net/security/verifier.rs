@@ -87,7 +87,8 @@ fn has_common_name(fields: &TbsCertificate, host: &ServerName<'_>) -> bool {
     }
     let mut attributes = fields.subject.0.iter().flat_map(|part| part.0.iter());
     let Some(name) = attributes.rfind(|attribute| attribute.oid == COMMON_NAME) else { return false };
-    let (name, host) = (name.value.value(), host.as_ref());
+    let name = name.value.value();
+    let host = host.as_ref();
     match name.strip_prefix(b"*.") {
         Some(domain) => host.split_once('.').is_some_and(|(_, rest)| rest.contains('.') && domain.eq_ignore_ascii_case(rest.as_bytes())),
         None => name.eq_ignore_ascii_case(host.as_bytes()),

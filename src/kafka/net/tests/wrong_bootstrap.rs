@@ -107,10 +107,12 @@ async fn over_real_sockets_the_first_send_fails_in_time_too() {
     let closed = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let bootstrap = [&silent, &closed].map(|listener| HostPort::new("127.0.0.1", listener.local_addr().unwrap().port()));
     drop(closed);
-    let (clock, recorder) = (Clock::real(), std::sync::Arc::new(Recorder::default()));
+    let clock = Clock::real();
+    let recorder = std::sync::Arc::new(Recorder::default());
     let observer = std::sync::Arc::clone(&recorder);
     let producer = Producer::start(config(&[("max.block.ms", "300")]), bootstrap.into(), "lab", clock.clone(), 5, observer);
-    let (topic, before) = (TopicName::from("orders"), clock.now());
+    let topic = TopicName::from("orders");
+    let before = clock.now();
     let record = Record { topic: &topic, partition: None, key: None, value: b"1", timestamp_ms: 0, mark: 1, number: 1 };
     let failure = producer.send(&record).await.unwrap_err();
     assert_eq!(failure.text, "Topic orders not present in metadata after 300 ms.");

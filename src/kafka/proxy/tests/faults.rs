@@ -175,7 +175,8 @@ fn stale_metadata_keeps_the_old_brokers_and_leaders_until_the_fault_ends() {
 
 #[test]
 fn stale_metadata_keeps_a_partition_without_a_leader() {
-    let (mut connection, mut leaderless) = (Connection::new(), MetadataRequest::response(12));
+    let mut connection = Connection::new();
+    let mut leaderless = MetadataRequest::response(12);
     leaderless.topics[0].partitions[0] = message!(metadata_response::MetadataResponsePartition { error_code: 5, leader_id: BrokerId(-1) });
     connection.exchange(12, &MetadataRequest::request(12), &leaderless);
     connection.rules = Rules::new(&[Rule::always(Fault::StaleMetadata)]);
@@ -207,7 +208,8 @@ fn a_wrong_hint_names_the_listener_of_another_broker() {
     for version in versions::<ProduceRequest>() {
         let mut connection = Connection::with(Fault::WrongLeaderHint);
         let ports: Vec<_> = connection.sample::<ProduceRequest>(version).node_endpoints.iter().map(|one| one.port).collect();
-        let (one, has_hint) = (&connection.partitions()[0], version >= 10);
+        let one = &connection.partitions()[0];
+        let has_hint = version >= 10;
         assert_eq!(
             (one.error, one.hint),
             (Some(ErrorCode::NOT_LEADER_OR_FOLLOWER), has_hint.then(|| PartitionLeader::from_wire(2, EPOCH)))
@@ -221,7 +223,8 @@ fn a_corrupt_batch_differs_in_one_byte_and_fails_its_checksum() {
     let log = |mut response: FetchResponse| response.responses[0].partitions[0].records.take().unwrap();
     for version in versions::<FetchRequest>() {
         let mut connection = Connection::with(Fault::CorruptFetch);
-        let (mut corrupt, mut intact) = (log(connection.sample::<FetchRequest>(version)), log(FetchRequest::response(version)));
+        let mut corrupt = log(connection.sample::<FetchRequest>(version));
+        let mut intact = log(FetchRequest::response(version));
         assert_eq!(corrupt.iter().zip(&intact).filter(|(corrupt, intact)| corrupt != intact).count(), 1);
         assert!(next_batch(&mut intact).is_ok() && next_batch(&mut corrupt).is_err());
         connection.exchange(version, &FetchRequest::request(version), &FetchResponse::default());

@@ -11,7 +11,8 @@ use super::{Body, Connection, Content, LISTENER, PartitionLeader, Produce, asser
 /// Asserts that both frames are forwarded without a copy.
 #[track_caller]
 fn assert_passes(connection: &mut Connection, request: &Bytes, response: &Bytes) {
-    let (sent, received) = (connection.send(request).unwrap().unwrap(), connection.receive(Some(response.clone())).unwrap().unwrap());
+    let sent = connection.send(request).unwrap().unwrap();
+    let received = connection.receive(Some(response.clone())).unwrap().unwrap();
     assert_eq!((sent.as_ptr_range(), received.as_ptr_range()), (request.as_ptr_range(), response.as_ptr_range()));
 }
 
@@ -154,7 +155,8 @@ fn a_response_is_not_delivered_without_its_listeners() {
 
 #[test]
 fn only_versions_with_addresses_are_capped() {
-    let (produce, metadata) = (*versions::<ProduceRequest>().end(), *versions::<MetadataRequest>().end());
+    let produce = *versions::<ProduceRequest>().end();
+    let metadata = *versions::<MetadataRequest>().end();
     for version in versions::<ApiVersionsRequest>() {
         let mut connection = Connection::new();
         let offered = connection.sample::<ApiVersionsRequest>(version).api_keys;
@@ -180,7 +182,8 @@ fn an_unsupported_api_versions_request_gets_an_error_of_version_zero() {
 
 #[test]
 fn unknown_apis_and_versions_pass_and_are_observed() {
-    let (mut connection, rows) = (Connection::new(), [(999, 0), (2, 3), (11, 99), (0, 2), (1, 3), (8, 99)]);
+    let mut connection = Connection::new();
+    let rows = [(999, 0), (2, 3), (11, 99), (0, 2), (1, 3), (8, 99)];
     for (api, version) in rows {
         assert_passes(&mut connection, &raw_request(api, version, b"anything"), &framed(b"\0\0\0\x07anything"));
     }

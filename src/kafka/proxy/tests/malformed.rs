@@ -14,7 +14,8 @@ fn frames_are_cut_at_any_two_bytes() {
     let stream = Bytes::from(expected.concat());
     for (first, second) in (0..=stream.len()).flat_map(|second| (0..=second).map(move |first| (first, second))) {
         for reads_in_place in [false, true] {
-            let (mut framer, mut frames) = (Framer::new(16), Vec::new());
+            let mut framer = Framer::new(16);
+            let mut frames = Vec::new();
             for mut chunk in [stream.slice(..first), stream.slice(first..second), stream.slice(second..)] {
                 if let Some(mut rest) = framer.rest().filter(|_| reads_in_place) {
                     rest.put_slice(&chunk.split_to(rest.remaining_mut().min(chunk.len())));
@@ -29,7 +30,8 @@ fn frames_are_cut_at_any_two_bytes() {
 
 #[test]
 fn frames_within_one_read_are_slices_of_it() {
-    let (stream, mut frames) = (Bytes::from([framed(b"one"), framed(b"two")].concat()), Vec::new());
+    let stream = Bytes::from([framed(b"one"), framed(b"two")].concat());
+    let mut frames = Vec::new();
     Framer::new(16).push(stream.clone(), &mut frames).unwrap();
     assert_eq!(frames.iter().map(|frame| frame.as_ptr()).collect::<Vec<_>>(), [stream.as_ptr(), stream[7..].as_ptr()]);
 }
@@ -45,7 +47,9 @@ fn an_impossible_length_is_explained() {
     ];
     for (bytes, text) in rows {
         for chunk_bytes in [1, 100] {
-            let (mut framer, mut frames, stream) = (Framer::new(16), Vec::new(), [&framed(b"ok"), bytes].concat());
+            let mut framer = Framer::new(16);
+            let mut frames = Vec::new();
+            let stream = [&framed(b"ok"), bytes].concat();
             let pushed = stream.chunks(chunk_bytes).try_for_each(|chunk| framer.push(Bytes::copy_from_slice(chunk), &mut frames));
             assert!(pushed.as_ref().is_err_and(|why| why.contains(text)), "{pushed:?}");
             assert_eq!(frames, [framed(b"ok")]);

@@ -95,7 +95,8 @@ impl ModelQuorum {
             whole.extend_from_slice(&batch_of(1, *epoch, record.as_ref()));
         }
         whole.extend_from_slice(&control_batch(2, 0, &ControlRecord::SnapshotFooter));
-        let (from, size) = (params.position as usize, whole.len() as i64);
+        let from = params.position as usize;
+        let size = whole.len() as i64;
         let bytes = Bytes::copy_from_slice(&whole[from..whole.len().min(from + 100)]);
         SnapshotChunk { error: None, position: params.position, size, bytes }
     }
@@ -147,7 +148,9 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(400))]
     #[test]
     fn the_emitted_events_reproduce_the_log(steps in prop::collection::vec(step(), 0..120), emits_history in any::<bool>()) {
-        let (clock, recorder, mut quorum) = (Clock::manual(), EventRecorder::default(), ModelQuorum::default());
+        let clock = Clock::manual();
+        let recorder = EventRecorder::default();
+        let mut quorum = ModelQuorum::default();
         let mut machine = TailMachine::new(1, emits_history, clock.now());
         for step in &steps {
             quorum.apply(step);

@@ -48,11 +48,13 @@ impl TailMachine {
     }
 
     fn append(&mut self, now: Moment, leader: ActiveController, mut records: Bytes, observer: &dyn TailObserver) -> Result<(), String> {
-        let (response_bytes, end) = (records.len(), self.log.end());
+        let response_bytes = records.len();
+        let end = self.log.end();
         if self.emits_history && self.image_due.is_some() {
             self.emit_image(now, leader, observer);
         }
-        let (is_emitting, mut is_aborted) = (self.image_due.is_none(), false);
+        let is_emitting = self.image_due.is_none();
+        let mut is_aborted = false;
         let mut emit = |record: &TailRecord| {
             // A rejected record is missing from the image that follows, so it is reported even before that image.
             if is_emitting || matches!(record.change, Change::Refused { .. }) {

@@ -71,7 +71,8 @@ fn no_active_controller(case: &Case<'_>) -> Option<Finding> {
     }
     let unconnected = case.members.nodes().iter().filter(|node| node.reaches_controller() == Some(false));
     let ids: Vec<BrokerId> = unconnected.map(|node| node.id).collect();
-    let (results, inactive_count) = (&case.sighting.controllers, inactive_count(case));
+    let results = &case.sighting.controllers;
+    let inactive_count = inactive_count(case);
     let silent: Vec<String> = results
         .iter()
         .filter(|(_, result)| result.is_err())

@@ -119,7 +119,8 @@ fn healthy_summary(case: &Case<'_>, counts: &PartitionCounts) -> String {
     let controller = case.quorum.map(|quorum| quorum.leader).or_else(|| case.znodes?.controller());
     let controller = controller.map_or_else(String::new, |controller| format!(", controller {controller} is active"));
     let who = if responding.is_empty() { counted(case.sighting.views().count(), "address") } else { brokers(&responding) };
-    let (partitions, topics) = (counted(counts.partitions, "partition"), counted(counts.topics, "topic"));
+    let partitions = counted(counts.partitions, "partition");
+    let topics = counted(counts.topics, "topic");
     let served =
         if counts.partitions == 0 { "there are no topics".to_owned() } else { format!("leaders are serving {partitions} in {topics}") };
     let reassigned = match counts.reassigned {

@@ -27,7 +27,8 @@ struct PartitionProblem {
 type PartitionProblems = BTreeMap<Cause, PartitionProblem>;
 
 pub(super) fn findings(case: &Case<'_>) -> (Vec<Finding>, PartitionCounts) {
-    let (mut problems, mut counts) = (PartitionProblems::new(), PartitionCounts::default());
+    let mut problems = PartitionProblems::new();
+    let mut counts = PartitionCounts::default();
     let mut topics = BTreeSet::new();
     for compared in comparison::partitions(case.sighting, &case.members) {
         counts.partitions += 1;
@@ -211,7 +212,8 @@ fn finding(case: &Case<'_>, cause: Cause, problem: PartitionProblem) -> Finding 
     let PartitionProblem { first, count, nodes, example } = problem;
     let nodes: Vec<BrokerId> = nodes.into_iter().collect();
     let example = if count > 1 { format!("for {}, {example}", first[0]) } else { example };
-    let (which, who) = (partitions(&first[0], count), brokers(&nodes));
+    let which = partitions(&first[0], count);
+    let who = brokers(&nodes);
     let (has, is) = if count == 1 { ("has", "is") } else { ("have", "are") };
     let (sentence, next) = match cause {
         Cause::BrokersDisagree => (format!("Brokers disagree about {which}: {example}."), DISAGREE_ADVICE.to_owned()),

@@ -48,7 +48,8 @@ fn of_controller(case: &Case<'_>, before: Option<&Metadata>, after: &Metadata) -
         after.is_registered(controller) && cluster.is_some_and(|cluster| cluster.controller != Some(controller))
     };
     let nodes: Vec<BrokerId> = case.members.nodes().iter().filter(names_another).map(|node| node.id).collect();
-    let (subject, verb) = (capitalize(&brokers(&nodes)), if nodes.len() == 1 { "does" } else { "do" });
+    let subject = capitalize(&brokers(&nodes));
+    let verb = if nodes.len() == 1 { "does" } else { "do" };
     let sentence = format!("{subject} {verb} not know that broker {controller} is the controller.");
     (!nodes.is_empty()).then(|| Finding { nodes, ..Finding::new(Cause::BrokersDisagree, sentence, STALE_ADVICE) })
 }

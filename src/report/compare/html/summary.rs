@@ -50,7 +50,8 @@ fn subtitle(content: Content<'_>) -> String {
     let plan = content.plan.map(|plan| format!("{}, run order seed {}", plan.path, plan.seed));
     let keys: Vec<&str> = findings.cells.first().into_iter().flat_map(|variant| &variant.settings).map(|(key, _)| key.as_str()).collect();
     let varies = (!keys.is_empty()).then(|| format!("varies {}", keys.join(", ")));
-    let (variants, runs) = (findings.cells.len(), findings.cells.iter().map(|variant| variant.runs).sum::<usize>());
+    let variants = findings.cells.len();
+    let runs = findings.cells.iter().map(|variant| variant.runs).sum::<usize>();
     let plural = |count: usize| if count == 1 { "" } else { "s" };
     let mut counts = format!("{variants} variant{}, {runs} run{}", plural(variants), plural(runs));
     if let Some(first) = findings.cells.first().filter(|_| variants > 1) {

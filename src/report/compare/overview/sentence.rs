@@ -14,7 +14,8 @@ pub(super) fn too_few_runs(findings: &ComparisonFindings) -> Option<String> {
     let (baseline, others) = findings.cells.split_first()?;
     let short = others.iter().filter(|variant| !is_testable([baseline.runs, variant.runs], others.len()));
     let fewest = short.map(|variant| variant.runs.min(baseline.runs)).min()?;
-    let (has, needed) = (counted(fewest, "usable run"), runs_min(others.len()));
+    let has = counted(fewest, "usable run");
+    let needed = runs_min(others.len());
     let article = if findings.cells.iter().all(|variant| variant.runs == fewest) { "each" } else { "a" };
     Some(format!("Too few runs to establish a difference: {article} variant has {has} and needs {needed} (--repeat {needed})."))
 }
@@ -49,7 +50,8 @@ pub(super) fn trade_off(findings: &ComparisonFindings, rows: &[OverviewRow<'_>],
 }
 
 fn clause(row: &OverviewRow<'_>, variant: usize, delta: f64) -> String {
-    let (verb, unit) = (if delta > 0.0 { "raises" } else { "lowers" }, row.finding.unit);
+    let verb = if delta > 0.0 { "raises" } else { "lowers" };
+    let unit = row.finding.unit;
     // The test is of means, and medians need not move with them.
     match row.finding.cells[0].median.zip(row.finding.cells[variant].median).filter(|(from, to)| (to - from) * delta > 0.0) {
         Some((from, to)) => format!("{verb} the {} from {} to {}", row.label, value(unit, from), value(unit, to)),

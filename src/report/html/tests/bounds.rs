@@ -56,7 +56,8 @@ fn layers_at_bounds(findings: &mut Findings) {
     let layers = findings.layers[0].clone();
     let waterfall = layers.waterfall.clone().unwrap();
     let stage = StageFinding { what: "registered, broker epoch 1234".to_owned(), ..waterfall.stages[0].clone() };
-    let (layer, group) = (Layer::BrokerCache, Some("steady".to_owned()));
+    let layer = Layer::BrokerCache;
+    let group = Some("steady".to_owned());
     let segment = SegmentFinding { layer, node: Some(1), group, since_ms: 7_200_000, for_ms: 123_456 };
     for number in 1..=1_000 {
         let mut layers = layers.clone();

@@ -84,7 +84,8 @@ impl Manifest {
     pub(crate) fn of(plan: &Scenario, changes: &[Change], repeats: u32, seed: Option<u64>, variants: &[Variant]) -> Self {
         let seed = seed.unwrap_or(plan.seed);
         let run = |slot: Slot| {
-            let (name, is_control) = (&variants[slot.variant].name, slot.role == Role::Control);
+            let name = &variants[slot.variant].name;
+            let is_control = slot.role == Role::Control;
             RunEntry { number: slot.number, cell: slot.variant, role: slot.role, folder: folder_name(slot.number, name, is_control) }
         };
         Self {

@@ -41,9 +41,11 @@ fn the_file_reads_back() {
 
 #[test]
 fn a_stored_comparison_that_varied_a_secret_still_resumes() {
-    let (text, changes) = (plan_text(""), [Change::Vary("cluster.config.plugin.token=one,two".to_owned())]);
+    let text = plan_text("");
+    let changes = [Change::Vary("cluster.config.plugin.token=one,two".to_owned())];
     assert!(vary::variants("p.toml", &text, &changes).is_err());
-    let (plan, variants) = (plan::read("p.toml", &text).unwrap().plan, vary::stored_variants("p.toml", &text, &changes).unwrap());
+    let plan = plan::read("p.toml", &text).unwrap().plan;
+    let variants = vary::stored_variants("p.toml", &text, &changes).unwrap();
     let stored = Manifest::of(&plan, &changes, 1, None, &variants);
     assert_eq!(stored.variants(Path::new("stored")).unwrap().len(), 2);
 }

@@ -23,7 +23,8 @@ use crate::support::{self, TIMEOUT, until};
 #[tokio::test(flavor = "multi_thread")]
 async fn stores_mechanisms_acls_and_reauthentication() {
     let _turn = support::turn(1).await;
-    let (broker, endpoint) = (Broker::start(), token_endpoint());
+    let broker = Broker::start();
+    let endpoint = token_endpoint();
     let admin = Admin::new(vec![broker.listener("OPEN")], "test", Clock::real()).with_patience(TIMEOUT);
     let placement = Placement::Counted { partitions: 1, replication_factor: 1 };
     admin.create_topics(&[NewTopic { name: "orders".into(), placement, config: BTreeMap::new() }]).await.unwrap();
@@ -124,7 +125,8 @@ async fn hidden_topics_are_unknown(broker: &Broker) {
     let acl = acl.with_principal("User:operator".into()).with_host("*".into()).with_operation(ALL).with_permission_type(ALLOW);
     let mut rpc = Rpc::connect(&broker.listener("OPEN"), &"test".into(), TIMEOUT, &Clock::real(), &Traffic::default()).await.unwrap();
     rpc.call_undecoded(&CreateAclsRequest::default().with_creations(vec![acl]), TIMEOUT).await.unwrap();
-    let (properties, controller) = (plain("operator", "pencil"), broker.listener("CONTROLLER").to_string());
+    let properties = plain("operator", "pencil");
+    let controller = broker.listener("CONTROLLER").to_string();
     until("the ACL applies", || !trace(broker, "SASL", &properties, &[]).1.contains("ACL on the cluster")).await;
     for more in [&[][..], &["--controller", &controller]] {
         let (code, text) = trace(broker, "SASL", &properties, more);
@@ -156,7 +158,8 @@ async fn producer_outlives_sessions(broker: &Broker, properties: String) {
     let stream = tokio::net::TcpStream::connect(broker.listener("EXPIRING").to_string()).await.unwrap();
     let session = client.security.secure(stream, "127.0.0.1", &"test".into()).await.unwrap().lifetime;
     assert_eq!(session, Some(Duration::from_millis(SESSION_MS)));
-    let (config, observer) = (ProducerConfig::from_properties(&BTreeMap::new()).unwrap(), Arc::new(Observer::default()));
+    let config = ProducerConfig::from_properties(&BTreeMap::new()).unwrap();
+    let observer = Arc::new(Observer::default());
     let producer = Producer::start(config, vec![broker.listener("EXPIRING")], client, Clock::real(), 1, Arc::<Observer>::clone(&observer));
     let topic = TopicName::from("orders");
     for (number, idle_ms) in [(0, 0), (1, SESSION_MS + 100), (2, SESSION_MS + 100)] {

@@ -39,11 +39,13 @@ async fn as_root_a_full_disk_ends_the_run_at_once_and_what_was_recorded_stays() 
     let _turn = support::turn(1).await;
     let folder = tempfile::tempdir().unwrap();
     let tmpfs = Tmpfs::mount(folder.path().join("small"), "64k");
-    let (plan, out) = (plans::write(folder.path(), &one_node("60s", "")), tmpfs.0.join("out"));
+    let plan = plans::write(folder.path(), &one_node("60s", ""));
+    let out = tmpfs.0.join("out");
     let mut running = Running::start(&["run", plan.to_str().unwrap(), "--out", out.to_str().unwrap()]);
     let (status, _) = running.end();
     assert_eq!(status.code(), Some(3), "{}", running.stderr);
-    let (message, hint) = (format!("error: cannot write {}", out.display()), "free some space, or choose another directory with --out");
+    let message = format!("error: cannot write {}", out.display());
+    let hint = "free some space, or choose another directory with --out";
     for expected in [&*message, "No space left on device", hint] {
         assert!(running.stderr.contains(expected), "{words}");
     }

@@ -61,7 +61,8 @@ pub(super) fn read(properties: &Properties, read: ReadFile<'_>) -> Result<Tls, P
         Some(name) if name.eq_ignore_ascii_case("https") => true,
         Some(_) => return Err(properties.invalid(HOST_CHECK, "must be https or empty")),
     };
-    let (cipher_suites, keys) = (cipher_suites(properties)?, keys(properties, read)?);
+    let cipher_suites = cipher_suites(properties)?;
+    let keys = keys(properties, read)?;
     Ok(Tls { truststore: truststore(properties, read)?, keys, verifies_host, cipher_suites })
 }
 

@@ -47,7 +47,9 @@ impl<'a> Store<'a> {
     }
 
     fn read_entry(&mut self, rest: &mut &'a [u8]) -> Result<(), StoreError> {
-        let (tag, _alias, _created_ms) = (rest.try_get_u32()?, field(rest, 2)?, rest.try_get_u64()?);
+        let tag = rest.try_get_u32()?;
+        let _alias = field(rest, 2)?;
+        let _created_ms = rest.try_get_u64()?;
         let (key, count) = match tag {
             KEY_TAG => (Some(field(rest, 4)?), rest.try_get_u32()?),
             CERTIFICATE_TAG => (None, 1),

@@ -85,7 +85,8 @@ async fn a_connection_whose_session_is_about_to_expire_is_not_reused() {
     let security = Security::new(None, Some(credentials(Mechanism::Plain, PASSWORD))).unwrap();
     for (lifetime_ms, is_usable) in [(0, true), (60_000, true), (1, false)] {
         let broker = Broker { lifetime_ms, ..Broker::with_sasl(&[Mechanism::Plain], PASSWORD) }.listen().await;
-        let (clock, client) = (Clock::real(), security.named("test"));
+        let clock = Clock::real();
+        let client = security.named("test");
         let mut rpc = Rpc::connect(&broker.address.into(), &client, Duration::from_secs(5), &clock, &Traffic::default()).await.unwrap();
         tokio::time::sleep_until(clock.instant_of(clock.now() + Duration::from_millis(2))).await;
         assert_eq!(rpc.is_usable(), is_usable, "{lifetime_ms} ms");

@@ -27,7 +27,8 @@ async fn client_of(status: &'static str, body: String, more: &str) -> (Security,
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             stream.set_nodelay(true).unwrap();
-            let (mut stream, mut request) = (acceptor.accept(stream).await.unwrap(), Vec::new());
+            let mut stream = acceptor.accept(stream).await.unwrap();
+            let mut request = Vec::new();
             while !request.ends_with(b"&scope=a+b") {
                 request.push(stream.read_u8().await.unwrap());
             }

@@ -46,7 +46,8 @@ async fn the_common_name_counts_only_without_dns_names_and_name_constraints() {
 #[tokio::test]
 async fn a_self_signed_ca_certificate_must_be_trusted_current_and_for_the_host() {
     let self_signed = |until_year| {
-        let (mut params, key) = (named("broker", &["localhost"]), KeyPair::generate().unwrap());
+        let mut params = named("broker", &["localhost"]);
+        let key = KeyPair::generate().unwrap();
         (params.is_ca, params.not_after) = (IsCa::Ca(BasicConstraints::Unconstrained), date_time_ymd(until_year, 1, 1));
         (params.self_signed(&key).unwrap().pem(), key.serialize_pem())
     };
