@@ -111,6 +111,12 @@ impl Launcher {
     }
 }
 
+/// Waits for the process to end. As in a shell, a signal gives 128 plus its number.
+pub(crate) async fn exit_code_of(child: &mut Child) -> Option<i64> {
+    let status = child.wait().await.ok()?;
+    status.code().or(status.signal().map(|signal| 128 + signal)).map(i64::from)
+}
+
 pub(crate) fn pid_of(child: &Child) -> Option<Pid> {
     Pid::from_raw(child.id()?.try_into().ok()?)
 }
@@ -154,9 +160,7 @@ impl Process {
     /// Waits for the exit code. For a process killed by a signal, it is 128 plus the signal number.
     pub(crate) async fn exit_code(&mut self) -> Option<i64> {
         match &mut self.handle {
-            MemberHandle::Local(child) => {
-                child.wait().await.ok().and_then(|status| status.code().or(status.signal().map(|n| 128 + n))).map(i64::from)
-            }
+            MemberHandle::Local(child) => exit_code_of(child).await,
             MemberHandle::Container(end) => end.exit_code().await,
             MemberHandle::Remote(_, exit) => exit.await.ok().flatten(),
         }

@@ -5,7 +5,6 @@
 
 use std::io;
 use std::os::unix::fs::PermissionsExt;
-use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::process::Stdio;
@@ -27,7 +26,7 @@ use crate::engine::workload::SetupContext;
 use crate::ids::HostPort;
 use crate::kafka::net::security::{Credentials, protocol};
 use crate::member::control::Act;
-use crate::member::launch::{has_changed_state, pid_of};
+use crate::member::launch::{exit_code_of, has_changed_state, pid_of};
 use crate::model::{AppSpec, Program};
 use crate::plan::Scenario;
 
@@ -239,9 +238,7 @@ impl AppHandle {
     /// Waits for the exit code, which is 128 plus the signal number if a signal ended the process. Cancel-safe.
     pub(in crate::engine) async fn exit_code(&mut self) -> Option<i64> {
         match self {
-            Self::Local { child, .. } => {
-                child.wait().await.ok().and_then(|status| status.code().or(status.signal().map(|n| 128 + n))).map(i64::from)
-            }
+            Self::Local { child, .. } => exit_code_of(child).await,
             Self::Container { end, .. } => end.exit_code().await,
         }
     }
