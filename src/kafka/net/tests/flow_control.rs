@@ -6,7 +6,10 @@ use kafka_protocol::messages::ApiKey;
 
 use super::client::Client;
 use super::fake::{FakeCluster, Reaction};
+use crate::ids::TopicName;
 use crate::kafka::event::{BlockedOn, ClientEvent, Outcome};
+use crate::kafka::net::producer::{Record, TrySendError};
+use crate::kafka::wire::headers::Extras;
 
 async fn warmed_up(leaders: &[i32], properties: &[(&str, &str)]) -> Client {
     let cluster = FakeCluster::new(2);
@@ -171,4 +174,25 @@ async fn closing_ends_a_send_that_waits() {
     });
     assert_eq!(sent.unwrap_err().text, "Producer closed while send in progress");
     assert_eq!(client.elapsed_ms(), 40);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_burst_fills_several_batches_in_order_and_stops_at_the_memory_limit() {
+    let client = warmed_up(&[1], &[("batch.size", "1024"), ("buffer.memory", "4096")]).await;
+    let written_before = client.cluster.log("orders", 0).len();
+    let topic = TopicName::from("orders");
+    let now = client.cluster.clock.now();
+    let mut accepted = Vec::new();
+    let mut send = client.producer.burst();
+    let error = (0..10_000_u64).find_map(|mark| {
+        let value = mark.to_string().into_bytes();
+        let record = Record { topic: &topic, partition: None, key: None, value: &value, timestamp_ms: 0, mark, number: mark };
+        send(now, &record, Extras::default()).inspect(|()| accepted.push(value.clone())).err()
+    });
+    assert_eq!(error, Some(TrySendError::WouldBlock(BlockedOn::Memory)));
+    assert!(client.producer.view().buffer_free_bytes < 1_024, "the client is unlocked after a rejected record");
+    drop(send);
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    assert!(accepted.len() > 300, "{} records", accepted.len());
+    assert_eq!(client.cluster.log("orders", 0)[written_before..], accepted);
 }
