@@ -43,7 +43,7 @@ impl Growth {
     pub(crate) fn fold(&mut self, stamped: &Stamped, steps: &StepLedger) {
         match &stamped.fact {
             Fact::StepRequested { step, .. } => {
-                self.begun |= steps.find(*step).is_some_and(|step| TopicGrowth::of(&step.subject).is_some())
+                self.begun |= steps.find(*step).is_some_and(|step| TopicGrowth::of(&step.subject).is_some());
             }
             Fact::PartitionCount { group, producer, topic, to, reason, .. } if *to > 0 => {
                 let producers = self.views.entry((group.clone(), topic.to_string())).or_default();

@@ -1,7 +1,7 @@
 //! Renders results, both during a run and from stored events. The analysis itself is in `analyze`.
 //!
 //! - [`text`]: the terminal summary
-//! - [`json`]: `run.json`
+//! - [`json`]: the file `run.json`
 //! - [`junit`]: JUnit XML
 //! - [`exposition`]: Prometheus metrics
 //! - [`results`]: writes a run's directory during the run

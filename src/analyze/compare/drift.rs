@@ -50,7 +50,7 @@ impl DriftTest<'_> {
         match self.trend() {
             Some(change) => detected.push(Drift::Trend { change }),
             None if self.variants.len() > 1 => {
-                detected.extend(self.variants.iter().filter_map(|variant| self.significant_trend_of(variant)))
+                detected.extend(self.variants.iter().filter_map(|variant| self.significant_trend_of(variant)));
             }
             None => {}
         }

@@ -227,7 +227,7 @@ impl ClientHistory {
         let of_part = self.parts.entry(index.part(topic, *partition)).or_default();
         match &stamped.fact {
             Fact::RouteChanged { to, .. } => {
-                of_part.routed.entry(at.producer_key).or_insert_with(|| Vec::with_capacity(1)).push((time_us, *to))
+                of_part.routed.entry(at.producer_key).or_insert_with(|| Vec::with_capacity(1)).push((time_us, *to));
             }
             Fact::BatchError { node, code, .. } => {
                 let errors = of_part.errors.entry(at.producer_key).or_insert_with(|| Vec::with_capacity(1));

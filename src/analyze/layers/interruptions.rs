@@ -40,7 +40,7 @@ impl Interruptions {
             }
             AppEvent::Rebalance { took_us, .. } if self.quota.take() => app.rebalances.push(time_us - took_us..time_us + RESUMES_WITHIN_US),
             AppEvent::Exit(_) | AppEvent::Process { state: ProcessState::Paused, .. } if self.quota.take() => {
-                app.went_down_us.push(time_us)
+                app.went_down_us.push(time_us);
             }
             _ => {}
         }

@@ -6,7 +6,7 @@
 //! 2. `propagation`: its last change had not reached a broker or the client.
 //! 3. `delivery`: the traffic between the client and the leader.
 //!
-//! For an application, its own behaviour (`conduct`) then overrides all but the first. Unexplained time is `unknown`. Steps only help to
+//! For an application, its own behaviour (`behaviour`) then overrides all but the first. Unexplained time is `unknown`. Steps only help to
 //! date a failure; their kind is never read.
 
 pub(crate) mod behaviour;

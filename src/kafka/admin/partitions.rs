@@ -133,7 +133,7 @@ impl Admin {
 struct FinalResults {
     changed: Vec<PartitionIndex>,
     rejected: Vec<PartitionFailure>,
-    /// Whether an earlier attempt may have applied the pending changes. If so, `ALREADY` counts as success.
+    /// Whether an earlier attempt may have applied the pending changes. If so, `ALREADY_APPLIED` counts as success.
     sent_before: bool,
 }
 

@@ -120,7 +120,7 @@ fn serve(quorum: &ModelQuorum, machine: &mut TailMachine, clock: &Clock, recorde
     let now = clock.now();
     match machine.next(now) {
         TailAction::FindLeader if quorum.epoch > 0 => {
-            machine.on_leader_claim(now, 0, BrokerId(quorum.epoch), LeaderEpoch(quorum.epoch), recorder)
+            machine.on_leader_claim(now, 0, BrokerId(quorum.epoch), LeaderEpoch(quorum.epoch), recorder);
         }
         TailAction::FindLeader => machine.on_not_leader(now, 0, "nobody yet".to_owned(), recorder),
         TailAction::Pause(until) => clock.advance(until.since(now)),

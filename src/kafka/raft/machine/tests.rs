@@ -309,7 +309,7 @@ fn uncommitted_records_cause_a_leader_check_once_a_second() {
 fn a_leaderless_quorum_is_reported_after_all_controllers_are_queried() {
     let mut test = TailFixture::new(false);
     let not_leader = |test: &mut TailFixture, address| {
-        test.machine.on_not_leader(test.clock.now(), address, format!("{address} does not"), &test.recorder)
+        test.machine.on_not_leader(test.clock.now(), address, format!("{address} does not"), &test.recorder);
     };
     for address in [0, 1, 1] {
         not_leader(&mut test, address);
