@@ -106,7 +106,7 @@ fn bare(bootstrap: &str, round: u32) -> f64 {
             continue;
         }
         records += 1;
-        if records % 10_000 == 0 {
+        if records.is_multiple_of(10_000) {
             progress.push((clock.now().0 as f64 / 1e6, f64::from(records)));
         }
     }

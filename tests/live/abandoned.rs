@@ -62,7 +62,7 @@ async fn a_killed_run_leaves_valid_files_and_clean_removes_only_its_leftovers() 
     assert!(dry.contains(&format!("{orphan}: orphaned")) && dry.contains("would remove"), "{dry}");
     assert_eq!((fate(&orphan).await, fate(active).await), (Fate::Leftover, Fate::InUse));
     let cleaned = succeeded(&["clean"]);
-    assert!(cleaned.contains(&format!("{living}: in use; skipped")), "{cleaned}");
+    assert!(cleaned.contains(&format!("{active}: in use; skipped")), "{cleaned}");
     assert_nothing_left(&orphan).await;
 
     support::until("two seconds are recorded", || events(&out, &["generator"]).len() >= 2).await;

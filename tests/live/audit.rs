@@ -88,11 +88,11 @@ async fn an_audit_agrees_with_kafkas_own_consumer_and_finds_what_was_deleted() {
     let audit = &results.run["audit"];
     assert_eq!(audit["lost"].as_array().unwrap().len(), 1, "{audit}");
     let loss = &audit["lost"][0];
-    assert_eq!((loss["partition"].as_i64(), loss["records"].as_i64()), (Some(0), Some(DELETED)), "{place}");
+    assert_eq!((loss["partition"].as_i64(), loss["records"].as_i64()), (Some(0), Some(DELETED)), "{loss}");
     let explanation = format!("removed by retention or DeleteRecords; the log starts at offset {DELETED}");
     assert_eq!(loss["in_words"], explanation);
     let summary = results.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(summary.contains(&format!("{DELETED} acknowledged records were lost, in orders/0: {words}.")), "{told}");
+    assert!(summary.contains(&format!("{DELETED} acknowledged records were lost, in orders/0: {explanation}.")), "{summary}");
 }
 
 pub(crate) fn tool(node: &str, class: &str, arguments: &str) -> Output {

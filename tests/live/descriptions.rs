@@ -18,7 +18,7 @@ pub(crate) fn assert_ignored(results: &Results) {
         for (_, text) in event.as_object_mut().unwrap().iter_mut().filter(|(field, _)| LABELS.contains(&field.as_str())) {
             *text = "x".into();
         }
-        format!("{fact}\n")
+        format!("{event}\n")
     };
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("facts.jsonl"), events.lines().map(blank).collect::<String>()).unwrap();

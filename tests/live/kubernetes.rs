@@ -63,7 +63,7 @@ impl Namespace {
 
     fn kubectl(&self, arguments: &str, input: &str) -> String {
         let output = self.try_kubectl(arguments, input);
-        assert!(output.status.success(), "kubectl {words}: {}", text(&output));
+        assert!(output.status.success(), "kubectl {arguments}: {}", text(&output));
         String::from_utf8(output.stdout).unwrap()
     }
 
@@ -84,7 +84,7 @@ impl Namespace {
     }
 
     fn chaos(&self, arguments: &str) -> Command {
-        let arguments = format!("{words} {} --context {} --namespace {}", self.cluster_options(), self.context, self.name);
+        let arguments = format!("{arguments} {} --context {} --namespace {}", self.cluster_options(), self.context, self.name);
         let mut command = chaos(&arguments.split(' ').collect::<Vec<_>>());
         command.current_dir(self.folder.path()).env("XDG_STATE_HOME", self.folder.path());
         command

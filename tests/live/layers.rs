@@ -50,7 +50,7 @@ pub(crate) fn assert_kill_is_traced(results: &Results, killed: i64, partitions: 
 
     for event in records.iter().chain(&fetched).chain(&shown).chain(&served) {
         let (seen, not_before) = (event["time_us"].as_i64(), event["not_before_us"].as_i64());
-        assert!(not_before <= seen, "the old state was seen before the new one: {fact}");
+        assert!(not_before <= seen, "the old state was seen before the new one: {event}");
     }
 }
 
@@ -68,7 +68,7 @@ fn replayed(records: &[Value]) -> (Leaderships, i64) {
                 last_offset = offset.unwrap();
             }
             "controller_record" => {
-                assert!(offset >= Some(last_offset), "out of order after {last_offset}: {fact}");
+                assert!(offset >= Some(last_offset), "out of order after {last_offset}: {event}");
                 last_offset = offset.unwrap();
                 if matches!(event["change"].as_str(), Some("partition_made" | "partition_changed")) {
                     log.extend([leadership(event)]);

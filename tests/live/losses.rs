@@ -138,7 +138,7 @@ pub(crate) fn assert_lost_with_acks_1(results: &Results) {
     assert_lost_since(results, "hasty", "pause");
     assert_eq!(lost(results, "patient"), 0.0);
     for loss in losses(results, "hasty") {
-        assert_eq!((&loss["leader"], &loss["is_unclean"]), (&2.into(), &false.into()), "{place}");
+        assert_eq!((&loss["leader"], &loss["is_unclean"]), (&2.into(), &false.into()), "{loss}");
     }
 }
 
@@ -147,8 +147,8 @@ pub(crate) fn assert_lost_in_an_unclean_election(results: &Results, leader: i32)
     assert_lost_since(results, "unclean", "stop");
     assert_eq!(lost(results, "clean"), 0.0);
     for loss in losses(results, "unclean") {
-        assert_eq!((&loss["leader"], &loss["is_unclean"]), (&leader.into(), &true.into()), "{place}");
-        assert!(loss["in_words"].as_str().unwrap().contains("although it was not in sync"), "{place}");
+        assert_eq!((&loss["leader"], &loss["is_unclean"]), (&leader.into(), &true.into()), "{loss}");
+        assert!(loss["in_words"].as_str().unwrap().contains("although it was not in sync"), "{loss}");
     }
 }
 

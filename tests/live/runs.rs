@@ -98,6 +98,6 @@ async fn an_unavailable_image_is_an_environment_error() {
     let _turn = support::turn(1).await;
     let output = chaos(&["run", "plans/broker-kill.toml", "--kafka", "99.0.0"]).output().unwrap();
     let stderr = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(3), "{said}");
-    assert!(stderr.contains("chaos setup --kafka 99.0.0"), "{said}");
+    assert_eq!(output.status.code(), Some(3), "{stderr}");
+    assert!(stderr.contains("chaos setup --kafka 99.0.0"), "{stderr}");
 }

@@ -194,7 +194,7 @@ fn watched(watching: &mut Running, paused: i32) {
         format!("now: Broker {paused} is not responding"),
         "now: Metadata is consistent".to_owned(),
     ] {
-        assert!(texts.iter().any(|text| text.contains(&part)), "no `{part}` in {told:#?}");
+        assert!(texts.iter().any(|text| text.contains(&part)), "no `{part}` in {texts:#?}");
     }
 }
 

@@ -156,7 +156,7 @@ async fn requesters_are_counted_as_the_brokers_count_them(cluster: &DockerCluste
         let Fact::RequesterSecond(second) = stamped.fact else { continue };
         totals = [totals[0] + second.due, totals[1] + second.sent, totals[2] + second.ok, totals[3] + second.response_bytes];
     }
-    assert_eq!(totals[..3], [60, 60, 60], "{told:?}");
+    assert_eq!(totals[..3], [60, 60, 60], "{totals:?}");
     let folder = tempfile::tempdir().unwrap();
     let logged = async || {
         let logs = cluster.save_logs(folder.path()).await.unwrap().logs;

@@ -62,7 +62,7 @@ impl Project {
 
     /// Brokers apply ACLs and properties a moment after the controller, so a dry run comes first.
     async fn assert_rejected(&self, arguments: &str, code: i32, expected: &str) {
-        let dry_run = async || text(&self.chaos(&format!("{words} --dry-run")).output().unwrap());
+        let dry_run = async || text(&self.chaos(&format!("{arguments} --dry-run")).output().unwrap());
         let output = support::eventually(dry_run, |output| output.contains(expected)).await;
         assert!(output.contains(expected), "{output}");
         self.assert_run_rejected(arguments, code, expected);
@@ -138,7 +138,7 @@ async fn no_command_for_one_cluster_changes_another_with_the_same_ids() {
     let starts = other.starts();
     let actions = ["config = { broker = 0, set = { log.cleaner.backoff.ms = 20000 } }", "kill = { broker = 0 }", "wait = { for = '10m' }"];
     own.write("kill.toml", &plan(&steps(&actions)));
-    let command = |arguments: &str| format!("['docker', {words}, '{}'", other.container(0));
+    let command = |arguments: &str| format!("['docker', {arguments}, '{}'", other.container(0));
     let (kill, start, shell) = (command("'kill'"), command("'start'"), command("'exec', '-i'"));
     own.write("commands.toml", &format!("[[node]]\nid = 0\nkill = {kill}]\nstart = {start}]\nshell = {shell}, 'sh']\n"));
     own.write("container.toml", &format!("[[node]]\nid = 0\ncontainer = '{}'\n", other.container(0)));

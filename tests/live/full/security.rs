@@ -25,7 +25,7 @@ async fn an_expired_broker_certificate_is_named() {
     assert_eq!(trace().0, Some(0));
     support::until("the certificate has expired", || trace().0 == Some(3)).await;
     let (_, diagnosis) = trace();
-    assert!(diagnosis.to_string().contains("is expired or not yet valid"), "{picture:#}");
+    assert!(diagnosis.to_string().contains("is expired or not yet valid"), "{diagnosis:#}");
     let settings = security::auth_failures::tls(&secured);
     let client = kafka_chaos::kafka::net::security::Security::new(Some(&settings), None).unwrap().named("late");
     let admin = Admin::new(vec![secured.broker()], client, Clock::real()).with_patience(Duration::ZERO);

@@ -32,8 +32,8 @@ pub(super) async fn an_acl_denial_during_a_run_gives_clear_errors(secured: &Secu
     let (results, ()) = tokio::join!(secured.run("300s", &stop), denying);
     let errors = results.rows("errors.csv");
     let rejected = errors.iter().find(|row| row["kind"] == "TopicAuthorizationException").unwrap_or_else(|| panic!("{errors:?}"));
-    assert_eq!(rejected["code"], "29", "{refused:?}");
-    assert!(rejected["text"].ends_with("Not authorized to access topics: [orders]"), "{refused:?}");
+    assert_eq!(rejected["code"], "29", "{rejected:?}");
+    assert!(rejected["text"].ends_with("Not authorized to access topics: [orders]"), "{rejected:?}");
     let failed = results.run["totals"]["failed"].as_u64().unwrap();
     assert!(failed > 0, "{:#}", results.run["totals"]);
 }

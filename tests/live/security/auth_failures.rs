@@ -61,7 +61,7 @@ pub(super) async fn assert_password_errors(secured: &SecuredCluster) {
     let security = |credentials: Credentials| Security::new(None, Some(credentials)).unwrap();
     let wrong = security(Credentials { password: Secret::new("wrong-pencil"), ..valid.clone() });
     let error = admin_error(&wrong, &broker).await;
-    assert!(error.ends_with("rejected the credentials: Authentication failed: Invalid username or password"), "{told}");
+    assert!(error.ends_with("rejected the credentials: Authentication failed: Invalid username or password"), "{error}");
     assert_send_fails(&wrong, &broker, "Authentication failed: Invalid username or password").await;
     let other = security(Credentials { mechanism: Mechanism::ScramSha256, ..valid });
     assert!(admin_error(&other, &broker).await.ends_with("does not support the SASL mechanism SCRAM-SHA-256; it offers PLAIN"));
@@ -69,9 +69,9 @@ pub(super) async fn assert_password_errors(secured: &SecuredCluster) {
     let in_tls = Security::new(Some(&TlsSettings { authorities: own.cert.pem(), client: None, verifies_host: true }), None).unwrap();
     let admin = Admin::new(vec![broker.clone()], in_tls.named("in-tls"), Clock::real()).with_patience(Duration::ZERO);
     let error = admin.describe_cluster().await.unwrap_err().to_string();
-    assert!(error.contains("during the TLS handshake (the listener may not use TLS)"), "{told}");
+    assert!(error.contains("during the TLS handshake (the listener may not use TLS)"), "{error}");
     let (code, diagnosis) = secured.trace(None, false);
-    assert_eq!(code, Some(3), "a client that does not log in: {picture:#}");
+    assert_eq!(code, Some(3), "a client that does not log in: {diagnosis:#}");
 }
 
 /// Failures of SASL over TLS.
@@ -81,13 +81,13 @@ pub(super) async fn assert_sasl_ssl_errors(secured: &SecuredCluster) {
     let wrong = Credentials { password: Secret::new("wrong-pencil"), ..valid };
     let wrong = Security::new(Some(&tls(secured)), Some(wrong)).unwrap();
     let expected = format!("Authentication failed during authentication due to invalid credentials with SASL mechanism {mechanism}");
-    assert!(admin_error(&wrong, &broker).await.ends_with(&format!("rejected the credentials: {words}")));
+    assert!(admin_error(&wrong, &broker).await.ends_with(&format!("rejected the credentials: {expected}")));
     assert_send_fails(&wrong, &broker, &expected).await;
     let properties = secured.client_properties().replace(secured.parts().credentials.unwrap().password.expose(), "wrong-pencil");
     let (code, diagnosis) = secured.trace(Some(&properties), false);
-    assert_eq!(code, Some(3), "{picture:#}");
+    assert_eq!(code, Some(3), "{diagnosis:#}");
     let text = diagnosis.to_string();
-    assert!(text.contains(&expected) && !text.contains("wrong-pencil"), "{picture:#}");
+    assert!(text.contains(&expected) && !text.contains("wrong-pencil"), "{diagnosis:#}");
 }
 
 #[derive(Debug)]

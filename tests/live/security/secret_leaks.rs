@@ -68,7 +68,7 @@ async fn no_secret_leaks_from_a_run() {
     let printed = [("stderr".to_owned(), stderr), ("stdout".to_owned(), String::from_utf8_lossy(&output.stdout).into_owned())];
     for (source, text) in texts.chain(printed) {
         for marker in SECRET_MARKERS {
-            assert!(!text.contains(marker), "{trace} is in {place}");
+            assert!(!text.contains(marker), "{marker} is in {source}");
         }
     }
 }
@@ -82,6 +82,6 @@ fn a_missing_password_is_reported_before_anything_starts() {
     let out = folder.path().join("out");
     let output = chaos(&["run", plan.to_str().unwrap(), "--out", out.to_str().unwrap()]).output().unwrap();
     let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!(output.status.code(), Some(3), "{said}");
-    assert!(stderr.contains("cannot set up the cluster's password: environment variable CHAOS_TEST_NO_SUCH"), "{said}");
+    assert_eq!(output.status.code(), Some(3), "{stderr}");
+    assert!(stderr.contains("cannot set up the cluster's password: environment variable CHAOS_TEST_NO_SUCH"), "{stderr}");
 }

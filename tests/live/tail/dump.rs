@@ -48,7 +48,7 @@ pub(crate) fn assert_equal(reported: &[TailRecord], dumped: &BTreeMap<i64, Dumpe
         match (&dump.entry, &record.entry) {
             (Some(entry), reported) => assert_eq!(entry, reported, "offset {}", record.offset),
             (None, LogEntry::Metadata(MetadataRecord::Other { .. }) | LogEntry::Control(_)) => {}
-            (None, reported) => panic!("offset {} is a {}, and told as {told:?}", record.offset, dump.kind),
+            (None, reported) => panic!("offset {} is a {}, and told as {reported:?}", record.offset, dump.kind),
         }
         *compared.entry(dump.kind.clone()).or_default() += 1;
     }

@@ -20,5 +20,5 @@ fn run_id_in(out: &Path) -> String {
 pub(crate) fn assert_unknown(results: &Results, expected: &str) {
     assert_eq!((results.code, results.run["verdict"].as_str()), (Some(4), Some("UNKNOWN")), "{}", results.stdout);
     let reasons = results.run["reasons"].as_array().unwrap();
-    assert!(reasons.iter().any(|reason| reason.as_str().unwrap().contains(expected)), "{words} is not in {reasons:?}");
+    assert!(reasons.iter().any(|reason| reason.as_str().unwrap().contains(expected)), "{expected} is not in {reasons:?}");
 }

@@ -47,7 +47,7 @@ async fn as_root_a_full_disk_ends_the_run_at_once_and_what_was_recorded_stays() 
     let message = format!("error: cannot write {}", out.display());
     let hint = "free some space, or choose another directory with --out";
     for expected in [&*message, "No space left on device", hint] {
-        assert!(running.stderr.contains(expected), "{words}");
+        assert!(running.stderr.contains(expected), "{expected}");
     }
     assert!(!running.stderr.contains("drain"), "figures with holes are none, so why wait for more?");
 
@@ -62,7 +62,7 @@ async fn as_root_a_full_disk_ends_the_run_at_once_and_what_was_recorded_stays() 
     assert!(replayed["totals"]["ok"].as_u64() > Some(0), "{}", replayed["totals"]);
     let shown = report(&out, &[]);
     let errors = String::from_utf8_lossy(&shown.stderr).into_owned();
-    assert!(shown.status.code() == Some(130) && errors.contains("cannot update report.html"), "{complaint}");
+    assert!(shown.status.code() == Some(130) && errors.contains("cannot update report.html"), "{errors}");
 }
 
 #[tokio::test]
