@@ -29,7 +29,13 @@ fn a_capacity_search_gives_the_same_forecast() {
     let reports = unpack("0c850cb/reports");
     let output = chaos_in(folder.path(), &["forecast", ".", "--clients", "1000", "--json"]);
     assert!(output.status.success(), "{}", text(&output));
-    assert_stored("the forecast", &reports.path().join("0c850cb/capacity/forecast.json"), output.stdout);
+    let mut expected = read_json(&reports.path().join("0c850cb/capacity/forecast.json"));
+    // The only field added since.
+    expected["peak_at_most"] = serde_json::json!({
+        "requests_per_second": expected["peak"]["requests_per_second"]["high"],
+        "response_bytes_per_second": expected["peak"]["response_bytes_per_second"]["high"],
+    });
+    assert_eq!(serde_json::from_slice::<serde_json::Value>(&output.stdout).unwrap(), expected);
 }
 
 #[test]
