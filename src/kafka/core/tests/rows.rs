@@ -118,7 +118,7 @@ const ROWS: [(u8, &str, &[&str]); 29] = [
         "delivery timeout: inclusive, from creation",
         &["a_batch_expires_exactly_one_delivery_timeout_after_its_creation", "a_batch_that_was_sent_and_expires_is_indeterminate"],
     ),
-    (27, "murmur2", &["murmur2_is_javas"]),
+    (27, "murmur2", &["murmur2_matches_java"]),
     (
         28,
         "sticky switch at one and two batches; adaptive weights",
