@@ -27,6 +27,7 @@ impl Moment {
 
     /// Signed distance to `origin`, in microseconds: negative before it.
     #[must_use]
+    #[inline]
     pub fn micros_from(self, origin: Self) -> i64 {
         i64::try_from(i128::from(self.0) - i128::from(origin.0)).unwrap_or(i64::MAX)
     }

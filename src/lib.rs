@@ -48,6 +48,7 @@ mod properties;
 pub mod record;
 pub mod report;
 pub mod run;
+mod sorted_map;
 mod step;
 pub mod ui;
 mod worker;

@@ -85,6 +85,7 @@ impl TopicView {
 
     /// The number of partitions, including those without a leader.
     #[must_use]
+    #[inline]
     pub fn partition_count(&self) -> u32 {
         u32::try_from(self.partitions.len()).unwrap_or(u32::MAX)
     }

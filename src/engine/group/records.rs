@@ -44,7 +44,7 @@ impl Records {
     }
 
     /// The current record. Topics are used round-robin.
-    #[inline]
+    #[inline(always)]
     pub(super) fn current<'a>(
         &'a mut self,
         topics: &'a [TopicName],

@@ -33,7 +33,8 @@ pub(crate) struct Sender<M: ClientFactory> {
     lateness: Lateness,
 }
 
-/// Runs a producer until no more records are due.
+/// Runs a producer until no more records are due. The futures that can block are boxed, because they would make every task several times
+/// larger.
 pub(crate) async fn run<M: ClientFactory>(group: Arc<Group<M>>, progress: Arc<SenderProgress>) {
     let mut stop = group.stop.subscribe();
     let due_times = group.due_times(progress.producer);
@@ -47,7 +48,7 @@ pub(crate) async fn run<M: ClientFactory>(group: Arc<Group<M>>, progress: Arc<Se
     let records = Records::new(&group, progress.producer, progress.slot);
     let mut sender = Sender { group, progress, created, stop, records, lateness: Lateness::default() };
     match (sender.group.spec.load, due_times) {
-        (Load::Closed { wait, every }, _) => sender.run_closed(wait, every).await,
+        (Load::Closed { wait, every }, _) => Box::pin(sender.run_closed(wait, every)).await,
         (_, Some(due_times)) => sender.run_open(due_times).await,
         (_, None) => sender.run_max().await,
     }
@@ -102,7 +103,7 @@ impl<M: ClientFactory> Sender<M> {
         self.lateness.flush(&self.group);
         if let Some((on, due)) = blocked {
             self.lateness.fell_behind();
-            self.send_blocking(on, now, due).await;
+            Box::pin(self.send_blocking(on, now, due)).await;
         }
     }
 
@@ -114,7 +115,7 @@ impl<M: ClientFactory> Sender<M> {
                 return;
             }
             if let Some((on, due)) = self.try_send(now, RECORDS_PER_LOOK, |_| Some(now)) {
-                self.send_blocking(on, now, due).await;
+                Box::pin(self.send_blocking(on, now, due)).await;
             }
             bursts += 1;
             if bursts.is_multiple_of(BURSTS_PER_TURN) {
@@ -168,8 +169,11 @@ impl<M: ClientFactory> Sender<M> {
         for _ in 0..count {
             let due = next_due(&mut self.lateness)?;
             self.progress.count_send();
-            let record = self.records.current(&self.group.spec.topics, now, due).map_err(TrySendError::Failed);
-            match record.and_then(|(record, extras)| send(now, &record, extras)) {
+            let sent = match self.records.current(&self.group.spec.topics, now, due) {
+                Ok((record, extras)) => send(now, &record, extras),
+                Err(failure) => Err(TrySendError::Failed(failure)),
+            };
+            match sent {
                 Ok(()) => {}
                 Err(TrySendError::WouldBlock(on)) => return Some((on, due)),
                 Err(TrySendError::Failed(failure)) => self.not_appended(now, now, due, &failure),

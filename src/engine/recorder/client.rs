@@ -212,7 +212,8 @@ impl ClientRecorder {
             let outcomes = std::mem::take(&mut pair.outcomes);
             (!outcomes.is_empty()).then(|| PairOutcomes { topic: self.group.topics[topic].clone(), partition, outcomes })
         };
-        let pairs = sender.pairs_mut().filter_map(pair).collect();
+        let mut pairs: Vec<_> = sender.pairs_mut().filter_map(pair).collect();
+        pairs.shrink_to_fit();
         self.group.ledger.enter(ProducerEntry { group: self.group.name.clone(), producer, sent, pairs });
     }
 

@@ -53,19 +53,24 @@ pub(crate) struct Run {
 pub(crate) struct Pair {
     /// The current run; `records` is 0 before the first ack.
     run: Run,
-    /// Earliest due time among unsuccessful records that were due after the last ack.
-    unserved: Option<Moment>,
-    /// The partition's first error since the last ack.
-    first_error: Option<Moment>,
     /// The node that its requests go to, if known.
     route: Option<BrokerId>,
     /// Its leader or route has changed since the last ack.
     is_changed: bool,
     /// Each record's outcome, for the audit.
     pub(crate) outcomes: Outcomes,
-    /// Boxed because it is rarely used.
-    #[allow(clippy::box_collection, reason = "there are as many pairs as producers times partitions, and nearly all have none")]
-    open: Option<Box<VecDeque<OpenOutage>>>,
+    /// `None` while all is well, as it is for most pairs of a large fleet.
+    trouble: Option<Box<Trouble>>,
+}
+
+/// The state that a pair needs only around an error or an outage.
+#[derive(Clone, Debug, Default)]
+struct Trouble {
+    /// Earliest due time among unsuccessful records that were due after the last ack.
+    unserved: Option<Moment>,
+    /// The partition's first error since the last ack.
+    first_error: Option<Moment>,
+    open: VecDeque<OpenOutage>,
 }
 
 /// An outage that has ended, but whose start may still move earlier.
@@ -121,7 +126,7 @@ impl Pair {
 
     /// Due time of the oldest unsuccessful record since the last ack.
     pub(crate) fn unserved(&self) -> Option<Moment> {
-        self.unserved
+        self.trouble.as_ref()?.unserved
     }
 
     /// Records a new leader or epoch in the client's cache, or (`route`) a new destination node.
@@ -137,7 +142,7 @@ impl Pair {
 
     /// Records a batch error, whether or not it is retried.
     pub(crate) fn error(&mut self, at: Moment) {
-        self.first_error.get_or_insert(at);
+        self.trouble.get_or_insert_default().first_error.get_or_insert(at);
     }
 
     /// Records an acknowledgement of records with these due times.
@@ -145,14 +150,13 @@ impl Pair {
         self.apply_dues(&dues, facts);
         let last_ok = self.last_ok();
         let mut records = 0;
-        let mut first_due = self.unserved.take();
+        let (mut first_due, first_error) = self.take_failures();
         for due in dues {
             records += 1;
             if is_after(due, last_ok) && first_due.is_none_or(|first| due < first) {
                 first_due = Some(due);
             }
         }
-        let first_error = self.first_error.take();
         let is_outage = match (first_due, last_ok) {
             (Some(first_due), _) => at.since(first_due) >= GAP_MIN,
             (None, Some(last_ok)) => at.since(last_ok) >= GAP_MIN,
@@ -174,13 +178,14 @@ impl Pair {
         self.apply_dues(&dues, facts);
         let last_ok = self.last_ok();
         let earliest = dues.filter(|due| is_after(*due, last_ok)).min();
-        self.unserved = self.unserved.into_iter().chain(earliest).min();
+        let trouble = self.trouble.get_or_insert_default();
+        trouble.unserved = trouble.unserved.into_iter().chain(earliest).min();
     }
 
     /// Ends the outage of records that never got a partition, after an ack on any partition.
     pub(crate) fn served(&mut self, at: Moment, last_ok: Option<Moment>, facts: &mut Vec<PairFact>) {
-        let first_error = self.first_error.take();
-        if let Some(first_due) = self.unserved.take().filter(|due| at.since(*due) >= GAP_MIN) {
+        let (unserved, first_error) = self.take_failures();
+        if let Some(first_due) = unserved.filter(|due| at.since(*due) >= GAP_MIN) {
             facts.push(PairFact::Gap { last_ok, first_due, first_error, first_ok: Some(at) });
         }
     }
@@ -192,13 +197,25 @@ impl Pair {
             facts.push(PairFact::Run(self.run));
         }
         let last_ok = self.last_ok();
-        if let Some(first_due) = self.unserved.take().filter(|due| at.since(*due) >= GAP_MIN) {
-            facts.push(PairFact::Gap { last_ok, first_due, first_error: self.first_error, first_ok: None });
+        let (unserved, first_error) = self.take_failures();
+        if let Some(first_due) = unserved.filter(|due| at.since(*due) >= GAP_MIN) {
+            facts.push(PairFact::Gap { last_ok, first_due, first_error, first_ok: None });
         }
     }
 
+    /// Takes the earliest unsuccessful record's due time and the time of the first error.
+    fn take_failures(&mut self) -> (Option<Moment>, Option<Moment>) {
+        let Some(trouble) = &mut self.trouble else { return (None, None) };
+        let failures = (trouble.unserved.take(), trouble.first_error.take());
+        if trouble.open.is_empty() {
+            self.trouble = None;
+        }
+        failures
+    }
+
     fn open_outage(&mut self, outage: OpenOutage, facts: &mut Vec<PairFact>) {
-        let open = self.open.get_or_insert_with(|| Box::new(VecDeque::with_capacity(1)));
+        let open = &mut self.trouble.get_or_insert_default().open;
+        open.reserve_exact(1);
         open.push_back(outage);
         if open.len() > MAX_OPEN {
             self.settle_oldest(facts);
@@ -207,7 +224,7 @@ impl Pair {
 
     /// Applies due times to the open outages, and settles those that are now complete.
     fn apply_dues(&mut self, dues: &(impl Iterator<Item = Moment> + Clone), facts: &mut Vec<PairFact>) {
-        let Some(open) = &mut self.open else { return };
+        let Some(Trouble { open, .. }) = self.trouble.as_deref_mut() else { return };
         // A due time after one outage is also after all earlier ones.
         let past = open.iter_mut().map(|outage| outage.apply_dues(dues.clone())).take_while(|is_past| *is_past).count();
         let known = open.iter().take(past).take_while(|outage| !dues.clone().all(|due| outage.awaits_retry(due))).count();
@@ -218,11 +235,8 @@ impl Pair {
 
     /// Reports the oldest open outage, or merges the runs around it if it was too short. Returns whether one was open.
     fn settle_oldest(&mut self, facts: &mut Vec<PairFact>) -> bool {
-        let Some(open) = &mut self.open else { return false };
-        let Some(outage) = open.pop_front() else {
-            self.open = None;
-            return false;
-        };
+        let Some(Trouble { open, .. }) = self.trouble.as_deref_mut() else { return false };
+        let Some(outage) = open.pop_front() else { return false };
         let last_ok = outage.last_ok();
         if let Some(first_due) = outage.first_due.filter(|due| outage.first_ok.since(*due) >= GAP_MIN) {
             if last_ok.is_some() {
@@ -233,9 +247,6 @@ impl Pair {
             let next = open.front_mut().map_or(&mut self.run, |next| &mut next.before);
             next.first_ok = outage.before.first_ok;
             next.records += outage.before.records;
-        }
-        if open.is_empty() {
-            self.open = None;
         }
         true
     }

@@ -10,6 +10,7 @@ use crate::engine::recorder::pair::{Pair, PairFact};
 use crate::ids::PartitionIndex;
 use crate::kafka::event::RecordTag;
 use crate::record::fact::Totals;
+use crate::sorted_map::SortedMap;
 
 pub(crate) use crate::audit::ledger::NO_PARTITION;
 
@@ -17,8 +18,8 @@ pub(crate) use crate::audit::ledger::NO_PARTITION;
 #[derive(Debug, Default)]
 pub(crate) struct SenderState {
     pub(crate) totals: Totals,
-    /// Indexed by topic, then by partition plus one: index 0 is [`NO_PARTITION`]. Unused pairs are `None`.
-    pairs: Vec<Vec<Option<Box<Pair>>>>,
+    /// The pairs that it has used, by topic index and partition, which may be [`NO_PARTITION`].
+    pairs: SortedMap<(u32, PartitionIndex), Pair>,
     pub(crate) waiting: Option<Box<Waiting>>,
     /// Records for which the client has reported an outcome.
     completed: u64,
@@ -46,37 +47,22 @@ impl SenderState {
 
     /// The pair of a topic and partition, created on first use.
     pub(crate) fn pair(&mut self, topic: usize, partition: PartitionIndex) -> &mut Pair {
-        if self.pairs.len() <= topic {
-            self.pairs.resize_with(topic + 1, Vec::new);
-        }
-        let pairs = &mut self.pairs[topic];
-        let index = index_of(partition);
-        if pairs.len() <= index {
-            pairs.resize_with(index + 1, || None);
-        }
-        pairs[index].get_or_insert_default()
+        self.pairs.get_or_default((topic as u32, partition))
     }
 
     /// The pair, if there is one.
     pub(crate) fn known_pair(&self, topic: usize, partition: PartitionIndex) -> Option<&Pair> {
-        self.pairs.get(topic)?.get(index_of(partition))?.as_deref()
+        self.pairs.get(&(topic as u32, partition))
     }
 
     /// All pairs with their topics and partitions.
     pub(crate) fn pairs_mut(&mut self) -> impl Iterator<Item = (usize, PartitionIndex, &mut Pair)> {
-        self.pairs.iter_mut().enumerate().flat_map(|(topic, pairs)| {
-            pairs
-                .iter_mut()
-                .enumerate()
-                .filter_map(move |(index, pair)| Some((topic, PartitionIndex(index as i32 - 1), pair.as_deref_mut()?)))
-        })
+        self.pairs.iter_mut().map(|((topic, partition), pair)| (*topic as usize, *partition, pair))
     }
 
     /// All pairs with their topics and partitions.
     pub(crate) fn pairs(&self) -> impl Iterator<Item = (usize, PartitionIndex, &Pair)> {
-        self.pairs.iter().enumerate().flat_map(|(topic, pairs)| {
-            pairs.iter().enumerate().filter_map(move |(index, pair)| Some((topic, PartitionIndex(index as i32 - 1), pair.as_deref()?)))
-        })
+        self.pairs.iter().map(|((topic, partition), pair)| (*topic as usize, *partition, pair))
     }
 
     /// Records an acknowledgement. An ack on any partition of a topic also ends the outage of records that never got a partition.
@@ -90,7 +76,7 @@ impl SenderState {
     ) {
         let mut own = Vec::new();
         if self.known_pair(topic, NO_PARTITION).is_some_and(|pair| pair.unserved().is_some()) {
-            let last_ok = self.pairs[topic].iter().flatten().filter_map(|pair| pair.last_ok()).max();
+            let last_ok = self.pairs().filter(|(own, ..)| *own == topic).filter_map(|(.., pair)| pair.last_ok()).max();
             self.pair(topic, NO_PARTITION).served(at, last_ok, &mut own);
             facts.extend(own.drain(..).map(|fact| (NO_PARTITION, fact)));
         }
@@ -125,10 +111,6 @@ impl SenderState {
         self.checkpoint = sent;
         std::mem::replace(&mut self.outstanding, sent.saturating_sub(self.completed))
     }
-}
-
-fn index_of(partition: PartitionIndex) -> usize {
-    usize::try_from(partition.0 + 1).unwrap_or(0)
 }
 
 impl Waiting {

@@ -26,6 +26,7 @@ use crate::kafka::metadata::{Snapshot, TopicView};
 use crate::kafka::wire::batch::{Packing, single_record_bytes_max_with};
 use crate::kafka::wire::compression::Codec;
 use crate::kafka::wire::headers::Extras;
+use crate::sorted_map::reserve_one;
 
 /// Position of a partition's queue: topic slot, partition.
 pub(super) type QueueSlot = (usize, PartitionIndex);
@@ -130,6 +131,10 @@ impl Accumulator {
         if self.topics.get(self.latest_slot).is_some_and(|latest| Arc::ptr_eq(&latest.name.0, &topic.0)) {
             return self.latest_slot;
         }
+        self.find_slot(topic)
+    }
+
+    fn find_slot(&mut self, topic: &TopicName) -> usize {
         if let Some(slot) = self.slots.get(topic) {
             self.latest_slot = *slot;
             return *slot;
@@ -137,6 +142,7 @@ impl Accumulator {
         let slot = self.topics.len();
         self.latest_slot = slot;
         self.slots.insert(topic.clone(), slot);
+        reserve_one(&mut self.topics);
         self.topics.push(TopicQueues::new(topic.clone()));
         slot
     }
@@ -153,6 +159,8 @@ impl Accumulator {
         self.append_with(record, Extras::default(), view, granted_bytes, now, random)
     }
 
+    /// The common case, a record that joins a batch, is inlined into the sender's loop.
+    #[inline(always)]
     pub(crate) fn append_with(
         &mut self,
         record: &Append<'_>,
@@ -163,7 +171,8 @@ impl Accumulator {
         random: &mut impl Rng,
     ) -> Appended {
         let slot = self.slot_of(record.topic);
-        let (batch_bytes, topic) = (self.batch_bytes, &mut self.topics[slot]);
+        let batch_bytes = self.batch_bytes;
+        let topic = &mut self.topics[slot];
         let mut partition = record.partition.unwrap_or_else(|| topic.sticky_partition(view, batch_bytes, random));
         let mut joined = topic.try_append(partition, record, extras);
         if joined.is_none() && record.partition.is_none() {
@@ -181,26 +190,40 @@ impl Accumulator {
                 }
                 joined
             }
-            None => {
-                let bytes = batch_bytes.max(single_record_bytes_max_with(record.key, record.value, extras));
-                let reserved_bytes = match granted_bytes {
-                    Some(granted) => granted,
-                    None if self.memory.try_take(bytes) => bytes,
-                    None => return Appended::NeedsMemory { bytes },
-                };
-                let expected = topic.partitions.get(&partition).map_or_else(BatchSize::default, |queue| queue.last_size);
-                let mut batch = Batch::new(topic.name.clone(), partition, bytes, expected, reserved_bytes, now);
-                if let Some(codec) = self.codec {
-                    batch.pack_with(Packing { codec, expected_ratio: topic.ratio.estimate() });
-                }
-                batch.try_append_with(record.timestamp_ms, record.key, record.value, extras, record.tag);
-                (topic.push_batch(batch), true)
-            }
+            None => match self.start_batch((slot, partition), *record, extras, granted_bytes, now) {
+                Ok(bytes) => (bytes, true),
+                Err(bytes) => return Appended::NeedsMemory { bytes },
+            },
         };
         if record.partition.is_none() {
-            topic.count_sticky_bytes(appended_bytes, view, batch_bytes, random);
+            self.topics[slot].count_sticky_bytes(appended_bytes, view, batch_bytes, random);
         }
         Appended::Done { wake }
+    }
+
+    /// Queues a new batch with the record and returns its size. The error is the memory that it would need.
+    fn start_batch(
+        &mut self,
+        (slot, partition): QueueSlot,
+        record: Append<'_>,
+        extras: Extras<'_>,
+        granted_bytes: Option<usize>,
+        now: Moment,
+    ) -> Result<usize, usize> {
+        let bytes = self.batch_bytes.max(single_record_bytes_max_with(record.key, record.value, extras));
+        let reserved_bytes = match granted_bytes {
+            Some(granted) => granted,
+            None if self.memory.try_take(bytes) => bytes,
+            None => return Err(bytes),
+        };
+        let topic = &mut self.topics[slot];
+        let expected = topic.partitions.get(&partition).map_or_else(BatchSize::default, |queue| queue.last_size);
+        let mut batch = Batch::new(topic.name.clone(), partition, bytes, expected, reserved_bytes, now);
+        if let Some(codec) = self.codec {
+            batch.pack_with(Packing { codec, expected_ratio: topic.ratio.estimate() });
+        }
+        batch.try_append_with(record.timestamp_ms, record.key, record.value, extras, record.tag);
+        Ok(topic.push_batch(batch))
     }
 
     /// Finds the nodes with sendable batches, using the leaders in `snapshot`.
@@ -221,14 +244,14 @@ impl Accumulator {
                 && topic.partitions.len() >= view.map_or(0, |view| view.partitions.len());
             let leader_of = |partition| view.filter(|view| view.is_available(partition))?.partition(partition)?.named_leader;
             topic.load.begin(topic.partitions.len());
-            for partition in topic.partitions.keys().take_while(|_| use_weights) {
+            for (partition, _) in topic.partitions.iter().take_while(|_| use_weights) {
                 let waiting = topic.waiting.get(partition).map_or(0, VecDeque::len);
                 if leader_of(*partition).is_some_and(|leader| waiting == 0 || !self.latencies.is_slow(leader)) {
                     topic.load.add(*partition, waiting);
                 }
             }
             topic.load.finish();
-            for (partition, batches) in &mut topic.waiting {
+            for (partition, batches) in topic.waiting.iter_mut() {
                 let waiting = batches.len();
                 let Some(head) = batches.front_mut() else { continue };
                 head.see_leader_epoch(view.and_then(|view| view.partition(*partition)?.epoch));
@@ -344,7 +367,7 @@ impl Accumulator {
     /// The queue of a partition.
     pub(super) fn queue_in(&mut self, topic: &TopicName, partition: PartitionIndex) -> (QueueSlot, &mut PartitionQueue) {
         let slot = self.slot_of(topic);
-        ((slot, partition), self.topics[slot].partitions.entry(partition).or_default())
+        ((slot, partition), self.topics[slot].partitions.get_or_default(partition))
     }
 
     /// The queue at a position.
@@ -372,7 +395,7 @@ impl Accumulator {
     pub fn take_expired(&mut self, now: Moment, delivery_timeout: Duration) -> Vec<Batch> {
         let mut expired = Vec::new();
         for topic in &mut self.topics {
-            topic.waiting.retain(|_, batches| {
+            topic.waiting.retain(|batches| {
                 let count = batches.iter().take_while(|batch| batch.is_expired(now, delivery_timeout)).count();
                 expired.extend(batches.drain(..count));
                 !batches.is_empty()

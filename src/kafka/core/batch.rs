@@ -95,7 +95,7 @@ impl Batch {
         self.try_append_with(timestamp_ms, key, value, Extras::default(), tag)
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn try_append_with(
         &mut self,
         timestamp_ms: i64,

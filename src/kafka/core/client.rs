@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
+use kafka_protocol::messages::ApiKey;
 use kafka_protocol::protocol::StrBytes;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
@@ -23,7 +24,6 @@ use crate::kafka::core::memory::MemoryTicket;
 use crate::kafka::core::metadata::{MetadataMachine, UpdateRequest};
 use crate::kafka::core::output::{Action, Output};
 use crate::kafka::core::producer_id::ProducerIdState;
-use crate::kafka::core::routes::Routes;
 use crate::kafka::event::{ClientEvent, DisconnectCause, Failure, RecordTag, UpdateReason};
 use crate::kafka::metadata::{Snapshot, TopicView, ViewPool};
 use crate::kafka::wire::error::ErrorCode;
@@ -31,6 +31,9 @@ use crate::kafka::wire::frame::correlation_id_of;
 use crate::kafka::wire::headers::Extras;
 use crate::kafka::wire::messages::{API_VERSIONS_VERSION_MAX, ApiVersionsAnswer, decode_api_versions, encode_api_versions};
 use crate::kafka::wire::outgoing::OutgoingFrame;
+
+/// The APIs that a producer uses after ApiVersions.
+const APIS: [ApiKey; 3] = [ApiKey::Produce, ApiKey::Metadata, ApiKey::InitProducerId];
 
 /// A request of this client.
 #[derive(Debug)]
@@ -57,7 +60,6 @@ pub struct ProducerCore {
     pub(super) refresh_attempt_since: Option<Moment>,
     /// Invariant: no batch at the head of a queue or in flight expires before this time. `None` if there are no batches.
     pub(super) expiry_check_at: Option<Moment>,
-    pub(super) routes: Routes,
     pub(super) producer_id: ProducerIdState,
     next_correlation_id: i32,
     is_closing: bool,
@@ -77,7 +79,6 @@ impl ProducerCore {
             metadata_in_flight: false,
             refresh_attempt_since: None,
             expiry_check_at: None,
-            routes: Routes::default(),
             producer_id: ProducerIdState::new(config.idempotence),
             next_correlation_id: 0,
             is_closing: false,
@@ -92,6 +93,7 @@ impl ProducerCore {
 
     /// The settings in force.
     #[must_use]
+    #[inline]
     pub fn config(&self) -> &ProducerConfig {
         &self.config
     }
@@ -113,7 +115,7 @@ impl ProducerCore {
         self.append_with(record, Extras::default(), view, granted_bytes, now)
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn append_with(
         &mut self,
         record: &Append<'_>,
@@ -189,6 +191,7 @@ impl ProducerCore {
 
     /// Whether `begin_close` was called.
     #[must_use]
+    #[inline]
     pub fn is_closing(&self) -> bool {
         self.is_closing
     }
@@ -268,6 +271,7 @@ impl ProducerCore {
         let Some(connection) = self.connections.get_mut(node) else { return };
         connection.unwritten += 1;
         connection.last_active = now;
+        connection.in_flight.reserve_exact(1);
         connection.in_flight.push_back(InFlightRequest { correlation_id, sent_at: now, throttled: Duration::ZERO, kind });
         self.output.actions.push(Action::Write { connection: connection.id, frame });
     }
@@ -333,7 +337,7 @@ impl ProducerCore {
         match decode_api_versions(frame, version) {
             Ok(ApiVersionsAnswer::Versions { versions, throttle_ms }) => {
                 self.throttle(node, throttle_ms, now);
-                self.connections.ready(node, versions, now);
+                self.connections.ready(node, versions.only(&APIS), now);
                 self.emit(now, ClientEvent::Ready { node, took: now.since(sent_at) });
             }
             Ok(ApiVersionsAnswer::AskAgain(lower)) => self.send_api_versions(node, lower, now),

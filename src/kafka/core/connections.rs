@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use kafka_protocol::protocol::Request;
 use rand::{Rng, RngExt};
-use rustc_hash::FxHashMap;
 
 use crate::clock::Moment;
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::core::backoff::ExponentialBackoff;
 use crate::kafka::core::config::ProducerConfig;
 use crate::kafka::wire::versions::BrokerVersions;
+use crate::sorted_map::SortedMap;
 
 /// Identifies a connection attempt and the resulting connection. Never reused, so that stale events can be recognized.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -75,7 +75,7 @@ pub struct Connection<K> {
 /// All connections of a client.
 #[derive(Debug)]
 pub struct Connections<K> {
-    nodes: FxHashMap<BrokerId, Connection<K>>,
+    nodes: SortedMap<BrokerId, Connection<K>>,
     next_id: u64,
     reconnect_backoff: ExponentialBackoff,
     setup_backoff: ExponentialBackoff,
@@ -109,7 +109,7 @@ impl<K> Connections<K> {
     #[must_use]
     pub fn new(config: &ProducerConfig) -> Self {
         Self {
-            nodes: FxHashMap::default(),
+            nodes: SortedMap::default(),
             next_id: 0,
             reconnect_backoff: ExponentialBackoff::new(config.reconnect_backoff, config.reconnect_backoff_max),
             setup_backoff: ExponentialBackoff::new(config.setup_timeout, config.setup_timeout_max),
@@ -179,7 +179,7 @@ impl<K> Connections<K> {
         self.next_id += 1;
         let id = ConnectionId(self.next_id);
         let setup_backoff = self.setup_backoff;
-        let connection = self.nodes.entry(node).or_insert_with(|| Connection::new(address.clone(), setup_backoff.wait(0, random)));
+        let connection = self.nodes.get_or_insert_with(node, || Connection::new(address.clone(), setup_backoff.wait(0, random)));
         if connection.address.host != address.host {
             // A different host with the same id is a different node, so reset its state.
             *connection = Connection::new(address.clone(), setup_backoff.wait(0, random));

@@ -37,6 +37,10 @@ impl TopicInterest {
             *at = now;
             return false;
         }
+        self.add_other(topic, now)
+    }
+
+    fn add_other(&mut self, topic: &TopicName, now: Moment) -> bool {
         self.flush_latest();
         self.latest = Some((topic.clone(), now));
         if self.expiry.contains_key(topic) {

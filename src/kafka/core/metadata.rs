@@ -19,6 +19,7 @@ use crate::kafka::event::UpdateReason;
 use crate::kafka::metadata::{PartitionView, Snapshot, TopicMap, TopicView, ViewPool};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::messages::{MetadataAnswer, PartitionAnswer, TopicAnswer};
+use crate::sorted_map::SortedMap;
 
 /// From this version of Metadata on, leader epochs can be trusted (earlier ones are affected by KAFKA-10183 and KIP-497).
 const FIRST_VERSION_WITH_TRUSTED_EPOCHS: i16 = 9;
@@ -44,7 +45,7 @@ pub struct MetadataMachine {
     need_full: Option<UpdateReason>,
     need_partial: bool,
     /// Highest accepted epoch per partition; outlives the snapshot.
-    seen_epochs: FxHashMap<TopicName, FxHashMap<PartitionIndex, LeaderEpoch>>,
+    seen_epochs: FxHashMap<TopicName, SortedMap<PartitionIndex, LeaderEpoch>>,
     /// Topic-level errors of the last response.
     errors: FxHashMap<TopicName, ErrorCode>,
     /// Invalid or unauthorized topics (17, 29). They stay here if a partial response does not include them.

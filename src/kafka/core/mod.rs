@@ -26,7 +26,6 @@ pub mod partitioner;
 mod produce_flow;
 pub mod producer_id;
 mod producer_id_flow;
-mod routes;
 pub mod sequences;
 mod split;
 mod topic_queues;

@@ -56,6 +56,7 @@ impl Sticky {
 
     /// Whether to switch partitions: after `batch_bytes` if the queue's last batch is closed, and always after twice that.
     #[must_use]
+    #[inline]
     pub fn is_spent(self, batch_bytes: usize, all_batches_full: bool) -> bool {
         self.produced_bytes >= 2 * batch_bytes || (self.produced_bytes >= batch_bytes && all_batches_full)
     }

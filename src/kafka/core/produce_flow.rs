@@ -112,7 +112,9 @@ impl ProducerCore {
         self.emit(now, ClientEvent::ProduceSent { node, batches: batches.len(), records, request_bytes: frame.bytes() });
         for batch in &mut batches {
             batch.sends += 1;
-            if let Some((partition, from)) = self.routes.update(&batch.topic, batch.partition, node) {
+            let from = self.accumulator.queue_of(batch).1.route.replace(node);
+            if from != Some(node) {
+                let partition = TopicPartition { topic: batch.topic.clone(), partition: batch.partition };
                 self.output.events.push((now, ClientEvent::RouteChanged { partition, from, to: node }));
             }
         }

@@ -165,7 +165,12 @@ impl Sequences {
     }
 
     fn forget(&mut self, ticket: Ticket) -> Option<NumberedBatch> {
-        self.place_of(ticket).map(|position| self.in_flight.remove(position))
+        let forgotten = self.in_flight.remove(self.place_of(ticket)?);
+        if self.in_flight.is_empty() {
+            // In a large fleet, most partitions are idle most of the time.
+            self.in_flight.shrink_to_fit();
+        }
+        Some(forgotten)
     }
 
     /// Replaces the batch with smaller ones of the given record counts, which take over its sequence numbers.

@@ -2,11 +2,11 @@
 //!
 //! Java's counterparts: `RecordAccumulator.TopicInfo`, `BuiltInPartitioner`. The partitioning rules are in `partitioner` and `adaptive`.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use rand::Rng;
 
-use crate::ids::{PartitionIndex, TopicName};
+use crate::ids::{BrokerId, PartitionIndex, TopicName};
 use crate::kafka::core::accumulator::Append;
 use crate::kafka::core::adaptive::LoadStats;
 use crate::kafka::core::batch::{Batch, BatchSize};
@@ -15,15 +15,16 @@ use crate::kafka::core::partitioner::Sticky;
 use crate::kafka::core::sequences::Sequences;
 use crate::kafka::metadata::TopicView;
 use crate::kafka::wire::headers::Extras;
+use crate::sorted_map::SortedMap;
 
 /// One topic's queues.
 #[derive(Debug)]
 pub(super) struct TopicQueues {
     pub(super) name: TopicName,
     /// Every partition that has had a batch.
-    pub(super) partitions: BTreeMap<PartitionIndex, PartitionQueue>,
+    pub(super) partitions: SortedMap<PartitionIndex, PartitionQueue>,
     /// Never holds an empty queue, so idle partitions cost no time in a turn, and no memory for batches.
-    pub(super) waiting: BTreeMap<PartitionIndex, VecDeque<Batch>>,
+    pub(super) waiting: SortedMap<PartitionIndex, VecDeque<Batch>>,
     pub(super) sticky: Option<Sticky>,
     pub(super) load: LoadStats,
     pub(super) ratio: CompressionRatio,
@@ -36,6 +37,8 @@ pub(super) struct PartitionQueue {
     pub(super) last_size: BatchSize,
     /// Whether a batch is in flight with `max.in.flight.requests.per.connection = 1`.
     pub(super) muted: bool,
+    /// The broker that its last batch was sent to.
+    pub(super) route: Option<BrokerId>,
     /// Sequence numbers, if idempotence is on.
     pub(super) sequences: Sequences,
 }
@@ -65,7 +68,7 @@ impl TopicQueues {
 
     /// Appends to the last batch of a partition. Returns the bytes added and whether the batch is now full. `None` if there is no batch, or
     /// if it had no room and is now closed.
-    #[inline]
+    #[inline(always)]
     pub(super) fn try_append(&mut self, partition: PartitionIndex, record: &Append<'_>, extras: Extras<'_>) -> Option<(usize, bool)> {
         let last = self.waiting.get_mut(&partition)?.back_mut()?;
         let before = last.bytes();
@@ -86,10 +89,11 @@ impl TopicQueues {
     /// A partition's state and batches. The caller must add a batch.
     pub(super) fn open(&mut self, partition: PartitionIndex) -> (&mut PartitionQueue, &mut VecDeque<Batch>) {
         // Most queues of a large fleet never hold a second batch.
-        (self.partitions.entry(partition).or_default(), self.waiting.entry(partition).or_insert_with(|| VecDeque::with_capacity(1)))
+        (self.partitions.get_or_default(partition), self.waiting.get_or_insert_with(partition, || VecDeque::with_capacity(1)))
     }
 
     /// Whether the last batch of a partition takes no more records.
+    #[inline]
     fn is_last_full(&self, partition: PartitionIndex) -> bool {
         self.waiting.get(&partition).and_then(VecDeque::back).is_none_or(Batch::is_full)
     }

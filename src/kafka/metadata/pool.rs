@@ -1,4 +1,4 @@
-//! Lets clients with equal views of a topic share one copy. Leader epochs and routes remain per client.
+//! Lets clients with equal views of a topic share one copy. Leader epochs remain per client.
 //!
 //! A view is replaced only by an equal one. Each client still requests, decodes and checks its own metadata.
 

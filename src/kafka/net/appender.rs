@@ -27,7 +27,7 @@ impl<'a> Appender<'a> {
 
     /// Appends the record, or returns `Some(bytes)` if a new batch needs that much memory and it is unavailable. `sent_at` is when `send`
     /// was called; the batch's age counts from `now`.
-    #[inline]
+    #[inline(always)]
     pub(super) fn append(
         &mut self,
         sent_at: Moment,

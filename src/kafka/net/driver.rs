@@ -17,6 +17,7 @@ use crate::kafka::core::connections::ConnectAttempt;
 use crate::kafka::core::output::{Action, Output};
 use crate::kafka::net::link::{Connecting, Link, LinkEvent};
 use crate::kafka::net::shared::ProducerShared;
+use crate::sorted_map::reserve_one;
 
 /// Starts a connection attempt, given the address and the number of earlier attempts.
 pub(super) type Connect<S> = Box<dyn Fn(HostPort, u32) -> Connecting<S> + Send>;
@@ -114,7 +115,10 @@ where
 {
     for action in actions {
         match action {
-            Action::Connect(ConnectAttempt { id, node, address, attempt }) => links.push(Link::new(id, node, connect(address, attempt))),
+            Action::Connect(ConnectAttempt { id, node, address, attempt }) => {
+                reserve_one(links);
+                links.push(Link::new(id, node, connect(address, attempt)));
+            }
             Action::Write { connection, frame } => {
                 if let Some(link) = links.iter_mut().find(|link| link.id == connection) {
                     link.send(frame, clock);

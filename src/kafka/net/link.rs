@@ -102,6 +102,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Link<S> {
             };
             self.state = LinkState::Reauthenticating { login: Box::pin(login), responses };
         }
+        self.outgoing.reserve_exact(1);
         self.outgoing.push_back(frame);
     }
 

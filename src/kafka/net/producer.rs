@@ -151,6 +151,7 @@ impl Producer {
     pub(crate) fn burst(&self) -> impl FnMut(Moment, &Record<'_>, Extras<'_>) -> Result<(), TrySendError> {
         let snapshot = self.shared.cell.load();
         let mut appender = Appender::new(&self.shared);
+        #[inline(always)]
         move |now, record, extras| {
             self.validate(record).map_err(TrySendError::Failed)?;
             let Some(view) = known_topic(&snapshot, record) else { return Err(TrySendError::WouldBlock(BlockedOn::Metadata)) };
@@ -318,7 +319,7 @@ impl Producer {
 }
 
 /// The record's topic, if the snapshot holds it with enough partitions.
-#[inline]
+#[inline(always)]
 fn known_topic<'a>(snapshot: &'a Snapshot, record: &Record<'_>) -> Option<&'a Arc<TopicView>> {
     // A topic without partitions counts as unknown.
     let view = snapshot.topic(record.topic).filter(|view| view.partition_count() > 0)?;

@@ -103,6 +103,7 @@ impl ProducerShared {
     }
 
     /// Whether `begin_close` was called. A single atomic load, whereas checking `closing` takes a lock.
+    #[inline]
     pub(crate) fn is_closing(&self) -> bool {
         self.close_deadline.load(Ordering::Acquire) > 0
     }

@@ -15,6 +15,9 @@ pub const HEADER_BYTES: usize = 61;
 /// The Java client's upper bound on a record's framing: length, timestamp and offset deltas, attributes.
 const RECORD_OVERHEAD_BYTES_MAX: usize = 21;
 
+/// Room for all varints before a record's value: the framing, and the lengths of the key and the value.
+const VARINTS_BYTES_MAX: usize = 32;
+
 /// Byte offsets of the header fields.
 pub(super) mod at {
     pub(in crate::kafka::wire) const LENGTH: usize = 8;
@@ -110,7 +113,9 @@ impl BatchBuilder {
     /// `expected_bytes`.
     #[must_use]
     pub fn new(limit_bytes: usize, expected_bytes: usize) -> Self {
-        let capacity = (expected_bytes + expected_bytes / 8).max(FIRST_BUFFER_BYTES_MIN).min(limit_bytes.max(HEADER_BYTES));
+        let capacity = (expected_bytes + expected_bytes / 8)
+            .max(FIRST_BUFFER_BYTES_MIN)
+            .min(limit_bytes.max(HEADER_BYTES).saturating_add(VARINTS_BYTES_MAX));
         let mut buffer = Vec::with_capacity(capacity);
         buffer.resize(HEADER_BYTES, 0);
         Self { buffer, packing: None, limit_bytes, count: 0, base_timestamp_ms: 0, max_timestamp_ms: 0 }
@@ -157,6 +162,7 @@ impl BatchBuilder {
         self.try_append_with(timestamp_ms, key, value, Extras::default())
     }
 
+    #[inline(always)]
     pub(crate) fn try_append_with(&mut self, timestamp_ms: i64, key: Option<&[u8]>, value: &[u8], extras: Extras<'_>) -> bool {
         let headers = extras.headers.encoded();
         if self.count == 0 {
@@ -176,20 +182,19 @@ impl BatchBuilder {
         if self.count > 0 && self.bytes() + record_bytes > self.limit_bytes {
             return false;
         }
-        self.buffer.reserve(record_bytes);
-        push_varint(&mut self.buffer, (body_bytes as u64) << 1);
+        let length = (body_bytes as u64) << 1;
         // The record's attributes are unused.
-        self.buffer.push(0);
-        push_varint(&mut self.buffer, timestamp_delta);
-        push_varint(&mut self.buffer, offset_delta);
+        let attributes = 0;
+        let value_length = if extras.is_tombstone { zigzag(-1) } else { (value.len() as u64) << 1 };
+        self.buffer.reserve(record_bytes);
         match key {
             Some(key) => {
-                push_varint(&mut self.buffer, (key.len() as u64) << 1);
+                push_varints(&mut self.buffer, [length, attributes, timestamp_delta, offset_delta, (key.len() as u64) << 1]);
                 self.buffer.extend_from_slice(key);
+                push_varints(&mut self.buffer, [value_length]);
             }
-            None => push_varint(&mut self.buffer, zigzag(-1)),
+            None => push_varints(&mut self.buffer, [length, attributes, timestamp_delta, offset_delta, zigzag(-1), value_length]),
         }
-        push_varint(&mut self.buffer, if extras.is_tombstone { zigzag(-1) } else { (value.len() as u64) << 1 });
         self.buffer.extend_from_slice(value);
         match headers {
             [count] => self.buffer.push(*count),
@@ -262,20 +267,34 @@ fn varint_bytes(length: usize) -> usize {
     varint_u64_bytes((length as u64) << 1)
 }
 
+/// Comparisons are faster than counting bits, because their outcome rarely changes from one record to the next.
 #[inline]
 fn varint_u64_bytes(value: u64) -> usize {
-    let bits = 64 - (value | 1).leading_zeros() as usize;
-    bits.div_ceil(7)
+    match value {
+        0..0x80 => 1,
+        0x80..0x4000 => 2,
+        0x4000..0x20_0000 => 3,
+        _ => value.ilog2() as usize / 7 + 1,
+    }
 }
 
+/// Extends the buffer once and then shortens it, which is faster than a push for each byte.
 #[inline(always)]
-#[allow(clippy::inline_always, reason = "called five times per record")]
-fn push_varint(buffer: &mut Vec<u8>, mut value: u64) {
-    while value >= 0x80 {
-        buffer.push((value as u8 & 0x7f) | 0x80);
-        value >>= 7;
+fn push_varints<const COUNT: usize>(buffer: &mut Vec<u8>, values: [u64; COUNT]) {
+    let start = buffer.len();
+    buffer.extend_from_slice(&[0; VARINTS_BYTES_MAX]);
+    let bytes = &mut buffer[start..][..VARINTS_BYTES_MAX];
+    let mut written = 0;
+    for mut value in values {
+        while value >= 0x80 {
+            bytes[written] = value as u8 | 0x80;
+            written += 1;
+            value >>= 7;
+        }
+        bytes[written] = value as u8;
+        written += 1;
     }
-    buffer.push(value as u8);
+    buffer.truncate(start + written);
 }
 
 #[cfg(test)]
@@ -290,6 +309,15 @@ mod tests {
         let mut builder = BatchBuilder::new(limit_bytes, 0);
         let taken = records.iter().take_while(|(at, key, value)| builder.try_append(*at, key.as_deref(), value)).count();
         (builder.finish(None), taken)
+    }
+
+    #[test]
+    fn the_size_of_a_varint_is_that_of_its_encoding() {
+        for value in (0..64).flat_map(|bits| [(1 << bits) - 1, 1 << bits]).chain([u64::MAX]) {
+            let mut encoded = Vec::new();
+            push_varints(&mut encoded, [value]);
+            assert_eq!(varint_u64_bytes(value), encoded.len(), "{value}");
+        }
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! API version negotiation: the client uses the highest version that both sides support.
 
-use kafka_protocol::messages::ApiVersionsResponse;
+use kafka_protocol::messages::{ApiKey, ApiVersionsResponse};
 use kafka_protocol::protocol::{Message, Request};
 
 /// A broker's supported versions as (API key, lowest, highest), sorted by key.
@@ -14,6 +14,11 @@ impl BrokerVersions {
         let mut ranges: Vec<_> = response.api_keys.iter().map(|api| (api.api_key, api.min_version, api.max_version)).collect();
         ranges.sort_unstable();
         Self(ranges)
+    }
+
+    /// The ranges of these APIs alone. A broker lists about 80, and every connection keeps a copy.
+    pub(crate) fn only(&self, apis: &[ApiKey]) -> Self {
+        Self(self.0.iter().filter(|(key, ..)| apis.iter().any(|api| *api as i16 == *key)).copied().collect())
     }
 
     /// The highest version of request `R` that the broker and this client share, `None` if there is none.
