@@ -33,6 +33,7 @@ const PRODUCER_END: usize = 8;
 const SEQUENCE_END: usize = 16;
 const GROUP_END: usize = 20;
 const DUE_END: usize = 28;
+const CHECKSUM_BYTES: usize = FULL_HEADER - DUE_END;
 
 /// Generates the values of one producer, reusing one buffer.
 #[derive(Clone, Debug)]
@@ -40,37 +41,43 @@ pub struct Payload {
     producer: ProducerIndex,
     group_hash: u32,
     filler_seed: u64,
-    value: Vec<u8>,
+    /// The value starts at [`CHECKSUM_BYTES`], so that the checksum is computed over aligned words.
+    buffer: Vec<u8>,
 }
 
 impl Payload {
     /// Values of `size_bytes` for a producer of a group.
     #[must_use]
     pub fn new(size_bytes: usize, group: &str, producer: ProducerIndex, filler_seed: u64) -> Self {
-        Self { producer, group_hash: group_hash(group), filler_seed, value: vec![0; size_bytes] }
+        Self { producer, group_hash: group_hash(group), filler_seed, buffer: vec![0; CHECKSUM_BYTES + size_bytes] }
     }
 
     /// The value of the record with this sequence number, due at `due_us` (since the start of `steady`).
     pub fn write(&mut self, sequence: u64, due_us: i64) -> &[u8] {
-        let length = self.value.len();
-        let header_end = header_end(length);
-        let mut header = [0_u8; FULL_HEADER];
+        let value = &mut self.buffer[CHECKSUM_BYTES..];
+        let mut header = [0_u8; DUE_END];
         header[..MAGIC.len()].copy_from_slice(&MAGIC);
         header[MAGIC.len()..PRODUCER_END].copy_from_slice(&self.producer.0.to_le_bytes());
         header[PRODUCER_END..SEQUENCE_END].copy_from_slice(&sequence.to_le_bytes());
         header[SEQUENCE_END..GROUP_END].copy_from_slice(&self.group_hash.to_le_bytes());
         header[GROUP_END..DUE_END].copy_from_slice(&due_us.to_le_bytes());
-        self.value[..header_end].copy_from_slice(&header[..header_end]);
-        fill(&mut self.value[header_end..], self.filler_seed ^ sequence.wrapping_mul(GOLDEN));
-        if header_end == FULL_HEADER {
-            let checksum = checksum(&self.value);
-            self.value[DUE_END..FULL_HEADER].copy_from_slice(&checksum.to_le_bytes());
+        let header_end = header_end(value.len());
+        fill(&mut value[header_end..], self.filler_seed ^ sequence.wrapping_mul(GOLDEN));
+        if header_end < FULL_HEADER {
+            value[..header_end].copy_from_slice(&header[..header_end]);
+            return value;
         }
-        &self.value
+        // One pass is twice as fast as two, so the header is first put next to the filler.
+        value[CHECKSUM_BYTES..FULL_HEADER].copy_from_slice(&header);
+        let checksum = crc32c::crc32c(&value[CHECKSUM_BYTES..]);
+        value[..DUE_END].copy_from_slice(&header);
+        value[DUE_END..FULL_HEADER].copy_from_slice(&checksum.to_le_bytes());
+        value
     }
 }
 
 /// The end of the last field that fits completely into `length` bytes.
+#[inline]
 fn header_end(length: usize) -> usize {
     [FULL_HEADER, DUE_END, GROUP_END, SEQUENCE_END, PRODUCER_END, MAGIC.len()].into_iter().find(|end| *end <= length).unwrap_or(0)
 }
@@ -91,13 +98,16 @@ pub(super) fn mix(mut word: u64) -> u64 {
 }
 
 /// Fills `bytes` with SplitMix64 output, at about 1 ns per eight bytes.
+#[inline]
 fn fill(bytes: &mut [u8], mut state: u64) {
     let mut next = || {
         state = state.wrapping_add(GOLDEN);
         mix(state).to_le_bytes()
     };
     let (words, rest) = bytes.as_chunks_mut::<8>();
-    words.fill_with(&mut next);
+    for word in words {
+        *word = next();
+    }
     rest.iter_mut().zip(next()).for_each(|(byte, value)| *byte = value);
 }
 
