@@ -192,6 +192,10 @@ impl Analysis {
     /// The rows of `recovery.csv` so far. With `zeros`, also one for each pair that a step did not affect (up to [`ZERO_ROWS_MAX`]).
     #[must_use]
     pub fn recovery_rows(&self, zeros: bool) -> Vec<RecoveryRow> {
+        self.iter_recovery_rows(zeros).collect()
+    }
+
+    pub(crate) fn iter_recovery_rows(&self, zeros: bool) -> impl Iterator<Item = RecoveryRow> {
         let Attribution { windows, basis, step_outages, .. } = self.attribution();
         outage::rows(&self.intervals, step_outages, windows, basis, zeros && !self.too_many_zero_rows(windows))
     }

@@ -200,6 +200,7 @@ impl PartitionCheck {
         for (position, found) in std::mem::take(&mut self.found) {
             pairs.push(self.pair(position, &Outcomes::default(), &found, 0, index));
         }
+        pairs.shrink_to_fit();
         pairs.sort_by(|left, right| (&left.group, left.producer).cmp(&(&right.group, right.producer)));
         PartitionFindings { partition: self.summary, pairs, lost, lost_untold }
     }

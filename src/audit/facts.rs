@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::consumed::Logs;
-use super::ledger::{Index, NO_PARTITION};
+use super::ledger::{Index, NO_PARTITION, PairOutcomes, ProducerEntry};
 use super::reader::Reading;
 use crate::record::audit::{AuditCounts, AuditEnded, AuditPair, AuditPartition};
 use crate::record::fact::Fact;
@@ -21,37 +21,44 @@ pub struct Circumstances {
 
 /// Returns the events of an audit: each partition with its producers and lost records, then records without a partition, then the totals.
 pub fn of(reading: Reading, index: &Index, circumstances: Circumstances) -> Vec<Fact> {
-    let mut facts = index.claims.facts(&Logs { shapes: &index.shapes(), unread: &reading.unread });
-    facts.extend(index.claims.apps.facts(&reading.unread));
-    let mut ended = AuditEnded {
+    events(reading, index, circumstances).collect()
+}
+
+/// The same, created one at a time: there is an event for every producer and partition.
+pub(crate) fn events(reading: Reading, index: &Index, circumstances: Circumstances) -> impl Iterator<Item = Fact> + Send {
+    let mut claims = index.claims.facts(&Logs { shapes: &index.shapes(), unread: &reading.unread });
+    claims.extend(index.claims.apps.facts(&reading.unread));
+    let pairs = || index.producers().flat_map(|producer| producer.pairs.iter().map(move |pair| (producer, pair)));
+    let ended = AuditEnded {
         took_us: u64::try_from(circumstances.took.as_micros()).unwrap_or(u64::MAX),
         bytes: reading.bytes,
         refused: circumstances.refused,
         unidentified: circumstances.unidentified,
-        ..AuditEnded::default()
+        records: reading.read.values().map(|findings| findings.partition.records).sum(),
+        lost_untold: reading.read.values().map(|findings| findings.lost_untold).sum(),
+        sent: index.producers().map(|producer| producer.sent).sum(),
+        outcomes: pairs().map(|(_, pair)| pair.outcomes.len()).sum(),
     };
-    for (_, findings) in reading.read {
-        ended.records += findings.partition.records;
-        ended.lost_untold += findings.lost_untold;
-        facts.push(Fact::AuditPartition(Box::new(findings.partition)));
-        facts.extend(findings.pairs.into_iter().map(|pair| Fact::AuditPair(Box::new(pair))));
-        facts.extend(findings.lost.into_iter().map(|lost| Fact::LostRecords(Box::new(lost))));
-    }
-    for (partition, why) in reading.unread {
-        let unread = AuditPartition { unread: Some(why), ..AuditPartition::empty(partition, 0) };
-        facts.push(Fact::AuditPartition(Box::new(unread)));
-    }
-    for producer in index.producers() {
-        ended.sent += producer.sent;
-        ended.outcomes += producer.pairs.iter().map(|pair| pair.outcomes.len()).sum::<u64>();
-        for pair in producer.pairs.iter().filter(|pair| pair.partition == NO_PARTITION) {
-            let (failed, indeterminate) = (pair.outcomes.failed().len(), pair.outcomes.indeterminate().len());
-            let counts = AuditCounts { failed, indeterminate, ..AuditCounts::default() };
-            let group = producer.group.clone();
-            let topic = pair.topic.clone();
-            facts.push(Fact::AuditPair(Box::new(AuditPair { group, producer: producer.producer, topic, partition: NO_PARTITION, counts })));
-        }
-    }
-    facts.push(Fact::AuditEnded(Box::new(ended)));
-    facts
+    let read = reading.read.into_values().flat_map(|findings| {
+        let pairs = findings.pairs.into_iter().map(|pair| Fact::AuditPair(Box::new(pair)));
+        let lost = findings.lost.into_iter().map(|lost| Fact::LostRecords(Box::new(lost)));
+        [Fact::AuditPartition(Box::new(findings.partition))].into_iter().chain(pairs).chain(lost)
+    });
+    let unread = reading.unread.into_iter().map(|(partition, why)| {
+        Fact::AuditPartition(Box::new(AuditPartition { unread: Some(why), ..AuditPartition::empty(partition, 0) }))
+    });
+    let unassigned: Vec<Fact> =
+        pairs().filter(|(_, pair)| pair.partition == NO_PARTITION).map(|(producer, pair)| unassigned(producer, pair)).collect();
+    claims.into_iter().chain(read).chain(unread).chain(unassigned).chain([Fact::AuditEnded(Box::new(ended))])
+}
+
+fn unassigned(producer: &ProducerEntry, pair: &PairOutcomes) -> Fact {
+    let outcomes = &pair.outcomes;
+    Fact::AuditPair(Box::new(AuditPair {
+        group: producer.group.clone(),
+        producer: producer.producer,
+        topic: pair.topic.clone(),
+        partition: NO_PARTITION,
+        counts: AuditCounts { failed: outcomes.failed().len(), indeterminate: outcomes.indeterminate().len(), ..AuditCounts::default() },
+    }))
 }

@@ -9,7 +9,7 @@ use crate::analyze::Analysis;
 use crate::analyze::findings::Findings;
 use crate::record::error::{RecordError, Result};
 use crate::record::fact::{Fact, Stamped};
-use crate::record::files::{Files, Interval, RECOVERY, RUN, RecoveryRow, replace, write_recovery};
+use crate::record::files::{Files, Interval, RECOVERY, RUN, RecoveryRow, replace, write_recovery, write_recovery_rows};
 use crate::record::folder::RunFolder;
 use crate::record::histogram::LatencyHistogram;
 use crate::report::html::{Content, REPORT, diagnosed_page};
@@ -66,7 +66,7 @@ impl Results {
         let outage_count = self.analysis.stretches();
         if outage_count != self.outage_count && outage_count <= LIVE_ROWS_MAX {
             self.outage_count = outage_count;
-            write_recovery(&self.folder.file(RECOVERY), &self.analysis.recovery_rows(false))?;
+            write_recovery_rows(&self.folder.file(RECOVERY), self.analysis.iter_recovery_rows(false))?;
         }
         self.files.tick()
     }
@@ -76,9 +76,8 @@ impl Results {
     /// # Errors
     /// If a file cannot be written.
     pub fn finish(mut self) -> Result<(RunFolder, Analysis, Findings)> {
-        let rows = self.analysis.recovery_rows(true);
-        write_recovery(&self.folder.file(RECOVERY), &rows)?;
-        for (tag, series) in outage_series(&rows) {
+        write_recovery_rows(&self.folder.file(RECOVERY), self.analysis.iter_recovery_rows(true))?;
+        for (tag, series) in outage_series(self.analysis.iter_recovery_rows(false)) {
             let (start_s, length_s) = (seconds(series.from_us), seconds(series.until_us - series.from_us));
             self.files.write_interval(&Interval { tag: &tag, start_s, length_s, histogram: &series.outages })?;
         }
@@ -134,7 +133,7 @@ struct OutageSeries {
 }
 
 /// By tag: `GROUP/outage/step-N`.
-fn outage_series(rows: &[RecoveryRow]) -> BTreeMap<String, OutageSeries> {
+fn outage_series(rows: impl Iterator<Item = RecoveryRow>) -> BTreeMap<String, OutageSeries> {
     let mut all = BTreeMap::new();
     for row in rows {
         let (Some(step), Some(from_us), Ok(outage_us)) = (row.step, row.first_due_us, u64::try_from(row.outage_us)) else { continue };

@@ -53,7 +53,7 @@ pub(super) async fn audit(plan: &Scenario, cluster: &dyn Cluster, ledger: &Ledge
         refused: ledger.refused(),
         unidentified: unidentified.map(|group| group.name.clone()).collect(),
     };
-    last::tell(sink, clock.now(), facts::of(reading, &index, circumstances)).await;
+    last::tell(sink, clock.now(), facts::events(reading, &index, circumstances)).await;
 }
 
 fn stage(index: &Index, progress: &reader::Progress) -> String {

@@ -4,10 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use super::index::{Index, PartitionKey, ProducerKey, Quota};
+use super::index::{ByProducer, Index, Interner, PartitionKey, ProducerKey, Quota};
 use super::log::{ChangeKind, PartitionChange};
 use crate::ids::{BrokerId, LeaderEpoch};
 use crate::record::fact::{AuditPair, Fact, Stamped};
+use crate::sorted_map::reserve_one;
 
 /// The most observations that are kept. Further ones are only counted.
 const KEPT_MAX: usize = 1_000_000;
@@ -27,15 +28,22 @@ const SAME_EVENT_US: i64 = 50_000;
 /// The cause of disconnections when a producer closes. They say nothing about whether the broker is reachable.
 const CLIENT_CLOSING: &str = "closing";
 
-/// A leader in a producer's cache.
-#[derive(Clone, Copy, Debug)]
-struct CachedLeader {
-    time_us: i64,
+/// A partition's leader as a broker reported it. All producers that received the same report share one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct ReportedLeader {
     topic_id: Option<u32>,
     leader: Option<BrokerId>,
     epoch: Option<LeaderEpoch>,
     node: Option<BrokerId>,
+}
+
+/// When a producer cached a leader.
+#[derive(Clone, Copy, Debug)]
+struct CachedLeader {
+    time_us: i64,
     version: u64,
+    /// An interned [`ReportedLeader`].
+    reported: u32,
 }
 
 /// A partition count in a producer's cache.
@@ -115,9 +123,9 @@ pub(crate) struct Discovery {
 /// The clients' observations of one partition.
 #[derive(Clone, Debug, Default)]
 struct PartitionHistory {
-    seen: BTreeMap<ProducerKey, Vec<CachedLeader>>,
+    seen: ByProducer<CachedLeader>,
     /// When each client's requests first went to another node.
-    routed: BTreeMap<ProducerKey, Vec<(i64, BrokerId)>>,
+    routed: ByProducer<(i64, BrokerId)>,
     delivered: Vec<FirstAck>,
     /// In order of time.
     errors: BTreeMap<ProducerKey, Vec<BatchError>>,
@@ -129,6 +137,7 @@ struct PartitionHistory {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClientHistory {
     parts: BTreeMap<PartitionKey, PartitionHistory>,
+    leaders: Interner<ReportedLeader>,
     counts: BTreeMap<u32, Vec<CachedCount>>,
     requests: BTreeMap<ProducerKey, Vec<CompletedRequest>>,
     disconnected: BTreeMap<ProducerKey, Vec<Disconnect>>,
@@ -156,11 +165,9 @@ impl ClientHistory {
                 self.reporting.insert(producer_key);
                 if (self.has_begun || time_us >= 0) && self.quota.take() {
                     let topic_id = topic_id.as_ref().map(|id| index.topic_ids.intern(id));
-                    let version = update_version.0;
-                    let seen = CachedLeader { time_us, topic_id, leader: *to, epoch: *epoch, node: *node, version };
-                    // There is a list for each producer and partition, and most stay short.
-                    let of_part = self.parts.entry(index.part(topic, *partition)).or_default();
-                    of_part.seen.entry(producer_key).or_insert_with(|| Vec::with_capacity(1)).push(seen);
+                    let reported = self.leaders.intern(&ReportedLeader { topic_id, leader: *to, epoch: *epoch, node: *node });
+                    let seen = CachedLeader { time_us, version: update_version.0, reported };
+                    self.parts.entry(index.part(topic, *partition)).or_default().seen.push(producer_key, seen);
                 }
             }
             Fact::MetadataRequest { outcome, .. } if !self.has_begun && outcome == "updated" => {}
@@ -171,25 +178,24 @@ impl ClientHistory {
                 let reason = index.reason(reason);
                 let version = update_version.0;
                 let is_applied = outcome == "updated";
-                self.requests.entry(producer_key).or_default().push(CompletedRequest {
-                    time_us,
-                    sent_us,
-                    node: *node,
-                    reason,
-                    version,
-                    is_applied,
-                });
+                push(
+                    self.requests.entry(producer_key).or_default(),
+                    CompletedRequest { time_us, sent_us, node: *node, reason, version, is_applied },
+                );
             }
             Fact::Disconnected { group, producer, node, cause, in_flight, not_ready_us, .. } if self.quota.take() => {
                 let producer_key = index.producer_key(group, *producer);
                 if let Some(not_ready_us) = not_ready_us {
                     let began_us = time_us - i64::try_from(*not_ready_us).unwrap_or(0);
-                    self.attempts.entry(producer_key).or_default().push(ConnectAttempt { began_us, ended_us: time_us, node: *node });
+                    push(self.attempts.entry(producer_key).or_default(), ConnectAttempt { began_us, ended_us: time_us, node: *node });
                 }
                 if cause != CLIENT_CLOSING {
                     let is_timeout = cause == "request_timeout";
                     let has_in_flight = *in_flight > 0 && not_ready_us.is_none();
-                    self.disconnected.entry(producer_key).or_default().push(Disconnect { time_us, node: *node, is_timeout, has_in_flight });
+                    push(
+                        self.disconnected.entry(producer_key).or_default(),
+                        Disconnect { time_us, node: *node, is_timeout, has_in_flight },
+                    );
                 }
             }
             Fact::AuditPair(pair) => self.fold_audit(pair, index),
@@ -226,14 +232,12 @@ impl ClientHistory {
         let at = FirstAck { time_us, producer_key: index.producer_key(group, *producer), node, due_us };
         let of_part = self.parts.entry(index.part(topic, *partition)).or_default();
         match &stamped.fact {
-            Fact::RouteChanged { to, .. } => {
-                of_part.routed.entry(at.producer_key).or_insert_with(|| Vec::with_capacity(1)).push((time_us, *to));
-            }
+            Fact::RouteChanged { to, .. } => of_part.routed.push(at.producer_key, (time_us, *to)),
             Fact::BatchError { node, code, .. } => {
                 let errors = of_part.errors.entry(at.producer_key).or_insert_with(|| Vec::with_capacity(1));
                 errors.insert(errors.partition_point(|error| error.time_us <= time_us), BatchError { time_us, node: *node, code: *code });
             }
-            _ => of_part.delivered.push(at),
+            _ => push(&mut of_part.delivered, at),
         }
     }
 
@@ -271,8 +275,8 @@ impl ClientHistory {
         if change.kind == ChangeKind::Created {
             self.counts_since(change, index).for_each(|count| _ = learned.entry(count.producer_key).or_insert(count.discovery()));
         } else {
-            let clients = self.parts.get(&change.part).into_iter().flat_map(|part| part.seen.keys());
-            learned.extend(clients.filter_map(|client| Some((*client, self.learned_by(*client, change, index)?))));
+            let clients = self.parts.get(&change.part).into_iter().flat_map(|part| part.seen.producers());
+            learned.extend(clients.filter_map(|client| Some((client, self.learned_by(client, change, index)?))));
         }
         learned
     }
@@ -282,9 +286,9 @@ impl ClientHistory {
         if change.kind == ChangeKind::Created {
             self.counts_since(change, index).find(|count| count.producer_key == client).map(CachedCount::discovery)
         } else {
-            let mut seen = self.parts.get(&change.part)?.seen.get(&client)?.iter();
-            seen.find(|seen| seen.time_us >= change.written.earliest_us() && seen.reflects(change))
-                .map(|seen| self.discovery_of(client, seen))
+            let seen = self.parts.get(&change.part)?.seen.of(client).filter(|seen| seen.time_us >= change.written.earliest_us());
+            let mut reports = seen.filter_map(|seen| Some((seen, self.leaders.get(seen.reported)?)));
+            reports.find(|(_, reported)| reported.reflects(change)).map(|(seen, reported)| self.discovery_of(client, seen, reported.node))
         }
     }
 
@@ -301,12 +305,12 @@ impl ClientHistory {
 
     /// A Metadata response is recorded with the same version and time as the cache update. A leader hint from a Produce response comes
     /// later.
-    fn discovery_of(&self, client: ProducerKey, seen: &CachedLeader) -> Discovery {
+    fn discovery_of(&self, client: ProducerKey, seen: &CachedLeader, node: Option<BrokerId>) -> Discovery {
         let request =
             self.requests.get(&client).into_iter().flatten().find(|request| request.is_applied && request.version == seen.version);
-        let is_hint = seen.node.is_some() && request.is_none_or(|request| request.time_us < seen.time_us);
+        let is_hint = node.is_some() && request.is_none_or(|request| request.time_us < seen.time_us);
         let reason = request.filter(|_| !is_hint).map(|request| request.reason);
-        Discovery { time_us: seen.time_us, node: seen.node, reason, is_hint }
+        Discovery { time_us: seen.time_us, node, reason, is_hint }
     }
 
     /// A client's Metadata requests that were in flight at any time in the interval.
@@ -341,7 +345,7 @@ impl ClientHistory {
 
     /// When a client's requests for a partition first went to a node after a time.
     pub(crate) fn routed(&self, part: PartitionKey, client: ProducerKey, to: BrokerId, after_us: i64) -> Option<i64> {
-        let routed = self.parts.get(&part)?.routed.get(&client)?.iter();
+        let routed = self.parts.get(&part)?.routed.of(client);
         routed.filter(|(time_us, node)| *node == to && *time_us >= after_us).map(|(time_us, _)| *time_us).min()
     }
 
@@ -378,13 +382,19 @@ impl ClientHistory {
     }
 }
 
+/// There are thousands of these lists, so they keep little spare room.
+fn push<T>(list: &mut Vec<T>, item: T) {
+    reserve_one(list);
+    list.push(item);
+}
+
 impl CachedCount {
     fn discovery(&self) -> Discovery {
         Discovery { time_us: self.time_us, node: self.node, reason: self.reason, is_hint: false }
     }
 }
 
-impl CachedLeader {
+impl ReportedLeader {
     fn reflects(&self, change: &PartitionChange) -> bool {
         if self.topic_id.is_some_and(|id| id != change.after.topic_id) {
             return false;

@@ -76,6 +76,33 @@ pub(crate) struct ProducerKey {
     pub(crate) producer: u32,
 }
 
+/// A list for each producer. They share one map, because most have one or two items.
+#[derive(Clone, Debug)]
+pub(super) struct ByProducer<T>(BTreeMap<(ProducerKey, u32), T>);
+
+impl<T> Default for ByProducer<T> {
+    fn default() -> Self {
+        Self(BTreeMap::new())
+    }
+}
+
+impl<T> ByProducer<T> {
+    pub(super) fn push(&mut self, producer: ProducerKey, item: T) {
+        self.0.insert((producer, self.0.len() as u32), item);
+    }
+
+    /// A producer's items in the order in which they were added.
+    pub(super) fn of(&self, producer: ProducerKey) -> impl Iterator<Item = &T> {
+        self.0.range((producer, 0)..=(producer, u32::MAX)).map(|(_, item)| item)
+    }
+
+    /// The producers with items, each once.
+    pub(super) fn producers(&self) -> impl Iterator<Item = ProducerKey> {
+        let mut previous = None;
+        self.0.keys().map(|(producer, _)| *producer).filter(move |producer| previous.replace(*producer) != Some(*producer))
+    }
+}
+
 /// All interned values.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Index {

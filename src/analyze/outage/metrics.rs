@@ -1,8 +1,9 @@
 //! Turns attributed outages into metrics per step and group, and into the rows of `recovery.csv`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter::repeat_n;
 
-use super::{GroupBasis, OutageIntervals, Pair, StepOutage};
+use super::{GroupBasis, OutageIntervals, Pair, StepOutage, is_in_use};
 use crate::analyze::findings::OutageFigures;
 use crate::analyze::spread::Spread;
 use crate::analyze::window::StepWindow;
@@ -52,8 +53,11 @@ impl PairImpact {
     }
 }
 
-/// The effect on each pair, by group and round. A single step is one round.
-type Impacts = BTreeMap<usize, BTreeMap<(u32, Pair), PairImpact>>;
+/// The effect on each affected pair.
+type Impacts = BTreeMap<Pair, PairImpact>;
+
+/// The windows of one round of a step, such as a kill and its start. A step without children is one round with one window.
+type Round = Vec<usize>;
 
 /// The metrics of every step, including those with child steps.
 pub(crate) fn report(
@@ -70,61 +74,49 @@ pub(crate) fn report(
             report.never.entry(interval.pair.group).or_default().insert(interval.pair);
         }
     }
-    let singles: Vec<Impacts> = (0..windows.len()).map(|at| single(all, step_outages, windows, basis, at)).collect();
-    for step in steps.steps() {
-        let parts: Vec<usize> = (0..windows.len()).filter(|at| is_part(steps, &windows[*at], step.step)).collect();
-        let summed = match windows.iter().position(|window| window.step == step.step) {
-            Some(at) => summed(all, &singles[at]),
-            None => summed(all, &rounds(windows, &singles, &parts)),
-        };
-        report.by_step.insert(step.step, summed);
-    }
+    let mut by_window = vec![Impacts::new(); windows.len()];
     let mut outside = Impacts::new();
     let mut warm_up = Impacts::new();
-    for step_outage in step_outages.iter().filter(|step_outage| step_outage.window.is_none()) {
+    for step_outage in step_outages {
         let interval = &all.intervals[step_outage.interval];
-        let impacts = if interval.first_due_us < 0 { &mut warm_up } else { &mut outside };
-        merge_into(impacts, 0, interval.pair, PairImpact::of(*step_outage, all, None));
+        let impacts = match step_outage.window {
+            Some(at) => &mut by_window[at],
+            None if interval.first_due_us < 0 => &mut warm_up,
+            None => &mut outside,
+        };
+        merge_into(impacts, interval.pair, PairImpact::of(*step_outage, all, step_outage.window.map(|at| &windows[at])));
     }
-    report.outside = summed(all, &outside);
-    report.warm_up = summed(all, &warm_up);
+    for step in steps.steps() {
+        let mut totals = Totals::default();
+        for round in rounds(steps, windows, step.step) {
+            let mut affected = Impacts::new();
+            round.iter().flat_map(|at| &by_window[*at]).for_each(|(pair, impact)| merge_into(&mut affected, *pair, *impact));
+            let is_in_use =
+                |pair, usage| round.iter().any(|at| is_in_use(pair, usage, windows[*at].requested_us..windows[*at].until_us, basis));
+            let unaffected = all.pairs.iter().filter(|(pair, usage)| is_in_use(**pair, **usage) && !affected.contains_key(pair));
+            unaffected.for_each(|(pair, _)| totals.add_unaffected(*pair));
+            totals.add(affected);
+        }
+        report.by_step.insert(step.step, totals.figures(all));
+    }
+    report.outside = Totals::default().add(outside).figures(all);
+    report.warm_up = Totals::default().add(warm_up).figures(all);
     report
 }
 
-/// The effect of a step without children on every pair in use.
-fn single(all: &OutageIntervals, step_outages: &[StepOutage], windows: &[StepWindow], basis: &[GroupBasis], at: usize) -> Impacts {
-    let window = &windows[at];
-    let mut impacts = Impacts::new();
-    let used: Vec<Pair> = all.in_use(window.requested_us, window.until_us, basis).collect();
-    // The pairs are sorted, so each map is built in one pass. There may be a million of them.
-    for of_group in used.chunk_by(|pair, next| pair.group == next.group) {
-        impacts.insert(of_group[0].group, of_group.iter().map(|pair| ((0, *pair), PairImpact::default())).collect());
+fn rounds(steps: &StepLedger, windows: &[StepWindow], step: StepNumber) -> Vec<Round> {
+    if let Some(at) = windows.iter().position(|window| window.step == step) {
+        return vec![vec![at]];
     }
-    for step_outage in step_outages.iter().filter(|step_outage| step_outage.window == Some(at)) {
-        merge_into(&mut impacts, 0, all.intervals[step_outage.interval].pair, PairImpact::of(*step_outage, all, Some(window)));
+    let mut rounds: BTreeMap<_, Round> = BTreeMap::new();
+    for (at, window) in windows.iter().enumerate().filter(|(_, window)| is_part(steps, window, step)) {
+        rounds.entry((window.parent, window.round)).or_default().push(at);
     }
-    impacts
+    rounds.into_values().collect()
 }
 
-/// Combines a step's children. The kill and start of one round count once.
-fn rounds(windows: &[StepWindow], singles: &[Impacts], parts: &[usize]) -> Impacts {
-    let mut keys: Vec<(Option<StepNumber>, Option<u32>)> = Vec::new();
-    let mut impacts = Impacts::new();
-    for part in parts {
-        let key = (windows[*part].parent, windows[*part].round);
-        let round = keys.iter().position(|known| *known == key).unwrap_or_else(|| {
-            keys.push(key);
-            keys.len() - 1
-        });
-        for ((_, pair), impact) in singles[*part].values().flatten() {
-            merge_into(&mut impacts, u32::try_from(round).unwrap_or(u32::MAX), *pair, *impact);
-        }
-    }
-    impacts
-}
-
-fn merge_into(impacts: &mut Impacts, round: u32, pair: Pair, impact: PairImpact) {
-    let entry = impacts.entry(pair.group).or_default().entry((round, pair)).or_default();
+fn merge_into(impacts: &mut Impacts, pair: Pair, impact: PairImpact) {
+    let entry = impacts.entry(pair).or_default();
     *entry = entry.or(impact);
 }
 
@@ -139,60 +131,79 @@ fn is_part(steps: &StepLedger, window: &StepWindow, whole: StepNumber) -> bool {
     false
 }
 
-fn summed(all: &OutageIntervals, impacts: &Impacts) -> Vec<OutageFigures> {
-    impacts
-        .iter()
-        .map(|(group, pairs)| {
-            let stalled = |impact: &&PairImpact| impact.outage_us > 0;
-            let own = pairs.values().filter(|impact| impact.own_us > 0);
+/// The effects of all rounds, by group. Unaffected pairs are only counted.
+#[derive(Default)]
+struct Totals(BTreeMap<usize, GroupTotals>);
+
+#[derive(Default)]
+struct GroupTotals {
+    affected: Vec<PairImpact>,
+    unaffected: usize,
+}
+
+impl Totals {
+    fn add(&mut self, impacts: Impacts) -> &Self {
+        impacts.into_iter().for_each(|(pair, impact)| self.0.entry(pair.group).or_default().affected.push(impact));
+        self
+    }
+
+    fn add_unaffected(&mut self, pair: Pair) {
+        self.0.entry(pair.group).or_default().unaffected += 1;
+    }
+
+    fn figures(&self, all: &OutageIntervals) -> Vec<OutageFigures> {
+        let of_group = |(group, GroupTotals { affected, unaffected }): (&usize, &GroupTotals)| {
+            let stalled = || affected.iter().filter(|impact| impact.outage_us > 0);
+            let own = affected.iter().filter(|impact| impact.own_us > 0);
             OutageFigures {
                 group: all.groups.name(*group).to_owned(),
-                pairs: pairs.len() as u64,
-                stalled: pairs.values().filter(stalled).count() as u64,
-                began_before: pairs.values().filter(stalled).filter(|impact| impact.own_us == 0).count() as u64,
-                outage_ms: Spread::of(pairs.values().map(|impact| millis(impact.outage_us))),
+                pairs: (affected.len() + unaffected) as u64,
+                stalled: stalled().count() as u64,
+                began_before: stalled().filter(|impact| impact.own_us == 0).count() as u64,
+                outage_ms: Spread::of(affected.iter().map(|impact| millis(impact.outage_us)).chain(repeat_n(0, *unaffected))),
                 own_ms: Spread::of(own.map(|impact| millis(impact.own_us))),
-                request_to_ok_ms: Spread::of(pairs.values().filter_map(|impact| impact.to_ok_us).map(millis)),
-                never_recovered: pairs.values().filter(|impact| impact.never).count() as u64,
+                request_to_ok_ms: Spread::of(affected.iter().filter_map(|impact| impact.to_ok_us).map(millis)),
+                never_recovered: affected.iter().filter(|impact| impact.never).count() as u64,
             }
-        })
-        .collect()
+        };
+        self.0.iter().map(of_group).collect()
+    }
 }
 
 /// The rows of `recovery.csv`: one per outage and step. With `zeros`, also one for each pair that a step did not affect.
-pub(crate) fn rows(
-    all: &OutageIntervals,
-    step_outages: &[StepOutage],
-    windows: &[StepWindow],
-    basis: &[GroupBasis],
+pub(crate) fn rows<'a>(
+    all: &'a OutageIntervals,
+    step_outages: &'a [StepOutage],
+    windows: &'a [StepWindow],
+    basis: &'a [GroupBasis],
     zeros: bool,
-) -> Vec<RecoveryRow> {
-    let mut keyed: Vec<(Option<usize>, Pair, RecoveryRow)> = step_outages
-        .iter()
-        .map(|step_outage| {
+) -> impl Iterator<Item = RecoveryRow> + 'a {
+    // Steps in order, then the outages that belong to none.
+    (0..windows.len()).map(Some).chain([None]).flat_map(move |at| {
+        let window = at.map(|at| &windows[at]);
+        let of_window = step_outages.iter().filter(|step_outage| step_outage.window == at);
+        let mut listed: Vec<_> = of_window.map(|step_outage| (all.intervals[step_outage.interval].pair, Some(step_outage))).collect();
+        if let Some(window) = window.filter(|_| zeros) {
+            let affected: BTreeSet<Pair> = listed.iter().map(|(pair, _)| *pair).collect();
+            let unaffected = all.in_use(window.requested_us, window.until_us, basis).filter(|pair| !affected.contains(pair));
+            listed.extend(unaffected.map(|pair| (pair, None)));
+        }
+        listed.sort_by_key(|(pair, step_outage)| (*pair, step_outage.map(|step_outage| all.intervals[step_outage.interval].first_due_us)));
+        listed.into_iter().map(move |(pair, step_outage)| {
+            let row = empty_row(all, window.map(|window| window.step), pair);
+            let Some(step_outage) = step_outage else { return row };
             let interval = &all.intervals[step_outage.interval];
-            let row = RecoveryRow {
+            RecoveryRow {
                 last_ok_us: interval.last_ok_us,
                 first_due_us: Some(interval.first_due_us),
                 first_error_us: interval.first_error_us,
                 first_ok_us: interval.first_ok_us,
                 outage_us: step_outage.outage_us,
                 recovered: interval.first_ok_us.is_some(),
-                ..empty_row(all, step_outage.window.map(|at| windows[at].step), interval.pair)
-            };
-            (step_outage.window, interval.pair, row)
+                ..row
+            }
         })
-        .collect();
-    if zeros {
-        let affected: BTreeSet<_> = keyed.iter().map(|(window, pair, _)| (*window, *pair)).collect();
-        for (at, window) in windows.iter().enumerate() {
-            let idle = all.in_use(window.requested_us, window.until_us, basis).filter(|pair| !affected.contains(&(Some(at), *pair)));
-            keyed.extend(idle.map(|pair| (Some(at), pair, empty_row(all, Some(window.step), pair))));
-        }
-    }
-    // Steps in order, then the outages that belong to none.
-    keyed.sort_by_key(|(window, pair, row)| (window.unwrap_or(usize::MAX), *pair, row.first_due_us));
-    keyed.into_iter().map(|(_, _, row)| row).collect()
+    })
 }
 
 fn empty_row(all: &OutageIntervals, step: Option<StepNumber>, pair: Pair) -> RecoveryRow {

@@ -19,6 +19,7 @@ mod metrics;
 pub(crate) use metrics::{OutageReport, report, rows};
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use crate::analyze::names::Names;
 use crate::ids::{PartitionIndex, ProducerIndex, TopicName};
@@ -78,6 +79,11 @@ pub(crate) struct PairUse {
     pub(crate) worker: u32,
     /// Due time of its first record.
     pub(crate) since_us: i64,
+}
+
+/// Whether a pair had been used by the end of an interval, and its group still sent at the start.
+fn is_in_use(pair: Pair, usage: PairUse, during_us: Range<i64>, basis: &[GroupBasis]) -> bool {
+    pair.has_partition() && usage.since_us < during_us.end && basis[pair.group].due_until_us > during_us.start
 }
 
 /// An interval without service.
@@ -166,10 +172,8 @@ impl OutageIntervals {
         outages
     }
 
-    /// The pairs that had been used by the end of an interval, and whose group still sent at its start.
     pub(crate) fn in_use(&self, from_us: i64, until_us: i64, basis: &[GroupBasis]) -> impl Iterator<Item = Pair> {
-        let used = self.pairs.iter().filter(move |(pair, usage)| usage.since_us < until_us && basis[pair.group].due_until_us > from_us);
-        used.map(|(pair, _)| *pair).filter(|pair| pair.has_partition())
+        self.pairs.iter().filter(move |(pair, usage)| is_in_use(**pair, **usage, from_us..until_us, basis)).map(|(pair, _)| *pair)
     }
 
     fn pair(&mut self, group: &str, producer: ProducerIndex, topic: &TopicName, partition: PartitionIndex) -> Pair {

@@ -11,6 +11,7 @@ use crate::analyze::names::Names;
 use crate::ids::{PartitionIndex, ProducerIndex, TopicName};
 use crate::record::fact::{Fact, Stamped};
 use crate::record::files::millis;
+use crate::sorted_map::reserve_one;
 
 /// Maximum lanes stored per kind.
 const KEPT_MAX: usize = 20_000;
@@ -35,9 +36,14 @@ const WHOLE_TOPIC: i32 = -1;
 #[derive(Clone, Debug)]
 struct CacheLane<E> {
     events: Vec<E>,
-    left_out: u64,
-    /// Time of the first dropped event.
-    known_until_ms: Option<i64>,
+    dropped: Option<Box<DroppedEvents>>,
+}
+
+/// A lane's events beyond [`EVENTS_MAX`].
+#[derive(Clone, Debug)]
+struct DroppedEvents {
+    count: u64,
+    first_ms: i64,
 }
 
 /// Lanes of one kind.
@@ -150,7 +156,7 @@ impl CacheSeries {
     /// The time after which a lane's last event is no longer known to be valid.
     fn known_until_ms<E>(&self, (group, producer, ..): Key, lane: &CacheLane<E>) -> Option<i64> {
         let ended_ms = self.ended_ms.get(&(group, producer)).copied();
-        lane.known_until_ms.into_iter().chain(ended_ms).min()
+        lane.dropped.iter().map(|dropped| dropped.first_ms).chain(ended_ms).min()
     }
 
     fn count_lane(&self, key: Key, lane: &CacheLane<(i64, u32, Option<usize>)>) -> CountLane {
@@ -161,7 +167,7 @@ impl CacheSeries {
             producer,
             topic: self.topics.name(topic).to_owned(),
             events: lane.events.iter().map(|(time_ms, count, number)| (*time_ms, *count, number.map(reason))).collect(),
-            events_left_out: lane.left_out,
+            events_left_out: lane.dropped.as_ref().map_or(0, |dropped| dropped.count),
             known_until_ms: self.known_until_ms(key, lane),
         }
     }
@@ -174,7 +180,7 @@ impl CacheSeries {
             topic: self.topics.name(topic).to_owned(),
             partition,
             events: lane.events.clone(),
-            events_left_out: lane.left_out,
+            events_left_out: lane.dropped.as_ref().map_or(0, |dropped| dropped.count),
             known_until_ms: self.known_until_ms(key, lane),
         }
     }
@@ -194,12 +200,12 @@ impl<E> CacheLanes<E> {
             self.dropped += 1;
             return;
         }
-        let lane = self.lanes.entry(key).or_insert_with(|| CacheLane { events: Vec::with_capacity(1), left_out: 0, known_until_ms: None });
+        let lane = self.lanes.entry(key).or_insert_with(|| CacheLane { events: Vec::new(), dropped: None });
         if lane.events.len() < EVENTS_MAX {
+            reserve_one(&mut lane.events);
             lane.events.push(event);
         } else {
-            lane.known_until_ms.get_or_insert(time_ms);
-            lane.left_out += 1;
+            lane.dropped.get_or_insert_with(|| Box::new(DroppedEvents { count: 0, first_ms: time_ms })).count += 1;
         }
     }
 

@@ -13,8 +13,7 @@ pub(super) type Quantiles = [u64; 3];
 /// The latencies of one bucket.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sketch {
-    /// Rounded values in ascending order, with their counts.
-    values: Vec<(u64, u64)>,
+    values: Counts,
     max_us: u64,
     /// Median and p99 of a single histogram.
     exact: Option<[u64; 2]>,
@@ -24,10 +23,7 @@ impl Sketch {
     /// `None` gives an empty sketch.
     pub(super) fn of(histogram: Option<&LatencyHistogram>) -> Self {
         let Some(histogram) = histogram else { return Self::default() };
-        let mut values: Vec<(u64, u64)> = Vec::new();
-        for (value_us, count) in histogram.values() {
-            add(&mut values, rounded(value_us), count);
-        }
+        let values = Counts::of(histogram.values().map(|(value_us, count)| (rounded(value_us), count)).collect());
         let exact = histogram.quantile_us(0.5).zip(histogram.quantile_us(0.99)).map(|(p50, p99)| [p50, p99]);
         Self { values, max_us: histogram.max_us(), exact }
     }
@@ -49,37 +45,56 @@ impl Sketch {
             seen += count;
             seen >= rank
         });
-        at.map(|(value_us, _)| (*value_us).min(self.max_us))
+        at.map(|(value_us, _)| value_us.min(self.max_us))
     }
 }
 
 impl Merge for Sketch {
     fn merge(&mut self, later: Self) {
-        if later.values.is_empty() {
+        if later.values.0.is_empty() {
             return;
         }
-        if self.values.is_empty() {
+        if self.values.0.is_empty() {
             *self = later;
             return;
         }
-        let mut merged = Vec::with_capacity(self.values.len() + later.values.len());
-        let mut ours = self.values.iter().peekable();
-        let mut theirs = later.values.iter().peekable();
-        while let Some((value_us, count)) = match (ours.peek(), theirs.peek()) {
-            (Some(our), Some(their)) if our.0 <= their.0 => ours.next(),
-            (Some(_), None) => ours.next(),
-            _ => theirs.next(),
-        } {
-            add(&mut merged, *value_us, *count);
-        }
-        *self = Self { values: merged, max_us: self.max_us.max(later.max_us), exact: None };
+        let values = Counts::of(self.values.iter().chain(later.values.iter()).collect());
+        *self = Self { values, max_us: self.max_us.max(later.max_us), exact: None };
     }
 }
 
-fn add(values: &mut Vec<(u64, u64)>, value_us: u64, count: u64) {
-    match values.last_mut() {
-        Some((last_us, counted)) if *last_us == value_us => *counted += count,
-        _ => values.push((value_us, count)),
+/// Values in ascending order with their counts, as pairs of varints: the distance from the previous value, and the count. That takes two
+/// or three bytes per value, and a run keeps hundreds of values for each of thousands of sketches.
+#[derive(Clone, Debug, Default)]
+struct Counts(Box<[u8]>);
+
+impl Counts {
+    fn of(mut values: Vec<(u64, u64)>) -> Self {
+        values.sort_by_key(|(value, _)| *value);
+        let mut bytes = Vec::new();
+        let mut previous = 0;
+        for equal in values.chunk_by(|one, next| one.0 == next.0) {
+            let (value, _) = equal[0];
+            for mut number in [value - previous, equal.iter().map(|(_, count)| count).sum()] {
+                while number >= 0x80 {
+                    bytes.push(number as u8 | 0x80);
+                    number >>= 7;
+                }
+                bytes.push(number as u8);
+            }
+            previous = value;
+        }
+        Self(bytes.as_slice().into())
+    }
+
+    fn iter(&self) -> impl Iterator<Item = (u64, u64)> {
+        let decode = |varint: &[u8]| varint.iter().rfold(0, |number, byte| number << 7 | u64::from(byte & 0x7f));
+        let mut numbers = self.0.split_inclusive(|byte| *byte < 0x80).map(decode);
+        let mut value = 0;
+        std::iter::from_fn(move || {
+            value += numbers.next()?;
+            Some((value, numbers.next()?))
+        })
     }
 }
 
@@ -92,6 +107,12 @@ fn rounded(value_us: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn counts_are_sorted_summed_and_read_back() {
+        let counts = Counts::of(vec![(u64::MAX, 1), (128, 127), (0, 1 << 40), (128, 1), (127, 3)]);
+        assert!(counts.iter().eq([(0, 1 << 40), (127, 3), (128, 128), (u64::MAX, 1)]));
+    }
 
     fn sketch(values: &[(u64, u32)]) -> Sketch {
         let mut histogram = LatencyHistogram::new();

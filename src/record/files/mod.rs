@@ -23,6 +23,7 @@ pub use audit::{AUDIT, AUDIT_PARTITIONS, LOST};
 pub use hlog::{Interval, IntervalLog};
 pub use layers::LayerRows;
 pub use metadata::{ROWS_PER_SECOND_MAX as METADATA_ROWS_PER_SECOND_MAX, RowBudget};
+pub(crate) use recovery::write_recovery_rows;
 pub use recovery::{RecoveryRow, write_recovery};
 pub use replace::replace;
 pub(crate) use replace::replace_table;

@@ -44,7 +44,11 @@ pub struct RecoveryRow {
 /// # Errors
 /// If it cannot be written.
 pub fn write_recovery(path: &Path, rows: &[RecoveryRow]) -> Result<()> {
-    replace_table(path, COLUMNS, rows.iter().map(cells))
+    write_recovery_rows(path, rows.iter().cloned())
+}
+
+pub(crate) fn write_recovery_rows(path: &Path, rows: impl Iterator<Item = RecoveryRow>) -> Result<()> {
+    replace_table(path, COLUMNS, rows.map(|row| cells(&row)))
 }
 
 fn cells(row: &RecoveryRow) -> [String; 12] {
