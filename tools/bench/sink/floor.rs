@@ -14,7 +14,7 @@ use kafka_chaos::load::payload::Payload;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::JoinSet;
 
-use super::{Case, CaseArgs, RECORD_BYTES, TOPIC, WARM_UP};
+use super::{Case, CaseArgs, RAMP, RECORD_BYTES, TOPIC};
 use crate::measured::{Measurement, own_cpu_seconds};
 
 /// As `max.in.flight.requests.per.connection`.
@@ -165,7 +165,7 @@ async fn pace(listeners: Arc<[String]>, warm_up: Duration, duration: Duration) -
 
 /// Sends one record per second, to each broker in turn.
 async fn produce(index: u32, listeners: Arc<[String]>, acknowledged: Arc<AtomicU64>) -> anyhow::Result<()> {
-    tokio::time::sleep(WARM_UP / 2 * index / Case::MANY_PRODUCERS).await;
+    tokio::time::sleep(RAMP * index / Case::MANY_PRODUCERS).await;
     let mut ticks = tokio::time::interval(Duration::from_secs(1));
     let mut connections = Vec::new();
     for listener in &*listeners {

@@ -17,7 +17,7 @@ use kafka_chaos::record::folder::RunFolder;
 use kafka_chaos::record::sink::{self, FactSource};
 use kafka_chaos::report::results::Results;
 
-use super::{Case, CaseArgs, RECORD_BYTES, TOPIC, WARM_UP};
+use super::{Case, CaseArgs, RAMP, RECORD_BYTES, TOPIC};
 use crate::measured::{Measurement, own_cpu_seconds};
 use crate::native::bootstrap;
 use crate::subject::Subject;
@@ -32,7 +32,7 @@ pub(crate) fn run(args: &CaseArgs) -> anyhow::Result<Measurement> {
 fn group_of(case: Case) -> anyhow::Result<ProducerGroup> {
     let (load, keys) = match case {
         Case::Large | Case::Small => ("rate = 'max'".to_owned(), ""),
-        Case::Many => (format!("count = {}\nrate = '1/s'\nramp = '{}s'", Case::MANY_PRODUCERS, WARM_UP.as_secs() / 2), ", keys = 1000"),
+        Case::Many => (format!("count = {}\nrate = '1/s'\nramp = '{}s'", Case::MANY_PRODUCERS, RAMP.as_secs()), ", keys = 1000"),
     };
     let setting = case.setting();
     let properties = setting.shared_properties().into_iter().chain(setting.own_properties(Subject::Native).iter().copied());

@@ -31,8 +31,11 @@ const SINK_CORE: u32 = 1;
 const TOPIC: &str = "bench";
 const RECORD_BYTES: u64 = 100;
 
-/// The time for connecting, which is not measured. Many producers start within its first half.
-const WARM_UP: Duration = Duration::from_secs(4);
+/// Many producers start within this time.
+const RAMP: Duration = Duration::from_secs(2);
+
+/// Not measured. It is long because a producer connects to a broker only when a record's key first leads there.
+const WARM_UP: Duration = Duration::from_secs(20);
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct SinkArgs {
