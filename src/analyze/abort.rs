@@ -2,8 +2,8 @@
 
 use super::Analysis;
 use super::expect::{Expected, expected};
-use super::figures::MetricSource;
 use super::live::LiveGroup;
+use super::metrics::MetricSource;
 use crate::model::{Expectation, MetricId, Point, plain};
 
 impl Analysis {
@@ -39,7 +39,7 @@ mod tests {
     use crate::analyze::findings::Verdict;
     use crate::plan::read;
     use crate::record::course::{EndCause, RunEvent};
-    use crate::record::fact::{Fact, Stamped};
+    use crate::record::event::{Event, TimedEvent};
     use crate::record::sample::Sample;
 
     #[test]
@@ -59,8 +59,8 @@ mod tests {
             interrupted.as_ref().is_some_and(|reason| reason.contains("outage.max > 5") && reason.contains("it was 5")),
             "{interrupted:?}"
         );
-        for fact in [RunEvent::Stopped { cause: EndCause::AbortIf }.into_fact(), Fact::RunEnded { interrupted: Some("x".to_owned()) }] {
-            analysis.fold(&Stamped { time_us: 0, worker: 0, fact });
+        for fact in [RunEvent::Stopped { cause: EndCause::AbortIf }.into_fact(), Event::RunEnded { interrupted: Some("x".to_owned()) }] {
+            analysis.fold(&TimedEvent { time_us: 0, worker: 0, fact });
         }
         assert_eq!((analysis.finish().verdict, analysis.diagnosis().reason_codes[0]), (Verdict::Fail, "aborted"));
     }

@@ -8,7 +8,7 @@ use crate::analyze::requesters::add_all;
 use crate::analyze::window::Window;
 use crate::kafka::wire::error::ErrorCode;
 use crate::model::Window as NamedWindow;
-use crate::record::fact::{ConsumerInfo, ConsumerSecond, Fact, Stamped};
+use crate::record::event::{ConsumerInfo, ConsumerSecond, Event, TimedEvent};
 use crate::record::histogram::{HistogramError, LatencyHistogram};
 
 /// All consumers, in plan order.
@@ -45,13 +45,13 @@ pub(crate) struct Consumer {
 }
 
 impl Consumers {
-    pub(crate) fn fold(&mut self, stamped: &Stamped) {
+    pub(crate) fn fold(&mut self, stamped: &TimedEvent) {
         match &stamped.fact {
-            Fact::RunStarted(run) => {
+            Event::RunStarted(run) => {
                 self.steady_us = run.phases_us[1];
                 self.all.extend(run.consumers.iter().map(Consumer::new));
             }
-            Fact::ConsumerSecond(second) => {
+            Event::ConsumerSecond(second) => {
                 let steady_us = self.steady_us;
                 let consumer = self.all.iter_mut().find(|consumer| consumer.name == second.group);
                 if consumer.is_some_and(|consumer| consumer.add(second, steady_us).is_err()) {

@@ -8,7 +8,7 @@ use crate::digits::{counted, grouped};
 use crate::ids::TopicName;
 use crate::record::course::RunEvent;
 use crate::record::effects::{CommandKind, CommandResult, FindingKind, FlowCounts, FlowFinding, FlowLatency, FlowOutcome, FlowResult};
-use crate::record::fact::Fact;
+use crate::record::event::Event;
 
 /// The exit code of a process that SIGTERM has ended.
 const TERMINATED: i64 = 143;
@@ -72,7 +72,7 @@ fn replace<T: Clone>(all: &mut Vec<T>, new: &T, name: fn(&T) -> &str) {
 }
 
 impl Effects {
-    pub(super) fn fold(&mut self, fact: &Fact) {
+    pub(super) fn fold(&mut self, fact: &Event) {
         match RunEvent::of(fact) {
             Some(RunEvent::Flow(flow)) => replace(&mut self.flows, flow, |flow| &flow.name),
             Some(RunEvent::Command(command)) => replace(&mut self.commands, command, |command| &command.name),

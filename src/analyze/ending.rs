@@ -2,7 +2,7 @@
 
 use crate::compat::stored;
 use crate::record::course::{EndCause, RunEvent};
-use crate::record::fact::{Fact, Stamped};
+use crate::record::event::{Event, TimedEvent};
 
 #[derive(Clone, Debug, Default)]
 pub(super) enum Ending {
@@ -17,10 +17,10 @@ pub(super) enum Ending {
 }
 
 impl Ending {
-    pub(super) fn fold(&mut self, stamped: &Stamped) {
+    pub(super) fn fold(&mut self, stamped: &TimedEvent) {
         if let Some(RunEvent::Stopped { cause }) = RunEvent::of(&stamped.fact) {
             *self = Self::Stopping(*cause);
-        } else if let Fact::RunEnded { interrupted } = &stamped.fact {
+        } else if let Event::RunEnded { interrupted } = &stamped.fact {
             let cause = |text: &str| if let Self::Stopping(cause) = *self { cause } else { stored::end_cause(text) };
             *self = Self::Ended { time_us: stamped.time_us, early: interrupted.as_ref().map(|text| (cause(text), text.clone())) };
         }

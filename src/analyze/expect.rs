@@ -1,14 +1,14 @@
 //! Checks the plan's expectations against the run's metrics.
 
-use crate::analyze::figures::{MetricKey, MetricSource, Unknown};
 use crate::analyze::findings::ExpectationFinding;
 use crate::analyze::incident::damage::model::Harm;
+use crate::analyze::metrics::{MetricKey, MetricSource, Unknown};
 use crate::model::{Audited, Comparison, Expectation, ExpectationText, Fate, GroupMetric, MetricId, Window, plain};
-use crate::record::fact::Fact;
+use crate::record::event::Event;
 
 /// The event that records an expectation, so that the verdict follows from events alone.
-pub(crate) fn expected(expectation: &Expectation) -> Fact {
-    Fact::Expected {
+pub(crate) fn expected(expectation: &Expectation) -> Event {
+    Event::Expected {
         metric: expectation.metric.name().to_owned(),
         group: expectation.group.clone(),
         window: Some(expectation.window.to_string()),
@@ -40,9 +40,9 @@ pub(crate) struct Expected {
 }
 
 impl Expected {
-    /// Parses a `Fact::Expected`. `None` for any other event.
-    pub(crate) fn from_fact(fact: &Fact) -> Option<Self> {
-        let Fact::Expected { metric, group, window, except, comparison, value } = fact else { return None };
+    /// Parses a `Event::Expected`. `None` for any other event.
+    pub(crate) fn from_fact(fact: &Event) -> Option<Self> {
+        let Event::Expected { metric, group, window, except, comparison, value } = fact else { return None };
         Some(Self {
             name: metric.clone(),
             metric: MetricId::find(metric),

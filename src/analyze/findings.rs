@@ -7,10 +7,12 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::analyze::audit::findings::AuditFinding;
-use crate::analyze::layers::findings::{LayerFinding, ProbeFinding};
+use crate::analyze::layers::results::{LayerFinding, ProbeFinding};
+pub(crate) use crate::analyze::outage::OutageMetrics;
+pub use crate::analyze::outage::OutageMetrics as OutageFigures;
 use crate::analyze::spread::Spread;
 use crate::analyze::storm::findings::StormFinding;
-use crate::record::fact::Totals;
+use crate::record::event::Totals;
 
 /// The outcome of a run in one word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,9 +74,9 @@ pub struct Findings {
     /// Steps in the order in which they fired.
     pub steps: Vec<StepFinding>,
     /// Stalls that no step explains, by group; only groups that had any.
-    pub outside_steps: Vec<OutageFigures>,
+    pub outside_steps: Vec<OutageMetrics>,
     /// Stalls that began in the warm-up, while brokers and clients were cold. They are not part of the baseline.
-    pub warm_up_stalls: Vec<OutageFigures>,
+    pub warm_up_stalls: Vec<OutageMetrics>,
     /// How each group's metadata caches followed each step that added partitions.
     pub growth: Vec<GrowthFinding>,
     /// How each step propagated through the layers. Empty if the metadata log was not read.
@@ -388,7 +390,7 @@ pub struct StepFinding {
     /// Whether it has child steps. Its outages are then those of its children.
     pub has_parts: bool,
     /// Its outages for each group that was sending at the time.
-    pub outages: Vec<OutageFigures>,
+    pub outages: Vec<OutageMetrics>,
 }
 
 impl StepFinding {
@@ -396,27 +398,6 @@ impl StepFinding {
     pub(crate) fn is_kind(&self, name: &str) -> bool {
         self.action == name
     }
-}
-
-/// Outages of one group at one step. A *pair* is a producer and a partition that it uses.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OutageFigures {
-    /// The group's name.
-    pub group: String,
-    /// Pairs in use at the time. For a step with children, pairs times rounds.
-    pub pairs: u64,
-    /// Pairs with an outage.
-    pub stalled: u64,
-    /// Pairs whose outage another step started.
-    pub began_before: u64,
-    /// The distribution of each pair's longest outage, counting 0 for pairs without one.
-    pub outage_ms: Option<Spread>,
-    /// This step's share of the outages that it started.
-    pub own_ms: Option<Spread>,
-    /// Time from the step's request to the acknowledgement that ended an outage, over the pairs that recovered.
-    pub request_to_ok_ms: Option<Spread>,
-    /// Pairs that had no acknowledgement afterwards.
-    pub never_recovered: u64,
 }
 
 /// How one group's metadata caches followed a step that added partitions.

@@ -8,7 +8,7 @@ use crate::analyze::load::{add, quantiles};
 use crate::analyze::window::{SECOND_US, Window};
 use crate::analyze::workers::Usage;
 use crate::model::Window as NamedWindow;
-use crate::record::fact::{Fact, GeneratorSecond, Stamped};
+use crate::record::event::{Event, GeneratorSecond, TimedEvent};
 use crate::record::histogram::LatencyHistogram;
 
 /// The metrics that one worker has reported.
@@ -46,10 +46,10 @@ pub(crate) struct Generator {
 }
 
 impl Generator {
-    pub(crate) fn fold(&mut self, stamped: &Stamped, histograms: &Histograms) {
+    pub(crate) fn fold(&mut self, stamped: &TimedEvent, histograms: &Histograms) {
         match &stamped.fact {
-            Fact::RunStarted(run) => self.steady_us = run.phases_us[1],
-            Fact::Generator(second) => self.second(stamped.worker, second, histograms),
+            Event::RunStarted(run) => self.steady_us = run.phases_us[1],
+            Event::Generator(second) => self.second(stamped.worker, second, histograms),
             _ => {}
         }
     }

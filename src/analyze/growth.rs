@@ -6,7 +6,7 @@ use crate::analyze::findings::GrowthFinding;
 use crate::analyze::spread::Spread;
 use crate::ids::ProducerIndex;
 use crate::record::course::{Subject, TopicChange};
-use crate::record::fact::{Fact, Stamped};
+use crate::record::event::{Event, TimedEvent};
 use crate::record::files::millis;
 use crate::record::step::{StepLedger, StepRecord};
 
@@ -40,12 +40,12 @@ pub(crate) struct Growth {
 }
 
 impl Growth {
-    pub(crate) fn fold(&mut self, stamped: &Stamped, steps: &StepLedger) {
+    pub(crate) fn fold(&mut self, stamped: &TimedEvent, steps: &StepLedger) {
         match &stamped.fact {
-            Fact::StepRequested { step, .. } => {
+            Event::StepRequested { step, .. } => {
                 self.begun |= steps.find(*step).is_some_and(|step| TopicGrowth::of(&step.subject).is_some());
             }
-            Fact::PartitionCount { group, producer, topic, to, reason, .. } if *to > 0 => {
+            Event::PartitionCount { group, producer, topic, to, reason, .. } if *to > 0 => {
                 let producers = self.views.entry((group.clone(), topic.to_string())).or_default();
                 match producers.get_mut(producer) {
                     Some(view) => {
@@ -57,7 +57,7 @@ impl Growth {
                     }
                 }
             }
-            Fact::PartitionFirstUsed { group, producer, topic, partition, .. } if self.begun => {
+            Event::PartitionFirstUsed { group, producer, topic, partition, .. } if self.begun => {
                 let producers = self.views.entry((group.clone(), topic.to_string())).or_default();
                 if let (Some(view), Ok(partition)) = (producers.get_mut(producer), u32::try_from(partition.0)) {
                     view.uses.push((stamped.time_us, partition));
@@ -151,7 +151,7 @@ pub(crate) fn non_periodic_reasons(finding: &GrowthFinding) -> BTreeSet<(String,
     finding
         .by_reason
         .iter()
-        .filter(|(reason, _)| *reason != "age" && *reason != crate::record::fact::UNKNOWN_REASON)
+        .filter(|(reason, _)| *reason != "age" && *reason != crate::record::event::UNKNOWN_REASON)
         .map(|(reason, count)| (reason.clone(), *count))
         .collect()
 }

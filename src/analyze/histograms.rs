@@ -1,6 +1,6 @@
 //! The histograms of one event, decoded once for all folds because decoding dominates the cost of a per-second event.
 
-use crate::record::fact::{Fact, GeneratorSecond, GroupSecond};
+use crate::record::event::{Event, GeneratorSecond, GroupSecond};
 use crate::record::histogram::LatencyHistogram;
 
 /// A histogram is `None` if the event does not have it.
@@ -19,10 +19,10 @@ pub(crate) struct Histograms {
 }
 
 impl Histograms {
-    pub(crate) fn of(fact: &Fact) -> Self {
+    pub(crate) fn of(fact: &Event) -> Self {
         match fact {
-            Fact::Second(second) => Self::of_group(second),
-            Fact::Generator(second) => Self::of_generator(second),
+            Event::Second(second) => Self::of_group(second),
+            Event::Generator(second) => Self::of_generator(second),
             _ => Self::default(),
         }
     }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::StepNumber;
 use crate::record::course::RunEvent;
-use crate::record::fact::Fact;
+use crate::record::event::Event;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Labelled {
@@ -22,7 +22,7 @@ pub(super) struct Labels {
 }
 
 impl Labels {
-    pub(super) fn fold(&mut self, fact: &Fact) {
+    pub(super) fn fold(&mut self, fact: &Event) {
         match RunEvent::of(fact) {
             Some(RunEvent::Label { step, label }) => self.steps.entry(label.clone()).or_default().push(step.0),
             Some(RunEvent::MayChangeNothing { step }) => _ = self.may_change_nothing.insert(*step),

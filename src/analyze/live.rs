@@ -9,7 +9,7 @@ use crate::ids::{StepNumber, TopicName};
 pub(crate) use crate::record::apps::Progress;
 use crate::record::apps::{APP_ENGINE, AppEvent, owner_of};
 use crate::record::course::{Declarations, Effect};
-use crate::record::fact::{Fact, GroupSecond, Stamped, Totals};
+use crate::record::event::{Event, GroupSecond, TimedEvent, Totals};
 use crate::record::workers::WorkerEvent;
 
 /// Live metrics of all groups.
@@ -93,34 +93,34 @@ pub struct Recovered {
 
 impl Live {
     /// Applies an event, and returns a recovery if the event shows one.
-    pub fn fold(&mut self, stamped: &Stamped) -> Option<Recovered> {
+    pub fn fold(&mut self, stamped: &TimedEvent) -> Option<Recovered> {
         let effect = self.declarations.effect(&stamped.fact);
         match &stamped.fact {
-            Fact::RunStarted(run) => {
+            Event::RunStarted(run) => {
                 let (apps, producers): (Vec<_>, Vec<_>) = run.groups.iter().partition(|group| group.engine == APP_ENGINE);
                 apps.iter().for_each(|app| self.group(&app.name).role = LiveRole::App(None));
                 producers.iter().for_each(|group| _ = self.group(&group.name));
             }
-            Fact::App(fact) => match &fact.event {
+            Event::App(fact) => match &fact.event {
                 AppEvent::Progress(progress) => self.group(&fact.app).role = LiveRole::App(Some(*progress)),
                 AppEvent::Input { topic } => self.uses(&fact.app, topic),
                 _ => {}
             },
-            Fact::PartitionFirstUsed { group, topic, .. } if self.is_beside_apps(owner_of(group)) => self.uses(group, topic),
-            Fact::StepRequested { step, action, target, .. } if matches!(effect, Some(Effect::Fault(_) | Effect::AdminChange)) => {
+            Event::PartitionFirstUsed { group, topic, .. } if self.is_beside_apps(owner_of(group)) => self.uses(group, topic),
+            Event::StepRequested { step, action, target, .. } if matches!(effect, Some(Effect::Fault(_) | Effect::AdminChange)) => {
                 self.step = Some(LiveStep { step: *step, label: format!("{action} {target}"), requested_us: stamped.time_us });
             }
-            Fact::Gap { group, first_due_us, first_ok_us: Some(ok_us), .. } if ok_us - first_due_us > ABOVE_BASELINE_US => {
+            Event::Gap { group, first_due_us, first_ok_us: Some(ok_us), .. } if ok_us - first_due_us > ABOVE_BASELINE_US => {
                 let stall = &mut self.group(owner_of(group)).stall;
                 stall.open = true;
                 stall.ended += 1;
                 stall.longest_us = stall.longest_us.max(ok_us - first_due_us);
                 stall.last_ok_us = stall.last_ok_us.max(*ok_us);
             }
-            Fact::Worker(fact) if matches!(fact.event, WorkerEvent::Lost { .. }) => {
+            Event::Worker(fact) if matches!(fact.event, WorkerEvent::Lost { .. }) => {
                 self.groups.iter_mut().for_each(|group| _ = group.workers.remove(&stamped.worker));
             }
-            Fact::Second(second) => return self.second(stamped.worker, second),
+            Event::Second(second) => return self.second(stamped.worker, second),
             _ => {}
         }
         None

@@ -11,7 +11,7 @@ use crate::analyze::peak::PeakSecond;
 use crate::analyze::settings::Settings;
 use crate::analyze::window::SECOND_US;
 use crate::ids::ProducerIndex;
-use crate::record::fact::{Fact, GroupSecond, Phase, Stamped, Totals};
+use crate::record::event::{Event, GroupSecond, Phase, TimedEvent, Totals};
 use crate::record::histogram::{HistogramError, LatencyHistogram};
 
 /// A group's accumulated load.
@@ -68,13 +68,13 @@ pub(crate) struct Loads {
 
 impl Loads {
     /// Applies an event with its histograms. `parts` must have applied it already.
-    pub(crate) fn fold(&mut self, stamped: &Stamped, histograms: Histograms, parts: &RunParts) {
+    pub(crate) fn fold(&mut self, stamped: &TimedEvent, histograms: Histograms, parts: &RunParts) {
         match &stamped.fact {
-            Fact::RunStarted(run) => {
+            Event::RunStarted(run) => {
                 self.groups.extend(run.groups.iter().map(|group| (group.name.clone(), GroupLoad::default())));
             }
-            Fact::PhaseStarted { phase: Phase::Drain } => self.drain_us = Some(stamped.time_us),
-            Fact::Second(second) => {
+            Event::PhaseStarted { phase: Phase::Drain } => self.drain_us = Some(stamped.time_us),
+            Event::Second(second) => {
                 if let Some(requests) = &second.metadata_requests {
                     self.metadata_requests.add(second.second, requests.values().sum());
                 }
@@ -84,7 +84,7 @@ impl Loads {
                     self.unreadable += 1;
                 }
             }
-            Fact::ProducerTotals {
+            Event::ProducerTotals {
                 group,
                 producer,
                 totals,

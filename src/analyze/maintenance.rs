@@ -8,8 +8,8 @@ use crate::analyze::window::SECOND_US;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, StepNumber, TopicName};
 use crate::record::course::{RunEvent, Subject};
 use crate::record::detected::Detected;
-use crate::record::fact::{Fact, Phase, Stamped, StepOutcome};
-use crate::record::layer::BrokerShows;
+use crate::record::event::{Event, Phase, StepOutcome, TimedEvent};
+use crate::record::layer_events::BrokerReport;
 
 /// A broker that closed one connection accepts the next sooner than this.
 const DOWN_AFTER_US: i64 = SECOND_US;
@@ -52,25 +52,25 @@ pub(crate) struct Detector {
     leaders: BTreeMap<(TopicName, PartitionIndex), (LeaderEpoch, Option<BrokerId>)>,
     /// Moves that may yet turn out to be the start of a shutdown, in order.
     moves: Vec<Move>,
-    found: Vec<Stamped>,
+    found: Vec<TimedEvent>,
 }
 
 impl Detector {
     /// Applies an event, and returns the events of any steps that it confirms.
-    pub(crate) fn fold(&mut self, Stamped { time_us, fact, .. }: &Stamped) -> Vec<Stamped> {
+    pub(crate) fn fold(&mut self, TimedEvent { time_us, fact, .. }: &TimedEvent) -> Vec<TimedEvent> {
         if let Some(RunEvent::BrokerTimedOut { node }) = RunEvent::of(fact) {
             self.timed_out.insert(*node);
         }
         match fact {
-            Fact::PhaseStarted { phase: Phase::Steps } => {
+            Event::PhaseStarted { phase: Phase::Steps } => {
                 (self.is_watching, self.last_us) = (true, *time_us);
                 self.moves.clear();
             }
-            Fact::PhaseStarted { phase: Phase::Drain | Phase::End } if self.is_watching => {
+            Event::PhaseStarted { phase: Phase::Drain | Phase::End } if self.is_watching => {
                 self.report_moves(i64::MAX);
                 self.is_watching = false;
             }
-            Fact::BrokerShows { node, not_before_us, shows } => self.observe(*node, *not_before_us, *time_us, shows),
+            Event::BrokerShows { node, not_before_us, shows } => self.observe(*node, *not_before_us, *time_us, shows),
             _ => {}
         }
         if self.is_watching {
@@ -81,8 +81,8 @@ impl Detector {
         std::mem::take(&mut self.found)
     }
 
-    fn observe(&mut self, node: BrokerId, not_before_us: Option<i64>, time_us: i64, shows: &BrokerShows) {
-        if let BrokerShows::Nothing { why } = shows {
+    fn observe(&mut self, node: BrokerId, not_before_us: Option<i64>, time_us: i64, shows: &BrokerReport) {
+        if let BrokerReport::Nothing { why } = shows {
             let since_us = not_before_us.unwrap_or(time_us).max(time_us - REPORTED_WITHIN_US);
             let (kind, due_us) = match self.timed_out.remove(&node) {
                 true => (Detected::Unresponsive, since_us + UNRESPONSIVE_AFTER_US),
@@ -98,7 +98,7 @@ impl Detector {
             self.report_moves(time_us);
             self.report(Detected::Up, node.to_string(), vec![node], time_us, "it responds again".to_owned());
         }
-        let BrokerShows::Partition { topic, partition, leader, leader_epoch: Some(epoch), .. } = shows else { return };
+        let BrokerReport::Partition { topic, partition, leader, leader_epoch: Some(epoch), .. } = shows else { return };
         let known = self.leaders.entry((topic.clone(), *partition)).or_insert((*epoch, *leader));
         if *epoch > known.0
             && let ((_, Some(from)), Some(to)) = (std::mem::replace(known, (*epoch, *leader)), *leader)
@@ -145,11 +145,11 @@ impl Detector {
         let action = kind.name().to_owned();
         let facts = [
             RunEvent::Step { step, effect: kind.effect(), subject: Subject::Cluster }.into_fact(),
-            Fact::StepRequested { step, parent: None, round: None, action, target, nodes, was_controller: None },
-            Fact::StepObserved { step, detail: String::new() },
-            Fact::StepFinished { step, outcome: StepOutcome::Done, detail },
+            Event::StepRequested { step, parent: None, round: None, action, target, nodes, was_controller: None },
+            Event::StepObserved { step, detail: String::new() },
+            Event::StepFinished { step, outcome: StepOutcome::Done, detail },
         ];
-        self.found.extend(facts.map(|fact| Stamped { time_us: self.last_us, worker: 0, fact }));
+        self.found.extend(facts.map(|fact| TimedEvent { time_us: self.last_us, worker: 0, fact }));
     }
 }
 
@@ -169,22 +169,22 @@ mod tests {
 
     /// The steps detected in a watch from second 10 to second 100, with an unrelated event every second.
     fn detected(seen: &[(i64, Seen)]) -> Vec<String> {
-        let shows = |node, shows| Fact::BrokerShows { node: BrokerId(node), not_before_us: None, shows };
+        let shows = |node, shows| Event::BrokerShows { node: BrokerId(node), not_before_us: None, shows };
         let fact = |seen| match seen {
-            RefusesConnection(node) | TimesOut(node) => shows(node, BrokerShows::Nothing { why: String::new() }),
-            Responds(node) => shows(node, BrokerShows::Brokers { brokers: Vec::new() }),
+            RefusesConnection(node) | TimesOut(node) => shows(node, BrokerReport::Nothing { why: String::new() }),
+            Responds(node) => shows(node, BrokerReport::Brokers { brokers: Vec::new() }),
             Leader(epoch, leader) => {
                 let leader = Some(BrokerId(leader));
                 let leader_epoch = Some(LeaderEpoch(epoch));
                 let topic = "t".into();
                 let partition = PartitionIndex(0);
                 let (isr, offline) = Default::default();
-                shows(9, BrokerShows::Partition { topic, topic_id: None, partition, leader, leader_epoch, isr, offline, error: None })
+                shows(9, BrokerReport::Partition { topic, topic_id: None, partition, leader, leader_epoch, isr, offline, error: None })
             }
         };
         let mut facts = vec![(0, fact(Leader(0, 1)))];
-        facts.extend([(10_000, Phase::Steps), (100_000, Phase::Drain)].map(|(ms, phase)| (ms, Fact::PhaseStarted { phase })));
-        facts.extend((0..100).map(|second| (second * 1_000, Fact::FactsLost { count: 0 })));
+        facts.extend([(10_000, Phase::Steps), (100_000, Phase::Drain)].map(|(ms, phase)| (ms, Event::PhaseStarted { phase })));
+        facts.extend((0..100).map(|second| (second * 1_000, Event::FactsLost { count: 0 })));
         for &(ms, seen) in seen {
             if let TimesOut(node) = seen {
                 facts.push((ms, RunEvent::BrokerTimedOut { node: BrokerId(node) }.into_fact()));
@@ -193,9 +193,9 @@ mod tests {
         }
         facts.sort_by_key(|(ms, _)| *ms);
         let mut detector = Detector::default();
-        let steps = facts.into_iter().flat_map(|(ms, fact)| detector.fold(&Stamped { time_us: ms * 1_000, worker: 0, fact }));
-        let line = |step: Stamped| match step.fact {
-            Fact::StepRequested { action, target, .. } => Some(format!("{} {action} {target}", step.time_us / 1_000)),
+        let steps = facts.into_iter().flat_map(|(ms, fact)| detector.fold(&TimedEvent { time_us: ms * 1_000, worker: 0, fact }));
+        let line = |step: TimedEvent| match step.fact {
+            Event::StepRequested { action, target, .. } => Some(format!("{} {action} {target}", step.time_us / 1_000)),
             _ => None,
         };
         steps.filter_map(line).collect()

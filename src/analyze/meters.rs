@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::ids::StepNumber;
-use crate::record::fact::{Fact, GeneratorSecond, GroupSecond, Phase, RequesterSecond, Stamped};
+use crate::record::event::{Event, GeneratorSecond, GroupSecond, Phase, RequesterSecond, TimedEvent};
 use crate::record::histogram::LatencyHistogram;
 
 /// The most groups of each kind that are reported.
@@ -145,9 +145,9 @@ impl Classes {
 
 impl Meters {
     /// Applies an event.
-    pub fn fold(&mut self, stamped: &Stamped) {
+    pub fn fold(&mut self, stamped: &TimedEvent) {
         match &stamped.fact {
-            Fact::RunStarted(run) => {
+            Event::RunStarted(run) => {
                 let version = |of: &str| run.versions.get(of).cloned().unwrap_or_default();
                 let labels = [
                     ("run_id", run.run_id.clone()),
@@ -165,20 +165,20 @@ impl Meters {
                 let all = run.groups.len().max(GROUPS_MAX) + run.requesters.len().max(GROUPS_MAX) - 2 * GROUPS_MAX;
                 self.groups_left_out = all as u64;
             }
-            Fact::PhaseStarted { phase } => self.phase = Some(*phase),
-            Fact::StepRequested { step, action, .. } => {
+            Event::PhaseStarted { phase } => self.phase = Some(*phase),
+            Event::StepRequested { step, action, .. } => {
                 *label(&mut self.steps.requested, action) += 1;
                 self.steps.latest = Some((*step, stamped.time_us));
                 self.steps.open.insert(*step);
             }
-            Fact::StepFinished { step, outcome, .. } => {
+            Event::StepFinished { step, outcome, .. } => {
                 *self.steps.finished.entry(outcome.name()).or_default() += 1;
                 self.steps.open.remove(step);
             }
-            Fact::Second(second) => self.second(second),
-            Fact::RequesterSecond(second) => self.requester_second(stamped.worker, second),
-            Fact::Generator(second) => self.generator_second(stamped.worker, second),
-            Fact::FactsLost { count } => self.facts_lost += count,
+            Event::Second(second) => self.second(second),
+            Event::RequesterSecond(second) => self.requester_second(stamped.worker, second),
+            Event::Generator(second) => self.generator_second(stamped.worker, second),
+            Event::FactsLost { count } => self.facts_lost += count,
             _ => {}
         }
     }

@@ -20,7 +20,6 @@ pub(crate) mod consumers;
 pub(crate) mod effects;
 mod ending;
 mod expect;
-pub mod figures;
 pub mod findings;
 mod first_ack;
 pub(crate) mod forecast;
@@ -36,6 +35,7 @@ pub mod live;
 mod load;
 pub(crate) mod maintenance;
 pub mod meters;
+pub(crate) mod metrics;
 mod names;
 mod outage;
 mod parts;
@@ -55,6 +55,7 @@ mod window;
 pub(crate) mod workers;
 
 pub use crate::compat::metric::expectation_fact;
+pub use crate::compat::paths::figures;
 pub(crate) use expect::expected;
 pub use outage::ABOVE_BASELINE_US;
 pub use spread::Spread;
@@ -63,18 +64,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
 use crate::analyze::expect::Expected;
-use crate::analyze::figures::MetricSource;
 use crate::analyze::findings::{Findings, GroupFinding, StepFinding, Verdict};
 use crate::analyze::incident::attribution::Attribution;
 use crate::analyze::incident::model::Diagnosis;
 use crate::analyze::layers::path::OutageExplainer;
+use crate::analyze::metrics::MetricSource;
 use crate::analyze::outage::{GroupBasis, OutageIntervals, OutageReport};
 use crate::analyze::parts::RunPart;
 use crate::analyze::window::StepWindow;
 use crate::ids::TopicName;
 use crate::record::apps::app_of_reader;
 use crate::record::error_sums::ErrorLedger;
-use crate::record::fact::{Fact, GroupInfo, Phase, RunStarted, Stamped, Totals};
+use crate::record::event::{Event, GroupInfo, Phase, RunStarted, TimedEvent, Totals};
 use crate::record::files::{RecoveryRow, millis};
 use crate::record::step::{StepLedger, StepRecord};
 
@@ -130,7 +131,7 @@ impl Analysis {
     }
 
     /// Applies an event.
-    pub fn fold(&mut self, stamped: &Stamped) {
+    pub fn fold(&mut self, stamped: &TimedEvent) {
         self.attribution.take();
         self.results.take();
         self.group_results.take();
@@ -162,17 +163,17 @@ impl Analysis {
         self.expected.extend(Expected::from_fact(&stamped.fact));
         self.last_us = self.last_us.max(stamped.time_us);
         match &stamped.fact {
-            Fact::RunStarted(run) => {
+            Event::RunStarted(run) => {
                 (self.run, self.settings) = (Some(run.clone()), settings::Settings::of(run));
                 self.layers.uses_zookeeper = self.settings.uses_zookeeper();
                 self.layers.infers_log = self.settings.existing().is_some_and(|cluster| !cluster.reads_log);
             }
-            Fact::GroupStarted { group, warnings } => {
+            Event::GroupStarted { group, warnings } => {
                 self.group_warnings.entry(group.clone()).or_default().extend(warnings.iter().cloned());
             }
-            Fact::FactsLost { count } => self.facts_lost += count,
-            Fact::RelayRefused { connections } => self.relay_refused += connections,
-            Fact::PhaseStarted { phase: Phase::End } => self.load_ended_us = Some(stamped.time_us),
+            Event::FactsLost { count } => self.facts_lost += count,
+            Event::RelayRefused { connections } => self.relay_refused += connections,
+            Event::PhaseStarted { phase: Phase::End } => self.load_ended_us = Some(stamped.time_us),
             _ => {}
         }
     }
@@ -307,7 +308,7 @@ impl Analysis {
 
     /// The time series for the run's charts.
     #[must_use]
-    pub fn series(&self) -> series::findings::SeriesFinding {
+    pub fn series(&self) -> series::charts::SeriesFinding {
         let Attribution { windows, basis, step_outages, .. } = self.attribution();
         let (loads, intervals) = (&self.loads, &self.intervals);
         self.series.finding(series::ChartContext { loads, intervals, step_outages, windows, basis, end_us: self.end_us() })

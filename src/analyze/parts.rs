@@ -6,7 +6,7 @@
 use crate::analyze::window::{SECOND_US, Window};
 use crate::ids::StepNumber;
 use crate::record::course::Effect;
-use crate::record::fact::{Fact, Stamped};
+use crate::record::event::{Event, TimedEvent};
 use crate::record::step::StepLedger;
 
 /// Later steps share one part, because each part holds histograms.
@@ -57,10 +57,10 @@ pub(crate) struct RunParts {
 }
 
 impl RunParts {
-    pub(crate) fn fold(&mut self, stamped: &Stamped, steps: &StepLedger) {
+    pub(crate) fn fold(&mut self, stamped: &TimedEvent, steps: &StepLedger) {
         match &stamped.fact {
-            Fact::RunStarted(run) => self.steady_us = run.phases_us[1],
-            Fact::StepRequested { step, parent, .. } => {
+            Event::RunStarted(run) => self.steady_us = run.phases_us[1],
+            Event::StepRequested { step, parent, .. } => {
                 self.steps.retain(|(_, known)| Some(*known) != *parent);
                 if steps.find(*step).is_none_or(|step| step.effect != Effect::Wait) {
                     self.steps.push((stamped.time_us, *step));

@@ -6,7 +6,7 @@ use crate::analyze::findings::RequesterFinding;
 use crate::analyze::load::{merge, quantiles};
 use crate::analyze::peak::PeakSecond;
 use crate::analyze::window::Window;
-use crate::record::fact::{Fact, RequesterInfo, RequesterSecond, Stamped};
+use crate::record::event::{Event, RequesterInfo, RequesterSecond, TimedEvent};
 use crate::record::histogram::{HistogramError, LatencyHistogram};
 
 /// All requester groups, in plan order.
@@ -28,13 +28,13 @@ struct RequesterTotals {
 }
 
 impl Requesters {
-    pub(crate) fn fold(&mut self, stamped: &Stamped) {
+    pub(crate) fn fold(&mut self, stamped: &TimedEvent) {
         match &stamped.fact {
-            Fact::RunStarted(run) => {
+            Event::RunStarted(run) => {
                 self.steady_us = run.phases_us[1];
                 self.groups.extend(run.requesters.iter().map(RequesterTotals::new));
             }
-            Fact::RequesterSecond(second) => {
+            Event::RequesterSecond(second) => {
                 let steady_us = self.steady_us;
                 let group = self.groups.iter_mut().find(|group| group.finding.name == second.group);
                 if group.is_some_and(|group| group.add(second, steady_us).is_err()) {

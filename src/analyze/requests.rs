@@ -10,7 +10,7 @@ use crate::analyze::findings::RequestFinding;
 use crate::analyze::known::Known;
 use crate::analyze::spread::Spread;
 use crate::ids::ProducerIndex;
-use crate::record::fact::{Fact, GroupInfo, Stamped, UNKNOWN_REASON};
+use crate::record::event::{Event, GroupInfo, TimedEvent, UNKNOWN_REASON};
 
 type ByReason = BTreeMap<String, u64>;
 
@@ -41,24 +41,24 @@ pub(crate) struct Requests {
 }
 
 impl Requests {
-    pub(crate) fn fold(&mut self, stamped: &Stamped) {
+    pub(crate) fn fold(&mut self, stamped: &TimedEvent) {
         match &stamped.fact {
-            Fact::RunStarted(run) => {
+            Event::RunStarted(run) => {
                 for GroupInfo { name, share, .. } in &run.groups {
                     entry(&mut self.groups, name).share = *share;
                 }
             }
-            Fact::MetadataRequest { group, producer, reason, request_bytes, response_bytes, outcome, .. } => {
+            Event::MetadataRequest { group, producer, reason, request_bytes, response_bytes, outcome, .. } => {
                 let group = entry(&mut self.groups, group);
                 *entry(group.from_events.entry(*producer).or_default(), reason) += 1;
                 *entry(&mut group.by_outcome, outcome) += 1;
                 group.request_bytes += request_bytes.unwrap_or(0);
                 group.response_bytes += response_bytes.unwrap_or(0);
             }
-            Fact::ProducerTotals { group, producer, metadata_requests, .. } => {
+            Event::ProducerTotals { group, producer, metadata_requests, .. } => {
                 entry(&mut self.groups, group).reported.insert(*producer, metadata_requests.clone());
             }
-            Fact::Second(second) => {
+            Event::Second(second) => {
                 let group = entry(&mut self.groups, &second.group);
                 group.has_seconds = true;
                 group.seconds.add(second.metadata_requests.as_ref(), add);

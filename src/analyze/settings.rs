@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::model::{EngineKind, ExistingSpec, GroupSpec, ProducerSpec, TopicSpec};
 use crate::plan::Scenario;
-use crate::record::fact::RunStarted;
+use crate::record::event::RunStarted;
 
 /// A numeric Kafka property and its default.
 #[derive(Clone, Copy, Debug)]

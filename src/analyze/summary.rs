@@ -10,7 +10,7 @@ pub(super) use crate::digits::capitalize;
 use crate::digits::{grouped, joined};
 use crate::ids::TopicName;
 use crate::record::apps::APP_ENGINE;
-use crate::record::fact::Totals;
+use crate::record::event::Totals;
 
 /// Maximum incidents described.
 const INCIDENTS_MAX: usize = 5;

@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::ids::ProducerIndex;
-use crate::record::broker::BrokerSecond;
-use crate::record::fact::{ConsumerSecond, GroupSecond, Phase, StepOutcome, UNKNOWN_REASON};
+use crate::record::broker_second::BrokerSecond;
+use crate::record::event::{ConsumerSecond, GroupSecond, Phase, StepOutcome, UNKNOWN_REASON};
 use crate::record::sample::{Pair, Sample};
 
 pub(super) fn findings(stream: &Sample) -> Findings {
@@ -41,11 +41,11 @@ const ENDED: &str =
 
 #[test]
 fn verdicts_and_their_first_reasons() {
-    let lost = |stream: Sample| stream.at(15_000, Fact::FactsLost { count: 3 });
-    let refused = |stream: Sample| stream.at(15_000, Fact::RelayRefused { connections: 2 });
+    let lost = |stream: Sample| stream.at(15_000, Event::FactsLost { count: 3 });
+    let refused = |stream: Sample| stream.at(15_000, Event::RelayRefused { connections: 2 });
     let hang = |stream: Sample| stream.gap(Pair("steady", 0, 0), 12_000, None);
     let unmet = |stream: Sample| stream.expect("records.ok", ">=", 1e9);
-    let stopped = |stream: Sample| stream.at(16_000, Fact::RunEnded { interrupted: Some("SIGINT".to_owned()) });
+    let stopped = |stream: Sample| stream.at(16_000, Event::RunEnded { interrupted: Some("SIGINT".to_owned()) });
     let ended = |seen: &mut BrokerSecond| seen.state = Some("exited".to_owned());
     let out_of_files = |second, count, stream: Sample| stream.generator_second(second, |reported| reported.refused_connections = count);
     let damaged = |second: &mut ConsumerSecond| second.end_to_end = Some("none".to_owned());
@@ -126,8 +126,8 @@ fn verdicts_and_their_first_reasons() {
 #[test]
 fn an_open_outage_ends_with_the_load_however_long_the_audit_takes() {
     let longest_ms = |run_ended_ms: i64| {
-        let stream = killed().gap(Pair("steady", 0, 0), 12_000, None).at(20_000, Fact::PhaseStarted { phase: Phase::End });
-        findings(&stream.at(run_ended_ms, Fact::RunEnded { interrupted: None })).steps[0].outages[0].outage_ms.map(|spread| spread.max)
+        let stream = killed().gap(Pair("steady", 0, 0), 12_000, None).at(20_000, Event::PhaseStarted { phase: Phase::End });
+        findings(&stream.at(run_ended_ms, Event::RunEnded { interrupted: None })).steps[0].outages[0].outage_ms.map(|spread| spread.max)
     };
     assert_eq!([longest_ms(20_000), longest_ms(80_000)], [Some(8_000); 2]);
 }
@@ -147,7 +147,7 @@ fn a_clock_jump_causes_a_warning_but_drift_does_not() {
 /// A second in which nothing is acknowledged.
 fn unacknowledged(stream: Sample, second: i64) -> Sample {
     let group = stream.facts.iter().find_map(|stamped| match &stamped.fact {
-        Fact::RunStarted(run) => Some(run.groups[0].name.clone()),
+        Event::RunStarted(run) => Some(run.groups[0].name.clone()),
         _ => None,
     });
     stream.second(&group.unwrap(), second, |metrics| {
@@ -158,7 +158,7 @@ fn unacknowledged(stream: Sample, second: i64) -> Sample {
 
 /// Restricts the last expectation to a group.
 fn of_group(name: &str, mut stream: Sample) -> Sample {
-    if let Some(Fact::Expected { group, .. }) = stream.facts.last_mut().map(|stamped| &mut stamped.fact) {
+    if let Some(Event::Expected { group, .. }) = stream.facts.last_mut().map(|stamped| &mut stamped.fact) {
         *group = Some(name.to_owned());
     }
     stream
@@ -166,7 +166,7 @@ fn of_group(name: &str, mut stream: Sample) -> Sample {
 
 /// Restricts the last expectation to a window.
 fn over(name: &str, mut stream: Sample) -> Sample {
-    if let Some(Fact::Expected { window, .. }) = stream.facts.last_mut().map(|stamped| &mut stamped.fact) {
+    if let Some(Event::Expected { window, .. }) = stream.facts.last_mut().map(|stamped| &mut stamped.fact) {
         *window = Some(name.to_owned());
     }
     stream
@@ -262,7 +262,7 @@ fn foreign() -> Sample {
         without_reasons(second);
         (second.metadata_requests, second.cached_partitions_min, second.cached_partitions_max) = (None, None, None);
     };
-    let reported = |group: &str, requests: Option<u64>, cached: Option<u32>| Fact::ProducerTotals {
+    let reported = |group: &str, requests: Option<u64>, cached: Option<u32>| Event::ProducerTotals {
         group: group.to_owned(),
         producer: ProducerIndex(0),
         totals: Totals { due: 1_200, sent: 1_200, ok: 1_200, failed: 0, indeterminate: 0 },
@@ -295,7 +295,7 @@ fn an_unreported_metric_is_unknown_and_never_zero() {
 #[test]
 fn a_terminated_external_client_has_the_sum_of_its_per_second_counts() {
     let mut stream = foreign();
-    stream.facts.retain(|stamped| !matches!(stamped.fact, Fact::ProducerTotals { .. }));
+    stream.facts.retain(|stamped| !matches!(stamped.fact, Event::ProducerTotals { .. }));
     let findings = findings(&stream);
     let totals: Vec<Option<u64>> = findings.groups.iter().map(|group| group.metadata_requests.total).collect();
     assert_eq!(totals, [Some(12), None]);

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use crate::analyze::findings::UnplannedFinding;
 use crate::ids::{BrokerId, StepNumber};
 use crate::record::course::NodeEffect;
-use crate::record::fact::{Fact, Stamped, StepOutcome};
+use crate::record::event::{Event, StepOutcome, TimedEvent};
 use crate::record::files::millis;
 use crate::record::step::StepLedger;
 
@@ -48,9 +48,9 @@ pub(crate) struct Unplanned {
 
 impl Unplanned {
     /// A step's request is recorded before it executes, so its effect is never observed first.
-    pub(crate) fn fold(&mut self, stamped: &Stamped, steps: &StepLedger) {
+    pub(crate) fn fold(&mut self, stamped: &TimedEvent, steps: &StepLedger) {
         match &stamped.fact {
-            Fact::StepRequested { step, nodes, .. } => {
+            Event::StepRequested { step, nodes, .. } => {
                 let state = match steps.find(*step).map_or(NodeEffect::Unchanged, |step| step.effect.on_nodes()) {
                     NodeEffect::Exited => NodeState::Down,
                     NodeEffect::Paused => NodeState::Paused,
@@ -63,12 +63,12 @@ impl Unplanned {
                     (planned.step, planned.done_us) = (Some(*step), None);
                 }
             }
-            Fact::StepFinished { step, outcome: StepOutcome::Done, .. } => {
+            Event::StepFinished { step, outcome: StepOutcome::Done, .. } => {
                 for planned in self.planned.values_mut().filter(|planned| planned.step == Some(*step)) {
                     planned.done_us = Some(stamped.time_us);
                 }
             }
-            Fact::Broker(seen) => {
+            Event::Broker(seen) => {
                 if let Some(state) = &seen.state {
                     self.observe(seen.node, state, stamped.time_us);
                 }
@@ -130,7 +130,7 @@ impl UnplannedFinding {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::broker::BrokerSecond;
+    use crate::record::broker_second::BrokerSecond;
     use crate::record::sample::Sample;
 
     fn found(stream: &Sample) -> Vec<(i32, String, i64)> {

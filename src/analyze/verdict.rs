@@ -8,13 +8,13 @@ use super::Analysis;
 use super::apps::model::App;
 use super::effects::{Command, Flow};
 use super::expect::Expected;
-use super::figures::MetricSource;
 use super::findings::{Check, CheckFinding, ExpectationFinding, Findings, GroupFinding, Verdict};
 use super::groups::model::{ConsumerGroup, TimedFailure};
+use super::metrics::MetricSource;
 use super::outage::{ABOVE_BASELINE_US, OutageReport};
 use super::workers::Worker;
 use crate::record::course::EndCause;
-use crate::record::fact::StepOutcome;
+use crate::record::event::StepOutcome;
 use crate::record::files::millis;
 use crate::record::step::StepRecord;
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::generator::Generator;
-use crate::record::fact::{Fact, Stamped, Totals};
+use crate::record::event::{Event, TimedEvent, Totals};
 use crate::record::files::millis;
 use crate::record::workers::WorkerEvent;
 
@@ -58,10 +58,10 @@ impl Worker {
 pub(super) struct Workers(BTreeMap<u32, Worker>);
 
 impl Workers {
-    pub(super) fn fold(&mut self, Stamped { time_us, worker, fact }: &Stamped) {
+    pub(super) fn fold(&mut self, TimedEvent { time_us, worker, fact }: &TimedEvent) {
         match fact {
-            Fact::Second(second) => self.0.get_mut(worker).into_iter().for_each(|known| known.totals.add(&second.counts)),
-            Fact::Worker(fact) => {
+            Event::Second(second) => self.0.get_mut(worker).into_iter().for_each(|known| known.totals.add(&second.counts)),
+            Event::Worker(fact) => {
                 let known = self.0.entry(*worker).or_default();
                 (known.worker, known.clock_error_us) = (*worker, fact.clock_error_us);
                 match fact.event.clone() {
@@ -94,13 +94,13 @@ mod tests {
     use crate::analyze::Analysis;
     use crate::analyze::findings::Verdict;
     use crate::record::sample::Sample;
-    use crate::record::workers::WorkerFact;
+    use crate::record::workers::WorkerEnvelope;
 
     /// Analyzes a run without faults whose only worker ends with `end`.
     fn analysed(end: WorkerEvent, clock_error_us: u64) -> Analysis {
         let started = WorkerEvent::Started { name: "pod w".to_owned(), producers: 2, requesters: 0, members: 0, system_clock_offset_us: 0 };
         let of_worker =
-            |event| Stamped { time_us: 4_200_000, worker: 1, fact: Fact::Worker(Box::new(WorkerFact { event, clock_error_us })) };
+            |event| TimedEvent { time_us: 4_200_000, worker: 1, fact: Event::Worker(Box::new(WorkerEnvelope { event, clock_error_us })) };
         let run = Sample::new(&[("g", 1)]).expect("records.failed", "==", 0.0).load("g", -2, 20).generator(-2, 20, 1_000);
         let mut analysis = Analysis::new();
         let mut facts = run.end(20_000).facts;

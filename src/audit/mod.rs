@@ -16,7 +16,7 @@ pub(crate) mod apps;
 pub mod check;
 pub(crate) mod committed;
 pub(crate) mod consumed;
-pub mod facts;
+pub(crate) mod events;
 pub(crate) mod flow;
 pub mod ledger;
 mod log;
@@ -26,6 +26,8 @@ pub mod sequences;
 pub(crate) mod service;
 #[cfg(test)]
 mod tests;
+
+pub use crate::compat::paths::facts;
 
 pub use check::{PartitionCheck, PartitionFindings};
 pub use ledger::{Index, Ledger, Outcomes, PairOutcomes, ProducerEntry};

@@ -12,7 +12,7 @@ use crate::kafka::wire::log::next_unpacked;
 use crate::load::payload::Payload;
 use crate::record::apps::{AppAudit, AppEvent};
 use crate::record::audit::{AuditCounts, LostPlace};
-use crate::record::fact::Fact;
+use crate::record::event::Event;
 
 const GROUP: &str = "steady";
 
@@ -326,7 +326,7 @@ fn app_audit(values: &[&str], start: i64, claim: impl Fn(&mut AppClaims, &[(i64,
     let mut check = apps.check(&of, start);
     batches.iter().filter(|batch| batch.base_offset >= start).for_each(|batch| check.batch(batch));
     check.finish();
-    let [Fact::App(fact)] = &apps.facts(&Default::default())[..] else { panic!("one fact for one application") };
+    let [Event::App(fact)] = &apps.facts(&Default::default())[..] else { panic!("one fact for one application") };
     let AppEvent::Audit(audit) = fact.event.clone() else { panic!("{fact:?}") };
     audit
 }

@@ -38,14 +38,16 @@ pub mod ports;
 pub(crate) mod process_usage;
 mod progress;
 mod properties;
+pub(crate) mod proxy;
 mod ready;
-pub mod relay;
 pub mod remove;
 pub(crate) mod runtime;
 mod security;
 pub(crate) mod sources;
 mod subnet;
 mod zookeeper;
+
+pub use crate::compat::paths::relay;
 
 pub use docker::{DockerCluster, RequestCounts, SavedLog, SavedLogs, UpOptions};
 pub use error::ClusterError;
@@ -54,7 +56,8 @@ pub use labels::RunId;
 pub use limits::Limits;
 pub use progress::{Progress, ProgressFn};
 pub(crate) use properties::ports_needed;
-pub use relay::{LOOKER, Relay};
+pub use proxy::{LinkProxy as Relay, PROBE_CLIENT_SUFFIX as LOOKER};
+pub(crate) use proxy::{LinkProxy, PROBE_CLIENT_SUFFIX};
 pub use security::{Access, AccessParts};
 
 use std::fmt::Debug;
@@ -204,7 +207,7 @@ pub trait Cluster: Debug + Send + Sync {
     /// The nodes to which `from` drops all packets, according to its kernel.
     fn links_cut(&self, from: BrokerId) -> BoxFuture<'_, Result<Vec<BrokerId>, ClusterError>>;
     /// The proxy between clients and brokers, if any.
-    fn relay(&self) -> Option<&Relay>;
+    fn relay(&self) -> Option<&LinkProxy>;
     /// The security settings for clients on this machine.
     fn access(&self) -> Access {
         Access::default()

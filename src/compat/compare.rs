@@ -1,6 +1,6 @@
 //! The released reports of a comparison take only its findings, in which damaged records are warnings with a prefix.
 
-use crate::analyze::compare::findings::ComparisonFindings;
+use crate::analyze::compare::results::ComparisonFindings;
 
 impl ComparisonFindings {
     /// What `analyze::compare::alerts` returns for the runs behind these findings.

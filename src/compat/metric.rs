@@ -5,11 +5,13 @@
 use std::fmt;
 use std::sync::LazyLock;
 
-use crate::analyze::figures::{MetricValue, Unknown};
 use crate::analyze::findings::Findings;
+use crate::analyze::metrics::{MetricValue, Unknown};
 use crate::analyze::{Analysis, expected};
-use crate::model::{self, Asked, Asker, Audited, Comparison, Fate, Groups, MetricId, Point, Quantile, Since, Stage, Unit, Window, Windows};
-use crate::record::fact::Fact;
+use crate::model::{
+    self, Audited, Comparison, Fate, Groups, MetricId, Point, Quantile, RequestMeasure, RequestSource, Since, Stage, Unit, Window, Windows,
+};
+use crate::record::event::Event;
 
 /// A metric of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -31,7 +33,7 @@ pub enum Metric {
     /// Latency of acknowledged records.
     Latency(Since, Quantile),
     /// Metadata requests and responses.
-    Requests(Asker, Asked),
+    Requests(RequestSource, RequestMeasure),
     /// Producers' Metadata requests with one reason, named as in events.
     RequestsByReason(&'static str),
     /// Most Metadata requests of any producer.
@@ -226,9 +228,9 @@ impl fmt::Display for ExpectationText<'_> {
     }
 }
 
-/// An expectation as an event. The runner emits these right after [`Fact::RunStarted`], so that the verdict depends only on events.
+/// An expectation as an event. The runner emits these right after [`Event::RunStarted`], so that the verdict depends only on events.
 #[must_use]
-pub fn expectation_fact(expectation: &Expectation) -> Fact {
+pub fn expectation_fact(expectation: &Expectation) -> Event {
     expected(&expectation.internal())
 }
 

@@ -8,6 +8,7 @@ pub(crate) mod cluster;
 mod compare;
 pub(crate) mod fault;
 pub(crate) mod metric;
+pub(crate) mod paths;
 pub(crate) mod plan;
 pub(crate) mod primitive;
 pub(crate) mod run;

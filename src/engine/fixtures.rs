@@ -21,7 +21,7 @@ pub(crate) fn group() -> ProducerGroup {
 }
 
 /// A context without brokers or an audit. `steady` begins at the origin of `facts`.
-pub(crate) fn context(clock: &Clock, load_start: Moment, facts: FactSink) -> EngineContext {
+pub(crate) fn context(clock: &Clock, load_start: Moment, facts: EventSink) -> EngineContext {
     let clock = clock.clone();
     let security = Security::plaintext();
     let steady = facts.origin();

@@ -1,6 +1,6 @@
 //! Engines: the client implementations that generate a group's load, and their metrics.
 //!
-//! An [`Engine`] starts a producer group and returns a [`GroupHandle`]. The group emits its events to the run's [`FactSink`]. `run` calls
+//! An [`Engine`] starts a producer group and returns a [`GroupHandle`]. The group emits its events to the run's [`EventSink`]. `run` calls
 //! engines through `workload`; schedules and payloads are in `load`.
 
 mod apps;
@@ -25,9 +25,11 @@ pub(crate) mod remote;
 pub mod requesters;
 mod schedule;
 pub(crate) mod share;
-pub mod wire;
+pub(crate) mod traffic;
 mod witness;
 pub(crate) mod workload;
+
+pub use crate::compat::paths::wire;
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -42,7 +44,7 @@ use crate::engine::generator::Generator;
 use crate::ids::HostPort;
 use crate::kafka::net::security::Security;
 use crate::model::ProducerGroup;
-use crate::record::sink::FactSink;
+use crate::record::channel::EventSink;
 
 /// Records sent per clock reading. Each takes at most a microsecond, so their timestamps stay accurate to a few microseconds.
 pub const RECORDS_PER_LOOK: usize = 16;
@@ -66,7 +68,7 @@ pub struct EngineContext {
     /// The plan's seed.
     pub seed: u64,
     /// Receives the events.
-    pub facts: FactSink,
+    pub facts: EventSink,
     /// Receives each record's outcome when its producer has ended.
     pub ledger: Arc<Ledger>,
     /// Which load-generating process this is: 0 for the coordinator, and workers from 1.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
-use super::wire::{self, Role, Wire};
+use super::traffic::{self, Role, Wire};
 use super::workload::{SetupContext, Starting, Workload, Workloads};
 use super::{Engine, EngineContext, EngineError, GroupHandle, Stage, bootstrap, registry};
 use crate::clock::Moment;
@@ -15,7 +15,7 @@ use crate::ids::{BrokerId, HostPort};
 use crate::member::control::Control;
 use crate::model::{EngineKind, ProducerGroup, ProducerSpec, TransactionSpec};
 use crate::plan::Scenario;
-use crate::record::fact::{GroupInfo, RunStarted};
+use crate::record::event::{GroupInfo, RunStarted};
 
 /// How a group's producers use transactions.
 #[derive(Clone, Debug)]
@@ -117,7 +117,7 @@ impl Workload for Producers<'_> {
         let Some(wire) = self.wire.get() else { return self.engine.start(group, context) };
         Box::pin(async move {
             let context = EngineContext { bootstrap: wire.bootstrap(None)?, security: context.security.split().1, ..context.clone() };
-            Ok(wire::observed(self.engine.start(group, &context).await?, vec![wire.clone()], &context))
+            Ok(traffic::observed(self.engine.start(group, &context).await?, vec![wire.clone()], &context))
         })
     }
 }

@@ -17,8 +17,8 @@ use crate::ids::{BrokerId, HostPort};
 use crate::member::control::Control;
 use crate::member::launch::Remote;
 use crate::plan::Scenario;
-use crate::record::fact::RunStarted;
-use crate::record::sink::FactSink;
+use crate::record::channel::EventSink;
+use crate::record::event::RunStarted;
 
 /// Every kind, in start order. Readers come first, so that they see the first record arrive.
 const KINDS: &[fn(&Scenario) -> Workloads<'_>] =
@@ -115,7 +115,7 @@ pub(crate) trait Workload: Debug + Send + Sync {
     }
 
     /// Verifies results after the audit, while the cluster is up. May be cancelled.
-    fn verify<'a>(&'a self, _context: SetupContext<'a>, _facts: &'a FactSink, _progress: Progress<'a>) -> BoxFuture<'a, ()> {
+    fn verify<'a>(&'a self, _context: SetupContext<'a>, _facts: &'a EventSink, _progress: Progress<'a>) -> BoxFuture<'a, ()> {
         Box::pin(async {})
     }
 }

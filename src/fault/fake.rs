@@ -8,8 +8,8 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 
 use crate::clock::Clock;
-use crate::cluster::relay::Leg;
-use crate::cluster::{Cluster, ClusterError, Limits, Node, NodeState, NodeUsage, Relay, Replacement, fixtures};
+use crate::cluster::proxy::ProxiedBroker;
+use crate::cluster::{Cluster, ClusterError, Limits, LinkProxy, Node, NodeState, NodeUsage, Replacement, fixtures};
 use crate::ids::BrokerId;
 use crate::kafka::admin::fake::{FakeBroker, Shared, shared};
 
@@ -27,7 +27,7 @@ pub(crate) struct FakeCluster {
     limits: Mutex<BTreeMap<BrokerId, Limits>>,
     boot: Duration,
     /// Optional proxy in front of every broker.
-    relay: Option<Relay>,
+    relay: Option<LinkProxy>,
     /// Cut links, as (sender, receiver).
     cut: Mutex<BTreeSet<(BrokerId, BrokerId)>>,
     /// Log of the calls made.
@@ -64,8 +64,9 @@ impl FakeCluster {
     /// Puts a proxy in front of every broker. The proxy runs while the future is polled.
     pub(crate) fn with_relay(mut self) -> (Arc<Self>, impl Future<Output = ()>) {
         let target = |node: &Node| (Ipv4Addr::LOCALHOST, node.client_listener.as_ref().unwrap().port).into();
-        let legs: Vec<Leg> = self.nodes.iter().map(|node| Leg { broker: node.id, port: 0, target: target(node) }).collect();
-        let (relay, work) = Relay::split(&legs, &Clock::real(), 7).unwrap();
+        let legs: Vec<ProxiedBroker> =
+            self.nodes.iter().map(|node| ProxiedBroker { broker: node.id, port: 0, target: target(node) }).collect();
+        let (relay, work) = LinkProxy::split(&legs, &Clock::real(), 7).unwrap();
         self.nodes.iter_mut().for_each(|node| node.relay_listener = relay.listener(node.id));
         self.relay = Some(relay);
         (Arc::new(self), work())
@@ -214,7 +215,7 @@ impl Cluster for FakeCluster {
         Box::pin(async move { Ok(state) })
     }
 
-    fn relay(&self) -> Option<&Relay> {
+    fn relay(&self) -> Option<&LinkProxy> {
         self.relay.as_ref()
     }
 

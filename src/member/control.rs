@@ -6,9 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use rustix::process::Signal;
 
 use crate::clock::Moment;
-use crate::cluster::relay::Proxy;
+use crate::cluster::proxy::KafkaProxy;
 use crate::model::{Feature, Usage};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,6 +20,17 @@ pub(crate) enum Act {
     Start,
     Pause,
     Unpause,
+}
+
+impl Act {
+    pub(crate) fn signal(self) -> Signal {
+        match self {
+            Self::Pause => Signal::STOP,
+            Self::Unpause | Self::Start => Signal::CONT,
+            Self::Kill => Signal::KILL,
+            Self::Stop(_) => Signal::TERM,
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -56,7 +68,7 @@ pub(crate) trait Members: Debug + Send + Sync {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Control {
     pub(crate) groups: BTreeMap<String, Arc<dyn Members>>,
-    pub(crate) proxies: BTreeMap<String, Arc<Proxy>>,
+    pub(crate) proxies: BTreeMap<String, Arc<KafkaProxy>>,
     /// The prefix of the run's transactional IDs.
     pub(crate) prefix: String,
 }

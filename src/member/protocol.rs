@@ -58,14 +58,14 @@ pub(crate) fn java_transaction(spec: &TransactionSpec) -> [(&'static str, String
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Line {
     #[serde(flatten)]
-    pub(crate) event: Event,
+    pub(crate) event: MemberEvent,
     /// A monotonic clock with any origin.
     pub(crate) clock_us: Option<i64>,
 }
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "name", rename_all = "snake_case", rename_all_fields = "camelCase")]
-pub(crate) enum Event {
+pub(crate) enum MemberEvent {
     StartupComplete {
         version: Option<String>,
     },
@@ -162,9 +162,9 @@ impl Line {
                 && range.due_us.iter().all(|(us, _)| is_time(*us))
         };
         let is_valid = match &line.event {
-            Event::RecordsConsumed { partitions, .. } => partitions.iter().all(is_range),
-            Event::Positions { offsets, .. } => offsets.iter().all(|position| (0..NUMBER_MAX).contains(&position.offset)),
-            Event::OffsetsCommitted { duration_us: Some(us), .. } | Event::Heartbeat { commit_us: Some(us) } => {
+            MemberEvent::RecordsConsumed { partitions, .. } => partitions.iter().all(is_range),
+            MemberEvent::Positions { offsets, .. } => offsets.iter().all(|position| (0..NUMBER_MAX).contains(&position.offset)),
+            MemberEvent::OffsetsCommitted { duration_us: Some(us), .. } | MemberEvent::Heartbeat { commit_us: Some(us) } => {
                 *us < NUMBER_MAX.unsigned_abs()
             }
             _ => true,
@@ -177,7 +177,7 @@ impl Line {
 mod tests {
     use super::*;
 
-    fn event(text: &str) -> Result<Event, String> {
+    fn event(text: &str) -> Result<MemberEvent, String> {
         Line::parse(text.as_bytes()).map(|line| line.event)
     }
 
@@ -185,10 +185,10 @@ mod tests {
     fn the_events_of_verifiable_clients_need_no_further_fields() {
         let range = r#"{"topic":"t","partition":1,"count":3,"minOffset":4,"maxOffset":6}"#;
         let consumed = event(&format!(r#"{{"timestamp":1,"name":"records_consumed","count":3,"partitions":[{range}]}}"#));
-        assert!(matches!(consumed, Ok(Event::RecordsConsumed { partitions, .. }) if partitions[0].max_offset == 6));
-        assert_eq!(event(r#"{"name":"startup_complete"}"#), Ok(Event::StartupComplete { version: None }));
-        assert_eq!(event(r#"{"name":"shutdown_complete","timestamp":1}"#), Ok(Event::ShutdownComplete));
-        assert_eq!(event(r#"{"name":"record_data","key":null}"#), Ok(Event::Unknown));
+        assert!(matches!(consumed, Ok(MemberEvent::RecordsConsumed { partitions, .. }) if partitions[0].max_offset == 6));
+        assert_eq!(event(r#"{"name":"startup_complete"}"#), Ok(MemberEvent::StartupComplete { version: None }));
+        assert_eq!(event(r#"{"name":"shutdown_complete","timestamp":1}"#), Ok(MemberEvent::ShutdownComplete));
+        assert_eq!(event(r#"{"name":"record_data","key":null}"#), Ok(MemberEvent::Unknown));
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Defines the metrics that expectations and comparisons can name. `analyze::figures` computes them.
+//! Defines the metrics that expectations and comparisons can name. `analyze::metrics` computes them.
 //!
 //! The names are a stable interface: they appear in plans, events and result files.
 
@@ -24,7 +24,7 @@ pub(crate) enum MetricId {
     OutageStalled,
     OutageHang,
     Latency(Since, Quantile),
-    Requests(Asker, Asked),
+    Requests(RequestSource, RequestMeasure),
     RequestsByReason(&'static str),
     RequestsPerProducerMax,
     RequestsPerProducerMedian,
@@ -125,7 +125,7 @@ pub enum Since {
 
 /// The kind of client that sends Metadata requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Asker {
+pub enum RequestSource {
     /// The plan's producers.
     Producers,
     /// Clients that send only Metadata requests.
@@ -134,7 +134,7 @@ pub enum Asker {
 
 /// A measure of Metadata requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Asked {
+pub enum RequestMeasure {
     /// The number sent.
     Total,
     /// The rate per second.

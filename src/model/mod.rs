@@ -46,7 +46,7 @@ pub use expectation::Comparison;
 pub(crate) use expectation::{Expectation, ExpectationText, plain};
 pub(crate) use groups::{Commit, GroupSpec, MEMBERS_MAX, TransactionSpec};
 pub use link::{ClientFault, LinkAct, LinkNeeds, Pace};
-pub use metric::{Asked, Asker, Audited, Fate, Groups, Point, Quantile, Since, Stage, Unit, Windows};
+pub use metric::{Audited, Fate, Groups, Point, Quantile, RequestMeasure, RequestSource, Since, Stage, Unit, Windows};
 pub(crate) use metric::{GroupMetric, MetricId, MetricRow};
 pub use requesters::{RequesterGroup, TopicList};
 pub use reserved::RESERVED_PROPERTIES;

@@ -1,4 +1,4 @@
-//! The time windows over which metrics are computed, as plans and result files name them. `analyze::figures` maps them to a run's seconds
+//! The time windows over which metrics are computed, as plans and result files name them. `analyze::metrics` maps them to a run's seconds
 //! and steps.
 
 use std::fmt;

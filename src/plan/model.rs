@@ -9,8 +9,9 @@ pub use crate::compat::metric::Metric;
 pub use crate::compat::metric::MetricInfo;
 pub use crate::compat::plan::Plan;
 pub use crate::model::{
-    Active, Arrivals, Asked, Asker, AuditSpec, Audited, Ceiling, ClientFault, ClientLinks, Comparison, ConsumerGroup, Down, Election,
-    EngineKind, Fate, Groups, Layout, LimitChange, LinkAct, LinkNeeds, Load, Login, NODE_USER, NODES_MAX, NetworkMode, Pace,
-    PasswordSource, Phases, PlanSource, Point, ProducerGroup, PropertyChange, Quantile, RESERVED_PROPERTIES, Reassignment, RecordSpec,
-    Replication, RequesterGroup, Reshape, SecuritySpec, Since, SmallDisk, Stage, TopicList, TopicSpec, Unit, Window, Windows,
+    Active, Arrivals, AuditSpec, Audited, Ceiling, ClientFault, ClientLinks, Comparison, ConsumerGroup, Down, Election, EngineKind, Fate,
+    Groups, Layout, LimitChange, LinkAct, LinkNeeds, Load, Login, NODE_USER, NODES_MAX, NetworkMode, Pace, PasswordSource, Phases,
+    PlanSource, Point, ProducerGroup, PropertyChange, Quantile, RESERVED_PROPERTIES, Reassignment, RecordSpec, Replication,
+    RequestMeasure as Asked, RequestSource as Asker, RequesterGroup, Reshape, SecuritySpec, Since, SmallDisk, Stage, TopicList, TopicSpec,
+    Unit, Window, Windows,
 };

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use super::state::ProbeState;
 use crate::clock::Moment;
 use crate::ids::{BrokerId, HostPort};
-use crate::kafka::admin::{AdminError, Caller, End, Identity, MetadataAnswer, Traffic};
+use crate::kafka::admin::{AdminError, Caller, End, Identity, MetadataResult, Traffic};
 
 /// A broker counts as silent after this time without a response.
 const SILENT_AFTER: Duration = Duration::from_secs(1);
@@ -53,14 +53,14 @@ pub(super) async fn watch(shared: Arc<ProbeState>, node: BrokerId, listener: Hos
 
 /// Raw responses that are equivalent to the broker's latest one. There are several because a broker reports a random controller ID.
 #[derive(Default)]
-struct ResponseCache(VecDeque<MetadataAnswer>);
+struct ResponseCache(VecDeque<MetadataResult>);
 
 impl ResponseCache {
-    fn contains(&self, response: &MetadataAnswer) -> bool {
+    fn contains(&self, response: &MetadataResult) -> bool {
         self.0.iter().any(|cached| cached.is_same(response))
     }
 
-    fn add(&mut self, response: MetadataAnswer, is_changed: bool) {
+    fn add(&mut self, response: MetadataResult, is_changed: bool) {
         if is_changed {
             self.0.clear();
         }

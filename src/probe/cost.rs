@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::kafka::admin::TrafficCounts;
-use crate::record::layer::ProbeSecond;
+use crate::record::layer_events::ProbeSecond;
 
 /// The CPU time of the calling thread. `None` if the system does not report it.
 pub(super) fn thread_cpu() -> Option<Duration> {

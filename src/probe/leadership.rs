@@ -8,7 +8,7 @@ use super::CLIENT_ID;
 use crate::clock::Clock;
 use crate::ids::{BrokerId, HostPort, TopicName, TopicPartition};
 use crate::kafka::admin::{Admin, ClusterView, End, PartitionView, Security, Traffic};
-use crate::record::broker::{Led, LogEnd};
+use crate::record::broker_second::{LedPartitions, LogEnd};
 
 /// A topic whose partitions' leaders are watched.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,7 +40,7 @@ impl BrokerProbe {
     /// The partitions that a broker reports leading. `None` if it does not respond.
     ///
     /// Requests metadata, high watermarks and log end offsets in that order, so that a log never appears to end before its high watermark.
-    pub async fn led_by(&self, broker: BrokerId, listener: &HostPort) -> Option<Led> {
+    pub async fn led_by(&self, broker: BrokerId, listener: &HostPort) -> Option<LedPartitions> {
         let view = self.admin.metadata_of(listener, Some(&self.names)).await.ok()?;
         let mut led = self.led_in(&view, broker);
         let requested: Vec<_> = led.probed.iter().map(|end| (partition_of(end), end.leader_epoch)).collect();
@@ -54,8 +54,8 @@ impl BrokerProbe {
     }
 
     /// The partitions that a broker leads in `view`, without offsets.
-    fn led_in(&self, view: &ClusterView, broker: BrokerId) -> Led {
-        let mut led = Led::default();
+    fn led_in(&self, view: &ClusterView, broker: BrokerId) -> LedPartitions {
+        let mut led = LedPartitions::default();
         for watched in &self.topics {
             let partitions = view.topic(&watched.name).map_or(&[][..], |topic| &topic.partitions);
             for partition in partitions.iter().filter(|partition| partition.leader == Some(broker)) {
@@ -126,7 +126,7 @@ mod tests {
         let (state, broker) = one_broker().await;
         state.lock().unwrap().topics.insert("orders".into(), vec![vec![2]]);
         let probe = BrokerProbe::new(vec![watched("orders", 1)], TIMEOUT, &Security::plaintext(), Clock::real(), Traffic::default());
-        assert_eq!(probe.led_by(BrokerId(1), &broker.host_port()).await, Some(Led::default()));
+        assert_eq!(probe.led_by(BrokerId(1), &broker.host_port()).await, Some(LedPartitions::default()));
         assert!(state.lock().unwrap().requests.iter().all(|(_, api, _)| *api != ApiKey::ListOffsets));
     }
 

@@ -7,8 +7,8 @@ use crate::clock::{Clock, Moment};
 use crate::ids::{BrokerId, LeaderEpoch, TopicName};
 use crate::kafka::raft::image::{Broker, Change, ConfigKind, ConfigResource, Image, Partition, PartitionKey};
 use crate::kafka::raft::{ImageReason, TailEvent, TailObserver};
-use crate::record::fact::Fact;
-use crate::record::layer::{BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState};
+use crate::record::event::Event;
+use crate::record::layer_events::{BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState};
 
 impl TailObserver for ProbeState {
     fn event(&self, at: Moment, event: &TailEvent<'_>) {
@@ -27,7 +27,7 @@ impl TailObserver for ProbeState {
             }
             TailEvent::Committed { high_watermark, not_before } => self.committed(at, *high_watermark, *not_before),
             TailEvent::Truncated { to_offset, records } => {
-                self.facts.emit(at, Fact::ControllerTruncated { end_offset: *to_offset, records: *records });
+                self.facts.emit(at, Event::ControllerTruncated { end_offset: *to_offset, records: *records });
                 self.state().snapshot.truncated(*to_offset);
             }
             TailEvent::Followed { controller, epoch, detail } => self.on_controller(at, *controller, *epoch, detail),
@@ -38,7 +38,7 @@ impl TailObserver for ProbeState {
 
 impl ProbeState {
     pub(super) fn on_controller(&self, at: Moment, controller: Option<BrokerId>, epoch: Option<LeaderEpoch>, detail: &str) {
-        self.facts.emit(at, Fact::ControllerFollowed { node: controller, epoch, detail: detail.to_owned() });
+        self.facts.emit(at, Event::ControllerFollowed { node: controller, epoch, detail: detail.to_owned() });
         let mut state = self.state();
         state.controller = controller;
         state.cadence.changed(at);
@@ -49,7 +49,7 @@ impl ProbeState {
         let mut state = self.state();
         state.snapshot.load(&image, why != ImageReason::Truncated);
         state.compare(at);
-        self.facts.emit(at, Fact::ControllerImage(Box::new(image)));
+        self.facts.emit(at, Event::ControllerImage(Box::new(image)));
     }
 
     pub(super) fn record(&self, at: Moment, (offset, controller_epoch): (i64, LeaderEpoch), controller_time_us: i64, change: &Change) {
@@ -63,7 +63,7 @@ impl ProbeState {
             if !matches!(entry.change, ControllerChange::NotTakenIn { .. }) {
                 state.snapshot.apply(&entry);
             }
-            self.facts.emit(at, Fact::ControllerRecord(Box::new(entry)));
+            self.facts.emit(at, Event::ControllerRecord(Box::new(entry)));
         }
         state.cadence.changed(at);
         state.compare(at);
@@ -73,7 +73,7 @@ impl ProbeState {
         let mut state = self.state();
         if state.snapshot.committed(high_watermark) {
             let not_before_us = not_before.map(|moment| self.facts.time_us(moment));
-            self.facts.emit(at, Fact::ControllerCommitted { high_watermark, not_before_us });
+            self.facts.emit(at, Event::ControllerCommitted { high_watermark, not_before_us });
             state.compare(at);
         }
     }
@@ -179,7 +179,7 @@ mod tests {
     use crate::kafka::raft::record::{MetadataRecord, PartitionRecord};
     use crate::kafka::raft::sample::{partition_record, topic_id};
     use crate::kafka::raft::{LogEntry, TailRecord};
-    use crate::record::sink::{self, FactSource};
+    use crate::record::channel::{self, EventSource};
 
     fn partition(leader: Option<i32>) -> Partition {
         Partition {
@@ -215,9 +215,9 @@ mod tests {
     }
 
     /// A probe state that watches `orders`, and the receiver of its events.
-    fn probe_state() -> (ProbeState, FactSource) {
+    fn probe_state() -> (ProbeState, EventSource) {
         let clock = Clock::manual();
-        let (facts, source) = sink::channel(clock.now(), 0, 64);
+        let (facts, source) = channel::channel(clock.now(), 0, 64);
         (ProbeState::new(vec!["orders".into()], clock, facts), source)
     }
 
@@ -284,7 +284,7 @@ mod tests {
         let (shared, mut source) = probe_state();
         let event = TailEvent::Image { image: &image, offset: 33, controller: BrokerId(3), why: ImageReason::First };
         shared.event(shared.clock.now(), &event);
-        let Some(Fact::ControllerImage(emitted)) = source.try_next().map(|stamped| stamped.fact) else { panic!("no image") };
+        let Some(Event::ControllerImage(emitted)) = source.try_next().map(|stamped| stamped.fact) else { panic!("no image") };
         assert_eq!((emitted.offset, emitted.controller, emitted.brokers.len()), (33, Some(BrokerId(3)), 0));
         let partitions: Vec<_> = emitted.partitions.iter().map(|state| (state.topic.as_str(), state.leader)).collect();
         assert_eq!(partitions, [("orders", Some(BrokerId(1)))]);
@@ -316,17 +316,17 @@ mod tests {
         }
         assert_eq!(shared.controller(), Some(BrokerId(3)));
         let mut emitted = std::iter::from_fn(|| source.try_next()).map(|stamped| stamped.fact);
-        let Some(Fact::ControllerFollowed { node: Some(BrokerId(3)), detail, .. }) = emitted.next() else { panic!("not followed") };
+        let Some(Event::ControllerFollowed { node: Some(BrokerId(3)), detail, .. }) = emitted.next() else { panic!("not followed") };
         assert_eq!(detail, "it says so");
-        let Some(Fact::ControllerRecord(first)) = emitted.next() else { panic!("no record") };
+        let Some(Event::ControllerRecord(first)) = emitted.next() else { panic!("no record") };
         // A manual clock treats its reading as the time since 1970.
         let since_1970_us = i64::try_from(now.0).unwrap();
         assert_eq!((first.offset, first.controller_epoch, first.controller_time_us), (40, LeaderEpoch(2), -since_1970_us));
         let rest: Vec<_> = emitted.collect();
-        assert_eq!(rest[0], Fact::ControllerCommitted { high_watermark: 41, not_before_us: Some(0) }, "{rest:?}");
-        assert!(matches!(&rest[1], Fact::ControllerRecord(record) if record.offset == 43), "{rest:?}");
-        assert_eq!(rest[2], Fact::ControllerTruncated { end_offset: 43, records: 1 });
-        let Fact::ControllerRecord(rejected) = &rest[3] else { panic!("{rest:?}") };
+        assert_eq!(rest[0], Event::ControllerCommitted { high_watermark: 41, not_before_us: Some(0) }, "{rest:?}");
+        assert!(matches!(&rest[1], Event::ControllerRecord(record) if record.offset == 43), "{rest:?}");
+        assert_eq!(rest[2], Event::ControllerTruncated { end_offset: 43, records: 1 });
+        let Event::ControllerRecord(rejected) = &rest[3] else { panic!("{rest:?}") };
         assert_eq!(rejected.change, ControllerChange::NotTakenIn { reason: "no such topic".into() });
         assert_eq!(rest.len(), 4);
     }

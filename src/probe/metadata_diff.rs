@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::ids::{BrokerId, PartitionIndex, TopicName};
 use crate::kafka::admin::{ClusterView, PartitionView, TopicView};
-use crate::record::layer::BrokerShows;
+use crate::record::layer_events::BrokerReport;
 
 /// Normalises a response for comparison: drops the randomly chosen controller ID and sorts unordered lists.
 pub(super) fn normalized(mut view: ClusterView) -> ClusterView {
@@ -17,7 +17,7 @@ pub(super) fn normalized(mut view: ClusterView) -> ClusterView {
 }
 
 /// The parts of `now` that differ from `before`, or all of them if there is no `before`. Both must be [`normalized`].
-pub(super) fn changes(before: Option<&ClusterView>, now: &ClusterView) -> Vec<BrokerShows> {
+pub(super) fn changes(before: Option<&ClusterView>, now: &ClusterView) -> Vec<BrokerReport> {
     if before == Some(now) {
         return Vec::new();
     }
@@ -25,7 +25,7 @@ pub(super) fn changes(before: Option<&ClusterView>, now: &ClusterView) -> Vec<Br
     let mut changes = Vec::new();
     let brokers = brokers_of(now);
     if before.brokers.as_ref() != Some(&brokers) {
-        changes.push(BrokerShows::Brokers { brokers });
+        changes.push(BrokerReport::Brokers { brokers });
     }
     for topic in &now.topics {
         let known = before.topics.get(&topic.name);
@@ -70,8 +70,8 @@ fn is_same(left: &TopicView, right: &TopicView) -> bool {
     (left.id, left.error, left.partitions.len()) == (right.id, right.error, right.partitions.len())
 }
 
-fn topic_of(topic: &TopicView) -> BrokerShows {
-    BrokerShows::Topic {
+fn topic_of(topic: &TopicView) -> BrokerReport {
+    BrokerReport::Topic {
         topic: topic.name.clone(),
         topic_id: topic.id,
         partition_count: u32::try_from(topic.partitions.len()).unwrap_or(u32::MAX),
@@ -79,8 +79,8 @@ fn topic_of(topic: &TopicView) -> BrokerShows {
     }
 }
 
-fn partition_of(topic: &TopicView, view: &PartitionView) -> BrokerShows {
-    BrokerShows::Partition {
+fn partition_of(topic: &TopicView, view: &PartitionView) -> BrokerReport {
+    BrokerReport::Partition {
         topic: topic.name.clone(),
         topic_id: topic.id,
         partition: view.partition,
@@ -103,13 +103,13 @@ mod tests {
 
     /// The changes as short strings.
     fn describe(before: Option<&ClusterView>, now: &ClusterView) -> Vec<String> {
-        let short = |shows: BrokerShows| match shows {
-            BrokerShows::Brokers { brokers } => format!("brokers {brokers:?}"),
-            BrokerShows::Topic { topic, partition_count, error, .. } => format!("{topic} has {partition_count} {error:?}"),
-            BrokerShows::Partition { topic, partition, leader, leader_epoch, .. } => {
+        let short = |shows: BrokerReport| match shows {
+            BrokerReport::Brokers { brokers } => format!("brokers {brokers:?}"),
+            BrokerReport::Topic { topic, partition_count, error, .. } => format!("{topic} has {partition_count} {error:?}"),
+            BrokerReport::Partition { topic, partition, leader, leader_epoch, .. } => {
                 format!("{topic}/{partition} {:?} in {:?}", leader.map(|leader| leader.0), leader_epoch.map(|epoch| epoch.0))
             }
-            BrokerShows::Nothing { why } => why,
+            BrokerReport::Nothing { why } => why,
         };
         changes(before, now).into_iter().map(short).collect()
     }

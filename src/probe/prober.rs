@@ -19,9 +19,9 @@ use crate::clock::Clock;
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{Identity, Security, Traffic};
 use crate::kafka::raft::{Tail, TailConfig};
-use crate::record::fact::Fact;
+use crate::record::channel::EventSink;
+use crate::record::event::Event;
 use crate::record::second::each_second;
-use crate::record::sink::FactSink;
 
 /// The timeout for shutdown. Nothing on the thread blocks for long.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
@@ -49,7 +49,7 @@ pub struct ProbeConfig {
     /// The security settings of the controllers' listeners.
     pub controllers: Security,
     /// Receives the probes' events.
-    pub facts: FactSink,
+    pub facts: EventSink,
 }
 
 /// Settings that are not part of the released [`ProbeConfig`].
@@ -196,7 +196,7 @@ impl Probes {
             let cpu = cost::thread_cpu();
             let used = cpu.zip(std::mem::replace(&mut cpu_before, cpu)).map(|(now, before)| now.saturating_sub(before));
             let (fast, unsettled) = self.shared.take_fast_time(at);
-            self.shared.facts.emit(at, Fact::ProbeSecond(Box::new(cost::second(second, self.traffic.take(), used, fast, unsettled))));
+            self.shared.facts.emit(at, Event::ProbeSecond(Box::new(cost::second(second, self.traffic.take(), used, fast, unsettled))));
         };
         // The last second is reported after the tasks have ended, so that it includes all their requests.
         let report = |second, at, is_last| if is_last { last_second = second } else { report_cost(second, at) };

@@ -3,7 +3,7 @@
 use crate::ids::{BrokerId, HostPort, LeaderEpoch, PartitionIndex};
 use crate::kafka::admin::{BrokerView, ClusterView, ErrorCode, PartitionView, TopicView};
 pub(super) use crate::kafka::raft::sample::topic_id;
-use crate::record::layer::{BrokerState, PartitionState};
+use crate::record::layer_events::{BrokerState, PartitionState};
 
 /// A topic's name, its ID as a number (0 for an unknown topic), and the leader (-1 for none) and epoch of each partition.
 pub(super) type TopicSample<'a> = (&'a str, u128, &'a [(i32, i32)]);

@@ -7,7 +7,7 @@ use super::serving::{Leadership, Serving};
 use crate::clock::Moment;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::admin::{ClusterView, PartitionView, QuorumView, TopicView};
-use crate::record::layer::{BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState};
+use crate::record::layer_events::{BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState};
 
 #[derive(Debug, Default)]
 pub(super) struct LayerSnapshot {

@@ -22,10 +22,10 @@ use super::snapshot::LayerSnapshot;
 use crate::clock::{Clock, Moment};
 use crate::ids::{BrokerId, TopicName, TopicPartition};
 use crate::kafka::admin::{ClusterView, QuorumView};
+use crate::record::channel::EventSink;
 use crate::record::course::RunEvent;
-use crate::record::fact::Fact;
-use crate::record::layer::BrokerShows;
-use crate::record::sink::FactSink;
+use crate::record::event::Event;
+use crate::record::layer_events::BrokerReport;
 
 /// The maximum number of watched topics that the plan does not name.
 const ADOPTED_MAX: usize = 100;
@@ -33,7 +33,7 @@ const ADOPTED_MAX: usize = 100;
 #[derive(Debug)]
 pub(super) struct ProbeState {
     pub(super) clock: Clock,
-    pub(super) facts: FactSink,
+    pub(super) facts: EventSink,
     watched: ArcSwap<Watched>,
     /// New topics whose names begin with this are watched too.
     pub(super) adopted_prefix: Option<String>,
@@ -62,7 +62,7 @@ pub(super) struct Inner {
 }
 
 impl ProbeState {
-    pub(super) fn new(topics: Vec<TopicName>, clock: Clock, facts: FactSink) -> Self {
+    pub(super) fn new(topics: Vec<TopicName>, clock: Clock, facts: EventSink) -> Self {
         let state =
             Inner { cadence: Cadence::new(clock.now()), snapshot: LayerSnapshot::default(), controller: None, last_sent: BTreeMap::new() };
         let watched = ArcSwap::from_pointee(Watched { set: topics.iter().cloned().collect(), list: topics, adopted: 0 });
@@ -130,7 +130,7 @@ impl ProbeState {
         let now = self.clock.now();
         let mut state = self.state();
         for progress in state.snapshot.on_quorum_response(quorum, sent_at) {
-            let fact = Fact::NodeFetched {
+            let fact = Event::NodeFetched {
                 node: progress.node,
                 is_voter: progress.is_voter,
                 log_end_offset: progress.log_end_offset,
@@ -184,14 +184,14 @@ impl ProbeState {
         if is_pending {
             self.facts.emit(now, RunEvent::BrokerTimedOut { node }.into_fact());
         }
-        self.emit_metadata(now, node, last_sent, BrokerShows::Nothing { why });
+        self.emit_metadata(now, node, last_sent, BrokerReport::Nothing { why });
         state.snapshot.set_metadata(node, None);
         state.compare(now);
     }
 
-    fn emit_metadata(&self, now: Moment, node: BrokerId, not_before: Option<Moment>, shows: BrokerShows) {
+    fn emit_metadata(&self, now: Moment, node: BrokerId, not_before: Option<Moment>, shows: BrokerReport) {
         let not_before_us = not_before.map(|moment| self.facts.time_us(moment));
-        self.facts.emit(now, Fact::BrokerShows { node, not_before_us, shows });
+        self.facts.emit(now, Event::BrokerShows { node, not_before_us, shows });
     }
 
     /// Partitions that a broker should lead but is not yet known to serve.
@@ -210,7 +210,7 @@ impl ProbeState {
         let now = self.clock.now();
         let mut state = self.state();
         for change in state.snapshot.serving(node).on_response(requested, results, sent_at) {
-            let fact = Fact::Servable {
+            let fact = Event::Servable {
                 node,
                 topic: change.partition.topic,
                 partition: change.partition.partition,

@@ -8,12 +8,12 @@ use crate::clock::Clock;
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::fake::{FakeBroker, Shared, shared};
 use crate::kafka::admin::{Security, Traffic};
-use crate::record::fact::{Fact, Stamped};
-use crate::record::layer::{BrokerShows, ProbeSecond};
-use crate::record::sink::{self, FactSink, FactSource};
+use crate::record::channel::{self, EventSink, EventSource};
+use crate::record::event::{Event, TimedEvent};
+use crate::record::layer_events::{BrokerReport, ProbeSecond};
 
 /// Watches `orders` over plaintext listeners.
-fn config(nodes: Vec<ProbedNode>, facts: FactSink) -> ProbeConfig {
+fn config(nodes: Vec<ProbedNode>, facts: EventSink) -> ProbeConfig {
     ProbeConfig { nodes, topics: vec!["orders".into()], clients: Security::plaintext(), controllers: Security::plaintext(), facts }
 }
 
@@ -29,8 +29,8 @@ fn cluster() -> Shared {
     state
 }
 
-fn sink(clock: &Clock) -> (FactSink, FactSource) {
-    sink::channel(clock.now() + Duration::from_secs(100), 0, 1_024)
+fn sink(clock: &Clock) -> (EventSink, EventSource) {
+    channel::channel(clock.now() + Duration::from_secs(100), 0, 1_024)
 }
 
 fn node(id: i32, client_listener: Option<HostPort>) -> ProbedNode {
@@ -38,14 +38,14 @@ fn node(id: i32, client_listener: Option<HostPort>) -> ProbedNode {
 }
 
 /// A layer event as a short string, which notes whether the event has a lower time bound.
-fn short(fact: &Fact) -> Option<String> {
+fn short(fact: &Event) -> Option<String> {
     match fact {
-        Fact::BrokerShows { node, not_before_us, shows } => {
+        Event::BrokerShows { node, not_before_us, shows } => {
             let what = match shows {
-                BrokerShows::Nothing { .. } => "nothing".to_owned(),
-                BrokerShows::Brokers { brokers } => format!("{} brokers", brokers.len()),
-                BrokerShows::Topic { topic, partition_count, .. } => format!("{topic} with {partition_count}"),
-                BrokerShows::Partition { topic, partition, leader, leader_epoch, .. } => {
+                BrokerReport::Nothing { .. } => "nothing".to_owned(),
+                BrokerReport::Brokers { brokers } => format!("{} brokers", brokers.len()),
+                BrokerReport::Topic { topic, partition_count, .. } => format!("{topic} with {partition_count}"),
+                BrokerReport::Partition { topic, partition, leader, leader_epoch, .. } => {
                     let leader = leader.map_or(-1, |leader| leader.0);
                     let epoch = leader_epoch.map_or(-1, |epoch| epoch.0);
                     format!("{topic}/{partition} led by {leader} in {epoch}")
@@ -53,11 +53,11 @@ fn short(fact: &Fact) -> Option<String> {
             };
             Some(format!("{node} shows {what}{}", since(*not_before_us)))
         }
-        Fact::Servable { node, topic, partition, leader_epoch, not_before_us, error, high_watermark } => {
+        Event::Servable { node, topic, partition, leader_epoch, not_before_us, error, high_watermark } => {
             let result = error.map_or_else(|| format!("up to {}", high_watermark.unwrap()), |code| format!("error {code}"));
             Some(format!("{node} serves {topic}/{partition} in {}: {result}{}", leader_epoch.0, since(*not_before_us)))
         }
-        Fact::NodeFetched { node, log_end_offset, not_before_us, .. } => {
+        Event::NodeFetched { node, log_end_offset, not_before_us, .. } => {
             Some(format!("{node} fetched {log_end_offset}{}", since(*not_before_us)))
         }
         _ => None,
@@ -69,7 +69,7 @@ fn since(not_before_us: Option<i64>) -> &'static str {
 }
 
 /// Asserts the next layer events. They are sorted, because brokers are polled concurrently.
-async fn assert_events(source: &mut FactSource, expected: &[&str]) {
+async fn assert_events(source: &mut EventSource, expected: &[&str]) {
     let mut events = Vec::new();
     while events.len() < expected.len() {
         let next = tokio::time::timeout(Duration::from_secs(20), source.next()).await;
@@ -110,11 +110,11 @@ async fn each_broker_is_polled_for_its_own_metadata() {
     one.stop().await;
     assert_events(&mut source, &["1 shows nothing, not before"]).await;
     prober.finish().await;
-    let mut last = None::<Stamped>;
+    let mut last = None::<TimedEvent>;
     while let Some(next) = source.try_next() {
         last = Some(next);
     }
-    let Some(Fact::ProbeSecond(cost)) = last.map(|stamped| stamped.fact) else { panic!("the cost comes last") };
+    let Some(Event::ProbeSecond(cost)) = last.map(|stamped| stamped.fact) else { panic!("the cost comes last") };
     let ProbeSecond { request_bytes, response_bytes, fast_ms, .. } = *cost;
     assert!(cost.requests.contains_key("Metadata") && request_bytes > 0 && response_bytes > 0 && fast_ms > 0, "{cost:?}");
     assert!(state.lock().unwrap().requests.iter().all(|(client_id, ..)| client_id == CLIENT_ID));

@@ -10,7 +10,7 @@ use super::state::ProbeState;
 use crate::ids::{BrokerId, HostPort, LeaderEpoch};
 use crate::kafka::raft::ImageReason;
 use crate::kafka::zookeeper::{self, Ensemble, Metadata, ReadError, ZnodeScope};
-use crate::record::layer::ControllerImage;
+use crate::record::layer_events::ControllerImage;
 
 /// Follows the znodes until it is dropped.
 pub(super) async fn watch(shared: Arc<ProbeState>, servers: Vec<HostPort>) {
@@ -68,16 +68,16 @@ impl ZnodeRecorder {
 mod tests {
     use super::*;
     use crate::clock::Clock;
-    use crate::record::fact::Fact;
-    use crate::record::layer::ControllerChange;
-    use crate::record::sink;
+    use crate::record::channel;
+    use crate::record::event::Event;
+    use crate::record::layer_events::ControllerChange;
 
-    fn summary(fact: Fact) -> String {
+    fn summary(fact: Event) -> String {
         match fact {
-            Fact::ControllerFollowed { node, detail, .. } => format!("{:?}: {detail}", node.map(|node| node.0)),
-            Fact::ControllerImage(image) => format!("{} brokers, {} partitions", image.brokers.len(), image.partitions.len()),
-            Fact::ControllerCommitted { high_watermark, .. } => format!("committed below {high_watermark}"),
-            Fact::ControllerRecord(record) => match record.change {
+            Event::ControllerFollowed { node, detail, .. } => format!("{:?}: {detail}", node.map(|node| node.0)),
+            Event::ControllerImage(image) => format!("{} brokers, {} partitions", image.brokers.len(), image.partitions.len()),
+            Event::ControllerCommitted { high_watermark, .. } => format!("committed below {high_watermark}"),
+            Event::ControllerRecord(record) => match record.change {
                 ControllerChange::BrokerChanged(state) if state.is_fenced => format!("{}: {} is fenced", record.offset, state.broker),
                 ControllerChange::ControllerElected { node } => format!("{}: {node} in epoch {}", record.offset, record.controller_epoch.0),
                 ControllerChange::PartitionChanged(state) => format!("{}: leader epoch {}", record.offset, state.leader_epoch.0),
@@ -90,7 +90,7 @@ mod tests {
     #[test]
     fn a_failover_and_an_outage_become_the_events_of_a_metadata_log() {
         let clock = Clock::manual();
-        let (facts, mut source) = sink::channel(clock.now(), 0, 64);
+        let (facts, mut source) = channel::channel(clock.now(), 0, 64);
         let shared = ProbeState::new(vec!["orders".into()], clock, facts);
         let mut recorder = ZnodeRecorder::default();
         let healthy = Metadata::sample();

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::fact::Fact;
+use super::event::Event;
 use crate::ids::{BrokerId, ClientPhase, GroupProtocol, TopicName, TopicPartition};
 
 /// The `engine` of an application in `groups`.
@@ -33,7 +33,7 @@ pub(crate) fn owner_of(group: &str) -> &str {
 /// An observation of one application.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct AppFact {
+pub struct AppEnvelope {
     pub(crate) app: String,
     #[serde(flatten)]
     pub(crate) event: AppEvent,
@@ -101,7 +101,7 @@ pub(crate) enum AppEvent {
     Audit(AppAudit),
     /// The proxy's version of an event that the group's engine also reports.
     Observed {
-        observed: Box<Fact>,
+        observed: Box<Event>,
     },
     /// A topic that it has subscribed to or fetched from, once that topic exists.
     Input {
@@ -222,8 +222,8 @@ pub(crate) struct Exchange {
 }
 
 impl AppEvent {
-    pub(crate) fn of(self, app: &str) -> Fact {
-        Fact::App(Box::new(AppFact { app: app.to_owned(), event: self }))
+    pub(crate) fn of(self, app: &str) -> Event {
+        Event::App(Box::new(AppEnvelope { app: app.to_owned(), event: self }))
     }
 }
 

@@ -6,14 +6,14 @@
 use serde::{Deserialize, Serialize};
 
 use super::effects::{CommandResult, FlowResult};
-use super::fact::Fact;
+use super::event::Event;
 use crate::compat::stored;
 use crate::ids::{BrokerId, StepNumber, TopicName};
 
 /// Typed details of the run, mostly of a later event. Read it through its serialised form.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct RunFact {
+pub struct RunEnvelope {
     #[serde(flatten)]
     pub(crate) event: RunEvent,
 }
@@ -27,7 +27,7 @@ pub(crate) enum RunEvent {
     Label { step: StepNumber, label: String },
     /// The plan allows the step to change nothing.
     MayChangeNothing { step: StepNumber },
-    /// Precedes `BrokerShows::Nothing`, if the broker neither responded nor closed the connection.
+    /// Precedes `BrokerReport::Nothing`, if the broker neither responded nor closed the connection.
     BrokerTimedOut { node: BrokerId },
     /// Precedes the `RunEnded` of a run that ended early.
     Stopped { cause: EndCause },
@@ -38,12 +38,12 @@ pub(crate) enum RunEvent {
 }
 
 impl RunEvent {
-    pub(crate) fn into_fact(self) -> Fact {
-        Fact::Run(Box::new(RunFact { event: self }))
+    pub(crate) fn into_fact(self) -> Event {
+        Event::Run(Box::new(RunEnvelope { event: self }))
     }
 
-    pub(crate) fn of(fact: &Fact) -> Option<&Self> {
-        if let Fact::Run(fact) = fact { Some(&fact.event) } else { None }
+    pub(crate) fn of(fact: &Event) -> Option<&Self> {
+        if let Event::Run(fact) = fact { Some(&fact.event) } else { None }
     }
 }
 
@@ -197,17 +197,17 @@ pub(crate) struct Declarations(Option<(StepNumber, Effect, Subject)>);
 
 impl Declarations {
     /// Takes every event. For the request of a step, returns its effect and subject.
-    pub(crate) fn fold(&mut self, fact: &Fact) -> Option<(Effect, Subject)> {
+    pub(crate) fn fold(&mut self, fact: &Event) -> Option<(Effect, Subject)> {
         if let Some(RunEvent::Step { step, effect, subject }) = RunEvent::of(fact) {
             self.0 = Some((*step, *effect, subject.clone()));
         }
-        let Fact::StepRequested { step, action, target, .. } = fact else { return None };
+        let Event::StepRequested { step, action, target, .. } = fact else { return None };
         let declared = self.0.take_if(|(declared, ..)| declared == step);
         Some(declared.map_or_else(|| stored::step(action, target), |(_, effect, subject)| (effect, subject)))
     }
 
     /// The same, for the effect alone.
-    pub(crate) fn effect(&mut self, fact: &Fact) -> Option<Effect> {
+    pub(crate) fn effect(&mut self, fact: &Event) -> Option<Effect> {
         self.fold(fact).map(|(effect, _)| effect)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::record::fact::{Fact, Stamped};
+use crate::record::event::{Event, TimedEvent};
 
 /// The kind for batches that were retried after an error, so that no record failed.
 const RETRIED: &str = "BatchRetried";
@@ -12,7 +12,7 @@ const RETRIED: &str = "BatchRetried";
 pub struct ErrorKey {
     /// The group.
     pub group: String,
-    /// As in [`Fact::RecordErrors`]. Empty for retried batches.
+    /// As in [`Event::RecordErrors`]. Empty for retried batches.
     pub outcome: String,
     /// The Java client's exception class, or `BatchRetried`.
     pub kind: String,
@@ -41,14 +41,14 @@ pub struct ErrorLedger {
 
 impl ErrorLedger {
     /// Adds an event. Returns whether it was an error.
-    pub fn fold(&mut self, stamped: &Stamped) -> bool {
+    pub fn fold(&mut self, stamped: &TimedEvent) -> bool {
         match &stamped.fact {
-            Fact::RecordErrors { group, outcome, kind, code, text, count, first_us, last_us } => {
+            Event::RecordErrors { group, outcome, kind, code, text, count, first_us, last_us } => {
                 let key = ErrorKey { group: group.clone(), outcome: outcome.clone(), kind: kind.clone(), code: *code };
                 let text = format!("{outcome}: {text}");
                 self.add(key, ErrorSum { count: *count, first_us: *first_us, last_us: *last_us, text });
             }
-            Fact::BatchError { group, node, code, retried: true, topic, partition, .. } => {
+            Event::BatchError { group, node, code, retried: true, topic, partition, .. } => {
                 let key = ErrorKey { group: group.clone(), outcome: String::new(), kind: RETRIED.to_owned(), code: Some(*code) };
                 let text = format!("retried; first occurred for {topic}/{partition} on node {node}");
                 self.add(key, ErrorSum { count: 1, first_us: stamped.time_us, last_us: stamped.time_us, text });

@@ -5,8 +5,8 @@ use std::io::BufRead;
 use std::path::Path;
 
 use crate::record::error::{RecordError, Result};
+use crate::record::event_reader::open_events;
 use crate::record::files::RUN;
-use crate::record::read::open_events;
 
 /// The format that this version writes, and the newest that it reads.
 pub(crate) const FORMAT: u32 = 1;

@@ -4,13 +4,13 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::fact::Fact;
+use super::event::Event;
 use crate::ids::{BrokerId, TopicPartition};
 
 /// An observation of a consumer group or of transactional producers. Read it through its serialised form.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct GroupFact {
+pub struct GroupEnvelope {
     pub(crate) group: String,
     #[serde(flatten)]
     pub(crate) event: GroupEvent,
@@ -84,8 +84,8 @@ pub(crate) enum GroupEvent {
 }
 
 impl GroupEvent {
-    pub(crate) fn of(self, group: &str) -> Fact {
-        Fact::ConsumerGroup(Box::new(GroupFact { group: group.to_owned(), event: self }))
+    pub(crate) fn of(self, group: &str) -> Event {
+        Event::ConsumerGroup(Box::new(GroupEnvelope { group: group.to_owned(), event: self }))
     }
 }
 

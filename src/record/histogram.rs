@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use hdrhistogram::Histogram;
 use hdrhistogram::serialization::{DeserializeError, Deserializer, Serializer, V2DeflateSerializeError, V2DeflateSerializer};
 
-use crate::record::fact::{GeneratorSecond, GroupSecond};
+use crate::record::event::{GeneratorSecond, GroupSecond};
 
 /// The largest value that is recorded without clamping.
 pub const BOUND_US: u64 = 600_000_000;

@@ -9,30 +9,37 @@
 
 pub(crate) mod apps;
 pub mod audit;
-pub mod broker;
+pub(crate) mod broker_second;
+pub(crate) mod bulk;
+pub(crate) mod channel;
 pub mod consumers;
 pub(crate) mod course;
 pub(crate) mod detected;
 pub(crate) mod effects;
 pub mod error;
 pub mod error_sums;
-pub mod fact;
+pub(crate) mod event;
+pub(crate) mod event_reader;
 pub mod files;
 pub mod folder;
 pub(crate) mod format;
 pub(crate) mod groups;
 pub mod histogram;
-pub mod last;
-pub mod layer;
+pub(crate) mod layer_events;
 mod phase;
 pub mod process;
-pub mod read;
 pub mod requesters;
 pub mod run;
 pub mod second;
-pub mod sink;
 pub mod step;
 pub(crate) mod workers;
+
+pub use crate::compat::paths::broker;
+pub use crate::compat::paths::fact;
+pub use crate::compat::paths::last;
+pub use crate::compat::paths::layer;
+pub use crate::compat::paths::read;
+pub use crate::compat::paths::sink;
 
 #[cfg(test)]
 pub(crate) mod sample;

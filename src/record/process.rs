@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 pub struct ClientProcess {
     /// The group.
     pub group: String,
-    /// The second, numbered as in [`crate::record::fact::GroupSecond`].
+    /// The second, numbered as in [`crate::record::event::GroupSecond`].
     pub second: i64,
     /// CPU time of all its threads since its start, in microseconds; in steps of 10 ms.
     pub cpu_us_total: u64,
@@ -20,7 +20,7 @@ pub struct ClientProcess {
 /// The load generator's own health in one second.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct GeneratorSecond {
-    /// The second, numbered as in [`crate::record::fact::GroupSecond`].
+    /// The second, numbered as in [`crate::record::event::GroupSecond`].
     pub second: i64,
     /// Send lateness in microseconds, as a base64 V2-deflate histogram: actual minus scheduled send time, excluding sends that waited
     /// behind a blocked one.

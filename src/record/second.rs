@@ -71,7 +71,7 @@ pub struct GroupSecond {
     pub in_flight: u64,
     /// Minimum free `buffer.memory` across producers, at the end of the second.
     pub buffer_free_bytes: Option<u64>,
-    /// Metadata requests sent, by reason. Clients that give no reason count under [`UNKNOWN_REASON`](super::fact::UNKNOWN_REASON).
+    /// Metadata requests sent, by reason. Clients that give no reason count under [`UNKNOWN_REASON`](super::event::UNKNOWN_REASON).
     pub metadata_requests: Option<BTreeMap<String, u64>>,
     /// Bytes of the Metadata requests sent.
     pub metadata_request_bytes: Option<u64>,

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::{BrokerId, StepNumber};
 use crate::record::course::{Declarations, Effect, Subject};
-use crate::record::fact::{Fact, Stamped};
+use crate::record::event::{Event, TimedEvent};
 
 /// How a step ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -79,18 +79,18 @@ pub struct StepLedger {
 
 impl StepLedger {
     /// Applies an event and returns whether it concerned a step.
-    pub fn fold(&mut self, stamped: &Stamped) -> bool {
+    pub fn fold(&mut self, stamped: &TimedEvent) -> bool {
         if let Some((effect, subject)) = self.declarations.fold(&stamped.fact) {
             self.requested(stamped, effect, subject);
             return true;
         }
         match &stamped.fact {
-            Fact::StepAcknowledged { step } => self.change(*step, |row| row.acknowledged_us = Some(stamped.time_us)),
-            Fact::StepObserved { step, detail } => self.change(*step, |row| {
+            Event::StepAcknowledged { step } => self.change(*step, |row| row.acknowledged_us = Some(stamped.time_us)),
+            Event::StepObserved { step, detail } => self.change(*step, |row| {
                 row.observed_us = Some(stamped.time_us);
                 row.add_detail(detail);
             }),
-            Fact::StepFinished { step, outcome, detail } => self.change(*step, |row| {
+            Event::StepFinished { step, outcome, detail } => self.change(*step, |row| {
                 row.outcome = Some(*outcome);
                 row.add_detail(detail);
             }),
@@ -125,8 +125,8 @@ impl StepLedger {
         self.steps.is_empty()
     }
 
-    fn requested(&mut self, stamped: &Stamped, effect: Effect, subject: Subject) {
-        if let Fact::StepRequested { step, parent, round, action, target, nodes, was_controller } = &stamped.fact {
+    fn requested(&mut self, stamped: &TimedEvent, effect: Effect, subject: Subject) {
+        if let Event::StepRequested { step, parent, round, action, target, nodes, was_controller } = &stamped.fact {
             let record = StepRecord {
                 step: *step,
                 parent: *parent,

@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-/// An observation of the worker that [`Stamped::worker`](super::fact::Stamped::worker) names. Read it through its serialised form.
+/// An observation of the worker that [`TimedEvent::worker`](super::event::TimedEvent::worker) names. Read it through its serialised form.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct WorkerFact {
+pub struct WorkerEnvelope {
     #[serde(flatten)]
     pub(crate) event: WorkerEvent,
     /// The bound on the error of the worker's times so far.

@@ -52,7 +52,7 @@ impl Headline {
         if findings.verdict == Verdict::Pass {
             qualifier.extend([Harm::Lost, Harm::Skipped].into_iter().filter_map(|harm| unexpected(diagnosis, harm)));
         }
-        let is_damaged = |counts: crate::record::fact::AuditCounts| counts.lost + counts.duplicated + counts.out_of_order > 0;
+        let is_damaged = |counts: crate::record::event::AuditCounts| counts.lost + counts.duplicated + counts.out_of_order > 0;
         let is_incomplete = findings.groups.iter().any(|group| group.engine != APP_ENGINE && group.totals.ok < group.totals.due);
         let is_alarming = is_incomplete || findings.audit.as_ref().is_some_and(|audit| is_damaged(audit.totals));
         let has_partial_counts = diagnosis.workers.iter().any(|worker| worker.state != State::Finished);

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::analyze::findings::Findings;
 use crate::analyze::incident::model::Diagnosis;
-use crate::record::fact::RunStarted;
+use crate::record::event::RunStarted;
 
 /// The file's content. The field names are an interface.
 #[derive(Debug, Serialize)]

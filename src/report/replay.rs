@@ -3,12 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use crate::analyze::Analysis;
-use crate::analyze::figures::Figure;
 use crate::analyze::findings::Findings;
+use crate::analyze::metrics::Figure;
 use crate::record::error::RecordError;
-use crate::record::fact::Fact;
+use crate::record::event::Event;
+use crate::record::event_reader::EventReader;
 use crate::record::files::{FACTS, LayerRows, RowBudget, replace};
-use crate::record::read::FactReader;
 use crate::record::run::RunStarted;
 use crate::report::html::REPORT;
 use crate::report::incidents;
@@ -66,13 +66,13 @@ impl Replay {
             RecordError::Format { .. } => ReplayError::Format(source),
             _ => ReplayError::NoFacts { folder: folder.to_path_buf(), source },
         };
-        let mut events = FactReader::open(folder).map_err(no_events)?;
+        let mut events = EventReader::open(folder).map_err(no_events)?;
         let mut analysis = Analysis::new();
         let mut budget = RowBudget::default();
         let mut layers = LayerRows::default();
         for stamped in events.by_ref() {
             let stamped = stamped.map_err(no_events)?;
-            if let Fact::MetadataRequest { group, .. } = &stamped.fact {
+            if let Event::MetadataRequest { group, .. } = &stamped.fact {
                 budget.admits(group, stamped.time_us);
             }
             layers.of(&stamped);

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use crate::analyze::Analysis;
 use crate::analyze::findings::Findings;
 use crate::record::error::{RecordError, Result};
-use crate::record::fact::{Fact, Stamped};
+use crate::record::event::{Event, TimedEvent};
 use crate::record::files::{Files, Interval, RECOVERY, RUN, RecoveryRow, replace, write_recovery, write_recovery_rows};
 use crate::record::folder::RunFolder;
 use crate::record::histogram::LatencyHistogram;
@@ -49,10 +49,10 @@ impl Results {
     ///
     /// # Errors
     /// If a file cannot be written, or a histogram in the event cannot be decoded.
-    pub fn write(&mut self, stamped: &Stamped) -> Result<()> {
+    pub fn write(&mut self, stamped: &TimedEvent) -> Result<()> {
         self.files.write(stamped)?;
         self.analysis.fold(stamped);
-        if matches!(stamped.fact, Fact::RunStarted(_)) {
+        if matches!(stamped.fact, Event::RunStarted(_)) {
             self.write_run(&self.analysis.finish())?;
         }
         Ok(())
@@ -158,7 +158,7 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::record::read::FactReader;
+    use crate::record::event_reader::EventReader;
     use crate::record::sample::{Pair, Sample};
 
     fn sample() -> Sample {
@@ -174,11 +174,11 @@ mod tests {
             .end(30_000)
     }
 
-    fn write(path: &Path, events: &[Stamped]) -> Results {
+    fn write(path: &Path, events: &[TimedEvent]) -> Results {
         let mut results = Results::create(RunFolder::exactly(path).unwrap()).unwrap();
         for event in events {
             results.write(event).unwrap();
-            if matches!(event.fact, Fact::Second(_)) {
+            if matches!(event.fact, Event::Second(_)) {
                 results.tick().unwrap();
             }
         }
@@ -195,7 +195,7 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let (first, second) = (root.path().join("first"), root.path().join("second"));
         let (_, _, findings) = write(&first, &sample().facts).finish().unwrap();
-        let events: Vec<Stamped> = FactReader::open(&first).unwrap().map(Result::unwrap).collect();
+        let events: Vec<TimedEvent> = EventReader::open(&first).unwrap().map(Result::unwrap).collect();
         let (_, _, replayed) = write(&second, &events).finish().unwrap();
         assert_eq!(findings, replayed);
         let names: Vec<String> = texts(&first).into_keys().collect();

@@ -6,7 +6,7 @@ use crate::analyze::incident::model::{Advice, Cause, Diagnosis, Incident};
 use crate::analyze::storm;
 use crate::analyze::summary::{notes, overlaps};
 use crate::digits::{capitalize, grouped};
-use crate::record::fact::RunStarted;
+use crate::record::event::RunStarted;
 use crate::report::headline::Headline;
 use crate::report::html::REPORT;
 use crate::report::markdown::{self, escape};

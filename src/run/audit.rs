@@ -8,22 +8,22 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::scope;
-use crate::audit::{Index, Ledger, facts, reader};
+use crate::audit::{Index, Ledger, events, reader};
 use crate::clock::Clock;
 use crate::cluster::Cluster;
 use crate::digits::grouped;
 use crate::fault::operation::flatten;
 use crate::load::payload;
 use crate::plan::Scenario;
-use crate::record::last;
-use crate::record::sink::FactSink;
+use crate::record::bulk;
+use crate::record::channel::EventSink;
 use crate::ui::Screen;
 
 /// How often the progress line is updated.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Reads all topics and emits the results. If it is cancelled while reading, it emits nothing.
-pub(super) async fn audit(plan: &Scenario, cluster: &dyn Cluster, ledger: &Ledger, clock: &Clock, screen: &Screen, sink: &FactSink) {
+pub(super) async fn audit(plan: &Scenario, cluster: &dyn Cluster, ledger: &Ledger, clock: &Clock, screen: &Screen, sink: &EventSink) {
     ledger.claims().deleted = flatten(&plan.steps).iter().filter_map(|step| step.operation.subject.deleted_topic().cloned()).collect();
     let index = Arc::new(ledger.take());
     let job = reader::Job {
@@ -48,12 +48,12 @@ pub(super) async fn audit(plan: &Scenario, cluster: &dyn Cluster, ledger: &Ledge
     };
     let lacks_header = |group: &str| plan.contents.get(group).is_some_and(|content| !content.has_id_header);
     let unidentified = plan.producers.iter().filter(|group| group.record.size_bytes < payload::IDENTITY || lacks_header(&group.name));
-    let circumstances = facts::Circumstances {
+    let circumstances = events::AuditContext {
         took: clock.now().since(began),
         refused: ledger.refused(),
         unidentified: unidentified.map(|group| group.name.clone()).collect(),
     };
-    last::tell(sink, clock.now(), facts::events(reading, &index, circumstances)).await;
+    bulk::emit_all(sink, clock.now(), events::events(reading, &index, circumstances)).await;
 }
 
 fn stage(index: &Index, progress: &reader::Progress) -> String {

@@ -18,7 +18,7 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::try_join_all;
 
-use super::intake::{Intake, Taken};
+use super::intake::{Intake, RunResults};
 use super::logs::{LOGS, LogCollector, REUSED_CLUSTER_NOTE};
 use super::metrics::MetricsEndpoint;
 use super::phases::PhaseMachine;
@@ -36,10 +36,10 @@ use crate::digits::counted;
 use crate::engine::workload::{SetupContext, Workload};
 use crate::kafka::admin::Admin;
 use crate::load::content::Contents;
+use crate::record::channel::{self, EventSink};
 use crate::record::course::{EndCause, RunEvent};
-use crate::record::fact::Fact;
+use crate::record::event::Event;
 use crate::record::folder::RunFolder;
-use crate::record::sink::{self, FactSink};
 use crate::report::results::Results;
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
@@ -52,7 +52,7 @@ const LOAD_LEAD: Duration = Duration::from_millis(300);
 #[derive(Debug)]
 pub struct Ended {
     /// The run's results.
-    pub taken: Taken,
+    pub taken: RunResults,
     /// The signal that ended the run early, if any.
     pub interrupted: Option<&'static str>,
     /// The error, if the cluster could not be removed.
@@ -176,7 +176,7 @@ impl Run<'_> {
         let measured = measured.unwrap_or_else(|_| Err(RunError::Panicked("the run's main task panicked".to_owned())));
         let left_workers = workers::remove(self.fleet.as_ref(), self.screen).await;
         let is_panic = matches!(self.stop.cause(), Some(StopCause::Panic(_)));
-        let is_failure = is_panic || measured.as_ref().map_or(true, Taken::is_failure);
+        let is_failure = is_panic || measured.as_ref().map_or(true, RunResults::is_failure);
         if (is_failure || self.options.request_log) && !self.stop.is_hurried() && !self.is_existing && !self.is_shared() {
             LogCollector { options: self.options, screen: self.screen, clock: self.clock, stop: self.stop, folder: &self.folder }
                 .save(&*cluster)
@@ -202,7 +202,7 @@ impl Run<'_> {
     }
 
     /// The run's final result. Signals are checked only now, so that one received during teardown also counts.
-    fn ended(&self, measured: Result<Taken, RunError>, left_behind: Option<ClusterError>) -> Result<Ended, RunError> {
+    fn ended(&self, measured: Result<RunResults, RunError>, left_behind: Option<ClusterError>) -> Result<Ended, RunError> {
         let measured = match self.stop.cause() {
             Some(StopCause::Panic(text)) => Err(RunError::Panicked(text.clone())),
             _ => measured,
@@ -253,7 +253,7 @@ impl Run<'_> {
         Ok(runtime.start(spec, &self.id, &up).await?)
     }
 
-    async fn measure(&self, cluster: &Arc<dyn Deployment>) -> Result<Taken, RunError> {
+    async fn measure(&self, cluster: &Arc<dyn Deployment>) -> Result<RunResults, RunError> {
         let warnings = match self.unless_stopped(self.prepare(&**cluster)).await {
             Some(prepared) => prepared?,
             None => return self.empty_results(Some(&**cluster)).await,
@@ -316,14 +316,14 @@ impl Run<'_> {
         SetupContext { cluster, clock: self.clock, run: &self.id, folder: self.folder.path(), workers: None }
     }
 
-    async fn verify(&self, cluster: &dyn Deployment, facts: &FactSink) {
+    async fn verify(&self, cluster: &dyn Deployment, facts: &EventSink) {
         for workload in &self.workloads {
             workload.verify(self.setting(cluster), facts, &|text| self.screen.stage(text)).await;
         }
     }
 
     /// Reads the topics back, unless a stop was requested.
-    async fn audit(&self, cluster: &dyn Deployment, ledger: &Ledger, facts: &FactSink) {
+    async fn audit(&self, cluster: &dyn Deployment, ledger: &Ledger, facts: &EventSink) {
         let plan = &self.options.plan;
         // A complete audit repeats these totals with its findings.
         ledger.claims().transactions.facts(None).into_iter().for_each(|fact| facts.emit(self.clock.now(), fact));
@@ -337,12 +337,12 @@ impl Run<'_> {
         } else {
             "the plan sets `read = \"none\"`"
         };
-        facts.emit(self.clock.now(), Fact::AuditSkipped { why: why.to_owned() });
+        facts.emit(self.clock.now(), Event::AuditSkipped { why: why.to_owned() });
     }
 
     /// Opens the event channel, starts its reader and emits the first events.
-    fn open(&self, steady: Moment, cluster: Option<&dyn Deployment>, warnings: &[String]) -> Result<(FactSink, Intake), RunError> {
-        let (facts, source) = sink::channel(steady, 0, sink::CAPACITY);
+    fn open(&self, steady: Moment, cluster: Option<&dyn Deployment>, warnings: &[String]) -> Result<(EventSink, Intake), RunError> {
+        let (facts, source) = channel::channel(steady, 0, channel::CAPACITY);
         let page = self.metrics.as_ref().map(MetricsEndpoint::page);
         let scenario = &self.options.plan;
         let results = Results::with_compression(self.folder.clone(), scenario.gzip_events)?;
@@ -350,7 +350,7 @@ impl Run<'_> {
         let intake = Intake::start(results, source, self.screen.clone(), self.stop.clone(), page, supervisor)?;
         let now = self.clock.now();
         let run = started::fact(&self.options.plan, &self.workloads, &self.id, cluster, warnings, self.clock.wall_time_of(steady));
-        facts.emit(now, Fact::RunStarted(Box::new(run)));
+        facts.emit(now, Event::RunStarted(Box::new(run)));
         for expectation in &self.options.plan.expectations {
             facts.emit(now, expected(expectation));
         }
@@ -358,17 +358,17 @@ impl Run<'_> {
     }
 
     /// Emits the last events.
-    fn close(&self, facts: &FactSink, error: Option<&RunError>) {
+    fn close(&self, facts: &EventSink, error: Option<&RunError>) {
         let now = self.clock.now();
         let (cause, interrupted) = self.stop.end_cause().or_else(|| error.map(|error| (EndCause::Error, error.to_string()))).unzip();
         if let Some(cause) = cause {
             facts.emit(now, RunEvent::Stopped { cause }.into_fact());
         }
-        facts.emit(now, Fact::RunEnded { interrupted });
+        facts.emit(now, Event::RunEnded { interrupted });
     }
 
     /// The end of a run that was stopped before its load began.
-    async fn empty_results(&self, cluster: Option<&dyn Deployment>) -> Result<Taken, RunError> {
+    async fn empty_results(&self, cluster: Option<&dyn Deployment>) -> Result<RunResults, RunError> {
         let (facts, intake) = self.open(self.clock.now(), cluster, &self.warnings)?;
         self.close(&facts, None);
         drop(facts);

@@ -19,11 +19,11 @@ use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::incident::model::Diagnosis;
 use crate::analyze::live::Live;
 use crate::analyze::meters::Meters;
+use crate::record::channel::EventSource;
 use crate::record::error::RecordError;
-use crate::record::fact::Stamped;
+use crate::record::event::TimedEvent;
 use crate::record::files::RUN;
 use crate::record::folder::RunFolder;
-use crate::record::sink::FactSource;
 use crate::report::exposition::{self, groups::GroupPage};
 use crate::report::junit::Suite;
 use crate::report::results::Results;
@@ -42,12 +42,12 @@ const DRAWS_PER_FLUSH: u32 = 4;
 #[derive(Debug)]
 pub(super) struct Intake {
     ended: CancellationToken,
-    outcome: oneshot::Receiver<Result<Taken, RecordError>>,
+    outcome: oneshot::Receiver<Result<RunResults, RecordError>>,
 }
 
 /// The results of a run.
 #[derive(Debug)]
-pub struct Taken {
+pub struct RunResults {
     /// The directory of the result files.
     pub folder: RunFolder,
     /// The results of the analysis.
@@ -55,7 +55,7 @@ pub struct Taken {
     analysis: Analysis,
 }
 
-impl Taken {
+impl RunResults {
     /// The terminal summary.
     #[must_use]
     pub fn summary(&self, colours: bool) -> String {
@@ -98,7 +98,7 @@ impl Intake {
     /// Starts the reader's thread.
     pub(super) fn start(
         results: Results,
-        source: FactSource,
+        source: EventSource,
         screen: Screen,
         stop: Stop,
         page: Option<Page>,
@@ -108,7 +108,7 @@ impl Intake {
         let (tx, outcome) = oneshot::channel();
         let metrics = page.map(|page| (page, Meters::default(), GroupPage::default()));
         let (narrator, live) = Default::default();
-        let reader = EventReader { results, source, screen, stop, narrator, live, supervisor, metrics, failure: None };
+        let reader = IntakeThread { results, source, screen, stop, narrator, live, supervisor, metrics, failure: None };
         // This runtime only drives timers and the event channel.
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().map_err(RunError::Thread)?;
         let until = ended.clone();
@@ -124,7 +124,7 @@ impl Intake {
     ///
     /// # Errors
     /// A file could not be written, or the thread panicked.
-    pub(super) async fn finish(self) -> Result<Taken, RunError> {
+    pub(super) async fn finish(self) -> Result<RunResults, RunError> {
         self.ended.cancel();
         match self.outcome.await {
             Ok(outcome) => Ok(outcome?),
@@ -135,9 +135,9 @@ impl Intake {
 
 /// The thread's state.
 #[derive(Debug)]
-struct EventReader {
+struct IntakeThread {
     results: Results,
-    source: FactSource,
+    source: EventSource,
     screen: Screen,
     stop: Stop,
     narrator: Narrator,
@@ -149,8 +149,8 @@ struct EventReader {
     failure: Option<RecordError>,
 }
 
-impl EventReader {
-    async fn read(mut self, ended: CancellationToken) -> Result<Taken, RecordError> {
+impl IntakeThread {
+    async fn read(mut self, ended: CancellationToken) -> Result<RunResults, RecordError> {
         let mut draw = interval(DRAW_INTERVAL);
         draw.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut draws = 0;
@@ -181,10 +181,10 @@ impl EventReader {
             return Err(failure);
         }
         let (folder, analysis, findings) = self.results.finish()?;
-        Ok(Taken { folder, findings, analysis })
+        Ok(RunResults { folder, findings, analysis })
     }
 
-    fn handle(&mut self, fact: &Stamped) {
+    fn handle(&mut self, fact: &TimedEvent) {
         tracing::trace!(?fact);
         self.attempt(|results| results.write(fact));
         let recovered = self.live.fold(fact);

@@ -7,13 +7,13 @@ use crate::cluster::{Access, Node};
 use crate::ids::{BrokerId, HostPort};
 use crate::plan::Scenario;
 use crate::probe::{ProbeConfig, ProbeExtras, ProbedNode, Prober};
-use crate::record::sink::FactSink;
+use crate::record::channel::EventSink;
 
 /// Starts probing all metadata layers of a cluster.
 ///
 /// # Errors
 /// If the probe thread cannot be started.
-pub(super) fn start_prober(cluster: &dyn Deployment, plan: &Scenario, clock: &Clock, facts: FactSink) -> Result<Prober, RunError> {
+pub(super) fn start_prober(cluster: &dyn Deployment, plan: &Scenario, clock: &Clock, facts: EventSink) -> Result<Prober, RunError> {
     let probed = |node: &Node| ProbedNode {
         id: node.id,
         client_listener: node.client_listener.clone(),

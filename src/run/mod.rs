@@ -54,7 +54,7 @@ pub(crate) use contents::{Sample, Samples, is_template_file, samples};
 pub use error::RunError;
 pub(crate) use existing::{Existing, check as check_cluster, run_at};
 pub(crate) use hunt::Hunt;
-pub use intake::Taken;
+pub use intake::RunResults as Taken;
 pub(crate) use options::{Permissions, RunOptions, Site};
 pub(crate) use started::warnings;
 pub use stop::{Stop, StopCause};

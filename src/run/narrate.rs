@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::analyze::live::Recovered;
 use crate::ids::{BrokerId, StepNumber};
 use crate::record::detected::Detected;
-use crate::record::fact::{Fact, Stamped, StepOutcome};
+use crate::record::event::{Event, StepOutcome, TimedEvent};
 use crate::record::groups::GroupEvent;
 use crate::record::workers::WorkerEvent;
 use crate::ui::colour::Tone;
@@ -31,10 +31,10 @@ struct KnownStep {
 
 impl Narrator {
     /// The line for an event, if it has one.
-    pub(super) fn line(&mut self, stamped: &Stamped) -> Option<(Tone, String)> {
+    pub(super) fn line(&mut self, stamped: &TimedEvent) -> Option<(Tone, String)> {
         let time_us = stamped.time_us;
         match &stamped.fact {
-            Fact::StepRequested { step, action, target, nodes, was_controller, .. } => {
+            Event::StepRequested { step, action, target, nodes, was_controller, .. } => {
                 if let Some(kind) = Detected::named(action) {
                     let what =
                         if kind == Detected::LeaderMove { "the leader move".to_owned() } else { format!("broker {target} went {action}") };
@@ -48,37 +48,37 @@ impl Narrator {
                 self.steps.insert(*step, KnownStep { what, requested_us: time_us, acknowledged_us: None });
                 Some((Tone::Step, at(time_us, &line)))
             }
-            Fact::StepAcknowledged { step } => {
+            Event::StepAcknowledged { step } => {
                 let known = self.steps.get_mut(step)?;
                 known.acknowledged_us = Some(time_us);
                 let line = format!("step {step}: {} done in {}", known.what, seconds(time_us - known.requested_us));
                 Some((Tone::Step, at(time_us, &line)))
             }
             // A timed wait has nothing to observe.
-            Fact::StepObserved { detail, .. } if detail.is_empty() => None,
-            Fact::StepObserved { step, detail } => {
+            Event::StepObserved { detail, .. } if detail.is_empty() => None,
+            Event::StepObserved { step, detail } => {
                 let known = self.steps.get(step)?;
                 let after = known.acknowledged_us.map_or(String::new(), |done| format!(" {} later", seconds(time_us - done)));
                 Some((Tone::Step, at(time_us, &format!("step {step}: observed{after}: {detail}"))))
             }
-            Fact::StepFinished { step, outcome, detail } => {
+            Event::StepFinished { step, outcome, detail } => {
                 self.finished(*step, *outcome, detail).map(|(tone, line)| (tone, at(time_us, &line)))
             }
-            Fact::GroupStarted { group, warnings } if !warnings.is_empty() => {
+            Event::GroupStarted { group, warnings } if !warnings.is_empty() => {
                 Some((Tone::Warning, format!("{group}: {}", warnings.join("; "))))
             }
-            Fact::ConsumerGroup(fact) => match &fact.event {
+            Event::ConsumerGroup(fact) => match &fact.event {
                 GroupEvent::Failed(failure) => Some((Tone::Bad, at(time_us, &failure.describe(&fact.group)))),
                 GroupEvent::Coordinator { view: Some(view), .. } if time_us >= 0 && view.state == "Stable" => {
                     Some((Tone::Faint, at(time_us, &format!("{}: stable, members: {}", fact.group, view.processes.len()))))
                 }
                 _ => None,
             },
-            Fact::Worker(fact) => match &fact.event {
+            Event::Worker(fact) => match &fact.event {
                 WorkerEvent::Lost { reason } => Some((Tone::Bad, at(time_us, &format!("worker {} was lost: {reason}", stamped.worker)))),
                 _ => None,
             },
-            Fact::FactsLost { count } => {
+            Event::FactsLost { count } => {
                 Some((Tone::Bad, at(time_us, &format!("{count} events were dropped because the event queue was full"))))
             }
             _ => None,
@@ -144,12 +144,12 @@ fn seconds(span_us: i64) -> String {
 mod tests {
     use super::*;
 
-    fn line_of(narrator: &mut Narrator, time_ms: i64, fact: Fact) -> Option<String> {
-        narrator.line(&Stamped { time_us: time_ms * 1_000, worker: 0, fact }).map(|(_, line)| line.trim_start().to_owned())
+    fn line_of(narrator: &mut Narrator, time_ms: i64, fact: Event) -> Option<String> {
+        narrator.line(&TimedEvent { time_us: time_ms * 1_000, worker: 0, fact }).map(|(_, line)| line.trim_start().to_owned())
     }
 
-    fn kill(step: u32, target: &str, node: i32, was_controller: bool) -> Fact {
-        Fact::StepRequested {
+    fn kill(step: u32, target: &str, node: i32, was_controller: bool) -> Event {
+        Event::StepRequested {
             step: StepNumber(step),
             parent: None,
             round: None,
@@ -165,10 +165,10 @@ mod tests {
         let narrator = &mut Narrator::default();
         let step = StepNumber(1);
         assert_eq!(line_of(narrator, 10_000, kill(1, "2", 2, true)).unwrap(), "10.0 s  step 1: kill node 2 (active controller) requested");
-        assert_eq!(line_of(narrator, 10_210, Fact::StepAcknowledged { step }).unwrap(), "10.2 s  step 1: kill node 2 done in 0.2 s");
-        let observed = Fact::StepObserved { step, detail: "exited with 137".into() };
+        assert_eq!(line_of(narrator, 10_210, Event::StepAcknowledged { step }).unwrap(), "10.2 s  step 1: kill node 2 done in 0.2 s");
+        let observed = Event::StepObserved { step, detail: "exited with 137".into() };
         assert_eq!(line_of(narrator, 10_510, observed).unwrap(), "10.5 s  step 1: observed 0.3 s later: exited with 137");
-        let done = Fact::StepFinished { step, outcome: StepOutcome::Done, detail: String::new() };
+        let done = Event::StepFinished { step, outcome: StepOutcome::Done, detail: String::new() };
         assert_eq!(line_of(narrator, 10_510, done), None);
     }
 
@@ -176,7 +176,7 @@ mod tests {
     fn a_step_that_changed_nothing_is_reported() {
         let narrator = &mut Narrator::default();
         line_of(narrator, 0, kill(4, "2", 2, false));
-        let finished = Fact::StepFinished { step: StepNumber(4), outcome: StepOutcome::NoOp, detail: "it has ended already".into() };
+        let finished = Event::StepFinished { step: StepNumber(4), outcome: StepOutcome::NoOp, detail: "it has ended already".into() };
         assert_eq!(line_of(narrator, 20, finished).unwrap(), "0.0 s  step 4: kill node 2 changed nothing: it has ended already");
     }
 

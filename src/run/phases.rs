@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::clock::Moment;
 use crate::engine::workload::Ending;
 use crate::model;
-use crate::record::fact::Phase;
+use crate::record::event::Phase;
 
 /// Longest wait for outstanding records after the last one was due.
 pub(super) const DRAIN_MAX: Duration = Duration::from_secs(10);

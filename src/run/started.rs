@@ -8,7 +8,7 @@ use crate::cluster::RunId;
 use crate::cluster::runtime::Deployment;
 use crate::engine::workload::{self, Workload};
 use crate::plan::Scenario;
-use crate::record::fact::RunStarted;
+use crate::record::event::RunStarted;
 use crate::record::run::EXISTING_CLUSTER;
 
 /// The plan's workloads, checked. Appends the plan's [`warnings`].

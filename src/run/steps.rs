@@ -7,21 +7,21 @@ use crate::clock::Moment;
 use crate::fault::{NumberedStep, Outcome, ResolvedNode, StepObserver};
 use crate::ids::StepNumber;
 use crate::probe::StepNudge;
+use crate::record::channel::EventSink;
 use crate::record::course::{Effect, RunEvent};
-use crate::record::fact::{Fact, StepOutcome};
-use crate::record::sink::FactSink;
+use crate::record::event::{Event, StepOutcome};
 
 /// Emits the events of steps, and tracks which steps are unfinished.
 #[derive(Debug)]
 pub(super) struct StepRecorder {
-    sink: FactSink,
+    sink: EventSink,
     /// Makes the probes poll faster from the request of each step that may change something.
     nudge: Option<StepNudge>,
     open: Mutex<BTreeSet<StepNumber>>,
 }
 
 impl StepRecorder {
-    pub(super) fn new(sink: FactSink, nudge: Option<StepNudge>) -> Self {
+    pub(super) fn new(sink: EventSink, nudge: Option<StepNudge>) -> Self {
         Self { sink, nudge, open: Mutex::default() }
     }
 
@@ -30,7 +30,7 @@ impl StepRecorder {
         let open = std::mem::take(&mut *self.open());
         for step in open {
             let detail = "the run ended first".to_owned();
-            self.sink.emit(now, Fact::StepFinished { step, outcome: StepOutcome::Cancelled, detail });
+            self.sink.emit(now, Event::StepFinished { step, outcome: StepOutcome::Cancelled, detail });
         }
     }
 
@@ -45,7 +45,7 @@ impl StepObserver for StepRecorder {
         let effect = operation.effect();
         self.nudge.iter().filter(|_| effect != Effect::Wait).for_each(StepNudge::step_fired);
         let was_controller = nodes.iter().map(|node| node.was_controller).reduce(|any, one| any.zip(one).map(|(a, b)| a || b)).flatten();
-        let request = Fact::StepRequested {
+        let request = Event::StepRequested {
             step: step.number,
             parent: step.scope.parent,
             round: step.scope.round,
@@ -69,11 +69,11 @@ impl StepObserver for StepRecorder {
 
     fn acknowledged(&self, step: StepNumber, at: Moment) {
         self.nudge.iter().for_each(StepNudge::step_done);
-        self.sink.emit(at, Fact::StepAcknowledged { step });
+        self.sink.emit(at, Event::StepAcknowledged { step });
     }
 
     fn observed(&self, step: StepNumber, at: Moment, detail: String) {
-        self.sink.emit(at, Fact::StepObserved { step, detail });
+        self.sink.emit(at, Event::StepObserved { step, detail });
     }
 
     fn finished(&self, step: StepNumber, at: Moment, outcome: Outcome) {
@@ -85,7 +85,7 @@ impl StepObserver for StepRecorder {
             Outcome::NotObserved(_) => StepOutcome::NotObserved,
         };
         self.open().remove(&step);
-        self.sink.emit(at, Fact::StepFinished { step, outcome, detail });
+        self.sink.emit(at, Event::StepFinished { step, outcome, detail });
     }
 }
 
@@ -97,8 +97,8 @@ mod tests {
     use crate::fault::Scope;
     use crate::ids::BrokerId;
     use crate::model::{Down, Target};
+    use crate::record::channel;
     use crate::record::course::{NodeEffect, Subject};
-    use crate::record::sink;
     use crate::record::step::StepLedger;
     use crate::step::process::take_down;
 
@@ -109,7 +109,7 @@ mod tests {
 
     #[test]
     fn a_step_is_declared_before_its_request_and_cancelled_by_the_end_of_the_run() {
-        let (sink, mut source) = sink::channel(Moment(1_000_000), 0, 16);
+        let (sink, mut source) = channel::channel(Moment(1_000_000), 0, 16);
         let facts = StepRecorder::new(sink, None);
         let node = ResolvedNode { id: BrokerId(2), was_controller: Some(true), led: None };
         let at = Moment(1_500_000);

@@ -9,7 +9,7 @@ use crate::model::Expectation;
 use crate::plan::Scenario;
 use crate::record::apps::AppEvent;
 use crate::record::course::EndCause;
-use crate::record::fact::{Fact, Phase, Stamped};
+use crate::record::event::{Event, Phase, TimedEvent};
 
 /// The pause after a check, as a multiple of its duration. The analysis of a large run is slow, and must not keep events waiting.
 const PAUSE_PER_CHECK: u32 = 4;
@@ -36,11 +36,11 @@ impl Supervisor {
     }
 
     /// Applies an event and returns any events derived from it.
-    pub(super) fn fold(&mut self, stamped: &Stamped) -> Vec<Stamped> {
-        if let Fact::PhaseStarted { phase } = stamped.fact {
+    pub(super) fn fold(&mut self, stamped: &TimedEvent) -> Vec<TimedEvent> {
+        if let Event::PhaseStarted { phase } = stamped.fact {
             self.next_check = (Phase::Steady..=Phase::Recovery).contains(&phase).then(|| self.clock.now());
         }
-        if let Fact::App(fact) = &stamped.fact
+        if let Event::App(fact) = &stamped.fact
             && let AppEvent::Exit(exit) = &fact.event
             && exit.is_crash()
             && stamped.time_us <= 0

@@ -26,7 +26,7 @@ use crate::load::content::Contents;
 use crate::member::launch::{Process, Remote};
 use crate::member::protocol::Settings;
 use crate::plan::Scenario;
-use crate::record::fact::RunStarted;
+use crate::record::event::RunStarted;
 use crate::record::workers::WorkerEvent;
 
 /// Dropping it closes the streams, which ends the workers.

@@ -17,9 +17,9 @@ use crate::audit::Ledger;
 use crate::audit::service::GroupService;
 use crate::clock::{Clock, Moment};
 use crate::engine::share::{ClientKind, Share};
-use crate::record::fact::Fact;
-use crate::record::sink::FactSink;
-use crate::record::workers::{WorkerEvent, WorkerFact};
+use crate::record::channel::EventSink;
+use crate::record::event::Event;
+use crate::record::workers::{WorkerEnvelope, WorkerEvent};
 
 /// The ping interval before the load starts. Afterwards, only every tenth ping is sent.
 const PING_INTERVAL: Duration = Duration::from_millis(100);
@@ -48,7 +48,7 @@ pub(super) struct WorkerLink {
     unsent: Mutex<Option<mpsc::UnboundedReceiver<Command>>>,
     offset: Mutex<ClockOffset>,
     /// Set when the load starts.
-    results: OnceLock<(FactSink, Arc<Ledger>)>,
+    results: OnceLock<(EventSink, Arc<Ledger>)>,
 }
 
 impl WorkerLink {
@@ -85,7 +85,7 @@ impl WorkerLink {
     }
 
     /// Connects the worker to the run's results.
-    pub(super) fn begin(&self, facts: &FactSink, ledger: &Arc<Ledger>) {
+    pub(super) fn begin(&self, facts: &EventSink, ledger: &Arc<Ledger>) {
         self.results.get_or_init(|| (facts.of_worker(self.worker), Arc::clone(ledger)));
         self.share
             .groups(ClientKind::Producers)
@@ -99,7 +99,7 @@ impl WorkerLink {
     pub(super) fn emit(&self, event: WorkerEvent) {
         if let Some((facts, _)) = self.results.get() {
             let clock_error_us = self.offset().error_us();
-            facts.emit(self.clock.now(), Fact::Worker(Box::new(WorkerFact { event, clock_error_us })));
+            facts.emit(self.clock.now(), Event::Worker(Box::new(WorkerEnvelope { event, clock_error_us })));
         }
     }
 

@@ -32,8 +32,8 @@ use crate::engine::{self, EngineContext};
 use crate::kafka::admin::Admin;
 use crate::kafka::net::security::ClientFiles;
 use crate::member::launch::signal_named;
-use crate::record::fact::{Fact, Stamped};
-use crate::record::sink::{self, FactSource};
+use crate::record::channel::{self, EventSource};
+use crate::record::event::{Event, TimedEvent};
 
 /// The coordinator connects as soon as a pod runs.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -182,7 +182,7 @@ impl Worker {
         let _ = self.urgent.send(WorkerReport::Ready).await;
 
         let Some(LoadCommand::Start { load_start, steady }) = commands.recv().await else { return Err(unexpected()) };
-        let (facts, events) = sink::channel(Moment(steady), worker, EVENTS_MAX);
+        let (facts, events) = channel::channel(Moment(steady), worker, EVENTS_MAX);
         let ledger = Arc::new(Ledger::new(if plan.audit.is_on { RECORDS_MAX } else { 0 }));
         let context = EngineContext {
             clock: self.clock.clone(),
@@ -223,9 +223,9 @@ impl Worker {
     }
 
     /// Returns after the last event of the closed clients.
-    async fn forward(&self, mut events: FactSource, ledger: &Ledger, closed: &CancellationToken) -> Result<(), String> {
+    async fn forward(&self, mut events: EventSource, ledger: &Ledger, closed: &CancellationToken) -> Result<(), String> {
         while let Some(event) = closed.run_until_cancelled(events.next()).await.unwrap_or_else(|| events.try_next()) {
-            if let Stamped { fact: Fact::Second(second), .. } = &event {
+            if let TimedEvent { fact: Event::Second(second), .. } = &event {
                 let GroupService { at, is_idle, stalled_pairs, overdue, sent_after } = ledger.service.of(&second.group);
                 let (group, at, sent_after) = (second.group.clone(), at.map(|at| at.0), sent_after.map(|at| at.0));
                 let _ = self.urgent.send(WorkerReport::Service { group, at, is_idle, stalled_pairs, overdue, sent_after }).await;

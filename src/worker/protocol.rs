@@ -16,7 +16,7 @@ use crate::engine::share::Share;
 use crate::ids::{BrokerId, HostPort, PartitionIndex, ProducerIndex, TopicName};
 use crate::kafka::net::security::ClientFiles;
 use crate::member::protocol::Settings;
-use crate::record::fact::Stamped;
+use crate::record::event::TimedEvent;
 
 /// A worker's first line. Increment the protocol number with any change to the messages.
 pub(super) const GREETING: &str = concat!("chaos ", env!("CARGO_PKG_VERSION"), " (worker protocol 2)");
@@ -78,7 +78,7 @@ pub(super) enum WorkerReport {
     },
     Ready,
     Failed(String),
-    Event(Stamped),
+    Event(TimedEvent),
     /// The fields of `audit::service::GroupService`.
     Service {
         group: String,

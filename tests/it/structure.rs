@@ -11,13 +11,14 @@ use std::path::{Path, PathBuf};
 const LINES_MAX: usize = 500;
 
 /// Modules that every module may use.
-const COMMON: [&str; 3] = ["clock", "ids", "digits"];
+const COMMON: [&str; 4] = ["clock", "ids", "digits", "sorted_map"];
 
 /// Module -> paths that it may use besides its own and [`COMMON`]. An entry allows everything below it. A module uses only earlier ones.
-const ALLOWED: [(&str, &[&str]); 28] = [
+const ALLOWED: [(&str, &[&str]); 29] = [
     ("clock", &[]),
     ("ids", &[]),
     ("digits", &[]),
+    ("sorted_map", &[]),
     ("kafka", &[]),
     ("model", &[]),
     ("record", &["compat::stored"]),
@@ -117,7 +118,7 @@ const ALLOWED: [(&str, &[&str]); 28] = [
         ],
     ),
     // It converts the types of all layers, and some of them need its stored encodings.
-    ("compat", &["analyze", "cluster", "fault", "grammar", "kafka", "model", "plan", "record", "run", "step", "ui"]),
+    ("compat", &["analyze", "audit", "cluster", "engine", "fault", "grammar", "kafka", "model", "plan", "record", "run", "step", "ui"]),
     ("main", &["cli"]),
     ("lib", &[]),
     ("docs", &[]),
@@ -188,7 +189,20 @@ fn only_compat_knows_the_released_encodings_and_entry_points() {
     for (file, text) in sources.iter().filter(|(file, _)| !file.starts_with("compat") && !is_test(file)) {
         let product = without_re_exports(without_tests(text));
         let code: Vec<&str> = product.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
-        let released = ["plan::model", "plan::parse", "plan::load", "plan::Checked", "vary::Cell", "vary::cells", "run::Request"];
+        let released = [
+            "plan::model",
+            "plan::parse",
+            "plan::load",
+            "plan::Checked",
+            "vary::Cell",
+            "vary::cells",
+            "run::Request",
+            "record::fact",
+            "record::sink",
+            "cluster::relay",
+            "analyze::figures",
+            "engine::wire",
+        ];
         let found = ENCODINGS.iter().chain(&released).filter(|name| code.iter().any(|line| line.contains(**name)));
         violations.extend(found.map(|name| format!("{}: {name}", file.display())));
     }

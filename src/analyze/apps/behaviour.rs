@@ -15,7 +15,7 @@ use crate::ids::BrokerId;
 use crate::kafka::wire::names::{api_key, error_named};
 use crate::record::apps::{AppSecond, Response, Stall};
 use crate::record::files::millis;
-use crate::record::layer::Layer;
+use crate::record::layer_events::Layer;
 
 /// A loop is this many requests of one API per second, for `LOOP_SECONDS` in a row. With the usual 100 ms backoff, a client sends 10.
 const LOOP_PER_SECOND: u64 = 100;

@@ -292,7 +292,7 @@ mod tests {
     use super::*;
     use crate::analyze::layers::path::{Origin, Reason};
     use crate::ids::PartitionIndex;
-    use crate::record::layer::Layer;
+    use crate::record::layer_events::Layer;
 
     /// A run of 60 s with its first step at 10 s, and optionally a stall from 20 s to 50 s.
     fn found(change: impl Fn(&mut AppSecond), stall: Option<(Cause, Why)>, misrouted: &[Misrouted]) -> Vec<BugKind> {

@@ -20,7 +20,7 @@ use super::window::SECOND_US;
 use crate::digits::grouped;
 use crate::ids::{GroupProtocol, TopicName};
 use crate::record::apps::{AppAudit, AppEvent, AppKind, ProcessState, app_of_reader, owner_of};
-use crate::record::fact::{Fact, Phase, Stamped};
+use crate::record::event::{Event, Phase, TimedEvent};
 use crate::record::files::millis;
 
 /// Seconds, offsets and other entries of all applications together: about 400 MB.
@@ -43,11 +43,11 @@ pub(crate) struct Apps {
 }
 
 impl Apps {
-    pub(super) fn fold(&mut self, Stamped { time_us, fact, .. }: &Stamped) {
-        if matches!(fact, Fact::PhaseStarted { phase: Phase::Drain | Phase::End }) {
+    pub(super) fn fold(&mut self, TimedEvent { time_us, fact, .. }: &TimedEvent) {
+        if matches!(fact, Event::PhaseStarted { phase: Phase::Drain | Phase::End }) {
             self.drain_us.get_or_insert(*time_us);
         }
-        let Fact::App(fact) = fact else { return };
+        let Event::App(fact) = fact else { return };
         let app = self.all.entry(fact.app.clone()).or_default();
         let at_ms = millis(*time_us);
         self.entries += u64::from(!matches!(fact.event, AppEvent::Observed { .. }));
@@ -103,7 +103,7 @@ impl Apps {
             AppEvent::Stall(stall) => waits.stalls.push((*time_us, *stall)),
             AppEvent::LastOutput { instance, lines, error } => _ = waits.last_output.insert(instance, (lines, error)),
             AppEvent::Observed { observed } => {
-                if let Fact::Gap { first_due_us: from_us @ 0.., first_ok_us, .. } = *observed {
+                if let Event::Gap { first_due_us: from_us @ 0.., first_ok_us, .. } = *observed {
                     let longest_us = self.observed_us.entry(fact.app.clone()).or_default();
                     *longest_us = (first_ok_us.unwrap_or(*time_us) - from_us).max(*longest_us);
                 }

@@ -7,9 +7,9 @@ use super::text;
 use crate::ids::{BrokerId, LeaderEpoch, ProducerIndex, StepNumber, TopicName, TopicPartition};
 use crate::record::audit::{LostPlace, LostRecords};
 use crate::record::course::Effect;
-use crate::record::fact::{Fact, Stamped};
+use crate::record::event::{Event, TimedEvent};
 use crate::record::files::millis;
-use crate::record::layer::{ControllerChange, PartitionState};
+use crate::record::layer_events::{ControllerChange, PartitionState};
 use crate::record::step::StepLedger;
 
 /// Only a partition's first elections are kept. With more leader changes than this, no single one explains a loss.
@@ -37,10 +37,10 @@ pub(super) struct Elections {
 }
 
 impl Elections {
-    pub(super) fn fold(&mut self, stamped: &Stamped) {
+    pub(super) fn fold(&mut self, stamped: &TimedEvent) {
         let record = match &stamped.fact {
-            Fact::ControllerRecord(record) => record,
-            Fact::ControllerTruncated { end_offset, .. } => return self.truncated(*end_offset),
+            Event::ControllerRecord(record) => record,
+            Event::ControllerTruncated { end_offset, .. } => return self.truncated(*end_offset),
             _ => return,
         };
         match &record.change {

@@ -21,7 +21,7 @@ use self::lost::Elections;
 use super::window::SECOND_US;
 use crate::ids::TopicPartition;
 use crate::record::audit::{AuditCounts, AuditEnded, AuditPartition, LostRecords};
-use crate::record::fact::{Fact, Stamped};
+use crate::record::event::{Event, TimedEvent};
 use crate::record::step::StepLedger;
 
 /// Accumulates audit events.
@@ -41,27 +41,27 @@ pub(crate) struct Audit {
 }
 
 impl Audit {
-    pub(crate) fn fold(&mut self, stamped: &Stamped) {
+    pub(crate) fn fold(&mut self, stamped: &TimedEvent) {
         self.elections.fold(stamped);
         match &stamped.fact {
-            Fact::AuditPartition(partition) => {
+            Event::AuditPartition(partition) => {
                 let key = TopicPartition { topic: partition.topic.clone(), partition: partition.partition };
                 self.partitions.insert(key, (**partition).clone());
             }
-            Fact::AuditPair(pair) => {
+            Event::AuditPair(pair) => {
                 self.groups.entry(pair.group.clone()).or_default().add(&pair.counts);
                 if pair.counts.duplicated + pair.counts.out_of_order > 0 {
                     let partition = TopicPartition { topic: pair.topic.clone(), partition: pair.partition };
                     self.damaged.entry(pair.group.clone()).or_default().entry(partition).or_default().add(&pair.counts);
                 }
             }
-            Fact::BatchError { group, retried: true, records: records @ 1.., .. } => {
+            Event::BatchError { group, retried: true, records: records @ 1.., .. } => {
                 let second = stamped.time_us.div_euclid(SECOND_US);
                 *self.retries.entry(group.clone()).or_default().entry(second).or_default() += u64::from(*records);
             }
-            Fact::LostRecords(lost) => self.lost.push((**lost).clone()),
-            Fact::AuditEnded(ended) => self.ended = Some((**ended).clone()),
-            Fact::AuditSkipped { why } => self.skipped = Some(why.clone()),
+            Event::LostRecords(lost) => self.lost.push((**lost).clone()),
+            Event::AuditEnded(ended) => self.ended = Some((**ended).clone()),
+            Event::AuditSkipped { why } => self.skipped = Some(why.clone()),
             _ => {}
         }
     }

@@ -3,7 +3,7 @@ use crate::analyze::Analysis;
 use crate::analyze::findings::{Findings, Verdict};
 use crate::ids::LeaderEpoch;
 use crate::record::audit::{AuditCounts, LostPlace};
-use crate::record::fact::Fact;
+use crate::record::event::Event;
 use crate::record::sample::Sample;
 use crate::record::sample::layers::PartitionSpec;
 
@@ -104,7 +104,7 @@ fn no_loss_in_an_incomplete_audit_is_unknown() {
         (whole().audit_ended(21_000, |ended| ended.refused = 4), "the audit is incomplete: 4 records were not audited"),
         (whole().audit_ended(21_000, |ended| ended.unidentified = vec!["steady".to_owned()]), "the audit is incomplete: records of group"),
         (whole(), "the topics were not read back: the run ended before that"),
-        (whole().at(21_000, Fact::AuditSkipped { why: "the plan says so".to_owned() }), "the topics were not read back: the plan says so"),
+        (whole().at(21_000, Event::AuditSkipped { why: "the plan says so".to_owned() }), "the topics were not read back: the plan says so"),
     ];
     for (sample, why) in rows {
         let (verdict, unknown) = expected(sample, "records.lost");
@@ -136,7 +136,7 @@ fn a_truncated_election_is_discarded() {
     let lost = |end_offset: i64| {
         let sample = steady_run()
             .record(40, PartitionSpec(0, 2, 1, &[2]).changed(), 12_400)
-            .at(12_500, Fact::ControllerTruncated { end_offset, records: 1 })
+            .at(12_500, Event::ControllerTruncated { end_offset, records: 1 })
             .record(41, PartitionSpec(0, 3, 1, &[3]).changed(), 12_600)
             .lost(21_000, 0, "steady", 5, (11_000, 12_600), CHANGE)
             .audit_ended(21_000, |_| {});

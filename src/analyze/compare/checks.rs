@@ -4,9 +4,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::analyze::compare::model::{CellRuns, RunFigures, Unit};
+use crate::analyze::compare::runs::{RunMetrics, Unit, VariantRuns};
+use crate::analyze::compare::text::list_names;
 use crate::analyze::compare::values::value;
-use crate::analyze::compare::words::list_names;
 use crate::analyze::findings::Verdict;
 use crate::digits::listed;
 
@@ -20,19 +20,19 @@ const KAFKA_PROPERTIES: [&str; 2] = ["kafka", "image"];
 const VALUES_MAX: usize = 4;
 
 /// Why a run is excluded from the comparison, if it is.
-pub(super) fn exclusion_reason(run: &RunFigures) -> Option<String> {
+pub(super) fn exclusion_reason(run: &RunMetrics) -> Option<String> {
     match run.verdict {
         Verdict::Unknown | Verdict::Interrupted => Some(run.verdict.word().to_owned()),
         Verdict::Pass | Verdict::Fail | Verdict::Hang => run.unconfirmed.clone(),
     }
 }
 
-pub(super) fn is_usable(run: &RunFigures) -> bool {
+pub(super) fn is_usable(run: &RunMetrics) -> bool {
     exclusion_reason(run).is_none()
 }
 
 /// All warnings, in a fixed order.
-pub(super) fn warnings(variants: &[CellRuns]) -> Vec<String> {
+pub(super) fn warnings(variants: &[VariantRuns]) -> Vec<String> {
     let mut warnings = alerts(variants);
     warnings.extend(variants.iter().filter(|variant| !variant.is_control).flat_map(runs));
     warnings.extend(controls(variants));
@@ -45,15 +45,15 @@ pub(super) fn warnings(variants: &[CellRuns]) -> Vec<String> {
 /// The warnings that reports show before everything else. Empty exactly if no run counted a lost, duplicated or reordered record.
 ///
 /// The findings lack the counts of controls and excluded runs, so reports receive these alerts separately.
-pub(crate) fn alerts(variants: &[CellRuns]) -> Vec<String> {
+pub(crate) fn alerts(variants: &[VariantRuns]) -> Vec<String> {
     let kinds = [("records.lost", "lost"), ("records.duplicated", "duplicated"), ("records.out-of-order", "reordered")];
     kinds.into_iter().filter_map(|(metric, what)| integrity(variants, metric, what)).collect()
 }
 
 /// Totals over all runs, including controls and excluded runs: a median would hide a loss in one of them.
-fn integrity(variants: &[CellRuns], metric: &str, what: &str) -> Option<String> {
-    let count = |run: &RunFigures| run.figures.iter().find(|figure| figure.name.metric == metric && figure.name.group.is_none())?.value;
-    let of_variant = |variant: &CellRuns| {
+fn integrity(variants: &[VariantRuns], metric: &str, what: &str) -> Option<String> {
+    let count = |run: &RunMetrics| run.figures.iter().find(|figure| figure.name.metric == metric && figure.name.group.is_none())?.value;
+    let of_variant = |variant: &VariantRuns| {
         let counts: Vec<f64> = variant.runs.iter().filter_map(count).filter(|count| *count > 0.0).collect();
         let total = value(Unit::Count, counts.iter().sum());
         let runs = if variant.is_control { "controls" } else { "runs" };
@@ -63,8 +63,8 @@ fn integrity(variants: &[CellRuns], metric: &str, what: &str) -> Option<String> 
     (!affected.is_empty()).then(|| format!("Records {what}: {}", affected.join("; ")))
 }
 
-fn runs(variant: &CellRuns) -> Vec<String> {
-    let count = |predicate: &dyn Fn(&RunFigures) -> bool| variant.runs.iter().filter(|run| predicate(run)).count();
+fn runs(variant: &VariantRuns) -> Vec<String> {
+    let count = |predicate: &dyn Fn(&RunMetrics) -> bool| variant.runs.iter().filter(|run| predicate(run)).count();
     let with = |verdict: Verdict| count(&|run| run.verdict == verdict);
     let used_with = |verdict: Verdict| count(&|run| run.verdict == verdict && is_usable(run));
     let (unknown, interrupted) = (with(Verdict::Unknown), with(Verdict::Interrupted));
@@ -91,13 +91,13 @@ fn list_counts(counts: &[(usize, &str)]) -> String {
     listed(&texts.iter().map(String::as_str).collect::<Vec<_>>())
 }
 
-fn controls(variants: &[CellRuns]) -> Option<String> {
-    let controls: Vec<&RunFigures> = variants.iter().filter(|variant| variant.is_control).flat_map(|variant| &variant.runs).collect();
+fn controls(variants: &[VariantRuns]) -> Option<String> {
+    let controls: Vec<&RunMetrics> = variants.iter().filter(|variant| variant.is_control).flat_map(|variant| &variant.runs).collect();
     let excluded = controls.iter().filter(|run| !is_usable(run)).count();
     (excluded > 0).then(|| format!("{excluded} of {} control runs are unusable, so drift may go undetected", controls.len()))
 }
 
-fn plans(variants: &[CellRuns]) -> Vec<String> {
+fn plans(variants: &[VariantRuns]) -> Vec<String> {
     let mut warnings = Vec::new();
     let common: BTreeSet<Option<&str>> = used(variants).map(|(_, run)| run.common_plan_sha256.as_deref()).collect();
     if common.len() > 1 {
@@ -117,7 +117,7 @@ fn plans(variants: &[CellRuns]) -> Vec<String> {
 }
 
 /// Warns of properties that differ between runs, unless they were varied on purpose.
-fn differing_properties(variants: &[CellRuns], what: &str, of: impl Fn(&RunFigures) -> &BTreeMap<String, String>) -> Vec<String> {
+fn differing_properties(variants: &[VariantRuns], what: &str, of: impl Fn(&RunMetrics) -> &BTreeMap<String, String>) -> Vec<String> {
     // A key with the same value in all variants is not varied.
     let of_kafka: BTreeSet<&(String, String)> =
         variants.iter().flat_map(|variant| &variant.settings).filter(|(key, _)| key.starts_with(KAFKA_KEY)).collect();
@@ -152,6 +152,6 @@ fn list_values(values: &[(&str, Vec<&str>)]) -> String {
 }
 
 /// The usable runs, each with its variant's name.
-fn used(variants: &[CellRuns]) -> impl Iterator<Item = (&str, &RunFigures)> {
+fn used(variants: &[VariantRuns]) -> impl Iterator<Item = (&str, &RunMetrics)> {
     variants.iter().flat_map(|variant| variant.runs.iter().map(move |run| (variant.name.as_str(), run))).filter(|(_, run)| is_usable(run))
 }

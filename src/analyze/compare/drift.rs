@@ -3,9 +3,9 @@
 //! Only main metrics are tested, and they share the comparison's significance level. Results are not corrected for drift.
 
 use crate::analyze::compare::SIGNIFICANCE;
-use crate::analyze::compare::findings::{Drift, DriftFinding, FigureFinding};
 use crate::analyze::compare::metrics::UsableVariant;
-use crate::analyze::compare::model::FigureName;
+use crate::analyze::compare::results::{Drift, DriftFinding, MetricFinding};
+use crate::analyze::compare::runs::MetricName;
 use crate::analyze::compare::sample::{Sample, float, mean, variance_floor};
 use crate::analyze::compare::student::two_sided_p;
 use crate::model::Unit;
@@ -17,7 +17,7 @@ const DEGREES_MIN: f64 = 3.0;
 const TREND_VALUES_MIN: usize = 3;
 
 /// Stores each variant's trend and all significant drift in the metrics. Also returns the drift as a list, in metric order.
-pub(super) fn drift(variants: &[UsableVariant<'_>], controls: &UsableVariant<'_>, metrics: &mut [FigureFinding]) -> Vec<DriftFinding> {
+pub(super) fn drift(variants: &[UsableVariant<'_>], controls: &UsableVariant<'_>, metrics: &mut [MetricFinding]) -> Vec<DriftFinding> {
     let main = metrics.iter().filter(|metric| metric.is_main).count();
     let significance = SIGNIFICANCE / float(main * (controls.runs.len() + 1 + variants.len())).max(1.0);
     let mut all = Vec::new();
@@ -38,7 +38,7 @@ pub(super) fn drift(variants: &[UsableVariant<'_>], controls: &UsableVariant<'_>
 struct DriftTest<'a> {
     variants: &'a [UsableVariant<'a>],
     controls: &'a UsableVariant<'a>,
-    name: &'a FigureName,
+    name: &'a MetricName,
     unit: Unit,
     significance: f64,
 }
@@ -168,11 +168,11 @@ impl LinearFit {
     }
 }
 
-fn known_values(variant: &UsableVariant<'_>, name: &FigureName) -> Vec<f64> {
+fn known_values(variant: &UsableVariant<'_>, name: &MetricName) -> Vec<f64> {
     variant.values(name).into_iter().flatten().collect()
 }
 
 /// Each known value with its run's position in the sequence.
-fn observations(variant: &UsableVariant<'_>, name: &FigureName) -> Vec<(f64, f64)> {
+fn observations(variant: &UsableVariant<'_>, name: &MetricName) -> Vec<(f64, f64)> {
     variant.runs.iter().zip(variant.values(name)).filter_map(|(run, value)| Some((f64::from(run.order), value?))).collect()
 }

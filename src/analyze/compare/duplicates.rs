@@ -6,20 +6,20 @@
 use std::collections::BTreeMap;
 
 use crate::analyze::compare::metrics::UsableVariant;
-use crate::analyze::compare::model::{FigureName, RunFigure};
+use crate::analyze::compare::runs::{MetricName, RunMetric};
 
 /// A metric and its aliases.
 #[derive(Debug)]
 pub(super) struct DistinctMetric<'a> {
     /// The first of the identical metrics.
-    pub(super) metric: &'a RunFigure,
+    pub(super) metric: &'a RunMetric,
     /// The names of the others.
-    pub(super) aliases: Vec<FigureName>,
+    pub(super) aliases: Vec<MetricName>,
 }
 
 impl<'a> DistinctMetric<'a> {
     /// A metric without aliases.
-    pub(super) fn without_aliases(metric: &'a RunFigure) -> Self {
+    pub(super) fn without_aliases(metric: &'a RunMetric) -> Self {
         Self { metric, aliases: Vec::new() }
     }
 }
@@ -29,7 +29,7 @@ type ValueBits = (&'static str, Vec<Option<u64>>);
 
 /// The distinct metrics, in their original order. Constant metrics are never merged: they are not tested, and zero failed records does not
 /// mean the same as zero hangs.
-pub(super) fn distinct<'a>(variants: &[UsableVariant<'_>], metrics: Vec<&'a RunFigure>) -> Vec<DistinctMetric<'a>> {
+pub(super) fn distinct<'a>(variants: &[UsableVariant<'_>], metrics: Vec<&'a RunMetric>) -> Vec<DistinctMetric<'a>> {
     let mut seen: BTreeMap<ValueBits, usize> = BTreeMap::new();
     let mut found: Vec<DistinctMetric<'a>> = Vec::new();
     for metric in metrics {
@@ -51,7 +51,7 @@ pub(super) fn distinct<'a>(variants: &[UsableVariant<'_>], metrics: Vec<&'a RunF
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::analyze::compare::model::RunFigures;
+    use crate::analyze::compare::runs::RunMetrics;
     use crate::model::Unit;
 
     #[test]
@@ -59,17 +59,17 @@ mod tests {
         let run = |order: u32, varies: Option<f64>| {
             let other = if order == 2 { Some(7.0) } else { varies };
             let metrics = vec![
-                RunFigure::sample("a", Unit::Ms, varies),
-                RunFigure::sample("b", Unit::Ms, varies),
-                RunFigure::sample("in another unit", Unit::Count, varies),
-                RunFigure::sample("once another", Unit::Ms, other),
-                RunFigure::sample("c", Unit::Ms, varies),
-                RunFigure::sample("never differs", Unit::Ms, Some(0.0)),
-                RunFigure::sample("nor does this", Unit::Ms, Some(0.0)),
+                RunMetric::sample("a", Unit::Ms, varies),
+                RunMetric::sample("b", Unit::Ms, varies),
+                RunMetric::sample("in another unit", Unit::Count, varies),
+                RunMetric::sample("once another", Unit::Ms, other),
+                RunMetric::sample("c", Unit::Ms, varies),
+                RunMetric::sample("never differs", Unit::Ms, Some(0.0)),
+                RunMetric::sample("nor does this", Unit::Ms, Some(0.0)),
             ];
-            RunFigures::sample(order, metrics)
+            RunMetrics::sample(order, metrics)
         };
-        let runs: Vec<RunFigures> = vec![run(1, Some(1.0)), run(2, Some(2.0)), run(3, None)];
+        let runs: Vec<RunMetrics> = vec![run(1, Some(1.0)), run(2, Some(2.0)), run(3, None)];
         let variants = [UsableVariant { name: "x", runs: runs.iter().collect() }];
         let found = distinct(&variants, runs[0].figures.iter().collect());
         let names: Vec<(&str, usize)> = found.iter().map(|merged| (merged.metric.name.metric.as_str(), merged.aliases.len())).collect();

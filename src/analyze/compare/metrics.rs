@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use crate::analyze::compare::duplicates::{DistinctMetric, distinct};
-use crate::analyze::compare::findings::{Basis, Deals, DifferenceFinding, FigureFinding, Judgement};
-use crate::analyze::compare::model::{FigureName, RunFigure, RunFigures};
 use crate::analyze::compare::multiplicity::{adjusted, can_be_significant, combinations, power_penalty, runs_needed, weights};
 use crate::analyze::compare::permutation::{MetricSample, SECONDARY_WEIGHT, p_values, permutations_max};
+use crate::analyze::compare::results::{Basis, DifferenceFinding, Judgement, MetricFinding, Permutations};
+use crate::analyze::compare::runs::{MetricName, RunMetric, RunMetrics};
 use crate::analyze::compare::sample::{Sample, float, mean, summary_statistics, variance_floor};
 use crate::analyze::compare::welch::Welch;
 use crate::analyze::compare::{Options, SIGNIFICANCE, seconds};
@@ -15,12 +15,12 @@ use crate::analyze::compare::{Options, SIGNIFICANCE, seconds};
 #[derive(Clone, Debug)]
 pub(super) struct UsableVariant<'a> {
     pub(super) name: &'a str,
-    pub(super) runs: Vec<&'a RunFigures>,
+    pub(super) runs: Vec<&'a RunMetrics>,
 }
 
 impl UsableVariant<'_> {
     /// A metric's value in each run.
-    pub(super) fn values(&self, name: &FigureName) -> Vec<Option<f64>> {
+    pub(super) fn values(&self, name: &MetricName) -> Vec<Option<f64>> {
         self.runs.iter().map(|run| run.figures.iter().find(|metric| metric.name == *name)?.value).collect()
     }
 }
@@ -37,11 +37,11 @@ struct Test {
 /// The results of all tests.
 pub(super) struct TestResults {
     /// All metrics, main metrics first.
-    pub(super) metrics: Vec<FigureFinding>,
+    pub(super) metrics: Vec<MetricFinding>,
     /// The number of tests.
     pub(super) tests: usize,
     /// `None` if no permutation test was run.
-    pub(super) permutations: Option<Deals>,
+    pub(super) permutations: Option<Permutations>,
 }
 
 /// Tests every metric for every pair of variants.
@@ -50,7 +50,7 @@ pub(super) fn metrics(variants: &[UsableVariant<'_>], basis: Basis, options: Opt
     // With single runs, equal values do not imply equal per-second series, so metrics are not merged.
     let distinct_metrics =
         if basis == Basis::Runs { distinct(variants, names) } else { names.into_iter().map(DistinctMetric::without_aliases).collect() };
-    let mut metrics: Vec<FigureFinding> = distinct_metrics.into_iter().map(|merged| summarise(variants, merged)).collect();
+    let mut metrics: Vec<MetricFinding> = distinct_metrics.into_iter().map(|merged| summarise(variants, merged)).collect();
     let mut tests = Vec::new();
     for (at, metric) in metrics.iter_mut().enumerate() {
         for (pair, variant) in variants.iter().enumerate().skip(1) {
@@ -81,25 +81,25 @@ pub(super) fn metrics(variants: &[UsableVariant<'_>], basis: Basis, options: Opt
 }
 
 /// The metrics of all runs: main metrics first, then in order of first appearance.
-fn names<'a>(variants: &[UsableVariant<'a>]) -> Vec<&'a RunFigure> {
+fn names<'a>(variants: &[UsableVariant<'a>]) -> Vec<&'a RunMetric> {
     let mut seen = BTreeMap::new();
     for metric in variants.iter().flat_map(|variant| &variant.runs).flat_map(|run| &run.figures) {
         let next = seen.len();
         seen.entry(&metric.name).or_insert((next, metric));
     }
-    let mut metrics: Vec<(usize, &RunFigure)> = seen.into_values().collect();
+    let mut metrics: Vec<(usize, &RunMetric)> = seen.into_values().collect();
     metrics.sort_by_key(|(order, metric)| (!metric.is_main, *order));
     metrics.into_iter().map(|(_, metric)| metric).collect()
 }
 
-fn summarise(variants: &[UsableVariant<'_>], DistinctMetric { metric, aliases: also }: DistinctMetric<'_>) -> FigureFinding {
+fn summarise(variants: &[UsableVariant<'_>], DistinctMetric { metric, aliases: also }: DistinctMetric<'_>) -> MetricFinding {
     let of_variant = |variant: &UsableVariant<'_>| {
         let values = variant.values(&metric.name);
         let known: Vec<f64> = values.iter().flatten().copied().collect();
         let unknown = values.len() - known.len();
         summary_statistics(known, unknown, metric.unit)
     };
-    FigureFinding {
+    MetricFinding {
         name: metric.name.clone(),
         also,
         unit: metric.unit,
@@ -114,7 +114,7 @@ fn summarise(variants: &[UsableVariant<'_>], DistinctMetric { metric, aliases: a
 /// A test, or the reason why none is possible.
 type TestOutcome = Result<Welch, Judgement>;
 
-fn of_runs(first: &UsableVariant<'_>, second: &UsableVariant<'_>, metric: &FigureFinding, pairs: usize) -> TestOutcome {
+fn of_runs(first: &UsableVariant<'_>, second: &UsableVariant<'_>, metric: &MetricFinding, pairs: usize) -> TestOutcome {
     let [from, to] = [first, second].map(|variant| in_sequence(variant, &metric.name));
     let [of_first, of_second] = [&from, &to].map(|values| values.iter().map(|(_, value)| *value).collect::<Vec<f64>>());
     let samples = [Sample::of(&of_first, metric.unit), Sample::of(&of_second, metric.unit)];
@@ -144,7 +144,7 @@ fn known_in_few(variants: [(usize, usize); 2]) -> Option<Judgement> {
 }
 
 /// The position and value of each run in which the metric is known.
-fn in_sequence(variant: &UsableVariant<'_>, name: &FigureName) -> Vec<(u32, f64)> {
+fn in_sequence(variant: &UsableVariant<'_>, name: &MetricName) -> Vec<(u32, f64)> {
     variant.runs.iter().zip(variant.values(name)).filter_map(|(run, value)| Some((run.order, value?))).collect()
 }
 
@@ -155,7 +155,7 @@ fn are_disjoint(one: &[f64], other: &[f64]) -> bool {
     one_max < other_min || other_max < one_min
 }
 
-fn of_seconds(first: &UsableVariant<'_>, second: &UsableVariant<'_>, metric: &FigureFinding) -> TestOutcome {
+fn of_seconds(first: &UsableVariant<'_>, second: &UsableVariant<'_>, metric: &MetricFinding) -> TestOutcome {
     if [first, second].iter().any(|variant| variant.values(&metric.name).iter().flatten().next().is_none()) {
         return Err(Judgement::NotMeasured);
     }
@@ -166,7 +166,7 @@ fn of_seconds(first: &UsableVariant<'_>, second: &UsableVariant<'_>, metric: &Fi
 }
 
 /// A difference before the multiple-comparison correction.
-fn unadjusted(variant: &str, basis: Basis, metric: &FigureFinding, pair: usize, tested: TestOutcome) -> (DifferenceFinding, Option<Welch>) {
+fn unadjusted(variant: &str, basis: Basis, metric: &MetricFinding, pair: usize, tested: TestOutcome) -> (DifferenceFinding, Option<Welch>) {
     let means = metric.cells[0].mean.zip(metric.cells[pair].mean);
     let welch = tested.ok();
     let finding = DifferenceFinding {
@@ -182,14 +182,19 @@ fn unadjusted(variant: &str, basis: Basis, metric: &FigureFinding, pair: usize, 
     (finding, welch)
 }
 
-fn difference_of<'a>(metrics: &'a mut [FigureFinding], test: &Test) -> &'a mut DifferenceFinding {
+fn difference_of<'a>(metrics: &'a mut [MetricFinding], test: &Test) -> &'a mut DifferenceFinding {
     &mut metrics[test.metric].differences[test.pair]
 }
 
 /// Runs the permutation test, only for pairs in which the t-test found a difference.
-fn permutation_test(variants: &[UsableVariant<'_>], metrics: &mut [FigureFinding], tests: &[Test], options: Options) -> Option<Deals> {
+fn permutation_test(
+    variants: &[UsableVariant<'_>],
+    metrics: &mut [MetricFinding],
+    tests: &[Test],
+    options: Options,
+) -> Option<Permutations> {
     let pairs = variants.len().saturating_sub(1);
-    let mut largest: Option<Deals> = None;
+    let mut largest: Option<Permutations> = None;
     for pair in 0..pairs {
         let of_pair: Vec<&Test> = tests.iter().filter(|test| test.pair == pair).collect();
         let is_found = |test: &&Test| metrics[test.metric].differences[pair].p_adjusted.is_some_and(|p| p <= SIGNIFICANCE);
@@ -200,7 +205,7 @@ fn permutation_test(variants: &[UsableVariant<'_>], metrics: &mut [FigureFinding
             of_pair.iter().map(|test| metric_sample(&variants[0], &variants[pair + 1], &metrics[test.metric])).collect();
         let (first, second) = (variants[0].runs.len(), variants[pair + 1].runs.len());
         let result = p_values(&samples, first, first + second, permutations_max(options.permutations, pairs), options.seed);
-        let permutations = Deals {
+        let permutations = Permutations {
             ways: combinations(first, second),
             looked_at: result.permutations,
             p_min: (float(pairs) / result.permutations).min(1.0),
@@ -214,7 +219,7 @@ fn permutation_test(variants: &[UsableVariant<'_>], metrics: &mut [FigureFinding
     largest
 }
 
-fn metric_sample(first: &UsableVariant<'_>, second: &UsableVariant<'_>, metric: &FigureFinding) -> MetricSample {
+fn metric_sample(first: &UsableVariant<'_>, second: &UsableVariant<'_>, metric: &MetricFinding) -> MetricSample {
     let mut values = first.values(&metric.name);
     values.extend(second.values(&metric.name));
     let known: Vec<f64> = values.iter().flatten().copied().collect();

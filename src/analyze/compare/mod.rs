@@ -22,30 +22,34 @@ mod autocorrelation;
 mod checks;
 mod drift;
 mod duplicates;
-pub mod findings;
 pub(crate) mod gate;
 mod metrics;
-pub mod model;
 mod multiplicity;
 mod permutation;
 pub(crate) mod refresh;
+pub(crate) mod results;
+pub(crate) mod runs;
 mod sample;
 mod seconds;
 mod student;
+pub(crate) mod text;
 pub mod values;
 mod welch;
-pub mod words;
+
+pub use crate::compat::paths::compare_findings as findings;
+pub use crate::compat::paths::compare_model as model;
+pub use crate::compat::paths::compare_words as words;
 
 use std::collections::BTreeMap;
 
 pub(crate) use crate::analyze::compare::checks::alerts;
 use crate::analyze::compare::checks::{exclusion_reason, is_usable};
-use crate::analyze::compare::findings::{
-    Basis, CellFinding, CellLatency, ComparisonFindings, DifferenceFinding, FigureFinding, Judgement, LeftOutRun, RunFinding,
-};
 use crate::analyze::compare::metrics::UsableVariant;
-use crate::analyze::compare::model::{CellRuns, FigureName, LatencyPoints, RunFigures};
 use crate::analyze::compare::multiplicity::{can_be_significant, power_penalty};
+use crate::analyze::compare::results::{
+    Basis, ComparisonFindings, DifferenceFinding, Judgement, LeftOutRun, MetricFinding, RunFinding, VariantFinding, VariantLatency,
+};
+use crate::analyze::compare::runs::{LatencyPoints, MetricName, RunMetrics, VariantRuns};
 use crate::analyze::compare::sample::{float, median};
 
 /// The probability that a comparison reports any difference when there is none.
@@ -75,11 +79,11 @@ impl Default for Options {
 
 /// Compares each variant with the first. Without variants or usable runs, it finds nothing and does not fail.
 #[must_use]
-pub fn compare(variants: &[CellRuns], options: Options) -> ComparisonFindings {
+pub fn compare(variants: &[VariantRuns], options: Options) -> ComparisonFindings {
     let mut controls = UsableVariant { name: "", runs: Vec::new() };
     let mut used = Vec::new();
     for variant in variants {
-        let mut runs: Vec<&RunFigures> = variant.runs.iter().filter(|run| is_usable(run)).collect();
+        let mut runs: Vec<&RunMetrics> = variant.runs.iter().filter(|run| is_usable(run)).collect();
         runs.sort_by_key(|run| run.order);
         if variant.is_control {
             controls.runs.extend(runs);
@@ -89,14 +93,14 @@ pub fn compare(variants: &[CellRuns], options: Options) -> ComparisonFindings {
     }
     let basis = if used.len() > 1 && used.iter().all(|variant| variant.runs.len() == 1) { Basis::Seconds } else { Basis::Runs };
     let metrics::TestResults { metrics: mut figures, tests, permutations: deals } = metrics::metrics(&used, basis, options);
-    let findings: Vec<CellFinding> = variants.iter().filter(|variant| !variant.is_control).zip(&used).map(variant_finding).collect();
+    let findings: Vec<VariantFinding> = variants.iter().filter(|variant| !variant.is_control).zip(&used).map(variant_finding).collect();
     let drift = drift::drift(&used, &controls, &mut figures);
     let is_interleaved = is_interleaved(&used);
     let mut warnings = checks::warnings(variants);
     if !is_interleaved && basis == Basis::Runs {
         warnings.push("the variants were not interleaved, so drift of the machine can look like a difference".to_owned());
     }
-    warnings.extend(drift.iter().map(|drift| words::drift(&drift.name, drift.unit, &drift.seen, is_interleaved)));
+    warnings.extend(drift.iter().map(|drift| text::drift(&drift.name, drift.unit, &drift.seen, is_interleaved)));
     let mut found = ComparisonFindings {
         summary: Vec::new(),
         warnings,
@@ -111,7 +115,7 @@ pub fn compare(variants: &[CellRuns], options: Options) -> ComparisonFindings {
         drift,
         figures,
     };
-    found.summary = words::summary(&found);
+    found.summary = text::summary(&found);
     found
 }
 
@@ -140,7 +144,7 @@ fn detectable_by(runs: usize, tests: f64, pairs: usize) -> f64 {
 }
 
 /// The suggested runs per variant, counting the tests that were run or would be with more runs.
-fn suggested_runs(basis: Basis, figures: &[FigureFinding]) -> Option<usize> {
+fn suggested_runs(basis: Basis, figures: &[MetricFinding]) -> Option<usize> {
     let is_tested = |difference: &&DifferenceFinding| {
         matches!(difference.judgement, Judgement::Difference | Judgement::NoDifferenceShown { .. } | Judgement::TooFewRuns { .. })
     };
@@ -167,11 +171,11 @@ fn is_interleaved(used: &[UsableVariant<'_>]) -> bool {
     })
 }
 
-fn variant_finding((variant, used): (&CellRuns, &UsableVariant<'_>)) -> CellFinding {
+fn variant_finding((variant, used): (&VariantRuns, &UsableVariant<'_>)) -> VariantFinding {
     let mut verdicts = BTreeMap::new();
     variant.runs.iter().for_each(|run| *verdicts.entry(run.verdict.word().to_owned()).or_default() += 1);
-    let unused = |run: &RunFigures| Some(LeftOutRun { name: run.name.clone(), verdict: run.verdict, why: exclusion_reason(run)? });
-    CellFinding {
+    let unused = |run: &RunMetrics| Some(LeftOutRun { name: run.name.clone(), verdict: run.verdict, why: exclusion_reason(run)? });
+    VariantFinding {
         name: variant.name.clone(),
         settings: variant.settings.clone(),
         runs: used.runs.len(),
@@ -181,8 +185,8 @@ fn variant_finding((variant, used): (&CellRuns, &UsableVariant<'_>)) -> CellFind
     }
 }
 
-fn runs(variants: &[CellRuns]) -> Vec<RunFinding> {
-    let of_variant = |variant: &CellRuns, run: &RunFigures| RunFinding {
+fn runs(variants: &[VariantRuns]) -> Vec<RunFinding> {
+    let of_variant = |variant: &VariantRuns, run: &RunMetrics| RunFinding {
         order: run.order,
         name: run.name.clone(),
         cell: variant.name.clone(),
@@ -198,8 +202,8 @@ fn runs(variants: &[CellRuns]) -> Vec<RunFinding> {
 }
 
 /// Latency by percentile, over the runs that have it.
-fn latencies(runs: &[&RunFigures]) -> Vec<CellLatency> {
-    let mut by_name: BTreeMap<&FigureName, Vec<&LatencyPoints>> = BTreeMap::new();
+fn latencies(runs: &[&RunMetrics]) -> Vec<VariantLatency> {
+    let mut by_name: BTreeMap<&MetricName, Vec<&LatencyPoints>> = BTreeMap::new();
     for latency in runs.iter().flat_map(|run| &run.latencies) {
         by_name.entry(&latency.name).or_default().push(latency);
     }
@@ -210,7 +214,7 @@ fn latencies(runs: &[&RunFigures]) -> Vec<CellLatency> {
         values.sort_by(f64::total_cmp);
         Some([percentile, median(&values)?, *values.first()?, *values.last()?])
     };
-    let of_name = |(name, of_runs): (&FigureName, Vec<&LatencyPoints>)| CellLatency {
+    let of_name = |(name, of_runs): (&MetricName, Vec<&LatencyPoints>)| VariantLatency {
         name: name.clone(),
         points: of_runs[0].points.iter().filter_map(|(percentile, _)| point(*percentile, &of_runs)).collect(),
     };

@@ -6,10 +6,10 @@
 use std::collections::BTreeMap;
 
 use super::checks::is_usable;
-use super::findings::{CellFigure, ComparisonFindings, DifferenceFinding, FigureFinding, Judgement};
-use super::model::{CellRuns, FigureName, Unit};
+use super::results::{ComparisonFindings, DifferenceFinding, Judgement, MetricFinding, VariantMetric};
+use super::runs::{MetricName, Unit, VariantRuns};
 use super::sample::{float, summary_statistics};
-use super::words;
+use super::text;
 use crate::model::ProducerGroup;
 use crate::plan::Scenario;
 
@@ -137,8 +137,8 @@ pub(crate) fn warnings(schedules: &[Schedule]) -> Vec<String> {
 }
 
 /// Adds the warnings and, if a baseline is too short, the long-run rate. `schedules` are keyed by the SHA-256 of their plans.
-pub(crate) fn annotate(findings: &mut ComparisonFindings, cells: &[CellRuns], schedules: &BTreeMap<String, Schedule>) {
-    let of_runs = |cell: &CellRuns| cell.runs.iter().filter(|run| is_usable(run)).map(|run| schedules.get(&run.plan_sha256)).collect();
+pub(crate) fn annotate(findings: &mut ComparisonFindings, cells: &[VariantRuns], schedules: &BTreeMap<String, Schedule>) {
+    let of_runs = |cell: &VariantRuns| cell.runs.iter().filter(|run| is_usable(run)).map(|run| schedules.get(&run.plan_sha256)).collect();
     let variants: Vec<Vec<Option<&Schedule>>> = cells.iter().filter(|cell| !cell.is_control).map(of_runs).collect();
     let mut used: Vec<Schedule> = variants.iter().flatten().flatten().copied().cloned().collect();
     used.dedup();
@@ -154,17 +154,17 @@ pub(crate) fn annotate(findings: &mut ComparisonFindings, cells: &[CellRuns], sc
     }
     let metric = long_run_metric(findings, &variants);
     findings.figures.push(metric);
-    findings.summary = words::summary(findings);
+    findings.summary = text::summary(findings);
 }
 
 /// The rate is calculated, so it has no confidence interval and is not tested.
-fn long_run_metric(findings: &ComparisonFindings, variants: &[Vec<Option<&Schedule>>]) -> FigureFinding {
+fn long_run_metric(findings: &ComparisonFindings, variants: &[Vec<Option<&Schedule>>]) -> MetricFinding {
     let of_variant = |runs: &Vec<Option<&Schedule>>| {
         let rates: Vec<f64> = runs.iter().flatten().filter_map(|schedule| schedule.long_run_rate()).collect();
         let unknown = runs.len() - rates.len();
-        CellFigure { interval: None, ..summary_statistics(rates, unknown, Unit::PerSecond) }
+        VariantMetric { interval: None, ..summary_statistics(rates, unknown, Unit::PerSecond) }
     };
-    let cells: Vec<CellFigure> = variants.iter().map(of_variant).collect();
+    let cells: Vec<VariantMetric> = variants.iter().map(of_variant).collect();
     let differences = findings.cells.iter().zip(&cells).skip(1).map(|(variant, rate)| DifferenceFinding {
         cell: variant.name.clone(),
         basis: findings.basis,
@@ -175,8 +175,8 @@ fn long_run_metric(findings: &ComparisonFindings, variants: &[Vec<Option<&Schedu
         p_permutation: None,
         judgement: Judgement::NotMeasured,
     });
-    FigureFinding {
-        name: FigureName { metric: LONG_RUN_RATE.to_owned(), group: None, window: "run".to_owned() },
+    MetricFinding {
+        name: MetricName { metric: LONG_RUN_RATE.to_owned(), group: None, window: "run".to_owned() },
         also: Vec::new(),
         unit: Unit::PerSecond,
         is_main: false,
@@ -188,6 +188,6 @@ fn long_run_metric(findings: &ComparisonFindings, variants: &[Vec<Option<&Schedu
 }
 
 /// Whether `metric` is a measured Metadata rate that the long-run rate replaces in reports.
-pub(crate) fn is_superseded(findings: &ComparisonFindings, metric: &FigureFinding) -> bool {
+pub(crate) fn is_superseded(findings: &ComparisonFindings, metric: &MetricFinding) -> bool {
     WINDOW_RATES.contains(&metric.name.metric.as_str()) && findings.metric(LONG_RUN_RATE, "run").is_some()
 }

@@ -1,7 +1,7 @@
 //! Descriptive statistics and confidence intervals for one metric in one variant.
 
 use crate::analyze::compare::SIGNIFICANCE;
-use crate::analyze::compare::findings::{CellFigure, Interval, Middle};
+use crate::analyze::compare::results::{Interval, Statistic, VariantMetric};
 use crate::analyze::compare::student::two_sided_quantile;
 use crate::model::Unit;
 
@@ -33,7 +33,7 @@ impl Sample {
     /// The mean cannot lie below `lower_limit`, so cutting the interval off there leaves its coverage unchanged.
     fn interval(&self, lower_limit: f64) -> Option<Interval> {
         let half = two_sided_quantile(SIGNIFICANCE, self.count - 1.0) * (self.variance / self.count).sqrt();
-        half.is_finite().then_some(Interval { of: Middle::Mean, low: (self.mean - half).max(lower_limit), high: self.mean + half })
+        half.is_finite().then_some(Interval { of: Statistic::Mean, low: (self.mean - half).max(lower_limit), high: self.mean + half })
     }
 }
 
@@ -45,13 +45,13 @@ pub(super) fn variance_floor(unit: Unit, mean: f64) -> f64 {
 }
 
 /// Summarises one variant's values.
-pub(super) fn summary_statistics(values: Vec<f64>, unknown: usize, unit: Unit) -> CellFigure {
-    let Some(sample) = Sample::of(&values, unit) else { return CellFigure { unknown, ..CellFigure::default() } };
+pub(super) fn summary_statistics(values: Vec<f64>, unknown: usize, unit: Unit) -> VariantMetric {
+    let Some(sample) = Sample::of(&values, unit) else { return VariantMetric { unknown, ..VariantMetric::default() } };
     let mut sorted = values.clone();
     sorted.sort_by(f64::total_cmp);
     // Only a time relative to another event can be negative.
     let lower_limit = if sorted[0] < 0.0 { f64::NEG_INFINITY } else { 0.0 };
-    CellFigure {
+    VariantMetric {
         runs: values.len(),
         unknown,
         median: median(&sorted),
@@ -95,7 +95,7 @@ fn median_interval(sorted: &[f64]) -> Option<Interval> {
         ranks += 1;
     }
     let low = *sorted.get(ranks.checked_sub(1)?)?;
-    Some(Interval { of: Middle::Median, low, high: *sorted.get(sorted.len() - ranks)? })
+    Some(Interval { of: Statistic::Median, low, high: *sorted.get(sorted.len() - ranks)? })
 }
 
 /// Converts a count of runs or metrics.
@@ -115,14 +115,14 @@ mod tests {
         assert_eq!(interval(&[5.0]), None);
         let (of, low, high) = interval(&[11.0, 12.0, 13.0]).unwrap();
         // t = 9.925 with two degrees of freedom, standard error 1 / sqrt(3).
-        assert!(of == Middle::Mean && (low - 6.270).abs() < 1e-3 && (high - 17.730).abs() < 1e-3, "{low} {high}");
+        assert!(of == Statistic::Mean && (low - 6.270).abs() < 1e-3 && (high - 17.730).abs() < 1e-3, "{low} {high}");
         // With eight values, the extremes contain the median in 127 of 128 cases. With eleven, the next pair inwards would reach only 98.8
         // %.
-        assert_eq!(interval(&[8.0, 1.0, 2.0, 3.0, 7.0, 4.0, 5.0, 6.0]), Some((Middle::Median, 1.0, 8.0)));
+        assert_eq!(interval(&[8.0, 1.0, 2.0, 3.0, 7.0, 4.0, 5.0, 6.0]), Some((Statistic::Median, 1.0, 8.0)));
         let eleven: Vec<f64> = (1..=11).map(f64::from).collect();
-        assert_eq!(interval(&eleven), Some((Middle::Median, 1.0, 11.0)));
+        assert_eq!(interval(&eleven), Some((Statistic::Median, 1.0, 11.0)));
         let twenty: Vec<f64> = (1..=20).map(f64::from).collect();
-        assert_eq!(interval(&twenty), Some((Middle::Median, 4.0, 17.0)));
+        assert_eq!(interval(&twenty), Some((Statistic::Median, 4.0, 17.0)));
     }
 
     #[test]

@@ -4,7 +4,7 @@
 //! This measures only the variation within a run. Two runs with the same setting differ by more, so no result is attributed to a setting.
 
 use crate::analyze::compare::autocorrelation::{Observation, inflation};
-use crate::analyze::compare::model::RunSeries;
+use crate::analyze::compare::runs::RunSeries;
 use crate::analyze::compare::sample::{Sample, mean};
 use crate::analyze::compare::welch::Welch;
 
@@ -43,11 +43,11 @@ fn batches(seconds: &[f64]) -> Vec<f64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::analyze::compare::model::FigureName;
+    use crate::analyze::compare::runs::MetricName;
     use crate::model::Unit;
 
     fn series(seconds: Vec<f64>) -> RunSeries {
-        let name = FigureName { metric: "latency.p99".to_owned(), group: None, window: "baseline".to_owned() };
+        let name = MetricName { metric: "latency.p99".to_owned(), group: None, window: "baseline".to_owned() };
         RunSeries { name, unit: Unit::Ms, seconds }
     }
 

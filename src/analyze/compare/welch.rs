@@ -2,7 +2,7 @@
 
 use crate::analyze::compare::SIGNIFICANCE;
 use crate::analyze::compare::autocorrelation::{Inflation, Observation, inflation};
-use crate::analyze::compare::findings::{Interval, Middle};
+use crate::analyze::compare::results::{Interval, Statistic};
 use crate::analyze::compare::sample::Sample;
 use crate::analyze::compare::student::{detectable, two_sided_p, two_sided_quantile};
 
@@ -50,7 +50,7 @@ impl Welch {
     /// The confidence interval of the difference.
     pub(super) fn interval(&self) -> Option<Interval> {
         let half = two_sided_quantile(SIGNIFICANCE, self.degrees) * self.standard_error;
-        half.is_finite().then_some(Interval { of: Middle::Difference, low: self.difference - half, high: self.difference + half })
+        half.is_finite().then_some(Interval { of: Statistic::Difference, low: self.difference - half, high: self.difference + half })
     }
 
     /// The true difference that a test at this significance level detects with 95 % power.

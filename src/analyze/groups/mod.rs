@@ -22,7 +22,7 @@ use super::window::{SECOND_US, StepWindow, step_windows};
 use super::{ABOVE_BASELINE_US, Analysis};
 use crate::model::{GroupSpec, Window};
 use crate::record::course::Effect;
-use crate::record::fact::{Fact, Stamped};
+use crate::record::event::{Event, TimedEvent};
 use crate::record::files::millis;
 use crate::record::groups::{Anomaly, GroupEvent, Pause, ProcessState, TransactionCounts};
 use crate::record::step::DeclaredStep;
@@ -51,8 +51,8 @@ impl CauseOrigin {
 }
 
 impl Groups {
-    pub(super) fn fold(&mut self, stamped: &Stamped) {
-        let Fact::ConsumerGroup(fact) = &stamped.fact else { return };
+    pub(super) fn fold(&mut self, stamped: &TimedEvent) {
+        let Event::ConsumerGroup(fact) = &stamped.fact else { return };
         match fact.event.clone() {
             GroupEvent::Transactions(counts) => _ = self.transactions.insert(fact.group.clone(), counts),
             event => self.timelines.entry(fact.group.clone()).or_default().fold(stamped.time_us, event),

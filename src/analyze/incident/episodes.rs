@@ -5,7 +5,7 @@ use crate::analyze::window::{SECOND_US, StepWindow};
 use crate::ids::BrokerId;
 use crate::record::course::{Effect, NodeEffect, Subject};
 use crate::record::detected::Detected;
-use crate::record::fact::RunStarted;
+use crate::record::event::RunStarted;
 use crate::record::step::{DeclaredStep, StepLedger, StepRecord};
 
 /// Node faults of one kind that follow each other within this time are one fault.

@@ -23,8 +23,8 @@ use self::advice::AdviceContext;
 use self::attribution::{Attribution, BACKLOG_US, OutageShare};
 use self::model::{Cause, CauseSegment, GroupImpact, Incident, Overlap};
 use crate::analyze::Analysis;
-use crate::analyze::layers::findings::LayerFinding;
 use crate::analyze::layers::path::{self, Origin, OutageExplainer, Reason, Why};
+use crate::analyze::layers::results::LayerFinding;
 use crate::analyze::layers::stuck::StuckBatch;
 use crate::analyze::layers::text::{because, seconds};
 use crate::analyze::outage::Pair;
@@ -32,7 +32,7 @@ use crate::analyze::summary::capitalize;
 use crate::record::apps::{app_of_reader, owner_of};
 use crate::record::course::Effect;
 use crate::record::files::millis;
-use crate::record::layer::Layer;
+use crate::record::layer_events::Layer;
 
 /// A client that already requests metadata because of errors gets the new leader within this time.
 const PROMPT_REFRESH_MS: i64 = 2_000;

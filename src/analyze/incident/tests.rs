@@ -2,7 +2,7 @@
 
 use super::model::{Cause, Incident};
 use crate::analyze::Analysis;
-use crate::record::fact::AuditCounts;
+use crate::record::event::AuditCounts;
 use crate::record::sample::layers::{PartitionSpec, fenced, stopping};
 use crate::record::sample::scenarios::{STEADY, cluster, killed};
 use crate::record::sample::{Pair, Sample};

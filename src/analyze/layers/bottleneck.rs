@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use super::findings::{Held, LayerFinding, LayerSpread, SegmentFinding, StageFinding, Waterfall};
 use super::log::{ChangeKind, PartitionChange};
 use super::order::TightBounds;
 use super::path::OutageSegment;
+use super::results::{Bottleneck, LayerFinding, LayerSpread, SegmentFinding, StageFinding, Waterfall};
 use super::scan::{self, LateLayer};
 use super::stages::{self, LayerStage, LayerStages};
 use super::step::{ExplainedWait, LayerStep};
@@ -16,7 +16,7 @@ use super::{Layers, remarks, text};
 use crate::analyze::spread::Spread;
 use crate::ids::BrokerId;
 use crate::record::files::millis;
-use crate::record::layer::Layer;
+use crate::record::layer_events::Layer;
 
 /// The most unfinished waits that are sampled to find where most of them are stuck.
 const STUCK_WAITS_MAX: usize = 64;
@@ -63,8 +63,8 @@ pub(crate) fn finding(layers: &Layers, step: &LayerStep<'_>) -> LayerFinding {
 }
 
 /// Where most of the waits that never ended are stuck.
-fn stuck(layers: &Layers, step: &LayerStep<'_>) -> Option<Held> {
-    let mut by_location: BTreeMap<(Layer, Option<BrokerId>, u32), (usize, Held)> = BTreeMap::new();
+fn stuck(layers: &Layers, step: &LayerStep<'_>) -> Option<Bottleneck> {
+    let mut by_location: BTreeMap<(Layer, Option<BrokerId>, u32), (usize, Bottleneck)> = BTreeMap::new();
     let unended = step.waits.partition_point(|wait| wait.until_us.is_some())..step.waits.len();
     for at in unended.clone().step_by(unended.len().div_ceil(STUCK_WAITS_MAX).max(1)) {
         let Some(path) = step.path(layers, at) else { continue };
@@ -80,7 +80,7 @@ fn stuck(layers: &Layers, step: &LayerStep<'_>) -> Option<Held> {
 }
 
 /// The layer in which a wait spent most of its time, if that was unusually long.
-fn of_path(layers: &Layers, step: &LayerStep<'_>, path: &ExplainedWait) -> Option<Held> {
+fn of_path(layers: &Layers, step: &LayerStep<'_>, path: &ExplainedWait) -> Option<Bottleneck> {
     let mut by_key: BTreeMap<(Layer, Option<BrokerId>), Vec<&OutageSegment>> = BTreeMap::new();
     for segment in &path.segments {
         by_key.entry((segment.reason.layer, segment.reason.node)).or_default().push(segment);
@@ -93,10 +93,10 @@ fn of_path(layers: &Layers, step: &LayerStep<'_>, path: &ExplainedWait) -> Optio
 }
 
 /// `segment` is the longest of `parts`, which share its layer and node.
-fn bottleneck_in(layers: &Layers, path: &ExplainedWait, segment: &OutageSegment, parts: &[&OutageSegment], is_stuck: bool) -> Held {
+fn bottleneck_in(layers: &Layers, path: &ExplainedWait, segment: &OutageSegment, parts: &[&OutageSegment], is_stuck: bool) -> Bottleneck {
     let for_us = parts.iter().map(|segment| segment.for_us()).sum();
     let of_us = path.segments.iter().map(OutageSegment::for_us).sum();
-    Held {
+    Bottleneck {
         layer: segment.reason.layer,
         node: segment.reason.node.map(|node| node.0),
         group: group_of(layers, path, segment),
@@ -109,8 +109,8 @@ fn bottleneck_in(layers: &Layers, path: &ExplainedWait, segment: &OutageSegment,
     }
 }
 
-fn of_late(layers: &Layers, step: &LayerStep<'_>, late: &LateLayer<'_>) -> Held {
-    Held {
+fn of_late(layers: &Layers, step: &LayerStep<'_>, late: &LateLayer<'_>) -> Bottleneck {
+    Bottleneck {
         layer: late.layer,
         node: late.node.map(|node| node.0),
         group: late.group.map(|group| layers.index.group_name(group).to_owned()),

@@ -6,8 +6,8 @@ use super::index::{Index, NodeSet, PartitionKey, Quota};
 use super::log::{ChangeKind, KEPT_MAX, PartitionChange};
 use super::order::TimeBounds;
 use crate::ids::{BrokerId, LeaderEpoch};
-use crate::record::fact::{Fact, Stamped};
-use crate::record::layer::BrokerShows;
+use crate::record::event::{Event, TimedEvent};
+use crate::record::layer_events::BrokerReport;
 
 /// A partition's state in a broker's Metadata response.
 #[derive(Clone, Copy, Debug)]
@@ -65,18 +65,18 @@ pub(crate) struct BrokerCaches {
 }
 
 impl BrokerCaches {
-    pub(crate) fn fold(&mut self, stamped: &Stamped, index: &mut Index) {
+    pub(crate) fn fold(&mut self, stamped: &TimedEvent, index: &mut Index) {
         match &stamped.fact {
-            Fact::BrokerShows { node, not_before_us, shows } => {
+            Event::BrokerShows { node, not_before_us, shows } => {
                 self.record_silence(*node, stamped.time_us, shows);
-                if let BrokerShows::Topic { topic, topic_id, .. } = shows
+                if let BrokerReport::Topic { topic, topic_id, .. } = shows
                     && self.quota.take()
                 {
                     let topic_id = topic_id.as_ref().map(|id| index.topic_ids.intern(id));
                     let cached = (TimeBounds { not_before_us: *not_before_us, time_us: stamped.time_us }, topic_id);
                     self.topics.entry(index.topics.intern(topic)).or_default().entry(*node).or_default().push(cached);
                 }
-                let BrokerShows::Partition { topic, topic_id, partition, leader, leader_epoch, isr, .. } = shows else { return };
+                let BrokerReport::Partition { topic, topic_id, partition, leader, leader_epoch, isr, .. } = shows else { return };
                 if !self.quota.take() {
                     return;
                 }
@@ -89,7 +89,7 @@ impl BrokerCaches {
                 };
                 self.cached.entry(index.part(topic, *partition)).or_default().entry(*node).or_default().push(cached);
             }
-            Fact::Servable { node, topic, partition, leader_epoch, not_before_us, error, .. } if self.quota.take() => {
+            Event::Servable { node, topic, partition, leader_epoch, not_before_us, error, .. } if self.quota.take() => {
                 let bounds = TimeBounds { not_before_us: *not_before_us, time_us: stamped.time_us };
                 let part = index.part(topic, *partition);
                 let topic_id = self.of(*node, part).last().and_then(|cached| cached.topic_id);
@@ -160,9 +160,9 @@ impl BrokerCaches {
         Some((*time_us, why.as_deref()?))
     }
 
-    fn record_silence(&mut self, broker: BrokerId, time_us: i64, shows: &BrokerShows) {
+    fn record_silence(&mut self, broker: BrokerId, time_us: i64, shows: &BrokerReport) {
         let why = match shows {
-            BrokerShows::Nothing { why } => Some(why.clone()),
+            BrokerReport::Nothing { why } => Some(why.clone()),
             _ => None,
         };
         let silence = self.silence.entry(broker).or_default();
@@ -200,7 +200,7 @@ mod tests {
     use crate::analyze::layers::log::MetadataLog;
     use crate::analyze::layers::log::tests::log;
     use crate::ids::TopicId;
-    use crate::record::layer::ControllerChange;
+    use crate::record::layer_events::ControllerChange;
     use crate::record::sample::Sample;
     use crate::record::sample::layers::PartitionSpec as Partition;
 
@@ -283,7 +283,7 @@ mod tests {
 
     #[test]
     fn a_broker_is_silent_until_it_responds_again() {
-        let silent = |stream: Sample| stream.shows(2, BrokerShows::Nothing { why: "timed out".to_owned() }, 9_100);
+        let silent = |stream: Sample| stream.shows(2, BrokerReport::Nothing { why: "timed out".to_owned() }, 9_100);
         let (caches, _) = folded(&silent(moved()));
         assert_eq!(caches.silent(BrokerId(2), i64::MAX), Some((9_100_000, "timed out")));
         let (caches, _) = folded(&silent(moved()).shows_partition(2, Partition(0, 3, 5, &[1, 3]), 9_900));

@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 use super::index::{ByProducer, Index, Interner, PartitionKey, ProducerKey, Quota};
 use super::log::{ChangeKind, PartitionChange};
 use crate::ids::{BrokerId, LeaderEpoch};
-use crate::record::fact::{AuditPair, Fact, Stamped};
+use crate::record::event::{AuditPair, Event, TimedEvent};
 use crate::sorted_map::reserve_one;
 
 /// The most observations that are kept. Further ones are only counted.
@@ -149,18 +149,18 @@ pub(crate) struct ClientHistory {
 }
 
 impl ClientHistory {
-    pub(crate) fn fold(&mut self, stamped: &Stamped, index: &mut Index) {
+    pub(crate) fn fold(&mut self, stamped: &TimedEvent, index: &mut Index) {
         let time_us = stamped.time_us;
         match &stamped.fact {
-            Fact::StepRequested { .. } => self.has_begun = true,
-            Fact::PartitionCount { group, producer, topic, topic_id, to, node, reason, .. } if self.quota.take() => {
+            Event::StepRequested { .. } => self.has_begun = true,
+            Event::PartitionCount { group, producer, topic, topic_id, to, node, reason, .. } if self.quota.take() => {
                 let producer_key = index.producer_key(group, *producer);
                 let topic_id = topic_id.as_ref().map(|id| index.topic_ids.intern(id));
                 let reason = reason.as_ref().map(|reason| index.reason(reason));
                 let count = CachedCount { time_us, producer_key, topic_id, to: *to, node: *node, reason };
                 self.counts.entry(index.topics.intern(topic)).or_default().push(count);
             }
-            Fact::LeaderSeen { group, producer, topic, partition, topic_id, to, epoch, node, update_version, .. } => {
+            Event::LeaderSeen { group, producer, topic, partition, topic_id, to, epoch, node, update_version, .. } => {
                 let producer_key = index.producer_key(group, *producer);
                 self.reporting.insert(producer_key);
                 if (self.has_begun || time_us >= 0) && self.quota.take() {
@@ -170,9 +170,9 @@ impl ClientHistory {
                     self.parts.entry(index.part(topic, *partition)).or_default().seen.push(producer_key, seen);
                 }
             }
-            Fact::MetadataRequest { outcome, .. } if !self.has_begun && outcome == "updated" => {}
-            Fact::RouteChanged { .. } | Fact::DeliveredAfterChange { .. } | Fact::PartitionFirstUsed { .. } if !self.has_begun => {}
-            Fact::MetadataRequest { group, producer, reason, round_trip_us, node, update_version, outcome, .. } if self.quota.take() => {
+            Event::MetadataRequest { outcome, .. } if !self.has_begun && outcome == "updated" => {}
+            Event::RouteChanged { .. } | Event::DeliveredAfterChange { .. } | Event::PartitionFirstUsed { .. } if !self.has_begun => {}
+            Event::MetadataRequest { group, producer, reason, round_trip_us, node, update_version, outcome, .. } if self.quota.take() => {
                 let producer_key = index.producer_key(group, *producer);
                 let sent_us = time_us - i64::try_from(*round_trip_us).unwrap_or(0);
                 let reason = index.reason(reason);
@@ -183,7 +183,7 @@ impl ClientHistory {
                     CompletedRequest { time_us, sent_us, node: *node, reason, version, is_applied },
                 );
             }
-            Fact::Disconnected { group, producer, node, cause, in_flight, not_ready_us, .. } if self.quota.take() => {
+            Event::Disconnected { group, producer, node, cause, in_flight, not_ready_us, .. } if self.quota.take() => {
                 let producer_key = index.producer_key(group, *producer);
                 if let Some(not_ready_us) = not_ready_us {
                     let began_us = time_us - i64::try_from(*not_ready_us).unwrap_or(0);
@@ -198,7 +198,7 @@ impl ClientHistory {
                     );
                 }
             }
-            Fact::AuditPair(pair) => self.fold_audit(pair, index),
+            Event::AuditPair(pair) => self.fold_audit(pair, index),
             _ => self.fold_of_part(stamped, index),
         }
     }
@@ -213,17 +213,17 @@ impl ClientHistory {
         }
     }
 
-    fn fold_of_part(&mut self, stamped: &Stamped, index: &mut Index) {
+    fn fold_of_part(&mut self, stamped: &TimedEvent, index: &mut Index) {
         let time_us = stamped.time_us;
         let (group, producer, topic, partition, node, due_us) = match &stamped.fact {
-            Fact::RouteChanged { group, producer, topic, partition, to, .. } => (group, producer, topic, partition, Some(*to), time_us),
-            Fact::BatchError { group, producer, topic, partition, node, code, .. } if *code != NETWORK_EXCEPTION => {
+            Event::RouteChanged { group, producer, topic, partition, to, .. } => (group, producer, topic, partition, Some(*to), time_us),
+            Event::BatchError { group, producer, topic, partition, node, code, .. } if *code != NETWORK_EXCEPTION => {
                 (group, producer, topic, partition, Some(*node), time_us)
             }
-            Fact::DeliveredAfterChange { group, producer, topic, partition, node, due_us } => {
+            Event::DeliveredAfterChange { group, producer, topic, partition, node, due_us } => {
                 (group, producer, topic, partition, *node, *due_us)
             }
-            Fact::PartitionFirstUsed { group, producer, topic, partition, due_us } => (group, producer, topic, partition, None, *due_us),
+            Event::PartitionFirstUsed { group, producer, topic, partition, due_us } => (group, producer, topic, partition, None, *due_us),
             _ => return,
         };
         if !self.quota.take() {
@@ -232,8 +232,8 @@ impl ClientHistory {
         let at = FirstAck { time_us, producer_key: index.producer_key(group, *producer), node, due_us };
         let of_part = self.parts.entry(index.part(topic, *partition)).or_default();
         match &stamped.fact {
-            Fact::RouteChanged { to, .. } => of_part.routed.push(at.producer_key, (time_us, *to)),
-            Fact::BatchError { node, code, .. } => {
+            Event::RouteChanged { to, .. } => of_part.routed.push(at.producer_key, (time_us, *to)),
+            Event::BatchError { node, code, .. } => {
                 let errors = of_part.errors.entry(at.producer_key).or_insert_with(|| Vec::with_capacity(1));
                 errors.insert(errors.partition_point(|error| error.time_us <= time_us), BatchError { time_us, node: *node, code: *code });
             }

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::findings::ProbeFinding;
+use super::results::ProbeFinding;
 use crate::analyze::requesters::add_all;
-use crate::record::layer::ProbeSecond;
+use crate::record::layer_events::ProbeSecond;
 
 /// CPU time summed over seconds. Unknown if any second's is.
 #[derive(Clone, Copy, Debug, Default)]
@@ -75,7 +75,7 @@ impl Cpu {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::fact::Fact;
+    use crate::record::event::Event;
     use crate::record::sample::Sample;
 
     #[test]
@@ -84,7 +84,7 @@ mod tests {
         let mut cost = ProbeCost::default();
         assert_eq!(cost.finding(), None);
         for stamped in &stream.facts {
-            if let Fact::ProbeSecond(second) = &stamped.fact {
+            if let Event::ProbeSecond(second) = &stamped.fact {
                 cost.fold(second);
             }
         }

@@ -6,8 +6,8 @@ use std::ops::Range;
 use super::index::{Index, PartitionKey};
 use crate::analyze::window::SECOND_US;
 use crate::ids::BrokerId;
-use crate::record::broker::BrokerSecond;
-use crate::record::layer::BrokerShows;
+use crate::record::broker_second::BrokerSecond;
+use crate::record::layer_events::BrokerReport;
 
 /// The probes report a silent broker at most this long after its last response.
 const REPORTED_WITHIN_US: i64 = 2 * SECOND_US;
@@ -40,17 +40,17 @@ pub(crate) struct Health {
 }
 
 impl Health {
-    pub(super) fn responded(&mut self, id: BrokerId, not_before_us: Option<i64>, time_us: i64, shows: &BrokerShows, index: &mut Index) {
+    pub(super) fn responded(&mut self, id: BrokerId, not_before_us: Option<i64>, time_us: i64, shows: &BrokerReport, index: &mut Index) {
         let node = self.nodes.entry(id).or_default();
-        match (node.silent.last_mut().filter(|last| last.end == i64::MAX), matches!(shows, BrokerShows::Nothing { .. })) {
+        match (node.silent.last_mut().filter(|last| last.end == i64::MAX), matches!(shows, BrokerReport::Nothing { .. })) {
             (None, true) => node.silent.push(not_before_us.unwrap_or(time_us).max(time_us - REPORTED_WITHIN_US)..i64::MAX),
             (Some(open), false) => open.end = time_us,
             _ => {}
         }
         match shows {
-            BrokerShows::Brokers { brokers } => node.lists.clone_from(brokers),
+            BrokerReport::Brokers { brokers } => node.lists.clone_from(brokers),
             // The replicas of a fenced broker are offline too, but such a broker is not listed.
-            BrokerShows::Partition { topic, partition, offline, .. } if offline.contains(&id) && node.lists.contains(&id) => {
+            BrokerReport::Partition { topic, partition, offline, .. } if offline.contains(&id) && node.lists.contains(&id) => {
                 self.offline.entry(index.part(topic, *partition)).or_default().entry(id).or_insert(time_us);
             }
             _ => {}

@@ -6,7 +6,7 @@ use std::ops::Range;
 use super::index::Quota;
 use super::path::Why;
 use crate::analyze::window::SECOND_US;
-use crate::record::apps::{AppEvent, AppFact, ProcessState, app_of_reader, owner_of};
+use crate::record::apps::{AppEnvelope, AppEvent, ProcessState, app_of_reader, owner_of};
 
 /// A client that was interrupted retries, or fetches its offsets, within this time.
 const RESUMES_WITHIN_US: i64 = 1_300_000;
@@ -26,7 +26,7 @@ pub(super) struct Interruptions {
 }
 
 impl Interruptions {
-    pub(super) fn fold(&mut self, time_us: i64, AppFact { app, event }: &AppFact) {
+    pub(super) fn fold(&mut self, time_us: i64, AppEnvelope { app, event }: &AppEnvelope) {
         let app = self.apps.entry(app.clone()).or_default();
         match event {
             AppEvent::Acks { acks } => _ = app.acks.insert(*acks),

@@ -11,7 +11,7 @@ use super::order::TimeBounds;
 use crate::analyze::settings::MIN_ISR;
 use crate::analyze::window::SECOND_US;
 use crate::ids::{BrokerId, LeaderEpoch, TopicName};
-use crate::record::layer::{BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState};
+use crate::record::layer_events::{BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState};
 
 /// The most changes and events that are kept. Further ones are only counted.
 pub(super) const KEPT_MAX: usize = 500_000;

@@ -7,8 +7,8 @@ use super::index::{Index, PartitionKey, Quota};
 use super::log::KEPT_MAX;
 use crate::analyze::window::{OPEN_SECONDS, SECOND_US};
 use crate::ids::BrokerId;
-use crate::record::broker::BrokerSecond;
-use crate::record::fact::GroupSecond;
+use crate::record::broker_second::BrokerSecond;
+use crate::record::event::GroupSecond;
 
 /// A sample can reflect the state up to this long after its timestamp.
 const SAMPLE_TAKES_US: i64 = 300_000;
@@ -110,7 +110,7 @@ impl LogEnds {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::broker::{Led, LogEnd};
+    use crate::record::broker_second::{LedPartitions, LogEnd};
 
     /// The second, log end offset and high watermark.
     type Row = (i64, i64, Option<i64>);
@@ -123,7 +123,7 @@ mod tests {
         let mut index = Index::default();
         for (second, end, high_watermark) in rows {
             let probed = vec![LogEnd::sample(0, *high_watermark, Some(*end))];
-            let led = Some(Led { leaders: 1, under_replicated: 0, probed });
+            let led = Some(LedPartitions { leaders: 1, under_replicated: 0, probed });
             let seen = BrokerSecond { second: *second, node: BrokerId(3), state: None, usage: None, led };
             ends.fold(&seen, &mut index);
         }

@@ -15,7 +15,6 @@ mod bottleneck;
 mod caches;
 mod clients;
 mod cost;
-pub mod findings;
 mod health;
 mod index;
 mod interruptions;
@@ -26,19 +25,22 @@ mod order;
 pub(crate) mod path;
 mod quorum;
 mod remarks;
+pub(crate) mod results;
 mod scan;
 mod stages;
 mod step;
 pub(crate) mod stuck;
 pub(crate) mod text;
 
+pub use crate::compat::paths::layers_findings as findings;
+
 use crate::analyze::outage::{GroupBasis, OutageIntervals, StepOutage};
 use crate::analyze::window::StepWindow;
 use crate::ids::{BrokerId, PartitionIndex, TopicName};
-use crate::record::fact::{Fact, Stamped};
-use crate::record::layer::ControllerChange;
+use crate::record::event::{Event, TimedEvent};
+use crate::record::layer_events::ControllerChange;
 use crate::record::step::StepLedger;
-use findings::{LayerFinding, ProbeFinding};
+use results::{LayerFinding, ProbeFinding};
 
 /// While records wait, a layer is a bottleneck if it takes longer than this plus [`BOTTLENECK_BASELINES`]. Outages begin at half of this.
 const BOTTLENECK_US: i64 = 1_000_000;
@@ -88,10 +90,10 @@ pub(crate) struct LayerContext<'a> {
 }
 
 impl Layers {
-    pub(crate) fn fold(&mut self, stamped: &Stamped, steps: &StepLedger) {
+    pub(crate) fn fold(&mut self, stamped: &TimedEvent, steps: &StepLedger) {
         match &stamped.fact {
-            Fact::ControllerImage(image) => self.log.image(stamped.time_us, image, &mut self.index),
-            Fact::ControllerRecord(record) => {
+            Event::ControllerImage(image) => self.log.image(stamped.time_us, image, &mut self.index),
+            Event::ControllerRecord(record) => {
                 // Only in ZooKeeper mode is a broker in service as soon as it registers.
                 if let ControllerChange::BrokerChanged(state) | ControllerChange::BrokerRegistered(state) = &record.change
                     && !state.is_fenced
@@ -101,31 +103,31 @@ impl Layers {
                 }
                 self.log.record(stamped.time_us, record, &mut self.index);
             }
-            Fact::ControllerTruncated { end_offset, .. } => self.log.truncated(*end_offset),
-            Fact::ControllerCommitted { .. } | Fact::ControllerFollowed { .. } | Fact::NodeFetched { .. } => self.quorum.fold(stamped),
-            Fact::BrokerShows { node, not_before_us, shows } => {
+            Event::ControllerTruncated { end_offset, .. } => self.log.truncated(*end_offset),
+            Event::ControllerCommitted { .. } | Event::ControllerFollowed { .. } | Event::NodeFetched { .. } => self.quorum.fold(stamped),
+            Event::BrokerShows { node, not_before_us, shows } => {
                 self.health.responded(*node, *not_before_us, stamped.time_us, shows, &mut self.index);
                 if self.infers_log {
                     self.log.infer(*node, stamped.time_us, shows, &self.health, &mut self.index);
                 }
                 self.caches.fold(stamped, &mut self.index);
             }
-            Fact::Servable { .. } => self.caches.fold(stamped, &mut self.index),
-            Fact::Broker(seen) => {
+            Event::Servable { .. } => self.caches.fold(stamped, &mut self.index),
+            Event::Broker(seen) => {
                 self.nodes.fold(stamped, steps);
                 self.health.sampled(seen);
                 self.ends.fold(seen, &mut self.index);
             }
-            Fact::StepRequested { .. } => {
+            Event::StepRequested { .. } => {
                 self.nodes.fold(stamped, steps);
                 self.clients.fold(stamped, &mut self.index);
             }
-            Fact::RunStarted(run) => {
+            Event::RunStarted(run) => {
                 run.groups.iter().for_each(|group| _ = self.index.groups.intern(&group.name));
             }
-            Fact::App(fact) => self.interruptions.fold(stamped.time_us, fact),
-            Fact::Second(second) => self.ends.fold_clients(second),
-            Fact::ProbeSecond(second) => self.cost.fold(second),
+            Event::App(fact) => self.interruptions.fold(stamped.time_us, fact),
+            Event::Second(second) => self.ends.fold_clients(second),
+            Event::ProbeSecond(second) => self.cost.fold(second),
             _ => self.clients.fold(stamped, &mut self.index),
         }
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use crate::analyze::window::SECOND_US;
 use crate::ids::BrokerId;
 use crate::record::course::NodeEffect;
-use crate::record::fact::{Fact, Stamped};
+use crate::record::event::{Event, TimedEvent};
 use crate::record::step::StepLedger;
 
 /// A started or unpaused node is assumed to have caught up after this time, even without an unfencing record.
@@ -32,9 +32,9 @@ pub(crate) struct NodeStates {
 }
 
 impl NodeStates {
-    pub(crate) fn fold(&mut self, stamped: &Stamped, steps: &StepLedger) {
+    pub(crate) fn fold(&mut self, stamped: &TimedEvent, steps: &StepLedger) {
         match &stamped.fact {
-            Fact::StepRequested { step, nodes, .. } => {
+            Event::StepRequested { step, nodes, .. } => {
                 let is_up = match steps.find(*step).map_or(NodeEffect::Unchanged, |step| step.effect.on_nodes()) {
                     NodeEffect::Exited | NodeEffect::Paused | NodeEffect::Disconnected => false,
                     NodeEffect::Running | NodeEffect::Connected => true,
@@ -42,7 +42,7 @@ impl NodeStates {
                 };
                 nodes.iter().for_each(|node| self.change(*node, StateChange { time_us: stamped.time_us, is_up, is_by_step: true }));
             }
-            Fact::Broker(seen) => {
+            Event::Broker(seen) => {
                 if let Some(state) = &seen.state {
                     let time_us = (seen.second + 1) * SECOND_US;
                     let is_up = state == "running";
@@ -120,7 +120,7 @@ mod tests {
 
     #[test]
     fn a_node_is_down_by_a_step_or_by_its_container_state() {
-        let state = |name: &'static str| move |seen: &mut crate::record::broker::BrokerSecond| seen.state = Some(name.to_owned());
+        let state = |name: &'static str| move |seen: &mut crate::record::broker_second::BrokerSecond| seen.state = Some(name.to_owned());
         let by_steps = Sample::new(&[]).step(1, "kill", "2", 10_000).step(2, "start", "2", 14_000);
         let by_container = Sample::new(&[]).broker(2, 8, state("running")).broker(2, 9, state("paused")).broker(2, 13, state("running"));
         let cut_off = Sample::new(&[]).step(1, "disconnect", "2", 10_000).broker(2, 11, state("running")).step(2, "connect", "2", 14_000);

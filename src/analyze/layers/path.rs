@@ -28,7 +28,7 @@ use crate::analyze::incident::model::Cause;
 use crate::analyze::outage::{OutageInterval, OutageIntervals};
 use crate::analyze::settings::Settings;
 use crate::ids::{BrokerId, PartitionIndex, TopicName};
-use crate::record::layer::Layer;
+use crate::record::layer_events::Layer;
 use crate::record::step::StepLedger;
 
 /// The observation behind a segment's cause.

@@ -6,7 +6,7 @@ use super::index::Quota;
 use super::log::KEPT_MAX;
 use super::order::TimeBounds;
 use crate::ids::BrokerId;
-use crate::record::fact::{Fact, Stamped};
+use crate::record::event::{Event, TimedEvent};
 
 /// Observations of the quorum, one per event. The events cover only records that were reported.
 #[derive(Clone, Debug, Default)]
@@ -22,21 +22,21 @@ pub(crate) struct Quorum {
 }
 
 impl Quorum {
-    pub(crate) fn fold(&mut self, stamped: &Stamped) {
+    pub(crate) fn fold(&mut self, stamped: &TimedEvent) {
         let time_us = stamped.time_us;
         if !self.quota.take() {
             return;
         }
         match &stamped.fact {
-            Fact::ControllerCommitted { high_watermark, not_before_us } => {
+            Event::ControllerCommitted { high_watermark, not_before_us } => {
                 self.committed.push((*high_watermark, TimeBounds { not_before_us: *not_before_us, time_us }));
             }
-            Fact::NodeFetched { node, log_end_offset, not_before_us, is_voter } => {
+            Event::NodeFetched { node, log_end_offset, not_before_us, is_voter } => {
                 self.voters.extend(is_voter.then_some(*node));
                 let bounds = TimeBounds { not_before_us: *not_before_us, time_us };
                 self.fetched.entry(*node).or_default().push((*log_end_offset, bounds));
             }
-            Fact::ControllerFollowed { node, .. } => self.followed.push((time_us, *node)),
+            Event::ControllerFollowed { node, .. } => self.followed.push((time_us, *node)),
             _ => {}
         }
     }

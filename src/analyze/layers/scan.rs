@@ -1,15 +1,15 @@
 //! Finds layers that lagged although their dependencies had caught up, whether or not a record waited: the quorum, a node, a broker's
 //! cache, a leader, or a group's caches after a topic grew.
 
-use super::findings::NOT_PROBED;
 use super::index::PartitionKey;
 use super::log::{ChangeKind, PartitionChange};
+use super::results::NOT_PROBED;
 use super::stages::{LayerStage, LayerStages};
 use super::step::LayerStep;
 use super::{IDLE_BOTTLENECK_US, Layers};
 use crate::ids::BrokerId;
-use crate::record::fact::StepOutcome;
-use crate::record::layer::Layer;
+use crate::record::event::StepOutcome;
+use crate::record::layer_events::Layer;
 
 /// A layer that caught up late, or never.
 #[derive(Clone, Debug)]

@@ -5,16 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Layers;
 use super::caches::Serving;
 use super::clients::Discovery;
-use super::findings::NOT_PROBED;
 use super::index::ProducerKey;
 use super::log::{ChangeKind, EventKind, LogEvent, PartitionChange};
 use super::order::{StageObservation, TightBounds, TimeBounds, tighten};
 use super::path::Wait;
+use super::results::NOT_PROBED;
 use super::step::LayerStep;
 use super::text;
 use crate::ids::BrokerId;
 use crate::kafka::wire::error::ErrorCode;
-use crate::record::layer::Layer;
+use crate::record::layer_events::Layer;
 
 /// A stage, without its time bounds.
 #[derive(Clone, Debug)]

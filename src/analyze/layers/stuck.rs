@@ -9,7 +9,7 @@ use super::path::{OutageExplainer, Reason, Why};
 use crate::analyze::incident::model::Cause;
 use crate::analyze::window::SECOND_US;
 use crate::ids::BrokerId;
-use crate::record::layer::Layer;
+use crate::record::layer_events::Layer;
 
 /// Sequence errors that only follow another error end sooner than this.
 const LOOP_MIN_US: i64 = 3 * SECOND_US;

@@ -1,9 +1,9 @@
 //! Synthetic steps in which one layer is stuck. The analysis must identify it from the observations alone.
 
-use super::findings::{Held, LayerFinding};
+use super::results::{Bottleneck, LayerFinding};
 use crate::analyze::tests::findings;
-use crate::record::fact::Fact;
-use crate::record::layer::{BrokerShows, ControllerChange, Layer};
+use crate::record::event::Event;
+use crate::record::layer_events::{BrokerReport, ControllerChange, Layer};
 use crate::record::sample::layers::{PartitionSpec, fenced, registered, stopping, succeeded, unfenced};
 use crate::record::sample::scenarios::{BEFORE, MOVED, STEADY, cluster, detected_kill, killed, propagated};
 use crate::record::sample::{Pair, Sample};
@@ -12,13 +12,13 @@ fn finding(stream: &Sample, step: u32) -> LayerFinding {
     findings(stream).layers.into_iter().find(|finding| finding.step == step).unwrap()
 }
 
-fn bottleneck(stream: &Sample, step: u32) -> Held {
+fn bottleneck(stream: &Sample, step: u32) -> Bottleneck {
     let finding = finding(stream, step);
     finding.held.unwrap_or_else(|| panic!("nothing is held up: {:?}", finding.waterfall))
 }
 
 /// The layer, node, group, whether it is stuck, and the description.
-fn outline(bottleneck: &Held) -> (Layer, Option<i32>, Option<&str>, bool, &str) {
+fn outline(bottleneck: &Bottleneck) -> (Layer, Option<i32>, Option<&str>, bool, &str) {
     (bottleneck.layer, bottleneck.node, bottleneck.group.as_deref(), bottleneck.is_stuck, &bottleneck.in_words)
 }
 
@@ -156,7 +156,7 @@ fn a_wait_that_a_later_step_ends_is_explained_by_that_steps_records() {
 fn a_leader_that_rejects_requests_for_a_while_is_named_with_its_error() {
     let stream = cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020);
     let mut stream = propagated(stream, &[1, 2, 3], 10_030);
-    stream.facts.retain(|stamped| !matches!(stamped.fact, Fact::Servable { .. }));
+    stream.facts.retain(|stamped| !matches!(stamped.fact, Event::Servable { .. }));
     let stream = stream
         .serves(3, MOVED, Some(78), 10_050)
         .requested(STEADY, succeeded(1, "produce_error", 4), 10_200)
@@ -170,10 +170,10 @@ fn a_leader_that_rejects_requests_for_a_while_is_named_with_its_error() {
 
 #[test]
 fn a_topic_deletion_propagates_to_brokers_and_clients() {
-    use crate::record::layer::ControllerChange;
+    use crate::record::layer_events::ControllerChange;
     use crate::record::sample::layers::topic_id;
     let removed = ControllerChange::TopicRemoved { topic: "orders".into(), topic_id: topic_id() };
-    let gone = || BrokerShows::Topic { topic: "orders".into(), topic_id: None, partition_count: 0, error: Some(3) };
+    let gone = || BrokerReport::Topic { topic: "orders".into(), topic_id: None, partition_count: 0, error: Some(3) };
     let stream = cluster().step(1, "delete-topic", "orders", 10_000).record(501, removed, 10_020).committed(501, 10_030);
     let stream =
         [1, 2, 3].iter().fold(stream, |stream, node| stream.fetched(*node, 501, 10_032).shows(*node, gone(), 10_040 + i64::from(*node)));
@@ -207,7 +207,7 @@ fn the_cause_is_unknown_if_the_client_reports_no_leaders() {
 fn a_client_that_waits_for_a_paused_leader_has_stale_metadata() {
     let mut stream = propagated(detected_kill(), &[1, 3], 19_012);
     for stamped in &mut stream.facts {
-        if let Fact::StepRequested { action, .. } = &mut stamped.fact {
+        if let Event::StepRequested { action, .. } = &mut stamped.fact {
             *action = "pause".to_owned();
         }
     }

@@ -11,7 +11,7 @@ use crate::analyze::incident::model::Cause;
 use crate::ids::BrokerId;
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::api_name;
-use crate::record::layer::Layer;
+use crate::record::layer_events::Layer;
 
 /// The reason recorded when a Produce response, not a Metadata request, named the leader.
 const LEADER_HINT: &str = "leader_hint";

@@ -3,22 +3,44 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::repeat_n;
 
+use serde::{Deserialize, Serialize};
+
 use super::{GroupBasis, OutageIntervals, Pair, StepOutage, is_in_use};
-use crate::analyze::findings::OutageFigures;
 use crate::analyze::spread::Spread;
 use crate::analyze::window::StepWindow;
 use crate::ids::{PartitionIndex, ProducerIndex, StepNumber, TopicName};
 use crate::record::files::{RecoveryRow, millis};
 use crate::record::step::StepLedger;
 
+/// Outages of one group at one step. A *pair* is a producer and a partition that it uses.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OutageMetrics {
+    /// The group's name.
+    pub group: String,
+    /// Pairs in use at the time. For a step with children, pairs times rounds.
+    pub pairs: u64,
+    /// Pairs with an outage.
+    pub stalled: u64,
+    /// Pairs whose outage another step started.
+    pub began_before: u64,
+    /// The distribution of each pair's longest outage, counting 0 for pairs without one.
+    pub outage_ms: Option<Spread>,
+    /// This step's share of the outages that it started.
+    pub own_ms: Option<Spread>,
+    /// Time from the step's request to the acknowledgement that ended an outage, over the pairs that recovered.
+    pub request_to_ok_ms: Option<Spread>,
+    /// Pairs that had no acknowledgement afterwards.
+    pub never_recovered: u64,
+}
+
 /// The outage metrics of a run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct OutageReport {
-    pub(crate) by_step: BTreeMap<StepNumber, Vec<OutageFigures>>,
+    pub(crate) by_step: BTreeMap<StepNumber, Vec<OutageMetrics>>,
     /// Outages after the warm-up that no step explains.
-    pub(crate) outside: Vec<OutageFigures>,
+    pub(crate) outside: Vec<OutageMetrics>,
     /// Unexplained outages that began in the warm-up.
-    pub(crate) warm_up: Vec<OutageFigures>,
+    pub(crate) warm_up: Vec<OutageMetrics>,
     /// Pairs that had not recovered by the end, by group number.
     pub(crate) never: BTreeMap<usize, BTreeSet<Pair>>,
 }
@@ -97,10 +119,10 @@ pub(crate) fn report(
             unaffected.for_each(|(pair, _)| totals.add_unaffected(*pair));
             totals.add(affected);
         }
-        report.by_step.insert(step.step, totals.figures(all));
+        report.by_step.insert(step.step, totals.metrics(all));
     }
-    report.outside = Totals::default().add(outside).figures(all);
-    report.warm_up = Totals::default().add(warm_up).figures(all);
+    report.outside = Totals::default().add(outside).metrics(all);
+    report.warm_up = Totals::default().add(warm_up).metrics(all);
     report
 }
 
@@ -151,11 +173,11 @@ impl Totals {
         self.0.entry(pair.group).or_default().unaffected += 1;
     }
 
-    fn figures(&self, all: &OutageIntervals) -> Vec<OutageFigures> {
+    fn metrics(&self, all: &OutageIntervals) -> Vec<OutageMetrics> {
         let of_group = |(group, GroupTotals { affected, unaffected }): (&usize, &GroupTotals)| {
             let stalled = || affected.iter().filter(|impact| impact.outage_us > 0);
             let own = affected.iter().filter(|impact| impact.own_us > 0);
-            OutageFigures {
+            OutageMetrics {
                 group: all.groups.name(*group).to_owned(),
                 pairs: (affected.len() + unaffected) as u64,
                 stalled: stalled().count() as u64,

@@ -12,10 +12,11 @@
 //!   start:     outage 10 s (began before)        from request to ok  6 s
 //! ```
 //!
-//! Mere gaps between acknowledgements do not count, because sparse keys cause them too. The emitter of [`Fact::Gap`] knows the due times.
+//! Mere gaps between acknowledgements do not count, because sparse keys cause them too. The emitter of [`Event::Gap`] knows the due times.
 
 mod metrics;
 
+pub use metrics::OutageMetrics;
 pub(crate) use metrics::{OutageReport, report, rows};
 
 use std::collections::BTreeMap;
@@ -23,7 +24,7 @@ use std::ops::Range;
 
 use crate::analyze::names::Names;
 use crate::ids::{PartitionIndex, ProducerIndex, TopicName};
-use crate::record::fact::{Fact, Stamped};
+use crate::record::event::{Event, TimedEvent};
 
 /// An interval is an outage if it is this much longer than the baseline's p99.
 pub const ABOVE_BASELINE_US: i64 = 500_000;
@@ -122,18 +123,18 @@ impl Default for OutageIntervals {
 }
 
 impl OutageIntervals {
-    pub(crate) fn fold(&mut self, stamped: &Stamped) {
+    pub(crate) fn fold(&mut self, stamped: &TimedEvent) {
         match &stamped.fact {
-            Fact::RunStarted(run) => {
+            Event::RunStarted(run) => {
                 for group in &run.groups {
                     self.groups.intern(&group.name);
                 }
             }
-            Fact::PartitionFirstUsed { group, producer, topic, partition, due_us } => {
+            Event::PartitionFirstUsed { group, producer, topic, partition, due_us } => {
                 let pair = self.pair(group, *producer, topic, *partition);
                 self.dropped += u64::from(!self.used(pair, stamped.worker, *due_us));
             }
-            Fact::Gap { group, producer, topic, partition, last_ok_us, first_due_us, first_error_us, first_ok_us } => {
+            Event::Gap { group, producer, topic, partition, last_ok_us, first_due_us, first_error_us, first_ok_us } => {
                 let pair = self.pair(group, *producer, topic, *partition);
                 let has_capacity = self.used(pair, stamped.worker, *first_due_us) && self.intervals.len() < self.capacity;
                 if !has_capacity {

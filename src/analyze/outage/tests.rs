@@ -1,9 +1,9 @@
 //! Which intervals are outages, and to which step they belong.
 
 use crate::analyze::Analysis;
-use crate::analyze::findings::{Findings, OutageFigures, Verdict};
+use crate::analyze::findings::{Findings, OutageMetrics, Verdict};
 use crate::analyze::tests::findings;
-use crate::record::fact::{Fact, StepOutcome};
+use crate::record::event::{Event, StepOutcome};
 use crate::record::sample::{Pair, Sample};
 
 /// A group of two producers on two partitions with a quiet baseline (p99 2 ms, so the threshold is 502 ms).
@@ -11,12 +11,12 @@ fn quiet() -> Sample {
     Sample::new(&[("steady", 2)]).pairs("steady", 2, 2).load("steady", -2, 40)
 }
 
-fn outage(findings: &Findings, step: u32) -> &OutageFigures {
+fn outage(findings: &Findings, step: u32) -> &OutageMetrics {
     &findings.steps.iter().find(|finding| finding.step == step).unwrap().outages[0]
 }
 
 /// The minimum, median and maximum outage, and the longest time from the request to the first acknowledgement.
-fn statistics(outage: &OutageFigures) -> (i64, i64, i64, Option<i64>) {
+fn statistics(outage: &OutageMetrics) -> (i64, i64, i64, Option<i64>) {
     let spread = outage.outage_ms.unwrap();
     (spread.min, spread.median, spread.max, outage.request_to_ok_ms.map(|spread| spread.max))
 }
@@ -116,7 +116,7 @@ fn a_stall_that_began_in_the_warm_up_is_reported_separately() {
 #[test]
 fn the_time_to_the_first_ack_is_not_a_stall() {
     let mut stream = quiet().gap(Pair("steady", 1, 1), -1_900, Some(-900));
-    if let Some(Fact::Gap { last_ok_us, .. }) = stream.facts.last_mut().map(|stamped| &mut stamped.fact) {
+    if let Some(Event::Gap { last_ok_us, .. }) = stream.facts.last_mut().map(|stamped| &mut stamped.fact) {
         *last_ok_us = None;
     }
     let findings = findings(&stream.end(40_000));

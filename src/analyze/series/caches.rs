@@ -5,11 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::findings::{Caches, CountLane, LeaderLane, UntoldCaches};
+use super::charts::{Caches, CountLane, LeaderLane, UnreportedCaches};
 use super::lanes::within_bounds;
 use crate::analyze::names::Names;
 use crate::ids::{PartitionIndex, ProducerIndex, TopicName};
-use crate::record::fact::{Fact, Stamped};
+use crate::record::event::{Event, TimedEvent};
 use crate::record::files::millis;
 use crate::sorted_map::reserve_one;
 
@@ -73,21 +73,21 @@ pub(super) struct CacheSeries {
 pub(super) type Outage<'a> = &'a dyn Fn(&str, u32, &str, i32) -> i64;
 
 impl CacheSeries {
-    pub(super) fn fold(&mut self, stamped: &Stamped) {
+    pub(super) fn fold(&mut self, stamped: &TimedEvent) {
         let time_ms = millis(stamped.time_us);
         match &stamped.fact {
-            Fact::RunStarted(run) => {
+            Event::RunStarted(run) => {
                 self.clients = run.groups.iter().map(|group| (self.groups.intern(&group.name), group.clients())).collect();
             }
-            Fact::ProducerTotals { group, producer, .. } => {
+            Event::ProducerTotals { group, producer, .. } => {
                 self.ended_ms.insert((self.groups.intern(group), producer.0), time_ms);
             }
-            Fact::PartitionCount { group, producer, topic, to, reason, .. } => {
+            Event::PartitionCount { group, producer, topic, to, reason, .. } => {
                 let key = self.key(group, *producer, topic, PartitionIndex(WHOLE_TOPIC));
                 let reason = reason.as_ref().map(|reason| self.reasons.intern(reason));
                 self.counts.event(key, time_ms, (time_ms, *to, reason), KEPT_MAX);
             }
-            Fact::LeaderSeen { group, producer, topic, partition, from, to, .. } => {
+            Event::LeaderSeen { group, producer, topic, partition, from, to, .. } => {
                 let key = self.key(group, *producer, topic, *partition);
                 let capacity = if from.is_some() { KEPT_MAX } else { KEPT_FROM_FIRST_MAX };
                 self.leaders.event(key, time_ms, (time_ms, to.map(|node| node.0)), capacity);
@@ -139,11 +139,11 @@ impl CacheSeries {
         count < highest && self.ended_ms.get(&(key.0, key.1)).is_none_or(|ended_ms| ended_ms > since_ms)
     }
 
-    fn unreported(&self) -> Vec<UntoldCaches> {
+    fn unreported(&self) -> Vec<UnreportedCaches> {
         let of_group = |(group, clients): &(usize, u32)| {
             let clients = u64::from(*clients);
             let (counts, leaders) = (self.counts.reporting_in(*group), self.leaders.reporting_in(*group));
-            UntoldCaches {
+            UnreportedCaches {
                 group: self.groups.name(*group).to_owned(),
                 clients,
                 counts: clients.saturating_sub(counts),

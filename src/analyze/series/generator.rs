@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use super::findings::GeneratorLines;
+use super::charts::GeneratorLines;
 use super::number::Number;
 use super::scale::{Line, Merge, Scale};
 use super::sketch::Sketch;
 use crate::analyze::histograms::Histograms;
-use crate::record::fact::GeneratorSecond;
+use crate::record::event::GeneratorSecond;
 
 /// CPU time used during a measured interval.
 #[derive(Clone, Copy, Debug, Default)]

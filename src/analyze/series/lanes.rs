@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::findings::{Lane, Lanes, PartitionEvent};
+use super::charts::{Lane, Lanes, PartitionEvent};
 use super::scale::{Line, Merge, Scale};
 use crate::ids::{PartitionIndex, TopicName};
-use crate::record::broker::{BrokerSecond, LogEnd};
-use crate::record::fact::{Fact, Stamped};
+use crate::record::broker_second::{BrokerSecond, LogEnd};
+use crate::record::event::{Event, TimedEvent};
 use crate::record::files::millis;
-use crate::record::layer::{ControllerChange, ControllerImage, PartitionState};
+use crate::record::layer_events::{ControllerChange, ControllerImage, PartitionState};
 
 /// Maximum partitions stored. Matches the number that the probes follow.
 const KEPT_MAX: usize = 2_000;
@@ -67,11 +67,11 @@ pub(super) struct PartitionLanes {
 
 impl PartitionLanes {
     /// Applies a metadata log event.
-    pub(super) fn fold(&mut self, stamped: &Stamped) {
+    pub(super) fn fold(&mut self, stamped: &TimedEvent) {
         let time_ms = millis(stamped.time_us);
         match &stamped.fact {
-            Fact::ControllerImage(image) => self.image(time_ms, image),
-            Fact::ControllerRecord(record) => {
+            Event::ControllerImage(image) => self.image(time_ms, image),
+            Event::ControllerRecord(record) => {
                 self.unfollowed_since_ms = None;
                 match &record.change {
                     ControllerChange::PartitionMade(state) | ControllerChange::PartitionChanged(state) => self.state(time_ms, state),
@@ -79,7 +79,7 @@ impl PartitionLanes {
                     _ => {}
                 }
             }
-            Fact::ControllerFollowed { node, .. } => {
+            Event::ControllerFollowed { node, .. } => {
                 self.unfollowed_since_ms = if node.is_some() { None } else { self.unfollowed_since_ms.or(Some(time_ms)) };
             }
             _ => {}

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use super::findings::{Figures, GroupLines, RequesterLines};
+use super::charts::{GroupLines, Points, RequesterLines};
 use super::number::Number;
 use super::sample_count::SampleCount;
 use super::scale::{Line, Merge, Scale};
 use super::sketch::Sketch;
 use crate::analyze::histograms::Histograms;
 use crate::analyze::known::Known;
-use crate::record::fact::{GroupSecond, RequesterSecond, Totals};
+use crate::record::event::{GroupSecond, RequesterSecond, Totals};
 
 type ByReason = BTreeMap<String, u64>;
 
@@ -69,7 +69,7 @@ impl GroupSeries {
 
     pub(super) fn finding(&self, name: &str, scale: Scale) -> GroupLines {
         let rate = |count: fn(&Totals) -> u64| self.line.values(scale, |load| Number::rate(count(&load.counts), load.samples.seconds()));
-        let quantile = |of: fn(&GroupBucket) -> &Sketch, at: usize| -> Figures<u64> {
+        let quantile = |of: fn(&GroupBucket) -> &Sketch, at: usize| -> Points<u64> {
             self.line.values(scale, |load| of(load).quantiles().map(|quantiles| quantiles[at]))
         };
         let [response, service]: [fn(&GroupBucket) -> &Sketch; 2] = [|load| &load.response, |load| &load.service];
@@ -92,7 +92,7 @@ impl GroupSeries {
     }
 
     /// Request rate per reason; `None` if no bucket has a count.
-    fn requests(&self, scale: Scale) -> Option<BTreeMap<String, Figures<Number>>> {
+    fn requests(&self, scale: Scale) -> Option<BTreeMap<String, Points<Number>>> {
         let counted = || scale.buckets().filter_map(|bucket| self.line.get(bucket)?.requests.get());
         counted().next()?;
         let mut reasons: Vec<&String> = counted().flat_map(BTreeMap::keys).collect();

@@ -4,7 +4,7 @@
 //! is counted in `left_out`.
 
 mod caches;
-pub mod findings;
+pub(crate) mod charts;
 mod generator;
 mod lanes;
 mod lines;
@@ -17,6 +17,8 @@ mod sample_count;
 mod scale;
 mod sketch;
 
+pub use crate::compat::paths::series_findings as findings;
+
 #[cfg(test)]
 mod tests;
 
@@ -25,9 +27,9 @@ use crate::analyze::load::Loads;
 use crate::analyze::outage::{GroupBasis, OutageIntervals, Pair, StepOutage};
 use crate::analyze::window::StepWindow;
 use crate::ids::BrokerId;
-use crate::record::fact::{Fact, Phase, Stamped};
+use crate::record::event::{Event, Phase, TimedEvent};
 use crate::record::files::millis;
-use findings::{NodeLines, PhaseSpan, SeriesFinding, Timeline};
+use charts::{NodeLines, PhaseSpan, SeriesFinding, Timeline};
 use lines::Lines;
 use scale::Scale;
 
@@ -61,10 +63,10 @@ pub(crate) struct ChartContext<'a> {
 }
 
 impl Series {
-    pub(crate) fn fold(&mut self, stamped: &Stamped, histograms: &Histograms) {
+    pub(crate) fn fold(&mut self, stamped: &TimedEvent, histograms: &Histograms) {
         let worker = stamped.worker;
         match &stamped.fact {
-            Fact::RunStarted(run) => {
+            Event::RunStarted(run) => {
                 // Register the groups in plan order, regardless of which reports first.
                 for group in &run.groups {
                     self.groups.line(&group.name);
@@ -74,24 +76,24 @@ impl Series {
                 }
                 self.caches.fold(stamped);
             }
-            Fact::PhaseStarted { phase } if self.phases.len() < PHASES_MAX => self.phases.push((*phase, millis(stamped.time_us))),
-            Fact::Second(second) => {
+            Event::PhaseStarted { phase } if self.phases.len() < PHASES_MAX => self.phases.push((*phase, millis(stamped.time_us))),
+            Event::Second(second) => {
                 let bucket = self.bucket(second.second);
                 if let Some(group) = self.groups.line(&second.group) {
                     group.add(bucket, worker, second, histograms);
                 }
             }
-            Fact::RequesterSecond(second) => {
+            Event::RequesterSecond(second) => {
                 let bucket = self.bucket(second.second);
                 if let Some(group) = self.requesters.line(&second.group) {
                     group.add(bucket, worker, second);
                 }
             }
-            Fact::Generator(second) => {
+            Event::Generator(second) => {
                 let bucket = self.bucket(second.second);
                 self.generator.add(bucket, worker, second, histograms);
             }
-            Fact::Broker(seen) => {
+            Event::Broker(seen) => {
                 let bucket = self.bucket(seen.second);
                 if let Some(node) = self.nodes.line(&seen.node) {
                     node.add(bucket, seen);

@@ -1,9 +1,9 @@
 //! Nodes over time: state, CPU, memory and partition leadership.
 
-use super::findings::NodeLine;
+use super::charts::NodeLine;
 use super::generator::CpuTime;
 use super::scale::{Line, Merge, Scale};
-use crate::record::broker::{BrokerSecond, Usage};
+use crate::record::broker_second::{BrokerSecond, Usage};
 
 /// The normal container state.
 const RUNNING: &str = "running";

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::ChartContext;
-use super::findings::{Figures, OutageColumn, OutageMap, OutageRow, OutageStep};
+use super::charts::{OutageColumn, OutageMap, OutageRow, OutageStep, Points};
 use crate::analyze::outage::{OutageIntervals, Pair, StepOutage};
 use crate::record::files::millis;
 
@@ -96,7 +96,7 @@ fn axes(all: &OutageIntervals, steps: &BTreeMap<usize, Cells>) -> (Axis<Producer
 }
 
 /// When the first record of each shown pair was due, row by row.
-fn first_due_ms(all: &OutageIntervals, rows: &BTreeMap<Producer, usize>, columns: &BTreeMap<Partition, usize>) -> Vec<Figures<i64>> {
+fn first_due_ms(all: &OutageIntervals, rows: &BTreeMap<Producer, usize>, columns: &BTreeMap<Partition, usize>) -> Vec<Points<i64>> {
     let mut first_due_ms = vec![vec![None; columns.len()]; rows.len()];
     for (pair, usage) in &all.pairs {
         if let Some((row, column)) = rows.get(&producer(*pair)).zip(columns.get(&partition(*pair))) {

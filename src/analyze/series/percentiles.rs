@@ -1,6 +1,6 @@
 //! Latency percentile curves for the baseline and the time after it.
 
-use super::findings::PercentileCurve;
+use super::charts::PercentileCurve;
 use crate::analyze::load::{GroupLoad, merged};
 use crate::analyze::parts::RunPart;
 use crate::record::histogram::LatencyHistogram;

@@ -2,11 +2,11 @@
 
 mod known;
 
-use super::findings::{OutageColumn, OutageRow, SeriesFinding};
+use super::charts::{OutageColumn, OutageRow, SeriesFinding};
 use super::number::Number;
 use crate::analyze::Analysis;
-use crate::record::broker::{Led, LogEnd, Usage};
-use crate::record::fact::Phase;
+use crate::record::broker_second::{LedPartitions, LogEnd, Usage};
+use crate::record::event::Phase;
 use crate::record::histogram::LatencyHistogram;
 use crate::record::sample::layers::PartitionSpec;
 use crate::record::sample::scenarios::{cluster, killed};
@@ -72,7 +72,7 @@ fn wider_buckets_keep_counts_and_maxima() {
 #[test]
 fn phases_last_until_the_next_and_the_last_until_the_end() {
     let stream =
-        Sample::new(&[("steady", 1)]).load("steady", -2, 12).at(10_000, crate::record::fact::Fact::PhaseStarted { phase: Phase::Steps });
+        Sample::new(&[("steady", 1)]).load("steady", -2, 12).at(10_000, crate::record::event::Event::PhaseStarted { phase: Phase::Steps });
     let cut = series(&stream);
     let spans: Vec<_> = cut.phases.iter().map(|phase| (phase.name, phase.from_ms, phase.to_ms)).collect();
     assert_eq!(spans, [("warm-up", -2_000, 0), ("steady", 0, 10_000), ("steps", 10_000, 12_000)]);
@@ -130,7 +130,7 @@ fn rows_columns_and_steps_beyond_the_limit_are_counted() {
 
 #[test]
 fn unreported_node_metrics_and_high_watermarks_are_unknown() {
-    let led = |partition: i32, epoch: i32, high_watermark: Option<i64>| Led {
+    let led = |partition: i32, epoch: i32, high_watermark: Option<i64>| LedPartitions {
         leaders: 1,
         under_replicated: 0,
         probed: vec![LogEnd {

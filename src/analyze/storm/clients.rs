@@ -11,7 +11,7 @@ use crate::analyze::peak::PeakSecond;
 use crate::analyze::spread::Spread;
 use crate::analyze::window::OPEN_SECONDS;
 use crate::ids::ProducerIndex;
-use crate::record::fact::{GroupSecond, RequesterSecond, RunStarted, UNKNOWN_REASON};
+use crate::record::event::{GroupSecond, RequesterSecond, RunStarted, UNKNOWN_REASON};
 use crate::record::histogram::{HistogramError, LatencyHistogram};
 
 /// All groups, in plan order.

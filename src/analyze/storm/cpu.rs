@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::findings::BrokerFinding;
 use crate::analyze::parts::RunPart;
 use crate::ids::BrokerId;
-use crate::record::broker::{BrokerSecond, Usage};
+use crate::record::broker_second::{BrokerSecond, Usage};
 
 /// CPU usage of all nodes.
 #[derive(Clone, Debug, Default)]
@@ -85,7 +85,7 @@ fn percent(tenths: u64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::fact::Fact;
+    use crate::record::event::Event;
     use crate::record::sample::Sample;
 
     #[test]
@@ -107,7 +107,7 @@ mod tests {
             .broker(2, 5, at(5, 7_000));
         let mut cpus = Cpus::default();
         for stamped in &stream.facts {
-            if let Fact::Broker(seen) = &stamped.fact {
+            if let Event::Broker(seen) = &stamped.fact {
                 let part = if seen.second < 4 { RunPart::Baseline } else { RunPart::After };
                 cpus.fold(part, seen);
             }

@@ -18,7 +18,7 @@ use self::clients::Coverage;
 use self::findings::StormFinding;
 use super::parts::{RunPart, RunParts};
 use super::window::SECOND_US;
-use crate::record::fact::{Fact, Phase, Stamped};
+use crate::record::event::{Event, Phase, TimedEvent};
 
 /// Incremental state of the Metadata storm analysis.
 #[derive(Clone, Debug, Default)]
@@ -33,27 +33,27 @@ pub(crate) struct Storm {
 
 impl Storm {
     /// `parts` must already have processed the event.
-    pub(crate) fn fold(&mut self, stamped: &Stamped, parts: &RunParts) {
+    pub(crate) fn fold(&mut self, stamped: &TimedEvent, parts: &RunParts) {
         match &stamped.fact {
-            Fact::RunStarted(run) => {
+            Event::RunStarted(run) => {
                 self.clients.begin(run);
                 self.load_began_us = Some(-run.phases_us[0]);
             }
-            Fact::PhaseStarted { phase: Phase::Drain } => self.load_ended_us = Some(stamped.time_us),
-            Fact::Second(second) => {
+            Event::PhaseStarted { phase: Phase::Drain } => self.load_ended_us = Some(stamped.time_us),
+            Event::Second(second) => {
                 self.covered(second.second, stamped.time_us, parts);
                 self.unreadable += u64::from(self.clients.producers(parts, second).is_err());
             }
-            Fact::RequesterSecond(second) => {
+            Event::RequesterSecond(second) => {
                 self.covered(second.second, stamped.time_us, parts);
                 self.unreadable += u64::from(self.clients.requesters(parts.of(second.second), second).is_err());
             }
-            Fact::MetadataRequest { group, producer, reason, round_trip_us, .. } => {
+            Event::MetadataRequest { group, producer, reason, round_trip_us, .. } => {
                 let sent_us = stamped.time_us.saturating_sub(i64::try_from(*round_trip_us).unwrap_or(i64::MAX));
                 let second = sent_us.div_euclid(SECOND_US);
                 self.clients.request(parts, (group, *producer), reason, second);
             }
-            Fact::Broker(seen) => self.cpu.fold(parts.of(seen.second), seen),
+            Event::Broker(seen) => self.cpu.fold(parts.of(seen.second), seen),
             _ => {}
         }
     }

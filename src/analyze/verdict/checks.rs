@@ -15,7 +15,7 @@ use crate::digits::counted;
 use crate::record::apps::{APP_ENGINE, owner_of};
 use crate::record::course::EndCause;
 use crate::record::effects::CommandKind;
-use crate::record::fact::StepOutcome;
+use crate::record::event::StepOutcome;
 use crate::record::groups::FailureKind;
 use crate::record::step::StepRecord;
 

@@ -14,7 +14,7 @@ use std::ops::Range;
 use self::shape::{Copies, LogShape};
 use self::transactions::Transactions;
 use crate::ids::{TopicName, TopicPartition};
-use crate::record::fact::Fact;
+use crate::record::event::Event;
 use crate::record::groups::{GroupAudit, GroupEvent};
 
 /// Consecutive offsets that one process read without a pause.
@@ -74,7 +74,7 @@ impl Claims {
         is_needed.then(|| segments.flat_map(|segment| [segment.offsets.start, segment.offsets.end - 1]).collect())
     }
 
-    pub(super) fn facts(&self, logs: &Logs<'_>) -> Vec<Fact> {
+    pub(super) fn facts(&self, logs: &Logs<'_>) -> Vec<Event> {
         let of_groups =
             self.groups.iter().flat_map(|group| group.audit(logs, &self.deleted).into_iter().map(|event| event.of(&group.name)));
         of_groups.chain(self.transactions.facts(logs.unread.is_empty().then_some((logs.shapes, self.deleted.is_empty())))).collect()

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::shape::{LogShape, TransactionSequences};
 use crate::ids::{ProducerIndex, TopicPartition};
 use crate::load::seed::group_hash;
-use crate::record::fact::Fact;
+use crate::record::event::Event;
 use crate::record::groups::{GroupEvent, TransactionCounts, TransactionOutcome};
 
 /// The Java driver sends the fields as an array, in this order.
@@ -45,7 +45,7 @@ impl Transactions {
     }
 
     /// The flag in `logs` is true if no topic was deleted. Without logs, atomicity is unknown.
-    pub(crate) fn facts(&self, logs: Option<LogShapes<'_>>) -> Vec<Fact> {
+    pub(crate) fn facts(&self, logs: Option<LogShapes<'_>>) -> Vec<Event> {
         let of_group = |(group, producers): (&String, &BTreeMap<ProducerIndex, Vec<Transaction>>)| {
             let not_atomic = logs.and_then(|logs| producers.iter().map(|(producer, all)| not_atomic(group, *producer, all, logs)).sum());
             let mut counts = TransactionCounts { not_atomic, ..TransactionCounts::default() };

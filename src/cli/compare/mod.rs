@@ -21,7 +21,7 @@ use super::gate::{Baseline, GateArgs};
 use super::kubernetes::WorkerArgs;
 use super::{Exit, Globals, Output, UsageError};
 use crate::analyze::compare::gate::GateSubject;
-use crate::analyze::compare::model::CellRuns;
+use crate::analyze::compare::runs::VariantRuns;
 use crate::clock::Clock;
 use crate::plan::vary::{self, Change, Variant};
 use crate::plan::{self, PlanError, config_files};
@@ -366,7 +366,7 @@ fn compare_variants(variants: &[CellOfFolders], arguments: &Arguments, globals: 
 
 /// Writes the report to `--out` if given, otherwise as `files` specifies.
 fn report_recorded(
-    variants: &[CellRuns],
+    variants: &[VariantRuns],
     arguments: &Arguments,
     globals: Globals,
     stored: Option<(&Path, &Manifest)>,
@@ -377,7 +377,7 @@ fn report_recorded(
 }
 
 fn report_variants(
-    variants: &[CellRuns],
+    variants: &[VariantRuns],
     arguments: &Arguments,
     globals: Globals,
     stored: Option<(&Path, &Manifest)>,

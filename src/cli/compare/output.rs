@@ -3,8 +3,8 @@
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use crate::analyze::compare::findings::ComparisonFindings;
-use crate::analyze::compare::model::CellRuns;
+use crate::analyze::compare::results::ComparisonFindings;
+use crate::analyze::compare::runs::VariantRuns;
 use crate::analyze::compare::{Options, alerts, compare, refresh};
 use crate::cli::Exit;
 use crate::report::compare::html::{COMPARE, ComparedPlan, Content, page_with_alerts};
@@ -50,7 +50,7 @@ pub(super) enum Destination<'a> {
 /// # Errors
 /// A file or `out` cannot be written.
 pub(super) fn print_report(
-    variants: &[CellRuns],
+    variants: &[VariantRuns],
     options: OutputOptions<'_>,
     out: &mut dyn Write,
     warnings: &mut dyn Write,
@@ -84,7 +84,7 @@ pub(super) fn print_report(
     Ok(if findings.has_usable_runs() { Exit::Success } else { Exit::Unknown })
 }
 
-fn write_files(folder: &Path, variants: &[CellRuns], findings: &ComparisonFindings, options: OutputOptions<'_>) -> anyhow::Result<()> {
+fn write_files(folder: &Path, variants: &[VariantRuns], findings: &ComparisonFindings, options: OutputOptions<'_>) -> anyhow::Result<()> {
     let plan = options.manifest.map(|manifest| ComparedPlan { name: &manifest.plan, path: &manifest.plan_path, seed: manifest.seed });
     let runs = matches!(options.files, Destination::WithRuns(_) | Destination::Rewrite(_)).then_some(RUNS);
     let files = [

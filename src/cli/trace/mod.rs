@@ -22,7 +22,7 @@ use crate::clock::{Clock, Moment};
 use crate::ids::{HostPort, PartitionIndex, TopicName};
 use crate::kafka::zookeeper::Ensemble;
 use crate::model::units;
-use crate::probe::trace::{Change, Diagnosis, Observation, Outcome, Scope, Subject, TraceReport, Tracer};
+use crate::probe::trace::{Change, Diagnosis, Outcome, Scope, Subject, TraceReport, TraceRound, Tracer};
 use crate::ui::colour::{Painter, Tone};
 
 /// Maximum concurrent DNS lookups. Each occupies a thread, even while the name server does not respond.
@@ -133,7 +133,7 @@ fn exit_of(outcome: Outcome) -> Exit {
 }
 
 /// Polls the cluster. Polls again if the problem may be transient and there is time.
-async fn poll(tracer: &mut Tracer, clock: &Clock, within: Duration) -> (Observation, Diagnosis) {
+async fn poll(tracer: &mut Tracer, clock: &Clock, within: Duration) -> (TraceRound, Diagnosis) {
     tracer.prefetch_token().await;
     let started = clock.now();
     let first = tracer.observe(within).await;
@@ -172,7 +172,7 @@ async fn watch(tracer: &mut Tracer, clock: &Clock, within: Duration, printer: Pr
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let mut out = Output::stdout();
     let reader = reader();
-    let mut before: Option<(Observation, Diagnosis)> = None;
+    let mut before: Option<(TraceRound, Diagnosis)> = None;
     loop {
         let started = clock.now();
         let round = async {
@@ -259,7 +259,7 @@ impl Printer {
     }
 
     /// Prints one line per change. With JSON, also prints a full snapshot if the diagnosis changed.
-    fn changed(self, changed: &[Change], observation: &Observation, diagnosis: &Diagnosis, out: &mut impl Write) -> anyhow::Result<()> {
+    fn changed(self, changed: &[Change], observation: &TraceRound, diagnosis: &Diagnosis, out: &mut impl Write) -> anyhow::Result<()> {
         let observed = &observation.sighting;
         let wall_time = jiff::Timestamp::try_from(std::time::UNIX_EPOCH + observed.ended_at).unwrap_or_default();
         let stamp = self.painter.paint(Tone::Faint, &wall_time.strftime("%H:%M:%S%.3f").to_string());

@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::digits::grouped;
 use crate::ids::{BrokerId, TopicId};
 use crate::probe::trace::{
-    AddressRow, ControllerRow, LoggedRow, NodeRow, Outcome, PartitionRow, Picture, Role, Speaker, TraceReport, VersionRow, ZooKeeperRow,
+    AddressRow, ClusterSnapshot, ControllerRow, LoggedRow, NodeRow, Outcome, PartitionRow, Responder, Role, TraceReport, VersionRow,
+    ZooKeeperRow,
 };
 use crate::report::text::format::{span_ms, wrapped};
 use crate::report::text::style::Style;
@@ -39,7 +40,7 @@ struct TracePage {
 }
 
 impl TracePage {
-    fn head(&mut self, snapshot: &Picture) {
+    fn head(&mut self, snapshot: &ClusterSnapshot) {
         let (word, tone) = match snapshot.outcome {
             Outcome::Healthy => ("NOTHING IS STUCK", Tone::Good),
             Outcome::Stuck => ("STUCK", Tone::Bad),
@@ -74,7 +75,7 @@ impl TracePage {
         self.lines.extend(labelled);
     }
 
-    fn cluster(&mut self, snapshot: &Picture) {
+    fn cluster(&mut self, snapshot: &ClusterSnapshot) {
         let id = snapshot.cluster_id.as_deref().unwrap_or("unknown");
         let quorum = snapshot.quorum.as_ref().map_or_else(
             || "active controller unknown".to_owned(),
@@ -124,7 +125,7 @@ impl TracePage {
     }
 
     /// The cluster and its brokers in ZooKeeper mode, which has no quorum to show.
-    fn zookeeper(&mut self, snapshot: &Picture, zookeeper: &ZooKeeperRow) {
+    fn zookeeper(&mut self, snapshot: &ClusterSnapshot, zookeeper: &ZooKeeperRow) {
         let id = snapshot.cluster_id.as_deref().unwrap_or("unknown");
         let took = span_ms(i64::try_from(snapshot.took_ms).unwrap_or(i64::MAX));
         self.lines.push(String::new());
@@ -175,7 +176,7 @@ impl TracePage {
         self.table("Controller listeners (--controller)", &table, rows.iter().map(|row| row.active.is_none()));
     }
 
-    fn partitions(&mut self, snapshot: &Picture, store: &str) {
+    fn partitions(&mut self, snapshot: &ClusterSnapshot, store: &str) {
         let mut table =
             Table::new(&["<", "<partition", "<reported by", "leader", "epoch", "<replicas", "<ISR", "<ELR", "<offline", "<serves"]);
         let mut marks = Vec::new();
@@ -208,17 +209,17 @@ impl TracePage {
     }
 
     /// Lists the IDs of the selected topic and which nodes report each. Without `--topic`, only mismatches matter, and findings name those.
-    fn topic_ids(&mut self, snapshot: &Picture) {
+    fn topic_ids(&mut self, snapshot: &ClusterSnapshot) {
         let Some(topic) = &snapshot.topic else { return };
         let versions = snapshot.partitions.iter().flat_map(|partition| &partition.versions);
-        let mut ids: BTreeMap<TopicId, BTreeSet<&Speaker>> = BTreeMap::new();
+        let mut ids: BTreeMap<TopicId, BTreeSet<&Responder>> = BTreeMap::new();
         for version in versions {
             if let Some(id) = version.topic_id {
                 ids.entry(id).or_default().extend(&version.shown_by);
             }
         }
         for (id, shown_by) in ids {
-            let shown_by: Vec<Speaker> = shown_by.into_iter().cloned().collect();
+            let shown_by: Vec<Responder> = shown_by.into_iter().cloned().collect();
             self.lines.push(self.style.faint(&format!("  {topic}: topic id {}, reported by {}", id.0, sources(&shown_by))));
         }
     }
@@ -335,7 +336,7 @@ fn role(role: Option<Role>) -> String {
     word.to_owned()
 }
 
-fn sources(sources: &[Speaker]) -> String {
+fn sources(sources: &[Responder]) -> String {
     sources.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }
 
@@ -357,14 +358,14 @@ mod tests {
     use crate::ids::LeaderEpoch;
     use crate::kafka::zookeeper::Metadata;
     use crate::probe::trace::tests::{fixture, zookeeper};
-    use crate::probe::trace::{Sighting, Silence, diagnose};
+    use crate::probe::trace::{FailureKind, Observation, diagnose};
 
-    fn page(observation: &Sighting) -> String {
+    fn page(observation: &Observation) -> String {
         render(&report(observation), false)
     }
 
-    fn report(observation: &Sighting) -> TraceReport {
-        TraceReport { picture: Picture::of(observation, &diagnose(observation)), zookeeper: None }
+    fn report(observation: &Observation) -> TraceReport {
+        TraceReport { picture: ClusterSnapshot::of(observation, &diagnose(observation)), zookeeper: None }
     }
 
     #[test]
@@ -392,8 +393,8 @@ mod tests {
                 (Some(BrokerId(1)), Some(LeaderEpoch(5)), fixture::ids(&[1, 2]), fixture::ids(&[3]));
         });
         fixture::reject(&mut observation, 1, 2, 75);
-        fixture::extra_bootstrap(&mut observation, Err(fixture::failure(Silence::Closed)));
-        observation.controllers = vec![(fixture::address(9), Err(fixture::failure(Silence::Silent)))];
+        fixture::extra_bootstrap(&mut observation, Err(fixture::failure(FailureKind::Closed)));
+        observation.controllers = vec![(fixture::address(9), Err(fixture::failure(FailureKind::Silent)))];
         insta::assert_snapshot!(page(&observation));
     }
 
@@ -429,7 +430,7 @@ mod tests {
     fn every_field_of_the_json_is_documented() {
         let mut observation = with_every_row_kind();
         observation.scope.topic = Some("orders".into());
-        let snapshot = serde_json::to_value(Picture::of(&observation, &diagnose(&observation))).unwrap();
+        let snapshot = serde_json::to_value(ClusterSnapshot::of(&observation, &diagnose(&observation))).unwrap();
         let mut names = std::collections::BTreeSet::new();
         keys(&snapshot, &mut names);
         assert!(names.len() > 50, "{names:?}");
@@ -438,12 +439,12 @@ mod tests {
         assert!(missing.is_empty(), "docs/trace.md does not tell of {missing:?}");
     }
 
-    fn with_every_row_kind() -> Sighting {
+    fn with_every_row_kind() -> Observation {
         let mut observation = fixture::healthy();
         fixture::logged(&mut observation, |_| {});
         fixture::reject(&mut observation, 1, 0, 6);
-        fixture::extra_bootstrap(&mut observation, Err(fixture::failure(Silence::Closed)));
-        observation.controllers = vec![(fixture::address(9), Err(fixture::failure(Silence::Silent)))];
+        fixture::extra_bootstrap(&mut observation, Err(fixture::failure(FailureKind::Closed)));
+        observation.controllers = vec![(fixture::address(9), Err(fixture::failure(FailureKind::Silent)))];
         observation
     }
 

@@ -18,7 +18,7 @@ use tokio::process::Command;
 
 use super::guest::{Guest, GuestRequest};
 use super::owner::Owner;
-use super::relay::AppSubnet;
+use super::proxy::AppSubnet;
 use super::remove::LastResort;
 use super::{ClusterError, GuestHost, RunId, inventory, labels};
 use crate::model::{ComposeService, secret};

@@ -9,7 +9,7 @@ use crate::cluster::daemon::Daemon;
 use crate::cluster::inventory::{self, Container, RunObjects};
 use crate::cluster::janitor::{self, Fate};
 use crate::cluster::remove::{CleanupGuard, LastResort};
-use crate::cluster::{Cluster, ClusterError, Node, NodeState, Progress, Relay, RunId, labels};
+use crate::cluster::{Cluster, ClusterError, LinkProxy, Node, NodeState, Progress, RunId, labels};
 use crate::ids::{BrokerId, HostPort};
 use crate::model::ClusterConfig;
 
@@ -63,7 +63,7 @@ impl DockerCluster {
         // The cluster was kept on purpose, so this process must not remove it.
         cleanup.0.disarm();
         let nodes = objects.nodes().map(|container| node_of(&run, container)).collect::<Result<Vec<_>, _>>()?;
-        let relay = Relay::before(&nodes, &options.clock, options.seed).map_err(|source| ClusterError::Relay { source })?;
+        let relay = LinkProxy::before(&nodes, &options.clock, options.seed).map_err(|source| ClusterError::Relay { source })?;
         let image = objects.label(labels::IMAGE).unwrap_or_default().to_owned();
         let network = RunNetwork::default();
         let (access, recreated) = Default::default();

@@ -36,7 +36,7 @@ use self::handle::action_result;
 use self::network::RunNetwork;
 use super::daemon::Daemon;
 use super::remove::{self, CleanupGuard};
-use super::{Access, Cluster, ClusterError, GuestHost, Limits, Node, NodeState, NodeUsage, Relay, Replacement, RunId};
+use super::{Access, Cluster, ClusterError, GuestHost, Limits, LinkProxy, Node, NodeState, NodeUsage, Replacement, RunId};
 use crate::ids::{BrokerId, HostPort};
 use crate::model::ClusterConfig;
 
@@ -60,7 +60,7 @@ pub struct DockerCluster {
     network: RunNetwork,
     /// The logs of nodes' replaced containers. Write-locked while a container's name passes to its replacement.
     recreated: RwLock<BTreeMap<BrokerId, logs::LogTail>>,
-    relay: Option<Relay>,
+    relay: Option<LinkProxy>,
     access: Access,
     cleanup: CleanupGuard,
 }
@@ -214,7 +214,7 @@ impl Cluster for DockerCluster {
         self.read_usage(node).boxed()
     }
 
-    fn relay(&self) -> Option<&Relay> {
+    fn relay(&self) -> Option<&LinkProxy> {
         self.relay.as_ref()
     }
 

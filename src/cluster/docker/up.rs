@@ -24,7 +24,7 @@ use crate::cluster::properties::{self, CONFIG_DIR, Wiring};
 use crate::cluster::remove::{self, CleanupGuard, LastResort};
 use crate::cluster::security::{Secrets, tarball};
 use crate::cluster::subnet::Subnet;
-use crate::cluster::{ClusterError, Progress, ProgressFn, Relay, RunId, image, inventory, janitor, labels, ports, ready, zookeeper};
+use crate::cluster::{ClusterError, LinkProxy, Progress, ProgressFn, RunId, image, inventory, janitor, labels, ports, ready, zookeeper};
 use crate::model::{ClusterConfig, NODES_MAX, NetworkMode, supports_zookeeper};
 
 /// Maximum attempts with different ports.
@@ -99,7 +99,7 @@ impl DockerCluster {
         for attempt in 0..PORT_ATTEMPTS {
             let wirings = assign_ports(&daemon, spec, &format!("{run} {attempt}")).await?;
             let nodes: Vec<_> = wirings.iter().map(Wiring::node).collect();
-            let relay = match Relay::before(&nodes, &options.clock, options.seed) {
+            let relay = match LinkProxy::before(&nodes, &options.clock, options.seed) {
                 Ok(relay) => relay,
                 Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
                     last = error.to_string();

@@ -20,7 +20,7 @@ use crate::clock::Moment;
 use crate::cluster::kubernetes::brokers::RESTART_TIMEOUT;
 use crate::cluster::runtime::{Capability, Deployment, Operation};
 use crate::cluster::{
-    Access, Cluster, ClusterError, GuestHost, Limits, Node, NodeState, NodeUsage, Relay, RunId, SavedLogs, UpOptions, remove,
+    Access, Cluster, ClusterError, GuestHost, Limits, LinkProxy, Node, NodeState, NodeUsage, RunId, SavedLogs, UpOptions, remove,
 };
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::ConfigChange;
@@ -34,7 +34,7 @@ pub(super) struct ExistingCluster {
     needs: ClusterNeeds,
     run: RunId,
     nodes: Vec<Node>,
-    relay: Option<Relay>,
+    relay: Option<LinkProxy>,
     /// Held while the guard decides, so that simultaneous faults see each other.
     admission: tokio::sync::Mutex<()>,
     /// Held during an action on the node, so that a repair waits for the fault to complete.
@@ -99,7 +99,7 @@ impl ExistingCluster {
         needs: ClusterNeeds,
         run: RunId,
         mapping: Mapping,
-        relay: Option<Relay>,
+        relay: Option<LinkProxy>,
         journal: Journal,
     ) -> Self {
         let node_locks = mapping.controls.keys().map(|node| (*node, Arc::default())).collect();
@@ -222,7 +222,7 @@ impl Cluster for ExistingCluster {
         })
     }
 
-    fn relay(&self) -> Option<&Relay> {
+    fn relay(&self) -> Option<&LinkProxy> {
         self.relay.as_ref()
     }
 

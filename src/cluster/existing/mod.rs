@@ -38,7 +38,7 @@ pub(crate) use self::versions::ApiUse;
 use super::daemon::Daemon;
 use super::kubernetes::{self, brokers::BrokerPods};
 use super::runtime::{Capability, Deployment, Operation, Runtime};
-use super::{ClusterError, Progress, Relay, RunId, UpOptions};
+use super::{ClusterError, LinkProxy, Progress, RunId, UpOptions};
 use crate::ids::{BrokerId, TopicName};
 use crate::model::describe::join;
 use crate::model::{ClusterConfig, NodeAction, NodeControl, NodeMap};
@@ -226,7 +226,7 @@ impl ExistingRuntime<'_> {
             let waiting = |missing| (options.progress)(Progress::Waiting { missing });
             guard.wait_until_safe(&needs.candidates(&mapping), &Default::default, &waiting).await?;
         }
-        let relay = spec.links.clients.then(|| Relay::start(&[], &endpoint.clock, options.seed)).transpose();
+        let relay = spec.links.clients.then(|| LinkProxy::start(&[], &endpoint.clock, options.seed)).transpose();
         let relay = relay.map_err(|source| ClusterError::Relay { source })?;
         let addresses = [endpoint.bootstrap.clone(), survey.listeners()].concat();
         let journal = Journal::begin(journals, run, &survey.cluster_id, &addresses, needs.has_groups)?;

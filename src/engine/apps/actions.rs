@@ -8,8 +8,8 @@ use tokio::sync::{Mutex, mpsc};
 use tokio::time::{sleep, timeout};
 
 use super::app::App;
-use crate::cluster::relay::Trigger;
-use crate::engine::wire::Tracker;
+use crate::cluster::proxy::Trigger;
+use crate::engine::traffic::Tracker;
 use crate::engine::witness::Witness;
 use crate::ids::{GroupProtocol, TopicName};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, Election, KeyType, Replicas};

@@ -18,7 +18,7 @@ use super::verifiable;
 use crate::clock::{Clock, Moment};
 use crate::cluster::guest::GuestOutput;
 use crate::engine::recorder::lock;
-use crate::engine::wire::Wire;
+use crate::engine::traffic::Wire;
 use crate::member::control::{Act, ActError, Confirmation, Members};
 use crate::model::{AppSpec, Feature};
 use crate::record::apps::{Exit, ProcessState};

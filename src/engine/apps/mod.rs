@@ -25,14 +25,14 @@ use self::settle::SharedState;
 use super::dedicated::TaskThread;
 use super::effects::Effects;
 use super::recorder::lock;
-use super::wire::{self, Role, Wire};
+use super::traffic::{self, Role, Wire};
 use super::witness::Witness;
 use super::workload::{Awaited, Ending, SetupContext, Starting, Workload, Workloads};
 use super::{EngineContext, EngineError, GroupHandle};
 use crate::clock::{Clock, Moment};
 use crate::cluster::bootstrap;
 use crate::cluster::compose::Project;
-use crate::cluster::relay::{Proxy, ProxyConfig};
+use crate::cluster::proxy::{KafkaProxy, ProxyConfig};
 use crate::cluster::runtime::Capability;
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::Admin;
@@ -41,7 +41,7 @@ use crate::member::control::Control;
 use crate::model::AppSpec;
 use crate::plan::Scenario;
 use crate::record::apps::APP_ENGINE;
-use crate::record::fact::{GroupInfo, RunStarted};
+use crate::record::event::{GroupInfo, RunStarted};
 
 /// The directory of the applications' output, in the run's directory.
 const OUTPUT: &str = "apps";
@@ -102,7 +102,7 @@ impl Apps<'_> {
             subnet: project.as_ref().and_then(|project| project.subnet),
             port: spec.listen,
             namespace: self.plan.namespace.clone().map(Namespace),
-            rules: wire::proxy_rules(&rules).ok_or_else(|| failed(spec, "one of its rules is invalid".to_owned(), true))?,
+            rules: traffic::proxy_rules(&rules).ok_or_else(|| failed(spec, "one of its rules is invalid".to_owned(), true))?,
             triggers: Some(triggers),
             hashes_records: follows_rules,
             ..ProxyConfig::of(cluster, &spec.name, self.plan.seed)
@@ -151,7 +151,7 @@ impl Workload for Apps<'_> {
     fn check_ports(&self) -> Result<(), EngineError> {
         for (spec, port) in self.plan.apps.iter().filter(|spec| spec.compose.is_none()).filter_map(|spec| Some((spec, spec.listen?))) {
             let hint = "stop the program that has it, such as your own broker, or choose another port";
-            Proxy::check_port(port).map_err(|error| failed(spec, format!("cannot listen on port {port}: {error}; {hint}"), false))?;
+            KafkaProxy::check_port(port).map_err(|error| failed(spec, format!("cannot listen on port {port}: {error}; {hint}"), false))?;
         }
         Ok(())
     }
@@ -225,7 +225,7 @@ impl Workload for Apps<'_> {
         let shared = Arc::clone(&self.shared);
         let settle = self.plan.effects.settle;
         let running = thread.map(|thread| RunningApps { apps, shared, settle, clock: context.clock.clone(), _thread: thread });
-        Box::pin(async { Ok(wire::observed(Box::new(running?), wires, context)) })
+        Box::pin(async { Ok(traffic::observed(Box::new(running?), wires, context)) })
     }
 
     fn can_extend(&self) -> bool {

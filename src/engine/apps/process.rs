@@ -215,13 +215,7 @@ impl AppHandle {
                 applied.map(|()| format!("the container engine reports that it is {state}")).map_err(|error| error.to_string())
             }
             Self::Local { child, group, .. } => {
-                let signal = match act {
-                    Act::Pause => Signal::STOP,
-                    Act::Unpause | Act::Start => Signal::CONT,
-                    Act::Kill => Signal::KILL,
-                    Act::Stop(_) => Signal::TERM,
-                };
-                kill_process_group(*group, signal).map_err(|error| error.to_string())?;
+                kill_process_group(*group, act.signal()).map_err(|error| error.to_string())?;
                 // Keep the watchdog running. After SIGKILL it is gone, but no longer needed.
                 let _ = kill_process(*group, Signal::CONT);
                 let changed = async move {

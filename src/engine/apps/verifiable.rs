@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use crate::engine::wire::Wire;
+use crate::engine::traffic::Wire;
 use crate::ids::{PartitionIndex, TopicName, TopicPartition};
 
 /// More records than one poll returns. A longer range is ignored, since it would cost memory.
@@ -10,7 +10,7 @@ const RANGE_MAX: u64 = 10_000_000;
 
 #[derive(Debug, PartialEq, Deserialize)]
 #[serde(tag = "name", rename_all = "snake_case")]
-enum Event {
+enum VerifiableEvent {
     ProducerSendSuccess { topic: TopicName, value: Option<String> },
     ProducerSendError { topic: TopicName, value: Option<String> },
     RecordsConsumed { partitions: Vec<Consumed> },
@@ -26,12 +26,12 @@ struct Consumed {
 }
 
 /// The topics get the names that they have in the cluster.
-fn parse(line: &str, namespace: &str) -> Option<Event> {
+fn parse(line: &str, namespace: &str) -> Option<VerifiableEvent> {
     let mut event = serde_json::from_str(Some(line).filter(|line| line.starts_with('{'))?).ok()?;
     let qualify = |topic: &mut TopicName| *topic = format!("{namespace}{topic}").as_str().into();
     match &mut event {
-        Event::ProducerSendSuccess { topic, .. } | Event::ProducerSendError { topic, .. } => qualify(topic),
-        Event::RecordsConsumed { partitions } => partitions.iter_mut().for_each(|one| qualify(&mut one.topic)),
+        VerifiableEvent::ProducerSendSuccess { topic, .. } | VerifiableEvent::ProducerSendError { topic, .. } => qualify(topic),
+        VerifiableEvent::RecordsConsumed { partitions } => partitions.iter_mut().for_each(|one| qualify(&mut one.topic)),
     }
     Some(event)
 }
@@ -43,9 +43,9 @@ pub(super) fn is_event(line: &str) -> bool {
 
 pub(super) fn read(line: &str, namespace: &str, instance: u32, wire: &Wire) {
     match parse(line, namespace) {
-        Some(Event::ProducerSendSuccess { topic, value }) => wire.tracker().reported(instance, topic, value.as_deref(), true),
-        Some(Event::ProducerSendError { topic, value }) => wire.tracker().reported(instance, topic, value.as_deref(), false),
-        Some(Event::RecordsConsumed { partitions }) => {
+        Some(VerifiableEvent::ProducerSendSuccess { topic, value }) => wire.tracker().reported(instance, topic, value.as_deref(), true),
+        Some(VerifiableEvent::ProducerSendError { topic, value }) => wire.tracker().reported(instance, topic, value.as_deref(), false),
+        Some(VerifiableEvent::RecordsConsumed { partitions }) => {
             let is_plausible = |one: &Consumed| one.max_offset.checked_sub(one.min_offset).is_some_and(|span| span < RANGE_MAX);
             for Consumed { topic, partition, min_offset, max_offset } in partitions.into_iter().filter(is_plausible) {
                 if let Some(claims) = &mut wire.tracker().claims {
@@ -64,11 +64,11 @@ mod tests {
     #[test]
     fn only_the_events_of_the_verifiable_clients_are_read() {
         let sent = r#"{"timestamp":1,"name":"producer_send_success","key":null,"value":"7","offset":3,"topic":"t","partition":0}"#;
-        assert_eq!(parse(sent, "own-"), Some(Event::ProducerSendSuccess { topic: "own-t".into(), value: Some("7".to_owned()) }));
+        assert_eq!(parse(sent, "own-"), Some(VerifiableEvent::ProducerSendSuccess { topic: "own-t".into(), value: Some("7".to_owned()) }));
         let read =
             r#"{"name":"records_consumed","count":2,"partitions":[{"topic":"t","partition":1,"count":2,"minOffset":4,"maxOffset":5}]}"#;
         let partitions = vec![Consumed { topic: "own-t".into(), partition: PartitionIndex(1), min_offset: 4, max_offset: 5 }];
-        assert_eq!(parse(read, "own-"), Some(Event::RecordsConsumed { partitions }));
+        assert_eq!(parse(read, "own-"), Some(VerifiableEvent::RecordsConsumed { partitions }));
         for line in ["", "started", "{", r#"{"name":"startup_complete"}"#, r#"{"level":"info"}"#] {
             assert_eq!(parse(line, ""), None, "{line}");
         }

@@ -8,7 +8,7 @@ use crate::engine::dedicated::Reporter;
 use crate::engine::recorder::lock;
 use crate::kafka::admin::{AdminError, ErrorCode};
 use crate::record::consumers::ConsumerSecond;
-use crate::record::fact::Fact;
+use crate::record::event::Event;
 use crate::record::histogram::LatencyHistogram;
 
 /// A consumer's metrics, shared by its tasks.
@@ -85,6 +85,6 @@ pub(super) fn reporter(consumer: Arc<ConsumerState>) -> Reporter {
         counts.group.clone_from(&consumer.spec.name);
         counts.second = second;
         (counts.behind, counts.without_leader) = consumer.positions.lag();
-        consumer.context.facts.emit(at, Fact::ConsumerSecond(Box::new(counts)));
+        consumer.context.facts.emit(at, Event::ConsumerSecond(Box::new(counts)));
     })
 }

@@ -30,7 +30,7 @@ use crate::engine::{EngineContext, EngineError, GroupHandle};
 use crate::ids::{BrokerId, HostPort};
 use crate::model::ConsumerGroup;
 use crate::plan::Scenario;
-use crate::record::fact::{ConsumerInfo, RunStarted};
+use crate::record::event::{ConsumerInfo, RunStarted};
 
 /// During the drain, a consumer that receives nothing for this long has caught up.
 const QUIET: Duration = Duration::from_secs(1);

@@ -29,14 +29,14 @@ use super::{EngineContext, EngineError, GroupHandle};
 use crate::audit::committed::CommittedReader;
 use crate::audit::flow::{FlowSetup, Readers};
 use crate::clock::{Clock, Moment, millis};
-use crate::cluster::relay::Proxy;
+use crate::cluster::proxy::KafkaProxy;
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::model::{CheckSpec, FlowSpec, HelperRole, Program, Readiness};
 use crate::plan::Scenario;
+use crate::record::channel::EventSink;
 use crate::record::course::RunEvent;
 use crate::record::effects::{CommandKind, CommandResult, FlowOutcome};
-use crate::record::fact::RunStarted;
-use crate::record::sink::FactSink;
+use crate::record::event::RunStarted;
 
 /// The directory of the programs' output, in the run's directory.
 const OUTPUT: &str = "commands";
@@ -74,7 +74,7 @@ fn failed(name: &str, reason: impl std::fmt::Display, is_plan_fault: bool) -> En
     EngineError::App { app: name.to_owned(), reason: reason.to_string(), is_plan_fault }
 }
 
-fn emit(facts: &FactSink, clock: &Clock, event: RunEvent) {
+fn emit(facts: &EventSink, clock: &Clock, event: RunEvent) {
     facts.emit(clock.now(), event.into_fact());
 }
 
@@ -104,7 +104,7 @@ impl<'a> Effects<'a> {
         spec: &FlowSpec,
         commands: &CommandContext,
         reader: &CommittedReader,
-        facts: &FactSink,
+        facts: &EventSink,
         progress: Progress<'_>,
     ) {
         let is_fed = |topic: &TopicName| self.plan.producers.iter().any(|group| group.topics.contains(topic));
@@ -130,7 +130,7 @@ impl<'a> Effects<'a> {
         context: SetupContext<'_>,
         reader: &CommittedReader,
     ) -> CommandResult {
-        let proxy = Proxy::unobserved(context.cluster, &spec.name, self.plan.namespace.clone(), context.clock);
+        let proxy = KafkaProxy::unobserved(context.cluster, &spec.name, self.plan.namespace.clone(), context.clock);
         let proxy = proxy.and_then(|proxy| Ok((proxy.bootstrap(None)?, proxy)));
         let (bootstrap, _proxy) = match proxy {
             Ok(proxy) => proxy,
@@ -221,7 +221,7 @@ impl Workload for Effects<'_> {
         self.plan.effects.settle + if has_driver { STOP_GRACE } else { Duration::ZERO }
     }
 
-    fn verify<'b>(&'b self, context: SetupContext<'b>, facts: &'b FactSink, progress: Progress<'b>) -> BoxFuture<'b, ()> {
+    fn verify<'b>(&'b self, context: SetupContext<'b>, facts: &'b EventSink, progress: Progress<'b>) -> BoxFuture<'b, ()> {
         Box::pin(async move {
             let Some(commands) = self.commands.get() else { return };
             let reader = CommittedReader {
@@ -250,7 +250,7 @@ impl Workload for Effects<'_> {
 struct RunningDrivers {
     drivers: Vec<Helper>,
     shared: Arc<SharedState>,
-    facts: FactSink,
+    facts: EventSink,
     clock: Clock,
 }
 

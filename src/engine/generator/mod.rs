@@ -15,10 +15,10 @@ use crate::engine::recorder::metrics::{shard_count, thread_number};
 use crate::engine::share::Share;
 use crate::kafka::net::exhausted;
 use crate::load::content::Contents;
-use crate::record::fact::{Fact, GeneratorSecond};
+use crate::record::channel::EventSink;
+use crate::record::event::{Event, GeneratorSecond};
 use crate::record::histogram::LatencyHistogram;
 use crate::record::second::each_second;
-use crate::record::sink::FactSink;
 
 /// Collects the process's own health.
 #[derive(Debug)]
@@ -68,7 +68,7 @@ impl Generator {
 
     /// Starts reporting on the current tokio runtime, beginning with the current second.
     #[must_use]
-    pub fn watch(self: &Arc<Self>, clock: Clock, facts: FactSink) -> GeneratorWatch {
+    pub fn watch(self: &Arc<Self>, clock: Clock, facts: EventSink) -> GeneratorWatch {
         let stop = CancellationToken::new();
         let task = tokio::spawn(report_seconds(Arc::clone(self), clock, facts, stop.clone()));
         GeneratorWatch { stop, task: AbortOnDropHandle::new(task) }
@@ -105,7 +105,7 @@ impl GeneratorWatch {
     }
 }
 
-async fn report_seconds(generator: Arc<Generator>, clock: Clock, facts: FactSink, stop: CancellationToken) {
+async fn report_seconds(generator: Arc<Generator>, clock: Clock, facts: EventSink, stop: CancellationToken) {
     let mut sum = LatencyHistogram::new();
     let report = |second, at: Moment, _| {
         let now = clock.now();
@@ -113,7 +113,7 @@ async fn report_seconds(generator: Arc<Generator>, clock: Clock, facts: FactSink
         metrics.wall_set_by_us = clock.wall_set_by_us();
         // Cannot saturate: `u64::MAX` microseconds are 500,000 years.
         metrics.told_late_us = u64::try_from(now.since(at).as_micros()).unwrap_or(u64::MAX);
-        facts.emit(at, Fact::Generator(Box::new(metrics)));
+        facts.emit(at, Event::Generator(Box::new(metrics)));
     };
     each_second(&clock, clock.now(), facts.origin(), &stop, report).await;
 }
@@ -123,12 +123,12 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::record::sink;
+    use crate::record::channel;
 
     #[tokio::test(start_paused = true)]
     async fn each_second_is_reported_with_its_own_lateness() {
         let clock = Clock::real();
-        let (facts, mut source) = sink::channel(clock.now() + Duration::from_millis(1_500), 0, 64);
+        let (facts, mut source) = channel::channel(clock.now() + Duration::from_millis(1_500), 0, 64);
         let generator = Arc::new(Generator::new());
         let watch = generator.watch(clock, facts);
         tokio::time::sleep(Duration::from_millis(100)).await;
@@ -137,7 +137,7 @@ mod tests {
         watch.finish().await;
         let mut metrics = Vec::new();
         while let Some(fact) = source.try_next() {
-            let Fact::Generator(second) = fact.fact else { panic!() };
+            let Event::Generator(second) = fact.fact else { panic!() };
             metrics.push((second.second, second.lateness.is_some(), second.lateness_max_us));
         }
         assert_eq!(metrics, [(-2, true, 7_001), (-1, false, 0), (0, false, 0)]);

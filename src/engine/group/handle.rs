@@ -17,7 +17,7 @@ use crate::engine::group::state::{CreatedClient, Group};
 use crate::engine::recorder::second::SecondReporter;
 use crate::engine::recorder::{Blocked, mark};
 use crate::kafka::event::{Failure, RecordTag};
-use crate::record::last;
+use crate::record::bulk;
 use crate::record::second::{second_end, second_of};
 
 /// How long senders may take to end once their clients are closed.
@@ -141,7 +141,7 @@ async fn emit_final_events<M: ClientFactory>(group: &Group<M>, at: Moment, count
         let partitions = cached.get(&index).map(|cached| by_topic(group, cached));
         created.recorder.finish(at, &counts[first..], partitions.as_ref())
     };
-    last::tell(&group.recorder.facts, at, group.created().into_iter().flat_map(of_client)).await;
+    bulk::emit_all(&group.recorder.facts, at, group.created().into_iter().flat_map(of_client)).await;
 }
 
 fn by_topic<M: ClientFactory>(group: &Group<M>, cached: &[u32]) -> BTreeMap<String, u32> {

@@ -22,8 +22,8 @@ use crate::kafka::net::producer::{Record, TrySendError};
 use crate::kafka::wire::headers::Extras;
 use crate::load::payload;
 use crate::model::{Active, Arrivals, Load, RecordSpec};
-use crate::record::fact::{GroupSecond, Totals};
-use crate::record::sink::{self, FactSource};
+use crate::record::channel::{self, EventSource};
+use crate::record::event::{GroupSecond, Totals};
 
 const LATENCY: Duration = Duration::from_millis(3);
 
@@ -156,7 +156,7 @@ impl Client for Fake {
 struct Harness {
     clock: Clock,
     handle: RunningGroup<Fakes>,
-    source: FactSource,
+    source: EventSource,
     behaviours: Vec<watch::Sender<Behaviour>>,
     created: Arc<Mutex<BTreeMap<String, Moment>>>,
     values: Arc<Mutex<Vec<Vec<u8>>>>,
@@ -176,7 +176,7 @@ impl Harness {
     fn start(spec: &ProducerGroup) -> Self {
         let clock = Clock::real();
         let start = clock.now();
-        let (facts, source) = sink::channel(start + Duration::from_secs(1), 0, 100_000);
+        let (facts, source) = channel::channel(start + Duration::from_secs(1), 0, 100_000);
         let (behaviours, receivers): (Vec<_>, Vec<_>) = (0..2).map(|_| watch::channel(Behaviour::Acknowledges)).unzip();
         let created = Arc::default();
         let values = Arc::default();
@@ -204,8 +204,8 @@ impl Harness {
             Reported { facts: Vec::new(), seconds: Vec::new(), totals: Vec::new(), values: self.values.lock().unwrap().clone() };
         while let Some(stamped) = self.source.try_next() {
             match stamped.fact {
-                Fact::Second(second) => reported.seconds.push(*second),
-                Fact::ProducerTotals { totals, .. } => reported.totals.push(totals),
+                Event::Second(second) => reported.seconds.push(*second),
+                Event::ProducerTotals { totals, .. } => reported.totals.push(totals),
                 fact => reported.facts.push(fact),
             }
         }
@@ -215,7 +215,7 @@ impl Harness {
 }
 
 struct Reported {
-    facts: Vec<Fact>,
+    facts: Vec<Event>,
     seconds: Vec<GroupSecond>,
     totals: Vec<Totals>,
     values: Vec<Vec<u8>>,
@@ -235,8 +235,8 @@ impl Reported {
     }
 
     fn gaps(&self) -> Vec<(u32, i32, i64, Option<i64>)> {
-        let gap = |fact: &Fact| match fact {
-            Fact::Gap { producer, partition, first_due_us, first_ok_us, .. } => {
+        let gap = |fact: &Event| match fact {
+            Event::Gap { producer, partition, first_due_us, first_ok_us, .. } => {
                 Some((producer.0, partition.0, first_due_us / 1_000, first_ok_us.map(|at| at / 1_000)))
             }
             _ => None,
@@ -247,7 +247,7 @@ impl Reported {
     fn errors(&self) -> BTreeMap<String, u64> {
         let mut sums = BTreeMap::new();
         for fact in &self.facts {
-            if let Fact::RecordErrors { outcome, count, .. } = fact {
+            if let Event::RecordErrors { outcome, count, .. } = fact {
                 *sums.entry(outcome.clone()).or_default() += count;
             }
         }
@@ -459,14 +459,14 @@ async fn dropping_a_group_ends_it() {
 
 #[test]
 fn metadata_requests_are_counted_when_sent_and_reported_when_they_end() {
-    let (facts, mut source) = sink::channel(Moment(0), 0, 64);
+    let (facts, mut source) = channel::channel(Moment(0), 0, 64);
     let recorder = Arc::new(GroupRecorder::new(&open(1.0), facts, Arc::new(Ledger::new(0)), SupportedMetrics::ALL));
     let client = crate::engine::recorder::client::ClientRecorder::new(recorder, crate::ids::ProducerIndex(0), 1, Moment(0));
     let sent =
         |reason| ClientEvent::MetadataRequestSent { node: crate::ids::BrokerId(1), reason, full: true, topics: 1, request_bytes: 40 };
     client.event(Moment(5), &sent(UpdateReason::Age));
     let facts = client.finish(Moment(100), &[(0, 0)], None);
-    let [Fact::MetadataRequest { outcome, reason, round_trip_us: 95, .. }, Fact::ProducerTotals { metadata_requests, .. }] = &facts[..]
+    let [Event::MetadataRequest { outcome, reason, round_trip_us: 95, .. }, Event::ProducerTotals { metadata_requests, .. }] = &facts[..]
     else {
         panic!("{facts:?}")
     };

@@ -17,7 +17,7 @@ use crate::engine::recorder::{Blocked, GroupRecorder, SenderProgress, mark};
 use crate::ids::{BrokerId, PartitionIndex, ProducerIndex, UpdateVersion};
 use crate::kafka::event::{BatchDelivery, BlockedOn, ClientEvent, ClientObserver, Failure, MetadataOutcome, Outcome, RecordTag};
 use crate::kafka::wire::error::ErrorCode;
-use crate::record::fact::{ClientProcess, Fact};
+use crate::record::event::{ClientProcess, Event};
 use crate::record::second::{second_end, second_of};
 
 /// Accumulates a group's metrics from the driver's lines.
@@ -102,7 +102,7 @@ impl LineCollector {
         self.records(&line.records)?;
         let lost = line.untold + line.metadata_lost;
         if lost > 0 {
-            self.recorder.facts.emit(self.at(line.t.map_or(0, |(until, _)| until)), Fact::FactsLost { count: lost });
+            self.recorder.facts.emit(self.at(line.t.map_or(0, |(until, _)| until)), Event::FactsLost { count: lost });
         }
         if let Some(blocked) = line.blocked {
             self.blocked(&blocked)?;
@@ -118,7 +118,7 @@ impl LineCollector {
     }
 
     /// Reports the incomplete second after the driver's last line, and returns each client's final events.
-    pub(super) fn close(mut self, at: Moment) -> Vec<Fact> {
+    pub(super) fn close(mut self, at: Moment) -> Vec<Event> {
         self.report_second(at, at);
         let counts = self.reporter.counts();
         let mut facts = Vec::new();
@@ -272,7 +272,7 @@ impl LineCollector {
         if let Some((cpu_us_total, rss_bytes, threads)) = self.process {
             let group = self.recorder.name.clone();
             let process = ClientProcess { group, second, cpu_us_total, rss_bytes, threads };
-            self.recorder.facts.emit(at, Fact::ClientProcess(Box::new(process)));
+            self.recorder.facts.emit(at, Event::ClientProcess(Box::new(process)));
         }
         self.schedule.next_second += 1;
     }

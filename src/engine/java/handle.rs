@@ -16,8 +16,8 @@ use crate::engine::java::driver::{DriverError, DriverInput, DriverOutput, JavaDr
 use crate::engine::java::supply::Supply;
 use crate::engine::recorder::lock;
 use crate::engine::{EngineError, GroupHandle};
-use crate::record::last;
-use crate::record::sink::FactSink;
+use crate::record::bulk;
+use crate::record::channel::EventSink;
 
 /// Capacity of the command queue. A group gets only a few commands.
 const COMMANDS_MAX: usize = 16;
@@ -31,7 +31,7 @@ const SUPPLY_INTERVAL: Duration = Duration::from_millis(20);
 pub(super) struct StartParams {
     pub(super) group: String,
     pub(super) clock: Clock,
-    pub(super) facts: FactSink,
+    pub(super) facts: EventSink,
     /// First moment at which a record may be due.
     pub(super) active_from: Moment,
     pub(super) steady: Moment,
@@ -110,7 +110,7 @@ impl JavaHandle {
         match tokio::time::timeout(within, &mut self.reader).await {
             Ok(Ok(Some(collector))) => {
                 let at = self.start.clock.now();
-                last::tell(&self.start.facts, at, collector.close(at)).await;
+                bulk::emit_all(&self.start.facts, at, collector.close(at)).await;
             }
             // The reader has reported the failure.
             Ok(_) => {}

@@ -32,7 +32,7 @@ use crate::engine::recorder::{GroupRecorder, lock};
 use crate::engine::workload::Starting;
 use crate::engine::{Engine, EngineContext, EngineError, GroupHandle, Stage, schedule};
 use crate::model::ProducerGroup;
-use crate::record::fact::Fact;
+use crate::record::event::Event;
 
 /// Maximum producers per group. Each has its own JVM thread, because `send` may block, and each client has another.
 pub const PRODUCERS_MAX: u32 = 2_000;
@@ -167,7 +167,7 @@ fn start(driver: JavaDriver, group: &ProducerGroup, context: &EngineContext) -> 
         driver.heap_bytes >> 20,
         driver.offset.uncertainty.as_micros().max(1)
     );
-    context.facts.emit(context.clock.now(), Fact::GroupStarted { group: group.name.clone(), warnings: vec![remark] });
+    context.facts.emit(context.clock.now(), Event::GroupStarted { group: group.name.clone(), warnings: vec![remark] });
     let recorder = Arc::new(GroupRecorder::new(
         group,
         context.facts.clone(),

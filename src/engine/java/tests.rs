@@ -7,8 +7,8 @@ use crate::audit::Ledger;
 use crate::clock::Moment;
 use crate::engine::generator::Generator;
 use crate::model::{Arrivals, EngineKind, Load};
-use crate::record::fact::{GroupSecond, Stamped, Totals};
-use crate::record::sink::{self, FactSource};
+use crate::record::channel::{self, EventSource};
+use crate::record::event::{GroupSecond, TimedEvent, Totals};
 
 /// A group of two producers.
 pub(in crate::engine) fn group(load: Load) -> ProducerGroup {
@@ -18,13 +18,13 @@ pub(in crate::engine) fn group(load: Load) -> ProducerGroup {
 /// When the group becomes active; second 0 begins then too.
 const START: Moment = Moment(5_000_000);
 
-fn collector(load: Load) -> (LineCollector, FactSource) {
+fn collector(load: Load) -> (LineCollector, EventSource) {
     collector_with(load, Arc::new(Ledger::new(0)))
 }
 
-fn collector_with(load: Load, ledger: Arc<Ledger>) -> (LineCollector, FactSource) {
+fn collector_with(load: Load, ledger: Arc<Ledger>) -> (LineCollector, EventSource) {
     let group = group(load);
-    let (facts, source) = sink::channel(START, 0, 256);
+    let (facts, source) = channel::channel(START, 0, 256);
     let recorder = Arc::new(GroupRecorder::new(&group, facts, ledger, supported_metrics(&group, (true, true))));
     let senders = schedule::senders(&group, 0..group.count);
     let due_counts = schedule::due_counts(&group, 7, &senders);
@@ -37,17 +37,17 @@ fn feed(collector: &mut LineCollector, lines: &[&str]) -> Result<(), DriverError
     lines.iter().try_for_each(|text| collector.process_line(line::parse(text.as_bytes()).unwrap()))
 }
 
-fn emitted(mut source: FactSource) -> Vec<Stamped> {
+fn emitted(mut source: EventSource) -> Vec<TimedEvent> {
     std::iter::from_fn(|| source.try_next()).collect()
 }
 
-fn seconds(facts: &[Stamped]) -> Vec<GroupSecond> {
-    let second = |fact: &Stamped| if let Fact::Second(second) = &fact.fact { Some(GroupSecond::clone(second)) } else { None };
+fn seconds(facts: &[TimedEvent]) -> Vec<GroupSecond> {
+    let second = |fact: &TimedEvent| if let Event::Second(second) = &fact.fact { Some(GroupSecond::clone(second)) } else { None };
     facts.iter().filter_map(second).collect()
 }
 
-fn totals(facts: &[Fact]) -> Vec<Totals> {
-    let of = |fact: &Fact| if let Fact::ProducerTotals { totals, .. } = fact { Some(*totals) } else { None };
+fn totals(facts: &[Event]) -> Vec<Totals> {
+    let of = |fact: &Event| if let Event::ProducerTotals { totals, .. } = fact { Some(*totals) } else { None };
     facts.iter().filter_map(of).collect()
 }
 
@@ -74,16 +74,17 @@ fn driver_output_becomes_the_groups_metrics() {
     let requests: Vec<(&str, u64, i32)> = facts
         .iter()
         .filter_map(|fact| match &fact.fact {
-            Fact::MetadataRequest { outcome, round_trip_us, node, reason, full: None, .. } if reason == "unknown" => {
+            Event::MetadataRequest { outcome, round_trip_us, node, reason, full: None, .. } if reason == "unknown" => {
                 Some((outcome.as_str(), *round_trip_us, node.0))
             }
             _ => None,
         })
         .collect();
     assert_eq!(requests, [("updated", 3_000, -1), ("disconnected", 10_000, 2)]);
-    let growth = |fact: &Stamped| matches!(&fact.fact, Fact::PartitionCount { from: 0, to: 3, reason: None, .. } if fact.time_us == 5_000);
+    let growth =
+        |fact: &TimedEvent| matches!(&fact.fact, Event::PartitionCount { from: 0, to: 3, reason: None, .. } if fact.time_us == 5_000);
     assert_eq!(facts.iter().filter(|fact| growth(fact)).count(), 1);
-    assert!(facts.iter().any(|fact| matches!(&fact.fact, Fact::ClientProcess(process) if process.rss_bytes == 900)));
+    assert!(facts.iter().any(|fact| matches!(&fact.fact, Event::ClientProcess(process) if process.rss_bytes == 900)));
     let first = Totals { due: 3, sent: 3, ok: 2, failed: 0, indeterminate: 1 };
     assert_eq!(totals(&last), [first, Totals { due: 2, sent: 2, ok: 1, failed: 1, indeterminate: 0 }]);
 }
@@ -97,13 +98,13 @@ fn snapshots_report_only_changes() {
     ];
     feed(&mut collector, &lines).unwrap();
     let last = collector.close(START + Duration::from_secs(1));
-    let change = |fact: &Stamped| match fact.fact {
-        Fact::PartitionCount { from, to, .. } => Some((fact.time_us, from, to)),
+    let change = |fact: &TimedEvent| match fact.fact {
+        Event::PartitionCount { from, to, .. } => Some((fact.time_us, from, to)),
         _ => None,
     };
     let changes: Vec<_> = emitted(source).iter().filter_map(change).collect();
     assert_eq!(changes, [(1_000, 0, 3), (3_000, 3, 6), (4_000, 6, 0), (6_000, 0, 2)]);
-    let cached = |fact: &Fact| if let Fact::ProducerTotals { cached_partitions, .. } = fact { cached_partitions.clone() } else { None };
+    let cached = |fact: &Event| if let Event::ProducerTotals { cached_partitions, .. } = fact { cached_partitions.clone() } else { None };
     assert_eq!(last.iter().find_map(cached).unwrap()["orders"], 2);
 }
 
@@ -118,7 +119,7 @@ fn an_abandoned_record_counts_once() {
     let last = collector.close(START + Duration::from_secs(2));
     assert_eq!(totals(&last), [Totals { due: 2, sent: 2, ok: 1, failed: 0, indeterminate: 1 }]);
     let facts = emitted(source);
-    let late = |fact: &Stamped| matches!(&fact.fact, Fact::RecordErrors { outcome, count: 1, .. } if outcome == "late_ok");
+    let late = |fact: &TimedEvent| matches!(&fact.fact, Event::RecordErrors { outcome, count: 1, .. } if outcome == "late_ok");
     assert!(facts.iter().any(late), "{facts:?}");
 }
 
@@ -146,7 +147,7 @@ fn unknown_ids_are_errors_and_dropped_events_are_counted() {
     }
     let (mut collector, source) = collector(Load::Max);
     feed(&mut collector, &[r#"{"untold":3,"metadata_lost":1,"t":[5,5]}"#]).unwrap();
-    assert!(emitted(source).iter().any(|fact| matches!(fact.fact, Fact::FactsLost { count: 4 })));
+    assert!(emitted(source).iter().any(|fact| matches!(fact.fact, Event::FactsLost { count: 4 })));
 }
 
 #[test]
@@ -193,7 +194,7 @@ fn records_fail_if_their_client_cannot_be_created() {
     feed(&mut collector, &lines).unwrap();
     let last = collector.close(START + Duration::from_secs(1));
     assert_eq!(totals(&last), [Totals { due: 1, sent: 1, ok: 0, failed: 1, indeterminate: 0 }]);
-    assert!(emitted(source).iter().any(|fact| matches!(&fact.fact, Fact::RecordErrors { outcome, count: 1, .. } if outcome == "failed")));
+    assert!(emitted(source).iter().any(|fact| matches!(&fact.fact, Event::RecordErrors { outcome, count: 1, .. } if outcome == "failed")));
 }
 
 #[test]
@@ -203,8 +204,9 @@ fn an_outcome_dated_before_its_record_is_counted_as_early() {
     let records = r#"{"made":[[0,0]],"sent":[[0,3]],"records":[[0,0,2,0,10,9,0,0],[0,0,2,12,10,11,0,0],[0,0,2,20,20,20,0,0]]}"#;
     feed(&mut collector, &[records, r#"{"t":[1000000,1000000]}"#]).unwrap();
     let facts = emitted(source);
-    let early =
-        |fact: &Stamped| if let Fact::RecordErrors { outcome, count, .. } = &fact.fact { Some((outcome.clone(), *count)) } else { None };
+    let early = |fact: &TimedEvent| {
+        if let Event::RecordErrors { outcome, count, .. } = &fact.fact { Some((outcome.clone(), *count)) } else { None }
+    };
     assert_eq!(facts.iter().filter_map(early).collect::<Vec<_>>(), [("early".to_owned(), 2)]);
     assert_eq!(seconds(&facts)[0].counts.ok, 3);
 }

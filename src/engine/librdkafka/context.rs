@@ -290,8 +290,8 @@ mod tests {
     use crate::engine::recorder::supported::SupportedMetrics;
     use crate::engine::recorder::{GroupRecorder, mark};
     use crate::ids::ProducerIndex;
-    use crate::record::fact::Fact;
-    use crate::record::sink::{self, FactSource};
+    use crate::record::channel::{self, EventSource};
+    use crate::record::event::Event;
 
     const TEXT: &[u8] = br#"{ "msg_size": 100, "msg_size_max": 1000, "topics": {},
         "brokers": { "b/1": { "req": { "Metadata": 2 } } } }"#;
@@ -300,14 +300,14 @@ mod tests {
     struct Fixture {
         clock: Clock,
         recorder: Arc<GroupRecorder>,
-        facts: FactSource,
+        facts: EventSource,
         context: Context,
     }
 
     impl Fixture {
         fn new() -> Self {
             let clock = Clock::manual();
-            let (facts, source) = sink::channel(clock.now(), 0, 20);
+            let (facts, source) = channel::channel(clock.now(), 0, 20);
             let recorder = Arc::new(GroupRecorder::new(&group(&[]), facts, Arc::new(Ledger::new(0)), SupportedMetrics::LIBRDKAFKA));
             let client = ClientRecorder::new(Arc::clone(&recorder), ProducerIndex(0), 1, clock.now());
             let context = Context::new(clock.clone(), Arc::new(client));
@@ -350,8 +350,8 @@ mod tests {
             let facts = std::iter::from_fn(|| self.facts.try_next());
             facts
                 .filter_map(|stamped| match stamped.fact {
-                    Fact::PartitionCount { from, to, .. } => Some((stamped.time_us / 1_000, format!("{from} -> {to}"))),
-                    Fact::PartitionFirstUsed { partition, .. } => Some((stamped.time_us / 1_000, format!("uses {}", partition.0))),
+                    Event::PartitionCount { from, to, .. } => Some((stamped.time_us / 1_000, format!("{from} -> {to}"))),
+                    Event::PartitionFirstUsed { partition, .. } => Some((stamped.time_us / 1_000, format!("uses {}", partition.0))),
                     _ => None,
                 })
                 .collect()

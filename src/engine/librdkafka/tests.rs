@@ -7,8 +7,8 @@ use super::*;
 use crate::clock::Clock;
 use crate::engine::fixtures;
 use crate::model::{Arrivals, EngineKind, Load};
-use crate::record::fact::{Fact, GroupSecond, Totals};
-use crate::record::sink;
+use crate::record::channel;
+use crate::record::event::{Event, GroupSecond, Totals};
 
 pub(super) fn group(config: &[(&str, &str)]) -> ProducerGroup {
     ProducerGroup {
@@ -58,7 +58,7 @@ async fn run(group: &ProducerGroup, load: Duration, mut is_done: impl FnMut(&[Gr
     let (_socket, closed) = crate::clock::loopback::closed_port();
     let clock = Clock::real();
     let start = clock.now();
-    let (facts, mut source) = sink::channel(start, 0, 100_000);
+    let (facts, mut source) = channel::channel(start, 0, 100_000);
     let context = EngineContext { bootstrap: vec![closed], ..fixtures::context(&clock, start, facts) };
     let handle = LibrdkafkaEngine.start(group, &context).await.unwrap();
     handle.stop_sending(start + load);
@@ -66,9 +66,9 @@ async fn run(group: &ProducerGroup, load: Duration, mut is_done: impl FnMut(&[Gr
     let mut totals = Vec::new();
     let mut errors = BTreeMap::new();
     let mut take = |fact, seconds: &mut Vec<_>| match fact {
-        Fact::Second(second) => seconds.push(*second),
-        Fact::ProducerTotals { totals: of_one, .. } => totals.push(of_one),
-        Fact::RecordErrors { outcome, kind, count, .. } => *errors.entry(format!("{outcome} {kind}")).or_default() += count,
+        Event::Second(second) => seconds.push(*second),
+        Event::ProducerTotals { totals: of_one, .. } => totals.push(of_one),
+        Event::RecordErrors { outcome, kind, count, .. } => *errors.entry(format!("{outcome} {kind}")).or_default() += count,
         _ => {}
     };
     while seconds.is_empty() || !is_done(&seconds) {

@@ -13,7 +13,7 @@ use crate::audit::consumed::GroupHistory;
 use crate::clock::Moment;
 use crate::engine::dedicated::TaskThread;
 use crate::engine::{EngineContext, GroupHandle};
-use crate::record::fact::Fact;
+use crate::record::event::Event;
 use crate::record::second::each_second;
 
 /// Producers have finished when no record is overdue and no high watermark moves for this long.
@@ -73,7 +73,7 @@ async fn report(
         }
     });
     let seconds = each_second(&clock, clock.now().max(load_start), steady, &closed, |second, at, _| {
-        groups.iter().for_each(|group| facts.emit(at, Fact::ConsumerSecond(Box::new(group.tracker().take_second(second, at)))));
+        groups.iter().for_each(|group| facts.emit(at, Event::ConsumerSecond(Box::new(group.tracker().take_second(second, at)))));
     });
     tokio::join!(samples, seconds);
     for group in &groups {

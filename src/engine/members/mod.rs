@@ -26,7 +26,7 @@ use self::handle::RunningGroups;
 use self::tracker::GroupTracker;
 use super::dedicated::TaskThread;
 use super::recorder::lock;
-use super::wire::{self, Role, Wire};
+use super::traffic::{self, Role, Wire};
 use super::witness::{POLL_INTERVAL, Witness};
 use super::workload::{SetupContext, Starting, Workload, Workloads};
 use super::{EngineContext, EngineError, java, registry};
@@ -39,7 +39,7 @@ use crate::member::launch::Launcher;
 use crate::model::{EngineKind, GroupSpec};
 use crate::plan::Scenario;
 use crate::properties::consumer_config;
-use crate::record::fact::{ConsumerInfo, RunStarted};
+use crate::record::event::{ConsumerInfo, RunStarted};
 
 /// Shorter pauses are recorded only if the plan's outage threshold is lower.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
@@ -129,7 +129,7 @@ impl Workload for Groups<'_> {
     fn start<'a>(&'a self, _: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
         let thread = lock(&self.thread).take().ok_or_else(|| failed(&self.specs[0], "it was started before it was prepared".to_owned()));
         let wires = lock(&self.wires).clone();
-        Box::pin(async { Ok(wire::observed(Box::new(RunningGroups::start(thread?, self.formed().to_vec(), context)), wires, context)) })
+        Box::pin(async { Ok(traffic::observed(Box::new(RunningGroups::start(thread?, self.formed().to_vec(), context)), wires, context)) })
     }
 }
 

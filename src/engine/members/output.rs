@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use crate::clock::Moment;
 use crate::member::launch::SIGNAL_CONFIRMED;
-use crate::member::protocol::{Event, Line};
+use crate::member::protocol::{Line, MemberEvent};
 
 const LINE_BYTES_MAX: usize = 8 << 20;
 const KEPT_LINES: usize = 10;
@@ -26,7 +26,7 @@ fn printable(line: &[u8]) -> String {
 
 impl OutputParser {
     /// Calls `each` for every complete line. An invalid line does not affect the following ones; the first is returned as the error.
-    pub(super) fn events(&mut self, now: Moment, bytes: &[u8], mut each: impl FnMut(Moment, Event)) -> Result<(), String> {
+    pub(super) fn events(&mut self, now: Moment, bytes: &[u8], mut each: impl FnMut(Moment, MemberEvent)) -> Result<(), String> {
         let mut result = Ok(());
         for chunk in bytes.split_inclusive(|byte| *byte == b'\n') {
             self.line.extend_from_slice(chunk);

@@ -14,7 +14,7 @@ use crate::clock::Moment;
 use crate::cluster::guest::GuestOutput;
 use crate::member::control::Act;
 use crate::member::launch::Process;
-use crate::member::protocol::Event;
+use crate::member::protocol::MemberEvent;
 use crate::record::groups::{FailureKind, MemberFailure, ProcessState};
 
 /// Silence is counted in ticks, so that it does not grow while chaos itself is suspended.
@@ -100,28 +100,22 @@ impl Supervisor {
     }
 
     fn accept(&mut self, act: Act, reply: Reply) -> Signal {
-        let signal = match act {
-            Act::Pause => Signal::STOP,
-            Act::Unpause | Act::Start => Signal::CONT,
-            Act::Kill => Signal::KILL,
-            Act::Stop(grace) => {
-                self.kill_at = Some(self.group.clock.now() + grace);
-                Signal::TERM
-            }
-        };
+        if let Act::Stop(grace) = act {
+            self.kill_at = Some(self.group.clock.now() + grace);
+        }
         if matches!(act, Act::Kill | Act::Stop(_)) {
             self.on_exit.push(reply);
         } else {
             self.on_signal = Some((reply, if act == Act::Pause { "stopped" } else { "running" }));
         }
-        signal
+        act.signal()
     }
 
     fn read(&mut self, bytes: &[u8]) {
         let mut tracker = self.group.tracker();
         let read = self.output.events(self.group.clock.now(), bytes, |at, event| {
             self.silence = Duration::ZERO;
-            if let Some(reply) = self.on_startup.take_if(|_| matches!(event, Event::StartupComplete { .. })) {
+            if let Some(reply) = self.on_startup.take_if(|_| matches!(event, MemberEvent::StartupComplete { .. })) {
                 let _ = reply.send(Ok("the client has started".to_owned()));
             }
             tracker.report(at, self.process, event);

@@ -8,7 +8,7 @@ use crate::clock::Moment;
 use crate::engine::witness::Ends;
 use crate::ids::{BrokerId, PartitionIndex, TopicPartition};
 use crate::kafka::admin::GroupView;
-use crate::member::protocol::{Consumed, Event};
+use crate::member::protocol::{Consumed, MemberEvent};
 use crate::model::{Commit, EngineKind, GroupSpec};
 use crate::record::groups::{GroupEvent, Pause, ProcessState, Sample};
 
@@ -31,7 +31,7 @@ fn tracker() -> GroupTracker {
     let mut tracker = GroupTracker::new(spec, &[partition()], Duration::from_millis(500));
     for member in 0..2 {
         let process = tracker.add_process(at(0), member);
-        tracker.report(at(0), process, Event::StartupComplete { version: None });
+        tracker.report(at(0), process, MemberEvent::StartupComplete { version: None });
     }
     tracker.assign(0, 0);
     tracker.begin(at(0), at(0), "g");
@@ -40,13 +40,13 @@ fn tracker() -> GroupTracker {
 
 impl GroupTracker {
     fn assign(&mut self, ms: u64, process: usize) {
-        self.report(at(ms), process, Event::PartitionsAssigned { partitions: vec![partition()], loading: false });
+        self.report(at(ms), process, MemberEvent::PartitionsAssigned { partitions: vec![partition()], loading: false });
     }
 
     fn consume(&mut self, ms: u64, process: usize, (min_offset, max_offset): (i64, i64), due_ms: i64) {
         let (TopicPartition { topic, partition }, due_us) = (partition(), vec![(due_ms * 1_000, 1)]);
         let range = Consumed { topic, partition, min_offset, max_offset, bytes: 0, fingerprints: None, due_us };
-        self.report(at(ms), process, Event::RecordsConsumed { count: 1, partitions: vec![range] });
+        self.report(at(ms), process, MemberEvent::RecordsConsumed { count: 1, partitions: vec![range] });
     }
 
     fn ends(&mut self, ms: u64, high_watermark: i64, last_stable: i64) {
@@ -142,7 +142,7 @@ fn a_group_is_not_stable_while_it_lists_a_killed_process() {
     assert_eq!([100, 800].map(|ms| tracker.lists(ms, &before).is_ok()), [false, true]);
     tracker.set_state(at(900), 0, ProcessState::Exited);
     let successor = tracker.add_process(at(900), 0);
-    tracker.report(at(950), successor, Event::StartupComplete { version: None });
+    tracker.report(at(950), successor, MemberEvent::StartupComplete { version: None });
     assert!(tracker.lists(3_000, &before).is_err());
     let after = [("c", "g-0"), ("b", "g-1")];
     assert_eq!(tracker.lists(4_000, &after), Err("t/0 has no running owner".to_owned()));

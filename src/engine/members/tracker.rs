@@ -10,7 +10,7 @@ use crate::clock::Moment;
 use crate::engine::witness::{Ends, STALE_AFTER};
 use crate::ids::{BrokerId, TopicPartition};
 use crate::kafka::admin::{ClusterView, GroupView};
-use crate::member::protocol::{Consumed, Event};
+use crate::member::protocol::{Consumed, MemberEvent};
 use crate::model::GroupSpec;
 use crate::record::consumers::ConsumerSecond;
 use crate::record::groups::{CoordinatorView, FinalOffsets, GroupEvent, MemberFailure, Pause, ProcessState, Sample, TransactionCounts};
@@ -149,15 +149,15 @@ impl GroupTracker {
             .filter(|partition| partition.is_owned && partition.assigned.is_some_and(|(owner, _)| owner == process))
     }
 
-    pub(super) fn report(&mut self, at: Moment, process: usize, event: Event) {
+    pub(super) fn report(&mut self, at: Moment, process: usize, event: MemberEvent) {
         match event {
-            Event::StartupComplete { version } => {
+            MemberEvent::StartupComplete { version } => {
                 self.version = version;
                 if self.processes[process].state == ProcessState::Starting {
                     self.set_state(at, process, ProcessState::Running);
                 }
             }
-            Event::PartitionsAssigned { partitions, loading } => {
+            MemberEvent::PartitionsAssigned { partitions, loading } => {
                 let busy_us = self.processes[process].busy_us;
                 for name in &partitions {
                     let partition = self.partition(at, name);
@@ -167,25 +167,25 @@ impl GroupTracker {
                 (self.processes[process].loading_since, self.unstable_at) = (loading.then_some(at), at);
                 self.events.push((at, GroupEvent::Assigned { process, partitions }));
             }
-            Event::PartitionsRevoked { partitions } => {
+            MemberEvent::PartitionsRevoked { partitions } => {
                 for name in &partitions {
                     self.owned(process, name).into_iter().for_each(|partition| partition.is_owned = false);
                 }
                 self.events.push((at, GroupEvent::Revoked { process, partitions }));
             }
-            Event::StateLoaded => {
+            MemberEvent::StateLoaded => {
                 let since = self.processes[process].loading_since.take();
                 self.events.extend(since.map(|since| (at, GroupEvent::StateLoaded { process, for_us: at.micros_from(since) })));
             }
-            Event::RecordsConsumed { partitions, .. } => partitions.iter().for_each(|range| self.consumed(at, process, range)),
+            MemberEvent::RecordsConsumed { partitions, .. } => partitions.iter().for_each(|range| self.consumed(at, process, range)),
             // Commits that fail because the whole group is being stopped say nothing about the plan.
-            Event::OffsetsCommitted { .. } if self.is_closing => {}
-            Event::OffsetsCommitted { success, error, duration_us, .. } => {
+            MemberEvent::OffsetsCommitted { .. } if self.is_closing => {}
+            MemberEvent::OffsetsCommitted { success, error, duration_us, .. } => {
                 *if success { &mut self.sample.commits } else { &mut self.sample.commit_failures } += 1;
                 error.filter(|_| !success).into_iter().for_each(|error| self.error(&error));
                 self.commit_took(at, process, duration_us);
             }
-            Event::Positions { offsets, from_followers } => {
+            MemberEvent::Positions { offsets, from_followers } => {
                 self.processes[process].from_followers = from_followers;
                 self.processes[process].polled_at = at;
                 for reported in offsets {
@@ -194,12 +194,12 @@ impl GroupTracker {
                     }
                 }
             }
-            Event::GroupJoined { generation } => self.events.push((at, GroupEvent::Joined { process, generation })),
-            Event::PollTimeout => self.events.push((at, GroupEvent::PollTimeout { process })),
-            Event::TransactionEnded { outcome, duration_us } => self.transactions.add(outcome, duration_us),
-            Event::ClientError { error } => self.error(&error),
-            Event::Heartbeat { commit_us } => self.commit_took(at, process, commit_us),
-            Event::ShutdownComplete | Event::Unknown => {}
+            MemberEvent::GroupJoined { generation } => self.events.push((at, GroupEvent::Joined { process, generation })),
+            MemberEvent::PollTimeout => self.events.push((at, GroupEvent::PollTimeout { process })),
+            MemberEvent::TransactionEnded { outcome, duration_us } => self.transactions.add(outcome, duration_us),
+            MemberEvent::ClientError { error } => self.error(&error),
+            MemberEvent::Heartbeat { commit_us } => self.commit_took(at, process, commit_us),
+            MemberEvent::ShutdownComplete | MemberEvent::Unknown => {}
         }
     }
 

@@ -13,12 +13,12 @@ use crate::audit::{Outcomes, PairOutcomes, ProducerEntry};
 use crate::clock::Moment;
 use crate::engine::recorder::lifecycle::Lifecycle;
 use crate::engine::recorder::metrics::OutcomeKind;
-use crate::engine::recorder::pair::{Pair, PairFact};
+use crate::engine::recorder::pair::{Pair, PairEvent};
 use crate::engine::recorder::sender::{NO_PARTITION, SenderState};
 use crate::engine::recorder::{GroupRecorder, lock, mark};
 use crate::ids::{BrokerId, PartitionIndex, ProducerIndex, TopicName, TopicPartition};
 use crate::kafka::event::{BatchDelivery, BlockedOn, ClientEvent, ClientObserver, Failure, Outcome, RecordTag};
-use crate::record::fact::{Fact, Totals};
+use crate::record::event::{Event, Totals};
 
 /// A pair is stalled when its oldest unacknowledged record has been due for longer than this.
 const STALLED_AFTER: Duration = Duration::from_millis(500);
@@ -182,13 +182,13 @@ impl ClientRecorder {
         let group = self.group.name.clone();
         let topic = topic.clone();
         let (topic_id, node, reason, update_version) = (None, None, None, None);
-        let fact = Fact::PartitionCount { group, producer: self.first, topic, topic_id, from, to, node, reason, update_version };
+        let fact = Event::PartitionCount { group, producer: self.first, topic, topic_id, from, to, node, reason, update_version };
         self.group.facts.emit(at, fact);
     }
 
     /// Returns the final events of a closed client whose records all have outcomes. `counts` holds due and sent records per sender;
     /// `cached` is each topic's partition count in the client's metadata, if known.
-    pub(crate) fn finish(&self, at: Moment, counts: &[(u64, u64)], cached: Option<&BTreeMap<String, u32>>) -> Vec<Fact> {
+    pub(crate) fn finish(&self, at: Moment, counts: &[(u64, u64)], cached: Option<&BTreeMap<String, u32>>) -> Vec<Event> {
         let mut facts = Vec::new();
         let mut state = lock(&self.state);
         let RecorderState { lifecycle, senders } = &mut *state;
@@ -221,12 +221,12 @@ impl ClientRecorder {
         ProducerIndex(self.first.0 + slot as u32)
     }
 
-    fn pair_fact(&self, producer: ProducerIndex, topic: &TopicName, partition: PartitionIndex, fact: PairFact) -> Fact {
+    fn pair_fact(&self, producer: ProducerIndex, topic: &TopicName, partition: PartitionIndex, fact: PairEvent) -> Event {
         let us = |at| self.group.facts.time_us(at);
         let group = self.group.name.clone();
         let topic = topic.clone();
         match fact {
-            PairFact::Gap { last_ok, first_due, first_error, first_ok } => Fact::Gap {
+            PairEvent::Gap { last_ok, first_due, first_error, first_ok } => Event::Gap {
                 group,
                 producer,
                 topic,
@@ -236,7 +236,7 @@ impl ClientRecorder {
                 first_error_us: first_error.map(us),
                 first_ok_us: first_ok.map(us),
             },
-            PairFact::Run(run) => Fact::AckRun {
+            PairEvent::Run(run) => Event::AckRun {
                 group,
                 producer,
                 topic,
@@ -256,7 +256,7 @@ impl ClientRecorder {
         slot: usize,
         delivery: &BatchDelivery<'_>,
         records: &[RecordTag],
-        facts: &mut Vec<Fact>,
+        facts: &mut Vec<Event>,
     ) {
         let Some(topic) = self.group.topic_index(delivery.topic) else { return };
         let kind = kind_of(delivery.outcome);
@@ -353,9 +353,9 @@ impl ClientRecorder {
         }
     }
 
-    fn first_used(&self, producer: ProducerIndex, delivery: &BatchDelivery<'_>, records: &[RecordTag]) -> Option<Fact> {
+    fn first_used(&self, producer: ProducerIndex, delivery: &BatchDelivery<'_>, records: &[RecordTag]) -> Option<Event> {
         let first = records.first()?;
-        Some(Fact::PartitionFirstUsed {
+        Some(Event::PartitionFirstUsed {
             group: self.group.name.clone(),
             producer,
             topic: delivery.topic.clone(),
@@ -370,11 +370,11 @@ impl ClientRecorder {
         node: Option<BrokerId>,
         delivery: &BatchDelivery<'_>,
         records: &[RecordTag],
-    ) -> Option<Fact> {
+    ) -> Option<Event> {
         let due_us = self.group.facts.time_us(mark::due(records.first()?.mark));
         let group = self.group.name.clone();
         let topic = delivery.topic.clone();
-        Some(Fact::DeliveredAfterChange { group, producer, topic, partition: delivery.partition, node, due_us })
+        Some(Event::DeliveredAfterChange { group, producer, topic, partition: delivery.partition, node, due_us })
     }
 
     /// Records errors and leader or route changes on a partition's pairs, for use with their next outcomes.

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, HashMap};
 use crate::clock::Moment;
 use crate::ids::{BrokerId, ProducerIndex, TopicPartition};
 use crate::kafka::event::Failure;
-use crate::record::fact::Fact;
-use crate::record::sink::FactSink;
+use crate::record::channel::EventSink;
+use crate::record::event::Event;
 
 /// Unsuccessful records in the current second, by outcome, kind and code.
 #[derive(Debug, Default)]
@@ -31,9 +31,9 @@ impl RecordErrorCounts {
     }
 
     /// Emits and clears the counts.
-    pub(crate) fn flush(&mut self, group: &str, facts: &FactSink) {
+    pub(crate) fn flush(&mut self, group: &str, facts: &EventSink) {
         for ((outcome, kind, code), entry) in std::mem::take(&mut self.0) {
-            let fact = Fact::RecordErrors {
+            let fact = Event::RecordErrors {
                 group: group.to_owned(),
                 outcome: outcome.to_owned(),
                 kind,
@@ -78,15 +78,15 @@ impl BatchErrorCounts {
     }
 
     /// Emits and clears the sums.
-    pub(crate) fn flush(&mut self, group: &str, facts: &FactSink) {
+    pub(crate) fn flush(&mut self, group: &str, facts: &EventSink) {
         for (key, (records, last)) in self.0.drain().filter(|(_, (records, _))| *records > 0) {
             facts.emit(last, batch_error(group, key, records));
         }
     }
 }
 
-pub(crate) fn batch_error(group: &str, key: BatchErrorKey, records: u64) -> Fact {
-    Fact::BatchError {
+pub(crate) fn batch_error(group: &str, key: BatchErrorKey, records: u64) -> Event {
+    Event::BatchError {
         group: group.to_owned(),
         producer: key.producer,
         topic: key.partition.topic,
@@ -102,25 +102,25 @@ pub(crate) fn batch_error(group: &str, key: BatchErrorKey, records: u64) -> Fact
 mod tests {
     use super::*;
     use crate::ids::{PartitionIndex, TopicName};
-    use crate::record::sink;
+    use crate::record::channel;
 
     #[test]
     fn an_error_storm_is_one_event_per_kind() {
-        let (facts, mut source) = sink::channel(Moment(0), 0, 8);
+        let (facts, mut source) = channel::channel(Moment(0), 0, 8);
         let failure = Failure { kind: "TimeoutException".into(), code: None, text: "first".into() };
         let mut counts = RecordErrorCounts::default();
         counts.add(Moment(10), "failed", &failure, 3);
         counts.add(Moment(30), "failed", &Failure { text: "second".into(), ..failure }, 4);
         counts.flush("g", &facts);
         counts.flush("g", &facts);
-        let Fact::RecordErrors { text, count, first_us, last_us, .. } = source.try_next().unwrap().fact else { panic!() };
+        let Event::RecordErrors { text, count, first_us, last_us, .. } = source.try_next().unwrap().fact else { panic!() };
         assert_eq!((text.as_str(), count, first_us, last_us), ("first", 7, 10, 30));
         assert!(source.try_next().is_none());
     }
 
     #[test]
     fn the_first_batch_error_is_emitted_at_once_and_the_rest_as_a_sum() {
-        let (facts, mut source) = sink::channel(Moment(0), 0, 8);
+        let (facts, mut source) = channel::channel(Moment(0), 0, 8);
         let key = BatchErrorKey {
             producer: ProducerIndex(0),
             partition: TopicPartition { topic: TopicName::from("t"), partition: PartitionIndex(1) },

@@ -10,7 +10,7 @@ use crate::engine::recorder::third_party::ThirdPartyRequest;
 use crate::engine::recorder::{GroupRecorder, lock};
 use crate::ids::{BrokerId, ProducerIndex, UpdateVersion};
 use crate::kafka::event::{BlockedOn, ClientEvent, DisconnectCause, MetadataOutcome, UpdateReason};
-use crate::record::fact::{Fact, Totals};
+use crate::record::event::{Event, Totals};
 
 #[derive(Debug, Default)]
 pub(crate) struct Lifecycle {
@@ -50,12 +50,12 @@ impl Lifecycle {
     }
 
     /// The event for the first acknowledgement; `None` afterwards.
-    pub(crate) fn first_ack(&mut self, at: Moment, group: &GroupRecorder, producer: ProducerIndex) -> Option<Fact> {
+    pub(crate) fn first_ack(&mut self, at: Moment, group: &GroupRecorder, producer: ProducerIndex) -> Option<Event> {
         if std::mem::replace(&mut self.acknowledged, true) {
             return None;
         }
         let since_created = |moment: Moment| micros(moment.since(self.created_at));
-        Some(Fact::FirstAck {
+        Some(Event::FirstAck {
             group: group.name.clone(),
             producer,
             connected_us: self.connected.map(since_created),
@@ -67,7 +67,7 @@ impl Lifecycle {
     }
 
     /// Processes a client callback, and returns the event to emit, if any.
-    pub(crate) fn event(&mut self, at: Moment, event: &ClientEvent, recorder: &GroupRecorder, producer: ProducerIndex) -> Option<Fact> {
+    pub(crate) fn event(&mut self, at: Moment, event: &ClientEvent, recorder: &GroupRecorder, producer: ProducerIndex) -> Option<Event> {
         let group = || recorder.name.clone();
         match event {
             ClientEvent::Connected { .. } => {
@@ -102,7 +102,7 @@ impl Lifecycle {
                 let reason = node.and(reason).map(|reason| REASONS[reason_index(reason).0].to_owned());
                 let topic = topic.clone();
                 let update_version = *update_version;
-                Some(Fact::PartitionCount {
+                Some(Event::PartitionCount {
                     group: group(),
                     producer,
                     topic,
@@ -114,7 +114,7 @@ impl Lifecycle {
                     update_version: Some(update_version),
                 })
             }
-            ClientEvent::LeaderChanged { partition, topic_id, from, to, epoch, node, update_version } => Some(Fact::LeaderSeen {
+            ClientEvent::LeaderChanged { partition, topic_id, from, to, epoch, node, update_version } => Some(Event::LeaderSeen {
                 group: group(),
                 producer,
                 topic: partition.topic.clone(),
@@ -126,7 +126,7 @@ impl Lifecycle {
                 node: *node,
                 update_version: *update_version,
             }),
-            ClientEvent::RouteChanged { partition, from, to } => Some(Fact::RouteChanged {
+            ClientEvent::RouteChanged { partition, from, to } => Some(Event::RouteChanged {
                 group: group(),
                 producer,
                 topic: partition.topic.clone(),
@@ -134,7 +134,7 @@ impl Lifecycle {
                 from: *from,
                 to: *to,
             }),
-            ClientEvent::Disconnected { node, cause, in_flight, metadata_in_flight } => Some(Fact::Disconnected {
+            ClientEvent::Disconnected { node, cause, in_flight, metadata_in_flight } => Some(Event::Disconnected {
                 group: group(),
                 producer,
                 node: *node,
@@ -144,7 +144,7 @@ impl Lifecycle {
                 not_ready_us: self.connecting.remove(node).map(|since| micros(at.since(since))),
             }),
             ClientEvent::Rebootstrapped { update_version } => {
-                Some(Fact::Rebootstrapped { group: group(), producer, update_version: *update_version })
+                Some(Event::Rebootstrapped { group: group(), producer, update_version: *update_version })
             }
             ClientEvent::BatchError { partition, node, code, retried, records } => {
                 let key = BatchErrorKey { producer, partition: partition.clone(), node: *node, code: code.0, retried: *retried };
@@ -164,7 +164,7 @@ impl Lifecycle {
     }
 
     /// The event for a Metadata request that is still in flight at the end of the run.
-    pub(crate) fn unanswered(&mut self, at: Moment, group: &GroupRecorder, producer: ProducerIndex) -> Option<Fact> {
+    pub(crate) fn unanswered(&mut self, at: Moment, group: &GroupRecorder, producer: ProducerIndex) -> Option<Event> {
         if let Some(request) = self.third_party_request.take() {
             return Some(request.fact(at, group, producer, self.update_version, "unanswered"));
         }
@@ -181,11 +181,11 @@ impl Lifecycle {
         is_first: bool,
         totals: Totals,
         cached: Option<&BTreeMap<String, u32>>,
-    ) -> Fact {
+    ) -> Event {
         let supported = group.supported();
         let of_client = |is_supported: bool, span: Duration| is_supported.then(|| if is_first { micros(span) } else { 0 });
         let requests = || if is_first { by_reason(&self.metadata_requests) } else { BTreeMap::new() };
-        Fact::ProducerTotals {
+        Event::ProducerTotals {
             group: group.name.clone(),
             producer,
             totals,
@@ -213,7 +213,7 @@ impl Lifecycle {
         metrics.metadata_request_bytes += request_bytes as u64;
     }
 
-    fn request_done(&mut self, event: &ClientEvent, group: &GroupRecorder, producer: ProducerIndex) -> Option<Fact> {
+    fn request_done(&mut self, event: &ClientEvent, group: &GroupRecorder, producer: ProducerIndex) -> Option<Event> {
         let ClientEvent::MetadataRequestDone {
             node,
             reason,
@@ -264,9 +264,9 @@ fn request_fact(
     round_trip: Duration,
     update_version: UpdateVersion,
     outcome: &str,
-) -> Fact {
+) -> Event {
     let (index, code) = reason_index(request.reason);
-    Fact::MetadataRequest {
+    Event::MetadataRequest {
         group: group.name.clone(),
         producer,
         reason: REASONS[index].to_owned(),

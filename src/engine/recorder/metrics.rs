@@ -9,7 +9,7 @@ use crate::engine::recorder::lock;
 use crate::engine::recorder::supported::SupportedMetrics;
 use crate::ids::PartitionIndex;
 use crate::kafka::event::UpdateReason;
-use crate::record::fact::{GroupSecond, Totals, UNKNOWN_REASON};
+use crate::record::event::{GroupSecond, Totals, UNKNOWN_REASON};
 use crate::record::histogram::LatencyHistogram;
 
 /// A group's histograms.

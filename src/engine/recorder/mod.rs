@@ -32,8 +32,8 @@ use crate::engine::recorder::supported::SupportedMetrics;
 use crate::ids::{ProducerIndex, TopicName};
 use crate::kafka::event::BlockedOn;
 use crate::model::{Load, ProducerGroup};
-use crate::record::fact::GroupSecond;
-use crate::record::sink::FactSink;
+use crate::record::channel::EventSink;
+use crate::record::event::GroupSecond;
 
 /// Locks a mutex and ignores poisoning, because a panic elsewhere does not invalidate the metrics.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -46,7 +46,7 @@ pub struct GroupRecorder {
     pub(crate) name: String,
     pub(crate) topics: Vec<TopicName>,
     topic_indexes: HashMap<TopicName, usize>,
-    pub(crate) facts: FactSink,
+    pub(crate) facts: EventSink,
     /// Receives each record's outcome.
     pub(crate) ledger: Arc<Ledger>,
     supported: SupportedMetrics,
@@ -60,7 +60,7 @@ pub struct GroupRecorder {
 }
 
 impl GroupRecorder {
-    pub(crate) fn new(group: &ProducerGroup, facts: FactSink, ledger: Arc<Ledger>, supported: SupportedMetrics) -> Self {
+    pub(crate) fn new(group: &ProducerGroup, facts: EventSink, ledger: Arc<Ledger>, supported: SupportedMetrics) -> Self {
         Self {
             name: group.name.clone(),
             topics: group.topics.clone(),
@@ -81,7 +81,7 @@ impl GroupRecorder {
 
     /// A recorder for a group of native producers, which support every metric.
     #[must_use]
-    pub fn native(group: &ProducerGroup, facts: FactSink, ledger: Arc<Ledger>) -> Self {
+    pub fn native(group: &ProducerGroup, facts: EventSink, ledger: Arc<Ledger>) -> Self {
         Self::new(group, facts, ledger, SupportedMetrics::ALL)
     }
 

@@ -13,7 +13,7 @@ use std::time::Duration;
 use crate::audit::Outcomes;
 use crate::clock::Moment;
 use crate::ids::BrokerId;
-use crate::record::fact::GAP_MIN_US;
+use crate::record::event::GAP_MIN_US;
 
 /// The shortest outage that is reported.
 pub(crate) const GAP_MIN: Duration = Duration::from_micros(GAP_MIN_US.unsigned_abs());
@@ -27,7 +27,7 @@ const RETRY_WINDOW: Duration = Duration::from_secs(2);
 
 /// An event of a pair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum PairFact {
+pub(crate) enum PairEvent {
     /// An outage.
     Gap {
         last_ok: Option<Moment>,
@@ -146,7 +146,7 @@ impl Pair {
     }
 
     /// Records an acknowledgement of records with these due times.
-    pub(crate) fn ok(&mut self, at: Moment, dues: impl Iterator<Item = Moment> + Clone, facts: &mut Vec<PairFact>) {
+    pub(crate) fn ok(&mut self, at: Moment, dues: impl Iterator<Item = Moment> + Clone, facts: &mut Vec<PairEvent>) {
         self.apply_dues(&dues, facts);
         let last_ok = self.last_ok();
         let mut records = 0;
@@ -174,7 +174,7 @@ impl Pair {
     }
 
     /// Records a failed or indeterminate outcome of records with these due times.
-    pub(crate) fn bad(&mut self, dues: impl Iterator<Item = Moment> + Clone, facts: &mut Vec<PairFact>) {
+    pub(crate) fn bad(&mut self, dues: impl Iterator<Item = Moment> + Clone, facts: &mut Vec<PairEvent>) {
         self.apply_dues(&dues, facts);
         let last_ok = self.last_ok();
         let earliest = dues.filter(|due| is_after(*due, last_ok)).min();
@@ -183,23 +183,23 @@ impl Pair {
     }
 
     /// Ends the outage of records that never got a partition, after an ack on any partition.
-    pub(crate) fn served(&mut self, at: Moment, last_ok: Option<Moment>, facts: &mut Vec<PairFact>) {
+    pub(crate) fn served(&mut self, at: Moment, last_ok: Option<Moment>, facts: &mut Vec<PairEvent>) {
         let (unserved, first_error) = self.take_failures();
         if let Some(first_due) = unserved.filter(|due| at.since(*due) >= GAP_MIN) {
-            facts.push(PairFact::Gap { last_ok, first_due, first_error, first_ok: Some(at) });
+            facts.push(PairEvent::Gap { last_ok, first_due, first_error, first_ok: Some(at) });
         }
     }
 
     /// Emits the remaining events at the end of the run.
-    pub(crate) fn finish(&mut self, at: Moment, facts: &mut Vec<PairFact>) {
+    pub(crate) fn finish(&mut self, at: Moment, facts: &mut Vec<PairEvent>) {
         while self.settle_oldest(facts) {}
         if self.is_used() {
-            facts.push(PairFact::Run(self.run));
+            facts.push(PairEvent::Run(self.run));
         }
         let last_ok = self.last_ok();
         let (unserved, first_error) = self.take_failures();
         if let Some(first_due) = unserved.filter(|due| at.since(*due) >= GAP_MIN) {
-            facts.push(PairFact::Gap { last_ok, first_due, first_error, first_ok: None });
+            facts.push(PairEvent::Gap { last_ok, first_due, first_error, first_ok: None });
         }
     }
 
@@ -213,7 +213,7 @@ impl Pair {
         failures
     }
 
-    fn open_outage(&mut self, outage: OpenOutage, facts: &mut Vec<PairFact>) {
+    fn open_outage(&mut self, outage: OpenOutage, facts: &mut Vec<PairEvent>) {
         let open = &mut self.trouble.get_or_insert_default().open;
         open.reserve_exact(1);
         open.push_back(outage);
@@ -223,7 +223,7 @@ impl Pair {
     }
 
     /// Applies due times to the open outages, and settles those that are now complete.
-    fn apply_dues(&mut self, dues: &(impl Iterator<Item = Moment> + Clone), facts: &mut Vec<PairFact>) {
+    fn apply_dues(&mut self, dues: &(impl Iterator<Item = Moment> + Clone), facts: &mut Vec<PairEvent>) {
         let Some(Trouble { open, .. }) = self.trouble.as_deref_mut() else { return };
         // A due time after one outage is also after all earlier ones.
         let past = open.iter_mut().map(|outage| outage.apply_dues(dues.clone())).take_while(|is_past| *is_past).count();
@@ -234,15 +234,15 @@ impl Pair {
     }
 
     /// Reports the oldest open outage, or merges the runs around it if it was too short. Returns whether one was open.
-    fn settle_oldest(&mut self, facts: &mut Vec<PairFact>) -> bool {
+    fn settle_oldest(&mut self, facts: &mut Vec<PairEvent>) -> bool {
         let Some(Trouble { open, .. }) = self.trouble.as_deref_mut() else { return false };
         let Some(outage) = open.pop_front() else { return false };
         let last_ok = outage.last_ok();
         if let Some(first_due) = outage.first_due.filter(|due| outage.first_ok.since(*due) >= GAP_MIN) {
             if last_ok.is_some() {
-                facts.push(PairFact::Run(outage.before));
+                facts.push(PairEvent::Run(outage.before));
             }
-            facts.push(PairFact::Gap { last_ok, first_due, first_error: outage.first_error, first_ok: Some(outage.first_ok) });
+            facts.push(PairEvent::Gap { last_ok, first_due, first_error: outage.first_error, first_ok: Some(outage.first_ok) });
         } else if last_ok.is_some() {
             let next = open.front_mut().map_or(&mut self.run, |next| &mut next.before);
             next.first_ok = outage.before.first_ok;
@@ -271,15 +271,15 @@ mod tests {
     }
     use ScriptStep::{Bad, Error, Ok};
 
-    fn gap(last_ok: Option<u64>, first_due: u64, first_error: Option<u64>, first_ok: Option<u64>) -> PairFact {
-        PairFact::Gap { last_ok: last_ok.map(ms), first_due: ms(first_due), first_error: first_error.map(ms), first_ok: first_ok.map(ms) }
+    fn gap(last_ok: Option<u64>, first_due: u64, first_error: Option<u64>, first_ok: Option<u64>) -> PairEvent {
+        PairEvent::Gap { last_ok: last_ok.map(ms), first_due: ms(first_due), first_error: first_error.map(ms), first_ok: first_ok.map(ms) }
     }
 
-    fn run(first_ok: u64, last_ok: u64, records: u64) -> PairFact {
-        PairFact::Run(Run { first_ok: ms(first_ok), last_ok: ms(last_ok), records })
+    fn run(first_ok: u64, last_ok: u64, records: u64) -> PairEvent {
+        PairEvent::Run(Run { first_ok: ms(first_ok), last_ok: ms(last_ok), records })
     }
 
-    fn play(script: &[ScriptStep], end: u64) -> Vec<PairFact> {
+    fn play(script: &[ScriptStep], end: u64) -> Vec<PairEvent> {
         let mut pair = Pair::default();
         let mut facts = Vec::new();
         for step in script {
@@ -307,7 +307,7 @@ mod tests {
 
     #[test]
     fn outages_are_detected_from_acks_and_errors() {
-        let table: [(&str, &[ScriptStep], u64, Vec<PairFact>); 13] = [
+        let table: [(&str, &[ScriptStep], u64, Vec<PairEvent>); 13] = [
             ("nothing sent", &[], 1_000, vec![]),
             ("steady", &[Ok(5, &[0]), Ok(55, &[50]), Ok(105, &[100])], 200, vec![run(5, 105, 3)]),
             ("sparse records make gaps by themselves", &[Ok(5, &[0]), Ok(5_005, &[5_000])], 6_000, vec![run(5, 5_005, 2)]),
@@ -392,11 +392,11 @@ mod tests {
             let (mut records, mut last_ok) = (0, None);
             for fact in facts {
                 match fact {
-                    PairFact::Run(run) => {
+                    PairEvent::Run(run) => {
                         prop_assert!(run.first_ok <= run.last_ok && last_ok.is_none_or(|last| last <= run.first_ok));
                         (records, last_ok) = (records + run.records, Some(run.last_ok));
                     }
-                    PairFact::Gap { last_ok: before, first_due, first_ok, .. } => {
+                    PairEvent::Gap { last_ok: before, first_due, first_ok, .. } => {
                         prop_assert_eq!(before, last_ok);
                         prop_assert!(before.is_none_or(|before| first_due > before));
                         if let Some(first_ok) = first_ok {

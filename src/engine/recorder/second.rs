@@ -13,7 +13,7 @@ use crate::engine::recorder::sender::NO_PARTITION;
 use crate::engine::recorder::{Blocked, GroupRecorder, SenderProgress, lock};
 use crate::kafka::event::BlockedOn;
 use crate::load::arrivals::DueTimes;
-use crate::record::fact::{Fact, GroupSecond, Totals};
+use crate::record::event::{Event, GroupSecond, Totals};
 
 /// A snapshot of one client's metrics.
 #[derive(Clone, Debug, Default)]
@@ -105,7 +105,7 @@ impl SecondReporter {
         self.sent_after = self.previous.replace(at).filter(|_| row.counts.sent > 0 && !clients.is_empty()).or(sent_after);
         lock(&self.group.record_errors).flush(&self.group.name, &self.group.facts);
         lock(&self.group.batch_errors).flush(&self.group.name, &self.group.facts);
-        self.group.facts.emit(at, Fact::Second(Box::new(row)));
+        self.group.facts.emit(at, Event::Second(Box::new(row)));
     }
 
     /// Records due and sent so far, per sender.

@@ -6,10 +6,10 @@ use tokio::sync::Notify;
 
 use crate::clock::Moment;
 use crate::engine::recorder::mark;
-use crate::engine::recorder::pair::{Pair, PairFact};
+use crate::engine::recorder::pair::{Pair, PairEvent};
 use crate::ids::PartitionIndex;
 use crate::kafka::event::RecordTag;
-use crate::record::fact::Totals;
+use crate::record::event::Totals;
 use crate::sorted_map::SortedMap;
 
 pub(crate) use crate::audit::ledger::NO_PARTITION;
@@ -72,7 +72,7 @@ impl SenderState {
         topic: usize,
         partition: PartitionIndex,
         records: &[RecordTag],
-        facts: &mut Vec<(PartitionIndex, PairFact)>,
+        facts: &mut Vec<(PartitionIndex, PairEvent)>,
     ) {
         let mut own = Vec::new();
         if self.known_pair(topic, NO_PARTITION).is_some_and(|pair| pair.unserved().is_some()) {
@@ -90,7 +90,7 @@ impl SenderState {
         topic: usize,
         partition: PartitionIndex,
         records: &[RecordTag],
-        facts: &mut Vec<(PartitionIndex, PairFact)>,
+        facts: &mut Vec<(PartitionIndex, PairEvent)>,
     ) {
         let mut own = Vec::new();
         self.pair(topic, partition).bad(records.iter().map(|record| mark::due(record.mark)), &mut own);

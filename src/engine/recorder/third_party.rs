@@ -7,7 +7,7 @@ use crate::engine::recorder::metrics::{REASONS, Series};
 use crate::engine::recorder::{GroupRecorder, lock};
 use crate::ids::{BrokerId, ProducerIndex, UpdateVersion};
 use crate::kafka::event::MetadataOutcome;
-use crate::record::fact::{Fact, UNKNOWN_REASON};
+use crate::record::event::{Event, UNKNOWN_REASON};
 
 /// A Metadata request in flight.
 #[derive(Clone, Copy, Debug)]
@@ -25,8 +25,8 @@ impl ThirdPartyRequest {
         producer: ProducerIndex,
         update_version: UpdateVersion,
         outcome: &str,
-    ) -> Fact {
-        Fact::MetadataRequest {
+    ) -> Event {
+        Event::MetadataRequest {
             group: group.name.clone(),
             producer,
             reason: UNKNOWN_REASON.to_owned(),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::clock::micros;
 use crate::ids::BrokerId;
-use crate::kafka::admin::{AnswerCounts, RpcError};
+use crate::kafka::admin::{ResponseCounts, RpcError};
 use crate::record::histogram::LatencyHistogram;
 use crate::record::requesters::RequesterSecond;
 
@@ -53,7 +53,7 @@ impl RequesterMetrics {
     }
 
     /// A response was received.
-    pub(super) fn responded(&mut self, round_trip: Duration, response: Duration, content: &AnswerCounts) {
+    pub(super) fn responded(&mut self, round_trip: Duration, response: Duration, content: &ResponseCounts) {
         self.counts.in_flight -= 1;
         self.counts.ok += 1;
         self.round_trip.record(micros(round_trip));
@@ -115,7 +115,7 @@ mod tests {
         for _ in 0..3 {
             metrics.sent(BrokerId(2));
         }
-        let content = AnswerCounts { codes: vec![ErrorCode(3)], topics: 1, partitions: 0 };
+        let content = ResponseCounts { codes: vec![ErrorCode(3)], topics: 1, partitions: 0 };
         metrics.responded(Duration::from_micros(300), Duration::from_micros(900), &content);
         metrics.failed(&closed);
         let counts = metrics.take();

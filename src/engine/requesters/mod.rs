@@ -29,18 +29,18 @@ use crate::engine::dedicated::Work;
 use crate::engine::workload::{Starting, Workload, Workloads};
 use crate::engine::{EngineContext, EngineError, GroupHandle};
 use crate::ids::{BrokerId, HostPort, ProducerIndex};
-use crate::kafka::admin::MetadataQuestion;
+use crate::kafka::admin::MetadataQuery;
 use crate::load::arrivals::DueTimes;
 use crate::model::{RequesterGroup, TopicList};
 use crate::plan::Scenario;
-use crate::record::fact::{RequesterInfo, RunStarted};
+use crate::record::event::{RequesterInfo, RunStarted};
 
 /// State shared by the requesters of a group.
 #[derive(Debug)]
 struct GroupState {
     spec: RequesterGroup,
     brokers: Vec<(BrokerId, HostPort)>,
-    request: MetadataQuestion,
+    request: MetadataQuery,
     context: EngineContext,
     /// First moment at which a request may be due.
     active_from: Moment,
@@ -124,7 +124,7 @@ fn shared(
     Arc::new(GroupState {
         spec: group.clone(),
         brokers: brokers.to_vec(),
-        request: MetadataQuestion::new(topics),
+        request: MetadataQuery::new(topics),
         context: context.clone(),
         active_from: context.load_start + group.active.from,
         end: end.clone(),

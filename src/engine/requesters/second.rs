@@ -6,7 +6,7 @@ use super::GroupState;
 use crate::clock::Moment;
 use crate::engine::dedicated::Reporter;
 use crate::load::arrivals::DueTimes;
-use crate::record::fact::Fact;
+use crate::record::event::Event;
 
 /// Emits the group's metrics for each second.
 pub(super) fn reporter(group: Arc<GroupState>) -> Reporter {
@@ -23,7 +23,7 @@ pub(super) fn reporter(group: Arc<GroupState>) -> Reporter {
         counts.second = second;
         // Count due requests after sent ones, so that the totals never show more sent than due.
         counts.due = due_by(&group, group.context.clock.now().max(at), &mut due_times);
-        group.context.facts.emit(at, Fact::RequesterSecond(Box::new(counts)));
+        group.context.facts.emit(at, Event::RequesterSecond(Box::new(counts)));
     })
 }
 

@@ -8,16 +8,16 @@ use crate::clock::Clock;
 use crate::engine::fixtures;
 use crate::kafka::admin::fake::{FakeBroker, Shared as FakeState, shared as fake_state};
 use crate::model::Active;
-use crate::record::fact::{Fact, RequesterSecond};
+use crate::record::channel::{self, EventSource};
+use crate::record::event::{Event, RequesterSecond};
 use crate::record::histogram::LatencyHistogram;
-use crate::record::sink::{self, FactSource};
 
 /// Two fake brokers and an engine context.
 struct Fixture {
     state: FakeState,
     brokers: Vec<FakeBroker>,
     context: EngineContext,
-    source: FactSource,
+    source: EventSource,
 }
 
 impl Fixture {
@@ -27,7 +27,7 @@ impl Fixture {
         let brokers = vec![FakeBroker::start(1, 0, &state).await, FakeBroker::start(2, 0, &state).await];
         let clock = Clock::real();
         let load_start = clock.now() + Duration::from_millis(20);
-        let (facts, source) = sink::channel(load_start, 0, 1_024);
+        let (facts, source) = channel::channel(load_start, 0, 1_024);
         let context = fixtures::context(&clock, load_start, facts);
         Self { state, brokers, context, source }
     }
@@ -46,7 +46,7 @@ impl Fixture {
     fn reported(&mut self) -> BTreeMap<String, RequesterSecond> {
         let mut sums: BTreeMap<String, RequesterSecond> = BTreeMap::new();
         while let Some(stamped) = self.source.try_next() {
-            let Fact::RequesterSecond(second) = stamped.fact else { panic!("{stamped:?}") };
+            let Event::RequesterSecond(second) = stamped.fact else { panic!("{stamped:?}") };
             let sum = sums.entry(second.group.clone()).or_default();
             assert_eq!(second.round_trips().unwrap().map_or(0, |times| times.count()), second.ok);
             sum.due += second.due;

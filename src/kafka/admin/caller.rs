@@ -53,12 +53,12 @@ impl Caller {
     ///
     /// # Errors
     /// The node did not respond.
-    pub async fn metadata(&mut self, topics: &[TopicName]) -> Result<MetadataAnswer, AdminError> {
+    pub async fn metadata(&mut self, topics: &[TopicName]) -> Result<MetadataResult, AdminError> {
         let mut connection = self.connected().await?;
         let response = connection.call_undecoded(&metadata_request(Some(topics)), self.timeout).await;
         self.connection = Some(connection);
         let (frame, version) = response?;
-        Ok(MetadataAnswer { listener: self.listener.clone(), frame, version })
+        Ok(MetadataResult { listener: self.listener.clone(), frame, version })
     }
 
     /// Describes the metadata quorum. Works only on a broker's listener or the active controller's.
@@ -99,7 +99,7 @@ impl Caller {
 
 /// An undecoded Metadata response. Comparing it with the previous one is much cheaper than decoding it.
 #[derive(Clone, Debug)]
-pub struct MetadataAnswer {
+pub struct MetadataResult {
     listener: HostPort,
     frame: Bytes,
     version: i16,
@@ -108,7 +108,7 @@ pub struct MetadataAnswer {
 /// Size of the correlation id, which differs between all responses.
 const CORRELATION_ID_BYTES: usize = 4;
 
-impl MetadataAnswer {
+impl MetadataResult {
     /// Whether both responses have the same bytes. Equivalent responses may differ, because a broker names a random controller.
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {

@@ -37,7 +37,8 @@ use std::time::Duration;
 use kafka_protocol::protocol::Request;
 
 pub(crate) use acls::{Acl, AclOperation, AclPermission, AclResource, AclState};
-pub use caller::{Caller, MetadataAnswer};
+pub(crate) use caller::MetadataResult;
+pub use caller::{Caller, MetadataResult as MetadataAnswer};
 pub use configs::{ConfigChange, ConfigResource, ConfigValue};
 pub use error::{AdminError, PartitionFailure, TopicFailure};
 pub(crate) use features::{Features, METADATA_VERSION};
@@ -47,7 +48,8 @@ pub(crate) use groups::{GroupView, KeyType};
 pub use offsets::{End, InEpoch};
 pub use partitions::{Election, Replicas};
 pub(crate) use records::{LedPartition, MarkedBatches};
-pub use requester::{AnswerCounts, MetadataQuestion, MetadataRequester};
+pub use requester::{MetadataQuery as MetadataQuestion, MetadataRequester, ResponseCounts as AnswerCounts};
+pub(crate) use requester::{MetadataQuery, ResponseCounts};
 pub use topics::{NewTopic, Placement};
 pub use view::{BrokerView, ClusterDescription, ClusterView, EligibleReplicas, PartitionView, QuorumView, ReplicaView, TopicView};
 

@@ -18,9 +18,9 @@ use crate::kafka::wire::error::ErrorCode;
 
 /// A prepared Metadata request.
 #[derive(Clone, Debug)]
-pub struct MetadataQuestion(MetadataRequest);
+pub struct MetadataQuery(MetadataRequest);
 
-impl MetadataQuestion {
+impl MetadataQuery {
     /// `None` requests all topics, and an empty list only the brokers. Does not auto-create topics.
     #[must_use]
     pub fn new(topics: Option<&[TopicName]>) -> Self {
@@ -33,7 +33,7 @@ impl MetadataQuestion {
 
 /// Counts of the contents of a Metadata response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct AnswerCounts {
+pub struct ResponseCounts {
     /// The distinct top-level and topic error codes.
     pub codes: Vec<ErrorCode>,
     /// Number of topics, with or without an error.
@@ -63,18 +63,18 @@ impl MetadataRequester {
     }
 
     /// Sends one request. Returns its traffic even on failure. After an error the connection is unusable.
-    pub async fn ask(&mut self, request: &MetadataQuestion, timeout: Duration) -> (Result<AnswerCounts, RpcError>, TrafficCounts) {
+    pub async fn ask(&mut self, request: &MetadataQuery, timeout: Duration) -> (Result<ResponseCounts, RpcError>, TrafficCounts) {
         let result = self.rpc.call(&request.0, timeout).await;
         (result.map(|response| counted(&response)), self.traffic.take())
     }
 }
 
-fn counted(response: &MetadataResponse) -> AnswerCounts {
+fn counted(response: &MetadataResponse) -> ResponseCounts {
     let of_topics = response.topics.iter().map(|topic| topic.error_code);
     let codes: BTreeSet<i16> = std::iter::once(response.error_code).chain(of_topics).collect();
     let partitions = response.topics.iter().map(|topic| topic.partitions.len()).sum();
     let count = |length: usize| u32::try_from(length).unwrap_or(u32::MAX);
-    AnswerCounts {
+    ResponseCounts {
         codes: codes.into_iter().filter_map(ErrorCode::from_wire).collect(),
         topics: count(response.topics.len()),
         partitions: count(partitions),
@@ -98,13 +98,13 @@ mod tests {
         let mut requester = MetadataRequester::connect(&broker.host_port(), &"storm-0".into(), TIMEOUT, &Clock::real()).await.unwrap();
         let mut bytes = Vec::new();
         for topics in [None, Some(vec![]), Some(vec!["orders".into()]), Some(vec!["nothing".into()])] {
-            let (result, traffic) = requester.ask(&MetadataQuestion::new(topics.as_deref()), TIMEOUT).await;
+            let (result, traffic) = requester.ask(&MetadataQuery::new(topics.as_deref()), TIMEOUT).await;
             assert_eq!(traffic.requests.values().sum::<u64>(), 1);
             bytes.push((traffic.response_bytes, result.unwrap()));
         }
-        let [all, none, one, unknown] = <[(u64, AnswerCounts); 4]>::try_from(bytes).unwrap();
+        let [all, none, one, unknown] = <[(u64, ResponseCounts); 4]>::try_from(bytes).unwrap();
         assert!(all.0 > one.0 && one.0 > none.0, "{all:?} {one:?} {none:?}");
-        let counts = |result: &AnswerCounts| (result.topics, result.partitions, result.codes.iter().map(|code| code.0).collect());
+        let counts = |result: &ResponseCounts| (result.topics, result.partitions, result.codes.iter().map(|code| code.0).collect());
         assert_eq!(
             [&all.1, &none.1, &one.1, &unknown.1].map(counts),
             [(2, 200, vec![]), (0, 0, vec![]), (1, 100, vec![]), (1, 0, vec![3])]
@@ -116,7 +116,7 @@ mod tests {
         let (_, broker) = one_broker().await;
         let mut requester = MetadataRequester::connect(&broker.host_port(), &"storm-0".into(), TIMEOUT, &Clock::real()).await.unwrap();
         broker.freeze(true);
-        let (result, traffic) = requester.ask(&MetadataQuestion::new(None), Duration::from_millis(50)).await;
+        let (result, traffic) = requester.ask(&MetadataQuery::new(None), Duration::from_millis(50)).await;
         assert!(matches!(result, Err(RpcError::TimedOut { .. })));
         assert!(traffic.request_bytes > 0 && traffic.response_bytes == 0);
     }

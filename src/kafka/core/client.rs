@@ -29,8 +29,8 @@ use crate::kafka::metadata::{Snapshot, TopicView, ViewPool};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::correlation_id_of;
 use crate::kafka::wire::headers::Extras;
-use crate::kafka::wire::messages::{API_VERSIONS_VERSION_MAX, ApiVersionsAnswer, decode_api_versions, encode_api_versions};
 use crate::kafka::wire::outgoing::OutgoingFrame;
+use crate::kafka::wire::producer_messages::{API_VERSIONS_VERSION_MAX, DecodedApiVersions, decode_api_versions, encode_api_versions};
 
 /// The APIs that a producer uses after ApiVersions.
 const APIS: [ApiKey; 3] = [ApiKey::Produce, ApiKey::Metadata, ApiKey::InitProducerId];
@@ -335,13 +335,13 @@ impl ProducerCore {
 
     fn on_api_versions(&mut self, node: BrokerId, frame: Bytes, version: i16, sent_at: Moment, now: Moment) {
         match decode_api_versions(frame, version) {
-            Ok(ApiVersionsAnswer::Versions { versions, throttle_ms }) => {
+            Ok(DecodedApiVersions::Versions { versions, throttle_ms }) => {
                 self.throttle(node, throttle_ms, now);
                 self.connections.ready(node, versions.only(&APIS), now);
                 self.emit(now, ClientEvent::Ready { node, took: now.since(sent_at) });
             }
-            Ok(ApiVersionsAnswer::AskAgain(lower)) => self.send_api_versions(node, lower, now),
-            Ok(ApiVersionsAnswer::Refused(_)) | Err(_) => self.close_connection(node, DisconnectCause::Protocol, now),
+            Ok(DecodedApiVersions::AskAgain(lower)) => self.send_api_versions(node, lower, now),
+            Ok(DecodedApiVersions::Refused(_)) | Err(_) => self.close_connection(node, DisconnectCause::Protocol, now),
         }
     }
 

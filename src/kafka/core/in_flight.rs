@@ -6,7 +6,7 @@
 use crate::ids::{PartitionIndex, TopicId, TopicName};
 use crate::kafka::core::batch::Batch;
 use crate::kafka::core::sequences::SentNumber;
-use crate::kafka::wire::messages::ProducePartition;
+use crate::kafka::wire::producer_messages::ProducePartition;
 
 /// The batches of a Produce request in flight.
 #[derive(Debug)]

@@ -18,7 +18,7 @@ use crate::kafka::core::interest::TopicInterest;
 use crate::kafka::event::UpdateReason;
 use crate::kafka::metadata::{PartitionView, Snapshot, TopicMap, TopicView, ViewPool};
 use crate::kafka::wire::error::ErrorCode;
-use crate::kafka::wire::messages::{MetadataAnswer, PartitionAnswer, TopicAnswer};
+use crate::kafka::wire::producer_messages::{DecodedMetadata, DecodedPartition, DecodedTopic};
 use crate::sorted_map::SortedMap;
 
 /// From this version of Metadata on, leader epochs can be trusted (earlier ones are affected by KAFKA-10183 and KIP-497).
@@ -223,7 +223,7 @@ impl MetadataMachine {
     pub fn accept(
         &mut self,
         request: &UpdateRequest,
-        response: MetadataAnswer,
+        response: DecodedMetadata,
         now: Moment,
         rebootstrap_allowed: bool,
         random: &mut impl Rng,
@@ -249,7 +249,7 @@ impl MetadataMachine {
         Accepted::Updated { previous, raised }
     }
 
-    fn apply_topics(&mut self, full: bool, response: MetadataAnswer, now: Moment, random: &mut impl Rng) -> Vec<UpdateReason> {
+    fn apply_topics(&mut self, full: bool, response: DecodedMetadata, now: Moment, random: &mut impl Rng) -> Vec<UpdateReason> {
         let mut raised = Vec::new();
         let mut updated = TopicMap::default();
         let mut included = Vec::new();
@@ -284,8 +284,8 @@ impl MetadataMachine {
         }
     }
 
-    fn apply_topic(&mut self, topic: TopicAnswer, trusted_epochs: bool, raised: &mut Vec<UpdateReason>) -> (TopicName, TopicView) {
-        let TopicAnswer { name, id, internal, partitions, .. } = topic;
+    fn apply_topic(&mut self, topic: DecodedTopic, trusted_epochs: bool, raised: &mut Vec<UpdateReason>) -> (TopicName, TopicView) {
+        let DecodedTopic { name, id, internal, partitions, .. } = topic;
         let name = self.interest.interned(&name).unwrap_or(name);
         let old = self.snapshot.topic(&name).cloned();
         let id_changed = id.is_some_and(|id| old.as_ref().and_then(|old| old.id) != Some(id));
@@ -305,7 +305,7 @@ impl MetadataMachine {
     fn apply_partition(
         &mut self,
         topic: &TopicName,
-        response: PartitionAnswer,
+        response: DecodedPartition,
         cached: Option<&PartitionView>,
         id_changed: bool,
         trusted_epochs: bool,
@@ -390,7 +390,7 @@ impl MetadataMachine {
     }
 }
 
-fn view_of(response: PartitionAnswer, epoch: Option<LeaderEpoch>) -> PartitionView {
+fn view_of(response: DecodedPartition, epoch: Option<LeaderEpoch>) -> PartitionView {
     // A healthy partition needs one allocation instead of three.
     let replicas: Arc<[BrokerId]> = response.replicas.into();
     PartitionView {

@@ -16,7 +16,7 @@ use crate::kafka::core::metadata::{Accepted, UpdateRequest};
 use crate::kafka::core::output::Publication;
 use crate::kafka::event::{ClientEvent, DisconnectCause, MetadataOutcome, UpdateReason};
 use crate::kafka::metadata::{CountChange, LeaderChange, Snapshot, SnapshotChanges};
-use crate::kafka::wire::messages::{decode_metadata, encode_metadata};
+use crate::kafka::wire::producer_messages::{decode_metadata, encode_metadata};
 
 /// Before this version, brokers throttled by delaying the response (KIP-219).
 const FIRST_METADATA_VERSION_THAT_THROTTLES: i16 = 6;

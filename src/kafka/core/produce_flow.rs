@@ -19,8 +19,8 @@ use crate::kafka::core::leader_hints::LeaderHints;
 use crate::kafka::core::output::Delivery;
 use crate::kafka::event::{ClientEvent, DisconnectCause, Failure, Outcome, UpdateReason};
 use crate::kafka::wire::error::ErrorCode;
-use crate::kafka::wire::messages::decode_produce;
 use crate::kafka::wire::produce_request::{ProduceBatch, encode_produce};
+use crate::kafka::wire::producer_messages::decode_produce;
 
 /// Delay before rechecking a batch whose backoff had elapsed with one draw of the jitter but not with the next.
 const REDRAW_WAIT: Duration = Duration::from_millis(1);

@@ -18,7 +18,7 @@ use crate::kafka::core::failure;
 use crate::kafka::core::producer_id::{Bumped, Phase};
 use crate::kafka::event::{ClientEvent, DisconnectCause, Failure, UpdateReason};
 use crate::kafka::wire::error::ErrorCode;
-use crate::kafka::wire::producer_id::{decode_init_producer_id, encode_init_producer_id};
+use crate::kafka::wire::init_producer_id::{decode_init_producer_id, encode_init_producer_id};
 
 impl ProducerCore {
     /// Resolves pending sequences and continues obtaining an id. Returns the time until the next check; `None`: wait for an event.

@@ -5,8 +5,8 @@
 //! client <- tap (response: rewrite, fault) <- framer <- broker
 //! ```
 //!
-//! Frames are forwarded as the buffers that they were read into, unless a response has to change. `cluster::relay` has the sockets, and
-//! `engine::wire` turns the observations into events.
+//! Frames are forwarded as the buffers that they were read into, unless a response has to change. `cluster::proxy` has the sockets, and
+//! `engine::traffic` turns the observations into events.
 
 mod coordination;
 pub(crate) mod errors;

@@ -10,13 +10,13 @@ pub mod error;
 pub mod frame;
 mod group_layouts;
 pub(crate) mod headers;
+pub(crate) mod init_producer_id;
 mod layouts;
 pub mod log;
-pub mod messages;
 pub(crate) mod names;
 pub mod outgoing;
 pub mod produce_request;
-pub mod producer_id;
+pub(crate) mod producer_messages;
 mod proxy_layouts;
 pub mod records;
 mod request_layouts;
@@ -29,3 +29,6 @@ pub mod versions;
 pub(crate) mod fake_broker;
 #[cfg(test)]
 mod tests;
+
+pub use crate::compat::paths::wire_messages as messages;
+pub use crate::compat::paths::wire_producer_id as producer_id;

@@ -14,7 +14,7 @@ use super::copier::Copier;
 use super::host::Host;
 use super::ranges::{Offsets, partition, positions};
 use crate::ids::{PartitionIndex, TopicPartition};
-use crate::member::protocol::{Event, Position, Settings};
+use crate::member::protocol::{MemberEvent, Position, Settings};
 use crate::model::Commit;
 
 pub(super) struct Callbacks {
@@ -51,7 +51,7 @@ impl Callbacks {
     pub(super) fn report_positions(&self, list: &TopicPartitionList) {
         let mut state = self.state();
         let idle = std::mem::take(&mut state.idle).into_iter().map(|(partition, offset)| Position { partition, offset });
-        self.host.report(Event::Positions { offsets: idle.chain(positions(list)).collect(), from_followers: state.from_followers });
+        self.host.report(MemberEvent::Positions { offsets: idle.chain(positions(list)).collect(), from_followers: state.from_followers });
     }
 
     /// Does nothing for a group without `output`.
@@ -69,9 +69,9 @@ fn generation(line: &str) -> Option<i32> {
 impl ClientContext for Callbacks {
     fn log(&self, level: RDKafkaLogLevel, facility: &str, line: &str) {
         if let Some(generation) = generation(line) {
-            self.host.report(Event::GroupJoined { generation });
+            self.host.report(MemberEvent::GroupJoined { generation });
         } else if facility == "MAXPOLL" {
-            self.host.report(Event::PollTimeout);
+            self.host.report(MemberEvent::PollTimeout);
         } else if level as i32 <= RDKafkaLogLevel::Warning as i32 {
             // If chaos is gone, the next event ends the member.
             let _ = writeln!(std::io::stderr(), "{facility} {line}");
@@ -101,10 +101,10 @@ impl ConsumerContext for Callbacks {
         match rebalance {
             Rebalance::Assign(list) => {
                 let loading = list.count() > 0 && !self.on_assign.is_zero();
-                self.host.report(Event::PartitionsAssigned { partitions: named(list), loading });
+                self.host.report(MemberEvent::PartitionsAssigned { partitions: named(list), loading });
                 if loading {
                     self.host.sleep(self.on_assign);
-                    self.host.report(Event::StateLoaded);
+                    self.host.report(MemberEvent::StateLoaded);
                 }
             }
             Rebalance::Revoke(list) => {
@@ -117,9 +117,9 @@ impl ConsumerContext for Callbacks {
                 }
                 named(list).iter().for_each(|partition| _ = self.state().first_polled.remove(partition));
                 self.state().revoked.extend(named(list));
-                self.host.report(Event::PartitionsRevoked { partitions: named(list) });
+                self.host.report(MemberEvent::PartitionsRevoked { partitions: named(list) });
             }
-            Rebalance::Error(error) => self.host.report(Event::ClientError { error: super::host::name_of(error) }),
+            Rebalance::Error(error) => self.host.report(MemberEvent::ClientError { error: super::host::name_of(error) }),
         }
     }
 

@@ -15,7 +15,7 @@ use super::ranges::{Offsets, list};
 use crate::clock::Moment;
 use crate::ids::TopicName;
 use crate::load::payload::COPY_KEY_PREFIX;
-use crate::member::protocol::{Event, Settings};
+use crate::member::protocol::{MemberEvent, Settings};
 use crate::member::transaction::{self, ATTEMPT_TIMEOUT, retry};
 use crate::model::TransactionSpec;
 use crate::record::groups::TransactionOutcome;
@@ -91,7 +91,7 @@ impl Copier {
         open.offsets.extend(offsets.clone());
         if let Err(error) = result {
             open.commits = false;
-            self.host.report(Event::ClientError { error: name_of(&error) });
+            self.host.report(MemberEvent::ClientError { error: name_of(&error) });
         }
         Ok(())
     }
@@ -124,7 +124,7 @@ impl Copier {
             }
             None => transaction::end(&*self.producer, false, &never).unwrap_or(TransactionOutcome::Indeterminate),
         };
-        self.host.report(Event::TransactionEnded { outcome, duration_us: self.host.clock.now().0 - began.0 });
+        self.host.report(MemberEvent::TransactionEnded { outcome, duration_us: self.host.clock.now().0 - began.0 });
         self.last = Some(outcome);
     }
 

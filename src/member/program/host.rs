@@ -12,7 +12,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::ranges::positions;
 use crate::clock::Clock;
-use crate::member::protocol::{Event, Line, Settings};
+use crate::member::protocol::{Line, MemberEvent, Settings};
 
 const HEARTBEAT: Duration = Duration::from_secs(1);
 
@@ -43,7 +43,7 @@ impl Host {
         let watcher = host.clone();
         thread::Builder::new().spawn(move || {
             loop {
-                watcher.report(Event::Heartbeat { commit_us: watcher.commit_us() });
+                watcher.report(MemberEvent::Heartbeat { commit_us: watcher.commit_us() });
                 if runtime.block_on(async { tokio::time::timeout(HEARTBEAT, terminate.recv()).await }).is_ok() {
                     watcher.stop();
                 }
@@ -70,7 +70,7 @@ impl Host {
     }
 
     /// Writes a line with one system call.
-    pub(super) fn report(&self, event: Event) {
+    pub(super) fn report(&self, event: MemberEvent) {
         let line = serde_json::to_string(&Line { event, clock_us: Some(self.clock.now().0.cast_signed()) });
         if line.map_err(io::Error::from).and_then(|line| io::stdout().write_all((line + "\n").as_bytes())).is_err() {
             std::process::exit(EXIT_ORPHANED);
@@ -90,7 +90,7 @@ impl Host {
         let error = result.as_ref().err().map(name_of);
         let duration_us = self.commit_us();
         self.commit_began.store(0, Ordering::Relaxed);
-        self.report(Event::OffsetsCommitted { success: error.is_none(), error, offsets: positions(offsets), duration_us });
+        self.report(MemberEvent::OffsetsCommitted { success: error.is_none(), error, offsets: positions(offsets), duration_us });
     }
 }
 

@@ -22,7 +22,7 @@ use self::callbacks::Callbacks;
 use self::copier::Copier;
 use self::host::Host;
 use self::ranges::{Offsets, first_offsets, list, next_offsets, positions, ranges};
-use super::protocol::{Event, Settings};
+use super::protocol::{MemberEvent, Settings};
 use crate::clock::Moment;
 use crate::model::Commit;
 
@@ -52,7 +52,7 @@ pub(crate) fn run() -> Result<(), Box<dyn Error + Send + Sync>> {
     let copier = settings.output.as_ref().map(|topic| Copier::new(topic, &settings, &host)).transpose()?;
     let consumer: Consumer = consumer_config(&settings.consumer).create_with_context(Callbacks::new(&host, &settings, copier))?;
     consumer.subscribe(&settings.topics.iter().map(|topic| &*topic.0).collect::<Vec<_>>())?;
-    host.report(Event::StartupComplete { version: Some(rdkafka::util::get_rdkafka_version().1) });
+    host.report(MemberEvent::StartupComplete { version: Some(rdkafka::util::get_rdkafka_version().1) });
     let member = Member { consumer: &consumer, settings: &settings, host: &host };
     let consumed = std::thread::scope(|scope| {
         if settings.commit == Commit::Async {
@@ -66,7 +66,7 @@ pub(crate) fn run() -> Result<(), Box<dyn Error + Send + Sync>> {
         return Err(error.into());
     }
     drop(consumer);
-    host.report(Event::ShutdownComplete);
+    host.report(MemberEvent::ShutdownComplete);
     Ok(())
 }
 
@@ -101,7 +101,7 @@ impl<'a> Member<'a> {
                 Some(Ok(record)) => batch.push(record),
                 Some(Err(error @ KafkaError::MessageConsumptionFatal(_))) => return Err(error),
                 Some(Err(error)) => {
-                    self.host.report(Event::ClientError { error: host::name_of(&error) });
+                    self.host.report(MemberEvent::ClientError { error: host::name_of(&error) });
                     break;
                 }
                 None => break,
@@ -133,7 +133,7 @@ impl<'a> Member<'a> {
             (records, rest) = rest.split_at(if process.is_zero() { rest.len() } else { 1 });
             let partitions = ranges(records);
             let offsets = next_offsets(&partitions);
-            self.host.report(Event::RecordsConsumed { count: records.len() as u64, partitions });
+            self.host.report(MemberEvent::RecordsConsumed { count: records.len() as u64, partitions });
             self.consumer.context().with_copier(|copier| copier.copy(records, &offsets))?;
             if !self.settle()? {
                 return Ok(());

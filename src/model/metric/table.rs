@@ -1,10 +1,10 @@
 //! The name, unit, windows and description of each metric.
 
-use super::Asker::{Producers, Requesters};
 use super::MetricId::*;
 use super::Quantile::{Max, P50, P90, P99, P999, P9999};
+use super::RequestSource::{Producers, Requesters};
 use super::Unit::*;
-use super::{Asked, Asker, Audited as A, Fate, Groups, MetricId, MetricRow, Point, Quantile, Since, Stage, Unit, Windows};
+use super::{Audited as A, Fate, Groups, MetricId, MetricRow, Point, Quantile, RequestMeasure, RequestSource, Since, Stage, Unit, Windows};
 use crate::model::Window;
 
 /// Windows and groups that many metrics have in common.
@@ -67,11 +67,11 @@ pub(super) fn metrics() -> Vec<MetricRow> {
         records(),
         times(|at| Latency(Since::Due, at), "latency", UP_TO_P9999, BASELINE, "time from scheduled send to acknowledgement"),
         times(|at| Latency(Since::Sent, at), "service", UP_TO_P9999, BASELINE, "time from actual send to acknowledgement"),
-        vec![row(Requests(Producers, Asked::Total), "metadata-requests.total", Count, RUN, "Metadata requests sent by producers")],
+        vec![row(Requests(Producers, RequestMeasure::Total), "metadata-requests.total", Count, RUN, "Metadata requests sent by producers")],
         request_rates(Producers, "metadata-requests", RUN, BASELINE),
         producer_requests(),
         request_costs(Producers, "metadata-requests", RUN, BASELINE),
-        vec![row(Requests(Requesters, Asked::Total), "requesters.sent", Count, REQ_RUN, "Metadata requests sent by requesters")],
+        vec![row(Requests(Requesters, RequestMeasure::Total), "requesters.sent", Count, REQ_RUN, "Metadata requests sent by requesters")],
         request_rates(Requesters, "requesters", REQ_RUN, REQ_BASELINE),
         times(EndToEnd, "end-to-end", UP_TO_P999, CONSUMERS, "time from scheduled send to receipt by a consumer"),
         vec![
@@ -146,13 +146,13 @@ fn producer_requests() -> Vec<MetricRow> {
     ]
 }
 
-fn request_rates(client_kind: Asker, family: &str, run: MetricScope, baseline: MetricScope) -> Vec<MetricRow> {
+fn request_rates(client_kind: RequestSource, family: &str, run: MetricScope, baseline: MetricScope) -> Vec<MetricRow> {
     let of = |measure, member, unit, scope, about| row(Requests(client_kind, measure), name(family, member), unit, scope, about);
     vec![
-        of(Asked::PerSecond, "per-second", PerSecond, baseline, "Metadata request rate"),
-        of(Asked::PerSecondMax, "per-second.max", Count, run, "peak Metadata requests of any group in one second"),
+        of(RequestMeasure::PerSecond, "per-second", PerSecond, baseline, "Metadata request rate"),
+        of(RequestMeasure::PerSecondMax, "per-second.max", Count, run, "peak Metadata requests of any group in one second"),
         of(
-            Asked::PerSecondPer1000Clients,
+            RequestMeasure::PerSecondPer1000Clients,
             "per-second-per-1000-clients",
             PerSecond,
             baseline,
@@ -161,14 +161,14 @@ fn request_rates(client_kind: Asker, family: &str, run: MetricScope, baseline: M
     ]
 }
 
-fn request_costs(client_kind: Asker, family: &str, run: MetricScope, baseline: MetricScope) -> Vec<MetricRow> {
+fn request_costs(client_kind: RequestSource, family: &str, run: MetricScope, baseline: MetricScope) -> Vec<MetricRow> {
     let of = |measure, member, unit, scope, about| row(Requests(client_kind, measure), name(family, member), unit, scope, about);
     let mut rows = vec![
-        of(Asked::RequestBytes, "request-bytes", Bytes, run, "total size of Metadata requests"),
-        of(Asked::ResponseBytes, "response-bytes", Bytes, run, "total size of Metadata responses"),
-        of(Asked::ResponseBytesPerSecond, "response-bytes-per-second", BytesPerSecond, baseline, "Metadata response throughput"),
+        of(RequestMeasure::RequestBytes, "request-bytes", Bytes, run, "total size of Metadata requests"),
+        of(RequestMeasure::ResponseBytes, "response-bytes", Bytes, run, "total size of Metadata responses"),
+        of(RequestMeasure::ResponseBytesPerSecond, "response-bytes-per-second", BytesPerSecond, baseline, "Metadata response throughput"),
     ];
-    let round_trip = |at| Requests(client_kind, Asked::RoundTrip(at));
+    let round_trip = |at| Requests(client_kind, RequestMeasure::RoundTrip(at));
     rows.extend(times(round_trip, &format!("{family}.round-trip"), P50_P99_MAX, baseline, "Metadata request round-trip time"));
     rows
 }

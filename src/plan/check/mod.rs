@@ -39,7 +39,7 @@ use crate::properties;
 use crate::step::scene::{Scene, members, nodes, topics};
 use crate::step::{self, sequence};
 
-/// The shortest gap between acknowledgements that a run records. A test keeps it equal to `record::fact::GAP_MIN_US`.
+/// The shortest gap between acknowledgements that a run records. A test keeps it equal to `record::event::GAP_MIN_US`.
 const OUTAGE_THRESHOLD_MIN: Duration = Duration::from_millis(100);
 
 /// Checks a whole plan. Invalid values are replaced with placeholders, so the result is usable only if no error was found.

@@ -9,8 +9,8 @@ use serde::Serialize;
 
 use super::comparison::PartitionVersion;
 use super::diagnosis::Diagnosis;
-use super::membership::{ClusterMembers, FetchState, Speaker, TracedNode};
-use super::observation::{Sighting, View};
+use super::membership::{ClusterMembers, FetchState, Responder, TracedNode};
+use super::observation::{Observation, View};
 use super::text;
 use crate::digits::counted;
 use crate::ids::{BrokerId, HostPort, TopicPartition};
@@ -45,7 +45,7 @@ pub struct Change {
     /// What changed.
     pub about: Subject,
     /// The brokers that report it. Empty if the source is irrelevant.
-    pub shown_by: Vec<Speaker>,
+    pub shown_by: Vec<Responder>,
     /// A description, without the reporting brokers.
     pub text: String,
 }
@@ -64,7 +64,7 @@ impl Change {
 
 /// The changes from one observation to the next.
 #[must_use]
-pub fn changes(before: (&Sighting, &Diagnosis), after: (&Sighting, &Diagnosis)) -> Vec<Change> {
+pub fn changes(before: (&Observation, &Diagnosis), after: (&Observation, &Diagnosis)) -> Vec<Change> {
     let (diagnosed_before, diagnosed) = (before.1, after.1);
     let (before, after) = (before.0, after.0);
     let (members_before, members) = (ClusterMembers::of(before), ClusterMembers::of(after));
@@ -83,9 +83,9 @@ fn arrow(what: &str, before: &str, after: &str) -> Option<String> {
     (before != after).then(|| format!("{what} {before} -> {after}"))
 }
 
-fn quorum(before: &Sighting, after: &Sighting) -> Option<String> {
-    let active = |sighting: &Sighting| sighting.quorum().map_or_else(|| "unknown".to_owned(), |quorum| quorum.leader.to_string());
-    let epoch = |sighting: &Sighting| sighting.quorum().map_or_else(|| "unknown".to_owned(), |quorum| quorum.leader_epoch.0.to_string());
+fn quorum(before: &Observation, after: &Observation) -> Option<String> {
+    let active = |sighting: &Observation| sighting.quorum().map_or_else(|| "unknown".to_owned(), |quorum| quorum.leader.to_string());
+    let epoch = |sighting: &Observation| sighting.quorum().map_or_else(|| "unknown".to_owned(), |quorum| quorum.leader_epoch.0.to_string());
     let parts = [arrow("active controller", &active(before), &active(after)), arrow("epoch", &epoch(before), &epoch(after))];
     joined(&parts)
 }
@@ -96,7 +96,7 @@ fn joined(parts: &[Option<String>]) -> Option<String> {
     (!parts.is_empty()).then(|| parts.join(", "))
 }
 
-fn nodes(members_before: &ClusterMembers<'_>, members: &ClusterMembers<'_>, before: &Sighting, after: &Sighting) -> Vec<String> {
+fn nodes(members_before: &ClusterMembers<'_>, members: &ClusterMembers<'_>, before: &Observation, after: &Observation) -> Vec<String> {
     let yes_no = |state: Option<bool>| state.map_or("unknown", |state| if state { "yes" } else { "no" });
     let responds = |node: &TracedNode<'_>| match node.voice.map(|voice| &voice.view) {
         Some(Ok(_)) => "yes".to_owned(),
@@ -126,9 +126,9 @@ fn fetch_state_text(state: Option<FetchState>) -> &'static str {
 }
 
 /// Changes in the brokers' metadata, grouped by the brokers that report the same change.
-fn metadata_changes(before: &Sighting, after: &Sighting, members: &ClusterMembers<'_>) -> Vec<Change> {
+fn metadata_changes(before: &Observation, after: &Observation, members: &ClusterMembers<'_>) -> Vec<Change> {
     let views_before: BTreeMap<&HostPort, &View> = before.views().collect();
-    let mut by_text: BTreeMap<(Subject, String), BTreeSet<Speaker>> = BTreeMap::new();
+    let mut by_text: BTreeMap<(Subject, String), BTreeSet<Responder>> = BTreeMap::new();
     for (address, view) in after.views() {
         let Some(was) = views_before.get(address) else { continue };
         for difference in view_changes(was, view) {
@@ -136,7 +136,7 @@ fn metadata_changes(before: &Sighting, after: &Sighting, members: &ClusterMember
         }
     }
     let omitted = by_text.len().saturating_sub(LISTED_MAX);
-    let change = |((about, text), speakers): (_, BTreeSet<Speaker>)| Change { about, shown_by: speakers.into_iter().collect(), text };
+    let change = |((about, text), speakers): (_, BTreeSet<Responder>)| Change { about, shown_by: speakers.into_iter().collect(), text };
     let mut found: Vec<Change> = by_text.into_iter().take(LISTED_MAX).map(change).collect();
     if omitted > 0 {
         let text = format!("and {}", counted(omitted, "similar change"));
@@ -185,7 +185,7 @@ fn topic_changes(before: &TopicView, after: &TopicView) -> Vec<(Subject, String)
 }
 
 /// Partitions that their leaders have started to reject, or serve again.
-fn availability_changes(before: &Sighting, after: &Sighting) -> Vec<String> {
+fn availability_changes(before: &Observation, after: &Observation) -> Vec<String> {
     let (was, is) = (rejected(before), rejected(after));
     let newly = is.iter().filter(|(partition, error)| was.get(*partition) != Some(*error));
     let mut found: Vec<String> = newly.map(|(partition, (leader, code))| format!("{partition}: broker {leader} returns {code}")).collect();
@@ -201,7 +201,7 @@ fn availability_changes(before: &Sighting, after: &Sighting) -> Vec<String> {
     found
 }
 
-fn rejected(sighting: &Sighting) -> BTreeMap<TopicPartition, (BrokerId, ErrorCode)> {
+fn rejected(sighting: &Observation) -> BTreeMap<TopicPartition, (BrokerId, ErrorCode)> {
     let mut rejected = BTreeMap::new();
     for (leader, served) in &sighting.served {
         let codes = served.iter().flatten().filter_map(|(partition, result)| Some((partition.clone(), (*leader, result.err()?))));

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use super::membership::{ClusterMembers, Speaker};
-use super::observation::Sighting;
+use super::membership::{ClusterMembers, Responder};
+use super::observation::Observation;
 use crate::ids::{BrokerId, PartitionIndex, TopicId, TopicName, TopicPartition};
 use crate::kafka::admin::{ErrorCode, InEpoch, PartitionView, TopicView};
 
@@ -16,7 +16,7 @@ use crate::kafka::admin::{ErrorCode, InEpoch, PartitionView, TopicView};
 #[derive(Clone, Debug)]
 pub(super) struct PartitionVersion<'a> {
     /// The sources that report this state.
-    pub(super) speakers: Rc<[Speaker]>,
+    pub(super) speakers: Rc<[Responder]>,
     /// The topic ID. `None` if they do not report one, or do not know the partition.
     pub(super) topic_id: Option<TopicId>,
     /// The partition; `None`: they do not know it.
@@ -43,7 +43,7 @@ impl<'a> ComparedPartition<'a> {
     }
 
     /// Whether the metadata log has a newer state than any broker, committed before they were queried and unchanged since.
-    pub(super) fn is_behind_log(&self, sighting: &Sighting) -> bool {
+    pub(super) fn is_behind_log(&self, sighting: &Observation) -> bool {
         let (Some(reported), Some((id, logged))) = (self.versions.first(), sighting.logged_throughout(&self.partition)) else {
             return false;
         };
@@ -59,7 +59,7 @@ impl<'a> ComparedPartition<'a> {
     }
 
     /// Whether it is inconsistent or unavailable.
-    pub(super) fn is_urgent(&self, sighting: &Sighting) -> bool {
+    pub(super) fn is_urgent(&self, sighting: &Observation) -> bool {
         let Some(view) = self.newest() else { return true };
         let is_rejected = |leader| sighting.served(leader, &self.partition).is_some_and(|served| served.is_err());
         self.differs() || view.error.is_some() || view.leader.is_none_or(is_rejected) || self.is_behind_log(sighting)
@@ -67,7 +67,7 @@ impl<'a> ComparedPartition<'a> {
 
     /// Replicas that should be in the ISR but are not. Online replicas that a reassignment adds, in either reading of the metadata log, are
     /// still catching up and do not count.
-    pub(super) fn missing(&self, sighting: &Sighting) -> Vec<BrokerId> {
+    pub(super) fn missing(&self, sighting: &Observation) -> Vec<BrokerId> {
         let Some(view) = self.newest().filter(|view| !view.is_full()) else { return vec![] };
         let readings = [sighting.logged(&self.partition), sighting.logged_before(&self.partition)];
         let is_added = |replica: &BrokerId| readings.iter().flatten().any(|(_, logged)| logged.adding.contains(replica));
@@ -76,12 +76,12 @@ impl<'a> ComparedPartition<'a> {
     }
 
     /// Whether the metadata log shows a reassignment in progress.
-    pub(super) fn is_reassigned(&self, sighting: &Sighting) -> bool {
+    pub(super) fn is_reassigned(&self, sighting: &Observation) -> bool {
         sighting.logged(&self.partition).is_some_and(|(_, logged)| !(logged.adding.is_empty() && logged.removing.is_empty()))
     }
 
     /// Whether it is inconsistent, unavailable or under-replicated.
-    pub(super) fn is_notable(&self, sighting: &Sighting) -> bool {
+    pub(super) fn is_notable(&self, sighting: &Observation) -> bool {
         self.is_urgent(sighting) || !self.missing(sighting).is_empty()
     }
 }
@@ -89,17 +89,17 @@ impl<'a> ComparedPartition<'a> {
 /// One state of a topic, with the sources that report it.
 struct TopicVersion<'a> {
     topic: Option<&'a TopicView>,
-    speakers: Rc<[Speaker]>,
+    speakers: Rc<[Responder]>,
 }
 
 /// Every partition in scope that a broker or the metadata log knows, by topic and index.
-pub(super) fn partitions<'a>(sighting: &'a Sighting, members: &ClusterMembers<'_>) -> impl Iterator<Item = ComparedPartition<'a>> {
+pub(super) fn partitions<'a>(sighting: &'a Observation, members: &ClusterMembers<'_>) -> impl Iterator<Item = ComparedPartition<'a>> {
     let (speakers, topics) = by_topic(sighting, members);
     topics.into_iter().flat_map(move |(name, reported)| of_topic(sighting, name, &grouped(&speakers, &reported)))
 }
 
 /// Each leader's partitions and epochs, according to the newest versions.
-pub(super) fn partitions_by_leader(sighting: &Sighting, members: &ClusterMembers<'_>) -> BTreeMap<BrokerId, Vec<InEpoch>> {
+pub(super) fn partitions_by_leader(sighting: &Observation, members: &ClusterMembers<'_>) -> BTreeMap<BrokerId, Vec<InEpoch>> {
     let mut partitions_by_leader: BTreeMap<BrokerId, Vec<InEpoch>> = BTreeMap::new();
     for compared in partitions(sighting, members) {
         if let Some(PartitionView { leader: Some(leader), leader_epoch, .. }) = compared.newest() {
@@ -110,7 +110,7 @@ pub(super) fn partitions_by_leader(sighting: &Sighting, members: &ClusterMembers
 }
 
 /// The topics in scope that the metadata log has. Those that a broker denies or rejects are excluded, because their absence proves nothing.
-fn logged_topics(sighting: &Sighting) -> impl Iterator<Item = &TopicName> {
+fn logged_topics(sighting: &Observation) -> impl Iterator<Item = &TopicName> {
     let rejected: HashSet<&TopicName> = sighting
         .views()
         .flat_map(|(_, view)| &view.topics)
@@ -125,7 +125,7 @@ fn logged_topics(sighting: &Sighting) -> impl Iterator<Item = &TopicName> {
 /// Each source's view of a topic, with the source's index.
 type TopicViews<'a> = Vec<(usize, &'a Arc<TopicView>)>;
 
-fn by_topic<'a>(sighting: &'a Sighting, members: &ClusterMembers<'_>) -> (Vec<Speaker>, BTreeMap<&'a TopicName, TopicViews<'a>>) {
+fn by_topic<'a>(sighting: &'a Observation, members: &ClusterMembers<'_>) -> (Vec<Responder>, BTreeMap<&'a TopicName, TopicViews<'a>>) {
     let mut speakers = Vec::new();
     let mut topics: BTreeMap<&TopicName, TopicViews<'a>> = BTreeMap::new();
     for (index, (address, view)) in sighting.views().enumerate() {
@@ -143,7 +143,7 @@ fn by_topic<'a>(sighting: &'a Sighting, members: &ClusterMembers<'_>) -> (Vec<Sp
 }
 
 /// Groups the sources that report the same state of a topic. Those that lack the topic form a group too.
-fn grouped<'a>(speakers: &[Speaker], reported: &TopicViews<'a>) -> Vec<TopicVersion<'a>> {
+fn grouped<'a>(speakers: &[Responder], reported: &TopicViews<'a>) -> Vec<TopicVersion<'a>> {
     let mut groups: Vec<(Option<&Arc<TopicView>>, Vec<usize>)> = Vec::new();
     for (index, topic) in reported {
         match groups.iter_mut().find(|(other, _)| other.is_some_and(|other| Arc::ptr_eq(other, topic) || other == *topic)) {
@@ -159,7 +159,7 @@ fn grouped<'a>(speakers: &[Speaker], reported: &TopicViews<'a>) -> Vec<TopicVers
     groups.into_iter().map(|(topic, indexes)| TopicVersion { topic: topic.map(Arc::as_ref), speakers: named(indexes) }).collect()
 }
 
-fn of_topic<'a>(sighting: &Sighting, name: &TopicName, groups: &[TopicVersion<'a>]) -> Vec<ComparedPartition<'a>> {
+fn of_topic<'a>(sighting: &Observation, name: &TopicName, groups: &[TopicVersion<'a>]) -> Vec<ComparedPartition<'a>> {
     let reported = groups.iter().filter_map(|group| group.topic).flat_map(|topic| &topic.partitions).map(|view| view.partition);
     let mut indexes: BTreeSet<PartitionIndex> = reported.collect();
     indexes.extend(only_logged(sighting, name, &indexes));
@@ -172,7 +172,7 @@ fn of_topic<'a>(sighting: &Sighting, name: &TopicName, groups: &[TopicVersion<'a
 }
 
 /// Partitions that no broker reports, although they were in the metadata log throughout the round.
-fn only_logged(sighting: &Sighting, name: &TopicName, reported: &BTreeSet<PartitionIndex>) -> Vec<PartitionIndex> {
+fn only_logged(sighting: &Observation, name: &TopicName, reported: &BTreeSet<PartitionIndex>) -> Vec<PartitionIndex> {
     let logged = sighting.log.as_ref().ok().and_then(|log| log.image.topic(name));
     let missing = logged.into_iter().flat_map(|(_, topic)| topic.partitions.keys().copied()).filter(|index| !reported.contains(index));
     let stayed = |index: &PartitionIndex| {
@@ -206,14 +206,14 @@ fn newest_first(mut versions: Vec<PartitionVersion<'_>>) -> Vec<PartitionVersion
 }
 
 /// How many topics brokers deny to this user, when all topics were requested.
-pub(super) fn hidden_topics(sighting: &Sighting) -> usize {
+pub(super) fn hidden_topics(sighting: &Observation) -> usize {
     let is_denied = |topic: &&Arc<TopicView>| topic.error == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
     let counts = sighting.views().map(|(_, view)| view.topics.iter().filter(is_denied).count());
     counts.max().filter(|_| sighting.scope.topic.is_none()).unwrap_or(0)
 }
 
 /// The error code for the requested topic, if every source returns one. `None` if no topic was requested.
-pub(super) fn topic_error(sighting: &Sighting) -> Option<ErrorCode> {
+pub(super) fn topic_error(sighting: &Observation) -> Option<ErrorCode> {
     let name = sighting.scope.topic.as_ref()?;
     let mut codes = sighting.views().map(|(_, view)| view.topics.iter().find(|topic| topic.name == *name).and_then(|topic| topic.error));
     let first = codes.next()??;

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::ids::{BrokerId, TopicPartition};
 use crate::kafka::admin::ErrorCode;
-use crate::record::layer::Layer;
+use crate::record::layer_events::Layer;
 
 /// Why a partition has no leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]

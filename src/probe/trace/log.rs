@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::timeout_at;
 
-use super::observation::{ControllerLog, Heard, Silence, Unheard};
+use super::observation::{ControllerLog, FailureKind, ProbeFailure, ProbeResult};
 use crate::clock::{Clock, Moment};
 use crate::ids::HostPort;
 use crate::kafka::net::security::Security;
@@ -66,7 +66,7 @@ impl MetadataLogReader {
     }
 
     /// The current log. Waits for the initial read, at most until `until`.
-    pub(super) async fn current(&self, clock: &Clock, until: Moment) -> Heard<ControllerLog> {
+    pub(super) async fn current(&self, clock: &Clock, until: Moment) -> ProbeResult<ControllerLog> {
         let mut state = self.state.clone();
         let began = clock.now();
         // The channel cannot close, because the tail runs until it is dropped.
@@ -76,10 +76,10 @@ impl MetadataLogReader {
     }
 }
 
-fn not_read(state: &LogState, waited: Duration) -> Unheard {
+fn not_read(state: &LogState, waited: Duration) -> ProbeFailure {
     match &state.lost {
-        Some(why) => Unheard { why: Silence::Unreachable, detail: why.clone() },
-        None => Unheard { why: Silence::Silent, detail: format!("not fully read within {:.1} s", waited.as_secs_f64()) },
+        Some(why) => ProbeFailure { why: FailureKind::Unreachable, detail: why.clone() },
+        None => ProbeFailure { why: FailureKind::Silent, detail: format!("not fully read within {:.1} s", waited.as_secs_f64()) },
     }
 }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::observation::{Sighting, Silence, Voice};
+use super::observation::{AddressResponses, FailureKind, Observation};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::{BrokerView, ErrorCode, QuorumView, ReplicaView};
 use crate::kafka::raft::image::Broker;
@@ -22,14 +22,14 @@ pub(super) const CAUGHT_UP_AGE_MS_MAX: i64 = 10_000;
 /// The source of a response.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(untagged)]
-pub enum Speaker {
+pub enum Responder {
     /// A broker at its own listener.
     Node(BrokerId),
     /// An address that no broker advertises, such as a load balancer's.
     Address(Arc<str>),
 }
 
-impl fmt::Display for Speaker {
+impl fmt::Display for Responder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Node(id) => id.fmt(f),
@@ -81,11 +81,11 @@ pub(super) struct TracedNode<'a> {
     /// Its advertised client listener, if any broker reports one.
     pub(super) address: Option<&'a HostPort>,
     /// Its own responses. `None` if it was not queried.
-    pub(super) voice: Option<&'a Voice>,
+    pub(super) voice: Option<&'a AddressResponses>,
     /// The sources that list it in Metadata, including itself.
-    pub(super) listed_by: Vec<Speaker>,
+    pub(super) listed_by: Vec<Responder>,
     /// The sources that responded without listing it.
-    pub(super) omitted_by: Vec<Speaker>,
+    pub(super) omitted_by: Vec<Responder>,
     /// Whether it is fenced, according to the metadata log or else to most other brokers. `None` if unknown.
     pub(super) is_fenced: Option<bool>,
     /// Its registration in the metadata log. `None` if it has none, or the log was not read.
@@ -111,7 +111,7 @@ impl TracedNode<'_> {
 
     /// Whether clients are directed to it: another source lists it, or it lists itself and no other source responds.
     pub(super) fn is_listed(&self) -> bool {
-        let is_other = |speaker: &&Speaker| **speaker != Speaker::Node(self.id);
+        let is_other = |speaker: &&Responder| **speaker != Responder::Node(self.id);
         match self.listed_by.iter().chain(&self.omitted_by).any(|speaker| is_other(&speaker)) {
             true => self.listed_by.iter().any(|speaker| is_other(&speaker)),
             false => !self.listed_by.is_empty(),
@@ -142,10 +142,10 @@ impl TracedNode<'_> {
             Ok(_) => Some(true),
             Err(failure) => match failure.why {
                 // A broker without a controller waits or returns an error. A closed connection may be caused by a gateway.
-                Silence::Silent => Some(false),
-                Silence::Refused(code) if is_without_controller(code) => Some(false),
+                FailureKind::Silent => Some(false),
+                FailureKind::Refused(code) if is_without_controller(code) => Some(false),
                 // The controller authorizes forwarded requests, so a denial shows that it was reached.
-                Silence::Denied => Some(true),
+                FailureKind::Denied => Some(true),
                 _ => None,
             },
         }
@@ -156,17 +156,17 @@ impl TracedNode<'_> {
 #[derive(Clone, Debug)]
 pub(super) struct ClusterMembers<'a> {
     nodes: Vec<TracedNode<'a>>,
-    speakers: HashMap<&'a HostPort, Speaker>,
+    speakers: HashMap<&'a HostPort, Responder>,
 }
 
 impl<'a> ClusterMembers<'a> {
-    pub(super) fn of(sighting: &'a Sighting) -> Self {
+    pub(super) fn of(sighting: &'a Observation) -> Self {
         let addresses = addresses(sighting);
         let owners: HashMap<&HostPort, BrokerId> =
             addresses.iter().flat_map(|(id, of_node)| of_node.iter().map(|address| (*address, *id))).collect();
         let speaker = |address: &'a HostPort| match owners.get(address) {
-            Some(id) => (address, Speaker::Node(*id)),
-            None => (address, Speaker::Address(Arc::from(address.to_string()))),
+            Some(id) => (address, Responder::Node(*id)),
+            None => (address, Responder::Address(Arc::from(address.to_string()))),
         };
         let speakers: HashMap<_, _> = sighting.voices.iter().map(|voice| speaker(&voice.address)).collect();
         let replicas = replicas(sighting);
@@ -194,18 +194,18 @@ impl<'a> ClusterMembers<'a> {
     }
 
     /// The broker that advertises an address, or else the address itself.
-    pub(super) fn speaker(&self, address: &HostPort) -> Speaker {
-        self.speakers.get(address).cloned().unwrap_or_else(|| Speaker::Address(Arc::from(address.to_string())))
+    pub(super) fn speaker(&self, address: &HostPort) -> Responder {
+        self.speakers.get(address).cloned().unwrap_or_else(|| Responder::Address(Arc::from(address.to_string())))
     }
 
     /// Whether no broker advertises this address.
     pub(super) fn is_unadvertised(&self, address: &HostPort) -> bool {
-        matches!(self.speaker(address), Speaker::Address(_))
+        matches!(self.speaker(address), Responder::Address(_))
     }
 }
 
 /// The addresses that any response reports for each broker.
-fn addresses(sighting: &Sighting) -> BTreeMap<BrokerId, Vec<&HostPort>> {
+fn addresses(sighting: &Observation) -> BTreeMap<BrokerId, Vec<&HostPort>> {
     let mut addresses: BTreeMap<BrokerId, Vec<&HostPort>> = BTreeMap::new();
     for voice in &sighting.voices {
         let listed = voice.view.iter().flat_map(|view| &view.brokers);
@@ -221,7 +221,7 @@ fn addresses(sighting: &Sighting) -> BTreeMap<BrokerId, Vec<&HostPort>> {
 }
 
 /// The brokers that host at least one replica.
-fn replicas(sighting: &Sighting) -> HashSet<BrokerId> {
+fn replicas(sighting: &Observation) -> HashSet<BrokerId> {
     let mut seen = HashSet::new();
     let topics = sighting.views().flat_map(|(_, view)| &view.topics).filter(|topic| seen.insert(Arc::as_ptr(topic)));
     topics.flat_map(|topic| &topic.partitions).flat_map(|partition| partition.replicas.iter().copied()).collect()
@@ -229,24 +229,24 @@ fn replicas(sighting: &Sighting) -> HashSet<BrokerId> {
 
 /// A node's state from the brokers' responses, without quorum information.
 fn traced_node<'a>(
-    sighting: &'a Sighting,
-    speakers: &HashMap<&HostPort, Speaker>,
+    sighting: &'a Observation,
+    speakers: &HashMap<&HostPort, Responder>,
     id: BrokerId,
     addresses: &[&'a HostPort],
 ) -> TracedNode<'a> {
-    let own = |voice: &&Voice| addresses.contains(&&voice.address);
+    let own = |voice: &&AddressResponses| addresses.contains(&&voice.address);
     let voice = sighting.voices.iter().filter(own).max_by_key(|voice| voice.view.is_ok());
     let (listed_by, omitted_by): (Vec<_>, Vec<_>) =
         sighting.views().partition(|(_, view)| view.brokers.iter().any(|broker| broker.id == id));
     let named = |voices: Vec<(&HostPort, _)>| {
-        let names: BTreeSet<Speaker> = voices.into_iter().filter_map(|(address, _)| speakers.get(address).cloned()).collect();
+        let names: BTreeSet<Responder> = voices.into_iter().filter_map(|(address, _)| speakers.get(address).cloned()).collect();
         names.into_iter().collect()
     };
     let address = voice.map(|voice| &voice.address).or_else(|| addresses.first().copied());
     let registration = sighting.log.as_ref().ok().and_then(|log| log.image.brokers().get(&id));
-    let listed_by: Vec<Speaker> = named(listed_by);
+    let listed_by: Vec<Responder> = named(listed_by);
     // Fenced brokers are not listed to clients.
-    let by_list = listed_by.iter().any(|speaker| *speaker != Speaker::Node(id)).then_some(false);
+    let by_list = listed_by.iter().any(|speaker| *speaker != Responder::Node(id)).then_some(false);
     let is_fenced = registration.map(|registration| registration.is_fenced).or_else(|| is_fenced(sighting, id, addresses)).or(by_list);
     TracedNode {
         id,
@@ -263,7 +263,7 @@ fn traced_node<'a>(
 }
 
 /// The majority view of the other brokers, or the node's own if no other reports it.
-fn is_fenced(sighting: &Sighting, id: BrokerId, addresses: &[&HostPort]) -> Option<bool> {
+fn is_fenced(sighting: &Observation, id: BrokerId, addresses: &[&HostPort]) -> Option<bool> {
     let reports = sighting.voices.iter().filter_map(|voice| {
         let cluster = voice.cluster.as_ref().ok().filter(|cluster| cluster.includes_fenced)?;
         let broker = cluster.brokers.iter().find(|broker| broker.id == id)?;

@@ -1,4 +1,4 @@
-//! Finds where a live cluster is stuck. [`Tracer`] queries every layer in one round, [`Sighting`] is the resulting observation, and
+//! Finds where a live cluster is stuck. [`Tracer`] queries every layer in one round, [`Observation`] is the resulting observation, and
 //! [`diagnose`] interprets it.
 //!
 //! Only the queries use the network. Everything else is a pure function of the observation.
@@ -25,9 +25,16 @@ mod zookeeper;
 pub use changes::{Change, Subject, changes};
 pub use diagnose::diagnose;
 pub use diagnosis::{Cause, Diagnosis, Finding, NoLeader, Outcome};
-pub use membership::{Role, Speaker};
-pub use observation::{ControllerLog, Heard, Scope, Served, Sighting, Silence, Unheard, View, Voice};
+pub(crate) use membership::Responder;
+pub use membership::{Responder as Speaker, Role};
+pub use observation::{
+    AddressResponses as Voice, ControllerLog, FailureKind as Silence, HighWatermarks as Served, Observation as Sighting,
+    ProbeFailure as Unheard, ProbeResult as Heard, Scope, View,
+};
+#[cfg(test)]
+pub(crate) use observation::{FailureKind, Observation};
 pub use rows::{AddressRow, ControllerRow, FindingRow, LoggedRow, NodeRow, PartitionRow, QuorumRow, VersionRow};
-pub use snapshot::Picture;
+pub use snapshot::ClusterSnapshot as Picture;
+pub(crate) use snapshot::ClusterSnapshot;
 pub use tracer::Tracer;
-pub(crate) use zookeeper::{Observation, TraceReport, ZooKeeperRow};
+pub(crate) use zookeeper::{TraceReport, TraceRound, ZooKeeperRow};

@@ -11,10 +11,10 @@ use crate::kafka::admin::{AdminError, BrokerView, ClusterDescription, EligibleRe
 use crate::kafka::raft::image::{Image, Partition};
 
 /// A response, or the reason that there is none.
-pub type Heard<T> = Result<T, Unheard>;
+pub type ProbeResult<T> = Result<T, ProbeFailure>;
 
 /// A leader's ListOffsets result for each partition: the high watermark or an error code.
-pub type Served = BTreeMap<TopicPartition, Result<i64, ErrorCode>>;
+pub type HighWatermarks = BTreeMap<TopicPartition, Result<i64, ErrorCode>>;
 
 /// The topics and partitions to examine.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -27,7 +27,7 @@ pub struct Scope {
 
 /// An observation: the results of one round of concurrent requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Sighting {
+pub struct Observation {
     /// The requested topic and partition.
     pub scope: Scope,
     /// When the round ended, since 1970.
@@ -37,17 +37,17 @@ pub struct Sighting {
     /// The bootstrap addresses.
     pub bootstrap: Vec<HostPort>,
     /// The responses of every address that was queried as a broker, sorted by address.
-    pub voices: Vec<Voice>,
+    pub voices: Vec<AddressResponses>,
     /// The specified controller listeners, each with its DescribeQuorum result.
-    pub controllers: Vec<(HostPort, Heard<QuorumView>)>,
+    pub controllers: Vec<(HostPort, ProbeResult<QuorumView>)>,
     /// The metadata log. It is read only if a controller listener was specified.
-    pub log: Heard<ControllerLog>,
+    pub log: ProbeResult<ControllerLog>,
     /// The metadata log before any broker was queried. `None` if it had not been read by then.
     pub log_before: Option<Arc<Image>>,
     /// Each leader's ListOffsets results for the partitions that the metadata assigns to it.
-    pub served: BTreeMap<BrokerId, Heard<Served>>,
+    pub served: BTreeMap<BrokerId, ProbeResult<HighWatermarks>>,
     /// The eligible leader replicas of the partitions that needed them.
-    pub eligible: Heard<BTreeMap<TopicPartition, EligibleReplicas>>,
+    pub eligible: ProbeResult<BTreeMap<TopicPartition, EligibleReplicas>>,
     /// The number of topics whose eligible leader replicas were not queried because of the limit.
     pub topics_left_out: usize,
     /// The number of brokers that were not queried because of the limit.
@@ -71,15 +71,15 @@ pub struct ControllerLog {
 
 /// The responses from one address.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Voice {
+pub struct AddressResponses {
     /// The queried address.
     pub address: HostPort,
     /// Its own Metadata.
-    pub view: Heard<View>,
+    pub view: ProbeResult<View>,
     /// Its own DescribeCluster.
-    pub cluster: Heard<ClusterDescription>,
+    pub cluster: ProbeResult<ClusterDescription>,
     /// The active controller's DescribeQuorum response, forwarded through this address.
-    pub quorum: Heard<QuorumView>,
+    pub quorum: ProbeResult<QuorumView>,
 }
 
 /// One broker's own Metadata.
@@ -95,16 +95,16 @@ pub struct View {
 
 /// Why a request has no usable response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unheard {
+pub struct ProbeFailure {
     /// The kind of failure.
-    pub why: Silence,
+    pub why: FailureKind,
     /// A description of the failure.
     pub detail: String,
 }
 
 /// The kinds of request failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Silence {
+pub enum FailureKind {
     /// The request was not sent.
     NotAsked,
     /// The request timed out.
@@ -128,31 +128,31 @@ pub enum Silence {
 /// TOPIC_, GROUP_ and CLUSTER_AUTHORIZATION_FAILED, SASL_AUTHENTICATION_FAILED
 const DENIAL_CODES: [i16; 4] = [29, 30, 31, 58];
 
-impl Unheard {
+impl ProbeFailure {
     /// A request that was skipped, with the reason.
     #[must_use]
     pub fn not_asked(detail: &str) -> Self {
-        Self { why: Silence::NotAsked, detail: detail.to_owned() }
+        Self { why: FailureKind::NotAsked, detail: detail.to_owned() }
     }
 
     /// A request that timed out.
     #[must_use]
     pub fn silent(within: Duration) -> Self {
-        Self { why: Silence::Silent, detail: format!("no response within {:.1} s", within.as_secs_f64()) }
+        Self { why: FailureKind::Silent, detail: format!("no response within {:.1} s", within.as_secs_f64()) }
     }
 
     /// The reason as a short phrase for messages. The values of [`Self::word`] appear in JSON and cannot be reworded.
     pub(super) fn summary(&self) -> String {
         match self.why {
-            Silence::NotAsked => "not queried".to_owned(),
-            Silence::Silent => "timed out".to_owned(),
-            Silence::Unreachable => "connection failed".to_owned(),
-            Silence::Insecure => "handshake failed".to_owned(),
-            Silence::Closed => "connection closed".to_owned(),
-            Silence::Unsupported => "unsupported request".to_owned(),
-            Silence::Denied => "access denied".to_owned(),
-            Silence::Refused(code) => code.name(),
-            Silence::Malformed => "malformed response".to_owned(),
+            FailureKind::NotAsked => "not queried".to_owned(),
+            FailureKind::Silent => "timed out".to_owned(),
+            FailureKind::Unreachable => "connection failed".to_owned(),
+            FailureKind::Insecure => "handshake failed".to_owned(),
+            FailureKind::Closed => "connection closed".to_owned(),
+            FailureKind::Unsupported => "unsupported request".to_owned(),
+            FailureKind::Denied => "access denied".to_owned(),
+            FailureKind::Refused(code) => code.name(),
+            FailureKind::Malformed => "malformed response".to_owned(),
         }
     }
 
@@ -160,44 +160,44 @@ impl Unheard {
     #[must_use]
     pub fn word(&self) -> String {
         match self.why {
-            Silence::NotAsked => "not asked".to_owned(),
-            Silence::Silent => "silent".to_owned(),
-            Silence::Unreachable => "no connection".to_owned(),
-            Silence::Insecure => "no handshake".to_owned(),
-            Silence::Closed => "closes".to_owned(),
-            Silence::Unsupported => "not known there".to_owned(),
-            Silence::Denied => "denied".to_owned(),
-            Silence::Refused(code) => code.name(),
-            Silence::Malformed => "no Kafka answer".to_owned(),
+            FailureKind::NotAsked => "not asked".to_owned(),
+            FailureKind::Silent => "silent".to_owned(),
+            FailureKind::Unreachable => "no connection".to_owned(),
+            FailureKind::Insecure => "no handshake".to_owned(),
+            FailureKind::Closed => "closes".to_owned(),
+            FailureKind::Unsupported => "not known there".to_owned(),
+            FailureKind::Denied => "denied".to_owned(),
+            FailureKind::Refused(code) => code.name(),
+            FailureKind::Malformed => "no Kafka answer".to_owned(),
         }
     }
 }
 
-impl fmt::Display for Unheard {
+impl fmt::Display for ProbeFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.detail)
     }
 }
 
-impl From<AdminError> for Unheard {
+impl From<AdminError> for ProbeFailure {
     fn from(error: AdminError) -> Self {
         let why = match &error {
-            AdminError::Rpc(RpcError::Connect { .. }) => Silence::Unreachable,
-            AdminError::Rpc(RpcError::Handshake { .. }) => Silence::Insecure,
-            AdminError::Rpc(RpcError::TimedOut { .. }) => Silence::Silent,
-            AdminError::Rpc(RpcError::Closed { .. }) => Silence::Closed,
-            AdminError::Rpc(RpcError::Unsupported { .. } | RpcError::Unsendable { .. }) => Silence::Unsupported,
+            AdminError::Rpc(RpcError::Connect { .. }) => FailureKind::Unreachable,
+            AdminError::Rpc(RpcError::Handshake { .. }) => FailureKind::Insecure,
+            AdminError::Rpc(RpcError::TimedOut { .. }) => FailureKind::Silent,
+            AdminError::Rpc(RpcError::Closed { .. }) => FailureKind::Closed,
+            AdminError::Rpc(RpcError::Unsupported { .. } | RpcError::Unsendable { .. }) => FailureKind::Unsupported,
             AdminError::Rpc(RpcError::Refused { code, .. }) | AdminError::Refused { code, .. } if DENIAL_CODES.contains(&code.0) => {
-                Silence::Denied
+                FailureKind::Denied
             }
-            AdminError::Rpc(RpcError::Refused { code, .. }) | AdminError::Refused { code, .. } => Silence::Refused(*code),
-            _ => Silence::Malformed,
+            AdminError::Rpc(RpcError::Refused { code, .. }) | AdminError::Refused { code, .. } => FailureKind::Refused(*code),
+            _ => FailureKind::Malformed,
         };
         Self { why, detail: error.to_string() }
     }
 }
 
-impl Sighting {
+impl Observation {
     /// The successful Metadata responses, with their addresses.
     pub fn views(&self) -> impl Iterator<Item = (&HostPort, &View)> {
         self.voices.iter().filter_map(|voice| Some((&voice.address, voice.view.as_ref().ok()?)))

@@ -11,7 +11,7 @@ use tokio::time::timeout_at;
 use super::hidden;
 use super::log::MetadataLogReader;
 use super::membership::ClusterMembers;
-use super::observation::{ControllerLog, Heard, Scope, Served, Sighting, Unheard};
+use super::observation::{ControllerLog, HighWatermarks, Observation, ProbeFailure, ProbeResult, Scope};
 use crate::clock::{Clock, Moment};
 use crate::ids::{BrokerId, HostPort, TopicName, TopicPartition};
 use crate::kafka::admin::{Admin, AdminError, ClusterDescription, ClusterView, EligibleReplicas, InEpoch, QuorumView, Security};
@@ -24,8 +24,8 @@ const IN_FLIGHT_MAX: usize = 32;
 const CALL_TIMEOUT: Duration = Duration::from_secs(3_600);
 
 /// An address's responses to Metadata and DescribeCluster, and to DescribeQuorum.
-pub(super) type ViewResponse = (HostPort, Heard<ClusterView>, Heard<ClusterDescription>);
-pub(super) type QuorumResponse = (HostPort, Heard<QuorumView>);
+pub(super) type ViewResponse = (HostPort, ProbeResult<ClusterView>, ProbeResult<ClusterDescription>);
+pub(super) type QuorumResponse = (HostPort, ProbeResult<QuorumView>);
 
 /// Sends the requests of a trace.
 #[derive(Debug)]
@@ -78,7 +78,7 @@ impl TraceClient {
     }
 
     /// Sends a request that a broker handles itself. `timeout` starts once a permit is free, and `until` is the overall deadline.
-    async fn send<T>(&self, timeout: Duration, until: Moment, request: impl Future<Output = Result<T, AdminError>>) -> Heard<T> {
+    async fn send<T>(&self, timeout: Duration, until: Moment, request: impl Future<Output = Result<T, AdminError>>) -> ProbeResult<T> {
         self.send_with(&self.permits, timeout, until, request).await
     }
 
@@ -88,15 +88,15 @@ impl TraceClient {
         timeout: Duration,
         until: Moment,
         request: impl Future<Output = Result<T, AdminError>>,
-    ) -> Heard<T> {
+    ) -> ProbeResult<T> {
         let Ok(_permit) = timeout_at(self.clock.instant_of(until), permits.acquire()).await else {
-            return Err(Unheard::not_asked("skipped because too many other requests were pending"));
+            return Err(ProbeFailure::not_asked("skipped because too many other requests were pending"));
         };
         let began = self.clock.now();
         let deadline = until.min(began + timeout);
         match timeout_at(self.clock.instant_of(deadline), request).await {
-            Ok(result) => result.map_err(Unheard::from),
-            Err(_) => Err(Unheard::silent(deadline.since(began))),
+            Ok(result) => result.map_err(ProbeFailure::from),
+            Err(_) => Err(ProbeFailure::silent(deadline.since(began))),
         }
     }
 
@@ -130,10 +130,10 @@ impl TraceClient {
     /// Checks which partitions each leader serves. Leaders that did not respond to Metadata are skipped.
     pub(super) async fn served(
         &self,
-        sighting: &Sighting,
+        sighting: &Observation,
         by_leader: BTreeMap<BrokerId, Vec<InEpoch>>,
         deadlines: Deadlines,
-    ) -> BTreeMap<BrokerId, Heard<Served>> {
+    ) -> BTreeMap<BrokerId, ProbeResult<HighWatermarks>> {
         let members = ClusterMembers::of(sighting);
         let in_flight = FuturesUnordered::new();
         let mut served = BTreeMap::new();
@@ -145,7 +145,7 @@ impl TraceClient {
                     (leader, result)
                 }),
                 Some((_, Err(failure))) => drop(served.insert(leader, Err(failure.clone()))),
-                None => drop(served.insert(leader, Err(Unheard::not_asked("no broker reports its address")))),
+                None => drop(served.insert(leader, Err(ProbeFailure::not_asked("no broker reports its address")))),
             }
         }
         served.extend(in_flight.collect::<Vec<_>>().await);
@@ -153,29 +153,29 @@ impl TraceClient {
     }
 
     /// The current metadata log. Waits if it has not been read to its end yet.
-    pub(super) async fn log(&self, reader: Option<&MetadataLogReader>, until: Moment) -> Heard<ControllerLog> {
+    pub(super) async fn log(&self, reader: Option<&MetadataLogReader>, until: Moment) -> ProbeResult<ControllerLog> {
         match reader {
             Some(reader) => reader.current(&self.clock, until).await,
-            None => Err(Unheard::not_asked("--controller was not specified")),
+            None => Err(ProbeFailure::not_asked("--controller was not specified")),
         }
     }
 
     /// Queries one broker for the eligible leader replicas.
     pub(super) async fn eligible(
         &self,
-        sighting: &Sighting,
+        sighting: &Observation,
         topics: &[TopicName],
         deadlines: Deadlines,
-    ) -> Heard<BTreeMap<TopicPartition, EligibleReplicas>> {
+    ) -> ProbeResult<BTreeMap<TopicPartition, EligibleReplicas>> {
         match most_listed_address(sighting).filter(|_| !topics.is_empty()) {
             Some(address) => self.send(deadlines.request, deadlines.round, self.admin.eligible_of(address, topics)).await,
-            None => Err(Unheard::not_asked("not needed for any partition")),
+            None => Err(ProbeFailure::not_asked("not needed for any partition")),
         }
     }
 }
 
 /// The address of the responding broker that most others list. An isolated broker would return stale metadata.
-pub(super) fn most_listed_address(sighting: &Sighting) -> Option<&HostPort> {
+pub(super) fn most_listed_address(sighting: &Observation) -> Option<&HostPort> {
     let members = ClusterMembers::of(sighting);
     let most_listed = members.nodes().iter().filter(|node| node.responds()).max_by_key(|node| node.listed_by.len());
     most_listed.and_then(|node| node.address).or_else(|| sighting.views().next().map(|(address, _)| address))

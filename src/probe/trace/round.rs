@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, FutureExt};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 
-use super::observation::{Heard, Sighting, Silence, Unheard, View, Voice};
+use super::observation::{AddressResponses, FailureKind, Observation, ProbeFailure, ProbeResult, View};
 use super::requests::{Deadlines, QuorumResponse, TraceClient, ViewResponse, most_listed_address};
 use super::shared_topics::SharedTopics;
 use crate::ids::HostPort;
@@ -26,8 +26,8 @@ pub(super) struct Round<'a> {
     quorums: FuturesUnordered<BoxFuture<'a, QuorumResponse>>,
     pub(super) queried: BTreeSet<HostPort>,
     skipped: BTreeSet<HostPort>,
-    view_results: BTreeMap<HostPort, (Heard<View>, Heard<ClusterDescription>)>,
-    quorum_results: BTreeMap<HostPort, Heard<QuorumView>>,
+    view_results: BTreeMap<HostPort, (ProbeResult<View>, ProbeResult<ClusterDescription>)>,
+    quorum_results: BTreeMap<HostPort, ProbeResult<QuorumView>>,
 }
 
 impl<'a> Round<'a> {
@@ -76,8 +76,8 @@ impl<'a> Round<'a> {
 
     /// Repeats DescribeQuorum if a node timed out. Whether it has fetched since then distinguishes a dead node from one that only this host
     /// cannot reach.
-    pub(super) fn repeat_quorum_query(&mut self, sighting: &Sighting) {
-        let is_silent = |voice: &Voice| matches!(&voice.view, Err(failure) if failure.why == Silence::Silent);
+    pub(super) fn repeat_quorum_query(&mut self, sighting: &Observation) {
+        let is_silent = |voice: &AddressResponses| matches!(&voice.view, Err(failure) if failure.why == FailureKind::Silent);
         if sighting.voices.iter().any(is_silent)
             && let Some(address) = most_listed_address(sighting)
         {
@@ -92,18 +92,18 @@ impl<'a> Round<'a> {
     }
 
     /// Keeps the later of two results, except that a failure never replaces a response.
-    fn store_quorum(&mut self, address: HostPort, result: Heard<QuorumView>) {
+    fn store_quorum(&mut self, address: HostPort, result: ProbeResult<QuorumView>) {
         if result.is_ok() || !self.quorum_results.contains_key(&address) {
             self.quorum_results.insert(address, result);
         }
     }
 
     /// The observation so far.
-    pub(super) fn sighting(&mut self, bootstrap: &[HostPort]) -> Sighting {
-        let not_yet = || Unheard::not_asked("not queried yet");
+    pub(super) fn sighting(&mut self, bootstrap: &[HostPort]) -> Observation {
+        let not_yet = || ProbeFailure::not_asked("not queried yet");
         let view_results = mem::take(&mut self.view_results).into_iter();
-        let voices = view_results.map(|(address, (view, cluster))| Voice { address, view, cluster, quorum: Err(not_yet()) });
-        Sighting {
+        let voices = view_results.map(|(address, (view, cluster))| AddressResponses { address, view, cluster, quorum: Err(not_yet()) });
+        Observation {
             scope: self.client.scope.clone(),
             ended_at: Duration::ZERO,
             took: Duration::ZERO,
@@ -121,7 +121,7 @@ impl<'a> Round<'a> {
     }
 
     /// Adds the DescribeQuorum responses, once all have arrived.
-    pub(super) fn add_quorums(&mut self, sighting: &mut Sighting) {
+    pub(super) fn add_quorums(&mut self, sighting: &mut Observation) {
         for voice in &mut sighting.voices {
             if let Some(result) = self.quorum_results.remove(&voice.address) {
                 voice.quorum = result;

@@ -1,10 +1,10 @@
-//! The row types of a [`Picture`](super::Picture). The field names are a public interface (docs/trace.md).
+//! The row types of a [`ClusterSnapshot`](super::ClusterSnapshot). The field names are a public interface (docs/trace.md).
 
 use serde::Serialize;
 
-use super::membership::{Role, Speaker};
+use super::membership::{Responder, Role};
 use crate::ids::{BrokerId, PartitionIndex, TopicId, TopicName};
-use crate::record::layer::Layer;
+use crate::record::layer_events::Layer;
 
 /// One problem of the diagnosis.
 #[derive(Clone, Debug, Serialize)]
@@ -54,7 +54,7 @@ pub struct NodeRow {
     /// That reason in a word or two.
     pub why_short: Option<String>,
     /// The sources that list it in Metadata.
-    pub listed_by: Vec<Speaker>,
+    pub listed_by: Vec<Responder>,
     /// The number of sources that responded.
     pub listed_of: usize,
     /// Whether it is fenced.
@@ -155,7 +155,7 @@ pub struct LoggedRow {
 #[derive(Clone, Debug, Serialize)]
 pub struct VersionRow {
     /// The sources that report this state.
-    pub shown_by: Vec<Speaker>,
+    pub shown_by: Vec<Responder>,
     /// Whether they know the partition.
     pub known: bool,
     /// The topic ID.

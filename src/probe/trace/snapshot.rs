@@ -9,19 +9,19 @@ use serde::Serialize;
 use super::comparison::{self, ComparedPartition, PartitionVersion};
 use super::diagnosis::{Diagnosis, Finding, Outcome};
 use super::membership::{ClusterMembers, TracedNode};
-use super::observation::{Heard, Sighting, Silence, Unheard, Voice};
+use super::observation::{AddressResponses, FailureKind, Observation, ProbeFailure, ProbeResult};
 use super::rows::{AddressRow, ControllerRow, FindingRow, LoggedRow, NodeRow, PartitionRow, QuorumRow, VersionRow};
 use crate::clock::millis;
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{ErrorCode, PartitionView, QuorumView};
-use crate::record::layer::Layer;
+use crate::record::layer_events::Layer;
 
 /// The maximum number of partitions shown. The rest are only counted.
 const PARTITIONS_MAX: usize = 200;
 
 /// A cluster snapshot: the complete output for one observation.
 #[derive(Clone, Debug, Serialize)]
-pub struct Picture {
+pub struct ClusterSnapshot {
     /// When the round ended, in milliseconds since 1970.
     pub time_ms: u64,
     /// The duration of the round.
@@ -64,10 +64,10 @@ pub struct Picture {
     pub partitions_left_out: usize,
 }
 
-impl Picture {
+impl ClusterSnapshot {
     /// Builds the rows for an observation.
     #[must_use]
-    pub fn of(sighting: &Sighting, diagnosis: &Diagnosis) -> Self {
+    pub fn of(sighting: &Observation, diagnosis: &Diagnosis) -> Self {
         let members = ClusterMembers::of(sighting);
         let table = PartitionTable::of(sighting, &members);
         let node = |node: &TracedNode<'_>| node_row(node, sighting, table.leads.get(&node.id).copied().unwrap_or(0), diagnosis);
@@ -112,7 +112,7 @@ struct PartitionTable {
 }
 
 impl PartitionTable {
-    fn of(sighting: &Sighting, members: &ClusterMembers<'_>) -> Self {
+    fn of(sighting: &Observation, members: &ClusterMembers<'_>) -> Self {
         let mut table = Self::default();
         let mut last: Option<TopicName> = None;
         for compared in comparison::partitions(sighting, members) {
@@ -168,7 +168,7 @@ fn quorum_row(quorum: &QuorumView) -> QuorumRow {
     }
 }
 
-fn node_row(node: &TracedNode<'_>, sighting: &Sighting, leads: usize, diagnosis: &Diagnosis) -> NodeRow {
+fn node_row(node: &TracedNode<'_>, sighting: &Observation, leads: usize, diagnosis: &Diagnosis) -> NodeRow {
     let view = node.voice.and_then(|voice| voice.view.as_ref().ok());
     let why = node.voice.and_then(|voice| voice.view.as_ref().err());
     let known = view.map(|view| view.topics.iter().filter(|topic| topic.error.is_none()));
@@ -178,7 +178,7 @@ fn node_row(node: &TracedNode<'_>, sighting: &Sighting, leads: usize, diagnosis:
         address: node.address.map(ToString::to_string),
         answers: node.voice.map(|voice| voice.view.is_ok()),
         why: why.map(ToString::to_string),
-        why_short: why.map(Unheard::word),
+        why_short: why.map(ProbeFailure::word),
         listed_by: node.listed_by.clone(),
         listed_of: sighting.views().count(),
         fenced: node.is_fenced,
@@ -197,20 +197,20 @@ fn node_row(node: &TracedNode<'_>, sighting: &Sighting, leads: usize, diagnosis:
     }
 }
 
-fn address_row(voice: &Voice) -> AddressRow {
+fn address_row(voice: &AddressResponses) -> AddressRow {
     AddressRow { address: voice.address.to_string(), answers: voice.view.is_ok(), why: voice.view.as_ref().err().map(ToString::to_string) }
 }
 
-fn controller_row(address: &HostPort, result: &Heard<QuorumView>) -> ControllerRow {
+fn controller_row(address: &HostPort, result: &ProbeResult<QuorumView>) -> ControllerRow {
     let (active, why) = match result {
         Ok(_) => (Some(true), None),
-        Err(Unheard { why: Silence::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER), .. }) => (Some(false), None),
+        Err(ProbeFailure { why: FailureKind::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER), .. }) => (Some(false), None),
         Err(failure) => (None, Some(failure.to_string())),
     };
     ControllerRow { address: address.to_string(), active, why }
 }
 
-fn partition_row(compared: &ComparedPartition<'_>, sighting: &Sighting, is_marked: bool) -> PartitionRow {
+fn partition_row(compared: &ComparedPartition<'_>, sighting: &Observation, is_marked: bool) -> PartitionRow {
     let eligible = sighting.eligible(&compared.partition);
     let served = compared.newest().and_then(|view| sighting.served(view.leader?, &compared.partition));
     let refused = served.and_then(Result::err);
@@ -228,7 +228,7 @@ fn partition_row(compared: &ComparedPartition<'_>, sighting: &Sighting, is_marke
     }
 }
 
-fn logged_row(compared: &ComparedPartition<'_>, sighting: &Sighting) -> Option<LoggedRow> {
+fn logged_row(compared: &ComparedPartition<'_>, sighting: &Observation) -> Option<LoggedRow> {
     let (topic_id, logged) = sighting.logged(&compared.partition)?;
     Some(LoggedRow {
         topic_id,

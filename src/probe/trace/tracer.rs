@@ -11,11 +11,11 @@ use futures_util::future::join_all;
 use super::comparison;
 use super::log::MetadataLogReader;
 use super::membership::ClusterMembers;
-use super::observation::{Scope, Sighting};
+use super::observation::{Observation, Scope};
 use super::requests::{Deadlines, TraceClient};
 use super::round::{ADDRESSES_MAX, Round};
 use super::shared_topics::SharedTopics;
-use super::zookeeper::{Observation, ZnodeReader, Znodes};
+use super::zookeeper::{TraceRound, ZnodeReader, Znodes};
 use crate::clock::Clock;
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{InEpoch, Security};
@@ -71,12 +71,12 @@ impl Tracer {
     }
 
     /// Runs one round, which ends in time even if nodes do not respond.
-    pub async fn look(&mut self, within: Duration) -> Sighting {
+    pub async fn look(&mut self, within: Duration) -> Observation {
         self.observe(within).await.sighting
     }
 
     /// Runs one round, including the znodes.
-    pub(crate) async fn observe(&mut self, within: Duration) -> Observation {
+    pub(crate) async fn observe(&mut self, within: Duration) -> TraceRound {
         let Self { client, bootstrap, controllers, security, known, topics, log, zookeeper } = self;
         let read_znodes = async |until| Some(zookeeper.as_ref()?.current(&client.clock, until).await);
         let began = client.clock.now();
@@ -113,7 +113,7 @@ impl Tracer {
         let room = ADDRESSES_MAX.saturating_sub(known.len());
         known.extend(round.queried.into_iter().take(room));
         let ended = client.clock.now();
-        let sighting = Sighting {
+        let sighting = Observation {
             ended_at: client.clock.unix_time_of(ended),
             took: ended.since(began),
             controllers: controller_results,
@@ -125,12 +125,12 @@ impl Tracer {
             partitions_left_out,
             ..sighting
         };
-        Observation::new(sighting, znodes)
+        TraceRound::new(sighting, znodes)
     }
 }
 
 /// The partitions to query on each leader, and the number skipped because of the limit.
-fn partitions_to_query(sighting: &Sighting) -> (BTreeMap<BrokerId, Vec<InEpoch>>, usize) {
+fn partitions_to_query(sighting: &Observation) -> (BTreeMap<BrokerId, Vec<InEpoch>>, usize) {
     let mut by_leader = comparison::partitions_by_leader(sighting, &ClusterMembers::of(sighting));
     let mut skipped = 0;
     for partitions in by_leader.values_mut() {
@@ -142,7 +142,7 @@ fn partitions_to_query(sighting: &Sighting) -> (BTreeMap<BrokerId, Vec<InEpoch>>
 
 /// The topics whose eligible leader replicas are needed: the requested one, or those with a notable partition. Also returns the number
 /// skipped because of the limit.
-fn topics_needing_elr(sighting: &Sighting) -> (Vec<TopicName>, usize) {
+fn topics_needing_elr(sighting: &Observation) -> (Vec<TopicName>, usize) {
     let members = ClusterMembers::of(sighting);
     let notable =
         comparison::partitions(sighting, &members).filter(|compared| sighting.scope.topic.is_some() || compared.is_notable(sighting));

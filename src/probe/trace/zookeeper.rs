@@ -1,6 +1,6 @@
 //! A trace of a cluster in ZooKeeper mode: the znodes take the place of the metadata log.
 //!
-//! The public [`Sighting`] and [`Picture`] cannot gain fields, so [`Observation`] and [`TraceReport`] wrap them with the ZooKeeper data.
+//! The public [`Observation`] and [`ClusterSnapshot`] cannot gain fields, so [`TraceRound`] and [`TraceReport`] wrap them with the ZooKeeper data.
 
 use std::sync::Arc;
 
@@ -12,8 +12,8 @@ use tokio_util::task::AbortOnDropHandle;
 use super::changes::{Change, Subject, changes};
 use super::diagnose::diagnose_with;
 use super::diagnosis::Diagnosis;
-use super::observation::{ControllerLog, Scope, Sighting};
-use super::snapshot::Picture;
+use super::observation::{ControllerLog, Observation, Scope};
+use super::snapshot::ClusterSnapshot;
 use crate::clock::{Clock, Moment};
 use crate::ids::BrokerId;
 use crate::kafka::zookeeper::{self, Ensemble, Metadata, ReadError};
@@ -76,8 +76,8 @@ impl Znodes {
 
 /// One round of queries.
 #[derive(Clone, Debug)]
-pub(crate) struct Observation {
-    pub(crate) sighting: Sighting,
+pub(crate) struct TraceRound {
+    pub(crate) sighting: Observation,
     znodes: Option<Znodes>,
 }
 
@@ -85,7 +85,7 @@ pub(crate) struct Observation {
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct TraceReport {
     #[serde(flatten)]
-    pub(crate) picture: Picture,
+    pub(crate) picture: ClusterSnapshot,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) zookeeper: Option<ZooKeeperRow>,
 }
@@ -100,9 +100,9 @@ pub(crate) struct ZooKeeperRow {
     pub(crate) why: Option<String>,
 }
 
-impl Observation {
+impl TraceRound {
     /// Uses the znodes as the metadata log, unless they describe another cluster or a former state of this one.
-    pub(super) fn new(mut sighting: Sighting, mut znodes: Option<Znodes>) -> Self {
+    pub(super) fn new(mut sighting: Observation, mut znodes: Option<Znodes>) -> Self {
         if let Some(Znodes { before, after, .. }) = &mut znodes {
             let id = after.as_ref().ok().and_then(|metadata| metadata.cluster_id.clone());
             let ids: Vec<&String> = sighting.views().filter_map(|(_, view)| view.cluster_id.as_ref()).collect();
@@ -144,7 +144,7 @@ impl Observation {
     }
 
     pub(crate) fn report(&self, diagnosis: &Diagnosis) -> TraceReport {
-        let mut picture = Picture::of(&self.sighting, diagnosis);
+        let mut picture = ClusterSnapshot::of(&self.sighting, diagnosis);
         let zookeeper = self.row();
         if zookeeper.is_some() {
             // ZooKeeper has no log offset, no record of a controlled shutdown, and no epoch for a broker without a session.

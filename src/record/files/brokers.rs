@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::cell;
 use crate::ids::BrokerId;
-use crate::record::broker::{BrokerSecond, Led, LogEnd, Usage};
+use crate::record::broker_second::{BrokerSecond, LedPartitions, LogEnd, Usage};
 
 pub(super) const COLUMNS: &str = "second,node,state,cpu_percent,memory_bytes,network_rx_bytes,network_tx_bytes,leaders,under_replicated,\
 partitions_probed,high_watermark_sum,log_end_offset_sum,uncommitted_sum";
@@ -53,13 +53,13 @@ fn cpu_percent(before: &Usage, now: &Usage) -> Option<String> {
 }
 
 /// The sum over all probed partitions. `None` if any value is unknown.
-fn sum(led: &Led, of: impl Fn(&LogEnd) -> Option<i64>) -> Option<i64> {
+fn sum(led: &LedPartitions, of: impl Fn(&LogEnd) -> Option<i64>) -> Option<i64> {
     led.probed.iter().map(of).sum()
 }
 
 /// The number of uncommitted records in the probed partitions that have followers. `None` if any is unknown, or if there are no such
 /// partitions: without followers, a lag of 0 would wrongly suggest that replication keeps up.
-fn uncommitted(led: &Led) -> Option<i64> {
+fn uncommitted(led: &LedPartitions) -> Option<i64> {
     let mut replicated = led.probed.iter().filter(|end| end.replicas != Some(1)).peekable();
     replicated.peek()?;
     replicated.map(|end| end.replicas.and(end.log_end_offset?.checked_sub(end.high_watermark?))).sum()
@@ -113,7 +113,7 @@ mod tests {
                 replicas: *replicas,
                 ..LogEnd::sample(0, *high_watermark, Some(*end))
             };
-            let led = Led { probed: ends.iter().map(end).collect(), ..Led::default() };
+            let led = LedPartitions { probed: ends.iter().map(end).collect(), ..LedPartitions::default() };
             assert_eq!(uncommitted(&led), expected, "{ends:?}");
         }
     }

@@ -22,7 +22,7 @@ pub(super) fn row(worker: u32, second: &ConsumerSecond) -> Result<Vec<String>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::fact::Fact;
+    use crate::record::event::Event;
     use crate::record::files::tests::written_on_first_row;
     use crate::record::sample::Sample;
 
@@ -35,7 +35,7 @@ mod tests {
             }
         });
         let text = written_on_first_row(COLUMNS, &sample, |fact| {
-            if let Fact::ConsumerSecond(second) = fact { Some(row(0, second).unwrap()) } else { None }
+            if let Event::ConsumerSecond(second) = fact { Some(row(0, second).unwrap()) } else { None }
         });
         let rows: Vec<&str> = text.lines().collect();
         assert_eq!(rows, [COLUMNS, "0,0,reader,100,1,20000,5,0,4001,9000,9000,", "1,0,reader,0,1,20000,,3,,,,6=2"]);

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use jiff::Timestamp;
 
 use crate::record::error::{RecordError, Result};
-use crate::record::fact::{GroupSecond, RunStarted};
+use crate::record::event::{GroupSecond, RunStarted};
 use crate::record::histogram::LatencyHistogram;
 
 const SECOND_US: i64 = 1_000_000;

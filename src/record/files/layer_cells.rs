@@ -3,8 +3,8 @@
 use super::{cell, millis};
 use crate::digits::joined;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, ProducerIndex, StepNumber, TopicId, TopicName};
-use crate::record::fact::{Fact, Stamped};
-use crate::record::layer::{BrokerShows, BrokerState, ControllerChange, ControllerImage, ControllerRecord, Layer, PartitionState};
+use crate::record::event::{Event, TimedEvent};
+use crate::record::layer_events::{BrokerReport, BrokerState, ControllerChange, ControllerImage, ControllerRecord, Layer, PartitionState};
 
 /// The source of a layer's observations.
 fn source(layer: Layer) -> &'static str {
@@ -83,16 +83,16 @@ impl<'a> Row<'a> {
         }
     }
 
-    fn put_metadata(&mut self, shows: &'a BrokerShows) {
+    fn put_metadata(&mut self, shows: &'a BrokerReport) {
         let error_text = |error: &Option<i16>| error.map_or_else(String::new, |code| format!(": error {code}"));
         match shows {
-            BrokerShows::Nothing { why } => self.what = format!("no answer: {why}"),
-            BrokerShows::Brokers { brokers } => self.what = format!("brokers {}", joined(brokers, " ")),
-            BrokerShows::Topic { topic, topic_id, partition_count, error } => {
+            BrokerReport::Nothing { why } => self.what = format!("no answer: {why}"),
+            BrokerReport::Brokers { brokers } => self.what = format!("brokers {}", joined(brokers, " ")),
+            BrokerReport::Topic { topic, topic_id, partition_count, error } => {
                 (self.topic, self.topic_id, self.partition_count) = (Some(topic), *topic_id, Some(*partition_count));
                 self.what = format!("topic{}", error_text(error));
             }
-            BrokerShows::Partition { topic, topic_id, partition, leader, leader_epoch, isr, offline, error } => {
+            BrokerReport::Partition { topic, topic_id, partition, leader, leader_epoch, isr, offline, error } => {
                 (self.topic, self.topic_id, self.partition) = (Some(topic), *topic_id, Some(*partition));
                 (self.leader, self.leader_epoch, self.isr) = (*leader, *leader_epoch, isr);
                 let offline = if offline.is_empty() { String::new() } else { format!(", offline {}", joined(offline, " ")) };
@@ -128,42 +128,42 @@ impl<'a> Row<'a> {
 }
 
 /// Passes each row of an event to `take`. Events that are not about layers have none.
-pub(super) fn rows_of<'a>(stamped: &'a Stamped, mut take: impl FnMut(&Row<'a>)) {
+pub(super) fn rows_of<'a>(stamped: &'a TimedEvent, mut take: impl FnMut(&Row<'a>)) {
     let time_us = stamped.time_us;
     match &stamped.fact {
-        Fact::ControllerImage(image) => image_rows(time_us, image, take),
-        Fact::ControllerRecord(record) => take(&record_row(time_us, record)),
-        Fact::ControllerCommitted { high_watermark, not_before_us } => take(&Row {
+        Event::ControllerImage(image) => image_rows(time_us, image, take),
+        Event::ControllerRecord(record) => take(&record_row(time_us, record)),
+        Event::ControllerCommitted { high_watermark, not_before_us } => take(&Row {
             not_before_us: *not_before_us,
             offset: Some(high_watermark - 1),
             what: "committed up to here".to_owned(),
             ..Row::new(time_us, Layer::Committed)
         }),
-        Fact::ControllerTruncated { end_offset, records } => take(&Row {
+        Event::ControllerTruncated { end_offset, records } => take(&Row {
             offset: Some(*end_offset),
             what: format!("gone from here on: {records} records that were not committed"),
             ..Row::new(time_us, Layer::Detected)
         }),
-        Fact::ControllerFollowed { node, epoch, detail } => {
+        Event::ControllerFollowed { node, epoch, detail } => {
             let found = node.map_or_else(|| "no active controller".to_owned(), |node| format!("active controller {node}"));
             let epoch = epoch.map_or_else(String::new, |epoch| format!(" in epoch {}", epoch.0));
             let detail = if detail.is_empty() { String::new() } else { format!(": {detail}") };
             take(&Row { node: *node, what: format!("{found}{epoch}{detail}"), ..Row::new(time_us, Layer::Committed) });
         }
-        Fact::NodeFetched { node, is_voter, log_end_offset, not_before_us } => take(&Row {
+        Event::NodeFetched { node, is_voter, log_end_offset, not_before_us } => take(&Row {
             not_before_us: *not_before_us,
             node: Some(*node),
             offset: Some(log_end_offset - 1),
             what: if *is_voter { "voter has up to here" } else { "observer has up to here" }.to_owned(),
             ..Row::new(time_us, Layer::Fetched)
         }),
-        Fact::BrokerShows { node, not_before_us, shows } => {
+        Event::BrokerShows { node, not_before_us, shows } => {
             let mut row = Row::new(time_us, Layer::BrokerCache);
             (row.node, row.not_before_us) = (Some(*node), *not_before_us);
             row.put_metadata(shows);
             take(&row);
         }
-        Fact::Servable { node, topic, partition, leader_epoch, not_before_us, error, high_watermark } => {
+        Event::Servable { node, topic, partition, leader_epoch, not_before_us, error, high_watermark } => {
             let high_watermark = high_watermark.map_or_else(String::new, |at| format!(", high watermark {at}"));
             let result = error.map_or_else(|| "serves".to_owned(), |code| format!("refuses: error {code}"));
             take(&Row {
@@ -240,10 +240,10 @@ fn remarks(state: &PartitionState) -> &'static str {
     }
 }
 
-fn client_rows<'a>(stamped: &'a Stamped, mut take: impl FnMut(&Row<'a>)) {
+fn client_rows<'a>(stamped: &'a TimedEvent, mut take: impl FnMut(&Row<'a>)) {
     let time_us = stamped.time_us;
     match &stamped.fact {
-        Fact::PartitionCount { group, producer, topic, topic_id, to, node, reason, .. } => {
+        Event::PartitionCount { group, producer, topic, topic_id, to, node, reason, .. } => {
             let by = reason.as_ref().map_or_else(String::new, |reason| format!(", asked by {reason}"));
             take(&Row {
                 topic_id: *topic_id,
@@ -253,7 +253,7 @@ fn client_rows<'a>(stamped: &'a Stamped, mut take: impl FnMut(&Row<'a>)) {
                 ..Row::of_client(time_us, Layer::ClientCache, group, *producer, topic)
             });
         }
-        Fact::LeaderSeen { group, producer, topic, partition, topic_id, to, epoch, node, .. } => take(&Row {
+        Event::LeaderSeen { group, producer, topic, partition, topic_id, to, epoch, node, .. } => take(&Row {
             topic_id: *topic_id,
             partition: Some(*partition),
             leader: *to,
@@ -262,22 +262,22 @@ fn client_rows<'a>(stamped: &'a Stamped, mut take: impl FnMut(&Row<'a>)) {
             what: if node.is_some() { "leader" } else { "forgotten: back to the bootstrap list" }.to_owned(),
             ..Row::of_client(time_us, Layer::ClientCache, group, *producer, topic)
         }),
-        Fact::RouteChanged { group, producer, topic, partition, from, to } => {
+        Event::RouteChanged { group, producer, topic, partition, from, to } => {
             let from = from.map_or_else(String::new, |from| format!(" from node {from}"));
             let what = format!("requests go here now{from}");
             let row = Row::of_client(time_us, Layer::Route, group, *producer, topic);
             take(&Row { partition: Some(*partition), node: Some(*to), what, ..row });
         }
-        Fact::DeliveredAfterChange { group, producer, topic, partition, node, due_us } => {
+        Event::DeliveredAfterChange { group, producer, topic, partition, node, due_us } => {
             let what = format!("first ack after a change; due at {}", millis(*due_us));
             let row = Row::of_client(time_us, Layer::Delivery, group, *producer, topic);
             take(&Row { partition: Some(*partition), node: *node, what, ..row });
         }
-        Fact::PartitionFirstUsed { group, producer, topic, partition, due_us } => {
+        Event::PartitionFirstUsed { group, producer, topic, partition, due_us } => {
             let what = format!("first ack of the partition; due at {}", millis(*due_us));
             take(&Row { partition: Some(*partition), what, ..Row::of_client(time_us, Layer::Delivery, group, *producer, topic) });
         }
-        Fact::Gap { group, producer, topic, partition, last_ok_us, first_due_us, first_ok_us, .. } => {
+        Event::Gap { group, producer, topic, partition, last_ok_us, first_due_us, first_ok_us, .. } => {
             let due = millis(*first_due_us);
             let what = match first_ok_us {
                 Some(_) => format!("served again; a record has waited since {due}"),

@@ -4,7 +4,7 @@ use super::layer_cells::{Row, rows_of};
 use super::metadata::RowBudget;
 use crate::ids::StepNumber;
 use crate::record::course::{Declarations, Effect};
-use crate::record::fact::{Fact, Stamped};
+use crate::record::event::{Event, TimedEvent};
 
 pub(super) const COLUMNS: &str = "step,time_ms,not_before_ms,controller_time_ms,layer,source,node,group,producer,topic,topic_id,partition,\
 partition_count,offset,leader,leader_epoch,partition_epoch,isr,elr,what";
@@ -20,8 +20,8 @@ pub struct LayerRows {
 
 impl LayerRows {
     /// The rows for an event.
-    pub fn of(&mut self, stamped: &Stamped) -> Vec<[String; 20]> {
-        if let (Some(effect), Fact::StepRequested { step, parent, .. }) = (self.declarations.effect(&stamped.fact), &stamped.fact) {
+    pub fn of(&mut self, stamped: &TimedEvent) -> Vec<[String; 20]> {
+        if let (Some(effect), Event::StepRequested { step, parent, .. }) = (self.declarations.effect(&stamped.fact), &stamped.fact) {
             self.requested(stamped.time_us, *step, *parent, effect);
         }
         let mut cells = Vec::new();
@@ -55,7 +55,7 @@ impl LayerRows {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::layer::{BrokerShows, ControllerChange};
+    use crate::record::layer_events::{BrokerReport, ControllerChange};
     use crate::record::sample::layers::{PartitionSpec, fenced, registered, topic_id};
     use crate::record::sample::{Pair, Sample};
 
@@ -67,7 +67,7 @@ mod tests {
         let lost = PartitionSpec(3, 0, 6, &[]);
         let topic = crate::ids::TopicName::from("orders");
         let removed = ControllerChange::TopicRemoved { topic: topic.clone(), topic_id: topic_id() };
-        let unknown = BrokerShows::Topic { topic, topic_id: None, partition_count: 0, error: Some(3) };
+        let unknown = BrokerReport::Topic { topic, topic_id: None, partition_count: 0, error: Some(3) };
         let unreadable = ControllerChange::NotTakenIn { reason: "record of kind 5 ends early".into() };
         let rows: [(Sample, &str); 17] = [
             (empty().record(511, fenced(2), 9_000), ",9000,,8995,detected,controller_log,2,,,,,,,511,,,,,,\"fenced, broker epoch 5\""),
@@ -91,7 +91,7 @@ mod tests {
             (empty().committed(512, 9_012), ",9012,9002,,committed,controller_log,,,,,,,,512,,,,,,committed up to here"),
             (empty().followed(None, 9_013), ",9013,,,committed,controller_log,,,,,,,,,,,,,,no active controller: nobody answers"),
             (
-                empty().at(9_013, Fact::ControllerTruncated { end_offset: 510, records: 3 }),
+                empty().at(9_013, Event::ControllerTruncated { end_offset: 510, records: 3 }),
                 ",9013,,,detected,controller_log,,,,,,,,510,,,,,,gone from here on: 3 records that were not committed",
             ),
             (empty().fetched(3, 512, 9_014), ",9014,9004,,fetched,describe_quorum,3,,,,,,,512,,,,,,voter has up to here"),

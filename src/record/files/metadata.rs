@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{cell, millis};
-use crate::record::fact::{Fact, Stamped};
+use crate::record::event::{Event, TimedEvent};
 
 pub(super) const COLUMNS: &str =
     "time_ms,worker,group,producer,reason,full,topics,request_bytes,response_bytes,round_trip_us,node,update_version,outcome";
@@ -50,8 +50,8 @@ impl RowBudget {
 }
 
 /// `None` for other events, and beyond the budget.
-pub(super) fn row(stamped: &Stamped, budget: &mut RowBudget) -> Option<[String; 13]> {
-    let Fact::MetadataRequest {
+pub(super) fn row(stamped: &TimedEvent, budget: &mut RowBudget) -> Option<[String; 13]> {
+    let Event::MetadataRequest {
         group,
         producer,
         reason,

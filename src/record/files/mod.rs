@@ -8,7 +8,7 @@ mod audit;
 mod brokers;
 mod consumers;
 mod errors;
-mod facts;
+mod events;
 mod hlog;
 mod layer_cells;
 mod layers;
@@ -32,14 +32,14 @@ use self::append::CsvFile;
 use self::replace::ReplacedTable;
 use crate::record::error::Result;
 use crate::record::error_sums::ErrorLedger;
-use crate::record::fact::{Fact, Stamped};
+use crate::record::event::{Event, TimedEvent};
 use crate::record::folder::RunFolder;
 use crate::record::step::StepLedger;
 
 /// Name of the event stream.
 pub const FACTS: &str = "facts.jsonl";
 /// Its name with `event-compression = "gzip"`.
-pub(crate) const FACTS_GZIP: &str = "facts.jsonl.gz";
+pub(crate) const EVENTS_GZIP: &str = "facts.jsonl.gz";
 /// Name of the table of per-second producer metrics.
 pub const SECONDS: &str = "seconds.csv";
 /// Name of the table of steps.
@@ -66,7 +66,7 @@ pub const RUN: &str = "run.json";
 /// Writes events to the files that need no analysis.
 #[derive(Debug)]
 pub struct Files {
-    facts: facts::FactsFile,
+    facts: events::EventsFile,
     seconds: CsvFile,
     steps: ReplacedTable,
     step_ledger: StepLedger,
@@ -97,7 +97,7 @@ impl Files {
 
     pub(crate) fn with_compression(folder: &RunFolder, gzip_events: bool) -> Result<Self> {
         Ok(Self {
-            facts: facts::FactsFile::create(folder.file(if gzip_events { FACTS_GZIP } else { FACTS }), gzip_events)?,
+            facts: events::EventsFile::create(folder.file(if gzip_events { EVENTS_GZIP } else { FACTS }), gzip_events)?,
             seconds: CsvFile::create(folder.file(SECONDS), seconds::COLUMNS)?,
             steps: ReplacedTable::create(folder.file(STEPS), steps::COLUMNS)?,
             step_ledger: StepLedger::default(),
@@ -122,24 +122,24 @@ impl Files {
     ///
     /// # Errors
     /// If a file cannot be written, or a histogram in the event cannot be decoded.
-    pub fn write(&mut self, stamped: &Stamped) -> Result<()> {
+    pub fn write(&mut self, stamped: &TimedEvent) -> Result<()> {
         self.facts.write(stamped)?;
         self.steps.has_changed |= self.step_ledger.fold(stamped);
         self.errors.has_changed |= self.error_ledger.fold(stamped);
         self.layer_rows.of(stamped).into_iter().try_for_each(|row| self.layers.row(row))?;
         match &stamped.fact {
-            Fact::RunStarted(run) => self.latency.begin(run),
-            Fact::Second(second) => {
+            Event::RunStarted(run) => self.latency.begin(run),
+            Event::Second(second) => {
                 self.seconds.row(seconds::row(stamped.worker, second)?)?;
                 self.latency.write_second(second)
             }
-            Fact::MetadataRequest { .. } => metadata::row(stamped, &mut self.metadata_budget).map_or(Ok(()), |row| self.metadata.row(row)),
-            Fact::Broker(sample) => self.brokers.row(self.broker_rows.row(sample)),
-            Fact::RequesterSecond(second) => self.requesters.row(requesters::row(stamped.worker, second)?),
-            Fact::ConsumerSecond(second) => self.consumers.row(consumers::row(stamped.worker, second)?),
-            Fact::AuditPair(pair) => self.audit_pairs.row(audit::pair_row(pair)),
-            Fact::AuditPartition(partition) => self.audit_partitions.row(audit::partition_row(partition)),
-            Fact::LostRecords(lost) => self.lost.row(audit::lost_row(lost)),
+            Event::MetadataRequest { .. } => metadata::row(stamped, &mut self.metadata_budget).map_or(Ok(()), |row| self.metadata.row(row)),
+            Event::Broker(sample) => self.brokers.row(self.broker_rows.row(sample)),
+            Event::RequesterSecond(second) => self.requesters.row(requesters::row(stamped.worker, second)?),
+            Event::ConsumerSecond(second) => self.consumers.row(consumers::row(stamped.worker, second)?),
+            Event::AuditPair(pair) => self.audit_pairs.row(audit::pair_row(pair)),
+            Event::AuditPartition(partition) => self.audit_partitions.row(audit::partition_row(partition)),
+            Event::LostRecords(lost) => self.lost.row(audit::lost_row(lost)),
             _ => Ok(()),
         }
     }

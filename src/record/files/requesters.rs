@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::cell;
 use crate::record::error::{RecordError, Result};
-use crate::record::fact::RequesterSecond;
+use crate::record::event::RequesterSecond;
 use crate::record::histogram::{HistogramError, LatencyHistogram};
 
 pub(super) const COLUMNS: &str = "second,worker,group,due,sent,ok,failed,in_flight,connected,request_bytes,response_bytes,\
@@ -45,7 +45,7 @@ pub(super) fn listed(counts: &BTreeMap<String, u64>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::fact::Fact;
+    use crate::record::event::Event;
     use crate::record::files::tests::written_on_first_row;
     use crate::record::sample::Sample;
 
@@ -59,7 +59,7 @@ mod tests {
             }
         });
         let text = written_on_first_row(COLUMNS, &sample, |fact| {
-            if let Fact::RequesterSecond(second) = fact { Some(row(0, second).unwrap()) } else { None }
+            if let Event::RequesterSecond(second) = fact { Some(row(0, second).unwrap()) } else { None }
         });
         let rows: Vec<&str> = text.lines().collect();
         assert_eq!(

@@ -3,7 +3,7 @@
 use super::cell;
 use super::requesters::times;
 use crate::record::error::{RecordError, Result};
-use crate::record::fact::{GroupSecond, UNKNOWN_REASON};
+use crate::record::event::{GroupSecond, UNKNOWN_REASON};
 
 pub(super) const COLUMNS: &str = "second,worker,group,due,sent,ok,failed,indeterminate,blocked_metadata,blocked_memory,in_flight,\
 buffer_free_bytes,metadata_requests,metadata_requests_age,metadata_requests_error,metadata_requests_disconnect,metadata_requests_other,\

@@ -1,7 +1,7 @@
 //! `steps.csv`: one row per executed step.
 
 use super::{cell, millis};
-use crate::record::fact::StepOutcome;
+use crate::record::event::StepOutcome;
 use crate::record::step::StepRecord;
 
 pub(super) const COLUMNS: &str =

@@ -6,10 +6,10 @@ use hdrhistogram::serialization::interval_log::{IntervalLogIterator, LogEntry};
 
 use super::*;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, ProducerIndex, StepNumber, TopicName};
-use crate::record::broker::{BrokerSecond, Led, LogEnd, Usage};
-use crate::record::fact::{GroupSecond, StepOutcome, UNKNOWN_REASON};
+use crate::record::broker_second::{BrokerSecond, LedPartitions, LogEnd, Usage};
+use crate::record::event::{GroupSecond, StepOutcome, UNKNOWN_REASON};
+use crate::record::event_reader::EventReader;
 use crate::record::histogram::LatencyHistogram;
-use crate::record::read::FactReader;
 use crate::record::sample::{Pair, Sample};
 
 fn sample() -> Sample {
@@ -28,9 +28,9 @@ fn sample() -> Sample {
         .broker(2, 5, |broker| leads(broker, 9_000, [Some(45), Some(9)]))
         .broker(4, 5, |_| {})
         .at(10_000, kill())
-        .at(10_100, Fact::StepAcknowledged { step: StepNumber(1) })
-        .at(10_200, Fact::StepObserved { step: StepNumber(1), detail: "node 2 is down".into() })
-        .at(10_300, Fact::StepFinished { step: StepNumber(1), outcome: StepOutcome::Done, detail: "killed".into() })
+        .at(10_100, Event::StepAcknowledged { step: StepNumber(1) })
+        .at(10_200, Event::StepObserved { step: StepNumber(1), detail: "node 2 is down".into() })
+        .at(10_300, Event::StepFinished { step: StepNumber(1), outcome: StepOutcome::Done, detail: "killed".into() })
         .at(10_300, not_leader())
         .at(10_301, not_leader())
         .at(10_500, timeouts(2, 10_400, 10_500))
@@ -52,8 +52,8 @@ fn counts_only(second: &GroupSecond, requests: Option<u64>) -> GroupSecond {
     }
 }
 
-fn kill() -> Fact {
-    Fact::StepRequested {
+fn kill() -> Event {
+    Event::StepRequested {
         step: StepNumber(1),
         parent: None,
         round: Some(2),
@@ -64,8 +64,8 @@ fn kill() -> Fact {
     }
 }
 
-fn not_leader() -> Fact {
-    Fact::BatchError {
+fn not_leader() -> Event {
+    Event::BatchError {
         group: "steady".into(),
         producer: ProducerIndex(0),
         topic: TopicName::from("orders"),
@@ -94,11 +94,11 @@ fn leads(broker: &mut BrokerSecond, cpu_ms: u64, high_watermarks: [Option<i64>; 
         replicas: Some(if partition == 0 { 3 } else { 1 }),
         ..LogEnd::sample(partition, high_watermark, Some(50))
     };
-    broker.led = Some(Led { leaders: 3, under_replicated: 1, probed: high_watermarks.into_iter().zip(0..).map(end).collect() });
+    broker.led = Some(LedPartitions { leaders: 3, under_replicated: 1, probed: high_watermarks.into_iter().zip(0..).map(end).collect() });
 }
 
-fn timeouts(count: u64, first_ms: i64, last_ms: i64) -> Fact {
-    Fact::RecordErrors {
+fn timeouts(count: u64, first_ms: i64, last_ms: i64) -> Event {
+    Event::RecordErrors {
         group: "steady".into(),
         outcome: "indeterminate".into(),
         kind: "TimeoutException".into(),
@@ -111,7 +111,7 @@ fn timeouts(count: u64, first_ms: i64, last_ms: i64) -> Fact {
 }
 
 /// The text of a table with these rows, after checking that it has no file before the first.
-pub(super) fn written_on_first_row(columns: &'static str, stream: &Sample, row: impl Fn(&Fact) -> Option<Vec<String>>) -> String {
+pub(super) fn written_on_first_row(columns: &'static str, stream: &Sample, row: impl Fn(&Event) -> Option<Vec<String>>) -> String {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("table.csv");
     let mut file = CsvFile::on_first_row(path.clone(), columns);
@@ -280,7 +280,7 @@ const ROWS_MAX: usize = METADATA_ROWS_PER_SECOND_MAX as usize;
 #[test]
 fn every_file_can_be_regenerated_from_the_events() {
     let (root, first) = written(&sample());
-    let facts: Vec<Stamped> = FactReader::open(root.path()).unwrap().map(Result::unwrap).collect();
+    let facts: Vec<TimedEvent> = EventReader::open(root.path()).unwrap().map(Result::unwrap).collect();
     assert_eq!(facts, sample().facts);
     let (_again, second) = written(&Sample { facts });
     assert_eq!(first, second);

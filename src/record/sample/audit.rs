@@ -3,7 +3,7 @@
 use super::Sample;
 use crate::ids::{ProducerIndex, TopicPartition, orders};
 use crate::record::audit::{AuditCounts, AuditEnded, AuditPair, AuditPartition, LostPlace, LostRecords};
-use crate::record::fact::Fact;
+use crate::record::event::Event;
 
 impl Sample {
     /// A partition that holds only the records of the group's first producer.
@@ -13,13 +13,13 @@ impl Sample {
         let log = AuditPartition { records, end_offset, ..AuditPartition::empty(orders(partition), 0) };
         let TopicPartition { topic, partition } = orders(partition);
         let pair = AuditPair { group: group.to_owned(), producer: ProducerIndex(0), topic, partition, counts };
-        self.at(at_ms, Fact::AuditPartition(Box::new(log))).at(at_ms, Fact::AuditPair(Box::new(pair)))
+        self.at(at_ms, Event::AuditPartition(Box::new(log))).at(at_ms, Event::AuditPair(Box::new(pair)))
     }
 
     /// A partition that could not be read.
     pub(crate) fn unread(self, at_ms: i64, partition: i32, why: &str) -> Self {
         let log = AuditPartition { unread: Some(why.to_owned()), ..AuditPartition::empty(orders(partition), 0) };
-        self.at(at_ms, Fact::AuditPartition(Box::new(log)))
+        self.at(at_ms, Event::AuditPartition(Box::new(log)))
     }
 
     /// Lost records of the group's first producer. `due_ms` is the range of their due times.
@@ -37,12 +37,12 @@ impl Sample {
             due_before_us: Some(due_ms.1 * 1_000),
             place,
         };
-        self.at(at_ms, Fact::LostRecords(Box::new(lost)))
+        self.at(at_ms, Event::LostRecords(Box::new(lost)))
     }
 
     pub(crate) fn audit_ended(self, at_ms: i64, change: impl FnOnce(&mut AuditEnded)) -> Self {
         let mut ended = AuditEnded { took_us: 250_000, ..AuditEnded::default() };
         change(&mut ended);
-        self.at(at_ms, Fact::AuditEnded(Box::new(ended)))
+        self.at(at_ms, Event::AuditEnded(Box::new(ended)))
     }
 }

@@ -3,9 +3,11 @@
 
 use super::{Pair, Sample};
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, ProducerIndex, TopicId, TopicName, UpdateVersion};
-use crate::record::broker::LogEnd;
-use crate::record::fact::Fact;
-use crate::record::layer::{BrokerShows, BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState, ProbeSecond};
+use crate::record::broker_second::LogEnd;
+use crate::record::event::Event;
+use crate::record::layer_events::{
+    BrokerReport, BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState, ProbeSecond,
+};
 
 /// The time between the last observation of an old state and the first observation of the new one.
 pub(crate) const POLL_MS: i64 = 10;
@@ -84,7 +86,7 @@ impl Sample {
             brokers: (1..=3).map(|broker| broker_state(broker, 5, false)).collect(),
             partitions: parts.iter().map(|part| part.state()).collect(),
         };
-        let stream = self.followed(Some(1), at_ms).at(at_ms, Fact::ControllerImage(Box::new(image)));
+        let stream = self.followed(Some(1), at_ms).at(at_ms, Event::ControllerImage(Box::new(image)));
         (1..=3).fold(stream, |stream, node| stream.fetched(node, 500, at_ms))
     }
 
@@ -95,16 +97,16 @@ impl Sample {
 
     pub(crate) fn late_record(self, offset: i64, change: ControllerChange, written_ms: i64, at_ms: i64) -> Self {
         let record = ControllerRecord { offset, controller_epoch: LeaderEpoch(3), controller_time_us: written_ms * 1000, change };
-        self.at(at_ms, Fact::ControllerRecord(Box::new(record)))
+        self.at(at_ms, Event::ControllerRecord(Box::new(record)))
     }
 
     /// The record at this offset is committed.
     pub(crate) fn committed(self, offset: i64, at_ms: i64) -> Self {
-        self.at(at_ms, Fact::ControllerCommitted { high_watermark: offset + 1, not_before_us: Some((at_ms - POLL_MS) * 1000) })
+        self.at(at_ms, Event::ControllerCommitted { high_watermark: offset + 1, not_before_us: Some((at_ms - POLL_MS) * 1000) })
     }
 
     pub(crate) fn followed(self, node: Option<i32>, at_ms: i64) -> Self {
-        let fact = Fact::ControllerFollowed {
+        let fact = Event::ControllerFollowed {
             node: node.map(BrokerId),
             epoch: node.map(|_| LeaderEpoch(3)),
             detail: if node.is_some() { "it says so".to_owned() } else { "nobody answers".to_owned() },
@@ -115,21 +117,21 @@ impl Sample {
     /// A node has the record at this offset.
     pub(crate) fn fetched(self, node: i32, offset: i64, at_ms: i64) -> Self {
         let not_before_us = Some((at_ms - POLL_MS) * 1000);
-        self.at(at_ms, Fact::NodeFetched { node: BrokerId(node), is_voter: true, log_end_offset: offset + 1, not_before_us })
+        self.at(at_ms, Event::NodeFetched { node: BrokerId(node), is_voter: true, log_end_offset: offset + 1, not_before_us })
     }
 
-    pub(crate) fn shows(self, node: i32, shows: BrokerShows, at_ms: i64) -> Self {
-        self.at(at_ms, Fact::BrokerShows { node: BrokerId(node), not_before_us: Some((at_ms - POLL_MS) * 1000), shows })
+    pub(crate) fn shows(self, node: i32, shows: BrokerReport, at_ms: i64) -> Self {
+        self.at(at_ms, Event::BrokerShows { node: BrokerId(node), not_before_us: Some((at_ms - POLL_MS) * 1000), shows })
     }
 
     /// A broker stops responding to the probes.
     pub(crate) fn silent(self, node: i32, at_ms: i64) -> Self {
-        self.shows(node, BrokerShows::Nothing { why: "timed out".to_owned() }, at_ms)
+        self.shows(node, BrokerReport::Nothing { why: "timed out".to_owned() }, at_ms)
     }
 
     pub(crate) fn shows_partition(self, node: i32, part: PartitionSpec, at_ms: i64) -> Self {
         let state = part.state();
-        let shows = BrokerShows::Partition {
+        let shows = BrokerReport::Partition {
             topic: state.topic,
             topic_id: Some(state.topic_id),
             partition: state.partition,
@@ -144,11 +146,11 @@ impl Sample {
 
     pub(crate) fn shows_count(self, node: i32, partition_count: u32, at_ms: i64) -> Self {
         let topic_id = Some(topic_id());
-        self.shows(node, BrokerShows::Topic { topic: TopicName::from("orders"), topic_id, partition_count, error: None }, at_ms)
+        self.shows(node, BrokerReport::Topic { topic: TopicName::from("orders"), topic_id, partition_count, error: None }, at_ms)
     }
 
     pub(crate) fn serves(self, node: i32, part: PartitionSpec, error: Option<i16>, at_ms: i64) -> Self {
-        let fact = Fact::Servable {
+        let fact = Event::Servable {
             node: BrokerId(node),
             topic: TopicName::from("orders"),
             partition: PartitionIndex(part.0),
@@ -162,7 +164,7 @@ impl Sample {
 
     /// A producer's cache shows this leader and epoch, received from `from_node`.
     pub(crate) fn learned(self, pair: Pair, part: PartitionSpec, from_node: i32, version: u64, at_ms: i64) -> Self {
-        let fact = Fact::LeaderSeen {
+        let fact = Event::LeaderSeen {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
             topic: TopicName::from("orders"),
@@ -179,7 +181,7 @@ impl Sample {
 
     /// The partition count of `orders` in a producer's cache changes from `counts.0` to `counts.1`.
     pub(crate) fn counted(self, pair: Pair, counts: (u32, u32), reason: &str, version: u64, at_ms: i64) -> Self {
-        let fact = Fact::PartitionCount {
+        let fact = Event::PartitionCount {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
             topic: TopicName::from("orders"),
@@ -196,7 +198,7 @@ impl Sample {
     /// A producer's Metadata request completes.
     pub(crate) fn requested(self, pair: Pair, requested: CompletedRequest, at_ms: i64) -> Self {
         let mut stream = self.request(pair.0, pair.1, requested.reason, at_ms);
-        if let Some(Fact::MetadataRequest { node, outcome, round_trip_us, update_version, .. }) =
+        if let Some(Event::MetadataRequest { node, outcome, round_trip_us, update_version, .. }) =
             stream.facts.last_mut().map(|stamped| &mut stamped.fact)
         {
             *node = BrokerId(requested.node);
@@ -208,7 +210,7 @@ impl Sample {
     }
 
     pub(crate) fn routed(self, pair: Pair, to: i32, at_ms: i64) -> Self {
-        let fact = Fact::RouteChanged {
+        let fact = Event::RouteChanged {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
             topic: TopicName::from("orders"),
@@ -221,7 +223,7 @@ impl Sample {
 
     /// A connection closes with `in_flight` requests outstanding.
     pub(crate) fn disconnected(self, pair: Pair, node: i32, (cause, in_flight): (&str, u32), at_ms: i64) -> Self {
-        let fact = Fact::Disconnected {
+        let fact = Event::Disconnected {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
             node: BrokerId(node),
@@ -236,7 +238,7 @@ impl Sample {
     /// A connection closes with its client, which had tried to use it for `for_ms`.
     pub(crate) fn never_ready(self, pair: Pair, node: i32, for_ms: u64, at_ms: i64) -> Self {
         let mut stream = self.disconnected(pair, node, ("closing", 1), at_ms);
-        if let Some(Fact::Disconnected { not_ready_us, .. }) = stream.facts.last_mut().map(|stamped| &mut stamped.fact) {
+        if let Some(Event::Disconnected { not_ready_us, .. }) = stream.facts.last_mut().map(|stamped| &mut stamped.fact) {
             *not_ready_us = Some(for_ms * 1000);
         }
         stream
@@ -244,7 +246,7 @@ impl Sample {
 
     /// A node rejects a batch with this error code.
     pub(crate) fn rejected(self, pair: Pair, node: i32, code: i16, at_ms: i64) -> Self {
-        let fact = Fact::BatchError {
+        let fact = Event::BatchError {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
             topic: TopicName::from("orders"),
@@ -258,7 +260,7 @@ impl Sample {
     }
 
     pub(crate) fn delivered(self, pair: Pair, node: i32, due_ms: i64, at_ms: i64) -> Self {
-        let fact = Fact::DeliveredAfterChange {
+        let fact = Event::DeliveredAfterChange {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
             topic: TopicName::from("orders"),
@@ -281,7 +283,7 @@ impl Sample {
                 fast_ms,
                 unsettled: None,
             };
-            self = self.at((second + 1) * 1000, Fact::ProbeSecond(Box::new(metrics)));
+            self = self.at((second + 1) * 1000, Event::ProbeSecond(Box::new(metrics)));
         }
         self
     }

@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 use crate::ids::{BrokerId, PartitionIndex, ProducerIndex, StepNumber, TopicName, UpdateVersion};
-use crate::record::broker::BrokerSecond;
-use crate::record::fact::{
-    ConsumerInfo, ConsumerSecond, Fact, GeneratorSecond, GroupInfo, GroupSecond, Phase, RequesterInfo, RequesterSecond, RunStarted,
-    Stamped, StepOutcome, Totals,
+use crate::record::broker_second::BrokerSecond;
+use crate::record::event::{
+    ConsumerInfo, ConsumerSecond, Event, GeneratorSecond, GroupInfo, GroupSecond, Phase, RequesterInfo, RequesterSecond, RunStarted,
+    StepOutcome, TimedEvent, Totals,
 };
 use crate::record::histogram::LatencyHistogram;
 use crate::record::step::StepLedger;
@@ -23,7 +23,7 @@ pub(crate) struct Pair(pub(crate) &'static str, pub(crate) u32, pub(crate) i32);
 /// A builder of an event stream. Times are in milliseconds since the start of `steady`.
 #[derive(Debug)]
 pub(crate) struct Sample {
-    pub(crate) facts: Vec<Stamped>,
+    pub(crate) facts: Vec<TimedEvent>,
 }
 
 impl Sample {
@@ -52,18 +52,18 @@ impl Sample {
             warnings: Vec::new(),
         };
         Self { facts: Vec::new() }
-            .at(-2_000, Fact::RunStarted(Box::new(run)))
-            .at(-2_000, Fact::PhaseStarted { phase: Phase::Warmup })
-            .at(0, Fact::PhaseStarted { phase: Phase::Steady })
+            .at(-2_000, Event::RunStarted(Box::new(run)))
+            .at(-2_000, Event::PhaseStarted { phase: Phase::Warmup })
+            .at(0, Event::PhaseStarted { phase: Phase::Steady })
     }
 
-    pub(crate) fn at(mut self, time_ms: i64, fact: Fact) -> Self {
-        self.facts.push(Stamped { time_us: time_ms * 1000, worker: 0, fact });
+    pub(crate) fn at(mut self, time_ms: i64, fact: Event) -> Self {
+        self.facts.push(TimedEvent { time_us: time_ms * 1000, worker: 0, fact });
         self
     }
 
     /// Passes each event to `fold`, with the steps up to and including it, and returns all steps.
-    pub(crate) fn replay(&self, mut fold: impl FnMut(&Stamped, &StepLedger)) -> StepLedger {
+    pub(crate) fn replay(&self, mut fold: impl FnMut(&TimedEvent, &StepLedger)) -> StepLedger {
         let mut steps = StepLedger::default();
         for fact in &self.facts {
             steps.fold(fact);
@@ -74,7 +74,7 @@ impl Sample {
 
     /// Modifies the `RunStarted` event.
     pub(crate) fn started(mut self, change: impl FnOnce(&mut RunStarted)) -> Self {
-        let Fact::RunStarted(run) = &mut self.facts[0].fact else { panic!("the first fact is the run") };
+        let Event::RunStarted(run) = &mut self.facts[0].fact else { panic!("the first fact is the run") };
         change(run);
         self
     }
@@ -82,7 +82,7 @@ impl Sample {
     pub(crate) fn expect(self, metric: &str, comparison: &str, value: f64) -> Self {
         let metric = metric.to_owned();
         let comparison = comparison.to_owned();
-        self.at(-2_000, Fact::Expected { metric, group: None, window: None, except: Vec::new(), comparison, value })
+        self.at(-2_000, Event::Expected { metric, group: None, window: None, except: Vec::new(), comparison, value })
     }
 
     /// A top-level step that is acknowledged after 100 ms and observed after 200 ms.
@@ -92,7 +92,7 @@ impl Sample {
 
     /// The request of a step; a container stays open until [`Self::done`].
     pub(crate) fn child(self, step: u32, parent: Option<u32>, round: Option<u32>, action: &str, target: &str, at_ms: i64) -> Self {
-        let fact = Fact::StepRequested {
+        let fact = Event::StepRequested {
             step: StepNumber(step),
             parent: parent.map(StepNumber),
             round,
@@ -106,9 +106,9 @@ impl Sample {
 
     pub(crate) fn done(self, step: u32, at_ms: i64, outcome: StepOutcome) -> Self {
         let step = StepNumber(step);
-        self.at(at_ms, Fact::StepAcknowledged { step })
-            .at(at_ms + 100, Fact::StepObserved { step, detail: "seen".to_owned() })
-            .at(at_ms + 100, Fact::StepFinished { step, outcome, detail: String::new() })
+        self.at(at_ms, Event::StepAcknowledged { step })
+            .at(at_ms + 100, Event::StepObserved { step, detail: "seen".to_owned() })
+            .at(at_ms + 100, Event::StepFinished { step, outcome, detail: String::new() })
     }
 
     /// Producers `0..producers` use partitions `0..partitions` from -1 s on.
@@ -122,7 +122,7 @@ impl Sample {
     }
 
     pub(crate) fn first_used(self, pair: Pair, due_ms: i64) -> Self {
-        let fact = Fact::PartitionFirstUsed {
+        let fact = Event::PartitionFirstUsed {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
             topic: TopicName::from("orders"),
@@ -134,7 +134,7 @@ impl Sample {
 
     /// An outage; `until_ms` is `None` if the run ended first.
     pub(crate) fn gap(self, pair: Pair, from_ms: i64, until_ms: Option<i64>) -> Self {
-        let fact = Fact::Gap {
+        let fact = Event::Gap {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
             topic: TopicName::from("orders"),
@@ -187,7 +187,7 @@ impl Sample {
             metrics.histogram_max_us.insert(name.to_owned(), 3_000);
         }
         change(&mut metrics);
-        self.at((second + 1) * 1000, Fact::Second(Box::new(metrics)))
+        self.at((second + 1) * 1000, Event::Second(Box::new(metrics)))
     }
 
     /// A second of load with this number of Metadata requests. Each has 40 bytes and gets a 400-byte response in 5 ms.
@@ -209,7 +209,7 @@ impl Sample {
     pub(crate) fn requesters(mut self, group: &str, from: i64, until: i64, change: impl Fn(&mut RequesterSecond)) -> Self {
         let info = RequesterInfo { name: group.to_owned(), requesters: 20, list: "all".to_owned() };
         for stamped in &mut self.facts {
-            if let Fact::RunStarted(run) = &mut stamped.fact {
+            if let Event::RunStarted(run) = &mut stamped.fact {
                 run.requesters.push(info.clone());
             }
         }
@@ -233,7 +233,7 @@ impl Sample {
             };
             metrics.put_times(&times, &times).unwrap();
             change(&mut metrics);
-            self = self.at((second + 1) * 1000, Fact::RequesterSecond(Box::new(metrics)));
+            self = self.at((second + 1) * 1000, Event::RequesterSecond(Box::new(metrics)));
         }
         self
     }
@@ -242,7 +242,7 @@ impl Sample {
     pub(crate) fn consumer(mut self, group: &str, from: i64, until: i64, change: impl Fn(&mut ConsumerSecond)) -> Self {
         let info = ConsumerInfo { name: group.to_owned(), topics: vec!["orders".to_owned()] };
         for stamped in &mut self.facts {
-            if let Fact::RunStarted(run) = &mut stamped.fact {
+            if let Event::RunStarted(run) = &mut stamped.fact {
                 run.consumers.push(info.clone());
             }
         }
@@ -256,7 +256,7 @@ impl Sample {
                 ConsumerSecond { group, second, records: 100, undated: 1, bytes: 20_000, behind, ..ConsumerSecond::default() };
             metrics.put_times(&times).unwrap();
             change(&mut metrics);
-            self = self.at((second + 1) * 1000, Fact::ConsumerSecond(Box::new(metrics)));
+            self = self.at((second + 1) * 1000, Event::ConsumerSecond(Box::new(metrics)));
         }
         self
     }
@@ -274,7 +274,7 @@ impl Sample {
                 ..GeneratorSecond::default()
             };
             metrics.put_lateness(&lateness).unwrap();
-            self = self.at((second + 1) * 1000, Fact::Generator(Box::new(metrics)));
+            self = self.at((second + 1) * 1000, Event::Generator(Box::new(metrics)));
         }
         self
     }
@@ -283,18 +283,18 @@ impl Sample {
     pub(crate) fn generator_second(self, second: i64, change: impl FnOnce(&mut GeneratorSecond)) -> Self {
         let mut metrics = GeneratorSecond { second, ..GeneratorSecond::default() };
         change(&mut metrics);
-        self.at((second + 1) * 1000, Fact::Generator(Box::new(metrics)))
+        self.at((second + 1) * 1000, Event::Generator(Box::new(metrics)))
     }
 
     /// One second of a node, with every value unknown unless `change` sets it.
     pub(crate) fn broker(self, node: i32, second: i64, change: impl FnOnce(&mut BrokerSecond)) -> Self {
         let mut broker = BrokerSecond { second, node: BrokerId(node), state: None, usage: None, led: None };
         change(&mut broker);
-        self.at((second + 1) * 1000, Fact::Broker(Box::new(broker)))
+        self.at((second + 1) * 1000, Event::Broker(Box::new(broker)))
     }
 
     pub(crate) fn request(self, group: &str, producer: u32, reason: &str, at_ms: i64) -> Self {
-        let fact = Fact::MetadataRequest {
+        let fact = Event::MetadataRequest {
             group: group.to_owned(),
             producer: ProducerIndex(producer),
             reason: reason.to_owned(),
@@ -313,7 +313,7 @@ impl Sample {
 
     /// A producer's final totals: records by outcome and Metadata requests by reason.
     pub(crate) fn totals(self, group: &str, producer: u32, totals: Totals, requests: &[(&str, u64)], partitions: u32) -> Self {
-        let fact = Fact::ProducerTotals {
+        let fact = Event::ProducerTotals {
             group: group.to_owned(),
             producer: ProducerIndex(producer),
             totals,
@@ -326,6 +326,6 @@ impl Sample {
     }
 
     pub(crate) fn end(self, at_ms: i64) -> Self {
-        self.at(at_ms, Fact::PhaseStarted { phase: Phase::End }).at(at_ms, Fact::RunEnded { interrupted: None })
+        self.at(at_ms, Event::PhaseStarted { phase: Phase::End }).at(at_ms, Event::RunEnded { interrupted: None })
     }
 }

@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use csv::{Result, Writer};
 use serde::Serialize;
 
-use crate::analyze::compare::findings::{CellFinding, ComparisonFindings, FigureFinding, Interval, Judgement};
-use crate::analyze::compare::model::{CellRuns, FigureName};
-use crate::analyze::compare::words::drift_tags;
+use crate::analyze::compare::results::{ComparisonFindings, Interval, Judgement, MetricFinding, VariantFinding};
+use crate::analyze::compare::runs::{MetricName, VariantRuns};
+use crate::analyze::compare::text::drift_tags;
 
 /// `compare.csv`: statistics over each variant's runs.
 ///
@@ -83,8 +83,8 @@ pub fn differences_csv(findings: &ComparisonFindings) -> Result<String> {
 ///
 /// # Errors
 /// If the CSV writer fails.
-pub fn runs_csv(variants: &[CellRuns]) -> Result<String> {
-    let mut names: Vec<&FigureName> = Vec::new();
+pub fn runs_csv(variants: &[VariantRuns]) -> Result<String> {
+    let mut names: Vec<&MetricName> = Vec::new();
     let mut seen = BTreeSet::new();
     for metric in variants.iter().flat_map(|variant| &variant.runs).flat_map(|run| &run.figures) {
         if seen.insert(&metric.name) {
@@ -105,21 +105,21 @@ pub fn runs_csv(variants: &[CellRuns]) -> Result<String> {
         row.extend(keys.iter().map(|key| setting(&variant.settings, key)));
         let unconfirmed = run.unconfirmed.clone().unwrap_or_default();
         row.extend([run.started_at.clone(), run.verdict.word().to_owned(), unconfirmed, run.plan_sha256.clone()]);
-        let values: BTreeMap<&FigureName, Option<f64>> = run.figures.iter().map(|metric| (&metric.name, metric.value)).collect();
+        let values: BTreeMap<&MetricName, Option<f64>> = run.figures.iter().map(|metric| (&metric.name, metric.value)).collect();
         row.extend(names.iter().map(|name| number(values.get(name).copied().flatten())));
         table.write_record(row)?;
     }
     into_text(table)
 }
 
-fn metric_columns(finding: &FigureFinding) -> Vec<String> {
-    let FigureName { metric, group, window } = &finding.name;
+fn metric_columns(finding: &MetricFinding) -> Vec<String> {
+    let MetricName { metric, group, window } = &finding.name;
     let group = group.clone().unwrap_or_default();
     vec![metric.clone(), group, window.clone(), finding.unit.name().to_owned(), finding.is_main.to_string()]
 }
 
 /// The metric's aliases, separated by `; `.
-fn aliases(metric: &FigureFinding) -> String {
+fn aliases(metric: &MetricFinding) -> String {
     metric.also.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
 }
 
@@ -139,11 +139,11 @@ fn judgement_columns(judgement: Judgement) -> [String; 4] {
 }
 
 /// Varied keys, as columns.
-fn keys(variants: &[CellFinding]) -> Vec<String> {
+fn keys(variants: &[VariantFinding]) -> Vec<String> {
     variants.first().map_or_else(Vec::new, |variant| variant.settings.iter().map(|(key, _)| key.clone()).collect())
 }
 
-fn settings(findings: &ComparisonFindings, variant: &CellFinding) -> Vec<String> {
+fn settings(findings: &ComparisonFindings, variant: &VariantFinding) -> Vec<String> {
     keys(&findings.cells).iter().map(|key| setting(&variant.settings, key)).collect()
 }
 

@@ -4,8 +4,8 @@
 
 use serde::Serialize;
 
-use crate::analyze::compare::findings::{CellFigure, ComparisonFindings};
 use crate::analyze::compare::refresh::LONG_RUN_RATE;
+use crate::analyze::compare::results::{ComparisonFindings, VariantMetric};
 
 #[derive(Debug, Serialize)]
 struct CompareFile<'a> {
@@ -74,7 +74,7 @@ fn propagation_metric(findings: &ComparisonFindings) -> &'static str {
     ["growth.cached.max", "layer.client-cache.max"].into_iter().find(|metric| is_known(metric)).unwrap_or("growth.cached.max")
 }
 
-fn estimate(stats: &CellFigure) -> Option<MedianEstimate> {
+fn estimate(stats: &VariantMetric) -> Option<MedianEstimate> {
     let [low, high] = [stats.interval.map(|interval| interval.low), stats.interval.map(|interval| interval.high)];
     Some(MedianEstimate { median: stats.median?, low, high })
 }

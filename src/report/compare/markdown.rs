@@ -2,7 +2,7 @@
 
 use super::overview::Overview;
 use super::text;
-use crate::analyze::compare::findings::ComparisonFindings;
+use crate::analyze::compare::results::ComparisonFindings;
 use crate::report::markdown::{self, escape};
 use crate::report::text::table::Table;
 

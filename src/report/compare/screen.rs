@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use super::overview::Overview;
-use crate::analyze::compare::findings::ComparisonFindings;
+use crate::analyze::compare::results::ComparisonFindings;
 use crate::digits::counted;
 use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;

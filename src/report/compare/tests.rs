@@ -1,29 +1,29 @@
 //! Exact output for small synthetic comparisons.
 
 use super::{csv, json, markdown, screen, text};
-use crate::analyze::compare::findings::{ComparisonFindings, Drift};
-use crate::analyze::compare::model::{CellRuns, FigureName, RunFigure, RunFigures, Unit};
+use crate::analyze::compare::results::{ComparisonFindings, Drift};
+use crate::analyze::compare::runs::{MetricName, RunMetric, RunMetrics, Unit, VariantRuns};
 use crate::analyze::compare::{Options, alerts, compare};
 use crate::analyze::findings::Verdict;
 
-fn run_metric(metric: &str, window: &str, unit: Unit, value: Option<f64>) -> RunFigure {
-    let name = FigureName { metric: metric.to_owned(), group: None, window: window.to_owned() };
-    RunFigure { is_main: name.is_main(), name, unit, value, about: String::new() }
+fn run_metric(metric: &str, window: &str, unit: Unit, value: Option<f64>) -> RunMetric {
+    let name = MetricName { metric: metric.to_owned(), group: None, window: window.to_owned() };
+    RunMetric { is_main: name.is_main(), name, unit, value, about: String::new() }
 }
 
 /// A run with this outage and Metadata request rate.
-fn run(order: u32, outage_ms: f64, requests: Option<f64>) -> RunFigures {
+fn run(order: u32, outage_ms: f64, requests: Option<f64>) -> RunMetrics {
     let figures = vec![
         run_metric("outage.max", "steps", Unit::Ms, Some(outage_ms)),
         run_metric("metadata-requests.per-second-per-1000-clients", "baseline", Unit::PerSecond, requests),
         run_metric("latency.max", "baseline", Unit::Ms, Some(40.0 + outage_ms / 1e6)),
     ];
-    RunFigures { name: format!("{order:03}"), plan_sha256: "aa".to_owned(), ..RunFigures::sample(order, figures) }
+    RunMetrics { name: format!("{order:03}"), plan_sha256: "aa".to_owned(), ..RunMetrics::sample(order, figures) }
 }
 
 /// Two variants with `runs` runs each. Outages are similar, and request rates differ a hundredfold. One run of the second variant has no
 /// rate.
-fn variants(runs: u32) -> Vec<CellRuns> {
+fn variants(runs: u32) -> Vec<VariantRuns> {
     let outages = [9_000.0, 12_980.0, 9_040.0, 13_020.0, 9_010.0, 12_990.0, 9_020.0, 13_010.0];
     let variant_runs = |name: &str, first: u32, requests: f64| {
         let at = |index: u32| {
@@ -31,7 +31,7 @@ fn variants(runs: u32) -> Vec<CellRuns> {
             run(first + 2 * index, outages[(index + first) as usize % outages.len()], known)
         };
         let settings = vec![("metadata.max.age.ms".to_owned(), name.to_owned())];
-        CellRuns { name: name.to_owned(), settings, is_control: false, runs: (0..runs).map(at).collect() }
+        VariantRuns { name: name.to_owned(), settings, is_control: false, runs: (0..runs).map(at).collect() }
     };
     vec![variant_runs("5s", 1, 200.0), variant_runs("600s", 2, 2.0)]
 }
@@ -169,7 +169,7 @@ fn nothing_to_compare_gives_a_short_page_and_headers() {
 }
 
 /// Adds a metric whose value depends on the variant and the run.
-fn add(variants: &mut [CellRuns], metric: &str, window: &str, unit: Unit, value: impl Fn(u32, u32) -> Option<f64>) {
+fn add(variants: &mut [VariantRuns], metric: &str, window: &str, unit: Unit, value: impl Fn(u32, u32) -> Option<f64>) {
     for (variant, cell) in (0..).zip(variants) {
         for (at, run) in (0..).zip(&mut cell.runs) {
             run.figures.push(run_metric(metric, window, unit, value(variant, at)));
@@ -178,7 +178,7 @@ fn add(variants: &mut [CellRuns], metric: &str, window: &str, unit: Unit, value:
 }
 
 /// The default output with single spaces, after checking that it fits.
-fn screen_of(variants: &[CellRuns]) -> String {
+fn screen_of(variants: &[VariantRuns]) -> String {
     let screen = screen::render(&compare(variants, Options::default()), &alerts(variants), false);
     assert!(screen.lines().count() <= 29 && screen.lines().all(|line| line.chars().count() <= 100), "{screen}");
     screen.split_whitespace().collect::<Vec<_>>().join(" ")

@@ -4,13 +4,14 @@
 
 use super::overview::Overview;
 use super::screen;
-use crate::analyze::compare::findings::{
-    Basis, CellFigure, CellFinding, ComparisonFindings, Deals, DifferenceFinding, FigureFinding, Interval, Judgement, Middle,
-};
-use crate::analyze::compare::model::Unit;
 use crate::analyze::compare::refresh::{LONG_RUN_RATE, is_superseded};
+use crate::analyze::compare::results::{
+    Basis, ComparisonFindings, DifferenceFinding, Interval, Judgement, MetricFinding, Permutations, Statistic, VariantFinding,
+    VariantMetric,
+};
+use crate::analyze::compare::runs::Unit;
+use crate::analyze::compare::text::{drift_tags, repeat};
 use crate::analyze::compare::values::{probability, value};
-use crate::analyze::compare::words::{drift_tags, repeat};
 use crate::digits::counted;
 use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;
@@ -49,7 +50,7 @@ pub(crate) fn with_alerts(findings: &ComparisonFindings, alerts: &[String], colo
 
 /// The full tables, each with its notes.
 pub(super) fn tables(findings: &ComparisonFindings) -> Vec<Titled> {
-    let mut shown: Vec<&FigureFinding> = findings.figures.iter().filter(|metric| is_shown(findings, metric)).collect();
+    let mut shown: Vec<&MetricFinding> = findings.figures.iter().filter(|metric| is_shown(findings, metric)).collect();
     shown.sort_by_key(|metric| !metric.is_main && metric.name.metric != LONG_RUN_RATE);
     shown.truncate(SHOWN_MAX);
     if shown.is_empty() {
@@ -65,7 +66,7 @@ pub(super) fn tables(findings: &ComparisonFindings) -> Vec<Titled> {
     tables
 }
 
-fn medians(findings: &ComparisonFindings, shown: &[&FigureFinding], variants: &[usize]) -> Titled {
+fn medians(findings: &ComparisonFindings, shown: &[&MetricFinding], variants: &[usize]) -> Titled {
     let mut table = Table::new(&["<metric"]).within(WIDTH);
     variants.iter().for_each(|variant| table.column(findings.cells[*variant].name.clone()));
     table.row(std::iter::once("usable runs".to_owned()).chain(variants.iter().map(|variant| used_runs(&findings.cells[*variant]))));
@@ -76,14 +77,14 @@ fn medians(findings: &ComparisonFindings, shown: &[&FigureFinding], variants: &[
 }
 
 /// Main metrics that were measured, and others that differ. The long-run Metadata rate replaces the rates of short windows.
-pub(super) fn is_shown(findings: &ComparisonFindings, metric: &FigureFinding) -> bool {
+pub(super) fn is_shown(findings: &ComparisonFindings, metric: &MetricFinding) -> bool {
     let differs = metric.differences.iter().any(|difference| difference.judgement == Judgement::Difference);
     let is_main = metric.is_main || metric.name.metric == LONG_RUN_RATE;
     (differs || is_main && metric.cells.iter().any(|variant| variant.median.is_some())) && !is_superseded(findings, metric)
 }
 
 /// Splits the variants into blocks that fit side by side. Each block starts with the baseline.
-fn blocks(findings: &ComparisonFindings, shown: &[&FigureFinding]) -> Vec<Vec<usize>> {
+fn blocks(findings: &ComparisonFindings, shown: &[&MetricFinding]) -> Vec<Vec<usize>> {
     let width = |variant: usize| {
         let widest = shown.iter().map(|metric| median_text(metric, variant).chars().count()).max().unwrap_or(0);
         2 + widest.max(findings.cells[variant].name.chars().count())
@@ -108,13 +109,13 @@ fn blocks(findings: &ComparisonFindings, shown: &[&FigureFinding]) -> Vec<Vec<us
 }
 
 /// `7 of 8`: the number of a variant's runs that are used.
-pub(super) fn used_runs(variant: &CellFinding) -> String {
+pub(super) fn used_runs(variant: &VariantFinding) -> String {
     format!("{} of {}", variant.runs, variant.runs + variant.left_out.len())
 }
 
 /// `12.6 s [9.01 s, 13.1 s]`, followed by the number of runs without a value.
-pub(super) fn median_text(metric: &FigureFinding, variant: usize) -> String {
-    let CellFigure { median, interval, unknown, .. } = &metric.cells[variant];
+pub(super) fn median_text(metric: &MetricFinding, variant: usize) -> String {
+    let VariantMetric { median, interval, unknown, .. } = &metric.cells[variant];
     let Some(median) = median else { return "unknown".to_owned() };
     let interval = interval.map_or_else(String::new, |interval| format!(" {}", range(metric, interval)));
     let unknown = if *unknown > 0 { format!(", {unknown} unknown") } else { String::new() };
@@ -122,35 +123,35 @@ pub(super) fn median_text(metric: &FigureFinding, variant: usize) -> String {
 }
 
 /// `[9.01 s, 13.1 s]`, marked if it is the interval of a mean. The bounds of a difference are signed: `(-1.05 ms to +120 us)`.
-pub(super) fn range(metric: &FigureFinding, interval: Interval) -> String {
-    if interval.of == Middle::Difference {
+pub(super) fn range(metric: &MetricFinding, interval: Interval) -> String {
+    if interval.of == Statistic::Difference {
         return format!("({} to {})", signed(metric, interval.low), signed(metric, interval.high));
     }
-    let mark = if interval.of == Middle::Mean { "*" } else { "" };
+    let mark = if interval.of == Statistic::Mean { "*" } else { "" };
     format!("[{}, {}]{mark}", value(metric.unit, interval.low), value(metric.unit, interval.high))
 }
 
-fn notes(shown: &[&FigureFinding]) -> impl Iterator<Item = &'static str> {
+fn notes(shown: &[&MetricFinding]) -> impl Iterator<Item = &'static str> {
     let intervals = || shown.iter().flat_map(|metric| &metric.cells).filter_map(|variant| variant.interval);
-    let of_mean = intervals().any(|interval| interval.of == Middle::Mean);
+    let of_mean = intervals().any(|interval| interval.of == Statistic::Mean);
     of_mean.then_some("* marks an interval of the mean, by Student's t, truncated at 0; an interval of the median needs 8 runs").into_iter()
 }
 
 /// A note for each metric that has aliases: other metrics with the same value in every run.
-fn alias_notes(shown: &[&FigureFinding]) -> Vec<String> {
+fn alias_notes(shown: &[&MetricFinding]) -> Vec<String> {
     let with_aliases = shown.iter().filter(|metric| !metric.also.is_empty());
     with_aliases.map(|metric| format!("{} has the same values as {}", metric.name, aliases(metric))).collect()
 }
 
 /// A metric's first `NAMES_MAX` aliases.
-pub(super) fn aliases(metric: &FigureFinding) -> String {
+pub(super) fn aliases(metric: &MetricFinding) -> String {
     let mut names: Vec<String> = metric.also.iter().take(NAMES_MAX).map(ToString::to_string).collect();
     let more = metric.also.len() - names.len();
     names.extend((more > 0).then(|| format!("{more} more")));
     names.join(", ")
 }
 
-fn differences(findings: &ComparisonFindings, shown: &[&FigureFinding]) -> Titled {
+fn differences(findings: &ComparisonFindings, shown: &[&MetricFinding]) -> Titled {
     let mut table =
         Table::new(&["<metric", "<variant", "difference", "<99 % interval", "p", "<significant", "<detectable", "<drift"]).within(WIDTH);
     for metric in shown {
@@ -176,7 +177,7 @@ fn differences(findings: &ComparisonFindings, shown: &[&FigureFinding]) -> Title
 }
 
 /// The number of permutations tested, and the smallest p-value that it allows.
-pub(super) fn permutation_note(permutations: &Deals) -> String {
+pub(super) fn permutation_note(permutations: &Permutations) -> String {
     let total = value(Unit::Count, permutations.ways);
     let tested = value(Unit::Count, permutations.looked_at);
     let how = if permutations.looked_at < permutations.ways { format!("{tested} of the {total}") } else { format!("all {total}") };
@@ -184,7 +185,7 @@ pub(super) fn permutation_note(permutations: &Deals) -> String {
 }
 
 /// `+3.10 s`, `-198/s`.
-pub(super) fn signed(metric: &FigureFinding, delta: f64) -> String {
+pub(super) fn signed(metric: &MetricFinding, delta: f64) -> String {
     let sign = if delta > 0.0 { "+" } else { "" };
     format!("{sign}{}", value(metric.unit, delta))
 }
@@ -196,7 +197,7 @@ pub(super) fn p_value(difference: &DifferenceFinding) -> String {
 }
 
 /// The test result and, if it is not significant, the detectable difference or the number of runs needed.
-fn test_result(metric: &FigureFinding, difference: &DifferenceFinding) -> (&'static str, String) {
+fn test_result(metric: &MetricFinding, difference: &DifferenceFinding) -> (&'static str, String) {
     match difference.judgement {
         _ if metric.name.metric == LONG_RUN_RATE => ("calculated", String::new()),
         Judgement::Difference if difference.difference.is_some_and(|delta| delta > 0.0) => ("higher", String::new()),

@@ -6,7 +6,7 @@ use prometheus::proto::MetricType::{self, COUNTER, GAUGE, HISTOGRAM};
 use super::{MetricsPage, histogram, sample, seconds};
 use crate::analyze::live::LiveGroup;
 use crate::analyze::meters::{GROUPS_MAX, Meters, RequesterMeters};
-use crate::record::fact::{Phase, Totals};
+use crate::record::event::{Phase, Totals};
 
 /// A family with one sample per group: name, type, help text and accessor.
 type GroupFamily<'f, T> = (&'f str, MetricType, &'f str, fn(&T) -> u64);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::*;
 use crate::analyze::live::Live;
-use crate::record::fact::{Fact, GroupSecond, Phase};
+use crate::record::event::{Event, GroupSecond, Phase};
 use crate::record::sample::Sample;
 
 /// A sample's value by its name and labels.
@@ -138,9 +138,9 @@ fn a_run_is_exported_with_its_groups_phases_and_steps() {
             second.stalled_max_ms = Some(1_500);
             second.in_flight = 9;
         })
-        .at(10_000, Fact::PhaseStarted { phase: Phase::Steps })
+        .at(10_000, Event::PhaseStarted { phase: Phase::Steps })
         .step(1, "kill", "2", 10_000)
-        .at(10_500, Fact::FactsLost { count: 3 });
+        .at(10_500, Event::FactsLost { count: 3 });
     let samples = samples(&stream);
     let rows = [
         ("chaos_run_info{kafka=\"4.3.0\",plan=\"sample\",run_id=\"5f1c\",version=\"0.1.0\"}", 1.0),
@@ -233,9 +233,9 @@ fn the_parser_rejects_malformed_pages() {
 #[test]
 fn the_documentation_lists_every_family() {
     let document = include_str!("../../../docs/reference/output.md");
-    let requesters = vec![crate::record::fact::RequesterInfo { name: "storm".into(), requesters: 1, list: "all".into() }];
-    let mut stream = Sample::new(&[("steady", 1)]).step(1, "kill", "2", 0).at(0, Fact::Generator(Box::default()));
-    if let Some(Fact::RunStarted(run)) = stream.facts.first_mut().map(|stamped| &mut stamped.fact) {
+    let requesters = vec![crate::record::event::RequesterInfo { name: "storm".into(), requesters: 1, list: "all".into() }];
+    let mut stream = Sample::new(&[("steady", 1)]).step(1, "kill", "2", 0).at(0, Event::Generator(Box::default()));
+    if let Some(Event::RunStarted(run)) = stream.facts.first_mut().map(|stamped| &mut stamped.fact) {
         run.requesters = requesters;
     }
     let page = page(&stream) + &counter("chaos_metrics_refused_total", "x", 0);

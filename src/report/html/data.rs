@@ -11,11 +11,11 @@ use super::table::truncated;
 use crate::analyze::Spread;
 use crate::analyze::findings::{Findings, GroupFinding, StepFinding};
 use crate::analyze::incident::model::Incident;
-use crate::analyze::layers::findings::{LayerFinding, SegmentFinding, StageFinding};
-use crate::analyze::series::findings::{
-    Caches, Figures, Lanes, NodeLines, OutageCell, OutageColumn, OutageMap, OutageRow, PercentileCurve, PhaseSpan, SeriesFinding, Timeline,
+use crate::analyze::layers::results::{LayerFinding, SegmentFinding, StageFinding};
+use crate::analyze::series::charts::{
+    Caches, Lanes, NodeLines, OutageCell, OutageColumn, OutageMap, OutageRow, PercentileCurve, PhaseSpan, Points, SeriesFinding, Timeline,
 };
-use crate::record::layer::Layer;
+use crate::record::layer_events::Layer;
 use crate::report::text::steps::step_label;
 
 /// Maximum number of bands drawn.
@@ -94,7 +94,7 @@ struct Outages<'a> {
     rows_left_out: u64,
     columns: &'a [OutageColumn],
     columns_left_out: u64,
-    first_due_ms: &'a [Figures<i64>],
+    first_due_ms: &'a [Points<i64>],
     steps: Vec<OutageStep<'a>>,
     steps_left_out: u64,
     left_out: u64,
@@ -211,7 +211,7 @@ fn segment(segment: &SegmentFinding) -> WaitSegment<'_> {
 }
 
 fn outages_of<'a>(findings: &Findings, map: &'a OutageMap) -> Outages<'a> {
-    let step = |step: &'a crate::analyze::series::findings::OutageStep| OutageStep {
+    let step = |step: &'a crate::analyze::series::charts::OutageStep| OutageStep {
         step: step.step,
         label: label(findings, step.step),
         requested_ms: step.requested_ms,

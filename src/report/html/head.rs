@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use super::Content;
 use crate::analyze::findings::Verdict;
-use crate::record::fact::RunStarted;
+use crate::record::event::RunStarted;
 use crate::report::headline::Headline;
 use crate::report::text::head::all_warnings;
 

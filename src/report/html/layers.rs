@@ -8,8 +8,8 @@ use super::inline_code::with_code;
 use super::steps::link;
 use super::table::{TableAttrs, more, table, truncated};
 use crate::analyze::findings::Findings;
-use crate::analyze::layers::findings::{LayerFinding, Waterfall};
-use crate::record::layer::Layer;
+use crate::analyze::layers::results::{LayerFinding, Waterfall};
+use crate::record::layer_events::Layer;
 use crate::report::text::layers::{caches, delay_text, end_of, most_delayed, rows, title};
 use crate::report::text::table::{Table, Titled};
 

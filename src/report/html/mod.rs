@@ -36,9 +36,9 @@ use self::frame::{HtmlPage, document};
 use self::sections::{CHAPTERS, FIRST_COLLAPSED, Input};
 use crate::analyze::findings::Findings;
 use crate::analyze::incident::model::Diagnosis;
-use crate::analyze::series::findings::SeriesFinding;
+use crate::analyze::series::charts::SeriesFinding;
 use crate::record::error_sums::ErrorLedger;
-use crate::record::fact::RunStarted;
+use crate::record::event::RunStarted;
 use crate::report::headline::Headline;
 
 /// Name of the page in a run's folder.

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::analyze::Analysis;
-use crate::record::fact::Fact;
+use crate::record::event::Event;
 use crate::record::sample::Sample;
 use crate::record::sample::scenarios::killed;
 
@@ -35,8 +35,8 @@ pub(crate) fn data(page: &str) -> Value {
     serde_json::from_str(rest.split_once("</script>").unwrap().0).unwrap()
 }
 
-fn lost(group: &str, text: &str) -> Fact {
-    Fact::RecordErrors {
+fn lost(group: &str, text: &str) -> Event {
+    Event::RecordErrors {
         group: group.to_owned(),
         outcome: "failed".to_owned(),
         kind: "TimeoutException".to_owned(),
@@ -123,8 +123,8 @@ fn hostile_names_stay_text() {
         .step(1, HOSTILE, HOSTILE, 10_000)
         .requesters(HOSTILE, 0, 2, |second| _ = second.errors.insert(HOSTILE.to_owned(), 1))
         .at(11_000, lost(HOSTILE, HOSTILE))
-        .at(0, Fact::GroupStarted { group: HOSTILE.to_owned(), warnings: vec![HOSTILE.to_owned()] })
-        .at(30_000, Fact::RunEnded { interrupted: Some(HOSTILE.to_owned()) });
+        .at(0, Event::GroupStarted { group: HOSTILE.to_owned(), warnings: vec![HOSTILE.to_owned()] })
+        .at(30_000, Event::RunEnded { interrupted: Some(HOSTILE.to_owned()) });
     let stream = stream.started(|run| {
         for text in [&mut run.plan, &mut run.plan_text, &mut run.plan_path, &mut run.steady_at, &mut run.run_id, &mut run.plan_sha256] {
             HOSTILE.clone_into(text);
@@ -244,7 +244,7 @@ fn an_aborted_or_unstarted_run_has_a_page() {
         cut.contains("<p class=\"verdict verdict-interrupted\">INTERRUPTED</p>")
             && cut.contains("<dd>not recorded: the run was aborted</dd>")
     );
-    let stopped = Fact::RunEnded { interrupted: Some("SIGINT".to_owned()) };
+    let stopped = Event::RunEnded { interrupted: Some("SIGINT".to_owned()) };
     let nothing = page_of(&Sample { facts: Sample::new(&[("steady", 1)]).at(-2_000, stopped).facts });
     assert!(nothing.contains("INTERRUPTED") && !nothing.contains("<figure"), "there is nothing to draw");
 }

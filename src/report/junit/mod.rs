@@ -11,7 +11,7 @@ use std::path::Path;
 use self::xml::Element;
 use super::text::{self, Place};
 use crate::analyze::findings::{CheckFinding, Findings, Verdict};
-use crate::record::fact::RunStarted;
+use crate::record::event::RunStarted;
 
 /// A run to report as a test suite.
 #[derive(Clone, Copy, Debug)]

@@ -5,7 +5,7 @@ use roxmltree::{Document, Node};
 
 use super::*;
 use crate::analyze::Analysis;
-use crate::record::fact::Fact;
+use crate::record::event::Event;
 use crate::record::sample::{Pair, Sample};
 
 fn xml_of(stream: &Sample) -> String {
@@ -112,12 +112,12 @@ proptest! {
     fn hostile_names_do_not_break_the_document(plan in any::<String>(), target in any::<String>(), why in any::<String>()) {
         let mut stream = Sample::new(&[("steady", 1)]).child(2, None, None, "kill", &target, 14_000);
         for stamped in &mut stream.facts {
-            if let Fact::RunStarted(run) = &mut stamped.fact {
+            if let Event::RunStarted(run) = &mut stamped.fact {
                 run.plan.clone_from(&plan);
                 run.versions.insert(why.clone(), target.clone());
             }
         }
-        let text = xml_of(&stream.at(20_000, Fact::RunEnded { interrupted: Some(why.clone()) }));
+        let text = xml_of(&stream.at(20_000, Event::RunEnded { interrupted: Some(why.clone()) }));
         let document = Document::parse(&text).unwrap();
         let allowed: String = plan.chars().filter(|character| !character.is_control() || matches!(character, '\t' | '\n' | '\r')).collect();
         if allowed == plan && !plan.contains(['\u{fffe}', '\u{ffff}']) {

@@ -56,7 +56,7 @@ proptest! {
         }
         for (producer, partition, from_ms, length_ms, odd_us) in gaps {
             stream = stream.gap(Pair("steady", producer, partition), from_ms, length_ms.map(|length_ms| from_ms + length_ms));
-            if let crate::record::fact::Fact::Gap { first_due_us, .. } = &mut stream.facts.last_mut().unwrap().fact {
+            if let crate::record::event::Event::Gap { first_due_us, .. } = &mut stream.facts.last_mut().unwrap().fact {
                 *first_due_us += odd_us;
             }
         }

@@ -9,7 +9,7 @@ use crate::analyze::Spread;
 use crate::analyze::consumers::error_name;
 use crate::analyze::findings::{Findings, ProcessFinding, Quantiles, WindowFinding};
 use crate::digits::{bytes, grouped};
-use crate::record::fact::Totals;
+use crate::record::event::Totals;
 
 /// Records of each group.
 pub(crate) fn records(findings: &Findings) -> Titled {

@@ -4,7 +4,7 @@ use super::format::wrapped;
 use super::table::{Table, Titled, WIDTH};
 use super::{Place, TextPage, format};
 use crate::analyze::findings::Findings;
-use crate::record::fact::RunStarted;
+use crate::record::event::RunStarted;
 use crate::report::html::REPORT;
 
 pub(super) fn head(page: &mut TextPage, run: Option<&RunStarted>, findings: &Findings) {

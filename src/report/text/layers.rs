@@ -7,9 +7,9 @@ use super::TextPage;
 use super::format::{moment_ms, span_ms, wrapped};
 use super::table::{Table, WIDTH};
 use crate::analyze::findings::{Findings, StepFinding};
-use crate::analyze::layers::findings::{LayerFinding, NOT_PROBED, ProbeFinding, StageFinding, Waterfall};
+use crate::analyze::layers::results::{LayerFinding, NOT_PROBED, ProbeFinding, StageFinding, Waterfall};
 use crate::digits::{bytes, grouped};
-use crate::record::layer::Layer;
+use crate::record::layer_events::Layer;
 
 /// Maximum number of waterfalls drawn. Those with the longest delays are chosen; `run.json` has all.
 const SHOWN_MAX: usize = 8;

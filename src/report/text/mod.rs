@@ -23,7 +23,7 @@ use std::path::Path;
 
 use crate::analyze::findings::Findings;
 use crate::analyze::incident::model::Diagnosis;
-use crate::record::fact::RunStarted;
+use crate::record::event::RunStarted;
 use crate::report::sections::{SECTIONS, Section};
 use style::Style;
 use table::Titled;

@@ -2,7 +2,7 @@
 
 use super::format::{moment_ms, span_ms};
 use super::table::{Table, Titled};
-use crate::analyze::findings::{Findings, OutageFigures, StepFinding};
+use crate::analyze::findings::{Findings, OutageMetrics, StepFinding};
 use crate::digits::{grouped, joined};
 
 /// The steps that `shown` accepts, with a row for each group.
@@ -24,7 +24,7 @@ pub(crate) fn steps(findings: &Findings, shown: impl Fn(&StepFinding) -> bool) -
     ]);
     for step in findings.steps.iter().filter(|step| is_listed(step) && shown(step)) {
         let leading = step_cells(findings, step);
-        let groups: Vec<Option<&OutageFigures>> =
+        let groups: Vec<Option<&OutageMetrics>> =
             if step.outages.is_empty() { vec![None] } else { step.outages.iter().map(Some).collect() };
         for (at, outage) in groups.into_iter().enumerate() {
             let mut row: Vec<String> = if at == 0 { leading.to_vec() } else { vec![String::new(); leading.len()] };
@@ -74,7 +74,7 @@ pub(crate) fn step_label(step: &StepFinding) -> String {
 }
 
 /// The group, stalled pairs, outage durations, time from request to acknowledgement, and unrecovered pairs.
-fn outage_cells(outage: Option<&OutageFigures>, names_group: bool) -> [String; 8] {
+fn outage_cells(outage: Option<&OutageMetrics>, names_group: bool) -> [String; 8] {
     let Some(outage) = outage else { return Default::default() };
     let mark = if outage.began_before > 0 { "*" } else { "" };
     let group = if names_group { outage.group.clone() } else { String::new() };
@@ -111,7 +111,7 @@ pub(crate) fn unattributed_stalls(findings: &Findings) -> Vec<(&'static str, Tit
     ]
 }
 
-fn stalls(title: &'static str, stalls: &[OutageFigures]) -> Titled {
+fn stalls(title: &'static str, stalls: &[OutageMetrics]) -> Titled {
     let mut table = Table::new(&["<group", "stalled pairs", "min", "median", "p99", "max", "unrecovered"]);
     for outage in stalls {
         let [_, _, min, median, p99, max, _, never] = outage_cells(Some(outage), false);

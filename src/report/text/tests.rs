@@ -5,8 +5,8 @@ use std::path::Path;
 use super::*;
 use crate::analyze::Analysis;
 use crate::ids::ProducerIndex;
-use crate::record::broker::Usage;
-use crate::record::fact::{Fact, StepOutcome, Totals};
+use crate::record::broker_second::Usage;
+use crate::record::event::{Event, StepOutcome, Totals};
 use crate::record::histogram::LatencyHistogram;
 use crate::record::sample::scenarios::{STEADY, cluster, killed};
 use crate::record::sample::{Pair, Sample};
@@ -21,8 +21,8 @@ fn page(stream: &Sample) -> String {
     )
 }
 
-fn first_ack(producer: u32, ack_us: u64) -> Fact {
-    Fact::FirstAck {
+fn first_ack(producer: u32, ack_us: u64) -> Event {
+    Event::FirstAck {
         group: "steady".to_owned(),
         producer: ProducerIndex(producer),
         connected_us: Some(1_200),

@@ -16,10 +16,10 @@ use crate::clock::{Clock, Moment};
 use crate::cluster::{Cluster, Node, NodeState, NodeUsage};
 use crate::ids::BrokerId;
 use crate::probe::BrokerProbe;
-use crate::record::broker::{BrokerSecond, Usage};
-use crate::record::fact::Fact;
+use crate::record::broker_second::{BrokerSecond, Usage};
+use crate::record::channel::EventSink;
+use crate::record::event::Event;
 use crate::record::second::{second_end, second_of};
-use crate::record::sink::FactSink;
 
 /// Timeout for one poll of all nodes.
 pub(super) const POLL_TIMEOUT: Duration = Duration::from_millis(700);
@@ -27,7 +27,7 @@ pub(super) const POLL_TIMEOUT: Duration = Duration::from_millis(700);
 const LATE: Duration = Duration::from_secs(1);
 
 /// Starts polling at the end of the current second. Dropping the handle stops it.
-pub(super) fn watch(cluster: Arc<dyn Cluster>, probe: BrokerProbe, clock: Clock, facts: FactSink) -> AbortOnDropHandle<()> {
+pub(super) fn watch(cluster: Arc<dyn Cluster>, probe: BrokerProbe, clock: Clock, facts: EventSink) -> AbortOnDropHandle<()> {
     let watch = BrokerPoller { cluster, probe, clock };
     AbortOnDropHandle::new(tokio::spawn(async move { watch.poll_every_second(&facts).await }))
 }
@@ -40,7 +40,7 @@ struct BrokerPoller {
 }
 
 impl BrokerPoller {
-    async fn poll_every_second(&self, facts: &FactSink) {
+    async fn poll_every_second(&self, facts: &EventSink) {
         let mut second = second_of(self.clock.now(), facts.origin());
         loop {
             let end = second_end(second, facts.origin());
@@ -52,7 +52,7 @@ impl BrokerPoller {
                 if is_late { empty_sample(node.id, second) } else { self.poll_node(node, second, deadline, facts.origin()).await }
             }));
             for node in sample.await {
-                facts.emit(end, Fact::Broker(Box::new(node)));
+                facts.emit(end, Event::Broker(Box::new(node)));
             }
             second += 1;
         }

@@ -3,7 +3,7 @@ use crate::cluster::fixtures::node;
 use crate::fault::fake::FakeCluster;
 use crate::kafka::admin::{Security, Traffic};
 use crate::probe::WatchedTopic;
-use crate::record::sink::{self, FactSource};
+use crate::record::channel::{self, EventSource};
 
 fn probe(topics: Vec<WatchedTopic>, clock: &Clock) -> BrokerProbe {
     BrokerProbe::new(topics, POLL_TIMEOUT, &Security::plaintext(), clock.clone(), Traffic::default())
@@ -12,8 +12,8 @@ fn probe(topics: Vec<WatchedTopic>, clock: &Clock) -> BrokerProbe {
 /// Second, node, state, memory, and number of partitions led.
 type Row = (i64, i32, Option<String>, Option<u64>, Option<u64>);
 
-async fn next(source: &mut FactSource) -> Row {
-    let Some(Fact::Broker(sample)) = source.next().await.map(|stamped| stamped.fact) else { panic!("no look") };
+async fn next(source: &mut EventSource) -> Row {
+    let Some(Event::Broker(sample)) = source.next().await.map(|stamped| stamped.fact) else { panic!("no look") };
     let memory = sample.usage.and_then(|usage| usage.memory_bytes);
     (sample.second, sample.node.0, sample.state, memory, sample.led.map(|led| led.leaders))
 }
@@ -28,7 +28,7 @@ async fn each_node_has_a_row_and_none_waits_for_another() {
     cluster.unresponsive = Some(BrokerId(5));
     let state = Arc::clone(&cluster.state);
     let clock = Clock::real();
-    let (facts, mut source) = sink::channel(clock.now() + Duration::from_millis(50), 0, 64);
+    let (facts, mut source) = channel::channel(clock.now() + Duration::from_millis(50), 0, 64);
     let probe = probe(vec![WatchedTopic { name: "orders".into(), probed: 0 }], &clock);
     let watch = watch(Arc::new(cluster), probe, clock, facts);
     let named = |name: &str| Some(name.to_owned());
@@ -50,7 +50,7 @@ async fn each_node_has_a_row_and_none_waits_for_another() {
 #[tokio::test(start_paused = true)]
 async fn a_missed_second_has_a_row_without_values() {
     let clock = Clock::real();
-    let (facts, mut source) = sink::channel(clock.now() + Duration::from_millis(500), 0, 64);
+    let (facts, mut source) = channel::channel(clock.now() + Duration::from_millis(500), 0, 64);
     let mut cluster = FakeCluster::default();
     cluster.nodes.push(node(1, None));
     let _watch = watch(Arc::new(cluster), probe(Vec::new(), &clock), clock, facts);

@@ -12,7 +12,7 @@ use jiff::Timestamp;
 use super::CompareError;
 use super::load::{complete, run_metrics};
 use super::manifest::Manifest;
-use crate::analyze::compare::model::{CellRuns, RunFigures};
+use crate::analyze::compare::runs::{RunMetrics, VariantRuns};
 
 /// The run directories of one variant: `NAME=DIR,DIR`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ impl FromStr for CellOfFolders {
 /// A run that was read, with its folder.
 struct LoadedRun {
     folder: PathBuf,
-    metrics: RunFigures,
+    metrics: RunMetrics,
     /// The grouping key: plan hash, seed and Kafka version.
     setting: String,
 }
@@ -48,7 +48,7 @@ struct LoadedRun {
 ///
 /// # Errors
 /// If a directory is not a run, is a comparison, or is the only one.
-pub fn of_folders(folders: &[PathBuf]) -> Result<Vec<CellRuns>, CompareError> {
+pub fn of_folders(folders: &[PathBuf]) -> Result<Vec<VariantRuns>, CompareError> {
     let found = read(folders)?;
     let settings: Vec<&str> = found.iter().map(|run| run.setting.as_str()).collect();
     let groups = group(&settings);
@@ -63,7 +63,7 @@ pub fn of_folders(folders: &[PathBuf]) -> Result<Vec<CellRuns>, CompareError> {
 ///
 /// # Errors
 /// As [`of_folders`]; also if two variants have the same name, or a directory is in two of them.
-pub fn of_cells(variants: &[CellOfFolders]) -> Result<Vec<CellRuns>, CompareError> {
+pub fn of_cells(variants: &[CellOfFolders]) -> Result<Vec<VariantRuns>, CompareError> {
     let mut names: Vec<&str> = variants.iter().map(|variant| variant.name.as_str()).collect();
     names.sort_unstable();
     if let Some(twice) = names.windows(2).find(|pair| pair[0] == pair[1]) {
@@ -128,14 +128,14 @@ fn name_of(members: &[usize], found: &[LoadedRun]) -> String {
     if is_unique { first.metrics.name.clone() } else { first.folder.display().to_string() }
 }
 
-fn to_variants(variants: Vec<CellOfFolders>, found: Vec<LoadedRun>) -> Result<Vec<CellRuns>, CompareError> {
+fn to_variants(variants: Vec<CellOfFolders>, found: Vec<LoadedRun>) -> Result<Vec<VariantRuns>, CompareError> {
     let folders: BTreeMap<u32, PathBuf> = found.iter().map(|run| (run.metrics.order, run.folder.clone())).collect();
-    let mut by_folder: BTreeMap<PathBuf, RunFigures> = found.into_iter().map(|run| (run.folder, run.metrics)).collect();
+    let mut by_folder: BTreeMap<PathBuf, RunMetrics> = found.into_iter().map(|run| (run.folder, run.metrics)).collect();
     let variant = |variant: CellOfFolders| {
         let runs = variant.folders.iter().filter_map(|folder| by_folder.remove(folder)).collect();
-        CellRuns { name: variant.name, settings: Vec::new(), is_control: false, runs }
+        VariantRuns { name: variant.name, settings: Vec::new(), is_control: false, runs }
     };
-    let mut grouped: Vec<CellRuns> = variants.into_iter().map(variant).collect();
+    let mut grouped: Vec<VariantRuns> = variants.into_iter().map(variant).collect();
     complete(&mut grouped, &folders)?;
     Ok(grouped)
 }
@@ -175,7 +175,8 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let folders: Vec<PathBuf> = ["x/one", "y/one", "two"].iter().map(|name| root.path().join(name)).collect();
         folders.iter().for_each(|folder| sample_run(folder, true));
-        let names = |variants: &[CellRuns]| variants.iter().map(|variant| (variant.name.clone(), variant.runs.len())).collect::<Vec<_>>();
+        let names =
+            |variants: &[VariantRuns]| variants.iter().map(|variant| (variant.name.clone(), variant.runs.len())).collect::<Vec<_>>();
         let variants = of_folders(&folders[1..]).unwrap();
         assert_eq!(names(&variants), [("one".to_owned(), 1), ("two".to_owned(), 1)]);
         assert_eq!(variants.iter().map(|variant| variant.runs[0].order).collect::<Vec<_>>(), [1, 2]);

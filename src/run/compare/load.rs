@@ -9,7 +9,7 @@ use super::manifest::{CellEntry, Manifest, RUNS};
 use super::order::Role;
 use super::state::states;
 use super::{CompareError, metrics, seconds};
-use crate::analyze::compare::model::{CellRuns, RunFigures};
+use crate::analyze::compare::runs::{RunMetrics, VariantRuns};
 use crate::analyze::findings::CheckFinding;
 use crate::report::replay::{Replay, ReplayError};
 
@@ -17,7 +17,7 @@ use crate::report::replay::{Replay, ReplayError};
 #[derive(Debug)]
 pub struct Loaded {
     /// The variants in order, followed by the controls.
-    pub cells: Vec<CellRuns>,
+    pub cells: Vec<VariantRuns>,
     /// The number of finished runs.
     pub finished: usize,
 }
@@ -27,7 +27,7 @@ pub struct Loaded {
 /// # Errors
 /// If a run cannot be read.
 pub fn load(folder: &Path, manifest: &Manifest) -> Result<Loaded, CompareError> {
-    let mut cells: Vec<CellRuns> = manifest.cells.iter().map(|cell| empty(cell, false)).collect();
+    let mut cells: Vec<VariantRuns> = manifest.cells.iter().map(|cell| empty(cell, false)).collect();
     let mut controls = manifest.cells.first().map(|cell| empty(cell, true)).into_iter().collect::<Vec<_>>();
     let mut finished = 0;
     for (run, state) in manifest.runs.iter().zip(states(folder, manifest)?) {
@@ -50,26 +50,26 @@ pub fn load(folder: &Path, manifest: &Manifest) -> Result<Loaded, CompareError> 
 }
 
 /// Renumbers runs by the start of their baseline. Drift depends on time, and a repeated run happens later than its place in the schedule.
-fn renumber_by_start(cells: &mut [CellRuns]) {
-    let mut runs: Vec<&mut RunFigures> = cells.iter_mut().flat_map(|cell| &mut cell.runs).collect();
+fn renumber_by_start(cells: &mut [VariantRuns]) {
+    let mut runs: Vec<&mut RunMetrics> = cells.iter_mut().flat_map(|cell| &mut cell.runs).collect();
     runs.sort_by_key(|run| (run.started_at.parse::<Timestamp>().ok(), run.order));
     for (position, run) in (1..).zip(runs) {
         run.order = position;
     }
 }
 
-fn empty(cell: &CellEntry, is_control: bool) -> CellRuns {
+fn empty(cell: &CellEntry, is_control: bool) -> VariantRuns {
     let settings = cell.settings.iter().map(|setting| (setting.path.clone(), setting.value.clone())).collect();
     let name = if cell.name.is_empty() { "the plan".to_owned() } else { cell.name.clone() };
-    CellRuns { name, settings, is_control, runs: Vec::new() }
+    VariantRuns { name, settings, is_control, runs: Vec::new() }
 }
 
 /// A stored run's metrics and seed.
-pub(super) fn run_metrics(folder: &Path, order: u32, common_plan_sha256: Option<String>) -> Result<(RunFigures, u64), CompareError> {
+pub(super) fn run_metrics(folder: &Path, order: u32, common_plan_sha256: Option<String>) -> Result<(RunMetrics, u64), CompareError> {
     let replay = Replay::read(folder)?;
     let run = replay.run().ok_or_else(|| ReplayError::NoRun { folder: PathBuf::from(folder) })?;
     let (metrics, latencies) = metrics::of_run(&replay.analysis().metrics(replay.findings()));
-    let metrics = RunFigures {
+    let metrics = RunMetrics {
         name: folder.file_name().map_or_else(|| folder.display().to_string(), |name| name.to_string_lossy().into_owned()),
         order,
         started_at: run.steady_at.clone(),
@@ -93,7 +93,7 @@ fn unconfirmed(checks: &[CheckFinding]) -> Option<String> {
 
 /// Finishes loading once all runs are read: drops metrics that no run has, and adds per-second series if no variant has more than one run.
 /// `folders` maps each run's `order` to its directory.
-pub(super) fn complete(cells: &mut [CellRuns], folders: &BTreeMap<u32, PathBuf>) -> Result<(), CompareError> {
+pub(super) fn complete(cells: &mut [VariantRuns], folders: &BTreeMap<u32, PathBuf>) -> Result<(), CompareError> {
     metrics::drop_unknown(cells);
     let has_single_runs = cells.iter().filter(|cell| !cell.is_control).all(|cell| cell.runs.len() <= 1);
     for cell in cells.iter_mut().filter(|cell| has_single_runs && !cell.is_control) {
@@ -110,7 +110,7 @@ pub(super) fn complete(cells: &mut [CellRuns], folders: &BTreeMap<u32, PathBuf>)
 mod tests {
     use super::*;
     use crate::analyze::Analysis;
-    use crate::record::fact::StepOutcome;
+    use crate::record::event::StepOutcome;
     use crate::record::sample::Sample;
     use crate::report::replay::sample_run;
 
@@ -118,11 +118,11 @@ mod tests {
     fn runs_are_numbered_by_start_time() {
         let folder = tempfile::tempdir().unwrap();
         sample_run(folder.path(), true);
-        let at = |order: u32, minute: u32| RunFigures {
+        let at = |order: u32, minute: u32| RunMetrics {
             started_at: format!("2026-01-01T00:{minute:02}:00.5Z"),
             ..run_metrics(folder.path(), order, None).unwrap().0
         };
-        let cell = |runs: Vec<RunFigures>| CellRuns { name: "c".to_owned(), settings: Vec::new(), is_control: false, runs };
+        let cell = |runs: Vec<RunMetrics>| VariantRuns { name: "c".to_owned(), settings: Vec::new(), is_control: false, runs };
         // The second of four runs was repeated at the end.
         let mut cells = [cell(vec![at(1, 1), at(3, 7)]), cell(vec![at(2, 50), at(4, 10)])];
         renumber_by_start(&mut cells);

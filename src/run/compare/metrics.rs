@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::analyze::compare::model::{CellRuns, FigureName, LatencyPoints, RunFigure};
-use crate::analyze::figures::{MetricKey, MetricValue};
+use crate::analyze::compare::runs::{LatencyPoints, MetricName, RunMetric, VariantRuns};
+use crate::analyze::metrics::{MetricKey, MetricValue};
 use crate::model::{Groups, Window};
 
 /// The latency metrics that form a percentile curve.
@@ -18,7 +18,7 @@ const CURVE: [(&str, f64); 6] = [
 
 /// All metrics, main ones first, and the latency curves. The metrics of a sole group duplicate the totals and are dropped, because every
 /// extra test reduces the power of the others.
-pub(super) fn of_run(metrics: &[MetricValue]) -> (Vec<RunFigure>, Vec<LatencyPoints>) {
+pub(super) fn of_run(metrics: &[MetricValue]) -> (Vec<RunMetric>, Vec<LatencyPoints>) {
     let names = |kind: Groups| {
         let of_kind = metrics.iter().filter(move |entry| entry.key.metric.info().groups == kind);
         of_kind.filter_map(|entry| entry.key.group.as_deref()).collect::<BTreeSet<&str>>()
@@ -27,14 +27,14 @@ pub(super) fn of_run(metrics: &[MetricValue]) -> (Vec<RunFigure>, Vec<LatencyPoi
     let alone = [Groups::Producers, Groups::Requesters].into_iter().filter(|kind| is_alone(*kind)).collect::<Vec<_>>();
     let metrics: Vec<&MetricValue> =
         metrics.iter().filter(|entry| entry.key.group.is_none() || !alone.contains(&entry.key.metric.info().groups)).collect();
-    let mut all: Vec<RunFigure> = metrics.iter().map(|entry| of_metric(entry)).collect();
+    let mut all: Vec<RunMetric> = metrics.iter().map(|entry| of_metric(entry)).collect();
     all.sort_by_key(|entry| entry.name.main_place().unwrap_or(usize::MAX));
     (all, curves(&metrics))
 }
 
-fn of_metric(entry: &MetricValue) -> RunFigure {
+fn of_metric(entry: &MetricValue) -> RunMetric {
     let name = name_of(&entry.key);
-    RunFigure {
+    RunMetric {
         unit: entry.key.metric.info().unit,
         value: entry.value.clone().ok().filter(|value| value.is_finite()),
         is_main: name.is_main(),
@@ -43,8 +43,8 @@ fn of_metric(entry: &MetricValue) -> RunFigure {
     }
 }
 
-fn name_of(key: &MetricKey) -> FigureName {
-    FigureName { metric: key.metric.name().to_owned(), group: key.group.clone(), window: key.window.to_string() }
+fn name_of(key: &MetricKey) -> MetricName {
+    MetricName { metric: key.metric.name().to_owned(), group: key.group.clone(), window: key.window.to_string() }
 }
 
 /// A group and a window.
@@ -63,16 +63,16 @@ fn curves(metrics: &[&MetricValue]) -> Vec<LatencyPoints> {
     let whole = curves.into_iter().filter(|(_, points)| points.len() == CURVE.len());
     whole
         .map(|((group, window), points)| LatencyPoints {
-            name: FigureName { metric: "latency".to_owned(), group, window: window.to_string() },
+            name: MetricName { metric: "latency".to_owned(), group, window: window.to_string() },
             points,
         })
         .collect()
 }
 
 /// Removes the metrics that no run measured, such as the growth metrics of a plan that adds no partitions.
-pub(super) fn drop_unknown(variants: &mut [CellRuns]) {
+pub(super) fn drop_unknown(variants: &mut [VariantRuns]) {
     let all = variants.iter().flat_map(|variant| &variant.runs).flat_map(|run| &run.figures);
-    let known: BTreeSet<FigureName> = all.filter(|entry| entry.value.is_some()).map(|entry| entry.name.clone()).collect();
+    let known: BTreeSet<MetricName> = all.filter(|entry| entry.value.is_some()).map(|entry| entry.name.clone()).collect();
     for run in variants.iter_mut().flat_map(|variant| &mut variant.runs) {
         run.figures.retain(|entry| known.contains(&entry.name));
     }
@@ -82,7 +82,7 @@ pub(super) fn drop_unknown(variants: &mut [CellRuns]) {
 mod tests {
     use super::*;
     use crate::analyze::Analysis;
-    use crate::analyze::compare::model::RunFigures;
+    use crate::analyze::compare::runs::RunMetrics;
     use crate::model::{MetricId, Unit};
     use crate::record::sample::{Pair, Sample};
 
@@ -110,7 +110,7 @@ mod tests {
         assert_eq!((metrics[0].name.to_string().as_str(), metrics[0].value), ("outage.max (steps)", Some(9_000.0)));
         let mains = metrics.iter().take_while(|entry| entry.is_main).count();
         assert!(mains > 10 && metrics[mains..].iter().all(|entry| !entry.is_main), "{mains}");
-        let names: BTreeSet<&FigureName> = metrics.iter().map(|entry| &entry.name).collect();
+        let names: BTreeSet<&MetricName> = metrics.iter().map(|entry| &entry.name).collect();
         assert_eq!(names.len(), metrics.len());
         assert!(metrics.iter().any(|entry| entry.name.group.as_deref() == Some("steady")));
     }
@@ -124,9 +124,9 @@ mod tests {
 
     #[test]
     fn a_metric_that_no_run_measured_is_dropped() {
-        let run = |metrics| RunFigures::sample(1, metrics);
-        let entry = |metric, value| RunFigure::sample(metric, Unit::Count, value);
-        let variant = |runs: Vec<RunFigures>| CellRuns { name: "c".into(), settings: Vec::new(), is_control: false, runs };
+        let run = |metrics| RunMetrics::sample(1, metrics);
+        let entry = |metric, value| RunMetric::sample(metric, Unit::Count, value);
+        let variant = |runs: Vec<RunMetrics>| VariantRuns { name: "c".into(), settings: Vec::new(), is_control: false, runs };
         let mut variants = [
             variant(vec![run(vec![entry("a", None), entry("b", None)])]),
             variant(vec![run(vec![entry("a", Some(1.0)), entry("b", None)])]),

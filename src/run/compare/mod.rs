@@ -3,7 +3,7 @@
 //! ```text
 //! plan::vary (variants) -> manifest (order) -> folder (new or resumed) -> series -> run_at, once per run
 //!                                                                            \-> state: finished and unusable runs
-//! folders of runs -> load -> analyze::compare::model
+//! folders of runs -> load -> analyze::compare::runs
 //! ```
 //!
 //! The statistics are in `analyze::compare` and the reports in `report::compare`.

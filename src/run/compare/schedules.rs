@@ -5,14 +5,14 @@ use std::path::PathBuf;
 
 use crate::analyze::compare::refresh::Schedule;
 use crate::plan;
-use crate::record::fact::Fact;
-use crate::record::read::FactReader;
+use crate::record::event::Event;
+use crate::record::event_reader::EventReader;
 
 /// Schedules by the SHA-256 of their plans. A missing run or an invalid plan has no entry; the analysis warns if it needs one.
 pub(crate) fn schedules(folders: &[PathBuf]) -> BTreeMap<String, Schedule> {
     let of_run = |folder: &PathBuf| {
-        let run = FactReader::open(folder).ok()?.map_while(Result::ok).find_map(|stamped| match stamped.fact {
-            Fact::RunStarted(run) => Some(run),
+        let run = EventReader::open(folder).ok()?.map_while(Result::ok).find_map(|stamped| match stamped.fact {
+            Event::RunStarted(run) => Some(run),
             _ => None,
         })?;
         let plan = plan::read(&run.plan_path, &run.plan_text).ok()?.plan;

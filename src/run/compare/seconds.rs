@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::CompareError;
-use crate::analyze::compare::model::{FigureName, RunSeries};
+use crate::analyze::compare::runs::{MetricName, RunSeries};
 use crate::ids::BrokerId;
 use crate::model::Unit;
-use crate::record::broker::{BrokerSecond, Usage};
-use crate::record::fact::{Fact, GroupSecond, Stamped};
+use crate::record::broker_second::{BrokerSecond, Usage};
+use crate::record::event::{Event, GroupSecond, TimedEvent};
+use crate::record::event_reader::EventReader;
 use crate::record::histogram::LatencyHistogram;
-use crate::record::read::FactReader;
 use crate::report::replay::ReplayError;
 
 /// The series of a stored run.
@@ -23,7 +23,7 @@ use crate::report::replay::ReplayError;
 pub(super) fn of_folder(folder: &Path) -> Result<Vec<RunSeries>, CompareError> {
     let no_facts = |source| ReplayError::NoFacts { folder: folder.to_owned(), source };
     let mut seconds = BaselineSeconds::default();
-    for stamped in FactReader::open(folder).map_err(no_facts)? {
+    for stamped in EventReader::open(folder).map_err(no_facts)? {
         seconds.fold(&stamped.map_err(no_facts)?);
     }
     Ok(seconds.series())
@@ -43,11 +43,11 @@ struct BaselineSeconds {
 }
 
 impl BaselineSeconds {
-    fn fold(&mut self, stamped: &Stamped) {
+    fn fold(&mut self, stamped: &TimedEvent) {
         match &stamped.fact {
-            Fact::RunStarted(run) => self.length = run.phases_us[1] / 1_000_000,
-            Fact::Second(second) if self.is_in(second.second) => self.group(second),
-            Fact::Broker(sample) => self.broker(sample),
+            Event::RunStarted(run) => self.length = run.phases_us[1] / 1_000_000,
+            Event::Second(second) if self.is_in(second.second) => self.group(second),
+            Event::Broker(sample) => self.broker(sample),
             _ => {}
         }
     }
@@ -96,7 +96,7 @@ impl BaselineSeconds {
     /// A series with a value for each second; `None` if any is missing.
     fn of_each(&self, metric: &str, unit: Unit, value: impl Fn(&i64) -> Option<f64>) -> Option<RunSeries> {
         let seconds: Option<Vec<f64>> = (0..self.length).map(|second| value(&second)).collect();
-        let name = FigureName { metric: metric.to_owned(), group: None, window: "baseline".to_owned() };
+        let name = MetricName { metric: metric.to_owned(), group: None, window: "baseline".to_owned() };
         seconds.filter(|seconds| !seconds.is_empty()).map(|seconds| RunSeries { name, unit, seconds })
     }
 }

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use super::CompareError;
 use super::manifest::{Manifest, RUNS};
 use crate::analyze::findings::Verdict;
-use crate::record::fact::StepOutcome;
+use crate::record::event::StepOutcome;
 use crate::record::files::RUN;
 
 /// The subdirectory of a comparison that keeps the results of runs that were repeated.

@@ -7,7 +7,7 @@ use super::{ClusterSource, Run};
 use crate::audit::Ledger;
 use crate::clock::Moment;
 use crate::cluster::runtime::Deployment;
-use crate::cluster::{self, Relay};
+use crate::cluster::{self, LinkProxy};
 use crate::engine::EngineContext;
 use crate::engine::generator::Generator;
 use crate::engine::workload::Workload;
@@ -15,8 +15,8 @@ use crate::fault::{Guards, StepRunner};
 use crate::member::control::Control;
 use crate::model::WatchSpec;
 use crate::probe::BrokerProbe;
-use crate::record::fact::Fact;
-use crate::record::sink::FactSink;
+use crate::record::channel::EventSink;
+use crate::record::event::Event;
 use crate::run::load::Load;
 use crate::run::phases::PhaseMachine;
 use crate::run::steps::StepRecorder;
@@ -31,7 +31,7 @@ impl Run<'_> {
         load_start: Moment,
         phases: PhaseMachine,
         ledger: &Arc<Ledger>,
-        facts: FactSink,
+        facts: EventSink,
     ) -> Result<(), RunError> {
         let plan = &self.options.plan;
         let security = cluster.access().clients;
@@ -52,7 +52,7 @@ impl Run<'_> {
         let step_facts = Arc::new(StepRecorder::new(facts.clone(), Some(prober.nudge())));
         let steps_at = phases.steps_at();
         // A lent cluster's proxy has counts from earlier runs.
-        let refused_before = cluster.relay().map_or(0, Relay::refused);
+        let refused_before = cluster.relay().map_or(0, LinkProxy::refused);
         let runner = StepRunner::on(cluster, self.clock.clone(), plan.seed, Arc::clone(&guards), Arc::clone(&step_facts) as _);
         let mut members = Control { prefix: plan.prefix(), ..Control::default() };
         self.workloads.iter().for_each(|workload| workload.register(&mut members));
@@ -78,9 +78,9 @@ impl Run<'_> {
         let _ = polling.await;
         prober.finish().await;
         step_facts.cancel_open(self.clock.now());
-        let connections = cluster.relay().map_or(0, Relay::refused).saturating_sub(refused_before);
+        let connections = cluster.relay().map_or(0, LinkProxy::refused).saturating_sub(refused_before);
         if connections > 0 {
-            facts.emit(self.clock.now(), Fact::RelayRefused { connections });
+            facts.emit(self.clock.now(), Event::RelayRefused { connections });
         }
         // After a stop, a lent cluster is not used for another run.
         let stays = cluster.outlives_run() || (matches!(self.source, ClusterSource::Lent(_)) && self.stop.cause().is_none());

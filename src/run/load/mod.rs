@@ -18,7 +18,7 @@ use crate::clock::{Clock, Moment};
 use crate::engine::workload::{Awaited, Workload};
 use crate::engine::{EngineContext, EngineError, GroupHandle};
 use crate::ids::{BrokerId, HostPort};
-use crate::record::fact::{Fact, Phase};
+use crate::record::event::{Event, Phase};
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
 
@@ -125,7 +125,7 @@ impl Load<'_> {
     /// Emits the start of a phase and shows it on the screen.
     fn announce_phase(&self, phase: Phase) {
         let now = self.context.clock.now();
-        self.context.facts.emit(now, Fact::PhaseStarted { phase });
+        self.context.facts.emit(now, Event::PhaseStarted { phase });
         tracing::debug!(?phase, "phase started");
         let length = match phase {
             Phase::Drain => Some(DRAIN_MAX + self.phases.longer_drain),

@@ -6,8 +6,8 @@ use super::*;
 use crate::engine::fixtures;
 use crate::engine::workload::Starting;
 use crate::model;
-use crate::record::fact::RunStarted;
-use crate::record::sink::{self, FactSource};
+use crate::record::channel::{self, EventSource};
+use crate::record::event::RunStarted;
 use crate::run::stop::StopCause;
 use crate::ui::Style;
 
@@ -87,7 +87,7 @@ async fn outcome(steps_s: Option<u64>, outstanding_s: u64, stop_after_s: Option<
     let load_start = clock.now();
     let plan = model::Phases { warmup: Duration::from_secs(2), steady: Duration::from_secs(3), recovery: Duration::from_secs(4) };
     let phases = PhaseMachine::start(plan, steps_s.is_some(), load_start);
-    let (facts, mut source) = sink::channel(load_start, 0, 64);
+    let (facts, mut source) = channel::channel(load_start, 0, 64);
     let calls = Calls::default();
     let outstanding = Duration::from_secs(outstanding_s);
     let fails_after = fails_after_s.map(Duration::from_secs);
@@ -107,11 +107,11 @@ async fn outcome(steps_s: Option<u64>, outstanding_s: u64, stop_after_s: Option<
     (outcome, calls, phases_of(&mut source))
 }
 
-fn phases_of(source: &mut FactSource) -> Vec<(u64, Phase)> {
+fn phases_of(source: &mut EventSource) -> Vec<(u64, Phase)> {
     let events = std::iter::from_fn(|| source.try_next());
     events
         .filter_map(|stamped| match stamped.fact {
-            Fact::PhaseStarted { phase } => Some(((stamped.time_us as f64 / 1e6).round() as u64, phase)),
+            Event::PhaseStarted { phase } => Some(((stamped.time_us as f64 / 1e6).round() as u64, phase)),
             _ => None,
         })
         .collect()

@@ -5,9 +5,9 @@ use std::net::TcpStream;
 
 use super::*;
 use crate::clock::{Clock, Moment};
+use crate::record::channel;
 use crate::record::folder::RunFolder;
 use crate::record::sample::Sample;
-use crate::record::sink;
 use crate::run::intake::Intake;
 use crate::run::stop::Stop;
 use crate::ui::{Screen, Style};
@@ -199,7 +199,7 @@ async fn the_event_reader_sets_the_page() {
     let endpoint = endpoint(LIMITS);
     let keep = tempfile::tempdir().unwrap();
     let folder = RunFolder::exactly(&keep.path().join("out")).unwrap();
-    let (facts, source) = sink::channel(Moment(0), 0, sink::CAPACITY);
+    let (facts, source) = channel::channel(Moment(0), 0, channel::CAPACITY);
     let screen = Screen::new(Style::Quiet, false, Clock::real());
     let plan = crate::plan::read("p.toml", "name = 'p'\nproducers = []").unwrap().plan;
     let supervisor = crate::run::supervisor::Supervisor::new(&plan, Clock::real());

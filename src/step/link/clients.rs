@@ -2,7 +2,7 @@
 //!
 //! That is impossible if the broker is down or the connections are half-open. Then the proxy's own state confirms the step.
 
-use crate::cluster::{LOOKER, Relay};
+use crate::cluster::{LinkProxy, PROBE_CLIENT_SUFFIX};
 use crate::fault::PROBE_CLIENT_ID;
 use crate::kafka::admin::RpcError;
 use crate::step::{node, prelude::*};
@@ -156,7 +156,7 @@ async fn perform(step: Attempt, (to, group, fault): (Vec<BrokerId>, Option<Strin
     if relay.is_so(&to, group, fault) {
         return Err(Outcome::NoOp(format!("the links between these clients and broker {} are already in this state", text::nodes(&to))));
     }
-    let undo = Undo::new(&Heal::ClientLinks, |cluster, _| async { cluster.relay().into_iter().for_each(Relay::heal) }.map(Ok).boxed());
+    let undo = Undo::new(&Heal::ClientLinks, |cluster, _| async { cluster.relay().into_iter().for_each(LinkProxy::heal) }.map(Ok).boxed());
     step.request();
     relay.set(&to, group, fault);
     if relay.is_whole() {
@@ -197,7 +197,7 @@ impl Poller {
     async fn poll_through_proxy(&self, node: &Node, group: Option<&str>, fault: ClientFault) -> PollResult<String> {
         let id = node.id;
         // The proxy must outlive the request.
-        let (listener, security, _proxy) = match Relay::route_to(&*self.cluster, node, group, &self.clock) {
+        let (listener, security, _proxy) = match LinkProxy::route_to(&*self.cluster, node, group, &self.clock) {
             Ok(route) => route,
             Err(error) => return PollResult::Never(format!("node {id} has no client proxy: {error}")),
         };
@@ -210,7 +210,7 @@ impl Poller {
             ClientFault::Slow(pace) => RESPONSE_TIMEOUT + (pace.delay + pace.jitter) * 2,
             _ => RESPONSE_TIMEOUT,
         };
-        let client_id = group.map_or_else(|| PROBE_CLIENT_ID.to_owned(), |group| format!("{group}-{LOOKER}"));
+        let client_id = group.map_or_else(|| PROBE_CLIENT_ID.to_owned(), |group| format!("{group}-{PROBE_CLIENT_SUFFIX}"));
         let client =
             Admin::new(vec![], security.named(&client_id), self.clock.clone()).with_call_timeout(within).with_patience(Duration::ZERO);
         let sent_at = self.clock.now();

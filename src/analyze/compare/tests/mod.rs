@@ -3,8 +3,8 @@
 pub(super) mod noise;
 mod rules;
 
-use super::findings::Judgement;
-use super::model::CellRuns;
+use super::results::Judgement;
+use super::runs::VariantRuns;
 use super::*;
 use crate::model::Unit;
 use noise::{Noise, Order, SimulatedMetric, variants};

@@ -3,7 +3,7 @@
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
-use crate::analyze::compare::model::{CellRuns, FigureName, RunFigure, RunFigures};
+use crate::analyze::compare::runs::{MetricName, RunMetric, RunMetrics, VariantRuns};
 use crate::model::Unit;
 
 /// How a metric varies from run to run.
@@ -79,7 +79,7 @@ impl Random {
 }
 
 /// Two variants with `runs` runs each. `rho` is the lag-1 correlation of normally distributed metrics; their variance is unchanged.
-pub(super) fn variants(metrics: &[SimulatedMetric], runs: usize, order: Order, rho: f64, seed: u64) -> Vec<CellRuns> {
+pub(super) fn variants(metrics: &[SimulatedMetric], runs: usize, order: Order, rho: f64, seed: u64) -> Vec<VariantRuns> {
     let mut random = Random::new(seed);
     let mut sequence: Vec<usize> = match order {
         Order::Rounds => (0..runs).flat_map(|_| if random.uniform() < 0.5 { [0, 1] } else { [1, 0] }).collect(),
@@ -97,22 +97,22 @@ pub(super) fn variants(metrics: &[SimulatedMetric], runs: usize, order: Order, r
                 noise => random.value(noise),
             };
             let effect = if variant == 0 { 0.0 } else { simulated.effect };
-            values.push(RunFigure {
+            values.push(RunMetric {
                 is_main: simulated.is_main,
-                ..RunFigure::sample(simulated.metric, simulated.unit, Some(value + effect))
+                ..RunMetric::sample(simulated.metric, simulated.unit, Some(value + effect))
             });
         }
-        variants[variant].push(RunFigures::sample(u32::try_from(at).unwrap() + 1, values));
+        variants[variant].push(RunMetrics::sample(u32::try_from(at).unwrap() + 1, values));
     }
     let [first, second] = variants;
     vec![variant("age 5s", first), variant("age 600s", second)]
 }
 
-pub(super) fn variant(name: &str, runs: Vec<RunFigures>) -> CellRuns {
+pub(super) fn variant(name: &str, runs: Vec<RunMetrics>) -> VariantRuns {
     let settings = vec![("metadata.max.age.ms".to_owned(), name.to_owned())];
-    CellRuns { name: name.to_owned(), settings, is_control: false, runs }
+    VariantRuns { name: name.to_owned(), settings, is_control: false, runs }
 }
 
-pub(in crate::analyze::compare) fn name(metric: &str) -> FigureName {
-    FigureName { metric: metric.to_owned(), group: None, window: "run".to_owned() }
+pub(in crate::analyze::compare) fn name(metric: &str) -> MetricName {
+    MetricName { metric: metric.to_owned(), group: None, window: "run".to_owned() }
 }

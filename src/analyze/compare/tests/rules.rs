@@ -2,27 +2,27 @@
 
 use super::noise::{name, variant, variants};
 use super::*;
-use crate::analyze::compare::findings::Drift;
-use crate::analyze::compare::model::{RunFigure, RunFigures, RunSeries};
+use crate::analyze::compare::results::Drift;
+use crate::analyze::compare::runs::{RunMetric, RunMetrics, RunSeries};
 use crate::analyze::findings::Verdict;
 
 /// Runs whose only metric has these values, at every other position from `first` on.
-fn runs(first: u32, values: &[f64]) -> Vec<RunFigures> {
+fn runs(first: u32, values: &[f64]) -> Vec<RunMetrics> {
     let orders = (0..).map(|at| first + 2 * at);
-    orders.zip(values).map(|(order, value)| RunFigures::sample(order, vec![run_metric("outage.max", Some(*value))])).collect()
+    orders.zip(values).map(|(order, value)| RunMetrics::sample(order, vec![run_metric("outage.max", Some(*value))])).collect()
 }
 
 /// Runs with these values, at position `position` in each round of `cells` variants.
-fn at_positions(position: u32, variants: u32, values: &[f64]) -> Vec<RunFigures> {
+fn at_positions(position: u32, variants: u32, values: &[f64]) -> Vec<RunMetrics> {
     let orders = (0..).map(|round| 1 + position + variants * round);
-    orders.zip(values).map(|(order, value)| RunFigures::sample(order, vec![run_metric("outage.max", Some(*value))])).collect()
+    orders.zip(values).map(|(order, value)| RunMetrics::sample(order, vec![run_metric("outage.max", Some(*value))])).collect()
 }
 
-fn run_metric(metric: &str, value: Option<f64>) -> RunFigure {
-    RunFigure::sample(metric, Unit::Ms, value)
+fn run_metric(metric: &str, value: Option<f64>) -> RunMetric {
+    RunMetric::sample(metric, Unit::Ms, value)
 }
 
-fn pair(first: &[f64], second: &[f64]) -> Vec<CellRuns> {
+fn pair(first: &[f64], second: &[f64]) -> Vec<VariantRuns> {
     vec![variant("5s", runs(1, first)), variant("600s", runs(2, second))]
 }
 
@@ -217,7 +217,7 @@ fn an_outlying_control_run_shows_drift() {
     let mut variants = pair(&[10.0, 11.0, 10.5, 10.2, 10.8, 10.1], &[10.3, 11.0, 10.4, 10.2, 10.7, 10.1]);
     let mut controls = variant("5s", runs(0, &[10.4]));
     controls.is_control = true;
-    controls.runs.push(RunFigures::sample(13, vec![run_metric("outage.max", Some(25.0))]));
+    controls.runs.push(RunMetrics::sample(13, vec![run_metric("outage.max", Some(25.0))]));
     variants.push(controls);
     let found = compare(&variants, Options::default());
     assert_eq!((found.cells.len(), found.figures[0].cells[0].runs), (2, 6), "a control is in no cell");
@@ -248,8 +248,8 @@ fn a_trend_in_one_variant_shows_drift_of_that_variant() {
     assert_eq!(found.figures[0].drift, std::slice::from_ref(&drift.seen));
     assert!(found.figures[0].cells[1].trend.is_some_and(|by| (60.0..90.0).contains(&by)), "{:?}", found.figures[0].cells[1]);
     assert!(found.warnings[0].starts_with("outage.max drifted in 600s: it rose by "), "{:?}", found.warnings);
-    assert_eq!(words::drift_tags(&found.figures[0], &["5s", "600s"]), "trend-of-cell");
-    assert_eq!(words::drift_tags(&found.figures[0], &["5s"]), "");
+    assert_eq!(text::drift_tags(&found.figures[0], &["5s", "600s"]), "trend-of-cell");
+    assert_eq!(text::drift_tags(&found.figures[0], &["5s"]), "");
 }
 
 #[test]
@@ -274,7 +274,7 @@ fn latencies_of_a_variant_are_the_median_over_its_runs() {
     let mut variants = pair(&[1.0; 3], &[1.0; 3]);
     for (at, run) in variants[0].runs.iter_mut().enumerate() {
         let points = vec![(50.0, float(at)), (99.0, 10.0 * float(at))];
-        run.latencies.push(model::LatencyPoints { name: name("latency"), points });
+        run.latencies.push(runs::LatencyPoints { name: name("latency"), points });
     }
     let found = compare(&variants, Options::default());
     assert_eq!(found.cells[0].latencies[0].points, [[50.0, 1.0, 0.0, 2.0], [99.0, 10.0, 0.0, 20.0]]);
@@ -290,15 +290,15 @@ fn the_same_runs_give_the_same_findings() {
 #[test]
 fn main_metrics_come_first_and_are_identified_by_name() {
     let figures = |order| {
-        RunFigures::sample(
+        RunMetrics::sample(
             order,
-            vec![RunFigure { is_main: false, ..run_metric("latency.max", Some(1.0)) }, run_metric("outage.max", Some(2.0))],
+            vec![RunMetric { is_main: false, ..run_metric("latency.max", Some(1.0)) }, run_metric("outage.max", Some(2.0))],
         )
     };
     let found = compare(&[variant("5s", vec![figures(1)])], Options::default());
     assert_eq!(found.figures.iter().map(|figure| figure.name.metric.as_str()).collect::<Vec<_>>(), ["outage.max", "latency.max"]);
     let named = |metric: &str, window: &str, group: Option<&str>| {
-        model::FigureName { metric: metric.to_owned(), group: group.map(str::to_owned), window: window.to_owned() }.is_main()
+        runs::MetricName { metric: metric.to_owned(), group: group.map(str::to_owned), window: window.to_owned() }.is_main()
     };
     assert!(named("outage.max", "steps", None) && !named("outage.max", "step 1", None) && !named("outage.max", "steps", Some("steady")));
 }

@@ -17,8 +17,8 @@ fn folded(stream: &Sample) -> Folded {
     let mut folded = Folded { clients: ClientHistory::default(), log: MetadataLog::default(), index: Index::default() };
     for stamped in &stream.facts {
         match &stamped.fact {
-            Fact::ControllerImage(image) => folded.log.image(stamped.time_us, image, &mut folded.index),
-            Fact::ControllerRecord(record) => folded.log.record(stamped.time_us, record, &mut folded.index),
+            Event::ControllerImage(image) => folded.log.image(stamped.time_us, image, &mut folded.index),
+            Event::ControllerRecord(record) => folded.log.record(stamped.time_us, record, &mut folded.index),
             _ => folded.clients.fold(stamped, &mut folded.index),
         }
     }

@@ -7,21 +7,21 @@ use crate::analyze::layers::health::Health;
 use crate::analyze::layers::index::Index;
 use crate::analyze::layers::order::TimeBounds;
 use crate::ids::BrokerId;
-use crate::record::layer::BrokerShows;
+use crate::record::layer_events::BrokerReport;
 
 impl MetadataLog {
     pub(in crate::analyze::layers) fn infer(
         &mut self,
         node: BrokerId,
         time_us: i64,
-        shows: &BrokerShows,
+        shows: &BrokerReport,
         health: &Health,
         index: &mut Index,
     ) {
         let written = TimeBounds { not_before_us: None, time_us };
         self.last_offset += 1;
         match shows {
-            BrokerShows::Brokers { brokers } => {
+            BrokerReport::Brokers { brokers } => {
                 let is_silent = |id| !health.silences(id, &(time_us..time_us + 1)).is_empty();
                 for id in brokers.iter().filter(|id| **id == node || !is_silent(**id)) {
                     self.brokers.insert(*id, (false, false));
@@ -33,7 +33,7 @@ impl MetadataLog {
                     }
                 }
             }
-            BrokerShows::Partition { topic, topic_id: Some(id), partition, leader, leader_epoch: Some(epoch), isr, .. } => {
+            BrokerReport::Partition { topic, topic_id: Some(id), partition, leader, leader_epoch: Some(epoch), isr, .. } => {
                 let (part, topic_id) = (index.part(topic, *partition), index.topic_ids.intern(id));
                 let state = LeaderAndIsr { topic_id, leader: *leader, epoch: *epoch, isr: index.set(isr), is_unclean: false };
                 // Responses have no partition epoch, so within a leader epoch only the leader's own responses are known to be in order.

@@ -1,8 +1,8 @@
 //! Replaying the metadata log.
 
 use super::*;
-use crate::record::fact::Fact;
-use crate::record::layer::ControllerChange;
+use crate::record::event::Event;
+use crate::record::layer_events::ControllerChange;
 use crate::record::sample::Sample;
 use crate::record::sample::layers::{PartitionSpec as Partition, fenced, registered, stopping, unfenced};
 
@@ -11,9 +11,9 @@ pub(crate) fn log(stream: &Sample) -> (MetadataLog, Index) {
     let mut index = Index::default();
     for stamped in &stream.facts {
         match &stamped.fact {
-            Fact::ControllerImage(image) => log.image(stamped.time_us, image, &mut index),
-            Fact::ControllerRecord(record) => log.record(stamped.time_us, record, &mut index),
-            Fact::ControllerTruncated { end_offset, .. } => log.truncated(*end_offset),
+            Event::ControllerImage(image) => log.image(stamped.time_us, image, &mut index),
+            Event::ControllerRecord(record) => log.record(stamped.time_us, record, &mut index),
+            Event::ControllerTruncated { end_offset, .. } => log.truncated(*end_offset),
             _ => {}
         }
     }
@@ -53,7 +53,7 @@ fn unapplied_records_are_counted_once_unless_truncated() {
     let stream = before.record(501, undecodable(), 9_000).record(501, undecodable(), 9_010).record(502, undecodable(), 9_020);
     let (seen, _) = log(&stream);
     assert_eq!((seen.unapplied(), seen.changes().len()), (3, 0), "the image is the first that is seen");
-    let cut = stream.at(9_100, Fact::ControllerTruncated { end_offset: 502, records: 1 });
+    let cut = stream.at(9_100, Event::ControllerTruncated { end_offset: 502, records: 1 });
     assert_eq!(log(&cut).0.unapplied(), 2);
 }
 
@@ -89,7 +89,7 @@ fn records_that_a_new_controller_overwrites_are_discarded() {
         .record(501, Partition(0, 1, 5, &[1, 3]).changed(), 5_000)
         .record(501, Partition(0, 1, 5, &[1, 3]).changed(), 5_001);
     for stamped in &mut stream.facts {
-        if let Fact::ControllerRecord(record) = &mut stamped.fact {
+        if let Event::ControllerRecord(record) = &mut stamped.fact {
             record.controller_epoch = LeaderEpoch(if stamped.time_us < 2_000_000 { 3 } else { 4 });
         }
     }
@@ -105,7 +105,7 @@ fn truncated_records_are_discarded_and_the_next_image_adds_no_change() {
         .image(&before, -1_000)
         .record(501, fenced(2), 1_000)
         .record(502, Partition(0, 3, 5, &[1, 3]).changed(), 1_001)
-        .at(3_000, Fact::ControllerTruncated { end_offset: 502, records: 1 })
+        .at(3_000, Event::ControllerTruncated { end_offset: 502, records: 1 })
         .image(&before, 3_001)
         .record(502, Partition(0, 1, 5, &[1, 3]).changed(), 3_100);
     let (log, _) = log(&stream);

@@ -9,7 +9,7 @@ use crate::analyze::outage::OutageInterval;
 use crate::ids::TopicName;
 use crate::record::apps::{app_of_reader, owner_of};
 use crate::record::course::Subject;
-use crate::record::layer::Layer;
+use crate::record::layer_events::Layer;
 
 /// A client can take this long to retry or to reach its next commit, so a shorter remainder of an outage keeps its reason.
 const IDLE_MIN_US: i64 = 2_500_000;

@@ -10,7 +10,7 @@ use crate::analyze::layers::index::PartitionKey;
 use crate::analyze::layers::log::LeaderAndIsr;
 use crate::analyze::settings::{MIN_ISR, REPLICA_LAG, REQUEST_TIMEOUT};
 use crate::ids::BrokerId;
-use crate::record::layer::Layer;
+use crate::record::layer_events::Layer;
 
 struct PartitionHealth<'a> {
     explainer: &'a OutageExplainer<'a>,

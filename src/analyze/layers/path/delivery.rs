@@ -9,7 +9,7 @@ use crate::analyze::layers::stuck;
 use crate::analyze::window::SECOND_US;
 use crate::ids::BrokerId;
 use crate::kafka::wire::error::ErrorCode;
-use crate::record::layer::Layer;
+use crate::record::layer_events::Layer;
 
 /// Clients retry and reconnect within this time: one second by default, plus jitter.
 pub(super) const BACKOFF_US: i64 = 1_300_000;

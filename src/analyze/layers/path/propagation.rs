@@ -12,7 +12,7 @@ use crate::analyze::layers::index::ProducerKey;
 use crate::analyze::layers::log::{ChangeKind, PartitionChange};
 use crate::analyze::window::SECOND_US;
 use crate::ids::BrokerId;
-use crate::record::layer::Layer;
+use crate::record::layer_events::Layer;
 
 /// A broker that fetches a committed metadata record later than this is stale.
 const STALE_AFTER_US: i64 = 2 * SECOND_US;

@@ -8,7 +8,7 @@ use crate::analyze::layers::order::TimeBounds;
 use crate::analyze::layers::stages::LayerStage;
 use crate::analyze::layers::step::LayerStep;
 use crate::ids::BrokerId;
-use crate::record::layer::Layer;
+use crate::record::layer_events::Layer;
 
 /// Adds the cache stages of a deleted topic after those of its record.
 #[allow(clippy::too_many_arguments, reason = "a topic, its record and the stages that it follows")]

@@ -1,10 +1,10 @@
 //! Scenarios in which one layer is stuck, or none.
 
 use super::{bottleneck, finding, outline};
-use crate::record::broker::{Led, LogEnd};
-use crate::record::fact::{Fact, StepOutcome};
+use crate::record::broker_second::{LedPartitions, LogEnd};
+use crate::record::event::{Event, StepOutcome};
 use crate::record::histogram::LatencyHistogram;
-use crate::record::layer::{BrokerShows, ControllerChange, Layer};
+use crate::record::layer_events::{BrokerReport, ControllerChange, Layer};
 use crate::record::sample::layers::{CompletedRequest, PartitionSpec, fenced, registered, succeeded, topic_id, unfenced};
 use crate::record::sample::scenarios::{MOVED, STEADY, cluster, propagated};
 use crate::record::sample::{Pair, Sample};
@@ -79,7 +79,7 @@ fn a_broker_that_fetched_but_did_not_apply_a_change_is_stuck_in_its_cache() {
 fn a_leader_that_rejects_requests_is_stuck_in_serving() {
     let stream = cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020);
     let mut stream = propagated(stream, &[1, 2, 3], 10_030);
-    stream.facts.retain(|stamped| !matches!(stamped.fact, Fact::Servable { .. }));
+    stream.facts.retain(|stamped| !matches!(stamped.fact, Event::Servable { .. }));
     let bottleneck = bottleneck(&stream.serves(3, MOVED, Some(56), 10_050).end(40_000), 1);
     let text = "leader 3 never served orders/0: it returns KAFKA_STORAGE_ERROR (56)";
     assert_eq!(outline(&bottleneck), (Layer::Servable, Some(3), None, true, text));
@@ -119,7 +119,7 @@ fn partition_growth_has_a_bottleneck_only_if_caches_refresh_late() {
 fn log_of_new_leader(stream: Sample, second: i64, end: i64, high_watermark: i64) -> Sample {
     stream.broker(3, second, |seen| {
         let partition = LogEnd::sample(0, Some(high_watermark), Some(end));
-        seen.led = Some(Led { leaders: 2, under_replicated: 0, probed: vec![partition] });
+        seen.led = Some(LedPartitions { leaders: 2, under_replicated: 0, probed: vec![partition] });
     })
 }
 
@@ -223,7 +223,7 @@ fn records_for_a_deleted_partition_wait_in_the_client() {
 fn a_running_broker_that_does_not_respond_is_named() {
     let stream = cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020);
     let stream =
-        propagated(stream, &[1, 3], 10_030).fetched(2, 503, 10_040).shows(2, BrokerShows::Nothing { why: "timed out".into() }, 11_000);
+        propagated(stream, &[1, 3], 10_030).fetched(2, 503, 10_040).shows(2, BrokerReport::Nothing { why: "timed out".into() }, 11_000);
     let text = "broker 2 did not respond to Metadata requests (timed out)";
     assert_eq!(outline(&bottleneck(&stream.end(40_000), 1)), (Layer::BrokerCache, Some(2), None, true, text));
 }

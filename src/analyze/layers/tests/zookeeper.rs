@@ -6,7 +6,7 @@ const PLAN: &str = "name = 'p'\nproducers = []\ncluster = { kafka = '3.9', metad
 
 fn with_zookeeper() -> Sample {
     let mut stream = cluster().started(|run| PLAN.clone_into(&mut run.plan_text));
-    stream.facts.retain(|stamped| !matches!(stamped.fact, Fact::NodeFetched { .. }));
+    stream.facts.retain(|stamped| !matches!(stamped.fact, Event::NodeFetched { .. }));
     stream
 }
 
@@ -59,7 +59,7 @@ fn a_failure_during_a_zookeeper_outage_waits_for_zookeeper() {
 
 #[test]
 fn a_partition_with_live_replicas_but_no_leader_waits_for_the_election() {
-    let leaderless = crate::record::layer::PartitionState { leader: None, ..MOVED.state() };
+    let leaderless = crate::record::layer_events::PartitionState { leader: None, ..MOVED.state() };
     let stream = with_zookeeper().step(1, "kill", "2", 10_000).silent(2, 10_050).record(501, fenced(2), 12_000);
     let stream = stream.record(502, ControllerChange::PartitionChanged(leaderless), 12_100);
     let bottleneck = bottleneck(&moved(stream, 503, 10_020, 30_000).end(40_000), 1);

@@ -1,9 +1,9 @@
 //! Tests that a lane is not drawn beyond the point up to which the run recorded it.
 
 use super::series;
-use crate::analyze::series::findings::{Lane, PartitionEvent, UntoldCaches};
-use crate::record::fact::{Fact, Totals};
-use crate::record::layer::ControllerChange;
+use crate::analyze::series::charts::{Lane, PartitionEvent, UnreportedCaches};
+use crate::record::event::{Event, Totals};
+use crate::record::layer_events::ControllerChange;
 use crate::record::sample::layers::{PartitionSpec, topic_id};
 use crate::record::sample::scenarios::{BEFORE, cluster};
 use crate::record::sample::{Pair, Sample};
@@ -70,7 +70,7 @@ fn producers_that_never_reported_their_caches_are_counted() {
     let pair = Pair("steady", 1, 0);
     let stream = Sample::new(&[("steady", 3), ("foreign", 2)]).counted(pair, (0, 3), "start", 2, 900);
     let unreported = series(&stream.learned(pair, BEFORE[0], 1, 2, 900).learned(Pair("steady", 2, 0), BEFORE[0], 1, 2, 900)).caches.untold;
-    let of = |group: &str, clients, counts, leaders| UntoldCaches { group: group.to_owned(), clients, counts, leaders };
+    let of = |group: &str, clients, counts, leaders| UnreportedCaches { group: group.to_owned(), clients, counts, leaders };
     assert_eq!(unreported, [of("steady", 3, 2, 1), of("foreign", 2, 2, 2)]);
 
     // Four producers share two clients, and only the first producer of each client reports.
@@ -106,7 +106,7 @@ fn updated_caches_get_half_of_the_limit_among_many_stale_ones() {
         }
     });
     let mut stream = stream;
-    for fact in stream.facts.iter_mut().filter(|stamped| matches!(stamped.fact, Fact::ProducerTotals { .. })) {
+    for fact in stream.facts.iter_mut().filter(|stamped| matches!(stamped.fact, Event::ProducerTotals { .. })) {
         fact.time_us = 5_000_000;
     }
     let caches = series(&stream.end(30_000)).caches;
@@ -120,7 +120,7 @@ fn updated_caches_get_half_of_the_limit_among_many_stale_ones() {
 /// A killed run is drawn up to its last event, not to its planned end.
 #[test]
 fn a_killed_run_ends_with_its_last_event() {
-    let stream = Sample::new(&[("steady", 1)]).load("steady", -2, 12).at(12_500, Fact::FactsLost { count: 1 });
+    let stream = Sample::new(&[("steady", 1)]).load("steady", -2, 12).at(12_500, Event::FactsLost { count: 1 });
     let found = series(&stream);
     assert_eq!((found.to_ms, found.phases.last().map(|phase| phase.to_ms)), (12_500, Some(12_500)));
 }

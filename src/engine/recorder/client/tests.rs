@@ -3,11 +3,11 @@ use crate::audit::Ledger;
 use crate::engine::fixtures::group;
 use crate::engine::recorder::supported::SupportedMetrics;
 use crate::ids::{LeaderEpoch, UpdateVersion};
-use crate::record::sink;
+use crate::record::channel;
 
 #[test]
 fn the_first_ack_after_a_leader_or_route_change_is_reported_once() {
-    let (facts, mut source) = sink::channel(Moment(0), 0, 64);
+    let (facts, mut source) = channel::channel(Moment(0), 0, 64);
     let group = Arc::new(GroupRecorder::new(&group(), facts, Arc::new(Ledger::new(0)), SupportedMetrics::ALL));
     let client = ClientRecorder::new(group, ProducerIndex(0), 1, Moment(0));
     let at = |ms: u64| Moment(ms * 1_000);
@@ -36,7 +36,7 @@ fn the_first_ack_after_a_leader_or_route_change_is_reported_once() {
     ack(70);
     let reported: Vec<_> = std::iter::from_fn(|| source.try_next())
         .filter_map(|stamped| match stamped.fact {
-            Fact::DeliveredAfterChange { node, due_us, .. } => Some((stamped.time_us / 1_000, node.map(|node| node.0), due_us / 1_000)),
+            Event::DeliveredAfterChange { node, due_us, .. } => Some((stamped.time_us / 1_000, node.map(|node| node.0), due_us / 1_000)),
             _ => None,
         })
         .collect();
@@ -46,7 +46,7 @@ fn the_first_ack_after_a_leader_or_route_change_is_reported_once() {
 
 #[test]
 fn a_sequence_number_beyond_the_audits_limit_is_counted_as_refused() {
-    let (facts, _source) = sink::channel(Moment(0), 0, 64);
+    let (facts, _source) = channel::channel(Moment(0), 0, 64);
     let ledger = Arc::new(Ledger::new(10));
     let client = ClientRecorder::new(Arc::new(GroupRecorder::native(&group(), facts, Arc::clone(&ledger))), ProducerIndex(0), 1, Moment(0));
     let tag = |number| RecordTag { mark: mark::pack(0, Moment(1)), number, sent_at: Moment(1) };

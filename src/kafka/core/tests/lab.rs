@@ -18,7 +18,7 @@ use crate::kafka::core::output::Action;
 use crate::kafka::event::{ClientEvent, Outcome, RecordTag};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::fake_broker::{Call, messages};
-use crate::kafka::wire::messages::{MetadataAnswer, PartitionAnswer, TopicAnswer};
+use crate::kafka::wire::producer_messages::{DecodedMetadata, DecodedPartition, DecodedTopic};
 
 pub(super) const START: Moment = Moment(86_400_000_000);
 
@@ -34,8 +34,8 @@ pub(super) fn config(pairs: &[(&str, &str)]) -> ProducerConfig {
     ProducerConfig::from_properties(&pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()).unwrap()
 }
 
-pub(super) fn partition(index: i32, leader: i32, epoch: i32) -> PartitionAnswer {
-    PartitionAnswer {
+pub(super) fn partition(index: i32, leader: i32, epoch: i32) -> DecodedPartition {
+    DecodedPartition {
         error: None,
         index: PartitionIndex(index),
         leader: (leader >= 0).then_some(BrokerId(leader)),
@@ -46,19 +46,19 @@ pub(super) fn partition(index: i32, leader: i32, epoch: i32) -> PartitionAnswer 
     }
 }
 
-pub(super) fn topic_metadata(name: &str, id: u128, partitions: Vec<PartitionAnswer>) -> TopicAnswer {
+pub(super) fn topic_metadata(name: &str, id: u128, partitions: Vec<DecodedPartition>) -> DecodedTopic {
     let id = (id > 0).then(|| TopicId(uuid::Uuid::from_u128(id)));
-    TopicAnswer { error: None, name: topic(name), id, internal: false, partitions }
+    DecodedTopic { error: None, name: topic(name), id, internal: false, partitions }
 }
 
-pub(super) fn topic_error(name: &str, code: i16) -> TopicAnswer {
-    TopicAnswer { error: ErrorCode::from_wire(code), ..topic_metadata(name, 0, Vec::new()) }
+pub(super) fn topic_error(name: &str, code: i16) -> DecodedTopic {
+    DecodedTopic { error: ErrorCode::from_wire(code), ..topic_metadata(name, 0, Vec::new()) }
 }
 
 /// A version 12 Metadata response from a cluster of brokers 1 to `brokers`.
-pub(super) fn cluster_metadata(brokers: i32, topics: Vec<TopicAnswer>) -> MetadataAnswer {
+pub(super) fn cluster_metadata(brokers: i32, topics: Vec<DecodedTopic>) -> DecodedMetadata {
     let brokers = (1..=brokers).map(|id| (BrokerId(id), HostPort::new("127.0.0.1", 9000 + u16::try_from(id).unwrap()))).collect();
-    MetadataAnswer { version: 12, brokers, topics, ..MetadataAnswer::default() }
+    DecodedMetadata { version: 12, brokers, topics, ..DecodedMetadata::default() }
 }
 
 /// A core whose network is controlled by the test.
@@ -77,7 +77,7 @@ pub(super) struct Lab {
     /// When the core wants to be called again.
     pub(super) next: Option<Moment>,
     /// The Metadata response that [`Lab::run`] gives.
-    pub(super) cluster: MetadataAnswer,
+    pub(super) cluster: DecodedMetadata,
     /// Whether the brokers support InitProducerId.
     pub(super) has_producer_ids: bool,
 }
@@ -308,11 +308,11 @@ pub(super) fn api_versions_frame(written: &SentRequest, has_producer_ids: bool) 
     response(written, &messages::api_versions(&ranges))
 }
 
-pub(super) fn metadata_frame(written: &SentRequest, cluster: &MetadataAnswer) -> Bytes {
+pub(super) fn metadata_frame(written: &SentRequest, cluster: &DecodedMetadata) -> Bytes {
     let request: MetadataRequest = written.call.request();
     let requested: Vec<String> = request.topics.unwrap().into_iter().map(|topic| topic.name.unwrap().0.as_str().to_owned()).collect();
     let brokers = cluster.brokers.iter().map(|(id, address)| messages::broker(id.0, &address.host, address.port));
-    let partition = |partition: &PartitionAnswer| {
+    let partition = |partition: &DecodedPartition| {
         messages::partition(partition.index.0, partition.leader.map_or(-1, |id| id.0), partition.epoch.map_or(-1, |epoch| epoch.0), &[])
             .with_error_code(partition.error.map_or(0, |code| code.0))
     };

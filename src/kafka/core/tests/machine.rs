@@ -11,7 +11,7 @@ use crate::clock::Moment;
 use crate::ids::HostPort;
 use crate::kafka::core::metadata::{Accepted, MetadataMachine, UpdateRequest};
 use crate::kafka::event::UpdateReason;
-use crate::kafka::wire::messages::{MetadataAnswer, TopicAnswer};
+use crate::kafka::wire::producer_messages::{DecodedMetadata, DecodedTopic};
 
 pub(super) struct MetadataLab {
     pub(super) machine: MetadataMachine,
@@ -33,19 +33,19 @@ impl MetadataLab {
         lab
     }
 
-    pub(super) fn accept(&mut self, request: &UpdateRequest, response: MetadataAnswer) -> Accepted {
+    pub(super) fn accept(&mut self, request: &UpdateRequest, response: DecodedMetadata) -> Accepted {
         self.machine.accept(request, response, self.now, true, &mut self.random)
     }
 
     /// Takes the next request and responds with these topics.
-    pub(super) fn exchange(&mut self, topics: Vec<TopicAnswer>) -> UpdateRequest {
+    pub(super) fn exchange(&mut self, topics: Vec<DecodedTopic>) -> UpdateRequest {
         let request = self.machine.next_request(self.now);
         self.accept(&request, cluster_metadata(2, topics));
         request
     }
 
     /// Performs a full update with these topics.
-    pub(super) fn full_update(&mut self, topics: Vec<TopicAnswer>) {
+    pub(super) fn full_update(&mut self, topics: Vec<DecodedTopic>) {
         self.machine.request_update(UpdateReason::Disconnect);
         self.exchange(topics);
     }
@@ -64,7 +64,7 @@ impl MetadataLab {
 }
 
 /// The topic `orders` with this number of partitions, all led by broker 1.
-pub(super) fn orders(id: u128, partitions: i32, epoch: i32) -> TopicAnswer {
+pub(super) fn orders(id: u128, partitions: i32, epoch: i32) -> DecodedTopic {
     topic_metadata("orders", id, (0..partitions).map(|index| partition(index, 1, epoch)).collect())
 }
 

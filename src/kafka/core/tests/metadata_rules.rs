@@ -6,7 +6,7 @@ use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex};
 use crate::kafka::core::metadata::Accepted;
 use crate::kafka::event::UpdateReason;
 use crate::kafka::wire::error::ErrorCode;
-use crate::kafka::wire::messages::{MetadataAnswer, TopicAnswer};
+use crate::kafka::wire::producer_messages::{DecodedMetadata, DecodedTopic};
 
 struct Cache(MetadataLab);
 
@@ -17,7 +17,7 @@ impl Cache {
         Self(lab)
     }
 
-    fn update(&mut self, response: MetadataAnswer) -> Vec<UpdateReason> {
+    fn update(&mut self, response: DecodedMetadata) -> Vec<UpdateReason> {
         self.0.machine.request_update(UpdateReason::Disconnect);
         let request = self.0.machine.next_request(self.0.now);
         match self.0.accept(&request, response) {
@@ -26,7 +26,7 @@ impl Cache {
         }
     }
 
-    fn update_partial(&mut self, response: MetadataAnswer) {
+    fn update_partial(&mut self, response: DecodedMetadata) {
         let request = self.0.machine.next_request(self.0.now);
         assert!(!request.full);
         self.0.accept(&request, response);
@@ -38,7 +38,7 @@ impl Cache {
     }
 }
 
-fn orders(id: u128, leader: i32, epoch: i32) -> TopicAnswer {
+fn orders(id: u128, leader: i32, epoch: i32) -> DecodedTopic {
     topic_metadata("orders", id, vec![partition(0, leader, epoch)])
 }
 
@@ -63,7 +63,7 @@ fn the_epoch_rule() {
 fn epochs_of_old_versions_are_not_trusted() {
     let mut cache = Cache::new();
     cache.update(cluster_metadata(2, vec![orders(0, 1, 5)]));
-    cache.update(MetadataAnswer { version: 8, ..cluster_metadata(2, vec![orders(0, 2, 3)]) });
+    cache.update(DecodedMetadata { version: 8, ..cluster_metadata(2, vec![orders(0, 2, 3)]) });
     assert_eq!(cache.leader(0), Some((2, None)));
     cache.update(cluster_metadata(2, vec![orders(0, 1, 1)]));
     assert_eq!(cache.leader(0), Some((1, Some(1))), "what had been seen is forgotten");

@@ -7,7 +7,7 @@ use super::machine::{MetadataLab, orders};
 use crate::ids::UpdateVersion;
 use crate::kafka::core::metadata::Accepted;
 use crate::kafka::event::UpdateReason;
-use crate::kafka::wire::messages::MetadataAnswer;
+use crate::kafka::wire::producer_messages::DecodedMetadata;
 
 #[test]
 fn a_new_client_has_version_one_and_at_once_requests_only_brokers() {
@@ -121,7 +121,7 @@ fn rebootstrap_required_is_neither_an_update_nor_a_failure() {
     let request = lab.machine.next_request(lab.now);
     // One attempt has failed before: a second would double the wait.
     lab.machine.failed_update(lab.now);
-    let response = MetadataAnswer { error: crate::kafka::wire::error::ErrorCode::from_wire(129), ..cluster_metadata(2, Vec::new()) };
+    let response = DecodedMetadata { error: crate::kafka::wire::error::ErrorCode::from_wire(129), ..cluster_metadata(2, Vec::new()) };
     let before = lab.machine.update_version();
     assert!(matches!(lab.accept(&request, response), Accepted::RebootstrapRequired));
     assert_eq!(lab.machine.update_version(), before);

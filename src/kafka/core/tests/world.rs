@@ -21,7 +21,7 @@ use crate::kafka::core::memory::MemoryTicket;
 use crate::kafka::core::output::{Action, Output, Publication};
 use crate::kafka::event::{Outcome, RecordTag};
 use crate::kafka::metadata::Snapshot;
-use crate::kafka::wire::messages::MetadataAnswer;
+use crate::kafka::wire::producer_messages::DecodedMetadata;
 
 pub(super) const BROKERS: i32 = 3;
 const ENDPOINTS: [(i32, &str, i32); 3] = [(1, "127.0.0.1", 9001), (2, "127.0.0.1", 9002), (3, "127.0.0.1", 9003)];
@@ -38,7 +38,7 @@ pub(super) struct World {
     /// Responses that arrive after their connection has closed.
     late: Vec<(BrokerId, ConnectionId, Bytes)>,
     /// All versions of the cluster's metadata; the last is current.
-    history: Vec<MetadataAnswer>,
+    history: Vec<DecodedMetadata>,
     in_flight_max: usize,
     acks_none: bool,
     in_order: bool,
@@ -144,13 +144,13 @@ impl World {
         self.core.accumulator.memory.give_back(std::mem::take(&mut self.held_bytes));
     }
 
-    pub(super) fn change(&mut self, change: impl FnOnce(&mut MetadataAnswer)) {
+    pub(super) fn change(&mut self, change: impl FnOnce(&mut DecodedMetadata)) {
         let mut cluster = self.cluster();
         change(&mut cluster);
         self.history.push(cluster);
     }
 
-    pub(super) fn cluster(&self) -> MetadataAnswer {
+    pub(super) fn cluster(&self) -> DecodedMetadata {
         self.history.last().unwrap().clone()
     }
 
@@ -226,8 +226,8 @@ impl World {
     fn frame(&self, written: &SentRequest, reply: Reply) -> Bytes {
         let cluster = match reply {
             Reply::Stale(steps) => self.history[self.history.len() - 1 - steps % self.history.len()].clone(),
-            Reply::NoBrokers => MetadataAnswer { brokers: Vec::new(), ..self.cluster() },
-            Reply::Code(code) => MetadataAnswer { topics: TOPICS.map(|name| topic_error(name, code)).into(), ..self.cluster() },
+            Reply::NoBrokers => DecodedMetadata { brokers: Vec::new(), ..self.cluster() },
+            Reply::Code(code) => DecodedMetadata { topics: TOPICS.map(|name| topic_error(name, code)).into(), ..self.cluster() },
             _ => self.cluster(),
         };
         let code = if let Reply::Code(code) = reply { code } else { 0 };

@@ -14,7 +14,7 @@ use super::scram::{Hash, SaltedCache, Scram, ScramError, nonce};
 use super::secret::Secret;
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::{WireError, correlation_id_of, decode_response, encode_request};
-use crate::kafka::wire::messages::{API_VERSIONS_VERSION_MAX, ApiVersionsAnswer, decode_api_versions, encode_api_versions};
+use crate::kafka::wire::producer_messages::{API_VERSIONS_VERSION_MAX, DecodedApiVersions, decode_api_versions, encode_api_versions};
 
 /// The only version that wraps tokens in Kafka requests. Supported since Kafka 1.0.
 const HANDSHAKE_VERSION: i16 = 1;
@@ -169,13 +169,13 @@ impl<'a> Login<'a> {
 
     fn on_api_versions(&mut self, frame: Bytes, requested: i16) -> Result<LoginStep, HandshakeError> {
         match decode_api_versions(frame, requested)? {
-            ApiVersionsAnswer::AskAgain(lower) => {
+            DecodedApiVersions::AskAgain(lower) => {
                 self.stage = LoginStage::Versions { requested: lower };
                 self.correlation_id += 1;
                 Ok(LoginStep::Send(encode_api_versions(self.correlation_id, &self.client_id, lower)?))
             }
-            ApiVersionsAnswer::Refused(code) => Err(HandshakeError::SaslRefused(code)),
-            ApiVersionsAnswer::Versions { versions, .. } => {
+            DecodedApiVersions::Refused(code) => Err(HandshakeError::SaslRefused(code)),
+            DecodedApiVersions::Versions { versions, .. } => {
                 let known = versions.highest_common::<SaslHandshakeRequest>();
                 let authenticate = versions.highest_common::<SaslAuthenticateRequest>();
                 let (Some(HANDSHAKE_VERSION..), Some(version)) = (known, authenticate) else {

@@ -6,7 +6,7 @@ use crate::ids::BrokerId;
 use crate::kafka::admin::QuorumView;
 use crate::probe::trace::diagnosis::{Cause, Finding};
 use crate::probe::trace::membership::{FETCH_AGE_MS_MAX, FetchState, TracedNode, fetched_ms_ago, has_majority, is_without_controller};
-use crate::probe::trace::observation::{Silence, Unheard, Voice};
+use crate::probe::trace::observation::{AddressResponses, FailureKind, ProbeFailure};
 use crate::probe::trace::text::{brokers, controllers};
 
 /// The number of controllers that must be given to conclude without a broker. A single one is probably a standby.
@@ -31,7 +31,7 @@ fn is_stale(quorum: &QuorumView, id: BrokerId) -> bool {
 
 /// The number of directly queried controllers that responded that they are not active.
 fn inactive_count(case: &Case<'_>) -> usize {
-    let is_inactive = |failure: &Unheard| matches!(failure.why, Silence::Refused(code) if is_without_controller(code));
+    let is_inactive = |failure: &ProbeFailure| matches!(failure.why, FailureKind::Refused(code) if is_without_controller(code));
     case.sighting.controllers.iter().filter(|(_, result)| result.as_ref().is_err_and(is_inactive)).count()
 }
 
@@ -61,7 +61,7 @@ fn reachability(case: &Case<'_>) -> Vec<Option<bool>> {
 
 /// Whether a broker responds and was sent DescribeQuorum.
 fn was_queried(node: &TracedNode<'_>) -> bool {
-    let is_skipped = |voice: &Voice| matches!(&voice.quorum, Err(failure) if failure.why == Silence::NotAsked);
+    let is_skipped = |voice: &AddressResponses| matches!(&voice.quorum, Err(failure) if failure.why == FailureKind::NotAsked);
     node.responds() && !node.voice.is_some_and(is_skipped)
 }
 
@@ -78,7 +78,7 @@ fn no_active_controller(case: &Case<'_>) -> Option<Finding> {
         .filter(|(_, result)| result.is_err())
         .filter_map(|(address, result)| {
             let failure = result.as_ref().err()?;
-            (!matches!(failure.why, Silence::Refused(_))).then(|| format!("{address} ({})", failure.summary()))
+            (!matches!(failure.why, FailureKind::Refused(_))).then(|| format!("{address} ({})", failure.summary()))
         })
         .collect();
     let they_are = if inactive_count == 1 { "it is" } else { "they are" };

@@ -12,7 +12,7 @@ mod zookeeper;
 use super::comparison::{hidden_topics, topic_error};
 use super::diagnosis::{Cause, Diagnosis, Finding, Outcome};
 use super::membership::{ClusterMembers, TracedNode};
-use super::observation::{Sighting, Silence};
+use super::observation::{FailureKind, Observation};
 use super::text::brokers;
 use super::zookeeper::Znodes;
 use crate::digits::counted;
@@ -21,7 +21,7 @@ use crate::kafka::admin::{ErrorCode, QuorumView};
 
 /// The input of the checks.
 struct Case<'a> {
-    sighting: &'a Sighting,
+    sighting: &'a Observation,
     members: ClusterMembers<'a>,
     quorum: Option<&'a QuorumView>,
     /// `None`: the cluster is taken to run in KRaft mode.
@@ -48,11 +48,11 @@ struct PartitionCounts {
 
 /// Diagnoses an observation.
 #[must_use]
-pub fn diagnose(sighting: &Sighting) -> Diagnosis {
+pub fn diagnose(sighting: &Observation) -> Diagnosis {
     diagnose_with(sighting, None)
 }
 
-pub(super) fn diagnose_with(sighting: &Sighting, znodes: Option<&Znodes>) -> Diagnosis {
+pub(super) fn diagnose_with(sighting: &Observation, znodes: Option<&Znodes>) -> Diagnosis {
     let case = Case { sighting, members: ClusterMembers::of(sighting), quorum: sighting.quorum(), znodes };
     let mut findings = reachability::findings(&case);
     findings.extend(znodes.map_or_else(|| controller::findings(&case), |znodes| zookeeper::findings(&case, znodes)));
@@ -95,10 +95,10 @@ fn how_to_check(case: &Case<'_>) -> String {
         |why| case.quorum.is_none() && sighting.voices.iter().any(|voice| voice.quorum.as_ref().is_err_and(|error| error.why == why));
     let is_topic_denied = hidden_topics(sighting) > 0 || topic_error(sighting) == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
     let advice = [
-        (quorum_is(Silence::Denied), "Grant this user the Describe ACL on the cluster."),
+        (quorum_is(FailureKind::Denied), "Grant this user the Describe ACL on the cluster."),
         (is_topic_denied, "Grant this user the Describe ACL on the topics."),
         (
-            case.znodes.is_none() && (quorum_is(Silence::Unsupported) || quorum_is(Silence::Closed)),
+            case.znodes.is_none() && (quorum_is(FailureKind::Unsupported) || quorum_is(FailureKind::Closed)),
             "The cluster does not serve DescribeQuorum, as with Redpanda and some gateways, so only brokers and partitions can be \
              checked. If it runs in ZooKeeper mode, add --zookeeper with the value of zookeeper.connect.",
         ),
@@ -190,7 +190,7 @@ fn skipped_checks(case: &Case<'_>, counts: &PartitionCounts) -> (Vec<String>, Ve
         optional.push(format!("whether brokers lag behind {} (it was read after they were queried)", case.store()));
     }
     if let Err(failure) = &sighting.eligible
-        && failure.why != Silence::NotAsked
+        && failure.why != FailureKind::NotAsked
     {
         optional.push(format!("eligible leader replicas ({failure})"));
     }

@@ -7,7 +7,7 @@ use crate::ids::BrokerId;
 use crate::probe::trace::comparison::hidden_topics;
 use crate::probe::trace::diagnosis::{Cause, Finding};
 use crate::probe::trace::membership::{CAUGHT_UP_AGE_MS_MAX, FETCH_AGE_MS_MAX, FetchState, LogProgress, Role, TracedNode};
-use crate::probe::trace::observation::Silence;
+use crate::probe::trace::observation::FailureKind;
 use crate::probe::trace::text::{age, brokers, number};
 
 /// The maximum number of brokers described individually in a sentence.
@@ -77,7 +77,7 @@ pub(super) fn only_logged(case: &Case<'_>) -> Vec<BrokerId> {
 }
 
 fn was_queried(node: &TracedNode<'_>) -> bool {
-    node.voice.is_some_and(|voice| !matches!(&voice.view, Err(failure) if failure.why == Silence::NotAsked))
+    node.voice.is_some_and(|voice| !matches!(&voice.view, Err(failure) if failure.why == FailureKind::NotAsked))
 }
 
 fn finding(case: &Case<'_>, cause: Cause, nodes: &[&TracedNode<'_>]) -> Finding {

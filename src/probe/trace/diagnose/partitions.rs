@@ -9,7 +9,7 @@ use crate::ids::{BrokerId, TopicPartition};
 use crate::kafka::admin::{EligibleReplicas, ErrorCode, PartitionView};
 use crate::probe::trace::comparison::{self, ComparedPartition, PartitionVersion};
 use crate::probe::trace::diagnosis::{Cause, Finding, NoLeader};
-use crate::probe::trace::membership::Speaker;
+use crate::probe::trace::membership::Responder;
 use crate::probe::trace::text::{self, brokers, ids, partitions};
 
 /// The maximum number of partitions named in a finding.
@@ -88,10 +88,10 @@ fn check_partition(case: &Case<'_>, compared: &ComparedPartition<'_>, problems: 
     }
 }
 
-fn node_ids(speakers: &[Speaker]) -> impl Iterator<Item = BrokerId> {
+fn node_ids(speakers: &[Responder]) -> impl Iterator<Item = BrokerId> {
     speakers.iter().filter_map(|speaker| match speaker {
-        Speaker::Node(id) => Some(*id),
-        Speaker::Address(_) => None,
+        Responder::Node(id) => Some(*id),
+        Responder::Address(_) => None,
     })
 }
 
@@ -132,7 +132,7 @@ fn replicas(view: &PartitionView, eligible: Option<&EligibleReplicas>) -> String
 /// Contrasts the newest version with the next one.
 fn disagreement(compared: &ComparedPartition<'_>) -> String {
     let [newest, other, ..] = compared.versions.as_slice() else { return String::new() };
-    let reports = |speakers: &[Speaker]| format!("{} {}", brokers(speakers), if speakers.len() == 1 { "reports" } else { "report" });
+    let reports = |speakers: &[Responder]| format!("{} {}", brokers(speakers), if speakers.len() == 1 { "reports" } else { "report" });
     let (here, there) = (text::version(newest, other), text::version(other, newest));
     format!("{} {here}; {} {there}", reports(&newest.speakers), reports(&other.speakers))
 }
@@ -162,7 +162,7 @@ const BEHIND_ADVICE: &str = "Retry in a second, because brokers apply metadata s
 
 /// Brokers that agree on all partitions may still report different broker lists.
 fn different_lists(case: &Case<'_>) -> Option<Finding> {
-    let mut lists: BTreeMap<Vec<BrokerId>, Vec<Speaker>> = BTreeMap::new();
+    let mut lists: BTreeMap<Vec<BrokerId>, Vec<Responder>> = BTreeMap::new();
     for (address, view) in case.sighting.views() {
         lists.entry(view.brokers.iter().map(|broker| broker.id).collect()).or_default().push(case.members.speaker(address));
     }
@@ -171,7 +171,7 @@ fn different_lists(case: &Case<'_>) -> Option<Finding> {
     }
     let most = lists.values().map(Vec::len).max()?;
     let minority = lists.values().filter(|speakers| speakers.len() < most).flat_map(|speakers| node_ids(speakers)).collect();
-    let verb = |speakers: &[Speaker]| if speakers.len() == 1 { "lists" } else { "list" };
+    let verb = |speakers: &[Responder]| if speakers.len() == 1 { "lists" } else { "list" };
     let descriptions: Vec<String> = lists.iter().map(|(listed, who)| format!("{} {} {}", brokers(who), verb(who), ids(listed))).collect();
     let sentence = format!("Brokers disagree about cluster membership: {}.", descriptions.join("; "));
     Some(Finding { nodes: minority, ..Finding::new(Cause::BrokersDisagree, sentence, DISAGREE_ADVICE) })

@@ -6,7 +6,7 @@ use super::Case;
 use crate::digits::listed;
 use crate::ids::HostPort;
 use crate::probe::trace::diagnosis::{Cause, Finding};
-use crate::probe::trace::observation::{Silence, Unheard, Voice};
+use crate::probe::trace::observation::{AddressResponses, FailureKind, ProbeFailure};
 
 /// The maximum number of addresses named in a sentence.
 const NAMED_MAX: usize = 6;
@@ -20,8 +20,8 @@ pub(super) fn findings(case: &Case<'_>) -> Vec<Finding> {
 
 fn no_broker_responds(case: &Case<'_>) -> Finding {
     let voices = &case.sighting.voices;
-    let is_controller = voices.iter().any(|voice| matches!(&voice.view, Err(failure) if failure.why == Silence::Unsupported));
-    let handshake = voices.iter().filter_map(|voice| voice.view.as_ref().err()).find(|failure| failure.why == Silence::Insecure);
+    let is_controller = voices.iter().any(|voice| matches!(&voice.view, Err(failure) if failure.why == FailureKind::Unsupported));
+    let handshake = voices.iter().filter_map(|voice| voice.view.as_ref().err()).find(|failure| failure.why == FailureKind::Insecure);
     let next = if is_controller {
         "A Kafka endpoint that does not support Metadata requests is a controller listener. Pass it to --controller, and pass a broker \
          address to --bootstrap."
@@ -60,8 +60,8 @@ fn two_clusters(case: &Case<'_>) -> Option<Finding> {
 
 /// Reports bootstrap addresses that do not respond and that no broker advertises.
 fn unresponsive_bootstrap(case: &Case<'_>) -> Option<Finding> {
-    let given = |voice: &&Voice| case.sighting.bootstrap.contains(&voice.address) && voice.view.is_err();
-    let silent: Vec<Voice> =
+    let given = |voice: &&AddressResponses| case.sighting.bootstrap.contains(&voice.address) && voice.view.is_err();
+    let silent: Vec<AddressResponses> =
         case.sighting.voices.iter().filter(given).filter(|voice| case.members.is_unadvertised(&voice.address)).cloned().collect();
     (!silent.is_empty()).then(|| {
         let (noun, verb) = if silent.len() == 1 { ("A bootstrap address", "does") } else { ("Bootstrap addresses", "do") };
@@ -74,9 +74,10 @@ fn unresponsive_bootstrap(case: &Case<'_>) -> Option<Finding> {
 }
 
 /// Formats addresses as `host:1 (connection failed), host:2 (timed out)`.
-fn reasons(voices: &[Voice]) -> String {
-    let reason =
-        |voice: &Voice| format!("{} ({})", voice.address, voice.view.as_ref().map_or_else(Unheard::summary, |_| "responds".to_owned()));
+fn reasons(voices: &[AddressResponses]) -> String {
+    let reason = |voice: &AddressResponses| {
+        format!("{} ({})", voice.address, voice.view.as_ref().map_or_else(ProbeFailure::summary, |_| "responds".to_owned()))
+    };
     let mut reasons: Vec<String> = voices.iter().take(NAMED_MAX).map(reason).collect();
     if voices.len() > NAMED_MAX {
         reasons.push(format!("{} more", voices.len() - NAMED_MAX));

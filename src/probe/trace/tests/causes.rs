@@ -6,8 +6,8 @@ use crate::ids::BrokerId;
 use crate::kafka::admin::ErrorCode;
 use crate::probe::trace::diagnose;
 use crate::probe::trace::diagnosis::{Cause, NoLeader, Outcome};
-use crate::probe::trace::observation::{Sighting, Silence, Unheard, View};
-use crate::record::layer::Layer;
+use crate::probe::trace::observation::{FailureKind, Observation, ProbeFailure, View};
+use crate::record::layer_events::Layer;
 
 #[test]
 fn a_healthy_cluster_points_to_the_client() {
@@ -67,7 +67,7 @@ fn down_isolated_and_undetected_nodes_are_diagnosed() {
             |s| {
                 last_fetch(s, 3, 12_000);
                 fence(s, &[1, 2], 3);
-                no_quorum(s, &[3], Silence::Silent);
+                no_quorum(s, &[3], FailureKind::Silent);
             },
             Cause::NotFetching,
             &[3],
@@ -90,7 +90,7 @@ fn down_isolated_and_undetected_nodes_are_diagnosed() {
         ("fenced, though it is up", |s| fence(s, &[1, 2, 3], 3), Cause::Fenced, &[3], "Broker 3 is running but fenced"),
         (
             "only its own requests do not reach the controller",
-            |s| no_quorum(s, &[3], Silence::Silent),
+            |s| no_quorum(s, &[3], FailureKind::Silent),
             Cause::ControllerOutOfReach,
             &[3],
             "Broker 3 cannot forward requests to an active controller",
@@ -122,7 +122,7 @@ fn unreachable_and_foreign_addresses_are_diagnosed() {
             "a controller's listener",
             |s| {
                 s.voices.truncate(1);
-                s.voices[0].view = Err(failure(Silence::Unsupported));
+                s.voices[0].view = Err(failure(FailureKind::Unsupported));
             },
             Cause::NobodyAnswers,
             &[],
@@ -130,7 +130,7 @@ fn unreachable_and_foreign_addresses_are_diagnosed() {
         ),
         (
             "one of those given",
-            |s| extra_bootstrap(s, Err(failure(Silence::Closed))),
+            |s| extra_bootstrap(s, Err(failure(FailureKind::Closed))),
             Cause::BootstrapSilent,
             &[],
             "A bootstrap address does not respond as a broker: lb:9092 (connection closed).",
@@ -143,18 +143,18 @@ fn unreachable_and_foreign_addresses_are_diagnosed() {
             "b1:9092, b2:9092 and b3:9092 to prod and lb:9092 to test",
         ),
     ]);
-    let hint = diagnosed(|s| s.voices.iter_mut().for_each(|voice| voice.view = Err(failure(Silence::Unsupported)))).next;
+    let hint = diagnosed(|s| s.voices.iter_mut().for_each(|voice| voice.view = Err(failure(FailureKind::Unsupported)))).next;
     assert!(hint.contains("Pass it to --controller"), "{hint}");
 }
 
 #[test]
 fn a_failed_query_makes_the_outcome_unknown() {
-    type Unknown = (&'static str, fn(&mut Sighting), &'static str);
+    type Unknown = (&'static str, fn(&mut Observation), &'static str);
     let rows: [Unknown; 5] = [
-        ("may not be told", |s| no_quorum(s, &[1, 2, 3], Silence::Denied), "the metadata quorum (Denied)"),
+        ("may not be told", |s| no_quorum(s, &[1, 2, 3], FailureKind::Denied), "the metadata quorum (Denied)"),
         (
             "a leader does not say",
-            |s| drop(s.served.insert(BrokerId(2), Err(failure(Silence::Silent)))),
+            |s| drop(s.served.insert(BrokerId(2), Err(failure(FailureKind::Silent)))),
             "whether broker 2 serves the partitions it leads",
         ),
         (
@@ -188,7 +188,7 @@ fn a_failed_query_makes_the_outcome_unknown() {
     // Skipping optional checks still allows a healthy outcome.
     let diagnosis = diagnosed(|s| {
         s.voices.iter_mut().for_each(|voice| voice.cluster.as_mut().unwrap().includes_fenced = false);
-        s.eligible = Err(Unheard { why: Silence::Unsupported, detail: "too old".into() });
+        s.eligible = Err(ProbeFailure { why: FailureKind::Unsupported, detail: "too old".into() });
     });
     assert_eq!((diagnosis.outcome, diagnosis.unknown.len()), (Outcome::Healthy, 2), "{diagnosis:#?}");
 }

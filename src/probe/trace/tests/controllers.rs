@@ -5,7 +5,7 @@ use super::{check, diagnosed};
 use crate::ids::HostPort;
 use crate::kafka::admin::ErrorCode;
 use crate::probe::trace::diagnosis::{Cause, Diagnosis};
-use crate::probe::trace::observation::{Sighting, Silence};
+use crate::probe::trace::observation::{FailureKind, Observation};
 
 #[test]
 fn controllers_that_cannot_commit_are_diagnosed() {
@@ -13,7 +13,7 @@ fn controllers_that_cannot_commit_are_diagnosed() {
     check(&[
         (
             "no broker reaches one",
-            |s| no_quorum(s, &[1, 2, 3], Silence::Silent),
+            |s| no_quorum(s, &[1, 2, 3], FailureKind::Silent),
             Cause::NoActiveController,
             &[],
             "There is no active controller: brokers 1, 2 and 3 could not reach one",
@@ -22,7 +22,7 @@ fn controllers_that_cannot_commit_are_diagnosed() {
             "two of three nodes are paused",
             |s| {
                 time_out(s, &[2, 3]);
-                no_quorum(s, &[1], Silence::Refused(ErrorCode::REQUEST_TIMED_OUT));
+                no_quorum(s, &[1], FailureKind::Refused(ErrorCode::REQUEST_TIMED_OUT));
             },
             Cause::NoActiveController,
             &[],
@@ -53,11 +53,11 @@ fn controllers_that_cannot_commit_are_diagnosed() {
         ),
     ]);
     let diagnosis = diagnosed(|s| {
-        no_quorum(s, &[1, 2, 3], Silence::Silent);
+        no_quorum(s, &[1, 2, 3], FailureKind::Silent);
         s.controllers = vec![
-            (controller(1), Err(failure(Silence::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER)))),
-            (controller(2), Err(failure(Silence::Silent))),
-            (controller(3), Err(failure(Silence::Unreachable))),
+            (controller(1), Err(failure(FailureKind::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER)))),
+            (controller(2), Err(failure(FailureKind::Silent))),
+            (controller(3), Err(failure(FailureKind::Unreachable))),
         ];
     });
     let text = "1 controller reported that it is not active; c:2 (timed out) and c:3 (connection failed) did not respond";
@@ -67,13 +67,13 @@ fn controllers_that_cannot_commit_are_diagnosed() {
 #[test]
 fn one_broker_without_a_controller_does_not_prove_that_none_is_active() {
     let rows = [
-        (Silence::Denied, "Check connectivity from broker 3 to the active controller"),
-        (Silence::Malformed, "Use --controller to find out whether a controller is active"),
+        (FailureKind::Denied, "Check connectivity from broker 3 to the active controller"),
+        (FailureKind::Malformed, "Use --controller to find out whether a controller is active"),
     ];
     for (others, next) in rows {
         let diagnosis = diagnosed(|s| {
             no_quorum(s, &[1, 2], others);
-            no_quorum(s, &[3], Silence::Silent);
+            no_quorum(s, &[3], FailureKind::Silent);
         });
         assert_eq!((diagnosis.findings.len(), diagnosis.findings[0].cause), (1, Cause::ControllerOutOfReach), "{diagnosis:#?}");
         assert_eq!(diagnosis.findings[0].nodes, ids(&[3]));
@@ -81,8 +81,8 @@ fn one_broker_without_a_controller_does_not_prove_that_none_is_active() {
         assert!(diagnosis.next.contains(next), "{}", diagnosis.next);
         assert!(diagnosis.unknown[0].contains("the metadata quorum"), "{diagnosis:#?}");
     }
-    let inactive = || vec![(HostPort::new("c", 1), Err(failure(Silence::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER))))];
-    let first = |others: Silence, third: Silence| {
+    let inactive = || vec![(HostPort::new("c", 1), Err(failure(FailureKind::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER))))];
+    let first = |others: FailureKind, third: FailureKind| {
         let diagnosis = diagnosed(|s| {
             no_quorum(s, &[1, 2], others);
             no_quorum(s, &[3], third);
@@ -90,28 +90,32 @@ fn one_broker_without_a_controller_does_not_prove_that_none_is_active() {
         });
         diagnosis.findings.first().map(|finding| finding.cause)
     };
-    assert_eq!(first(Silence::Malformed, Silence::Silent), Some(Cause::NoActiveController), "a controller says so, too");
-    assert_eq!(first(Silence::Denied, Silence::Silent), Some(Cause::ControllerOutOfReach), "the others have reached one, which denied");
-    assert_eq!(first(Silence::Malformed, Silence::Malformed), None, "this one is not active; perhaps another is");
+    assert_eq!(first(FailureKind::Malformed, FailureKind::Silent), Some(Cause::NoActiveController), "a controller says so, too");
+    assert_eq!(
+        first(FailureKind::Denied, FailureKind::Silent),
+        Some(Cause::ControllerOutOfReach),
+        "the others have reached one, which denied"
+    );
+    assert_eq!(first(FailureKind::Malformed, FailureKind::Malformed), None, "this one is not active; perhaps another is");
 }
 
 #[test]
 fn several_inactive_controllers_are_conclusive_without_a_broker() {
-    let diagnosed = |not_active: u16, silent: u16, brokers: fn(&mut Sighting)| {
+    let diagnosed = |not_active: u16, silent: u16, brokers: fn(&mut Observation)| {
         diagnosed(|s| {
             brokers(s);
-            let why = |port| if port <= not_active { Silence::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER) } else { Silence::Silent };
+            let why = |port| if port <= not_active { FailureKind::Refused(ErrorCode::NOT_LEADER_OR_FOLLOWER) } else { FailureKind::Silent };
             s.controllers = (1..=not_active + silent).map(|port| (HostPort::new("c", port), Err(failure(why(port))))).collect();
         })
     };
     let causes = |diagnosis: Diagnosis| diagnosis.findings.into_iter().map(|finding| finding.cause).collect::<Vec<_>>();
-    let all_silent: fn(&mut Sighting) = |s| time_out(s, &[1, 2, 3]);
+    let all_silent: fn(&mut Observation) = |s| time_out(s, &[1, 2, 3]);
     assert_eq!(causes(diagnosed(3, 0, all_silent)), [Cause::NobodyAnswers, Cause::NoActiveController]);
     assert_eq!(causes(diagnosed(1, 0, all_silent)), [Cause::NobodyAnswers], "another may be active");
     assert_eq!(causes(diagnosed(2, 1, all_silent)), [Cause::NobodyAnswers], "the silent one may be active");
-    assert_eq!(causes(diagnosed(3, 0, |s| no_quorum(s, &[1, 2, 3], Silence::Denied))), [], "brokers have reached one, which denied");
+    assert_eq!(causes(diagnosed(3, 0, |s| no_quorum(s, &[1, 2, 3], FailureKind::Denied))), [], "brokers have reached one, which denied");
 
-    let inconclusive = diagnosed(2, 0, |s| no_quorum(s, &[1, 2, 3], Silence::Malformed));
+    let inconclusive = diagnosed(2, 0, |s| no_quorum(s, &[1, 2, 3], FailureKind::Malformed));
     assert_eq!(
         inconclusive.sentence,
         "None of the specified controllers is active: 2 controllers reported that they are not active. Unless another controller is \
@@ -123,7 +127,7 @@ fn several_inactive_controllers_are_conclusive_without_a_broker() {
 fn a_controller_that_no_broker_reaches_still_counts_as_active() {
     let diagnosis = diagnosed(|s| {
         let quorum = s.voices[0].quorum.clone();
-        no_quorum(s, &[1, 2, 3], Silence::Silent);
+        no_quorum(s, &[1, 2, 3], FailureKind::Silent);
         s.controllers = vec![(HostPort::new("c", 1), quorum)];
     });
     assert_eq!(diagnosis.findings[0].cause, Cause::ControllerOutOfReach);

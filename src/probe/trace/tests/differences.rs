@@ -2,17 +2,17 @@
 
 use super::fixture::*;
 use crate::ids::{BrokerId, LeaderEpoch};
-use crate::probe::trace::observation::{Sighting, Silence};
+use crate::probe::trace::observation::{FailureKind, Observation};
 use crate::probe::trace::{Change, changes, diagnose};
 
 /// The change lines from a healthy cluster to this one, without the overall diagnosis.
-fn lines(inject: impl Fn(&mut Sighting)) -> Vec<String> {
+fn lines(inject: impl Fn(&mut Observation)) -> Vec<String> {
     let (before, mut after) = (healthy(), healthy());
     inject(&mut after);
     between(&before, &after)
 }
 
-fn between(before: &Sighting, after: &Sighting) -> Vec<String> {
+fn between(before: &Observation, after: &Observation) -> Vec<String> {
     let found = changes((before, &diagnose(before)), (after, &diagnose(after)));
     let lines = found.iter().map(Change::line);
     lines.filter(|line| !line.starts_with("now: ")).collect()
@@ -20,7 +20,7 @@ fn between(before: &Sighting, after: &Sighting) -> Vec<String> {
 
 #[test]
 fn every_kind_of_change_has_its_line() {
-    type Row = (fn(&mut Sighting), &'static [&'static str]);
+    type Row = (fn(&mut Observation), &'static [&'static str]);
     let rows: [Row; 9] = [
         (|_| {}, &[]),
         (
@@ -28,7 +28,7 @@ fn every_kind_of_change_has_its_line() {
             &["active controller 1 -> 2, epoch 7 -> 8"],
         ),
         (
-            |s| no_quorum(s, &[1, 2, 3], Silence::Silent),
+            |s| no_quorum(s, &[1, 2, 3], FailureKind::Silent),
             &[
                 "active controller 1 -> unknown, epoch 7 -> unknown",
                 "node 1: fetching the metadata log yes -> unknown",

@@ -13,7 +13,9 @@ use crate::kafka::admin::{BrokerView, ClusterDescription, EligibleReplicas, Erro
 use crate::kafka::raft::image::Image;
 use crate::kafka::raft::record::{BrokerRegistration, MetadataRecord, PartitionRecord};
 use crate::kafka::raft::sample;
-use crate::probe::trace::observation::{ControllerLog, Heard, Served, Sighting, Silence, Unheard, View, Voice};
+use crate::probe::trace::observation::{
+    AddressResponses, ControllerLog, FailureKind, HighWatermarks, Observation, ProbeFailure, ProbeResult, View,
+};
 pub(crate) use crate::record::sample::layers::nodes as ids;
 
 /// "Now" on the active controller's clock.
@@ -23,8 +25,8 @@ pub(crate) fn address(id: i32) -> HostPort {
     HostPort::new(&format!("b{id}"), 9092)
 }
 
-pub(crate) fn failure(why: Silence) -> Unheard {
-    Unheard { why, detail: format!("{why:?}") }
+pub(crate) fn failure(why: FailureKind) -> ProbeFailure {
+    ProbeFailure { why, detail: format!("{why:?}") }
 }
 
 pub(crate) fn partition(index: i32) -> PartitionView {
@@ -54,9 +56,9 @@ fn quorum() -> QuorumView {
     }
 }
 
-pub(crate) fn healthy() -> Sighting {
+pub(crate) fn healthy() -> Observation {
     let orders_topic = Arc::new(topic("orders", [0, 1, 2].map(partition).to_vec()));
-    let voice = |id| Voice {
+    let voice = |id| AddressResponses {
         address: address(id),
         view: Ok(View {
             cluster_id: Some("prod".into()),
@@ -71,55 +73,55 @@ pub(crate) fn healthy() -> Sighting {
         }),
         quorum: Ok(quorum()),
     };
-    let served = |id| (BrokerId(id), Ok(Served::from([(orders(id - 1), Ok(90))])));
-    Sighting {
+    let served = |id| (BrokerId(id), Ok(HighWatermarks::from([(orders(id - 1), Ok(90))])));
+    Observation {
         scope: super::super::Scope::default(),
         ended_at: Duration::from_secs(1_800_000_000),
         took: Duration::from_millis(80),
         bootstrap: vec![address(1)],
         voices: [1, 2, 3].map(voice).to_vec(),
         controllers: vec![],
-        log: Err(Unheard::not_asked("--controller was not specified")),
+        log: Err(ProbeFailure::not_asked("--controller was not specified")),
         log_before: None,
         served: [1, 2, 3].map(served).into(),
-        eligible: Err(Unheard::not_asked("not needed for any partition")),
+        eligible: Err(ProbeFailure::not_asked("not needed for any partition")),
         topics_left_out: 0,
         brokers_left_out: 0,
         partitions_left_out: 0,
     }
 }
 
-fn voice(sighting: &mut Sighting, id: i32) -> &mut Voice {
+fn voice(sighting: &mut Observation, id: i32) -> &mut AddressResponses {
     sighting.voices.iter_mut().find(|voice| voice.address == address(id)).unwrap()
 }
 
 /// Makes these nodes time out.
-pub(crate) fn time_out(sighting: &mut Sighting, nodes: &[i32]) {
+pub(crate) fn time_out(sighting: &mut Observation, nodes: &[i32]) {
     for id in nodes {
         let voice = voice(sighting, *id);
-        voice.view = Err(failure(Silence::Silent));
-        voice.cluster = Err(failure(Silence::Silent));
-        voice.quorum = Err(failure(Silence::Silent));
+        voice.view = Err(failure(FailureKind::Silent));
+        voice.cluster = Err(failure(FailureKind::Silent));
+        voice.quorum = Err(failure(FailureKind::Silent));
         if let Some(served) = sighting.served.get_mut(&BrokerId(*id)) {
-            *served = Err(failure(Silence::Silent));
+            *served = Err(failure(FailureKind::Silent));
         }
     }
 }
 
 /// A broker's Metadata.
-pub(crate) fn view_of(sighting: &mut Sighting, id: i32) -> &mut View {
+pub(crate) fn view_of(sighting: &mut Observation, id: i32) -> &mut View {
     voice(sighting, id).view.as_mut().unwrap()
 }
 
 /// Changes a partition of `orders` in these brokers' Metadata.
-pub(crate) fn edit(sighting: &mut Sighting, reported_by: &[i32], index: usize, change: impl Fn(&mut PartitionView)) {
+pub(crate) fn edit(sighting: &mut Observation, reported_by: &[i32], index: usize, change: impl Fn(&mut PartitionView)) {
     for id in reported_by {
         change(&mut Arc::make_mut(&mut view_of(sighting, *id).topics[0]).partitions[index]);
     }
 }
 
 /// Fences a node: these brokers no longer list it, and report it as fenced.
-pub(crate) fn fence(sighting: &mut Sighting, by: &[i32], node: i32) {
+pub(crate) fn fence(sighting: &mut Observation, by: &[i32], node: i32) {
     for id in by {
         let voice = voice(sighting, *id);
         voice.view.as_mut().unwrap().brokers.retain(|broker| broker.id != BrokerId(node));
@@ -129,7 +131,7 @@ pub(crate) fn fence(sighting: &mut Sighting, by: &[i32], node: i32) {
 }
 
 /// Fences a node as before Kafka 4.0, where brokers do not report fenced ones.
-pub(crate) fn unlist(sighting: &mut Sighting, by: &[i32], node: i32) {
+pub(crate) fn unlist(sighting: &mut Observation, by: &[i32], node: i32) {
     for id in by {
         let voice = voice(sighting, *id);
         voice.view.as_mut().unwrap().brokers.retain(|broker| broker.id != BrokerId(node));
@@ -141,12 +143,12 @@ pub(crate) fn unlist(sighting: &mut Sighting, by: &[i32], node: i32) {
 }
 
 /// Changes every DescribeQuorum response.
-pub(crate) fn edit_quorum(sighting: &mut Sighting, change: impl Fn(&mut QuorumView)) {
+pub(crate) fn edit_quorum(sighting: &mut Observation, change: impl Fn(&mut QuorumView)) {
     sighting.voices.iter_mut().filter_map(|voice| voice.quorum.as_mut().ok()).for_each(change);
 }
 
 /// Sets the age of a voter's last fetch.
-pub(crate) fn last_fetch(sighting: &mut Sighting, node: i32, ms_ago: i64) {
+pub(crate) fn last_fetch(sighting: &mut Observation, node: i32, ms_ago: i64) {
     edit_quorum(sighting, |quorum| {
         for voter in quorum.voters.iter_mut().filter(|voter| voter.id == BrokerId(node)) {
             (voter.last_fetch_ms, voter.last_caught_up_ms) = (Some(NOW_MS - ms_ago), Some(NOW_MS - ms_ago));
@@ -156,25 +158,25 @@ pub(crate) fn last_fetch(sighting: &mut Sighting, node: i32, ms_ago: i64) {
 }
 
 /// Makes DescribeQuorum fail on these brokers.
-pub(crate) fn no_quorum(sighting: &mut Sighting, nodes: &[i32], why: Silence) {
+pub(crate) fn no_quorum(sighting: &mut Observation, nodes: &[i32], why: FailureKind) {
     for id in nodes {
         voice(sighting, *id).quorum = Err(failure(why));
     }
 }
 
 /// Makes a leader return an error for a partition.
-pub(crate) fn reject(sighting: &mut Sighting, leader: i32, index: i32, code: i16) {
-    let served: &mut Heard<Served> = sighting.served.get_mut(&BrokerId(leader)).unwrap();
+pub(crate) fn reject(sighting: &mut Observation, leader: i32, index: i32, code: i16) {
+    let served: &mut ProbeResult<HighWatermarks> = sighting.served.get_mut(&BrokerId(leader)).unwrap();
     served.as_mut().unwrap().insert(orders(index), Err(ErrorCode(code)));
 }
 
-pub(crate) fn eligible(sighting: &mut Sighting, index: i32, elr: &[i32]) {
+pub(crate) fn eligible(sighting: &mut Observation, index: i32, elr: &[i32]) {
     let replicas = EligibleReplicas { elr: ids(elr), last_known: vec![] };
     sighting.eligible = Ok(BTreeMap::from([(orders(index), replicas)]));
 }
 
 /// Limits the scope to one topic, for which brokers return `error` if it is given.
-pub(crate) fn scope_to(sighting: &mut Sighting, name: &str, error: Option<ErrorCode>) {
+pub(crate) fn scope_to(sighting: &mut Observation, name: &str, error: Option<ErrorCode>) {
     sighting.scope.topic = Some(name.into());
     for id in [1, 2, 3] {
         if let Some(code) = error {
@@ -185,27 +187,27 @@ pub(crate) fn scope_to(sighting: &mut Sighting, name: &str, error: Option<ErrorC
 }
 
 /// Adds a bootstrap address that belongs to no broker.
-pub(crate) fn extra_bootstrap(sighting: &mut Sighting, view: Heard<View>) {
+pub(crate) fn extra_bootstrap(sighting: &mut Observation, view: ProbeResult<View>) {
     let address = HostPort::new("lb", 9092);
-    let skipped = || failure(Silence::NotAsked);
+    let skipped = || failure(FailureKind::NotAsked);
     sighting.bootstrap.push(address.clone());
-    sighting.voices.push(Voice { address, view, cluster: Err(skipped()), quorum: Err(skipped()) });
+    sighting.voices.push(AddressResponses { address, view, cluster: Err(skipped()), quorum: Err(skipped()) });
 }
 
 /// Sets both readings of the metadata log to match the healthy cluster, with `change` applied to `orders/0`. Node 3 is fenced if no broker
 /// lists it.
-pub(crate) fn logged(sighting: &mut Sighting, change: impl Fn(&mut PartitionRecord)) {
+pub(crate) fn logged(sighting: &mut Observation, change: impl Fn(&mut PartitionRecord)) {
     let image = image(sighting, change);
     sighting.log_before = Some(Arc::clone(&image));
     sighting.log = Ok(ControllerLog { image, offset: 499, controller: BrokerId(1), pending: 0 });
 }
 
 /// Sets the metadata log as it was before the brokers were queried.
-pub(crate) fn logged_before(sighting: &mut Sighting, change: impl Fn(&mut PartitionRecord)) {
+pub(crate) fn logged_before(sighting: &mut Observation, change: impl Fn(&mut PartitionRecord)) {
     sighting.log_before = Some(image(sighting, change));
 }
 
-fn image(sighting: &Sighting, change: impl Fn(&mut PartitionRecord)) -> Arc<Image> {
+fn image(sighting: &Observation, change: impl Fn(&mut PartitionRecord)) -> Arc<Image> {
     let topic_id = TopicId(uuid::Uuid::from_u128(7));
     let is_listed = sighting.views().any(|(_, view)| view.brokers.iter().any(|broker| broker.id == BrokerId(3)));
     let mut records = vec![MetadataRecord::Topic { name: "orders".into(), id: topic_id }];
@@ -226,7 +228,7 @@ fn image(sighting: &Sighting, change: impl Fn(&mut PartitionRecord)) -> Arc<Imag
 }
 
 /// Registers another broker in the metadata log.
-pub(crate) fn logged_broker(sighting: &mut Sighting, id: i32, is_fenced: bool) {
+pub(crate) fn logged_broker(sighting: &mut Observation, id: i32, is_fenced: bool) {
     let log = sighting.log.as_mut().unwrap();
     Arc::make_mut(&mut log.image).replay(&MetadataRecord::RegisterBroker(registration(id, is_fenced))).unwrap();
 }

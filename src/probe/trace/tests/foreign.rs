@@ -8,15 +8,15 @@ use crate::ids::BrokerId;
 use crate::kafka::admin::{BrokerView, ClusterView, ErrorCode, ReplicaView, TopicView};
 use crate::probe::trace::diagnosis::{Cause, Outcome};
 use crate::probe::trace::hidden;
-use crate::probe::trace::observation::{Sighting, Silence, Unheard, Voice};
+use crate::probe::trace::observation::{AddressResponses, FailureKind, Observation, ProbeFailure};
 
 /// Broker 4 is registered, fenced and unreachable.
-fn retire(sighting: &mut Sighting) {
+fn retire(sighting: &mut Observation) {
     for cluster in sighting.voices.iter_mut().filter_map(|voice| voice.cluster.as_mut().ok()) {
         cluster.brokers.push(BrokerView { id: BrokerId(4), listener: address(4), rack: None, is_fenced: true });
     }
-    let gone = || failure(Silence::Unreachable);
-    sighting.voices.push(Voice { address: address(4), view: Err(gone()), cluster: Err(gone()), quorum: Err(gone()) });
+    let gone = || failure(FailureKind::Unreachable);
+    sighting.voices.push(AddressResponses { address: address(4), view: Err(gone()), cluster: Err(gone()), quorum: Err(gone()) });
 }
 
 #[test]
@@ -24,7 +24,7 @@ fn a_retired_broker_is_a_remark_unless_something_may_depend_on_it() {
     let diagnosis = diagnosed(retire);
     assert_eq!(diagnosis.outcome, Outcome::Healthy, "{diagnosis:#?}");
     assert!(diagnosis.sentence.ends_with("no replicas: broker 4; if retired, use `kafka-cluster.sh unregister`."), "{diagnosis:#?}");
-    let dependencies: [fn(&mut Sighting); 4] = [
+    let dependencies: [fn(&mut Observation); 4] = [
         |s| edit(s, &[1, 2, 3], 0, |p| p.replicas.push(BrokerId(4))),
         |s| edit_quorum(s, |quorum| quorum.voters.push(ReplicaView { last_fetch_ms: None, ..replica(4) })),
         |s| scope_to(s, "orders", None),
@@ -51,7 +51,7 @@ fn after_a_disk_replacement_the_latest_fetch_counts() {
         });
         assert_eq!(diagnosis.outcome, Outcome::Healthy, "{diagnosis:#?}");
     }
-    let lost_vote = |s: &mut Sighting| {
+    let lost_vote = |s: &mut Observation| {
         last_fetch(s, 3, 60_000);
         edit_quorum(s, |quorum| quorum.observers.push(replica(3)));
     };
@@ -61,24 +61,24 @@ fn after_a_disk_replacement_the_latest_fetch_counts() {
 #[test]
 fn the_advice_depends_on_why_the_quorum_is_unknown() {
     let rows = [
-        (Silence::Denied, "Grant this user the Describe ACL on the cluster."),
-        (Silence::Unsupported, "The cluster does not serve DescribeQuorum"),
-        (Silence::Closed, "The cluster does not serve DescribeQuorum"),
-        (Silence::Malformed, "Retry with a longer --timeout"),
+        (FailureKind::Denied, "Grant this user the Describe ACL on the cluster."),
+        (FailureKind::Unsupported, "The cluster does not serve DescribeQuorum"),
+        (FailureKind::Closed, "The cluster does not serve DescribeQuorum"),
+        (FailureKind::Malformed, "Retry with a longer --timeout"),
     ];
     for (why, advice) in rows {
         let diagnosis = diagnosed(|s| no_quorum(s, &[1, 2, 3], why));
         assert!(diagnosis.outcome == Outcome::Unknown && diagnosis.next.starts_with(advice), "{diagnosis:#?}");
     }
     let blocked = diagnosed(|s| {
-        no_quorum(s, &[1, 2], Silence::Denied);
+        no_quorum(s, &[1, 2], FailureKind::Denied);
         time_out(s, &[3]);
     });
     assert!(blocked.findings[0].cause == Cause::Undetected && blocked.next.starts_with("Check advertised.listeners"), "{blocked:#?}");
 }
 
 /// Brokers list no topics, and return `code` for those requested by name.
-fn omit_topics(sighting: &mut Sighting, code: ErrorCode) {
+fn omit_topics(sighting: &mut Observation, code: ErrorCode) {
     let cluster = |topics| ClusterView { cluster_id: None, controller: None, brokers: vec![], topics };
     let mut view = cluster(vec![]);
     let suspects = hidden::suspects(&view, sighting.log_before.as_deref());
@@ -113,7 +113,7 @@ fn topics_hidden_by_acls_are_unknown_rather_than_absent_or_stale() {
 fn a_failed_handshake_is_explained_in_the_first_sentence() {
     let diagnosis = diagnosed(|s| {
         s.voices.truncate(1);
-        s.voices[0].view = Err(Unheard { why: Silence::Insecure, detail: "b1:9092 rejected the credentials".into() });
+        s.voices[0].view = Err(ProbeFailure { why: FailureKind::Insecure, detail: "b1:9092 rejected the credentials".into() });
     });
     assert!(diagnosis.sentence.ends_with("(handshake failed). b1:9092 rejected the credentials."), "{diagnosis:#?}");
     assert!(diagnosis.next.contains("--command-config"), "{diagnosis:#?}");

@@ -12,7 +12,7 @@ use crate::kafka::admin::Security;
 use crate::kafka::admin::fake::{FakeBroker, Shared, shared};
 use crate::kafka::raft::fake::{FakeController, FakeQuorum};
 use crate::probe::trace::diagnosis::Cause;
-use crate::probe::trace::observation::{Scope, Sighting, Silence};
+use crate::probe::trace::observation::{FailureKind, Observation, Scope};
 use crate::probe::trace::{Outcome, Tracer, diagnose};
 
 const TIMEOUT: Duration = Duration::from_millis(900);
@@ -27,7 +27,7 @@ async fn cluster() -> (Shared, [FakeBroker; 3]) {
     (state, brokers)
 }
 
-async fn observe(bootstrap: Vec<HostPort>) -> Sighting {
+async fn observe(bootstrap: Vec<HostPort>) -> Observation {
     Tracer::new(bootstrap, vec![], Scope::default(), Security::plaintext(), Clock::real()).look(TIMEOUT).await
 }
 
@@ -62,11 +62,11 @@ async fn frozen_stopped_and_half_open_nodes_do_not_delay_the_round() {
         voice.view.as_ref().err().map(|failure| failure.why)
     };
     assert_eq!(why(&one.host_port()), None);
-    assert_eq!(why(&two.host_port()), Some(Silence::Silent));
-    assert_eq!(why(&gone), Some(Silence::Unreachable));
-    assert!(matches!(why(&half_open), Some(Silence::Silent | Silence::Unreachable)), "{:?}", why(&half_open));
+    assert_eq!(why(&two.host_port()), Some(FailureKind::Silent));
+    assert_eq!(why(&gone), Some(FailureKind::Unreachable));
+    assert!(matches!(why(&half_open), Some(FailureKind::Silent | FailureKind::Unreachable)), "{:?}", why(&half_open));
     assert!(
-        matches!(&sighting.served[&BrokerId(2)], Err(failure) if failure.why == Silence::Silent),
+        matches!(&sighting.served[&BrokerId(2)], Err(failure) if failure.why == FailureKind::Silent),
         "known to be silent, not asked again"
     );
     let diagnosis = diagnose(&sighting);
@@ -102,7 +102,7 @@ async fn later_rounds_query_the_brokers_that_earlier_ones_discovered() {
     one.stop().await;
     let second = tracer.look(TIMEOUT).await;
     assert_eq!(second.views().count(), 2);
-    let topic_ptr = |sighting: &Sighting| {
+    let topic_ptr = |sighting: &Observation| {
         let (_, view) = sighting.views().find(|(address, _)| **address == two.host_port()).unwrap();
         std::sync::Arc::as_ptr(&view.topics[0])
     };

@@ -11,14 +11,14 @@ mod partitions;
 pub(crate) mod zookeeper;
 
 use super::diagnosis::{Cause, Outcome};
-use super::observation::Sighting;
+use super::observation::Observation;
 use super::{Diagnosis, diagnose};
 use fixture::{healthy, ids};
 
 /// A case: its name, the fault, and the expected cause, nodes and substring of the first finding.
-type Row = (&'static str, fn(&mut Sighting), Cause, &'static [i32], &'static str);
+type Row = (&'static str, fn(&mut Observation), Cause, &'static [i32], &'static str);
 
-fn diagnosed(inject: impl Fn(&mut Sighting)) -> Diagnosis {
+fn diagnosed(inject: impl Fn(&mut Observation)) -> Diagnosis {
     let mut sighting = healthy();
     inject(&mut sighting);
     diagnose(&sighting)

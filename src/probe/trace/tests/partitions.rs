@@ -5,7 +5,7 @@ use super::{check, diagnosed};
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex};
 use crate::kafka::admin::ErrorCode;
 use crate::probe::trace::diagnosis::{Cause, NoLeader, Outcome};
-use crate::probe::trace::observation::Sighting;
+use crate::probe::trace::observation::Observation;
 
 #[test]
 fn leaderless_partitions_are_diagnosed() {
@@ -102,7 +102,7 @@ fn leader_errors_are_diagnosed() {
 
 #[test]
 fn under_replicated_partitions_are_diagnosed() {
-    let out = |s: &mut Sighting| (0..3).for_each(|index| edit(s, &[1, 2, 3], index, |p| p.isr = ids(&[1, 2])));
+    let out = |s: &mut Observation| (0..3).for_each(|index| edit(s, &[1, 2, 3], index, |p| p.isr = ids(&[1, 2])));
     let diagnosis = diagnosed(out);
     let finding = &diagnosis.findings[0];
     assert_eq!((finding.cause, &finding.nodes, finding.partition_count), (Cause::OutOfSync, &ids(&[3]), 3));

@@ -6,18 +6,18 @@ use super::fixture::{edit, healthy, ids, no_quorum, time_out, unlist};
 use crate::ids::{BrokerId, HostPort, LeaderEpoch};
 use crate::kafka::zookeeper::{Ensemble, Metadata, ReadError};
 use crate::probe::trace::diagnosis::{Cause, Outcome};
-use crate::probe::trace::observation::{Sighting, Silence};
-use crate::probe::trace::zookeeper::{Observation, ZnodeError, Znodes};
+use crate::probe::trace::observation::{FailureKind, Observation};
+use crate::probe::trace::zookeeper::{TraceRound, ZnodeError, Znodes};
 
-fn with_znodes(sighting: Sighting, reading: Result<Metadata, ReadError>) -> Observation {
+fn with_znodes(sighting: Observation, reading: Result<Metadata, ReadError>) -> TraceRound {
     let after = reading.map(Arc::new).map_err(ZnodeError::Read);
     let ensemble = Ensemble { servers: vec![HostPort::new("zk", 2181)], chroot: "/kafka".to_owned() };
-    Observation::new(sighting, Some(Znodes { ensemble, before: after.clone().ok(), after }))
+    TraceRound::new(sighting, Some(Znodes { ensemble, before: after.clone().ok(), after }))
 }
 
-pub(crate) fn observed(reading: Result<Metadata, ReadError>, inject: fn(&mut Sighting)) -> Observation {
+pub(crate) fn observed(reading: Result<Metadata, ReadError>, inject: fn(&mut Observation)) -> TraceRound {
     let mut sighting = healthy();
-    no_quorum(&mut sighting, &[1, 2, 3], Silence::Unsupported);
+    no_quorum(&mut sighting, &[1, 2, 3], FailureKind::Unsupported);
     for cluster in sighting.voices.iter_mut().flat_map(|voice| &mut voice.cluster) {
         (cluster.controller, cluster.includes_fenced) = (Some(BrokerId(1)), false);
     }
@@ -38,10 +38,10 @@ fn a_healthy_cluster_names_its_controller() {
 
 #[test]
 fn faults_are_named_without_kraft_advice() {
-    type Row = (Result<Metadata, ReadError>, fn(&mut Sighting), Cause, &'static [i32], &'static str);
+    type Row = (Result<Metadata, ReadError>, fn(&mut Observation), Cause, &'static [i32], &'static str);
     let sample = Metadata::sample;
     let without_3 = || Ok(sample().delete("/brokers/ids/3").state(30, 2, (1, 5), &[1, 2, 3]));
-    let moved: fn(&mut Sighting) = |sighting| {
+    let moved: fn(&mut Observation) = |sighting| {
         unlist(sighting, &[1, 2], 3);
         edit(sighting, &[1, 2], 2, |view| (view.leader, view.leader_epoch) = (Some(BrokerId(1)), Some(LeaderEpoch(5))));
     };

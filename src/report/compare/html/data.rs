@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::VARIANTS_MAX;
-use crate::analyze::compare::findings::ComparisonFindings;
+use crate::analyze::compare::results::ComparisonFindings;
 use crate::report::compare::json::{CurvePoint, curve};
 use crate::report::html::frame::escape_for_script;
 

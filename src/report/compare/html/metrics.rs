@@ -4,15 +4,15 @@ use maud::{Markup, html};
 
 use super::VARIANTS_MAX;
 use super::variants::more_variants;
-use crate::analyze::compare::findings::{Basis, ComparisonFindings, DifferenceFinding, FigureFinding, Judgement, Middle};
 use crate::analyze::compare::refresh::LONG_RUN_RATE;
+use crate::analyze::compare::results::{Basis, ComparisonFindings, DifferenceFinding, Judgement, MetricFinding, Statistic};
+use crate::analyze::compare::text::drift_tags;
 use crate::analyze::compare::values::value;
-use crate::analyze::compare::words::drift_tags;
 use crate::report::compare::text::{aliases, is_shown, median_text, p_value, range, signed};
 use crate::report::html::table::{ROWS_MAX, more, truncated};
 
 pub(super) fn section(findings: &ComparisonFindings) -> Markup {
-    let (shown, others): (Vec<&FigureFinding>, Vec<&FigureFinding>) =
+    let (shown, others): (Vec<&MetricFinding>, Vec<&MetricFinding>) =
         findings.figures.iter().partition(|metric| is_shown(findings, metric));
     html! {
         (table(findings, &shown, "table-figures", "Main metrics, and others that differ"))
@@ -28,7 +28,7 @@ pub(super) fn section(findings: &ComparisonFindings) -> Markup {
 }
 
 /// One row per metric and variant. The row limit never splits a metric.
-fn table(findings: &ComparisonFindings, metrics: &[&FigureFinding], id: &str, title: &str) -> Markup {
+fn table(findings: &ComparisonFindings, metrics: &[&MetricFinding], id: &str, title: &str) -> Markup {
     let rows = findings.cells.len().clamp(1, VARIANTS_MAX);
     let fit = ROWS_MAX / rows;
     let has_drift = metrics.iter().any(|metric| !metric.drift.is_empty());
@@ -62,7 +62,7 @@ fn table(findings: &ComparisonFindings, metrics: &[&FigureFinding], id: &str, ti
 }
 
 /// The rows of one metric. `has_drift` says whether the table has a drift column.
-fn body(findings: &ComparisonFindings, metric: &FigureFinding, has_drift: bool) -> Markup {
+fn body(findings: &ComparisonFindings, metric: &MetricFinding, has_drift: bool) -> Markup {
     let rows = findings.cells.len().min(VARIANTS_MAX);
     html! {
         tbody {
@@ -89,12 +89,12 @@ fn body(findings: &ComparisonFindings, metric: &FigureFinding, has_drift: bool) 
     }
 }
 
-fn median(metric: &FigureFinding, variant: usize) -> Markup {
+fn median(metric: &MetricFinding, variant: usize) -> Markup {
     let is_known = metric.cells[variant].median.is_some();
     html! { td class=(if is_known { "number" } else { "number unknown" }) { (median_text(metric, variant)) } }
 }
 
-fn difference_cells(metric: &FigureFinding, difference: &DifferenceFinding) -> Markup {
+fn difference_cells(metric: &MetricFinding, difference: &DifferenceFinding) -> Markup {
     let delta = difference.difference.map_or_else(String::new, |delta| signed(metric, delta));
     let interval = difference.interval.map_or_else(String::new, |interval| format!(" {}", range(metric, interval)));
     let class = if difference.judgement == Judgement::Difference { "text differs" } else { "text" };
@@ -106,7 +106,7 @@ fn difference_cells(metric: &FigureFinding, difference: &DifferenceFinding) -> M
 }
 
 /// Describes a judgement: the result, or why the test was inconclusive.
-pub(super) fn judgement_text(metric: &FigureFinding, difference: &DifferenceFinding) -> String {
+pub(super) fn judgement_text(metric: &MetricFinding, difference: &DifferenceFinding) -> String {
     match difference.judgement {
         _ if metric.name.metric == LONG_RUN_RATE => "calculated".to_owned(),
         Judgement::Difference if difference.difference.is_some_and(|delta| delta > 0.0) => "higher".to_owned(),
@@ -129,7 +129,7 @@ pub(super) fn judgement_text(metric: &FigureFinding, difference: &DifferenceFind
 
 fn notes(findings: &ComparisonFindings) -> Markup {
     let mut intervals = findings.figures.iter().flat_map(|metric| &metric.cells).filter_map(|variant| variant.interval);
-    let has_means = intervals.any(|interval| interval.of == Middle::Mean);
+    let has_means = intervals.any(|interval| interval.of == Statistic::Mean);
     html! {
         p class="note" {
             "Ranges are 99 % confidence intervals, not adjusted for multiple tests."

@@ -21,7 +21,7 @@ mod tests;
 use maud::{Markup, html};
 
 use self::summary::heading;
-use crate::analyze::compare::findings::ComparisonFindings;
+use crate::analyze::compare::results::ComparisonFindings;
 use crate::report::html::assets::COMPARE_SCRIPTS;
 use crate::report::html::chart::placeholder;
 use crate::report::html::frame::{HtmlPage, HtmlSection, document};

@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 
 use super::Content;
-use crate::analyze::compare::findings::RunFinding;
+use crate::analyze::compare::results::RunFinding;
 use crate::analyze::findings::Verdict;
 use crate::report::html::REPORT;
 use crate::report::html::head::to_the_second;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use maud::{Markup, html};
 
 use super::{Content, VARIANTS_MAX};
-use crate::analyze::compare::findings::{Basis, ComparisonFindings, Drift, DriftFinding};
+use crate::analyze::compare::results::{Basis, ComparisonFindings, Drift, DriftFinding};
 use crate::analyze::compare::values::value;
 use crate::report::compare::overview::Overview;
 use crate::report::compare::text::permutation_note;

@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use super::*;
-use crate::analyze::compare::findings::{Basis, CellLatency, DifferenceFinding, Drift, DriftFinding, Judgement, LeftOutRun};
-use crate::analyze::compare::model::{FigureName, Unit};
+use crate::analyze::compare::results::{Basis, DifferenceFinding, Drift, DriftFinding, Judgement, LeftOutRun, VariantLatency};
+use crate::analyze::compare::runs::{MetricName, Unit};
 use crate::analyze::findings::Verdict;
 use crate::report::compare::tests::sample_findings;
 use crate::report::html::assets::STYLES;
@@ -21,9 +21,9 @@ fn markup(page: &str) -> String {
     COMPARE_SCRIPTS.iter().chain(&STYLES).fold(page.to_owned(), |page, asset| page.replace(asset, ""))
 }
 
-fn latency(group: Option<&str>, window: &str) -> CellLatency {
-    let name = FigureName { metric: "latency".to_owned(), group: group.map(str::to_owned), window: window.to_owned() };
-    CellLatency { name, points: vec![[50.0, 1.5, 1.25, 2.0], [99.0, 4.0, 3.0, 9.0], [100.0, 40.0, 30.0, 90.0]] }
+fn latency(group: Option<&str>, window: &str) -> VariantLatency {
+    let name = MetricName { metric: "latency".to_owned(), group: group.map(str::to_owned), window: window.to_owned() };
+    VariantLatency { name, points: vec![[50.0, 1.5, 1.25, 2.0], [99.0, 4.0, 3.0, 9.0], [100.0, 40.0, 30.0, 90.0]] }
 }
 
 /// Eight runs per variant, with latencies, an excluded run and drift.
@@ -34,7 +34,7 @@ fn full_findings() -> ComparisonFindings {
     }
     findings.cells[1].left_out = vec![LeftOutRun { name: "017".to_owned(), verdict: Verdict::Unknown, why: "UNKNOWN".to_owned() }];
     findings.warnings = vec!["latency.p50 drifted".to_owned()];
-    let name = FigureName { metric: "latency.p50".to_owned(), group: None, window: "baseline".to_owned() };
+    let name = MetricName { metric: "latency.p50".to_owned(), group: None, window: "baseline".to_owned() };
     findings.drift = vec![DriftFinding { name, unit: Unit::Ms, seen: Drift::Trend { change: -1.5 } }];
     findings.figures[0].drift = vec![Drift::Trend { change: 20.0 }];
     findings

@@ -3,8 +3,8 @@
 use maud::{Markup, html};
 
 use super::VARIANTS_MAX;
-use crate::analyze::compare::findings::{CellFinding, ComparisonFindings};
-use crate::analyze::compare::model::Unit;
+use crate::analyze::compare::results::{ComparisonFindings, VariantFinding};
+use crate::analyze::compare::runs::Unit;
 use crate::analyze::compare::values::value;
 use crate::report::compare::json::{MedianEstimate, curve as points};
 use crate::report::compare::text::used_runs;
@@ -32,15 +32,15 @@ pub(super) fn more_variants(findings: &ComparisonFindings) -> Markup {
     more(findings.cells.len().saturating_sub(VARIANTS_MAX), "variants")
 }
 
-fn settings(variant: &CellFinding) -> String {
+fn settings(variant: &VariantFinding) -> String {
     variant.settings.iter().map(|(key, value)| format!("{key} = {value}")).collect::<Vec<_>>().join(", ")
 }
 
-fn verdicts(variant: &CellFinding) -> String {
+fn verdicts(variant: &VariantFinding) -> String {
     variant.verdicts.iter().map(|(verdict, count)| format!("{count} {verdict}")).collect::<Vec<_>>().join(", ")
 }
 
-fn excluded_runs(variant: &CellFinding) -> String {
+fn excluded_runs(variant: &VariantFinding) -> String {
     let named = variant.left_out.iter().take(EXCLUDED_NAMED_MAX).map(|run| format!("{} {}", run.name, run.why));
     let more = variant.left_out.len().saturating_sub(EXCLUDED_NAMED_MAX);
     named.chain((more > 0).then(|| format!("{more} more"))).collect::<Vec<_>>().join(", ")

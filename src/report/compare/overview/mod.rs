@@ -6,8 +6,8 @@ mod rows;
 mod sentence;
 
 use self::rows::OverviewRow;
-use crate::analyze::compare::findings::{Basis, ComparisonFindings, Judgement};
-use crate::analyze::compare::words::{self};
+use crate::analyze::compare::results::{Basis, ComparisonFindings, Judgement};
+use crate::analyze::compare::text::{self};
 use crate::digits::{counted, listed};
 use crate::report::text::table::Table;
 
@@ -121,14 +121,14 @@ fn result(row: &OverviewRow<'_>) -> &'static str {
 fn with_drift_merged(findings: &ComparisonFindings, mut warnings: Vec<String>) -> Vec<String> {
     let mut names: Vec<String> = Vec::new();
     for drift in &findings.drift {
-        let single = words::drift(&drift.name, drift.unit, &drift.seen, findings.is_interleaved);
+        let single = text::drift(&drift.name, drift.unit, &drift.seen, findings.is_interleaved);
         warnings.retain(|warning| *warning != single);
         if !names.contains(&drift.name.to_string()) {
             names.push(drift.name.to_string());
         }
     }
     if !names.is_empty() {
-        warnings.push(format!("{} drifted between runs", words::list_names(&names.iter().map(String::as_str).collect::<Vec<_>>())));
+        warnings.push(format!("{} drifted between runs", text::list_names(&names.iter().map(String::as_str).collect::<Vec<_>>())));
     }
     warnings
 }

@@ -1,8 +1,8 @@
 //! Selects the rows of the overview: a comparison has hundreds of metrics, most of which restate one another.
 
-use crate::analyze::compare::findings::{Basis, ComparisonFindings, FigureFinding, Judgement};
-use crate::analyze::compare::model::Unit;
 use crate::analyze::compare::refresh::{LONG_RUN_RATE, is_superseded};
+use crate::analyze::compare::results::{Basis, ComparisonFindings, Judgement, MetricFinding};
+use crate::analyze::compare::runs::Unit;
 use crate::analyze::compare::values::value;
 
 const ROWS_MAX: usize = 8;
@@ -51,7 +51,7 @@ const LABELLED: [(&str, &[&str], &str, bool); 29] = [
 pub(super) struct OverviewRow<'a> {
     pub(super) label: String,
     pub(super) metric: &'a str,
-    pub(super) finding: &'a FigureFinding,
+    pub(super) finding: &'a MetricFinding,
     is_key: bool,
 }
 
@@ -118,7 +118,7 @@ impl OverviewRow<'_> {
 }
 
 fn labelled(findings: &ComparisonFindings) -> Vec<OverviewRow<'_>> {
-    let is_known = |finding: &&FigureFinding| finding.cells.iter().any(|stats| stats.median.is_some()) && !is_superseded(findings, finding);
+    let is_known = |finding: &&MetricFinding| finding.cells.iter().any(|stats| stats.median.is_some()) && !is_superseded(findings, finding);
     let rows = LABELLED.into_iter().filter_map(|(metric, windows, label, is_key)| {
         let finding = windows.iter().filter_map(|window| findings.metric(metric, window)).find(is_known)?;
         Some(OverviewRow { label: label.to_owned(), metric, finding, is_key })

@@ -1,7 +1,7 @@
 //! The overview's summary sentence: a variant's gains and costs, or why the runs are inconclusive.
 
 use super::rows::{OverviewRow, REQUESTS};
-use crate::analyze::compare::findings::ComparisonFindings;
+use crate::analyze::compare::results::ComparisonFindings;
 use crate::analyze::compare::values::value;
 use crate::analyze::compare::{is_testable, runs_min};
 use crate::digits::{counted, listed};

@@ -3,15 +3,15 @@
 use super::{assert_links_resolve, lost, markup};
 use crate::analyze::Analysis;
 use crate::analyze::findings::{Findings, GroupFinding, StepFinding};
-use crate::analyze::layers::findings::{SegmentFinding, StageFinding};
-use crate::analyze::series::findings::{
+use crate::analyze::layers::results::{SegmentFinding, StageFinding};
+use crate::analyze::series::charts::{
     CountLane, GeneratorLines, GroupLines, Lane, LeaderLane, NodeLine, OutageColumn, OutageRow, OutageStep, PercentileCurve, PhaseSpan,
     RequesterLines, SeriesFinding,
 };
 use crate::analyze::series::number::Number;
 use crate::record::error_sums::ErrorLedger;
-use crate::record::fact::{Fact, RunStarted, Stamped};
-use crate::record::layer::Layer;
+use crate::record::event::{Event, RunStarted, TimedEvent};
+use crate::record::layer_events::Layer;
 use crate::record::sample::Pair;
 use crate::record::sample::scenarios::killed;
 use crate::report::html::{Content, diagnosed_page};
@@ -74,10 +74,10 @@ fn errors_beyond_bounds() -> ErrorLedger {
     let mut errors = ErrorLedger::default();
     for of_code in 0..2_000 {
         let mut event = lost("steady", &"x".repeat(9_000));
-        if let Fact::RecordErrors { code, count, .. } = &mut event {
+        if let Event::RecordErrors { code, count, .. } = &mut event {
             (*code, *count) = (Some(of_code), if of_code == 1_999 { 1_235 } else { 1_234 });
         }
-        errors.fold(&Stamped { time_us: 0, worker: 0, fact: event });
+        errors.fold(&TimedEvent { time_us: 0, worker: 0, fact: event });
     }
     errors
 }

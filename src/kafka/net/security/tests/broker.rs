@@ -20,7 +20,7 @@ use tokio_rustls::rustls::{RootCertStore, ServerConfig};
 use super::certificates::Authority;
 use crate::kafka::net::security::{Mechanism, Stream};
 use crate::kafka::wire::fake_broker::{Call, Handler, Listener, Reply, messages, serve};
-use crate::kafka::wire::messages::encode_api_versions;
+use crate::kafka::wire::producer_messages::encode_api_versions;
 
 const ITERATIONS: u32 = 4096;
 const SALT: &[u8] = b"salt of the earth";

@@ -13,7 +13,7 @@ use crate::ids::BrokerId;
 use crate::kafka::core::connections::ConnectionId;
 use crate::kafka::net::link::{Link, LinkEvent};
 use crate::kafka::wire::frame::correlation_id_of;
-use crate::kafka::wire::messages::encode_api_versions;
+use crate::kafka::wire::producer_messages::encode_api_versions;
 
 const LIFETIME_MS: i64 = 100_000;
 

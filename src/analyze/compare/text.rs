@@ -1,0 +1,234 @@
+//! Describes the findings of a comparison in sentences. It draws no conclusions of its own.
+
+use crate::analyze::compare::SIGNIFICANCE;
+use crate::analyze::compare::refresh::{LONG_RUN_RATE, is_superseded};
+use crate::analyze::compare::results::{Basis, ComparisonFindings, DifferenceFinding, Drift, Judgement, MetricFinding, VariantMetric};
+use crate::analyze::compare::runs::MetricName;
+use crate::analyze::compare::values::value;
+use crate::digits::listed;
+use crate::model::Unit;
+
+/// The most names that one sentence lists.
+const NAMED_MAX: usize = 8;
+
+/// All sentences, starting with differences in main metrics.
+pub(super) fn summary(findings: &ComparisonFindings) -> Vec<String> {
+    let mut sentences = Vec::new();
+    if findings.basis == Basis::Seconds && findings.cells.len() > 1 {
+        sentences.push(
+            "Each variant has one run, so per-second samples are compared and run-to-run variation is unknown. A \
+             difference applies to these runs and may not be caused by the settings."
+                .to_owned(),
+        );
+    }
+    sentences.extend(long_run(findings));
+    let main = || findings.figures.iter().filter(|metric| metric.is_main && !is_superseded(findings, metric));
+    sentences.extend(main().filter_map(|metric| differences(findings, metric)));
+    sentences.extend(main().filter_map(|metric| not_significant(findings, metric)));
+    sentences.extend(too_few(findings));
+    sentences.extend(others(findings));
+    sentences.extend(one_run(findings));
+    sentences.extend(not_compared(findings));
+    sentences.extend(repeat(findings));
+    sentences
+}
+
+fn long_run(findings: &ComparisonFindings) -> Option<String> {
+    let metric = findings.metric(LONG_RUN_RATE, "run")?;
+    let variants = metric.cells.iter().zip(&findings.cells);
+    let rates: Vec<String> =
+        variants.filter_map(|(rate, variant)| Some(format!("{} for {}", value(metric.unit, rate.median?), variant.name))).collect();
+    Some(format!("Long-run Metadata rate per 1,000 clients, calculated from metadata.max.age.ms: {}.", rates.join(", ")))
+}
+
+/// The metric's differences whose judgement matches, each with the variant's statistics.
+fn with_judgement<'a>(
+    metric: &'a MetricFinding,
+    predicate: impl Fn(&Judgement) -> bool + 'a,
+) -> impl Iterator<Item = (&'a DifferenceFinding, &'a VariantMetric)> {
+    metric.differences.iter().zip(&metric.cells[1..]).filter(move |(difference, _)| predicate(&difference.judgement))
+}
+
+/// `outage.max: 10s is lower than 2s by 3.1 s on average (2.0 s to 4.2 s), median 9.1 s against 12.2 s.`
+fn differences(findings: &ComparisonFindings, metric: &MetricFinding) -> Option<String> {
+    let first = metric.cells.first()?;
+    let first = with_known(metric.unit, first.median?, first);
+    let mut parts = Vec::new();
+    for (difference, variant) in with_judgement(metric, |judgement| *judgement == Judgement::Difference) {
+        let by = difference.difference?;
+        let interval = difference.interval?;
+        let median = variant.median?;
+        let (direction, low, high) =
+            if by > 0.0 { ("higher", interval.low, interval.high) } else { ("lower", -interval.high, -interval.low) };
+        let than = format!("{} is {direction} than {} by {}", difference.cell, findings.cells.first()?.name, value(metric.unit, by.abs()));
+        let range = format!("{} to {}", value(metric.unit, low), value(metric.unit, high));
+        parts.push(format!("{than} on average ({range}), median {} against {}", with_known(metric.unit, median, variant), first));
+    }
+    (!parts.is_empty()).then(|| format!("{}: {}.", metric.name, parts.join("; ")))
+}
+
+/// `outage.max: no significant difference between 600s and 5s: median 12.6 s against 12.4 s; a difference of 2.1 s would have been detected.`
+fn not_significant(findings: &ComparisonFindings, metric: &MetricFinding) -> Option<String> {
+    let first = metric.cells.first()?;
+    let first = with_known(metric.unit, first.median?, first);
+    let (mut names, mut medians, mut detectable): (Vec<&str>, Vec<String>, f64) = (Vec::new(), Vec::new(), 0.0);
+    for (difference, variant) in with_judgement(metric, |judgement| matches!(judgement, Judgement::NoDifferenceShown { .. })) {
+        let Judgement::NoDifferenceShown { smallest_detectable } = difference.judgement else { continue };
+        names.push(&difference.cell);
+        medians.push(with_known(metric.unit, variant.median?, variant));
+        detectable = detectable.max(smallest_detectable);
+    }
+    if names.is_empty() {
+        return None;
+    }
+    let names = listed(&names);
+    let medians = medians.join(", ");
+    let base = &findings.cells.first()?.name;
+    let seen = format!("a difference of {} would have been detected", value(metric.unit, detectable));
+    Some(format!("{}: no significant difference between {names} and {base}: median {medians} against {first}; {seen}.", metric.name))
+}
+
+/// A variant's median, with the number of runs that have a value if some do not.
+fn with_known(unit: Unit, median: f64, variant: &VariantMetric) -> String {
+    let VariantMetric { runs, unknown, .. } = variant;
+    let known = if *unknown > 0 { format!(" (known in {runs} of {} runs)", runs + unknown) } else { String::new() };
+    value(unit, median) + &known
+}
+
+/// Says that there are too few runs, and lists the main metrics whose ranges do not overlap.
+fn too_few(findings: &ComparisonFindings) -> Option<String> {
+    let is_too_few = |judgement: &Judgement| matches!(judgement, Judgement::TooFewRuns { .. });
+    let all = || {
+        findings.figures.iter().flat_map(move |metric| with_judgement(metric, is_too_few).map(move |(difference, _)| (metric, difference)))
+    };
+    let of_judgement = |(metric, difference): (&MetricFinding, &DifferenceFinding)| match difference.judgement {
+        Judgement::TooFewRuns { needed, is_apart } => Some((metric.is_main, metric.name.to_string(), needed, is_apart)),
+        _ => None,
+    };
+    let found: Vec<(bool, String, usize, bool)> = all().filter_map(of_judgement).collect();
+    let needed = found.iter().map(|(_, _, needed, _)| *needed).max()?;
+    let mut names: Vec<&str> = found.iter().filter(|(main, _, _, apart)| *main && *apart).map(|(_, name, ..)| name.as_str()).collect();
+    names.dedup();
+    let percent = SIGNIFICANCE * 100.0;
+    let few = format!("With fewer than {needed} runs per variant, no difference can be significant at the {percent} % level");
+    if names.is_empty() {
+        return Some(format!("{few}."));
+    }
+    Some(format!("{few}. The observed ranges do not overlap for: {}.", list_names(&names)))
+}
+
+/// Summarises the secondary metrics.
+fn others(findings: &ComparisonFindings) -> Option<String> {
+    let others: Vec<&MetricFinding> = findings.figures.iter().filter(|metric| !metric.is_main).collect();
+    let is_tested = |metric: &&&MetricFinding| metric.differences.iter().any(|difference| difference.p_adjusted.is_some());
+    let tested = others.iter().filter(is_tested).count();
+    let differs = |metric: &&&MetricFinding| with_judgement(metric, |judgement| *judgement == Judgement::Difference).next().is_some();
+    let names: Vec<String> = others.iter().filter(differs).map(|metric| metric.name.to_string()).collect();
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    match (tested, names.len()) {
+        (0, _) => None,
+        (_, 0) => Some(format!("Other metrics tested: {tested}; none differs significantly.")),
+        (_, count) => Some(format!("Other metrics tested: {tested}; of these, {count} differ: {}.", list_names(&names))),
+    }
+}
+
+fn one_run(findings: &ComparisonFindings) -> Option<String> {
+    let names: Vec<String> = main_names(findings, |judgement| *judgement == Judgement::OneRunEach);
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    (!names.is_empty()).then(|| format!("Not testable with one run per variant: {}.", list_names(&names)))
+}
+
+/// Lists the main metrics that are constant or were not measured.
+fn not_compared(findings: &ComparisonFindings) -> Vec<String> {
+    let same = main_names(findings, |judgement| *judgement == Judgement::SameInEveryRun);
+    let unknown = main_names(findings, |judgement| *judgement == Judgement::NotMeasured);
+    let few = main_names(findings, |judgement| matches!(judgement, Judgement::KnownInFewRuns { .. }));
+    let mut sentences = Vec::new();
+    for (names, what) in [
+        (same, "Identical in every run of a variant and the baseline"),
+        (few, "Not compared, because unknown in most runs of a variant"),
+        (unknown, "Not measured in at least one variant"),
+    ] {
+        let names: Vec<&str> = names.iter().map(String::as_str).collect();
+        if !names.is_empty() {
+            sentences.push(format!("{what}: {}.", list_names(&names)));
+        }
+    }
+    sentences
+}
+
+fn main_names(findings: &ComparisonFindings, predicate: impl Fn(&Judgement) -> bool) -> Vec<String> {
+    let main = findings.figures.iter().filter(|metric| metric.is_main);
+    main.filter(|metric| with_judgement(metric, &predicate).next().is_some()).map(|metric| metric.name.to_string()).collect()
+}
+
+/// Suggests a number of runs, if there were fewer.
+pub(crate) fn repeat(findings: &ComparisonFindings) -> Option<String> {
+    let runs = findings.cells.iter().map(|variant| variant.runs).min()?;
+    let needed = findings.runs_suggested?;
+    let what = "a difference of two standard deviations in a main metric";
+    (runs < needed).then(|| format!("Detecting {what} with 95 % power takes {needed} runs per variant (--repeat {needed})."))
+}
+
+/// Describes drift for the warnings.
+pub(crate) fn drift(name: &MetricName, unit: Unit, seen: &Drift, is_interleaved: bool) -> String {
+    let effect = if is_interleaved {
+        "the variants were interleaved, so it affects them equally"
+    } else {
+        "the variants were not interleaved, so it may explain a difference"
+    };
+    match seen {
+        Drift::Control { run, order, value: of_control, mean } => {
+            let (of_control, mean) = (value(unit, *of_control), value(unit, *mean));
+            format!(
+                "{name} drifted: control {run} (run {order}) measured {of_control} against a mean of {mean} in the first variant; {effect}"
+            )
+        }
+        Drift::Trend { change } => {
+            let direction = if *change > 0.0 { "rose" } else { "fell" };
+            format!("{name} drifted: it {direction} by {} from the first run to the last; {effect}", value(unit, change.abs()))
+        }
+        Drift::TrendOfCell { cell: variant, change } => {
+            let direction = if *change > 0.0 { "rose" } else { "fell" };
+            format!(
+                "{name} drifted in {variant}: it {direction} by {} from that variant's first run to its last",
+                value(unit, change.abs())
+            )
+        }
+    }
+}
+
+/// The kinds of drift in a metric that affect any of these variants, such as `trend, control`. Empty if there is none.
+#[must_use]
+pub fn drift_tags(metric: &MetricFinding, variants: &[&str]) -> String {
+    let tag = |drift: &Drift| match drift {
+        Drift::Trend { .. } => Some("trend"),
+        // A control is compared with the first variant, which is the baseline of all others.
+        Drift::Control { .. } => Some("control"),
+        Drift::TrendOfCell { cell: variant, .. } => variants.contains(&variant.as_str()).then_some("trend-of-cell"),
+    };
+    let mut tags: Vec<&str> = metric.drift.iter().filter_map(tag).collect();
+    tags.dedup();
+    tags.join(", ")
+}
+
+/// Lists the first `NAMED_MAX` names and counts the rest.
+pub(crate) fn list_names(names: &[&str]) -> String {
+    if names.len() <= NAMED_MAX {
+        return listed(names);
+    }
+    format!("{} and {} more", names[..NAMED_MAX].join(", "), names.len() - NAMED_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_list_of_names_is_truncated_and_counted() {
+        assert_eq!(listed(&["a", "b", "c"]), "a, b and c");
+        let names: Vec<String> = (0..10).map(|at| at.to_string()).collect();
+        let names: Vec<&str> = names.iter().map(String::as_str).collect();
+        assert_eq!(list_names(&names), "0, 1, 2, 3, 4, 5, 6, 7 and 2 more");
+    }
+}

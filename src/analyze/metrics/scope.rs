@@ -1,0 +1,159 @@
+//! Computes metrics for one window and one group. Expensive intermediate results are shared between the metrics.
+
+use std::cell::OnceCell;
+
+use super::load::Latencies;
+use super::outages::Outages;
+use super::{MetricKey, Selection, Unknown};
+use crate::analyze::Analysis;
+use crate::analyze::findings::{Findings, GroupFinding};
+use crate::analyze::groups::model::GroupTotals;
+use crate::analyze::outage::StepOutage;
+use crate::analyze::storm::aggregate::RequestStats;
+use crate::analyze::storm::clients::Coverage;
+use crate::analyze::window::StepWindow;
+use crate::model::{MetricId, RequestSource, Window};
+
+/// The data from which metrics are computed.
+#[derive(Debug)]
+pub(crate) struct MetricSource<'a> {
+    pub(super) analysis: &'a Analysis,
+    pub(super) findings: &'a Findings,
+    pub(super) windows: &'a [StepWindow],
+    pub(super) step_outages: &'a [StepOutage],
+}
+
+impl<'a> MetricSource<'a> {
+    pub(crate) fn of(analysis: &'a Analysis, findings: &'a Findings) -> Self {
+        let attribution = analysis.attribution();
+        Self { analysis, findings, windows: &attribution.windows, step_outages: &attribution.step_outages }
+    }
+
+    /// One metric's value, excluding the `except` windows.
+    ///
+    /// # Errors
+    /// Why the value is unknown.
+    pub(crate) fn value_of(&self, key: &MetricKey, except: &[Window]) -> Result<f64, Unknown> {
+        let info = key.metric.info();
+        if !info.windows.know(&key.window) {
+            return Err(Unknown::Window(key.window.to_string()));
+        }
+        if let Some(window) = except.iter().find(|window| !info.windows.can_leave_out(window)) {
+            return Err(Unknown::Window(window.to_string()));
+        }
+        if let Some(group) = &key.group
+            && !self.analysis.group_choices(self.findings, info.groups).contains(&Some(group.as_str()))
+        {
+            return Err(Unknown::Group(group.clone()));
+        }
+        let selection = self.analysis.select(&key.window, except);
+        Scope::new(self, &key.window, &selection, key.group.as_deref()).value(key.metric)
+    }
+}
+
+/// One window, and one group or all groups.
+#[derive(Debug)]
+pub(super) struct Scope<'a> {
+    pub(super) measured: &'a MetricSource<'a>,
+    pub(super) window: &'a Window,
+    selection: &'a Result<Selection, Unknown>,
+    pub(super) group: Option<&'a str>,
+    pub(super) latencies: OnceCell<Latencies>,
+    pub(super) outages: OnceCell<Outages>,
+    pub(super) group_totals: OnceCell<Vec<GroupTotals>>,
+    /// Metadata request statistics of producers and of requesters.
+    pub(super) request_stats: [OnceCell<Result<Vec<RequestStats>, Unknown>>; 2],
+}
+
+impl<'a> Scope<'a> {
+    pub(super) fn new(
+        measured: &'a MetricSource<'a>,
+        window: &'a Window,
+        selection: &'a Result<Selection, Unknown>,
+        group: Option<&'a str>,
+    ) -> Self {
+        let (latencies, outages, group_totals, request_stats) = Default::default();
+        Self { measured, window, selection, group, latencies, outages, group_totals, request_stats }
+    }
+
+    /// The metric's value, or why there is none.
+    pub(super) fn value(&self, metric: MetricId) -> Result<f64, Unknown> {
+        match metric {
+            MetricId::Records(fate) => self.records(fate),
+            MetricId::Audited(what) => self.audited(what),
+            MetricId::RecordsFailedPercent => self.failed_percent(),
+            MetricId::RecordsOkPerSecond => self.ok_per_second(),
+            MetricId::Outage(point) => self.outage(point),
+            MetricId::OutageStalled => Ok(count(self.outages()?.stalled)),
+            MetricId::OutageHang => Ok(count(self.outages()?.hanging)),
+            MetricId::Latency(since, quantile) => self.latency(since, quantile),
+            MetricId::Requests(client_kind, what) => self.requests(client_kind, what),
+            MetricId::RequestsByReason(reason) => self.requests_by_reason(reason),
+            MetricId::RequestsPerProducerMax => self.per_producer().map(|spread| float(spread.max)),
+            MetricId::RequestsPerProducerMedian => self.per_producer().map(|spread| float(spread.median)),
+            MetricId::RequestsByAgePerProducerMax => self.by_age_per_producer(),
+            MetricId::RequestsPerProducerSecondMax => self.max_over_groups(RequestSource::Producers, |over| over.per_client_second_max),
+            MetricId::EndToEnd(quantile) => self.end_to_end(quantile),
+            MetricId::ConsumersRecords => self.consumed(),
+            MetricId::RequestersOk => self.of_requesters(|finding| finding.ok),
+            MetricId::RequestersFailed => self.of_requesters(|finding| finding.failed),
+            MetricId::Layer(layer, point) => self.layer(layer, point),
+            MetricId::GrowthCached(point) => self.growth(point, |growth| growth.cached_ms),
+            MetricId::GrowthFirstUse(point) => self.growth(point, |growth| growth.first_use_ms),
+            MetricId::GrowthNever => self.growth_never(),
+            MetricId::FirstAck(stage, point) => self.first_ack(stage, point),
+            MetricId::PartitionsCachedMin => self.cached(|counts| counts.map(|(least, _)| least).min()),
+            MetricId::PartitionsCachedMax => self.cached(|counts| counts.map(|(_, greatest)| greatest).max()),
+            MetricId::BlockedMetadata => self.blocked(|group| group.blocked_metadata_ms),
+            MetricId::BlockedMemory => self.blocked(|group| group.blocked_memory_ms),
+            MetricId::BrokerCpuPercent => self.cpu().map(|(mean, _)| mean),
+            MetricId::BrokerCpuPercentMax => self.cpu().map(|(_, max)| max),
+            MetricId::GeneratorLateness(quantile) => self.lateness(quantile),
+            MetricId::Group(metric) => self.of_groups(metric),
+        }
+    }
+
+    pub(super) fn selection(&self) -> Result<&'a Selection, Unknown> {
+        self.selection.as_ref().map_err(Clone::clone)
+    }
+
+    /// Whether the scope is the whole run without exceptions. Lifetime totals are then used instead of per-second counts.
+    pub(super) fn is_whole_run(&self) -> Result<bool, Unknown> {
+        Ok(*self.window == Window::Run && !self.selection()?.has_exceptions())
+    }
+
+    pub(super) fn groups(&self) -> impl Iterator<Item = &'a GroupFinding> {
+        self.measured.findings.groups.iter().filter(|finding| self.group.is_none_or(|name| finding.name == name))
+    }
+
+    /// The seconds for which clients reported metrics. The run's last second counts only in part.
+    pub(super) fn reported_seconds(&self) -> Result<f64, Unknown> {
+        self.seconds(|covered| covered.reported_us)
+    }
+
+    /// How many of those seconds were under load.
+    pub(super) fn seconds_of_load(&self) -> Result<f64, Unknown> {
+        self.seconds(|covered| covered.of_load_us)
+    }
+
+    fn seconds(&self, of: fn(Coverage) -> i64) -> Result<f64, Unknown> {
+        let is_in = self.selection()?.parts()?;
+        let us = of(self.measured.analysis.storm.clients.covered_in(is_in));
+        if us == 0 { Err(Unknown::NotSeen) } else { Ok(float(us) / 1e6) }
+    }
+}
+
+#[allow(clippy::cast_precision_loss, reason = "counts, bytes and microseconds stay far below 2^53")]
+pub(super) fn count(count: u64) -> f64 {
+    count as f64
+}
+
+#[allow(clippy::cast_precision_loss, reason = "milliseconds stay far below 2^53")]
+pub(super) fn float(value: i64) -> f64 {
+    value as f64
+}
+
+/// Converts microseconds to milliseconds.
+pub(super) fn ms(us: u64) -> f64 {
+    count(us) / 1000.0
+}

@@ -1,0 +1,64 @@
+//! Converts audit results to events. No I/O.
+
+use std::time::Duration;
+
+use super::consumed::Logs;
+use super::ledger::{Index, NO_PARTITION, PairOutcomes, ProducerEntry};
+use super::reader::Reading;
+use crate::record::audit::{AuditCounts, AuditEnded, AuditPair, AuditPartition};
+use crate::record::event::Event;
+
+/// Audit inputs other than the logs.
+#[derive(Clone, Debug, Default)]
+pub struct AuditContext {
+    /// How long reading took.
+    pub took: Duration,
+    /// Number of records whose outcomes did not fit in the ledger.
+    pub refused: u64,
+    /// Groups whose records are too short to identify their producer.
+    pub unidentified: Vec<String>,
+}
+
+/// Returns the events of an audit: each partition with its producers and lost records, then records without a partition, then the totals.
+pub fn of(reading: Reading, index: &Index, circumstances: AuditContext) -> Vec<Event> {
+    events(reading, index, circumstances).collect()
+}
+
+/// The same, created one at a time: there is an event for every producer and partition.
+pub(crate) fn events(reading: Reading, index: &Index, circumstances: AuditContext) -> impl Iterator<Item = Event> + Send {
+    let mut claims = index.claims.facts(&Logs { shapes: &index.shapes(), unread: &reading.unread });
+    claims.extend(index.claims.apps.facts(&reading.unread));
+    let pairs = || index.producers().flat_map(|producer| producer.pairs.iter().map(move |pair| (producer, pair)));
+    let ended = AuditEnded {
+        took_us: u64::try_from(circumstances.took.as_micros()).unwrap_or(u64::MAX),
+        bytes: reading.bytes,
+        refused: circumstances.refused,
+        unidentified: circumstances.unidentified,
+        records: reading.read.values().map(|findings| findings.partition.records).sum(),
+        lost_untold: reading.read.values().map(|findings| findings.lost_untold).sum(),
+        sent: index.producers().map(|producer| producer.sent).sum(),
+        outcomes: pairs().map(|(_, pair)| pair.outcomes.len()).sum(),
+    };
+    let read = reading.read.into_values().flat_map(|findings| {
+        let pairs = findings.pairs.into_iter().map(|pair| Event::AuditPair(Box::new(pair)));
+        let lost = findings.lost.into_iter().map(|lost| Event::LostRecords(Box::new(lost)));
+        [Event::AuditPartition(Box::new(findings.partition))].into_iter().chain(pairs).chain(lost)
+    });
+    let unread = reading.unread.into_iter().map(|(partition, why)| {
+        Event::AuditPartition(Box::new(AuditPartition { unread: Some(why), ..AuditPartition::empty(partition, 0) }))
+    });
+    let unassigned: Vec<Event> =
+        pairs().filter(|(_, pair)| pair.partition == NO_PARTITION).map(|(producer, pair)| unassigned(producer, pair)).collect();
+    claims.into_iter().chain(read).chain(unread).chain(unassigned).chain([Event::AuditEnded(Box::new(ended))])
+}
+
+fn unassigned(producer: &ProducerEntry, pair: &PairOutcomes) -> Event {
+    let outcomes = &pair.outcomes;
+    Event::AuditPair(Box::new(AuditPair {
+        group: producer.group.clone(),
+        producer: producer.producer,
+        topic: pair.topic.clone(),
+        partition: NO_PARTITION,
+        counts: AuditCounts { failed: outcomes.failed().len(), indeterminate: outcomes.indeterminate().len(), ..AuditCounts::default() },
+    }))
+}

@@ -1,0 +1,172 @@
+//! Joins a connection to the protocol logic (`kafka::proxy`), on the client's side of any link fault: a request is observed when the client
+//! sends it, and a response when the client gets it.
+
+use std::rc::Rc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use bytes::{Buf, Bytes};
+use rand_chacha::ChaCha12Rng;
+use tokio_util::sync::CancellationToken;
+
+use super::flow::{Flow, Side};
+use super::kafka_proxy::{ConnectionSource, ProxyState, Trigger};
+use super::listeners::Listener;
+use super::pipe::{Due, StreamEnd};
+use crate::clock::Moment;
+use crate::kafka::net::security::Security;
+use crate::kafka::proxy::{CloseReason, Fault, Framer, ProxyEvent, Tap, TapContext};
+use crate::kafka::wire::frame::FRAME_BYTES_MAX;
+
+/// The default of the brokers' `socket.request.max.bytes`.
+const REQUEST_BYTES_MAX: usize = 100 << 20;
+
+#[derive(Debug)]
+pub(super) struct Decoder {
+    listener: Rc<Listener>,
+    source: ConnectionSource,
+    requests: Framer,
+    responses: Framer,
+    tap: Tap,
+    /// The rest of the response that is being written.
+    outgoing: Bytes,
+    is_closed: bool,
+    /// Cancelled by the fault `new-addresses`, which drops the connection.
+    retired: CancellationToken,
+    /// Requests wait until it is cancelled: see [`Trigger`].
+    gate: Option<CancellationToken>,
+}
+
+impl Decoder {
+    pub(super) fn new(listener: Rc<Listener>, source: ConnectionSource, retired: CancellationToken) -> Self {
+        let (requests, responses) = (Framer::new(REQUEST_BYTES_MAX), Framer::new(FRAME_BYTES_MAX));
+        let (tap, outgoing) = Default::default();
+        let this = Self { listener, source, requests, responses, tap, outgoing, is_closed: false, retired, gate: None };
+        this.observe(ProxyEvent::Opened);
+        this
+    }
+
+    fn shared(&self) -> &ProxyState {
+        &self.listener.owner.shared
+    }
+
+    pub(super) fn group(&self) -> &str {
+        &self.shared().config.group
+    }
+
+    pub(super) fn tls(&self) -> Security {
+        self.shared().config.tls.clone()
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.tap.is_full()
+    }
+
+    pub(super) fn next_at(&self, now: Moment) -> Option<Moment> {
+        self.tap.next_at(now)
+    }
+
+    /// `Some` while requests must wait.
+    pub(super) fn gate(&self) -> Option<CancellationToken> {
+        self.gate.as_ref().filter(|gate| !gate.is_cancelled()).cloned()
+    }
+
+    pub(super) fn take_held(&mut self) -> Option<(Bytes, Duration)> {
+        self.tap.take_held()
+    }
+
+    pub(super) fn framer(&mut self, side: Side) -> &mut Framer {
+        if side == Side::Client { &mut self.requests } else { &mut self.responses }
+    }
+
+    /// The frames that these bytes complete and that are to be forwarded. `None`: the connection must be reset.
+    pub(super) fn frames(&mut self, side: Side, bytes: Bytes, now: Moment, rng: &mut ChaCha12Rng) -> Option<Vec<Bytes>> {
+        let mut frames = Vec::new();
+        let sender = if side == Side::Client { "client" } else { "broker" };
+        let framed = self.framer(side).push(bytes, &mut frames).map_err(|why| CloseReason::Violation(format!("from the {sender}: {why}")));
+        self.with_tap(now, rng, |tap, context| {
+            framed?;
+            if side == Side::Broker {
+                Ok(frames)
+            } else {
+                frames.into_iter().filter_map(|frame| tap.request(frame, context).transpose()).collect()
+            }
+        })
+    }
+
+    /// The next bytes or end of stream to write to the client. Sets `has_changed` if a frame has left the flow.
+    pub(super) fn due(&mut self, flow: &mut Flow, now: Moment, rng: &mut ChaCha12Rng, has_changed: &mut bool) -> Option<Due<'_>> {
+        if self.outgoing.is_empty() {
+            let arrived = || flow.pop(Side::Client, now).inspect(|_| *has_changed = true);
+            let Some(next) = self.with_tap(now, rng, |tap, context| tap.next_response(arrived, context)) else {
+                return Some(Due::StreamEnd(StreamEnd::Reset));
+            };
+            self.outgoing = next.unwrap_or_default();
+        }
+        match flow.due(Side::Client, now) {
+            _ if !self.outgoing.is_empty() => Some(Due::Bytes(&self.outgoing)),
+            Some(Due::StreamEnd(end)) if self.tap.next_at(now).is_none() => Some(Due::StreamEnd(end)),
+            _ => None,
+        }
+    }
+
+    pub(super) fn advance(&mut self, written: usize) {
+        self.outgoing.advance(written);
+    }
+
+    /// Records that the client's connection has closed. Only the first call counts.
+    pub(super) fn closed(&mut self, by: Side) {
+        self.tap.in_flight().for_each(|call| self.observe(ProxyEvent::Unanswered(call)));
+        self.observe(ProxyEvent::Closed { by_client: by == Side::Client });
+        if !std::mem::replace(&mut self.is_closed, true) && by == Side::Broker {
+            self.listener.sentinel.recheck();
+        }
+    }
+
+    fn observe(&self, observation: ProxyEvent<'_>) {
+        if !self.is_closed {
+            self.shared().observer.observe(self.shared().thread.clock.now(), self.source, observation);
+        }
+    }
+
+    fn with_tap<T>(
+        &mut self,
+        now: Moment,
+        rng: &mut ChaCha12Rng,
+        work: impl FnOnce(&mut Tap, &mut TapContext<'_>) -> Result<T, CloseReason>,
+    ) -> Option<T> {
+        let (owner, source, is_closed) = (&self.listener.owner, self.source, self.is_closed);
+        let ProxyState { observer, faults, view, config, .. } = &*owner.shared;
+        let mut listener = |node, address| owner.port_of(node, address);
+        let mut observe = |observation: ProxyEvent<'_>| {
+            if matches!(observation, ProxyEvent::Injected(_)) {
+                faults.hits.fetch_add(1, Ordering::Relaxed);
+            }
+            if !is_closed {
+                observer.observe(now, source, observation);
+            }
+            if let (ProxyEvent::Fired { rule, fault: Fault::Action }, Some(triggers)) = (observation, &config.triggers) {
+                let request = self.gate.insert(CancellationToken::new()).clone().drop_guard();
+                // The receiver ends with the load.
+                let _ = triggers.send(Trigger { rule, instance: source.instance.unwrap_or(0), request });
+            }
+        };
+        let rules = &mut faults.rules();
+        let view = &mut view.borrow_mut();
+        let phase = &|| observer.phase(now, source);
+        let outcome = work(&mut self.tap, &mut TapContext { now, view, rules, phase, rng, listener: &mut listener, observe: &mut observe });
+        if let Err(CloseReason::Violation(why)) = &outcome {
+            observe(ProxyEvent::Violation(why));
+        }
+        outcome.ok()
+    }
+}
+
+impl Drop for Decoder {
+    fn drop(&mut self) {
+        if self.retired.is_cancelled() {
+            self.observe(ProxyEvent::Injected(Duration::ZERO));
+        }
+        self.closed(Side::Broker);
+    }
+}

@@ -1,0 +1,279 @@
+//! The protocol-aware proxy of one application or group: its handle and its thread.
+
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
+use std::io;
+use std::net::{Ipv4Addr, Ipv6Addr};
+use std::rc::Rc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread::JoinHandle;
+
+use tokio::sync::{mpsc, watch};
+use tokio::task::LocalSet;
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use super::connection::ThreadState;
+use super::listeners::Listeners;
+use super::sentinel::Sentinel;
+use super::{AppSubnet, LinkProxy, listen};
+use crate::clock::{Clock, Moment};
+use crate::cluster::{Cluster, Node};
+use crate::ids::{BrokerId, ClientPhase, HostPort};
+use crate::kafka::net::security::Security;
+use crate::kafka::proxy::{Fault, Namespace, ProxyEvent, ProxyView, Rule, Rules};
+use crate::model::ClientLinks;
+
+/// Larger than any application's instance count.
+const COMMANDS_MAX: usize = 1_024;
+
+/// The connection that an observation is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ConnectionSource {
+    /// `None`: the clients of a group share their listeners.
+    pub(crate) instance: Option<u32>,
+    pub(crate) connection: u64,
+    pub(crate) node: BrokerId,
+    pub(crate) is_bootstrap: bool,
+}
+
+/// Called on the proxy's thread, so it must not block.
+pub(crate) trait Observer: Debug + Send + Sync {
+    fn observe(&self, at: Moment, source: ConnectionSource, observation: ProxyEvent<'_>);
+
+    fn phase(&self, _: Moment, _: ConnectionSource) -> ClientPhase {
+        ClientPhase::Steady
+    }
+}
+
+/// A rule with [`Fault::Action`] has fired.
+#[derive(Debug)]
+pub(crate) struct Trigger {
+    pub(crate) rule: usize,
+    pub(crate) instance: u32,
+    /// The request reaches the broker when this is dropped.
+    pub(crate) request: DropGuard,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ProxyConfig {
+    /// The group name that link faults refer to.
+    pub(crate) group: String,
+    pub(crate) bootstrap: Vec<(BrokerId, HostPort)>,
+    /// Brokers that are not reached at the address that they advertise.
+    pub(crate) direct: BTreeMap<BrokerId, HostPort>,
+    pub(crate) tls: Security,
+    pub(crate) links: Option<watch::Receiver<Arc<ClientLinks>>>,
+    pub(crate) seed: u64,
+    /// It listens on the gateway of this network, and serves only its containers. `None`: on loopback.
+    pub(crate) subnet: Option<AppSubnet>,
+    /// The port of the first bootstrap server, for a single instance.
+    pub(crate) port: Option<u16>,
+    pub(crate) namespace: Option<Namespace>,
+    /// Active from the first connection.
+    pub(crate) rules: Vec<Rule>,
+    pub(crate) triggers: Option<mpsc::UnboundedSender<Trigger>>,
+    /// See `kafka::proxy::Produce::records`.
+    pub(crate) hashes_records: bool,
+}
+
+impl ProxyConfig {
+    pub(super) fn host(&self) -> Ipv4Addr {
+        self.subnet.map_or(Ipv4Addr::LOCALHOST, |subnet| subnet.gateway)
+    }
+
+    pub(crate) fn of(cluster: &dyn Cluster, group: &str, seed: u64) -> Self {
+        let listeners = || cluster.nodes().iter().filter_map(|node| Some((node, node.client_listener.clone()?)));
+        Self {
+            group: group.to_owned(),
+            bootstrap: listeners().filter(|(node, _)| !node.joins_later).map(|(node, listener)| (node.id, listener)).collect(),
+            // These advertise the cluster's proxy. This proxy bypasses it and applies its faults itself.
+            direct: listeners().filter(|(node, _)| node.relay_listener.is_some()).map(|(node, listener)| (node.id, listener)).collect(),
+            tls: cluster.access().clients.split().0,
+            links: cluster.relay().map(|relay: &LinkProxy| relay.links.subscribe()),
+            seed,
+            ..Self::default()
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Unobserved;
+
+impl Observer for Unobserved {
+    fn observe(&self, _: Moment, _: ConnectionSource, _: ProxyEvent<'_>) {}
+}
+
+impl LinkProxy {
+    /// The address and security settings that reach a broker under a group's link faults. A broker that does not advertise the cluster's
+    /// proxy gets a temporary `KafkaProxy` like the group's own, which ends when it is dropped.
+    pub(crate) fn route_to(
+        cluster: &dyn Cluster,
+        node: &Node,
+        group: Option<&str>,
+        clock: &Clock,
+    ) -> io::Result<(HostPort, Security, Option<KafkaProxy>)> {
+        let security = cluster.access().clients;
+        if let Some(listener) = cluster.relay().and_then(|relay| relay.listener(node.id)) {
+            return Ok((listener, security, None));
+        }
+        let mut config = ProxyConfig::of(cluster, group.unwrap_or_default(), 0);
+        config.bootstrap.retain(|(id, _)| *id == node.id);
+        let proxy = KafkaProxy::start(config, Arc::new(Unobserved), clock)?;
+        let listener = proxy.bootstrap(None)?.pop().ok_or_else(|| io::Error::other("it is not a broker"))?;
+        Ok((listener, security.split().1, Some(proxy)))
+    }
+}
+
+/// Fault state shared by the handle and the thread.
+#[derive(Debug, Default)]
+pub(super) struct ProxyFaults {
+    rules: Mutex<Rules>,
+    /// Faults injected since the last `protocol` step.
+    pub(super) hits: AtomicU64,
+    /// The number of listeners that refuse connections.
+    pub(super) closed_listeners: AtomicU64,
+}
+
+impl ProxyFaults {
+    pub(super) fn rules(&self) -> MutexGuard<'_, Rules> {
+        self.rules.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// State shared by all connections of the proxy.
+#[derive(Debug)]
+pub(super) struct ProxyState {
+    pub(super) config: ProxyConfig,
+    pub(super) links: watch::Receiver<Arc<ClientLinks>>,
+    pub(super) observer: Arc<dyn Observer>,
+    pub(super) faults: Arc<ProxyFaults>,
+    pub(super) thread: Rc<ThreadState>,
+    pub(super) view: RefCell<ProxyView>,
+    pub(super) connections: Cell<u64>,
+    pub(super) sentinels: RefCell<BTreeMap<HostPort, Rc<Sentinel>>>,
+}
+
+#[derive(Debug)]
+enum Command {
+    /// One socket for each bootstrap server.
+    Open(Option<u32>, Vec<std::net::TcpListener>),
+    NewAddresses,
+}
+
+/// Dropping it ends all its connections.
+#[derive(Debug)]
+pub(crate) struct KafkaProxy {
+    /// The address and port of each bootstrap server. Port 0 is any.
+    servers: Vec<(Ipv4Addr, u16)>,
+    bootstrap: Mutex<BTreeMap<Option<u32>, Vec<HostPort>>>,
+    commands: mpsc::Sender<Command>,
+    faults: Arc<ProxyFaults>,
+    links: Option<watch::Receiver<Arc<ClientLinks>>>,
+    refused: Arc<AtomicU64>,
+    end: CancellationToken,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl KafkaProxy {
+    pub(crate) fn start(config: ProxyConfig, observer: Arc<dyn Observer>, clock: &Clock) -> io::Result<Self> {
+        let (commands, received) = mpsc::channel(COMMANDS_MAX);
+        let (bootstrap, refused, end) = Default::default();
+        let faults = Arc::new(ProxyFaults { rules: Mutex::new(Rules::new(&config.rules)), ..ProxyFaults::default() });
+        let ports = config.port.into_iter().chain(std::iter::repeat(0)).take(config.bootstrap.len());
+        let servers = ports.map(|port| (config.host(), port)).collect();
+        let mut proxy = Self { servers, bootstrap, commands, faults, links: config.links.clone(), refused, end, thread: None };
+        let clock = clock.clone();
+        let faults = Arc::clone(&proxy.faults);
+        let refused = Arc::clone(&proxy.refused);
+        let end = proxy.end.clone();
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let work = move || {
+            // Connections end when the sender of their link faults does.
+            let (_sender, no_faults) = watch::channel(Arc::default());
+            let links = config.links.clone().unwrap_or(no_faults);
+            let thread = Rc::new(ThreadState::new(clock, refused, watch::channel(BTreeSet::new()).1));
+            let view = RefCell::new(ProxyView::new(config.host(), config.namespace.clone(), config.hashes_records));
+            let (connections, sentinels) = Default::default();
+            let shared = ProxyState { config, links, observer, faults, thread, view, connections, sentinels };
+            LocalSet::new().block_on(&runtime, end.run_until_cancelled(handle_commands(Rc::new(shared), received)));
+        };
+        proxy.thread = Some(std::thread::Builder::new().name("chaos-proxy".to_owned()).spawn(work)?);
+        Ok(proxy)
+    }
+
+    /// For a program that is not measured.
+    pub(crate) fn unobserved(cluster: &dyn Cluster, name: &str, namespace: Option<String>, clock: &Clock) -> io::Result<Self> {
+        Self::start(ProxyConfig { namespace: namespace.map(Namespace), ..ProxyConfig::of(cluster, name, 0) }, Arc::new(Unobserved), clock)
+    }
+
+    /// Whether `localhost` would lead to a proxy on this port, and to nothing else.
+    pub(crate) fn check_port(port: u16) -> io::Result<()> {
+        listen(Ipv4Addr::LOCALHOST, port)?;
+        let in_use =
+            std::net::TcpListener::bind((Ipv6Addr::LOCALHOST, port)).err().filter(|error| error.kind() == io::ErrorKind::AddrInUse);
+        in_use.map_or(Ok(()), Err)
+    }
+
+    /// The bootstrap servers of an instance. They listen from the first call on, and are never advertised.
+    pub(crate) fn bootstrap(&self, instance: Option<u32>) -> io::Result<Vec<HostPort>> {
+        let mut known = self.bootstrap.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(servers) = known.get(&instance) {
+            return Ok(servers.clone());
+        }
+        let sockets: Vec<_> = self.servers.iter().map(|(host, port)| listen(*host, *port)).collect::<io::Result<_>>()?;
+        let servers: Vec<HostPort> = sockets.iter().map(|socket| socket.local_addr().map(HostPort::from)).collect::<io::Result<_>>()?;
+        self.send(Command::Open(instance, sockets))?;
+        known.insert(instance, servers.clone());
+        Ok(servers)
+    }
+
+    /// Replaces the rule of the last `protocol` step. If there was one, returns how often it was applied.
+    pub(crate) fn inject(&self, rule: Option<Rule>) -> io::Result<Option<u64>> {
+        if rule.is_some_and(|rule| rule.fault == Fault::NewAddresses) {
+            return self.send(Command::NewAddresses).map(|()| None);
+        }
+        let fired = self.faults.rules().replace_step_rule(rule);
+        let hits = self.faults.hits.swap(0, Ordering::Relaxed);
+        // A rule can fire on a response that it does not change, and the plan's rules have hits of their own.
+        Ok(fired.map(|fired| fired.min(hits)))
+    }
+
+    /// Whether no protocol fault or link fault is active.
+    pub(crate) fn is_undisturbed(&self) -> bool {
+        !self.faults.rules().has_step_rule() && self.links.as_ref().is_none_or(|links| links.borrow().is_whole())
+    }
+
+    /// Whether a client can try to connect without the proxy seeing it.
+    pub(crate) fn is_refusing(&self) -> bool {
+        self.faults.closed_listeners.load(Ordering::Relaxed) > 0
+    }
+
+    /// See [`LinkProxy::refused`].
+    pub(crate) fn refused(&self) -> u64 {
+        self.refused.load(Ordering::Relaxed)
+    }
+
+    fn send(&self, command: Command) -> io::Result<()> {
+        self.commands.try_send(command).map_err(|_| io::Error::other("the proxy's thread does not respond"))
+    }
+}
+
+impl Drop for KafkaProxy {
+    fn drop(&mut self) {
+        self.end.cancel();
+        // The panic hook has reported any panic.
+        let _ = self.thread.take().map(JoinHandle::join);
+    }
+}
+
+async fn handle_commands(shared: Rc<ProxyState>, mut commands: mpsc::Receiver<Command>) {
+    let mut all = Vec::new();
+    while let Some(command) = commands.recv().await {
+        match command {
+            Command::Open(instance, sockets) => all.push(Listeners::open(Rc::clone(&shared), instance, sockets)),
+            Command::NewAddresses => all.iter().for_each(|listeners| listeners.retire()),
+        }
+    }
+}

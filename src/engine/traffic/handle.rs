@@ -1,0 +1,90 @@
+//! Reports the proxy's observations for as long as a workload runs.
+
+use std::time::Duration;
+
+use futures_util::future::{BoxFuture, join_all};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::{Role, Wire};
+use crate::audit::service::GroupService;
+use crate::clock::Moment;
+use crate::engine::{EngineContext, EngineError, GroupHandle};
+use crate::record::event::Event;
+use crate::record::second::each_second;
+
+/// How often overdue requests are checked and events are emitted.
+const TICK: Duration = Duration::from_millis(250);
+
+/// Time for the proxy to see the connections of exited clients close.
+const LAST_EVENTS: Duration = Duration::from_millis(100);
+
+#[derive(Debug)]
+struct Observed {
+    clients: Box<dyn GroupHandle>,
+    wires: Vec<Wire>,
+    context: EngineContext,
+    closed: CancellationToken,
+    reporting: Vec<AbortOnDropHandle<()>>,
+}
+
+/// Adds the reporting of these proxies to the handle of their clients.
+pub(in crate::engine) fn observed(clients: Box<dyn GroupHandle>, wires: Vec<Wire>, context: &EngineContext) -> Box<dyn GroupHandle> {
+    if wires.is_empty() {
+        return clients;
+    }
+    let closed = CancellationToken::new();
+    let start = |wire: &Wire| AbortOnDropHandle::new(tokio::spawn(report(wire.clone(), context.clone(), closed.clone())));
+    Box::new(Observed { clients, reporting: wires.iter().map(start).collect(), wires, context: context.clone(), closed })
+}
+
+async fn report(wire: Wire, EngineContext { clock, facts, load_start, steady, ledger, .. }: EngineContext, closed: CancellationToken) {
+    let is_app = wire.tracker().outbox.role == Role::App;
+    let report_service = |service| is_app.then(|| ledger.service.report(&wire.name, service));
+    report_service(GroupService::default());
+    let flush = || {
+        let events = wire.tracker().outbox.take(load_start, steady);
+        events.into_iter().for_each(|(at, fact)| facts.emit(at, fact));
+    };
+    let ticks = closed.run_until_cancelled(async {
+        loop {
+            tokio::time::sleep(TICK).await;
+            wire.tracker().tick(clock.now());
+            flush();
+        }
+    });
+    let seconds = each_second(&clock, clock.now().max(load_start), steady, &closed, |second, at, is_last| {
+        let mut tracker = wire.tracker();
+        if is_last {
+            tracker.finish(at);
+        }
+        report_service(tracker.take_second(second, at, wire.proxy.is_refusing()));
+    });
+    tokio::join!(ticks, seconds);
+    flush();
+    if let Some(connections) = Some(wire.proxy.refused()).filter(|refused| *refused > 0) {
+        facts.emit(clock.now(), Event::RelayRefused { connections });
+    }
+    ledger.claims().apps.claims.extend(wire.tracker().claims.take().map(|claims| (wire.name.clone(), claims)));
+}
+
+impl GroupHandle for Observed {
+    fn stop_sending(&self, end: Moment) {
+        self.clients.stop_sending(end);
+    }
+
+    fn finish(self: Box<Self>, drain: Duration) -> BoxFuture<'static, ()> {
+        let Self { clients, wires, context, closed, reporting } = *self;
+        wires.iter().for_each(|wire| wire.tracker().close(context.clock.now()));
+        Box::pin(async move {
+            clients.finish(drain).await;
+            tokio::time::sleep(LAST_EVENTS).await;
+            closed.cancel();
+            join_all(reporting).await;
+        })
+    }
+
+    fn failed(&self) -> BoxFuture<'static, EngineError> {
+        self.clients.failed()
+    }
+}

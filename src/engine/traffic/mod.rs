@@ -1,0 +1,134 @@
+//! Measures clients from the wire: puts them behind a protocol-aware proxy, and turns its observations into events.
+//!
+//! ```text
+//! cluster::proxy::Proxy -> tracker -> writes (per partition), pace (per instance) -> outbox -> events
+//! engine::witness       -/         -> reads (per partition), membership           -/
+//! ```
+//!
+//! Applications are measured only like this. Producer and consumer groups opt in with `observe = "wire"`.
+
+mod backlog;
+mod coordinators;
+mod handle;
+mod in_flight;
+mod instance;
+mod membership;
+mod outbox;
+mod pace;
+mod positions;
+mod read;
+mod reads;
+mod recovery;
+mod refetches;
+mod resends;
+mod rhythm;
+mod rules;
+mod seconds;
+#[cfg(test)]
+mod tests;
+mod totals;
+mod tracker;
+mod transactions;
+mod wait;
+mod writes;
+
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard};
+
+pub(super) use self::handle::observed;
+pub(super) use self::outbox::Role;
+pub(super) use self::rules::proxy_rules;
+pub(super) use self::tracker::Tracker;
+use super::EngineError;
+use super::recorder::lock;
+use crate::clock::{Clock, Moment};
+use crate::cluster::Cluster;
+use crate::cluster::proxy::{ConnectionSource, KafkaProxy, Observer, ProxyConfig};
+use crate::ids::{BrokerId, ClientPhase, HostPort};
+use crate::kafka::proxy::ProxyEvent;
+use crate::member::control::Control;
+
+/// The proxy of one application or group, and what it has seen.
+#[derive(Clone, Debug)]
+pub(super) struct Wire {
+    name: String,
+    proxy: Arc<KafkaProxy>,
+    tracker: Arc<Mutex<Tracker>>,
+}
+
+impl Observer for Mutex<Tracker> {
+    fn observe(&self, at: Moment, source: ConnectionSource, observation: ProxyEvent<'_>) {
+        lock(self).observe(at, source, observation);
+    }
+
+    fn phase(&self, at: Moment, source: ConnectionSource) -> ClientPhase {
+        lock(self).phase(at, source.instance.unwrap_or(0))
+    }
+}
+
+impl Wire {
+    pub(super) fn start(cluster: &dyn Cluster, name: &str, role: Role, seed: u64, clock: &Clock) -> Result<Self, EngineError> {
+        Self::start_with(ProxyConfig::of(cluster, name, seed), role, clock)
+    }
+
+    pub(super) fn start_with(config: ProxyConfig, role: Role, clock: &Clock) -> Result<Self, EngineError> {
+        let name = config.group.clone();
+        let seed = config.seed ^ u64::from(crate::load::seed::group_hash(&name));
+        Self::with(ProxyConfig { seed, ..config }, role, clock).map_err(|error| no_proxy(&name, &error))
+    }
+
+    fn with(config: ProxyConfig, role: Role, clock: &Clock) -> io::Result<Self> {
+        let name = config.group.clone();
+        let now = clock.now();
+        let tracker = Arc::new(Mutex::new(Tracker::new(&name, role, now, clock.wall_time_of(now))));
+        Ok(Self { name, proxy: Arc::new(KafkaProxy::start(config, Arc::clone(&tracker) as _, clock)?), tracker })
+    }
+
+    /// The bootstrap servers of one instance, or of all clients of a group.
+    pub(super) fn bootstrap(&self, instance: Option<u32>) -> Result<Vec<HostPort>, EngineError> {
+        self.proxy.bootstrap(instance).map_err(|error| no_proxy(&self.name, &error))
+    }
+
+    pub(super) fn tracker(&self) -> MutexGuard<'_, Tracker> {
+        lock(&self.tracker)
+    }
+
+    /// Whether no fault keeps the proxy from seeing a connection close.
+    pub(super) fn is_undisturbed(&self) -> bool {
+        self.proxy.is_undisturbed()
+    }
+
+    pub(super) fn register(&self, control: &mut Control) {
+        control.proxies.insert(self.name.clone(), Arc::clone(&self.proxy));
+    }
+}
+
+fn no_proxy(name: &str, error: &io::Error) -> EngineError {
+    EngineError::App { app: name.to_owned(), reason: format!("cannot start its proxy: {error}"), is_plan_fault: false }
+}
+
+/// The proxy of an application, outside a run. For `benches/proxy.rs`.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct BenchProxy {
+    wire: Wire,
+    bootstrap: Vec<HostPort>,
+}
+
+impl BenchProxy {
+    pub fn start(brokers: &[HostPort], clock: &Clock) -> io::Result<Self> {
+        let bootstrap = (1..).map(BrokerId).zip(brokers.iter().cloned()).collect();
+        let wire = Wire::with(ProxyConfig { group: "bench".to_owned(), bootstrap, ..ProxyConfig::default() }, Role::App, clock)?;
+        Ok(Self { bootstrap: wire.proxy.bootstrap(Some(0))?, wire })
+    }
+
+    #[must_use]
+    pub fn bootstrap(&self) -> Vec<HostPort> {
+        self.bootstrap.clone()
+    }
+
+    #[must_use]
+    pub fn acknowledged(&self) -> u64 {
+        self.wire.tracker().instance(0).counts.acknowledged
+    }
+}

@@ -1,0 +1,138 @@
+//! Events that wait to be emitted. Applications start before the run's time origin is fixed, so times are absolute until then.
+
+use crate::clock::Moment;
+use crate::ids::{ProducerIndex, TopicPartition};
+use crate::record::apps::{AppEvent, AppKind, reader_of};
+use crate::record::event::Event;
+use crate::record::groups::GroupEvent;
+
+/// Enough for a start-up of a minute, and no more than the event stream accepts at once.
+const WAITING_MAX: usize = 50_000;
+
+/// The kind of client behind the proxy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::engine) enum Role {
+    /// An application, known only from its traffic.
+    App,
+    /// Java or librdkafka producers, which do not report their leaders and routes.
+    ForeignProducers,
+    /// Native producers or a consumer group, whose own events are complete.
+    Complete,
+}
+
+/// An interval without service on one partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Gap {
+    pub(super) last_ok: Option<Moment>,
+    pub(super) from: Moment,
+    pub(super) first_error: Option<Moment>,
+    /// `None`: service did not return.
+    pub(super) until: Option<Moment>,
+}
+
+impl Gap {
+    /// A gap without a request or an error.
+    pub(super) fn silence(from: Moment, until: Option<Moment>) -> Self {
+        Self { last_ok: Some(from), from, first_error: None, until }
+    }
+}
+
+#[derive(Debug)]
+pub(in crate::engine) struct Outbox {
+    pub(super) name: String,
+    pub(super) role: Role,
+    waiting: Vec<(Moment, Event)>,
+    lost: u64,
+    /// The stalls of reads have been concluded.
+    pub(super) ignores_read_stalls: bool,
+}
+
+pub(super) fn absolute_us(at: Moment) -> i64 {
+    at.micros_from(Moment(0))
+}
+
+impl Outbox {
+    pub(super) fn new(name: &str, role: Role, at: Moment) -> Self {
+        let mut this = Self { name: name.to_owned(), role, waiting: Vec::new(), lost: 0, ignores_read_stalls: false };
+        this.event(
+            at,
+            AppEvent::Started {
+                kind: if role == Role::App { AppKind::Process } else { AppKind::Group },
+                tracks_progress: role == Role::App,
+            },
+        );
+        this
+    }
+
+    pub(in crate::engine) fn event(&mut self, at: Moment, event: AppEvent) {
+        self.push(at, event.of(&self.name));
+    }
+
+    /// An event of the kind that consumer groups write. A group behind the proxy writes its own.
+    pub(super) fn group(&mut self, at: Moment, event: GroupEvent) {
+        if self.role == Role::App {
+            self.push(at, event.of(&self.name));
+        }
+    }
+
+    /// The group and producer under which read stalls are recorded.
+    pub(super) fn reader(&self) -> (String, ProducerIndex) {
+        (reader_of(&self.name), ProducerIndex(0))
+    }
+
+    /// An event of the kind that producer groups write.
+    pub(super) fn fact(&mut self, at: Moment, fact: Event) {
+        use Event::*;
+        let is_missing =
+            matches!(fact, LeaderSeen { .. } | RouteChanged { .. } | DeliveredAfterChange { .. } | BatchError { .. } | Disconnected { .. });
+        if self.role == Role::App || (self.role == Role::ForeignProducers && is_missing) {
+            self.push(at, fact);
+        } else {
+            self.event(at, AppEvent::Observed { observed: Box::new(fact) });
+        }
+    }
+
+    pub(super) fn gap(&mut self, at: Moment, (group, producer): (String, ProducerIndex), of: &TopicPartition, gap: Gap) {
+        let [last_ok_us, first_error_us, first_ok_us] = [gap.last_ok, gap.first_error, gap.until].map(|at| at.map(absolute_us));
+        let topic = of.topic.clone();
+        let partition = of.partition;
+        let first_due_us = absolute_us(gap.from);
+        self.fact(at, Event::Gap { group, producer, topic, partition, last_ok_us, first_due_us, first_error_us, first_ok_us });
+    }
+
+    fn push(&mut self, at: Moment, fact: Event) {
+        if self.waiting.len() < WAITING_MAX {
+            self.waiting.push((at, fact));
+        } else {
+            self.lost += 1;
+        }
+    }
+
+    /// Events from before the load's start get that start as their time.
+    pub(super) fn take(&mut self, load_start: Moment, steady: Moment) -> Vec<(Moment, Event)> {
+        let mut events = std::mem::take(&mut self.waiting);
+        for (at, fact) in &mut events {
+            *at = load_start.max(*at);
+            rebase(fact, &|time_us| *time_us = absolute_us(load_start).max(*time_us) - absolute_us(steady));
+        }
+        let last = events.last().map_or(load_start, |(at, _)| *at);
+        let count = std::mem::take(&mut self.lost);
+        events.extend((count > 0).then_some((last, Event::FactsLost { count })));
+        events
+    }
+}
+
+fn rebase(fact: &mut Event, shift: &dyn Fn(&mut i64)) {
+    match fact {
+        Event::Gap { last_ok_us, first_due_us, first_error_us, first_ok_us, .. } => {
+            [last_ok_us, first_error_us, first_ok_us].into_iter().flatten().chain([first_due_us]).for_each(shift);
+        }
+        Event::PartitionFirstUsed { due_us, .. } | Event::DeliveredAfterChange { due_us, .. } => shift(due_us),
+        Event::App(app) => {
+            if let AppEvent::Observed { observed } = &mut app.event {
+                rebase(observed, shift);
+            }
+        }
+        _ => {}
+    }
+}

@@ -1,0 +1,484 @@
+//! Follows the connections of one application or group, and passes each request and response to the partitions that it is about. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use kafka_protocol::messages::ApiKey;
+use rustc_hash::FxHashMap;
+
+use super::in_flight::InFlight;
+use super::instance::{Instance, KnownLeader};
+use super::membership::Groups;
+use super::outbox::{Outbox, Role, absolute_us};
+use super::reads::{FetchedPartition, Reads};
+use super::recovery::Recovery;
+use super::refetches::Refetches;
+use super::resends::Resends;
+use super::rules::Rules;
+use super::seconds::WireMetrics;
+use super::transactions::{Transactions, is_for_transaction_coordinator};
+use crate::audit::apps::AppClaims;
+use crate::clock::Moment;
+use crate::cluster::proxy::ConnectionSource;
+use crate::ids::{BrokerId, ProducerIndex, TopicPartition};
+use crate::kafka::proxy::{Body, Call, Content, Fetch, PartitionReply, Produce, ProxyEvent, Reply, TopicMetadata};
+use crate::kafka::wire::error::ErrorCode;
+use crate::kafka::wire::names::api_name;
+use crate::record::apps::{AppEvent, Capped, Client, reader_of};
+use crate::record::event::{Event, UNKNOWN_REASON};
+
+/// A Produce or Fetch request is overdue after this time, on top of any wait that it allows.
+const OVERDUE_AFTER: Duration = Duration::from_millis(500);
+
+/// Maximum number of failed connections per broker and second that get their own event. All are counted.
+const FAILURES_RECORDED_MAX: u64 = 20;
+
+#[derive(Debug)]
+pub(super) struct Connection {
+    /// Unknown for a group's client until its first request.
+    pub(super) instance: Option<u32>,
+    pub(super) node: BrokerId,
+    /// The process of the instance that opened it.
+    pub(super) generation: u32,
+    opened_at: Moment,
+    pub(super) is_established: bool,
+    has_produced: bool,
+    is_of_transactions: bool,
+    client_id: String,
+    pub(super) in_flight: InFlight,
+    unanswered: u32,
+    /// A Produce or Fetch request was overdue when it ended.
+    was_overdue: bool,
+    had_metadata_in_flight: bool,
+    /// The partitions of its fetch session.
+    session: BTreeSet<TopicPartition>,
+}
+
+#[derive(Debug)]
+pub(in crate::engine) struct Tracker {
+    pub(in crate::engine) outbox: Outbox,
+    /// `None` for a group, whose engine has its own audit.
+    pub(in crate::engine) claims: Option<AppClaims>,
+    pub(super) instances: BTreeMap<u32, Instance>,
+    pub(super) connections: FxHashMap<u64, Connection>,
+    pub(super) reads: Reads,
+    pub(super) groups: Groups,
+    pub(super) transactions: Transactions,
+    pub(super) recovery: Recovery,
+    pub(super) rules: Rules,
+    /// `resends` and `refetches` are tracked only if rules are enabled.
+    pub(super) resends: Resends,
+    pub(super) refetches: Refetches,
+    pub(super) metrics: WireMetrics,
+    /// The end of the load.
+    pub(super) closed_at: Option<Moment>,
+    /// Offset that converts a `Moment` to microseconds since the Unix epoch.
+    epoch_us: i64,
+}
+
+pub(super) fn instance_of(instances: &mut BTreeMap<u32, Instance>, index: u32) -> &mut Instance {
+    instances.entry(index).or_insert_with(|| Instance::new(index))
+}
+
+impl Tracker {
+    pub(super) fn new(name: &str, role: Role, now: Moment, wall: SystemTime) -> Self {
+        let epoch_us = wall.duration_since(UNIX_EPOCH).unwrap_or_default().as_micros() as i64 - absolute_us(now);
+        Self {
+            outbox: Outbox::new(name, role, now),
+            claims: (role == Role::App).then(AppClaims::default),
+            instances: BTreeMap::new(),
+            connections: FxHashMap::default(),
+            reads: Reads::default(),
+            groups: Groups::default(),
+            transactions: Transactions::default(),
+            recovery: Recovery::default(),
+            rules: Rules::default(),
+            resends: Resends::default(),
+            refetches: Refetches::default(),
+            metrics: WireMetrics::default(),
+            closed_at: None,
+            epoch_us,
+        }
+    }
+
+    pub(super) fn instance(&mut self, index: u32) -> &mut Instance {
+        instance_of(&mut self.instances, index)
+    }
+
+    pub(super) fn observe(&mut self, at: Moment, source: ConnectionSource, observation: ProxyEvent<'_>) {
+        if matches!(observation, ProxyEvent::Opened) {
+            return self.opened(at, source);
+        }
+        let Some(mut connection) = self.connections.remove(&source.connection) else { return };
+        if let ProxyEvent::Request(Call { client_id: Some(id), body, .. }) = observation {
+            self.identify(at, &mut connection, id, source.is_bootstrap, matches!(body, Body::ApiVersions(_)));
+        }
+        if let Some(index) = connection.instance {
+            match observation {
+                ProxyEvent::Opened => {}
+                ProxyEvent::Request(call) => self.request(index, &mut connection, call),
+                ProxyEvent::Response { call, reply, bytes } => self.response(at, index, &mut connection, (call, reply), bytes),
+                ProxyEvent::Unanswered(call) => self.unanswered(at, index, &mut connection, call),
+                ProxyEvent::Closed { by_client } => self.closed(at, index, &connection, by_client),
+                ProxyEvent::Injected(lasts) => self.injected(at, index, lasts),
+                ProxyEvent::Fired { rule, fault } => self.fired(at, (index, connection.node), rule, fault),
+                ProxyEvent::Violation(detail) => self.emit_once(at, AppEvent::Violation { instance: index, detail: detail.to_owned() }),
+            }
+        }
+        if !matches!(observation, ProxyEvent::Closed { .. }) {
+            self.connections.insert(source.connection, connection);
+        }
+    }
+
+    fn opened(&mut self, at: Moment, ConnectionSource { instance, connection, node, is_bootstrap }: ConnectionSource) {
+        instance.into_iter().for_each(|index| self.count_connection(index, is_bootstrap));
+        let generation = instance.map_or(0, |index| self.instance(index).generation);
+        let (client_id, in_flight, session) = Default::default();
+        let (is_established, has_produced, unanswered, had_metadata_in_flight) = Default::default();
+        let opened = Connection {
+            instance,
+            node,
+            generation,
+            opened_at: at,
+            is_established,
+            has_produced,
+            is_of_transactions: false,
+            client_id,
+            in_flight,
+            unanswered,
+            was_overdue: false,
+            had_metadata_in_flight,
+            session,
+        };
+        self.connections.insert(connection, opened);
+    }
+
+    fn count_connection(&mut self, index: u32, is_bootstrap: bool) {
+        let instance = self.instance(index);
+        instance.counts.connections += 1;
+        instance.counts.bootstrap_connections += u64::from(is_bootstrap);
+        instance.has_connected = true;
+    }
+
+    /// The clients of a group are called `GROUP-0`, `GROUP-1` and so on.
+    fn identify(&mut self, at: Moment, connection: &mut Connection, id: &str, is_bootstrap: bool, names_software: bool) {
+        id.chars().take(200).for_each(|character| connection.client_id.push(character));
+        if connection.instance.is_none() {
+            connection.instance = id.rsplit_once('-').and_then(|(_, index)| index.parse().ok());
+            connection.instance.into_iter().for_each(|index| self.count_connection(index, is_bootstrap));
+        }
+        if !names_software {
+            self.client(at, connection, None);
+        }
+    }
+
+    fn client(&mut self, at: Moment, connection: &Connection, software: Option<&(String, String)>) {
+        let (software, version) = software.cloned().unzip();
+        let client_id = if self.outbox.role == Role::App { connection.client_id.clone() } else { self.outbox.name.clone() };
+        self.emit_once(at, AppEvent::Client(Client { software, version, client_id }));
+    }
+
+    fn request(&mut self, index: u32, connection: &mut Connection, call: &Call) {
+        let at = call.sent_at;
+        self.metrics.count_request(index, call.api);
+        connection.in_flight.sent(call, self.groups.rebalance_timeout);
+        match &call.body {
+            Body::ApiVersions(software) => self.client(at, connection, software.as_ref()),
+            Body::Metadata(_) => {
+                let counts = &mut self.instance(index).counts;
+                counts.metadata_requests += 1;
+                counts.metadata_request_bytes += call.bytes as u64;
+            }
+            Body::Produce(produce) => self.produce(at, index, connection, produce),
+            Body::Fetch(fetch) => self.fetch(at, index, connection, fetch),
+            _ => self.coordinator_request(index, call),
+        }
+        if self.rules.is_on {
+            self.rules_request(index, call);
+        }
+    }
+
+    fn produce(&mut self, at: Moment, index: u32, connection: &mut Connection, produce: &Produce) {
+        let Produce { acks, batches, .. } = produce;
+        let acks = *acks;
+        self.recovery.note_timer(produce.timeout);
+        if !std::mem::replace(&mut connection.has_produced, true) {
+            self.emit_once(at, AppEvent::Acks { acks });
+        }
+        for (partition, _) in batches {
+            if !self.metrics.outputs.contains(&partition.topic) {
+                self.metrics.outputs.insert(partition.topic.clone());
+                self.uses(at, &partition.topic);
+            }
+        }
+        let instance = instance_of(&mut self.instances, index);
+        if acks == 0 {
+            instance.counts.sent_without_acks += batches.iter().map(|(_, batch)| u64::from(batch.records)).sum::<u64>();
+            instance.pace.partition = batches.last().map(|(partition, _)| partition.clone());
+            return instance.advanced(at, self.recovery.has_backlog, &mut self.outbox);
+        }
+        if let Some(id) = &produce.transaction {
+            instance.pace.transaction(at, id);
+        }
+        for (partition, batch) in batches {
+            let age_us = (absolute_us(at) + self.epoch_us).saturating_sub(batch.timestamp_ms.saturating_mul(1_000));
+            let sent = instance.sent(at, connection.node, partition, (batch, age_us), &mut self.outbox);
+            instance.counts.retried_batches += u64::from(sent.is_retry);
+            self.metrics.totals.sent += sent.new_records;
+        }
+    }
+
+    fn fetch(&mut self, at: Moment, index: u32, connection: &mut Connection, fetch: &Fetch) {
+        self.reads.reads_committed |= fetch.reads_committed;
+        self.begin_reading(at, index);
+        connection.session.retain(|partition| fetch.is_incremental && !fetch.forgotten.contains(partition));
+        connection.session.extend(fetch.offsets.iter().map(|(partition, _)| partition.clone()));
+        fetch.offsets.iter().for_each(|(partition, _)| self.uses(at, &partition.topic));
+        let Some(instance) = self.instances.get(&index) else { return };
+        let is_gone = |(index, generation)| self.instances.get(&index).is_some_and(|one| one.generation != generation || !one.is_up());
+        for (partition, offset) in &fetch.offsets {
+            let wanted = FetchedPartition { partition, offset: *offset, node: connection.node, max_wait: fetch.max_wait };
+            self.reads.requested(at, &wanted, instance, is_gone, &mut self.outbox);
+            let is_up = |process| self.instances.values().any(|one| one.process == process && one.is_up());
+            self.groups.fetches(at, instance.process, partition, is_up, &mut self.outbox);
+        }
+    }
+
+    fn response(&mut self, at: Moment, index: u32, connection: &mut Connection, (call, reply): (&Call, &Reply), bytes: usize) {
+        connection.is_established = true;
+        let partitions = if let Content::Partitions(partitions) = &reply.content { partitions.as_slice() } else { &[] };
+        let topics = if let Content::Metadata(topics) = &reply.content { topics.as_slice() } else { &[] };
+        let errors =
+            reply.error.into_iter().chain(partitions.iter().filter_map(|one| one.error)).chain(topics.iter().filter_map(|one| one.error));
+        let errors: BTreeSet<i16> = errors.map(|code| code.0).collect();
+        self.note_response(at, index, call.api, &errors);
+        self.note_unanswered(at, index, connection, call);
+        if is_for_transaction_coordinator(call) {
+            connection.is_of_transactions = true;
+            self.report_lost_coordinator(at, index);
+        }
+        let counts = &mut self.instance(index).counts;
+        counts.responses += 1;
+        errors
+            .iter()
+            .for_each(|code| *counts.errors.entry(format!("{} {}", api_name(call.api), ErrorCode(*code).name())).or_default() += 1);
+        counts.served += u64::from(errors.is_empty() && matches!(call.body, Body::Produce(_) | Body::Fetch(_)));
+        match (&call.body, &reply.content) {
+            (Body::Metadata(_), _) => self.metadata(at, index, connection.node, (call, bytes), topics),
+            (Body::Produce(produce), _) => self.produced(at, index, connection.node, call.sent_at, produce, partitions),
+            (Body::Fetch(fetch), _) => self.fetched(at, index, connection, (call, fetch.max_wait), reply.error, partitions),
+            (_, Content::Capped(apis)) => apis.iter().for_each(|&(api, broker_version, offered_version)| {
+                self.emit_once(at, AppEvent::Capped(Capped { api: api_name(api), broker_version, offered_version }));
+            }),
+            _ => self.coordinator_response(at, index, call, reply, &errors),
+        }
+        for (partition, leader) in partitions.iter().filter_map(|one| Some((&one.partition, one.hint?))) {
+            self.update_leader(index, partition, KnownLeader { leader, at, by: connection.node, version: None }, false);
+        }
+        if self.rules.is_on {
+            self.rules_response(at, (index, connection.node), (call, reply), errors.first().copied().map(ErrorCode));
+        }
+    }
+
+    fn metadata(&mut self, at: Moment, index: u32, by: BrokerId, (call, bytes): (&Call, usize), topics: &[TopicMetadata]) {
+        let instance = self.instance(index);
+        instance.version.0 += 1;
+        instance.counts.metadata_response_bytes += bytes as u64;
+        let version = Some(instance.version);
+        self.metrics.metadata_round_trips.record(at.since(call.sent_at).as_micros() as u64);
+        self.metadata_ended(at, index, by, call, (bytes, "updated"));
+        for topic in topics {
+            if topic.error == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) {
+                self.emit_once(at, AppEvent::UnknownTopic { topic: topic.name.clone() });
+            } else if topic.error.is_some() {
+                continue;
+            }
+            let instance = instance_of(&mut self.instances, index);
+            let is_new = instance.topic_id(&topic.name) != topic.id && topic.id.is_some();
+            instance.topic(at, by, topic, &mut self.outbox);
+            for &(partition, leader) in &topic.leaders {
+                self.update_leader(
+                    index,
+                    &TopicPartition { topic: topic.name.clone(), partition },
+                    KnownLeader { leader, at, by, version },
+                    is_new,
+                );
+            }
+        }
+    }
+
+    fn metadata_ended(&mut self, at: Moment, index: u32, node: BrokerId, call: &Call, (response_bytes, outcome): (usize, &str)) {
+        let Body::Metadata(topics) = call.body else { return };
+        let fact = Event::MetadataRequest {
+            group: self.outbox.name.clone(),
+            producer: ProducerIndex(index),
+            reason: UNKNOWN_REASON.to_owned(),
+            code: None,
+            full: None,
+            topics: topics.map(|topics| topics as u32),
+            request_bytes: Some(call.bytes as u64),
+            response_bytes: Some(response_bytes as u64),
+            round_trip_us: at.since(call.sent_at).as_micros() as u64,
+            node,
+            update_version: self.instance(index).version,
+            outcome: outcome.to_owned(),
+        };
+        self.outbox.fact(at, fact);
+    }
+
+    fn update_leader(&mut self, index: u32, partition: &TopicPartition, given: KnownLeader, is_new_topic: bool) {
+        if let Some(from) = instance_of(&mut self.instances, index).update_leader(partition, given, is_new_topic, &mut self.outbox) {
+            self.reads.leader_changed(index, partition, from, given, &mut self.outbox);
+        }
+    }
+
+    fn produced(
+        &mut self,
+        at: Moment,
+        index: u32,
+        node: BrokerId,
+        sent_at: Moment,
+        Produce { batches, transaction, .. }: &Produce,
+        replies: &[PartitionReply],
+    ) {
+        let mut records = 0;
+        let replies: FxHashMap<_, _> = replies.iter().map(|reply| (&reply.partition, reply)).collect();
+        for sent @ (partition, batch) in batches {
+            let (error, offset) =
+                replies.get(partition).map_or((Some(ErrorCode::UNKNOWN_SERVER_ERROR), None), |one| (one.error, one.offset));
+            let instance = instance_of(&mut self.instances, index);
+            // The broker has the batch already, which clients treat as success.
+            if let Some(code) = error.filter(|code| *code != ErrorCode::DUPLICATE_SEQUENCE_NUMBER) {
+                instance.counts.rejected_batches += 1;
+                instance.failed(at, node, sent, code, &mut self.outbox);
+                self.claims.iter_mut().for_each(|claims| claims.indeterminate(partition, batch));
+                continue;
+            }
+            instance.acknowledged(at, sent_at, partition, &mut self.outbox);
+            if !instance.is_new(partition, offset, batch) {
+                instance.counts.retried_batches += 1;
+                continue;
+            }
+            instance.counts.acknowledged += u64::from(batch.records);
+            self.metrics.acknowledged(partition.partition, batch.records, at.since(sent_at));
+            if let Some((claims, offset)) = self.claims.as_mut().zip(offset) {
+                claims.acknowledged(partition, offset, batch);
+            }
+            records += u64::from(batch.records);
+        }
+        let instance = instance_of(&mut self.instances, index);
+        match transaction {
+            Some(id) => instance.pace.transaction(sent_at, id).records += records,
+            None if records > 0 => instance.advanced(at, self.recovery.has_backlog, &mut self.outbox),
+            None => {}
+        }
+    }
+
+    fn fetched(
+        &mut self,
+        at: Moment,
+        index: u32,
+        connection: &Connection,
+        (call, max_wait): (&Call, Duration),
+        error: Option<ErrorCode>,
+        replies: &[PartitionReply],
+    ) {
+        let since = if at.since(call.sent_at) <= max_wait + OVERDUE_AFTER { call.sent_at } else { at };
+        let instance = self.instance(index);
+        let records = replies.iter().map(|reply| reply.records).fold(0, u64::saturating_add);
+        instance.counts.fetched += records;
+        if records > 0 {
+            instance.pace.received(at);
+        }
+        let is_share = call.api == ApiKey::ShareFetch as i16;
+        let replies: BTreeMap<_, _> = replies.iter().map(|reply| (&reply.partition, reply)).collect();
+        // A later request can have changed the session, and a session can outlive its connection.
+        let others = replies.keys().copied().filter(|partition| !connection.session.contains(partition));
+        for partition in connection.session.iter().chain(others) {
+            let reply = replies.get(partition).copied();
+            match error.or(reply.and_then(|reply| reply.error)) {
+                Some(code) => self.reads.failed(at, connection.node, partition, code, &mut self.outbox),
+                None => self.reads.served((at, since), max_wait, (partition, reply), is_share, &mut self.outbox),
+            }
+        }
+    }
+
+    fn unanswered(&mut self, at: Moment, index: u32, connection: &mut Connection, call: &Call) {
+        connection.unanswered += 1;
+        if self.rules.is_on {
+            self.trace(at, (index, connection.node), call, None);
+        }
+        connection.was_overdue |= connection.in_flight.deadline().is_some_and(|deadline| at.since(deadline) > OVERDUE_AFTER);
+        self.note_unanswered(at, index, connection, call);
+        connection.had_metadata_in_flight |= matches!(call.body, Body::Metadata(_));
+        self.metadata_ended(at, index, connection.node, call, (0, "disconnected"));
+        let Body::Produce(Produce { batches, .. }) = &call.body else { return };
+        let instance = instance_of(&mut self.instances, index);
+        for sent @ (partition, batch) in batches {
+            instance.counts.unanswered_batches += 1;
+            instance.failed(at, connection.node, sent, ErrorCode::NETWORK_EXCEPTION, &mut self.outbox);
+            self.claims.iter_mut().for_each(|claims| claims.indeterminate(partition, batch));
+        }
+    }
+
+    fn closed(&mut self, at: Moment, index: u32, connection: &Connection, by_client: bool) {
+        let Connection { node, unanswered, is_established, .. } = *connection;
+        let instance = instance_of(&mut self.instances, index);
+        let is_overdue =
+            connection.was_overdue || connection.in_flight.deadline().is_some_and(|deadline| at.since(deadline) > OVERDUE_AFTER);
+        // A client may close a connection that it no longer needs, even during a long poll.
+        if !instance.is_up() || self.closed_at.is_some() || (by_client && !is_overdue && (is_established || unanswered == 0)) {
+            return;
+        }
+        instance.counts.lost_connections += 1;
+        self.reads.profile.disturbed_at = at;
+        if connection.is_of_transactions {
+            instance.lost_coordinator.get_or_insert((node, at));
+            instance.interrupt(at);
+        }
+        if !is_established {
+            let failures = instance.failed_connections.entry(node).or_default();
+            *failures += 1;
+            if *failures > FAILURES_RECORDED_MAX {
+                return;
+            }
+        }
+        if connection.has_produced || !is_established {
+            instance.trouble(node, at, at);
+        }
+        let is_read = !connection.session.is_empty() && self.reads.trouble(index, Some(node), at);
+        let cause = if by_client {
+            "request_timeout"
+        } else if is_established {
+            "lost"
+        } else {
+            "refused"
+        };
+        let not_ready_us = (!is_established).then(|| at.since(connection.opened_at).as_micros() as u64);
+        let groups = [Some((self.outbox.name.clone(), index)), is_read.then(|| (reader_of(&self.outbox.name), 0))];
+        for (group, producer) in groups.into_iter().flatten() {
+            let producer = ProducerIndex(producer);
+            let cause = cause.to_owned();
+            let metadata_in_flight = connection.had_metadata_in_flight;
+            self.outbox
+                .fact(at, Event::Disconnected { group, producer, node, cause, in_flight: unanswered, metadata_in_flight, not_ready_us });
+        }
+    }
+
+    /// Finds the brokers that have stopped responding, and the records that have waited for too long.
+    pub(super) fn tick(&mut self, now: Moment) {
+        for connection in self.connections.values().filter(|_| self.closed_at.is_none()) {
+            let overdue = connection.in_flight.deadline().filter(|deadline| now.since(*deadline) > OVERDUE_AFTER);
+            let Some((deadline, index)) = overdue.zip(connection.instance) else { continue };
+            if connection.has_produced {
+                instance_of(&mut self.instances, index).trouble(connection.node, deadline, now);
+            }
+            if !connection.session.is_empty() {
+                self.reads.trouble(index, Some(connection.node), deadline);
+            }
+        }
+        if self.closed_at.is_none() {
+            self.update_reads(now);
+        }
+    }
+}
