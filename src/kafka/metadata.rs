@@ -39,6 +39,8 @@ pub struct Snapshot {
     pub is_bootstrap: bool,
     /// Read for every record. The names come from the plan or the cluster's administrator, so the hash need not resist attacks.
     topics: TopicMap,
+    /// One entry of `topics`. Most producers have one topic and pass the same name for every record, which then needs no lookup.
+    first: Option<(TopicName, Arc<TopicView>)>,
 }
 
 /// Topics by name.
@@ -125,7 +127,13 @@ impl Snapshot {
                 Arc::make_mut(topic).available = available;
             }
         }
-        Self { update_version, nodes, cluster_id, controller, is_bootstrap: false, topics }
+        Self { update_version, nodes, cluster_id, controller, is_bootstrap: false, topics, first: None }.with_first()
+    }
+
+    /// Call this after every change to `topics`.
+    fn with_first(mut self) -> Self {
+        self.first = self.topics.iter().next().map(|(name, view)| (name.clone(), Arc::clone(view)));
+        self
     }
 
     /// A copy with these leaders and nodes. It keeps the version, because this is not an update. Unknown partitions are ignored.
@@ -146,8 +154,7 @@ impl Snapshot {
     #[must_use]
     #[inline]
     pub fn topic(&self, name: &TopicName) -> Option<&Arc<TopicView>> {
-        // Most producers have one topic and pass the same name for every record, which then needs no hashing.
-        match self.topics.iter().next() {
+        match &self.first {
             Some((first, view)) if Arc::ptr_eq(&first.0, &name.0) => Some(view),
             _ => self.topics.get(name),
         }

@@ -55,24 +55,33 @@ impl Payload {
     /// The value of the record with this sequence number, due at `due_us` (since the start of `steady`).
     pub fn write(&mut self, sequence: u64, due_us: i64) -> &[u8] {
         let value = &mut self.buffer[CHECKSUM_BYTES..];
-        let mut header = [0_u8; DUE_END];
-        header[..MAGIC.len()].copy_from_slice(&MAGIC);
-        header[MAGIC.len()..PRODUCER_END].copy_from_slice(&self.producer.0.to_le_bytes());
-        header[PRODUCER_END..SEQUENCE_END].copy_from_slice(&sequence.to_le_bytes());
-        header[SEQUENCE_END..GROUP_END].copy_from_slice(&self.group_hash.to_le_bytes());
-        header[GROUP_END..DUE_END].copy_from_slice(&due_us.to_le_bytes());
+        let put_header = |bytes: &mut [u8]| {
+            put(bytes, 0, MAGIC);
+            put(bytes, MAGIC.len(), self.producer.0.to_le_bytes());
+            put(bytes, PRODUCER_END, sequence.to_le_bytes());
+            put(bytes, SEQUENCE_END, self.group_hash.to_le_bytes());
+            put(bytes, GROUP_END, due_us.to_le_bytes());
+        };
         let header_end = header_end(value.len());
         fill(&mut value[header_end..], self.filler_seed ^ sequence.wrapping_mul(GOLDEN));
         if header_end < FULL_HEADER {
-            value[..header_end].copy_from_slice(&header[..header_end]);
+            put_header(value);
             return value;
         }
         // One pass is twice as fast as two, so the header is first put next to the filler.
-        value[CHECKSUM_BYTES..FULL_HEADER].copy_from_slice(&header);
+        put_header(&mut value[CHECKSUM_BYTES..FULL_HEADER]);
         let checksum = crc32c::crc32c(&value[CHECKSUM_BYTES..]);
-        value[..DUE_END].copy_from_slice(&header);
-        value[DUE_END..FULL_HEADER].copy_from_slice(&checksum.to_le_bytes());
+        put_header(&mut value[..FULL_HEADER]);
+        put(value, DUE_END, checksum.to_le_bytes());
         value
+    }
+}
+
+/// Writes a field if it fits completely. `copy_from_slice` would be a call without link-time optimisation.
+#[inline]
+fn put<const BYTES: usize>(bytes: &mut [u8], at: usize, field: [u8; BYTES]) {
+    if let Some(room) = bytes.get_mut(at..).and_then(<[u8]>::first_chunk_mut) {
+        *room = field;
     }
 }
 

@@ -30,6 +30,6 @@ impl ViewPool {
                 known.insert(0, Arc::downgrade(view));
             }
         }
-        Arc::new(snapshot)
+        Arc::new(snapshot.with_first())
     }
 }

@@ -186,7 +186,6 @@ impl BatchBuilder {
         // The record's attributes are unused.
         let attributes = 0;
         let value_length = if extras.is_tombstone { zigzag(-1) } else { (value.len() as u64) << 1 };
-        self.buffer.reserve(record_bytes);
         match key {
             Some(key) => {
                 push_varints(&mut self.buffer, [length, attributes, timestamp_delta, offset_delta, (key.len() as u64) << 1]);
