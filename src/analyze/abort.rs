@@ -11,7 +11,7 @@ impl Analysis {
     pub(crate) fn abort_reason(&self, conditions: &[Expectation], live: &[LiveGroup]) -> Option<String> {
         let measured = MetricSource::of(self, &self.results().0);
         conditions.iter().find_map(|condition| {
-            let finding = Expected::from_fact(&expected(condition))?.check(&measured);
+            let finding = Expected::from_event(&expected(condition))?.check(&measured);
             let value = finding.value.into_iter().chain(ongoing(condition, live)).reduce(f64::max)?;
             let unit = condition.metric.info().unit.suffix();
             condition
@@ -47,7 +47,7 @@ mod tests {
         let text = "name = 'p'\nproducers = []\nabort-if = [{ metric = 'outage.max', is = '> 5s' }]";
         let conditions = read("p.toml", text).unwrap().plan.abort_if;
         let mut analysis = Analysis::new();
-        Sample::new(&[("steady", 1)]).facts.iter().for_each(|fact| analysis.fold(fact));
+        Sample::new(&[("steady", 1)]).events.iter().for_each(|event| analysis.fold(event));
         let stalled = |ms| {
             let mut group = LiveGroup::default();
             group.stalled_max_ms = Some(ms);
@@ -59,8 +59,8 @@ mod tests {
             interrupted.as_ref().is_some_and(|reason| reason.contains("outage.max > 5") && reason.contains("it was 5")),
             "{interrupted:?}"
         );
-        for fact in [RunEvent::Stopped { cause: EndCause::AbortIf }.into_fact(), Event::RunEnded { interrupted: Some("x".to_owned()) }] {
-            analysis.fold(&TimedEvent { time_us: 0, worker: 0, fact });
+        for event in [RunEvent::Stopped { cause: EndCause::AbortIf }.into_event(), Event::RunEnded { interrupted: Some("x".to_owned()) }] {
+            analysis.fold(&TimedEvent { time_us: 0, worker: 0, fact: event });
         }
         assert_eq!((analysis.finish().verdict, analysis.diagnosis().reason_codes[0]), (Verdict::Fail, "aborted"));
     }

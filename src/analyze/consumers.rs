@@ -45,8 +45,8 @@ pub(crate) struct Consumer {
 }
 
 impl Consumers {
-    pub(crate) fn fold(&mut self, stamped: &TimedEvent) {
-        match &stamped.fact {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent) {
+        match &timed.fact {
             Event::RunStarted(run) => {
                 self.steady_us = run.phases_us[1];
                 self.all.extend(run.consumers.iter().map(Consumer::new));
@@ -146,7 +146,7 @@ mod tests {
             }
         });
         let mut consumers = Consumers::default();
-        sample.facts.iter().for_each(|fact| consumers.fold(fact));
+        sample.events.iter().for_each(|event| consumers.fold(event));
         let [reader] = &consumers.findings()[..] else { panic!() };
         assert_eq!((reader.records, reader.undated, reader.bytes), (1_300, 13, 260_000));
         assert_eq!((reader.behind_max, reader.behind_at_end, reader.errors["6"]), (Some(40), Some(40), 3));

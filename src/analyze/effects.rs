@@ -72,8 +72,8 @@ fn replace<T: Clone>(all: &mut Vec<T>, new: &T, name: fn(&T) -> &str) {
 }
 
 impl Effects {
-    pub(super) fn fold(&mut self, fact: &Event) {
-        match RunEvent::of(fact) {
+    pub(super) fn fold(&mut self, event: &Event) {
+        match RunEvent::of(event) {
             Some(RunEvent::Flow(flow)) => replace(&mut self.flows, flow, |flow| &flow.name),
             Some(RunEvent::Command(command)) => replace(&mut self.commands, command, |command| &command.name),
             _ => {}

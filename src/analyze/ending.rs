@@ -17,12 +17,12 @@ pub(super) enum Ending {
 }
 
 impl Ending {
-    pub(super) fn fold(&mut self, stamped: &TimedEvent) {
-        if let Some(RunEvent::Stopped { cause }) = RunEvent::of(&stamped.fact) {
+    pub(super) fn fold(&mut self, timed: &TimedEvent) {
+        if let Some(RunEvent::Stopped { cause }) = RunEvent::of(&timed.fact) {
             *self = Self::Stopping(*cause);
-        } else if let Event::RunEnded { interrupted } = &stamped.fact {
+        } else if let Event::RunEnded { interrupted } = &timed.fact {
             let cause = |text: &str| if let Self::Stopping(cause) = *self { cause } else { stored::end_cause(text) };
-            *self = Self::Ended { time_us: stamped.time_us, early: interrupted.as_ref().map(|text| (cause(text), text.clone())) };
+            *self = Self::Ended { time_us: timed.time_us, early: interrupted.as_ref().map(|text| (cause(text), text.clone())) };
         }
     }
 

@@ -41,8 +41,8 @@ pub(crate) struct Expected {
 
 impl Expected {
     /// Parses a `Event::Expected`. `None` for any other event.
-    pub(crate) fn from_fact(fact: &Event) -> Option<Self> {
-        let Event::Expected { metric, group, window, except, comparison, value } = fact else { return None };
+    pub(crate) fn from_event(event: &Event) -> Option<Self> {
+        let Event::Expected { metric, group, window, except, comparison, value } = event else { return None };
         Some(Self {
             name: metric.clone(),
             metric: MetricId::find(metric),

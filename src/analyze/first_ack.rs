@@ -24,8 +24,8 @@ pub(crate) struct FirstAcks {
 }
 
 impl FirstAcks {
-    pub(crate) fn fold(&mut self, stamped: &TimedEvent) {
-        if let Event::FirstAck { group, connected_us, ready_us, metadata_us, producer_id_us, ack_us, .. } = &stamped.fact {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent) {
+        if let Event::FirstAck { group, connected_us, ready_us, metadata_us, producer_id_us, ack_us, .. } = &timed.fact {
             let stages = self.groups.entry(group.clone()).or_default();
             stages.connected_us.extend(connected_us);
             stages.ready_us.extend(ready_us);

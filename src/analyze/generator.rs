@@ -46,10 +46,10 @@ pub(crate) struct Generator {
 }
 
 impl Generator {
-    pub(crate) fn fold(&mut self, stamped: &TimedEvent, histograms: &Histograms) {
-        match &stamped.fact {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms) {
+        match &timed.fact {
             Event::RunStarted(run) => self.steady_us = run.phases_us[1],
-            Event::Generator(second) => self.second(stamped.worker, second, histograms),
+            Event::Generator(second) => self.second(timed.worker, second, histograms),
             _ => {}
         }
     }

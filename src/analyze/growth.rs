@@ -40,8 +40,8 @@ pub(crate) struct Growth {
 }
 
 impl Growth {
-    pub(crate) fn fold(&mut self, stamped: &TimedEvent, steps: &StepLedger) {
-        match &stamped.fact {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
+        match &timed.fact {
             Event::StepRequested { step, .. } => {
                 self.begun |= steps.find(*step).is_some_and(|step| TopicGrowth::of(&step.subject).is_some());
             }
@@ -50,17 +50,17 @@ impl Growth {
                 match producers.get_mut(producer) {
                     Some(view) => {
                         let reason = reason.clone().unwrap_or_else(|| "unknown".to_owned());
-                        view.increases.push(CountIncrease { time_us: stamped.time_us, to: *to, reason });
+                        view.increases.push(CountIncrease { time_us: timed.time_us, to: *to, reason });
                     }
                     None => {
-                        producers.insert(*producer, CachedTopic { since_us: stamped.time_us, first_count: *to, ..CachedTopic::default() });
+                        producers.insert(*producer, CachedTopic { since_us: timed.time_us, first_count: *to, ..CachedTopic::default() });
                     }
                 }
             }
             Event::PartitionFirstUsed { group, producer, topic, partition, .. } if self.begun => {
                 let producers = self.views.entry((group.clone(), topic.to_string())).or_default();
                 if let (Some(view), Ok(partition)) = (producers.get_mut(producer), u32::try_from(partition.0)) {
-                    view.uses.push((stamped.time_us, partition));
+                    view.uses.push((timed.time_us, partition));
                 }
             }
             _ => {}

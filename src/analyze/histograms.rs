@@ -19,8 +19,8 @@ pub(crate) struct Histograms {
 }
 
 impl Histograms {
-    pub(crate) fn of(fact: &Event) -> Self {
-        match fact {
+    pub(crate) fn of(event: &Event) -> Self {
+        match event {
             Event::Second(second) => Self::of_group(second),
             Event::Generator(second) => Self::of_generator(second),
             _ => Self::default(),

@@ -93,22 +93,22 @@ pub struct Recovered {
 
 impl Live {
     /// Applies an event, and returns a recovery if the event shows one.
-    pub fn fold(&mut self, stamped: &TimedEvent) -> Option<Recovered> {
-        let effect = self.declarations.effect(&stamped.fact);
-        match &stamped.fact {
+    pub fn fold(&mut self, timed: &TimedEvent) -> Option<Recovered> {
+        let effect = self.declarations.effect(&timed.fact);
+        match &timed.fact {
             Event::RunStarted(run) => {
                 let (apps, producers): (Vec<_>, Vec<_>) = run.groups.iter().partition(|group| group.engine == APP_ENGINE);
                 apps.iter().for_each(|app| self.group(&app.name).role = LiveRole::App(None));
                 producers.iter().for_each(|group| _ = self.group(&group.name));
             }
-            Event::App(fact) => match &fact.event {
-                AppEvent::Progress(progress) => self.group(&fact.app).role = LiveRole::App(Some(*progress)),
-                AppEvent::Input { topic } => self.uses(&fact.app, topic),
+            Event::App(event) => match &event.event {
+                AppEvent::Progress(progress) => self.group(&event.app).role = LiveRole::App(Some(*progress)),
+                AppEvent::Input { topic } => self.uses(&event.app, topic),
                 _ => {}
             },
             Event::PartitionFirstUsed { group, topic, .. } if self.is_beside_apps(owner_of(group)) => self.uses(group, topic),
             Event::StepRequested { step, action, target, .. } if matches!(effect, Some(Effect::Fault(_) | Effect::AdminChange)) => {
-                self.step = Some(LiveStep { step: *step, label: format!("{action} {target}"), requested_us: stamped.time_us });
+                self.step = Some(LiveStep { step: *step, label: format!("{action} {target}"), requested_us: timed.time_us });
             }
             Event::Gap { group, first_due_us, first_ok_us: Some(ok_us), .. } if ok_us - first_due_us > ABOVE_BASELINE_US => {
                 let stall = &mut self.group(owner_of(group)).stall;
@@ -117,10 +117,10 @@ impl Live {
                 stall.longest_us = stall.longest_us.max(ok_us - first_due_us);
                 stall.last_ok_us = stall.last_ok_us.max(*ok_us);
             }
-            Event::Worker(fact) if matches!(fact.event, WorkerEvent::Lost { .. }) => {
-                self.groups.iter_mut().for_each(|group| _ = group.workers.remove(&stamped.worker));
+            Event::Worker(event) if matches!(event.event, WorkerEvent::Lost { .. }) => {
+                self.groups.iter_mut().for_each(|group| _ = group.workers.remove(&timed.worker));
             }
-            Event::Second(second) => return self.second(stamped.worker, second),
+            Event::Second(second) => return self.second(timed.worker, second),
             _ => {}
         }
         None
@@ -203,7 +203,7 @@ mod tests {
 
     fn recovered(stream: &Sample) -> (Live, Vec<Recovered>) {
         let mut live = Live::default();
-        let recovered = stream.facts.iter().filter_map(|fact| live.fold(fact)).collect();
+        let recovered = stream.events.iter().filter_map(|event| live.fold(event)).collect();
         (live, recovered)
     }
 
@@ -258,7 +258,7 @@ mod tests {
     fn metrics_add_up_over_seconds_and_workers() {
         let mut stream = Sample::new(&[("steady", 1)]).load("steady", 0, 3);
         stream = stream.second("steady", 2, |second| second.in_flight = 5);
-        if let Some(last) = stream.facts.last_mut() {
+        if let Some(last) = stream.events.last_mut() {
             last.worker = 1;
         }
         let (live, _) = recovered(&stream);

@@ -68,12 +68,12 @@ pub(crate) struct Loads {
 
 impl Loads {
     /// Applies an event with its histograms. `parts` must have applied it already.
-    pub(crate) fn fold(&mut self, stamped: &TimedEvent, histograms: Histograms, parts: &RunParts) {
-        match &stamped.fact {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, histograms: Histograms, parts: &RunParts) {
+        match &timed.fact {
             Event::RunStarted(run) => {
                 self.groups.extend(run.groups.iter().map(|group| (group.name.clone(), GroupLoad::default())));
             }
-            Event::PhaseStarted { phase: Phase::Drain } => self.drain_us = Some(stamped.time_us),
+            Event::PhaseStarted { phase: Phase::Drain } => self.drain_us = Some(timed.time_us),
             Event::Second(second) => {
                 if let Some(requests) = &second.metadata_requests {
                     self.metadata_requests.add(second.second, requests.values().sum());

@@ -57,11 +57,11 @@ pub(crate) struct Detector {
 
 impl Detector {
     /// Applies an event, and returns the events of any steps that it confirms.
-    pub(crate) fn fold(&mut self, TimedEvent { time_us, fact, .. }: &TimedEvent) -> Vec<TimedEvent> {
-        if let Some(RunEvent::BrokerTimedOut { node }) = RunEvent::of(fact) {
+    pub(crate) fn fold(&mut self, TimedEvent { time_us, fact: event, .. }: &TimedEvent) -> Vec<TimedEvent> {
+        if let Some(RunEvent::BrokerTimedOut { node }) = RunEvent::of(event) {
             self.timed_out.insert(*node);
         }
-        match fact {
+        match event {
             Event::PhaseStarted { phase: Phase::Steps } => {
                 (self.is_watching, self.last_us) = (true, *time_us);
                 self.moves.clear();
@@ -143,13 +143,13 @@ impl Detector {
         (self.steps, self.last_us) = (self.steps + 1, self.last_us.max(time_us));
         let step = StepNumber(self.steps);
         let action = kind.name().to_owned();
-        let facts = [
-            RunEvent::Step { step, effect: kind.effect(), subject: Subject::Cluster }.into_fact(),
+        let events = [
+            RunEvent::Step { step, effect: kind.effect(), subject: Subject::Cluster }.into_event(),
             Event::StepRequested { step, parent: None, round: None, action, target, nodes, was_controller: None },
             Event::StepObserved { step, detail: String::new() },
             Event::StepFinished { step, outcome: StepOutcome::Done, detail },
         ];
-        self.found.extend(facts.map(|fact| TimedEvent { time_us: self.last_us, worker: 0, fact }));
+        self.found.extend(events.map(|event| TimedEvent { time_us: self.last_us, worker: 0, fact: event }));
     }
 }
 
@@ -170,7 +170,7 @@ mod tests {
     /// The steps detected in a watch from second 10 to second 100, with an unrelated event every second.
     fn detected(seen: &[(i64, Seen)]) -> Vec<String> {
         let shows = |node, shows| Event::BrokerShows { node: BrokerId(node), not_before_us: None, shows };
-        let fact = |seen| match seen {
+        let event = |seen| match seen {
             RefusesConnection(node) | TimesOut(node) => shows(node, BrokerReport::Nothing { why: String::new() }),
             Responds(node) => shows(node, BrokerReport::Brokers { brokers: Vec::new() }),
             Leader(epoch, leader) => {
@@ -182,18 +182,18 @@ mod tests {
                 shows(9, BrokerReport::Partition { topic, topic_id: None, partition, leader, leader_epoch, isr, offline, error: None })
             }
         };
-        let mut facts = vec![(0, fact(Leader(0, 1)))];
-        facts.extend([(10_000, Phase::Steps), (100_000, Phase::Drain)].map(|(ms, phase)| (ms, Event::PhaseStarted { phase })));
-        facts.extend((0..100).map(|second| (second * 1_000, Event::FactsLost { count: 0 })));
+        let mut events = vec![(0, event(Leader(0, 1)))];
+        events.extend([(10_000, Phase::Steps), (100_000, Phase::Drain)].map(|(ms, phase)| (ms, Event::PhaseStarted { phase })));
+        events.extend((0..100).map(|second| (second * 1_000, Event::FactsLost { count: 0 })));
         for &(ms, seen) in seen {
             if let TimesOut(node) = seen {
-                facts.push((ms, RunEvent::BrokerTimedOut { node: BrokerId(node) }.into_fact()));
+                events.push((ms, RunEvent::BrokerTimedOut { node: BrokerId(node) }.into_event()));
             }
-            facts.push((ms, fact(seen)));
+            events.push((ms, event(seen)));
         }
-        facts.sort_by_key(|(ms, _)| *ms);
+        events.sort_by_key(|(ms, _)| *ms);
         let mut detector = Detector::default();
-        let steps = facts.into_iter().flat_map(|(ms, fact)| detector.fold(&TimedEvent { time_us: ms * 1_000, worker: 0, fact }));
+        let steps = events.into_iter().flat_map(|(ms, event)| detector.fold(&TimedEvent { time_us: ms * 1_000, worker: 0, fact: event }));
         let line = |step: TimedEvent| match step.fact {
             Event::StepRequested { action, target, .. } => Some(format!("{} {action} {target}", step.time_us / 1_000)),
             _ => None,

@@ -145,8 +145,8 @@ impl Classes {
 
 impl Meters {
     /// Applies an event.
-    pub fn fold(&mut self, stamped: &TimedEvent) {
-        match &stamped.fact {
+    pub fn fold(&mut self, timed: &TimedEvent) {
+        match &timed.fact {
             Event::RunStarted(run) => {
                 let version = |of: &str| run.versions.get(of).cloned().unwrap_or_default();
                 let labels = [
@@ -168,7 +168,7 @@ impl Meters {
             Event::PhaseStarted { phase } => self.phase = Some(*phase),
             Event::StepRequested { step, action, .. } => {
                 *label(&mut self.steps.requested, action) += 1;
-                self.steps.latest = Some((*step, stamped.time_us));
+                self.steps.latest = Some((*step, timed.time_us));
                 self.steps.open.insert(*step);
             }
             Event::StepFinished { step, outcome, .. } => {
@@ -176,8 +176,8 @@ impl Meters {
                 self.steps.open.remove(step);
             }
             Event::Second(second) => self.second(second),
-            Event::RequesterSecond(second) => self.requester_second(stamped.worker, second),
-            Event::Generator(second) => self.generator_second(stamped.worker, second),
+            Event::RequesterSecond(second) => self.requester_second(timed.worker, second),
+            Event::Generator(second) => self.generator_second(timed.worker, second),
             Event::FactsLost { count } => self.facts_lost += count,
             _ => {}
         }
@@ -257,7 +257,7 @@ mod tests {
 
     fn folded(stream: &Sample) -> Meters {
         let mut meters = Meters::default();
-        stream.facts.iter().for_each(|fact| meters.fold(fact));
+        stream.events.iter().for_each(|event| meters.fold(event));
         meters
     }
 

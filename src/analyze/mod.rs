@@ -131,38 +131,38 @@ impl Analysis {
     }
 
     /// Applies an event.
-    pub fn fold(&mut self, stamped: &TimedEvent) {
+    pub fn fold(&mut self, timed: &TimedEvent) {
         self.attribution.take();
         self.results.take();
         self.group_results.take();
-        let histograms = histograms::Histograms::of(&stamped.fact);
-        self.series.fold(stamped, &histograms);
-        self.generator.fold(stamped, &histograms);
+        let histograms = histograms::Histograms::of(&timed.fact);
+        self.series.fold(timed, &histograms);
+        self.generator.fold(timed, &histograms);
         // This must precede the folds that look up a requested step.
-        self.steps.fold(stamped);
-        self.parts.fold(stamped, &self.steps);
-        self.loads.fold(stamped, histograms, &self.parts);
-        self.intervals.fold(stamped);
-        self.errors.fold(stamped);
-        self.requests.fold(stamped);
-        self.requesters.fold(stamped);
-        self.consumers.fold(stamped);
-        self.groups.fold(stamped);
-        self.apps.fold(stamped);
-        self.storm.fold(stamped, &self.parts);
-        self.growth.fold(stamped, &self.steps);
-        self.first_acks.fold(stamped);
-        self.workers.fold(stamped);
-        self.processes.fold(stamped);
-        self.layers.fold(stamped, &self.steps);
-        self.audit.fold(stamped);
-        self.unplanned.fold(stamped, &self.steps);
-        self.ending.fold(stamped);
-        self.effects.fold(&stamped.fact);
-        self.labels.fold(&stamped.fact);
-        self.expected.extend(Expected::from_fact(&stamped.fact));
-        self.last_us = self.last_us.max(stamped.time_us);
-        match &stamped.fact {
+        self.steps.fold(timed);
+        self.parts.fold(timed, &self.steps);
+        self.loads.fold(timed, histograms, &self.parts);
+        self.intervals.fold(timed);
+        self.errors.fold(timed);
+        self.requests.fold(timed);
+        self.requesters.fold(timed);
+        self.consumers.fold(timed);
+        self.groups.fold(timed);
+        self.apps.fold(timed);
+        self.storm.fold(timed, &self.parts);
+        self.growth.fold(timed, &self.steps);
+        self.first_acks.fold(timed);
+        self.workers.fold(timed);
+        self.processes.fold(timed);
+        self.layers.fold(timed, &self.steps);
+        self.audit.fold(timed);
+        self.unplanned.fold(timed, &self.steps);
+        self.ending.fold(timed);
+        self.effects.fold(&timed.fact);
+        self.labels.fold(&timed.fact);
+        self.expected.extend(Expected::from_event(&timed.fact));
+        self.last_us = self.last_us.max(timed.time_us);
+        match &timed.fact {
             Event::RunStarted(run) => {
                 (self.run, self.settings) = (Some(run.clone()), settings::Settings::of(run));
                 self.layers.uses_zookeeper = self.settings.uses_zookeeper();
@@ -173,7 +173,7 @@ impl Analysis {
             }
             Event::FactsLost { count } => self.facts_lost += count,
             Event::RelayRefused { connections } => self.relay_refused += connections,
-            Event::PhaseStarted { phase: Phase::End } => self.load_ended_us = Some(stamped.time_us),
+            Event::PhaseStarted { phase: Phase::End } => self.load_ended_us = Some(timed.time_us),
             _ => {}
         }
     }
@@ -420,7 +420,7 @@ impl Analysis {
 impl Analysis {
     pub(crate) fn of_sample(stream: &crate::record::sample::Sample) -> Self {
         let mut analysis = Self::new();
-        stream.facts.iter().for_each(|fact| analysis.fold(fact));
+        stream.events.iter().for_each(|event| analysis.fold(event));
         analysis
     }
 }

@@ -57,13 +57,13 @@ pub(crate) struct RunParts {
 }
 
 impl RunParts {
-    pub(crate) fn fold(&mut self, stamped: &TimedEvent, steps: &StepLedger) {
-        match &stamped.fact {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
+        match &timed.fact {
             Event::RunStarted(run) => self.steady_us = run.phases_us[1],
             Event::StepRequested { step, parent, .. } => {
                 self.steps.retain(|(_, known)| Some(*known) != *parent);
                 if steps.find(*step).is_none_or(|step| step.effect != Effect::Wait) {
-                    self.steps.push((stamped.time_us, *step));
+                    self.steps.push((timed.time_us, *step));
                 }
             }
             _ => {}
@@ -107,7 +107,7 @@ mod tests {
 
     fn parts(stream: &Sample) -> RunParts {
         let mut parts = RunParts::default();
-        stream.replay(|fact, steps| parts.fold(fact, steps));
+        stream.replay(|event, steps| parts.fold(event, steps));
         parts
     }
 

@@ -12,8 +12,8 @@ pub(crate) struct Processes {
 }
 
 impl Processes {
-    pub(crate) fn fold(&mut self, stamped: &TimedEvent) {
-        let Event::ClientProcess(seen) = &stamped.fact else { return };
+    pub(crate) fn fold(&mut self, timed: &TimedEvent) {
+        let Event::ClientProcess(seen) = &timed.fact else { return };
         let peak = self.groups.entry(seen.group.clone()).or_default();
         peak.cpu_us_total = peak.cpu_us_total.max(seen.cpu_us_total);
         peak.rss_bytes = peak.rss_bytes.max(seen.rss_bytes);

@@ -28,8 +28,8 @@ struct RequesterTotals {
 }
 
 impl Requesters {
-    pub(crate) fn fold(&mut self, stamped: &TimedEvent) {
-        match &stamped.fact {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent) {
+        match &timed.fact {
             Event::RunStarted(run) => {
                 self.steady_us = run.phases_us[1];
                 self.groups.extend(run.requesters.iter().map(RequesterTotals::new));
@@ -109,7 +109,7 @@ mod tests {
             }
         });
         let mut requesters = Requesters::default();
-        sample.facts.iter().for_each(|fact| requesters.fold(fact));
+        sample.events.iter().for_each(|event| requesters.fold(event));
         let [storm] = &requesters.findings()[..] else { panic!() };
         assert_eq!((storm.due, storm.sent, storm.ok, storm.failed), (1_300, 1_400, 1_380, 20));
         assert_eq!((storm.sent_per_second_max, storm.response_bytes_per_answer), (150, Some(13 * 500_000 / 1_380)));

@@ -41,8 +41,8 @@ pub(crate) struct Requests {
 }
 
 impl Requests {
-    pub(crate) fn fold(&mut self, stamped: &TimedEvent) {
-        match &stamped.fact {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent) {
+        match &timed.fact {
             Event::RunStarted(run) => {
                 for GroupInfo { name, share, .. } in &run.groups {
                     entry(&mut self.groups, name).share = *share;

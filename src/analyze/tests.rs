@@ -146,7 +146,7 @@ fn a_clock_jump_causes_a_warning_but_drift_does_not() {
 
 /// A second in which nothing is acknowledged.
 fn unacknowledged(stream: Sample, second: i64) -> Sample {
-    let group = stream.facts.iter().find_map(|stamped| match &stamped.fact {
+    let group = stream.events.iter().find_map(|timed| match &timed.fact {
         Event::RunStarted(run) => Some(run.groups[0].name.clone()),
         _ => None,
     });
@@ -158,7 +158,7 @@ fn unacknowledged(stream: Sample, second: i64) -> Sample {
 
 /// Restricts the last expectation to a group.
 fn of_group(name: &str, mut stream: Sample) -> Sample {
-    if let Some(Event::Expected { group, .. }) = stream.facts.last_mut().map(|stamped| &mut stamped.fact) {
+    if let Some(Event::Expected { group, .. }) = stream.events.last_mut().map(|timed| &mut timed.fact) {
         *group = Some(name.to_owned());
     }
     stream
@@ -166,7 +166,7 @@ fn of_group(name: &str, mut stream: Sample) -> Sample {
 
 /// Restricts the last expectation to a window.
 fn over(name: &str, mut stream: Sample) -> Sample {
-    if let Some(Event::Expected { window, .. }) = stream.facts.last_mut().map(|stamped| &mut stamped.fact) {
+    if let Some(Event::Expected { window, .. }) = stream.events.last_mut().map(|timed| &mut timed.fact) {
         *window = Some(name.to_owned());
     }
     stream
@@ -247,9 +247,9 @@ fn requests_are_counted_from_totals_or_else_from_events_and_must_agree() {
 fn the_order_of_events_within_a_second_does_not_matter() {
     let stream = killed().gap(Pair("steady", 0, 0), 12_000, Some(21_000)).end(30_000);
     let first = findings(&stream);
-    let mut facts = stream.facts;
-    facts[1..].reverse();
-    assert_eq!(findings(&Sample { facts }).groups, first.groups);
+    let mut events = stream.events;
+    events[1..].reverse();
+    assert_eq!(findings(&Sample { events }).groups, first.groups);
 }
 
 /// One group whose client counts Metadata requests without reasons, and one whose client reports no internal metrics.
@@ -295,7 +295,7 @@ fn an_unreported_metric_is_unknown_and_never_zero() {
 #[test]
 fn a_terminated_external_client_has_the_sum_of_its_per_second_counts() {
     let mut stream = foreign();
-    stream.facts.retain(|stamped| !matches!(stamped.fact, Event::ProducerTotals { .. }));
+    stream.events.retain(|timed| !matches!(timed.fact, Event::ProducerTotals { .. }));
     let findings = findings(&stream);
     let totals: Vec<Option<u64>> = findings.groups.iter().map(|group| group.metadata_requests.total).collect();
     assert_eq!(totals, [Some(12), None]);

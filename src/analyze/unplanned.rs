@@ -48,8 +48,8 @@ pub(crate) struct Unplanned {
 
 impl Unplanned {
     /// A step's request is recorded before it executes, so its effect is never observed first.
-    pub(crate) fn fold(&mut self, stamped: &TimedEvent, steps: &StepLedger) {
-        match &stamped.fact {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
+        match &timed.fact {
             Event::StepRequested { step, nodes, .. } => {
                 let state = match steps.find(*step).map_or(NodeEffect::Unchanged, |step| step.effect.on_nodes()) {
                     NodeEffect::Exited => NodeState::Down,
@@ -65,12 +65,12 @@ impl Unplanned {
             }
             Event::StepFinished { step, outcome: StepOutcome::Done, .. } => {
                 for planned in self.planned.values_mut().filter(|planned| planned.step == Some(*step)) {
-                    planned.done_us = Some(stamped.time_us);
+                    planned.done_us = Some(timed.time_us);
                 }
             }
             Event::Broker(seen) => {
                 if let Some(state) = &seen.state {
-                    self.observe(seen.node, state, stamped.time_us);
+                    self.observe(seen.node, state, timed.time_us);
                 }
             }
             _ => {}
@@ -135,7 +135,7 @@ mod tests {
 
     fn found(stream: &Sample) -> Vec<(i32, String, i64)> {
         let mut unplanned = Unplanned::default();
-        stream.replay(|fact, steps| unplanned.fold(fact, steps));
+        stream.replay(|event, steps| unplanned.fold(event, steps));
         unplanned.findings().into_iter().map(|found| (found.node, found.state, found.seen_ms)).collect()
     }
 

@@ -58,13 +58,13 @@ impl Worker {
 pub(super) struct Workers(BTreeMap<u32, Worker>);
 
 impl Workers {
-    pub(super) fn fold(&mut self, TimedEvent { time_us, worker, fact }: &TimedEvent) {
-        match fact {
+    pub(super) fn fold(&mut self, TimedEvent { time_us, worker, fact: event }: &TimedEvent) {
+        match event {
             Event::Second(second) => self.0.get_mut(worker).into_iter().for_each(|known| known.totals.add(&second.counts)),
-            Event::Worker(fact) => {
+            Event::Worker(event) => {
                 let known = self.0.entry(*worker).or_default();
-                (known.worker, known.clock_error_us) = (*worker, fact.clock_error_us);
-                match fact.event.clone() {
+                (known.worker, known.clock_error_us) = (*worker, event.clock_error_us);
+                match event.event.clone() {
                     WorkerEvent::Started { name, producers, requesters, members, system_clock_offset_us } => {
                         *known = Worker { name, producers, requesters, members, system_clock_offset_us, ..known.clone() };
                     }
@@ -103,9 +103,9 @@ mod tests {
             |event| TimedEvent { time_us: 4_200_000, worker: 1, fact: Event::Worker(Box::new(WorkerEnvelope { event, clock_error_us })) };
         let run = Sample::new(&[("g", 1)]).expect("records.failed", "==", 0.0).load("g", -2, 20).generator(-2, 20, 1_000);
         let mut analysis = Analysis::new();
-        let mut facts = run.end(20_000).facts;
-        facts.splice(1..1, [of_worker(started), of_worker(end)]);
-        facts.iter().for_each(|fact| analysis.fold(fact));
+        let mut events = run.end(20_000).events;
+        events.splice(1..1, [of_worker(started), of_worker(end)]);
+        events.iter().for_each(|event| analysis.fold(event));
         analysis
     }
 

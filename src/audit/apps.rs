@@ -246,7 +246,7 @@ impl AppAuditor {
 
     /// `unread` has the reason for each partition that could not be read. A partition that is neither read nor in `unread` no longer
     /// exists.
-    pub(super) fn facts(&self, unread: &BTreeMap<TopicPartition, String>) -> Vec<Event> {
+    pub(super) fn events(&self, unread: &BTreeMap<TopicPartition, String>) -> Vec<Event> {
         let logs = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         let audit = |(at, (name, claims)): (usize, (&String, &AppClaims))| {
             let not_audited = match claims.partitions.keys().find_map(|partition| unread.get_key_value(partition)) {

@@ -178,7 +178,7 @@ impl PartitionCheck {
         }
         let mut pairs = Vec::new();
         let mut lost = Vec::new();
-        let mut lost_untold = 0;
+        let mut lost_unlisted = 0;
         // Each offset that the plan deleted accounts for at most one record that precedes its producer's first remaining record.
         let deleted_before = self.topic_id.and_then(|id| index.deleted.get(&(id, self.partition.partition)));
         let mut deletable = deleted_before.map_or(0, |before| self.summary.log_start_offset.min(*before) as usize);
@@ -192,7 +192,7 @@ impl PartitionCheck {
             let producer = index.producer(position);
             let ranges = lost::lost_ranges(&missing, outcomes, &found.segments, &self.summary).take(lost_max - lost.len());
             let reported: Vec<LostRecords> = ranges.map(|lost_range| lost_range.into_event(producer, &self.partition)).collect();
-            lost_untold += missing.len() - reported.iter().map(|lost_range| lost_range.records).sum::<u64>();
+            lost_unlisted += missing.len() - reported.iter().map(|lost_range| lost_range.records).sum::<u64>();
             lost.extend(reported);
             pairs.push(self.pair(position, outcomes, &found, missing.len(), index));
         }
@@ -202,7 +202,7 @@ impl PartitionCheck {
         }
         pairs.shrink_to_fit();
         pairs.sort_by(|left, right| (&left.group, left.producer).cmp(&(&right.group, right.producer)));
-        PartitionFindings { partition: self.summary, pairs, lost, lost_untold }
+        PartitionFindings { partition: self.summary, pairs, lost, lost_untold: lost_unlisted }
     }
 
     /// Finishes the audit of a partition that no longer exists.

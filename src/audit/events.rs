@@ -20,20 +20,20 @@ pub struct AuditContext {
 }
 
 /// Returns the events of an audit: each partition with its producers and lost records, then records without a partition, then the totals.
-pub fn of(reading: Reading, index: &Index, circumstances: AuditContext) -> Vec<Event> {
-    events(reading, index, circumstances).collect()
+pub fn of(reading: Reading, index: &Index, context: AuditContext) -> Vec<Event> {
+    events(reading, index, context).collect()
 }
 
 /// The same, created one at a time: there is an event for every producer and partition.
-pub(crate) fn events(reading: Reading, index: &Index, circumstances: AuditContext) -> impl Iterator<Item = Event> + Send {
-    let mut claims = index.claims.facts(&Logs { shapes: &index.shapes(), unread: &reading.unread });
-    claims.extend(index.claims.apps.facts(&reading.unread));
+pub(crate) fn events(reading: Reading, index: &Index, context: AuditContext) -> impl Iterator<Item = Event> + Send {
+    let mut claims = index.claims.events(&Logs { shapes: &index.shapes(), unread: &reading.unread });
+    claims.extend(index.claims.apps.events(&reading.unread));
     let pairs = || index.producers().flat_map(|producer| producer.pairs.iter().map(move |pair| (producer, pair)));
     let ended = AuditEnded {
-        took_us: u64::try_from(circumstances.took.as_micros()).unwrap_or(u64::MAX),
+        took_us: u64::try_from(context.took.as_micros()).unwrap_or(u64::MAX),
         bytes: reading.bytes,
-        refused: circumstances.refused,
-        unidentified: circumstances.unidentified,
+        refused: context.refused,
+        unidentified: context.unidentified,
         records: reading.read.values().map(|findings| findings.partition.records).sum(),
         lost_untold: reading.read.values().map(|findings| findings.lost_untold).sum(),
         sent: index.producers().map(|producer| producer.sent).sum(),

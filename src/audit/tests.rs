@@ -326,8 +326,8 @@ fn app_audit(values: &[&str], start: i64, claim: impl Fn(&mut AppClaims, &[(i64,
     let mut check = apps.check(&of, start);
     batches.iter().filter(|batch| batch.base_offset >= start).for_each(|batch| check.batch(batch));
     check.finish();
-    let [Event::App(fact)] = &apps.facts(&Default::default())[..] else { panic!("one fact for one application") };
-    let AppEvent::Audit(audit) = fact.event.clone() else { panic!("{fact:?}") };
+    let [Event::App(event)] = &apps.events(&Default::default())[..] else { panic!("one fact for one application") };
+    let AppEvent::Audit(audit) = event.event.clone() else { panic!("{event:?}") };
     audit
 }
 

@@ -93,9 +93,17 @@ impl Node {
     /// A broker that is known only by its listener.
     pub(crate) fn broker(id: BrokerId, listener: HostPort) -> Self {
         let client_listener = Some(listener);
-        let relay_listener = None;
+        let proxy_listener = None;
         let controller_listener = None;
-        Self { id, is_broker: true, is_controller: false, client_listener, relay_listener, controller_listener, joins_later: false }
+        Self {
+            id,
+            is_broker: true,
+            is_controller: false,
+            client_listener,
+            relay_listener: proxy_listener,
+            controller_listener,
+            joins_later: false,
+        }
     }
 
     /// The listener for load clients: the proxy's if there is one, else the broker's own.

@@ -40,13 +40,13 @@ pub(crate) struct Wiring {
     /// Whether it is started by a step.
     pub(crate) joins_later: bool,
     /// The proxy's listener for this broker, if any. The broker then advertises it.
-    pub(crate) relay: Option<u16>,
+    pub(crate) proxy: Option<u16>,
 }
 
 impl Wiring {
     /// All ports of 127.0.0.1 that the node uses.
     pub(crate) fn ports(&self) -> Vec<u16> {
-        [self.client, self.controller, self.internal, self.relay].into_iter().flatten().collect()
+        [self.client, self.controller, self.internal, self.proxy].into_iter().flatten().collect()
     }
 
     /// `process.roles`.
@@ -64,7 +64,7 @@ impl Wiring {
             is_broker: self.client.is_some(),
             is_controller: self.controller.is_some(),
             client_listener: self.client.map(|port| HostPort::new("127.0.0.1", port)),
-            relay_listener: self.relay.map(|port| HostPort::new("127.0.0.1", port)),
+            relay_listener: self.proxy.map(|port| HostPort::new("127.0.0.1", port)),
             controller_listener: self.controller.map(|port| (Ipv4Addr::LOCALHOST, port).into()),
             joins_later: self.joins_later,
         }
@@ -75,8 +75,8 @@ impl Wiring {
 pub(crate) fn ports_needed(spec: &ClusterConfig) -> usize {
     let brokers = spec.layout.brokers().len() + usize::from(spec.joining);
     let internal = if spec.network == NetworkMode::Host { brokers } else { 0 };
-    let relay = if spec.links.clients { brokers } else { 0 };
-    brokers + spec.layout.controllers().len() + internal + relay
+    let proxy = if spec.links.clients { brokers } else { 0 };
+    brokers + spec.layout.controllers().len() + internal + proxy
 }
 
 /// Assigns ports to the nodes. `ports` must have [`ports_needed`] entries.
@@ -97,7 +97,7 @@ pub(crate) fn wire(spec: &ClusterConfig, ports: &[u16]) -> Vec<Wiring> {
                 controller: next_if(controllers.contains(&id)),
                 internal: next_if(is_broker && spec.network == NetworkMode::Host),
                 joins_later,
-                relay: next_if(is_broker && spec.links.clients),
+                proxy: next_if(is_broker && spec.links.clients),
             }
         })
         .collect()
@@ -231,7 +231,7 @@ fn listeners(network: NetworkMode, run: &RunId, node: &Wiring, side: ListenerKin
     let mut entries = Vec::new();
     if let Some(client) = node.client {
         // Advertise the proxy, so that clients still go through it after a metadata refresh.
-        let client = node.relay.filter(|_| side == ListenerKind::Advertised).unwrap_or(client);
+        let client = node.proxy.filter(|_| side == ListenerKind::Advertised).unwrap_or(client);
         let (internal, client) = match (network, side) {
             (NetworkMode::Host, _) => (on_host(node.internal.unwrap_or_default()), on_host(client)),
             (NetworkMode::Bridge, ListenerKind::Bound) => (format!(":{INTERNAL_PORT}"), format!(":{CLIENT_PORT}")),

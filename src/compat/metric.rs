@@ -296,10 +296,10 @@ impl Analysis {
     /// supports. Only the first 50 steps have their own windows. `findings` must come from this analysis.
     #[must_use]
     pub fn figures(&self, findings: &Findings) -> Vec<Figure> {
-        let figure = |MetricValue { key, value }| Figure {
+        let metric = |MetricValue { key, value }| Figure {
             key: FigureKey { metric: released(key.metric), group: key.group, window: key.window },
             value,
         };
-        self.metrics(findings).into_iter().map(figure).collect()
+        self.metrics(findings).into_iter().map(metric).collect()
     }
 }

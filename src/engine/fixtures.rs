@@ -21,10 +21,10 @@ pub(crate) fn group() -> ProducerGroup {
 }
 
 /// A context without brokers or an audit. `steady` begins at the origin of `facts`.
-pub(crate) fn context(clock: &Clock, load_start: Moment, facts: EventSink) -> EngineContext {
+pub(crate) fn context(clock: &Clock, load_start: Moment, events: EventSink) -> EngineContext {
     let clock = clock.clone();
     let security = Security::plaintext();
-    let steady = facts.origin();
+    let steady = events.origin();
     let (ledger, generator) = (Arc::new(Ledger::new(0)), Arc::new(Generator::new()));
-    EngineContext { clock, bootstrap: Vec::new(), security, load_start, steady, seed: 7, facts, ledger, worker: 0, generator }
+    EngineContext { clock, bootstrap: Vec::new(), security, load_start, steady, seed: 7, facts: events, ledger, worker: 0, generator }
 }

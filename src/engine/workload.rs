@@ -115,7 +115,7 @@ pub(crate) trait Workload: Debug + Send + Sync {
     }
 
     /// Verifies results after the audit, while the cluster is up. May be cancelled.
-    fn verify<'a>(&'a self, _context: SetupContext<'a>, _facts: &'a EventSink, _progress: Progress<'a>) -> BoxFuture<'a, ()> {
+    fn verify<'a>(&'a self, _context: SetupContext<'a>, _events: &'a EventSink, _progress: Progress<'a>) -> BoxFuture<'a, ()> {
         Box::pin(async {})
     }
 }

@@ -27,7 +27,7 @@ pub(crate) struct FakeCluster {
     limits: Mutex<BTreeMap<BrokerId, Limits>>,
     boot: Duration,
     /// Optional proxy in front of every broker.
-    relay: Option<LinkProxy>,
+    proxy: Option<LinkProxy>,
     /// Cut links, as (sender, receiver).
     cut: Mutex<BTreeSet<(BrokerId, BrokerId)>>,
     /// Log of the calls made.
@@ -62,13 +62,13 @@ impl FakeCluster {
     }
 
     /// Puts a proxy in front of every broker. The proxy runs while the future is polled.
-    pub(crate) fn with_relay(mut self) -> (Arc<Self>, impl Future<Output = ()>) {
+    pub(crate) fn with_proxy(mut self) -> (Arc<Self>, impl Future<Output = ()>) {
         let target = |node: &Node| (Ipv4Addr::LOCALHOST, node.client_listener.as_ref().unwrap().port).into();
         let legs: Vec<ProxiedBroker> =
             self.nodes.iter().map(|node| ProxiedBroker { broker: node.id, port: 0, target: target(node) }).collect();
-        let (relay, work) = LinkProxy::split(&legs, &Clock::real(), 7).unwrap();
-        self.nodes.iter_mut().for_each(|node| node.relay_listener = relay.listener(node.id));
-        self.relay = Some(relay);
+        let (proxy, work) = LinkProxy::split(&legs, &Clock::real(), 7).unwrap();
+        self.nodes.iter_mut().for_each(|node| node.relay_listener = proxy.listener(node.id));
+        self.proxy = Some(proxy);
         (Arc::new(self), work())
     }
 
@@ -216,7 +216,7 @@ impl Cluster for FakeCluster {
     }
 
     fn relay(&self) -> Option<&LinkProxy> {
-        self.relay.as_ref()
+        self.proxy.as_ref()
     }
 
     fn cut_links<'a>(&'a self, from: BrokerId, to: &'a [BrokerId]) -> BoxFuture<'a, Result<(), ClusterError>> {

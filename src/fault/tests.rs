@@ -257,7 +257,7 @@ fn client_link(to: Target, group: Option<&str>, fault: ClientFault, lasts: Optio
 
 #[tokio::test(start_paused = true)]
 async fn client_link_faults_are_injected_confirmed_and_undone() {
-    let (cluster, relay) = FakeCluster::start(2).await.with_relay();
+    let (cluster, proxy) = FakeCluster::start(2).await.with_proxy();
     let delay = Duration::from_millis(30);
     let slow = ClientFault::Slow(Pace { delay, ..Pace::default() });
     let actions = [
@@ -266,7 +266,7 @@ async fn client_link_faults_are_injected_confirmed_and_undone() {
         client_link(Target::Controller, None, ClientFault::Reset, None),
         client_link(node(2), None, ClientFault::HalfOpen, None),
     ];
-    let run = tokio::select! { run = run(&cluster, actions) => run, () = relay => panic!("the relay has ended") };
+    let run = tokio::select! { run = run(&cluster, actions) => run, () = proxy => panic!("the relay has ended") };
     assert_eq!(run.summary.failed, []);
     let details: Vec<String> = (1..=6).map(|step| run.log.detail(step)).collect();
     assert_eq!(details[0], "", "of a group only its parts are seen");
@@ -276,15 +276,15 @@ async fn client_link_faults_are_injected_confirmed_and_undone() {
     assert_eq!(details[4], "connections to broker 1 are reset");
     assert!(details[5].contains("the proxy reports"), "{details:?}");
     assert_eq!(run.guards.in_force(), [Heal::ClientLinks]);
-    let relay = cluster.relay().unwrap();
-    assert!(!relay.is_whole());
+    let proxy = cluster.relay().unwrap();
+    assert!(!proxy.is_whole());
     assert!(run.guards.heal_all(&*cluster, &Clock::real(), false).await.is_empty());
-    assert!(relay.is_whole(), "also of a cluster that is about to go");
+    assert!(proxy.is_whole(), "also of a cluster that is about to go");
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_unchanged_client_link_is_a_no_op() {
-    let (cluster, _relay) = FakeCluster::start(2).await.with_relay();
+    let (cluster, _proxy) = FakeCluster::start(2).await.with_proxy();
     let run = run(&cluster, [client_link(Target::All, None, ClientFault::None, None)]).await;
     assert_eq!(run.only_failure(), Outcome::NoOp("the links between these clients and broker 1, 2 are already in this state".to_owned()));
     assert_eq!(run.guards.in_force(), []);

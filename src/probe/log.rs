@@ -22,12 +22,12 @@ impl TailObserver for ProbeState {
                 if let Change::TopicMade { topic, .. } = &record.change {
                     self.adopt(topic);
                 }
-                let written_us = us_from(&self.clock, record.timestamp_ms, self.facts.origin());
+                let written_us = us_from(&self.clock, record.timestamp_ms, self.events.origin());
                 self.record(at, (record.offset, record.controller_epoch), written_us, &record.change);
             }
             TailEvent::Committed { high_watermark, not_before } => self.committed(at, *high_watermark, *not_before),
             TailEvent::Truncated { to_offset, records } => {
-                self.facts.emit(at, Event::ControllerTruncated { end_offset: *to_offset, records: *records });
+                self.events.emit(at, Event::ControllerTruncated { end_offset: *to_offset, records: *records });
                 self.state().snapshot.truncated(*to_offset);
             }
             TailEvent::Followed { controller, epoch, detail } => self.on_controller(at, *controller, *epoch, detail),
@@ -38,7 +38,7 @@ impl TailObserver for ProbeState {
 
 impl ProbeState {
     pub(super) fn on_controller(&self, at: Moment, controller: Option<BrokerId>, epoch: Option<LeaderEpoch>, detail: &str) {
-        self.facts.emit(at, Event::ControllerFollowed { node: controller, epoch, detail: detail.to_owned() });
+        self.events.emit(at, Event::ControllerFollowed { node: controller, epoch, detail: detail.to_owned() });
         let mut state = self.state();
         state.controller = controller;
         state.cadence.changed(at);
@@ -49,7 +49,7 @@ impl ProbeState {
         let mut state = self.state();
         state.snapshot.load(&image, why != ImageReason::Truncated);
         state.compare(at);
-        self.facts.emit(at, Event::ControllerImage(Box::new(image)));
+        self.events.emit(at, Event::ControllerImage(Box::new(image)));
     }
 
     pub(super) fn record(&self, at: Moment, (offset, controller_epoch): (i64, LeaderEpoch), controller_time_us: i64, change: &Change) {
@@ -63,7 +63,7 @@ impl ProbeState {
             if !matches!(entry.change, ControllerChange::NotTakenIn { .. }) {
                 state.snapshot.apply(&entry);
             }
-            self.facts.emit(at, Event::ControllerRecord(Box::new(entry)));
+            self.events.emit(at, Event::ControllerRecord(Box::new(entry)));
         }
         state.cadence.changed(at);
         state.compare(at);
@@ -72,8 +72,8 @@ impl ProbeState {
     pub(super) fn committed(&self, at: Moment, high_watermark: i64, not_before: Option<Moment>) {
         let mut state = self.state();
         if state.snapshot.committed(high_watermark) {
-            let not_before_us = not_before.map(|moment| self.facts.time_us(moment));
-            self.facts.emit(at, Event::ControllerCommitted { high_watermark, not_before_us });
+            let not_before_us = not_before.map(|moment| self.events.time_us(moment));
+            self.events.emit(at, Event::ControllerCommitted { high_watermark, not_before_us });
             state.compare(at);
         }
     }
@@ -217,8 +217,8 @@ mod tests {
     /// A probe state that watches `orders`, and the receiver of its events.
     fn probe_state() -> (ProbeState, EventSource) {
         let clock = Clock::manual();
-        let (facts, source) = channel::channel(clock.now(), 0, 64);
-        (ProbeState::new(vec!["orders".into()], clock, facts), source)
+        let (events, source) = channel::channel(clock.now(), 0, 64);
+        (ProbeState::new(vec!["orders".into()], clock, events), source)
     }
 
     #[test]
@@ -284,7 +284,7 @@ mod tests {
         let (shared, mut source) = probe_state();
         let event = TailEvent::Image { image: &image, offset: 33, controller: BrokerId(3), why: ImageReason::First };
         shared.event(shared.clock.now(), &event);
-        let Some(Event::ControllerImage(emitted)) = source.try_next().map(|stamped| stamped.fact) else { panic!("no image") };
+        let Some(Event::ControllerImage(emitted)) = source.try_next().map(|timed| timed.fact) else { panic!("no image") };
         assert_eq!((emitted.offset, emitted.controller, emitted.brokers.len()), (33, Some(BrokerId(3)), 0));
         let partitions: Vec<_> = emitted.partitions.iter().map(|state| (state.topic.as_str(), state.leader)).collect();
         assert_eq!(partitions, [("orders", Some(BrokerId(1)))]);
@@ -315,7 +315,7 @@ mod tests {
             shared.event(now, event);
         }
         assert_eq!(shared.controller(), Some(BrokerId(3)));
-        let mut emitted = std::iter::from_fn(|| source.try_next()).map(|stamped| stamped.fact);
+        let mut emitted = std::iter::from_fn(|| source.try_next()).map(|timed| timed.fact);
         let Some(Event::ControllerFollowed { node: Some(BrokerId(3)), detail, .. }) = emitted.next() else { panic!("not followed") };
         assert_eq!(detail, "it says so");
         let Some(Event::ControllerRecord(first)) = emitted.next() else { panic!("no record") };

@@ -196,11 +196,11 @@ impl Probes {
             let cpu = cost::thread_cpu();
             let used = cpu.zip(std::mem::replace(&mut cpu_before, cpu)).map(|(now, before)| now.saturating_sub(before));
             let (fast, unsettled) = self.shared.take_fast_time(at);
-            self.shared.facts.emit(at, Event::ProbeSecond(Box::new(cost::second(second, self.traffic.take(), used, fast, unsettled))));
+            self.shared.events.emit(at, Event::ProbeSecond(Box::new(cost::second(second, self.traffic.take(), used, fast, unsettled))));
         };
         // The last second is reported after the tasks have ended, so that it includes all their requests.
         let report = |second, at, is_last| if is_last { last_second = second } else { report_cost(second, at) };
-        each_second(clock, clock.now(), self.shared.facts.origin(), &until, report).await;
+        each_second(clock, clock.now(), self.shared.events.origin(), &until, report).await;
         if let Some(tail) = tail {
             tail.stop().await;
         }

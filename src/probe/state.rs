@@ -33,7 +33,7 @@ const ADOPTED_MAX: usize = 100;
 #[derive(Debug)]
 pub(super) struct ProbeState {
     pub(super) clock: Clock,
-    pub(super) facts: EventSink,
+    pub(super) events: EventSink,
     watched: ArcSwap<Watched>,
     /// New topics whose names begin with this are watched too.
     pub(super) adopted_prefix: Option<String>,
@@ -62,13 +62,13 @@ pub(super) struct Inner {
 }
 
 impl ProbeState {
-    pub(super) fn new(topics: Vec<TopicName>, clock: Clock, facts: EventSink) -> Self {
+    pub(super) fn new(topics: Vec<TopicName>, clock: Clock, events: EventSink) -> Self {
         let state =
             Inner { cadence: Cadence::new(clock.now()), snapshot: LayerSnapshot::default(), controller: None, last_sent: BTreeMap::new() };
         let watched = ArcSwap::from_pointee(Watched { set: topics.iter().cloned().collect(), list: topics, adopted: 0 });
         Self {
             clock,
-            facts,
+            events,
             watched,
             adopted_prefix: None,
             state: Mutex::new(state),
@@ -130,13 +130,13 @@ impl ProbeState {
         let now = self.clock.now();
         let mut state = self.state();
         for progress in state.snapshot.on_quorum_response(quorum, sent_at) {
-            let fact = Event::NodeFetched {
+            let event = Event::NodeFetched {
                 node: progress.node,
                 is_voter: progress.is_voter,
                 log_end_offset: progress.log_end_offset,
-                not_before_us: progress.not_before.map(|moment| self.facts.time_us(moment)),
+                not_before_us: progress.not_before.map(|moment| self.events.time_us(moment)),
             };
-            self.facts.emit(now, fact);
+            self.events.emit(now, event);
         }
         state.compare(now);
     }
@@ -182,7 +182,7 @@ impl ProbeState {
             return;
         }
         if is_pending {
-            self.facts.emit(now, RunEvent::BrokerTimedOut { node }.into_fact());
+            self.events.emit(now, RunEvent::BrokerTimedOut { node }.into_event());
         }
         self.emit_metadata(now, node, last_sent, BrokerReport::Nothing { why });
         state.snapshot.set_metadata(node, None);
@@ -190,8 +190,8 @@ impl ProbeState {
     }
 
     fn emit_metadata(&self, now: Moment, node: BrokerId, not_before: Option<Moment>, shows: BrokerReport) {
-        let not_before_us = not_before.map(|moment| self.facts.time_us(moment));
-        self.facts.emit(now, Event::BrokerShows { node, not_before_us, shows });
+        let not_before_us = not_before.map(|moment| self.events.time_us(moment));
+        self.events.emit(now, Event::BrokerShows { node, not_before_us, shows });
     }
 
     /// Partitions that a broker should lead but is not yet known to serve.
@@ -210,16 +210,16 @@ impl ProbeState {
         let now = self.clock.now();
         let mut state = self.state();
         for change in state.snapshot.serving(node).on_response(requested, results, sent_at) {
-            let fact = Event::Servable {
+            let event = Event::Servable {
                 node,
                 topic: change.partition.topic,
                 partition: change.partition.partition,
                 leader_epoch: change.epoch,
-                not_before_us: change.not_before.map(|moment| self.facts.time_us(moment)),
+                not_before_us: change.not_before.map(|moment| self.events.time_us(moment)),
                 error: change.result.err().map(|code| code.0),
                 high_watermark: change.result.ok(),
             };
-            self.facts.emit(now, fact);
+            self.events.emit(now, event);
         }
         state.compare(now);
     }

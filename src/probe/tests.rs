@@ -13,8 +13,8 @@ use crate::record::event::{Event, TimedEvent};
 use crate::record::layer_events::{BrokerReport, ProbeSecond};
 
 /// Watches `orders` over plaintext listeners.
-fn config(nodes: Vec<ProbedNode>, facts: EventSink) -> ProbeConfig {
-    ProbeConfig { nodes, topics: vec!["orders".into()], clients: Security::plaintext(), controllers: Security::plaintext(), facts }
+fn config(nodes: Vec<ProbedNode>, events: EventSink) -> ProbeConfig {
+    ProbeConfig { nodes, topics: vec!["orders".into()], clients: Security::plaintext(), controllers: Security::plaintext(), facts: events }
 }
 
 /// Two brokers; broker 1 leads `orders/0` in epoch 3.
@@ -38,8 +38,8 @@ fn node(id: i32, client_listener: Option<HostPort>) -> ProbedNode {
 }
 
 /// A layer event as a short string, which notes whether the event has a lower time bound.
-fn short(fact: &Event) -> Option<String> {
-    match fact {
+fn short(event: &Event) -> Option<String> {
+    match event {
         Event::BrokerShows { node, not_before_us, shows } => {
             let what = match shows {
                 BrokerReport::Nothing { .. } => "nothing".to_owned(),
@@ -86,9 +86,9 @@ async fn each_broker_is_polled_for_its_own_metadata() {
     let clock = Clock::real();
     let one = FakeBroker::start(1, 0, &state).await;
     let two = FakeBroker::start(2, 0, &state).await;
-    let (facts, mut source) = sink(&clock);
+    let (events, mut source) = sink(&clock);
     let nodes = vec![node(1, Some(one.host_port())), node(2, Some(two.host_port())), node(3, None)];
-    let (prober, work) = Prober::split(config(nodes, facts), super::ProbeExtras::default(), &clock);
+    let (prober, work) = Prober::split(config(nodes, events), super::ProbeExtras::default(), &clock);
     tokio::spawn(work);
     let all = |id: i32| ["2 brokers", "orders with 1", "orders/0 led by 1 in 3"].map(|what| format!("{id} shows {what}"));
     let (first, second) = (all(1), all(2));
@@ -114,7 +114,7 @@ async fn each_broker_is_polled_for_its_own_metadata() {
     while let Some(next) = source.try_next() {
         last = Some(next);
     }
-    let Some(Event::ProbeSecond(cost)) = last.map(|stamped| stamped.fact) else { panic!("the cost comes last") };
+    let Some(Event::ProbeSecond(cost)) = last.map(|timed| timed.fact) else { panic!("the cost comes last") };
     let ProbeSecond { request_bytes, response_bytes, fast_ms, .. } = *cost;
     assert!(cost.requests.contains_key("Metadata") && request_bytes > 0 && response_bytes > 0 && fast_ms > 0, "{cost:?}");
     assert!(state.lock().unwrap().requests.iter().all(|(client_id, ..)| client_id == CLIENT_ID));
@@ -125,9 +125,9 @@ async fn an_unresponsive_broker_has_only_one_request_in_flight() {
     let state = cluster();
     let clock = Clock::real();
     let one = FakeBroker::start(1, 0, &state).await;
-    let (facts, mut source) = sink(&clock);
+    let (events, mut source) = sink(&clock);
     let nodes = vec![node(1, Some(one.host_port()))];
-    let (prober, work) = Prober::split(config(nodes, facts), Default::default(), &clock);
+    let (prober, work) = Prober::split(config(nodes, events), Default::default(), &clock);
     tokio::spawn(work);
     let all = ["1 serves orders/0 in 3: up to 40", "1 shows 1 brokers", "1 shows orders with 1", "1 shows orders/0 led by 1 in 3"];
     assert_events(&mut source, &all).await;
@@ -163,8 +163,8 @@ async fn only_the_active_controller_is_queried_for_fetch_progress() {
     let clock = Clock::real();
     let one = FakeBroker::start(1, 0, &state).await;
     let two = FakeBroker::start(2, 0, &state).await;
-    let (facts, mut source) = sink(&clock);
-    let probes = std::sync::Arc::new(ProbeState::new(Vec::new(), clock, facts));
+    let (events, mut source) = sink(&clock);
+    let probes = std::sync::Arc::new(ProbeState::new(Vec::new(), clock, events));
     let controllers = [(BrokerId(1), one.host_port()), (BrokerId(2), two.host_port())].into();
     let task = tokio::spawn(quorum::watch(std::sync::Arc::clone(&probes), controllers, CLIENT_ID.into(), Traffic::default()));
     let follow = |controller: Option<i32>| {
@@ -185,9 +185,9 @@ async fn a_dropped_prober_stops_polling() {
     let state = cluster();
     let clock = Clock::real();
     let one = FakeBroker::start(1, 0, &state).await;
-    let (facts, mut source) = sink(&clock);
+    let (events, mut source) = sink(&clock);
     let nodes = vec![node(1, Some(one.host_port()))];
-    drop(Prober::start(config(nodes, facts), &clock).unwrap());
+    drop(Prober::start(config(nodes, events), &clock).unwrap());
     // The stream ends when the thread drops its sender.
     let rest = async { while source.next().await.is_some() {} };
     tokio::time::timeout(Duration::from_secs(20), rest).await.unwrap();

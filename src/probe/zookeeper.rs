@@ -57,7 +57,7 @@ impl ZnodeRecorder {
         let epoch = after.controller_epoch.unwrap_or(LeaderEpoch(0));
         for (write, change) in zookeeper::changes(before, after) {
             self.offset += 1;
-            let written_us = write.map_or(shared.facts.time_us(at), |write| us_from(&shared.clock, write.unix_ms, shared.facts.origin()));
+            let written_us = write.map_or(shared.events.time_us(at), |write| us_from(&shared.clock, write.unix_ms, shared.events.origin()));
             shared.record(at, (self.offset, epoch), written_us, &change);
         }
         shared.committed(at, self.offset + 1, None);
@@ -72,8 +72,8 @@ mod tests {
     use crate::record::event::Event;
     use crate::record::layer_events::ControllerChange;
 
-    fn summary(fact: Event) -> String {
-        match fact {
+    fn summary(event: Event) -> String {
+        match event {
             Event::ControllerFollowed { node, detail, .. } => format!("{:?}: {detail}", node.map(|node| node.0)),
             Event::ControllerImage(image) => format!("{} brokers, {} partitions", image.brokers.len(), image.partitions.len()),
             Event::ControllerCommitted { high_watermark, .. } => format!("committed below {high_watermark}"),
@@ -90,8 +90,8 @@ mod tests {
     #[test]
     fn a_failover_and_an_outage_become_the_events_of_a_metadata_log() {
         let clock = Clock::manual();
-        let (facts, mut source) = channel::channel(clock.now(), 0, 64);
-        let shared = ProbeState::new(vec!["orders".into()], clock, facts);
+        let (events, mut source) = channel::channel(clock.now(), 0, 64);
+        let shared = ProbeState::new(vec!["orders".into()], clock, events);
         let mut recorder = ZnodeRecorder::default();
         let healthy = Metadata::sample();
         let expired = healthy.clone().delete("/brokers/ids/1").delete("/controller");
@@ -99,7 +99,7 @@ mod tests {
         for reading in [Ok(&healthy), Ok(&expired), Ok(&elected), Err(&ReadError::Disconnected), Err(&ReadError::NoQuorum), Ok(&elected)] {
             recorder.observe(&shared, reading);
         }
-        let events: Vec<String> = std::iter::from_fn(|| source.try_next()).map(|stamped| summary(stamped.fact)).collect();
+        let events: Vec<String> = std::iter::from_fn(|| source.try_next()).map(|timed| summary(timed.fact)).collect();
         let expected = [
             "Some(1): owns /controller",
             "3 brokers, 3 partitions",

@@ -54,13 +54,13 @@ pub fn channel(origin: Moment, worker: u32, capacity: usize) -> (EventSink, Even
 
 impl EventSink {
     /// Emits an event that was observed at `at`.
-    pub fn emit(&self, at: Moment, fact: Event) {
-        self.emit_us(self.time_us(at), fact);
+    pub fn emit(&self, at: Moment, event: Event) {
+        self.emit_us(self.time_us(at), event);
     }
 
     /// Emits an event whose time is already relative to the start of `steady`.
-    pub fn emit_us(&self, time_us: i64, fact: Event) {
-        if self.tx.try_send(TimedEvent { time_us, worker: self.worker, fact }).is_err() {
+    pub fn emit_us(&self, time_us: i64, event: Event) {
+        if self.tx.try_send(TimedEvent { time_us, worker: self.worker, fact: event }).is_err() {
             self.lost.last_us.store(time_us, Ordering::Relaxed);
             self.lost.count.fetch_add(1, Ordering::Release);
         }
@@ -105,7 +105,7 @@ impl EventSource {
             return Some(loss);
         }
         match self.rx.recv().await {
-            Some(fact) => Some(fact),
+            Some(event) => Some(event),
             None => self.take_loss(),
         }
     }

@@ -38,12 +38,12 @@ pub(crate) enum RunEvent {
 }
 
 impl RunEvent {
-    pub(crate) fn into_fact(self) -> Event {
+    pub(crate) fn into_event(self) -> Event {
         Event::Run(Box::new(RunEnvelope { event: self }))
     }
 
-    pub(crate) fn of(fact: &Event) -> Option<&Self> {
-        if let Event::Run(fact) = fact { Some(&fact.event) } else { None }
+    pub(crate) fn of(event: &Event) -> Option<&Self> {
+        if let Event::Run(event) = event { Some(&event.event) } else { None }
     }
 }
 
@@ -197,17 +197,17 @@ pub(crate) struct Declarations(Option<(StepNumber, Effect, Subject)>);
 
 impl Declarations {
     /// Takes every event. For the request of a step, returns its effect and subject.
-    pub(crate) fn fold(&mut self, fact: &Event) -> Option<(Effect, Subject)> {
-        if let Some(RunEvent::Step { step, effect, subject }) = RunEvent::of(fact) {
+    pub(crate) fn fold(&mut self, event: &Event) -> Option<(Effect, Subject)> {
+        if let Some(RunEvent::Step { step, effect, subject }) = RunEvent::of(event) {
             self.0 = Some((*step, *effect, subject.clone()));
         }
-        let Event::StepRequested { step, action, target, .. } = fact else { return None };
+        let Event::StepRequested { step, action, target, .. } = event else { return None };
         let declared = self.0.take_if(|(declared, ..)| declared == step);
         Some(declared.map_or_else(|| stored::step(action, target), |(_, effect, subject)| (effect, subject)))
     }
 
     /// The same, for the effect alone.
-    pub(crate) fn effect(&mut self, fact: &Event) -> Option<Effect> {
-        self.fold(fact).map(|(effect, _)| effect)
+    pub(crate) fn effect(&mut self, event: &Event) -> Option<Effect> {
+        self.fold(event).map(|(effect, _)| effect)
     }
 }

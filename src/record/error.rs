@@ -14,7 +14,7 @@ pub type Result<T> = std::result::Result<T, RecordError>;
 #[non_exhaustive]
 pub enum RecordError {
     /// A file operation failed.
-    #[error("cannot {action} {}: {source}{}", path.display(), mend(source))]
+    #[error("cannot {action} {}: {source}{}", path.display(), fix(source))]
     Io {
         /// The operation, such as `create`.
         action: &'static str,
@@ -96,7 +96,7 @@ impl RecordError {
 }
 
 /// Advice to append to an error message, if there is any.
-fn mend(source: &io::Error) -> &'static str {
+fn fix(source: &io::Error) -> &'static str {
     match source.kind() {
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
             "\n  free some space, or choose another directory with --out; `chaos report` can read the data recorded so far"

@@ -41,8 +41,8 @@ pub struct ErrorLedger {
 
 impl ErrorLedger {
     /// Adds an event. Returns whether it was an error.
-    pub fn fold(&mut self, stamped: &TimedEvent) -> bool {
-        match &stamped.fact {
+    pub fn fold(&mut self, timed: &TimedEvent) -> bool {
+        match &timed.fact {
             Event::RecordErrors { group, outcome, kind, code, text, count, first_us, last_us } => {
                 let key = ErrorKey { group: group.clone(), outcome: outcome.clone(), kind: kind.clone(), code: *code };
                 let text = format!("{outcome}: {text}");
@@ -51,7 +51,7 @@ impl ErrorLedger {
             Event::BatchError { group, node, code, retried: true, topic, partition, .. } => {
                 let key = ErrorKey { group: group.clone(), outcome: String::new(), kind: RETRIED.to_owned(), code: Some(*code) };
                 let text = format!("retried; first occurred for {topic}/{partition} on node {node}");
-                self.add(key, ErrorSum { count: 1, first_us: stamped.time_us, last_us: stamped.time_us, text });
+                self.add(key, ErrorSum { count: 1, first_us: timed.time_us, last_us: timed.time_us, text });
             }
             _ => return false,
         }

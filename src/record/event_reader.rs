@@ -79,7 +79,7 @@ impl EventReader {
         }
         self.line += 1;
         match serde_json::from_slice(&text) {
-            Ok(fact) => Ok(Some(fact)),
+            Ok(event) => Ok(Some(event)),
             Err(_) if text.last() != Some(&b'\n') => {
                 self.cut = true;
                 Ok(None)
@@ -114,10 +114,10 @@ mod tests {
 
     #[test]
     fn complete_lines_are_read_and_a_truncated_last_one_is_skipped() {
-        let (facts, cut) = read(&format!("{LINE}\n{LINE}\n{}", &LINE[..20]));
-        assert_eq!((facts.len(), cut), (2, true));
-        let (facts, cut) = read(&format!("{LINE}\n"));
-        assert_eq!((facts.len(), cut), (1, false));
+        let (events, cut) = read(&format!("{LINE}\n{LINE}\n{}", &LINE[..20]));
+        assert_eq!((events.len(), cut), (2, true));
+        let (events, cut) = read(&format!("{LINE}\n"));
+        assert_eq!((events.len(), cut), (1, false));
     }
 
     #[test]
@@ -144,7 +144,7 @@ mod tests {
 
     #[test]
     fn a_broken_line_in_the_middle_is_an_error_with_its_number() {
-        let (facts, _) = read(&format!("{LINE}\nnonsense\n{LINE}\n"));
-        assert!(facts[1].as_ref().unwrap_err().to_string().contains("line 2: invalid event"));
+        let (events, _) = read(&format!("{LINE}\nnonsense\n{LINE}\n"));
+        assert!(events[1].as_ref().unwrap_err().to_string().contains("line 2: invalid event"));
     }
 }

@@ -79,15 +79,15 @@ pub struct StepLedger {
 
 impl StepLedger {
     /// Applies an event and returns whether it concerned a step.
-    pub fn fold(&mut self, stamped: &TimedEvent) -> bool {
-        if let Some((effect, subject)) = self.declarations.fold(&stamped.fact) {
-            self.requested(stamped, effect, subject);
+    pub fn fold(&mut self, timed: &TimedEvent) -> bool {
+        if let Some((effect, subject)) = self.declarations.fold(&timed.fact) {
+            self.requested(timed, effect, subject);
             return true;
         }
-        match &stamped.fact {
-            Event::StepAcknowledged { step } => self.change(*step, |row| row.acknowledged_us = Some(stamped.time_us)),
+        match &timed.fact {
+            Event::StepAcknowledged { step } => self.change(*step, |row| row.acknowledged_us = Some(timed.time_us)),
             Event::StepObserved { step, detail } => self.change(*step, |row| {
-                row.observed_us = Some(stamped.time_us);
+                row.observed_us = Some(timed.time_us);
                 row.add_detail(detail);
             }),
             Event::StepFinished { step, outcome, detail } => self.change(*step, |row| {
@@ -125,8 +125,8 @@ impl StepLedger {
         self.steps.is_empty()
     }
 
-    fn requested(&mut self, stamped: &TimedEvent, effect: Effect, subject: Subject) {
-        if let Event::StepRequested { step, parent, round, action, target, nodes, was_controller } = &stamped.fact {
+    fn requested(&mut self, timed: &TimedEvent, effect: Effect, subject: Subject) {
+        if let Event::StepRequested { step, parent, round, action, target, nodes, was_controller } = &timed.fact {
             let record = StepRecord {
                 step: *step,
                 parent: *parent,
@@ -135,7 +135,7 @@ impl StepLedger {
                 target: target.clone(),
                 nodes: nodes.clone(),
                 was_controller: *was_controller,
-                requested_us: stamped.time_us,
+                requested_us: timed.time_us,
                 acknowledged_us: None,
                 observed_us: None,
                 outcome: None,

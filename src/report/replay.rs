@@ -70,13 +70,13 @@ impl Replay {
         let mut analysis = Analysis::new();
         let mut budget = RowBudget::default();
         let mut layers = LayerRows::default();
-        for stamped in events.by_ref() {
-            let stamped = stamped.map_err(no_events)?;
-            if let Event::MetadataRequest { group, .. } = &stamped.fact {
-                budget.admits(group, stamped.time_us);
+        for timed in events.by_ref() {
+            let timed = timed.map_err(no_events)?;
+            if let Event::MetadataRequest { group, .. } = &timed.fact {
+                budget.admits(group, timed.time_us);
             }
-            layers.of(&stamped);
-            analysis.fold(&stamped);
+            layers.of(&timed);
+            analysis.fold(&timed);
         }
         let mut findings = analysis.finish();
         if events.was_cut() {
@@ -165,7 +165,7 @@ pub(crate) fn sample_run(folder: &Path, is_complete: bool) {
     let stream = if is_complete { stream.end(20_000) } else { stream };
     let folder = crate::record::folder::RunFolder::exactly(folder).unwrap();
     let mut results = crate::report::results::Results::create(folder).unwrap();
-    stream.facts.iter().for_each(|event| results.write(event).unwrap());
+    stream.events.iter().for_each(|event| results.write(event).unwrap());
     results.finish().unwrap();
 }
 

@@ -49,10 +49,10 @@ impl Results {
     ///
     /// # Errors
     /// If a file cannot be written, or a histogram in the event cannot be decoded.
-    pub fn write(&mut self, stamped: &TimedEvent) -> Result<()> {
-        self.files.write(stamped)?;
-        self.analysis.fold(stamped);
-        if matches!(stamped.fact, Event::RunStarted(_)) {
+    pub fn write(&mut self, timed: &TimedEvent) -> Result<()> {
+        self.files.write(timed)?;
+        self.analysis.fold(timed);
+        if matches!(timed.fact, Event::RunStarted(_)) {
             self.write_run(&self.analysis.finish())?;
         }
         Ok(())
@@ -194,7 +194,7 @@ mod tests {
     fn replaying_the_events_gives_the_same_bytes_in_every_file() {
         let root = tempfile::tempdir().unwrap();
         let (first, second) = (root.path().join("first"), root.path().join("second"));
-        let (_, _, findings) = write(&first, &sample().facts).finish().unwrap();
+        let (_, _, findings) = write(&first, &sample().events).finish().unwrap();
         let events: Vec<TimedEvent> = EventReader::open(&first).unwrap().map(Result::unwrap).collect();
         let (_, _, replayed) = write(&second, &events).finish().unwrap();
         assert_eq!(findings, replayed);
@@ -222,7 +222,7 @@ mod tests {
     #[test]
     fn run_json_names_the_layer_that_delayed_a_step() {
         let root = tempfile::tempdir().unwrap();
-        write(root.path(), &crate::record::sample::scenarios::killed().probes(0, 2, 5, 1_000, 0).end(40_000).facts).finish().unwrap();
+        write(root.path(), &crate::record::sample::scenarios::killed().probes(0, 2, 5, 1_000, 0).end(40_000).events).finish().unwrap();
         let run: serde_json::Value = serde_json::from_str(&texts(root.path())[RUN]).unwrap();
         let delay = serde_json::json!({
             "layer": "detected",
@@ -254,7 +254,7 @@ mod tests {
     #[test]
     fn a_killed_run_leaves_valid_files_marked_interrupted() {
         let root = tempfile::tempdir().unwrap();
-        let events = sample().facts;
+        let events = sample().events;
         drop(write(root.path(), &events[..events.len() - 2]));
         let texts = texts(root.path());
         let run: serde_json::Value = serde_json::from_str(&texts[RUN]).unwrap();
@@ -265,7 +265,7 @@ mod tests {
     #[test]
     fn run_json_holds_what_other_programs_read() {
         let root = tempfile::tempdir().unwrap();
-        write(root.path(), &sample().facts).finish().unwrap();
+        write(root.path(), &sample().events).finish().unwrap();
         let texts = texts(root.path());
         let run: serde_json::Value = serde_json::from_str(&texts[RUN]).unwrap();
         let table = [

@@ -48,12 +48,12 @@ pub(super) async fn audit(plan: &Scenario, cluster: &dyn Cluster, ledger: &Ledge
     };
     let lacks_header = |group: &str| plan.contents.get(group).is_some_and(|content| !content.has_id_header);
     let unidentified = plan.producers.iter().filter(|group| group.record.size_bytes < payload::IDENTITY || lacks_header(&group.name));
-    let circumstances = events::AuditContext {
+    let context = events::AuditContext {
         took: clock.now().since(began),
         refused: ledger.refused(),
         unidentified: unidentified.map(|group| group.name.clone()).collect(),
     };
-    bulk::emit_all(sink, clock.now(), events::events(reading, &index, circumstances)).await;
+    bulk::emit_all(sink, clock.now(), events::events(reading, &index, context)).await;
 }
 
 fn stage(index: &Index, progress: &reader::Progress) -> String {

@@ -261,15 +261,15 @@ impl Run<'_> {
         let load_start = self.clock.now() + if self.fleet.is_some() { Fleet::LEAD } else { LOAD_LEAD };
         let plan = &self.options.plan;
         let phases = PhaseMachine::start(plan.phases, !plan.steps.is_empty() || plan.watch.is_some(), load_start);
-        let (facts, intake) = self.open(phases.steady_at(), Some(&**cluster), &warnings)?;
+        let (events, intake) = self.open(phases.steady_at(), Some(&**cluster), &warnings)?;
         let ledger = Arc::new(Ledger::new(if plan.audit.is_on { RECORDS_MAX } else { 0 }));
-        let loaded = self.load(cluster, load_start, phases, &ledger, facts.clone()).await;
+        let loaded = self.load(cluster, load_start, phases, &ledger, events.clone()).await;
         if loaded.is_ok() {
-            self.audit(&**cluster, &ledger, &facts).await;
-            self.unless_stopped(self.verify(&**cluster, &facts)).await;
+            self.audit(&**cluster, &ledger, &events).await;
+            self.unless_stopped(self.verify(&**cluster, &events)).await;
         }
-        self.close(&facts, loaded.as_ref().err());
-        drop(facts);
+        self.close(&events, loaded.as_ref().err());
+        drop(events);
         let results = intake.finish().await?;
         loaded?;
         Ok(results)
@@ -300,8 +300,8 @@ impl Run<'_> {
         }
         found.iter().for_each(|warning| self.screen.note(Tone::Warning, warning));
         self.screen.stage("preparing clients");
-        if let Some(relay) = cluster.relay() {
-            relay.set_consumers(plan.consumers.iter().map(|consumer| consumer.name.clone()));
+        if let Some(proxy) = cluster.relay() {
+            proxy.set_consumers(plan.consumers.iter().map(|consumer| consumer.name.clone()));
         }
         let members = self.fleet.as_ref().map(Fleet::members);
         let setting = SetupContext { workers: members.as_ref(), ..self.setting(cluster) };
@@ -316,20 +316,20 @@ impl Run<'_> {
         SetupContext { cluster, clock: self.clock, run: &self.id, folder: self.folder.path(), workers: None }
     }
 
-    async fn verify(&self, cluster: &dyn Deployment, facts: &EventSink) {
+    async fn verify(&self, cluster: &dyn Deployment, events: &EventSink) {
         for workload in &self.workloads {
-            workload.verify(self.setting(cluster), facts, &|text| self.screen.stage(text)).await;
+            workload.verify(self.setting(cluster), events, &|text| self.screen.stage(text)).await;
         }
     }
 
     /// Reads the topics back, unless a stop was requested.
-    async fn audit(&self, cluster: &dyn Deployment, ledger: &Ledger, facts: &EventSink) {
+    async fn audit(&self, cluster: &dyn Deployment, ledger: &Ledger, events: &EventSink) {
         let plan = &self.options.plan;
         // A complete audit repeats these totals with its findings.
-        ledger.claims().transactions.facts(None).into_iter().for_each(|fact| facts.emit(self.clock.now(), fact));
+        ledger.claims().transactions.events(None).into_iter().for_each(|event| events.emit(self.clock.now(), event));
         let why = if plan.audit.is_on {
             self.screen.stage("auditing topics");
-            let audit = audit::audit(plan, cluster, ledger, self.clock, self.screen, facts);
+            let audit = audit::audit(plan, cluster, ledger, self.clock, self.screen, events);
             match self.unless_stopped(audit).await {
                 Some(()) => return,
                 None => "the run was interrupted",
@@ -337,41 +337,41 @@ impl Run<'_> {
         } else {
             "the plan sets `read = \"none\"`"
         };
-        facts.emit(self.clock.now(), Event::AuditSkipped { why: why.to_owned() });
+        events.emit(self.clock.now(), Event::AuditSkipped { why: why.to_owned() });
     }
 
     /// Opens the event channel, starts its reader and emits the first events.
     fn open(&self, steady: Moment, cluster: Option<&dyn Deployment>, warnings: &[String]) -> Result<(EventSink, Intake), RunError> {
-        let (facts, source) = channel::channel(steady, 0, channel::CAPACITY);
+        let (events, source) = channel::channel(steady, 0, channel::CAPACITY);
         let page = self.metrics.as_ref().map(MetricsEndpoint::page);
         let scenario = &self.options.plan;
         let results = Results::with_compression(self.folder.clone(), scenario.gzip_events)?;
         let supervisor = Supervisor::new(scenario, self.clock.clone());
         let intake = Intake::start(results, source, self.screen.clone(), self.stop.clone(), page, supervisor)?;
         let now = self.clock.now();
-        let run = started::fact(&self.options.plan, &self.workloads, &self.id, cluster, warnings, self.clock.wall_time_of(steady));
-        facts.emit(now, Event::RunStarted(Box::new(run)));
+        let run = started::event(&self.options.plan, &self.workloads, &self.id, cluster, warnings, self.clock.wall_time_of(steady));
+        events.emit(now, Event::RunStarted(Box::new(run)));
         for expectation in &self.options.plan.expectations {
-            facts.emit(now, expected(expectation));
+            events.emit(now, expected(expectation));
         }
-        Ok((facts, intake))
+        Ok((events, intake))
     }
 
     /// Emits the last events.
-    fn close(&self, facts: &EventSink, error: Option<&RunError>) {
+    fn close(&self, events: &EventSink, error: Option<&RunError>) {
         let now = self.clock.now();
         let (cause, interrupted) = self.stop.end_cause().or_else(|| error.map(|error| (EndCause::Error, error.to_string()))).unzip();
         if let Some(cause) = cause {
-            facts.emit(now, RunEvent::Stopped { cause }.into_fact());
+            events.emit(now, RunEvent::Stopped { cause }.into_event());
         }
-        facts.emit(now, Event::RunEnded { interrupted });
+        events.emit(now, Event::RunEnded { interrupted });
     }
 
     /// The end of a run that was stopped before its load began.
     async fn empty_results(&self, cluster: Option<&dyn Deployment>) -> Result<RunResults, RunError> {
-        let (facts, intake) = self.open(self.clock.now(), cluster, &self.warnings)?;
-        self.close(&facts, None);
-        drop(facts);
+        let (events, intake) = self.open(self.clock.now(), cluster, &self.warnings)?;
+        self.close(&events, None);
+        drop(events);
         intake.finish().await
     }
 

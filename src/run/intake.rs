@@ -167,14 +167,14 @@ impl IntakeThread {
                         self.abort_if_due();
                     }
                 }
-                fact = self.source.next() => match fact {
-                    Some(fact) => self.handle(&fact),
+                event = self.source.next() => match event {
+                    Some(event) => self.handle(&event),
                     None => break,
                 },
             }
         }
-        while let Some(fact) = self.source.try_next() {
-            self.handle(&fact);
+        while let Some(event) = self.source.try_next() {
+            self.handle(&event);
         }
         self.set_page();
         if let Some(failure) = self.failure {
@@ -184,19 +184,19 @@ impl IntakeThread {
         Ok(RunResults { folder, findings, analysis })
     }
 
-    fn handle(&mut self, fact: &TimedEvent) {
-        tracing::trace!(?fact);
-        self.attempt(|results| results.write(fact));
-        let recovered = self.live.fold(fact);
+    fn handle(&mut self, event: &TimedEvent) {
+        tracing::trace!(?event);
+        self.attempt(|results| results.write(event));
+        let recovered = self.live.fold(event);
         if let Some((_, meters, _)) = &mut self.metrics {
-            meters.fold(fact);
+            meters.fold(event);
         }
-        let line = self.narrator.line(fact);
-        let recovery = recovered.and_then(|recovered| self.narrator.recovered(fact.time_us, &recovered));
+        let line = self.narrator.line(event);
+        let recovery = recovered.and_then(|recovered| self.narrator.recovered(event.time_us, &recovered));
         for (tone, line) in line.into_iter().chain(recovery) {
             self.screen.note(tone, &line);
         }
-        self.supervisor.fold(fact).iter().for_each(|detected| self.handle(detected));
+        self.supervisor.fold(event).iter().for_each(|detected| self.handle(detected));
     }
 
     fn abort_if_due(&mut self) {

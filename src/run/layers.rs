@@ -13,7 +13,7 @@ use crate::record::channel::EventSink;
 ///
 /// # Errors
 /// If the probe thread cannot be started.
-pub(super) fn start_prober(cluster: &dyn Deployment, plan: &Scenario, clock: &Clock, facts: EventSink) -> Result<Prober, RunError> {
+pub(super) fn start_prober(cluster: &dyn Deployment, plan: &Scenario, clock: &Clock, events: EventSink) -> Result<Prober, RunError> {
     let probed = |node: &Node| ProbedNode {
         id: node.id,
         client_listener: node.client_listener.clone(),
@@ -26,7 +26,7 @@ pub(super) fn start_prober(cluster: &dyn Deployment, plan: &Scenario, clock: &Cl
         controller_listener: Some(listener.clone()),
     };
     let nodes = cluster.nodes().iter().map(probed).chain(cluster.other_controllers().iter().zip(1..).map(unknown)).collect();
-    let config = ProbeConfig { nodes, topics: super::scope::traced(plan).0, clients, controllers, facts };
+    let config = ProbeConfig { nodes, topics: super::scope::traced(plan).0, clients, controllers, facts: events };
     let extras = ProbeExtras { zookeeper: cluster.zookeeper(), adopted_prefix: (!plan.apps.is_empty()).then(|| plan.prefix()) };
     Prober::start_with(config, extras, clock).map_err(RunError::Thread)
 }

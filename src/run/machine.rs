@@ -9,12 +9,12 @@ use procfs_core::{CpuInfo, FromRead, Meminfo};
 /// The machine, for `run.json`: `cores`, `memory_bytes`, `cpu`.
 #[must_use]
 pub(super) fn machine() -> BTreeMap<String, String> {
-    let facts = [
+    let events = [
         ("cores", available_parallelism().ok().map(|cores| cores.to_string())),
         ("memory_bytes", Meminfo::from_file("/proc/meminfo").ok().map(|memory| memory.mem_total.to_string())),
         ("cpu", CpuInfo::from_file("/proc/cpuinfo").ok().and_then(|cpus| cpus.model_name(0).map(str::to_owned))),
     ];
-    facts.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
+    events.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
 }
 
 /// The kernel's release; `None` where it cannot be read.

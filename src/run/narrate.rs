@@ -31,9 +31,9 @@ struct KnownStep {
 
 impl Narrator {
     /// The line for an event, if it has one.
-    pub(super) fn line(&mut self, stamped: &TimedEvent) -> Option<(Tone, String)> {
-        let time_us = stamped.time_us;
-        match &stamped.fact {
+    pub(super) fn line(&mut self, timed: &TimedEvent) -> Option<(Tone, String)> {
+        let time_us = timed.time_us;
+        match &timed.fact {
             Event::StepRequested { step, action, target, nodes, was_controller, .. } => {
                 if let Some(kind) = Detected::named(action) {
                     let what =
@@ -67,15 +67,15 @@ impl Narrator {
             Event::GroupStarted { group, warnings } if !warnings.is_empty() => {
                 Some((Tone::Warning, format!("{group}: {}", warnings.join("; "))))
             }
-            Event::ConsumerGroup(fact) => match &fact.event {
-                GroupEvent::Failed(failure) => Some((Tone::Bad, at(time_us, &failure.describe(&fact.group)))),
+            Event::ConsumerGroup(event) => match &event.event {
+                GroupEvent::Failed(failure) => Some((Tone::Bad, at(time_us, &failure.describe(&event.group)))),
                 GroupEvent::Coordinator { view: Some(view), .. } if time_us >= 0 && view.state == "Stable" => {
-                    Some((Tone::Faint, at(time_us, &format!("{}: stable, members: {}", fact.group, view.processes.len()))))
+                    Some((Tone::Faint, at(time_us, &format!("{}: stable, members: {}", event.group, view.processes.len()))))
                 }
                 _ => None,
             },
-            Event::Worker(fact) => match &fact.event {
-                WorkerEvent::Lost { reason } => Some((Tone::Bad, at(time_us, &format!("worker {} was lost: {reason}", stamped.worker)))),
+            Event::Worker(event) => match &event.event {
+                WorkerEvent::Lost { reason } => Some((Tone::Bad, at(time_us, &format!("worker {} was lost: {reason}", timed.worker)))),
                 _ => None,
             },
             Event::FactsLost { count } => {
@@ -144,8 +144,8 @@ fn seconds(span_us: i64) -> String {
 mod tests {
     use super::*;
 
-    fn line_of(narrator: &mut Narrator, time_ms: i64, fact: Event) -> Option<String> {
-        narrator.line(&TimedEvent { time_us: time_ms * 1_000, worker: 0, fact }).map(|(_, line)| line.trim_start().to_owned())
+    fn line_of(narrator: &mut Narrator, time_ms: i64, event: Event) -> Option<String> {
+        narrator.line(&TimedEvent { time_us: time_ms * 1_000, worker: 0, fact: event }).map(|(_, line)| line.trim_start().to_owned())
     }
 
     fn kill(step: u32, target: &str, node: i32, was_controller: bool) -> Event {

@@ -31,7 +31,7 @@ pub(crate) fn warnings(plan: &Scenario) -> Result<Vec<String>, RunError> {
 }
 
 /// The content of the run's first event.
-pub(super) fn fact(
+pub(super) fn event(
     plan: &Scenario,
     workloads: &[Box<dyn Workload + '_>],
     id: &RunId,
@@ -80,7 +80,7 @@ mod tests {
     fn the_stored_plan_text_has_no_secrets() {
         let text = "name = 'p'\nproducers = []\ncluster.config = { 'delegation.token.secret.key' = 'made-up' }";
         let plan = crate::plan::read("p.toml", text).unwrap().plan;
-        let run = fact(&plan, &[], &RunId::new("run-1").unwrap(), None, &[], SystemTime::UNIX_EPOCH);
+        let run = event(&plan, &[], &RunId::new("run-1").unwrap(), None, &[], SystemTime::UNIX_EPOCH);
         assert_eq!(run.plan_text, text.replace("made-up", "*******"));
     }
 }

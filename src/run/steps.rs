@@ -58,12 +58,12 @@ impl StepObserver for StepRecorder {
         let mut open = self.open();
         open.insert(step.number);
         if let Some(label) = operation.label.clone() {
-            self.sink.emit(at, RunEvent::Label { step: step.number, label }.into_fact());
+            self.sink.emit(at, RunEvent::Label { step: step.number, label }.into_event());
         }
         if operation.may_change_nothing {
-            self.sink.emit(at, RunEvent::MayChangeNothing { step: step.number }.into_fact());
+            self.sink.emit(at, RunEvent::MayChangeNothing { step: step.number }.into_event());
         }
-        self.sink.emit(at, RunEvent::Step { step: step.number, effect, subject: operation.subject.clone() }.into_fact());
+        self.sink.emit(at, RunEvent::Step { step: step.number, effect, subject: operation.subject.clone() }.into_event());
         self.sink.emit(at, request);
     }
 
@@ -110,17 +110,17 @@ mod tests {
     #[test]
     fn a_step_is_declared_before_its_request_and_cancelled_by_the_end_of_the_run() {
         let (sink, mut source) = channel::channel(Moment(1_000_000), 0, 16);
-        let facts = StepRecorder::new(sink, None);
+        let events = StepRecorder::new(sink, None);
         let node = ResolvedNode { id: BrokerId(2), was_controller: Some(true), led: None };
         let at = Moment(1_500_000);
-        facts.requested(&stop_of(&Target::Controller, 1), vec![node], at);
-        facts.requested(&stop_of(&Target::Node(BrokerId(3)), 2), vec![], at);
-        facts.finished(StepNumber(1), at, Outcome::NoOp("down already".into()));
-        facts.cancel_open(Moment(3_000_000));
-        facts.cancel_open(Moment(3_000_000));
+        events.requested(&stop_of(&Target::Controller, 1), vec![node], at);
+        events.requested(&stop_of(&Target::Node(BrokerId(3)), 2), vec![], at);
+        events.finished(StepNumber(1), at, Outcome::NoOp("down already".into()));
+        events.cancel_open(Moment(3_000_000));
+        events.cancel_open(Moment(3_000_000));
         let events: Vec<_> = std::iter::from_fn(|| source.try_next()).collect();
         let declared = RunEvent::Step { step: StepNumber(1), effect: Effect::Fault(NodeEffect::Exited), subject: Subject::Cluster };
-        assert_eq!(events[0].fact, declared.into_fact());
+        assert_eq!(events[0].fact, declared.into_event());
         assert_eq!(events.iter().map(|event| event.time_us / 1_000).collect::<Vec<_>>(), [500, 500, 500, 500, 500, 2_000]);
         let mut ledger = StepLedger::default();
         events.iter().for_each(|event| _ = ledger.fold(event));

@@ -36,18 +36,18 @@ impl Supervisor {
     }
 
     /// Applies an event and returns any events derived from it.
-    pub(super) fn fold(&mut self, stamped: &TimedEvent) -> Vec<TimedEvent> {
-        if let Event::PhaseStarted { phase } = stamped.fact {
+    pub(super) fn fold(&mut self, timed: &TimedEvent) -> Vec<TimedEvent> {
+        if let Event::PhaseStarted { phase } = timed.fact {
             self.next_check = (Phase::Steady..=Phase::Recovery).contains(&phase).then(|| self.clock.now());
         }
-        if let Event::App(fact) = &stamped.fact
-            && let AppEvent::Exit(exit) = &fact.event
+        if let Event::App(event) = &timed.fact
+            && let AppEvent::Exit(exit) = &event.event
             && exit.is_crash()
-            && stamped.time_us <= 0
+            && timed.time_us <= 0
         {
-            self.failed_start.get_or_insert_with(|| format!("`{}/{}` failed at start-up", fact.app, exit.instance));
+            self.failed_start.get_or_insert_with(|| format!("`{}/{}` failed at start-up", event.app, exit.instance));
         }
-        self.detector.as_mut().map(|detector| detector.fold(stamped)).unwrap_or_default()
+        self.detector.as_mut().map(|detector| detector.fold(timed)).unwrap_or_default()
     }
 
     pub(super) fn abort_reason(&mut self, analysis: &Analysis, live: &Live) -> Option<(EndCause, String)> {

@@ -85,8 +85,8 @@ impl WorkerLink {
     }
 
     /// Connects the worker to the run's results.
-    pub(super) fn begin(&self, facts: &EventSink, ledger: &Arc<Ledger>) {
-        self.results.get_or_init(|| (facts.of_worker(self.worker), Arc::clone(ledger)));
+    pub(super) fn begin(&self, events: &EventSink, ledger: &Arc<Ledger>) {
+        self.results.get_or_init(|| (events.of_worker(self.worker), Arc::clone(ledger)));
         self.share
             .groups(ClientKind::Producers)
             .for_each(|(group, _)| ledger.service.report_of(self.worker, group, GroupService::default()));
@@ -97,9 +97,9 @@ impl WorkerLink {
     }
 
     pub(super) fn emit(&self, event: WorkerEvent) {
-        if let Some((facts, _)) = self.results.get() {
+        if let Some((events, _)) = self.results.get() {
             let clock_error_us = self.offset().error_us();
-            facts.emit(self.clock.now(), Event::Worker(Box::new(WorkerEnvelope { event, clock_error_us })));
+            events.emit(self.clock.now(), Event::Worker(Box::new(WorkerEnvelope { event, clock_error_us })));
         }
     }
 

@@ -132,7 +132,7 @@ impl Worker {
         load: mpsc::UnboundedSender<LoadCommand>,
     ) -> io::Result<Infallible> {
         let mut line = Vec::new();
-        let mut relays = JoinSet::new();
+        let mut proxies = JoinSet::new();
         let mut signals = BTreeMap::new();
         loop {
             match protocol::receive(reader, &mut line).await? {
@@ -148,7 +148,7 @@ impl Worker {
                     }
                     let (sender, receiver) = mpsc::unbounded_channel();
                     signals.insert(id, sender);
-                    relays.spawn(members::relay(id, member, settings, receiver, self.urgent.clone()));
+                    proxies.spawn(members::relay(id, member, settings, receiver, self.urgent.clone()));
                 }
                 // A member that has exited needs no signal.
                 Command::Signal { id, signal } => _ = signals.get(&id).map(|member| member.send(signal_named(&signal))),

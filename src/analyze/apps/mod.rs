@@ -43,17 +43,17 @@ pub(crate) struct Apps {
 }
 
 impl Apps {
-    pub(super) fn fold(&mut self, TimedEvent { time_us, fact, .. }: &TimedEvent) {
-        if matches!(fact, Event::PhaseStarted { phase: Phase::Drain | Phase::End }) {
+    pub(super) fn fold(&mut self, TimedEvent { time_us, fact: event, .. }: &TimedEvent) {
+        if matches!(event, Event::PhaseStarted { phase: Phase::Drain | Phase::End }) {
             self.drain_us.get_or_insert(*time_us);
         }
-        let Event::App(fact) = fact else { return };
-        let app = self.all.entry(fact.app.clone()).or_default();
+        let Event::App(event) = event else { return };
+        let app = self.all.entry(event.app.clone()).or_default();
         let at_ms = millis(*time_us);
-        self.entries += u64::from(!matches!(fact.event, AppEvent::Observed { .. }));
-        let waits = self.waits.entry(fact.app.clone()).or_default();
-        self.event_bugs.entry(fact.app.clone()).or_default().extend(bugs::of_event(&fact.app, *time_us, &fact.event));
-        match (&fact.event, self.drain_us) {
+        self.entries += u64::from(!matches!(event.event, AppEvent::Observed { .. }));
+        let waits = self.waits.entry(event.app.clone()).or_default();
+        self.event_bugs.entry(event.app.clone()).or_default().extend(bugs::of_event(&event.app, *time_us, &event.event));
+        match (&event.event, self.drain_us) {
             (AppEvent::Process { instance, state }, None) => {
                 app.running.insert(*instance);
                 waits.record_state(*time_us, *instance, *state == ProcessState::Running);
@@ -65,7 +65,7 @@ impl Apps {
             _ => {}
         }
         if let Some(work) = &mut app.work {
-            match &fact.event {
+            match &event.event {
                 AppEvent::Progress(progress) => (work.unread, work.committed_lag) = (progress.unread, progress.committed_lag),
                 AppEvent::Uncommitted { records, unknown } => {
                     work.uncommitted = Some(*records);
@@ -76,10 +76,10 @@ impl Apps {
                 _ => {}
             }
         }
-        match fact.event.clone() {
+        match event.event.clone() {
             AppEvent::Started { kind, tracks_progress } => {
                 let work = (kind == AppKind::Process).then(AppWork::default);
-                *app = App { name: fact.app.clone(), kind, work, tracks_progress, ..std::mem::take(app) };
+                *app = App { name: event.app.clone(), kind, work, tracks_progress, ..std::mem::take(app) };
             }
             AppEvent::Audit(audit) if !app.tracks_progress || app.is_verifiable() => app.audit = audit,
             // The log cannot show the loss of unacknowledged batches, so it cannot prove that nothing was lost.
@@ -104,7 +104,7 @@ impl Apps {
             AppEvent::LastOutput { instance, lines, error } => _ = waits.last_output.insert(instance, (lines, error)),
             AppEvent::Observed { observed } => {
                 if let Event::Gap { first_due_us: from_us @ 0.., first_ok_us, .. } = *observed {
-                    let longest_us = self.observed_us.entry(fact.app.clone()).or_default();
+                    let longest_us = self.observed_us.entry(event.app.clone()).or_default();
                     *longest_us = (first_ok_us.unwrap_or(*time_us) - from_us).max(*longest_us);
                 }
             }
@@ -154,7 +154,7 @@ impl Apps {
                 app.resumed.push(Timed { at_ms, what });
             }
             AppEvent::Misrouted { instance, partition, node, leader, known_for_us } => {
-                let all = self.misrouted.entry(fact.app.clone()).or_default();
+                let all = self.misrouted.entry(event.app.clone()).or_default();
                 let known_since_us = time_us - known_for_us;
                 let is_same =
                     |one: &&mut Misrouted| (one.instance, &one.partition, one.known_since_us) == (instance, &partition, known_since_us);

@@ -37,18 +37,18 @@ pub(super) struct Elections {
 }
 
 impl Elections {
-    pub(super) fn fold(&mut self, stamped: &TimedEvent) {
-        let record = match &stamped.fact {
+    pub(super) fn fold(&mut self, timed: &TimedEvent) {
+        let record = match &timed.fact {
             Event::ControllerRecord(record) => record,
             Event::ControllerTruncated { end_offset, .. } => return self.truncated(*end_offset),
             _ => return,
         };
         match &record.change {
             ControllerChange::PartitionMade(state) | ControllerChange::PartitionChanged(state) => {
-                self.add_election(stamped.time_us, record.offset, state);
+                self.add_election(timed.time_us, record.offset, state);
             }
             ControllerChange::TopicRemoved { topic, .. } => {
-                self.deleted.insert(topic.clone(), (record.offset, stamped.time_us));
+                self.deleted.insert(topic.clone(), (record.offset, timed.time_us));
             }
             _ => {}
         }

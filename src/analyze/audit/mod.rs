@@ -41,9 +41,9 @@ pub(crate) struct Audit {
 }
 
 impl Audit {
-    pub(crate) fn fold(&mut self, stamped: &TimedEvent) {
-        self.elections.fold(stamped);
-        match &stamped.fact {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent) {
+        self.elections.fold(timed);
+        match &timed.fact {
             Event::AuditPartition(partition) => {
                 let key = TopicPartition { topic: partition.topic.clone(), partition: partition.partition };
                 self.partitions.insert(key, (**partition).clone());
@@ -56,7 +56,7 @@ impl Audit {
                 }
             }
             Event::BatchError { group, retried: true, records: records @ 1.., .. } => {
-                let second = stamped.time_us.div_euclid(SECOND_US);
+                let second = timed.time_us.div_euclid(SECOND_US);
                 *self.retries.entry(group.clone()).or_default().entry(second).or_default() += u64::from(*records);
             }
             Event::LostRecords(lost) => self.lost.push((**lost).clone()),

@@ -92,9 +92,9 @@ pub fn compare(variants: &[VariantRuns], options: Options) -> ComparisonFindings
         }
     }
     let basis = if used.len() > 1 && used.iter().all(|variant| variant.runs.len() == 1) { Basis::Seconds } else { Basis::Runs };
-    let metrics::TestResults { metrics: mut figures, tests, permutations: deals } = metrics::metrics(&used, basis, options);
+    let metrics::TestResults { mut metrics, tests, permutations: deals } = metrics::metrics(&used, basis, options);
     let findings: Vec<VariantFinding> = variants.iter().filter(|variant| !variant.is_control).zip(&used).map(variant_finding).collect();
-    let drift = drift::drift(&used, &controls, &mut figures);
+    let drift = drift::drift(&used, &controls, &mut metrics);
     let is_interleaved = is_interleaved(&used);
     let mut warnings = checks::warnings(variants);
     if !is_interleaved && basis == Basis::Runs {
@@ -108,12 +108,12 @@ pub fn compare(variants: &[VariantRuns], options: Options) -> ComparisonFindings
         significance: SIGNIFICANCE,
         tests,
         deals,
-        runs_suggested: suggested_runs(basis, &figures),
+        runs_suggested: suggested_runs(basis, &metrics),
         cells: findings,
         runs: runs(variants),
         is_interleaved,
         drift,
-        figures,
+        figures: metrics,
     };
     found.summary = text::summary(&found);
     found
@@ -144,16 +144,16 @@ fn detectable_by(runs: usize, tests: f64, pairs: usize) -> f64 {
 }
 
 /// The suggested runs per variant, counting the tests that were run or would be with more runs.
-fn suggested_runs(basis: Basis, figures: &[MetricFinding]) -> Option<usize> {
+fn suggested_runs(basis: Basis, metrics: &[MetricFinding]) -> Option<usize> {
     let is_tested = |difference: &&DifferenceFinding| {
         matches!(difference.judgement, Judgement::Difference | Judgement::NoDifferenceShown { .. } | Judgement::TooFewRuns { .. })
     };
     let tested = |is_main: bool| {
-        let figures = figures.iter().filter(move |metric| metric.is_main == is_main);
-        figures.flat_map(|metric| &metric.differences).filter(is_tested).count()
+        let metrics = metrics.iter().filter(move |metric| metric.is_main == is_main);
+        metrics.flat_map(|metric| &metric.differences).filter(is_tested).count()
     };
     let (main, others) = (tested(true), tested(false));
-    let pairs = figures.first().map_or(0, |metric| metric.differences.len());
+    let pairs = metrics.first().map_or(0, |metric| metric.differences.len());
     let share = if others > 0 { 2.0 } else { 1.0 };
     (basis == Basis::Runs && main > 0).then(|| runs_needed(share * float(main), pairs))
 }

@@ -156,7 +156,7 @@ pub struct LatencyPoints {
 #[cfg(test)]
 impl RunMetrics {
     /// A run that passed.
-    pub(crate) fn sample(order: u32, figures: Vec<RunMetric>) -> Self {
+    pub(crate) fn sample(order: u32, metrics: Vec<RunMetric>) -> Self {
         Self {
             name: format!("run-{order:03}"),
             order,
@@ -167,7 +167,7 @@ impl RunMetrics {
             machine: BTreeMap::from([("cores".to_owned(), "2".to_owned())]),
             verdict: Verdict::Pass,
             unconfirmed: None,
-            figures,
+            figures: metrics,
             series: Vec::new(),
             latencies: Vec::new(),
         }

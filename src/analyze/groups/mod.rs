@@ -51,11 +51,11 @@ impl CauseOrigin {
 }
 
 impl Groups {
-    pub(super) fn fold(&mut self, stamped: &TimedEvent) {
-        let Event::ConsumerGroup(fact) = &stamped.fact else { return };
+    pub(super) fn fold(&mut self, timed: &TimedEvent) {
+        let Event::ConsumerGroup(fact) = &timed.fact else { return };
         match fact.event.clone() {
             GroupEvent::Transactions(counts) => _ = self.transactions.insert(fact.group.clone(), counts),
-            event => self.timelines.entry(fact.group.clone()).or_default().fold(stamped.time_us, event),
+            event => self.timelines.entry(fact.group.clone()).or_default().fold(timed.time_us, event),
         }
     }
 

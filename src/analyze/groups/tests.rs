@@ -47,7 +47,7 @@ fn analyse(events: Events) -> ConsumerGroup {
     let run = Sample::new(&[("steady", 1)]).started(|run| PLAN.clone_into(&mut run.plan_text));
     let run = events.into_iter().fold(run, |run, (at_ms, event)| run.at(at_ms, event.of("g"))).end(31_000);
     let mut analysis = Analysis::new();
-    run.facts.iter().for_each(|fact| analysis.fold(fact));
+    run.events.iter().for_each(|event| analysis.fold(event));
     analysis.consumer_groups()[0].clone()
 }
 

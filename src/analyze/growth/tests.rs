@@ -23,7 +23,7 @@ fn grown(target: &str) -> Sample {
 
 fn findings(stream: &Sample) -> Vec<GrowthFinding> {
     let mut growth = Growth::default();
-    let steps = stream.replay(|fact, steps| growth.fold(fact, steps));
+    let steps = stream.replay(|event, steps| growth.fold(event, steps));
     growth.findings(&steps, &["fast".to_owned(), "slow".to_owned()])
 }
 

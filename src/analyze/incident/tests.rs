@@ -16,7 +16,7 @@ producers = [{ name = "steady", topics = ["orders"], rate = "1/s", config = { ac
 
 fn analysis(stream: Sample) -> Analysis {
     let mut analysis = Analysis::new();
-    stream.end(90_000).facts.iter().for_each(|fact| analysis.fold(fact));
+    stream.end(90_000).events.iter().for_each(|event| analysis.fold(event));
     analysis
 }
 

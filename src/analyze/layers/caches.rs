@@ -65,15 +65,15 @@ pub(crate) struct BrokerCaches {
 }
 
 impl BrokerCaches {
-    pub(crate) fn fold(&mut self, stamped: &TimedEvent, index: &mut Index) {
-        match &stamped.fact {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, index: &mut Index) {
+        match &timed.fact {
             Event::BrokerShows { node, not_before_us, shows } => {
-                self.record_silence(*node, stamped.time_us, shows);
+                self.record_silence(*node, timed.time_us, shows);
                 if let BrokerReport::Topic { topic, topic_id, .. } = shows
                     && self.quota.take()
                 {
                     let topic_id = topic_id.as_ref().map(|id| index.topic_ids.intern(id));
-                    let cached = (TimeBounds { not_before_us: *not_before_us, time_us: stamped.time_us }, topic_id);
+                    let cached = (TimeBounds { not_before_us: *not_before_us, time_us: timed.time_us }, topic_id);
                     self.topics.entry(index.topics.intern(topic)).or_default().entry(*node).or_default().push(cached);
                 }
                 let BrokerReport::Partition { topic, topic_id, partition, leader, leader_epoch, isr, .. } = shows else { return };
@@ -81,7 +81,7 @@ impl BrokerCaches {
                     return;
                 }
                 let cached = CachedState {
-                    bounds: TimeBounds { not_before_us: *not_before_us, time_us: stamped.time_us },
+                    bounds: TimeBounds { not_before_us: *not_before_us, time_us: timed.time_us },
                     topic_id: topic_id.as_ref().map(|id| index.topic_ids.intern(id)),
                     leader: *leader,
                     epoch: *leader_epoch,
@@ -90,7 +90,7 @@ impl BrokerCaches {
                 self.cached.entry(index.part(topic, *partition)).or_default().entry(*node).or_default().push(cached);
             }
             Event::Servable { node, topic, partition, leader_epoch, not_before_us, error, .. } if self.quota.take() => {
-                let bounds = TimeBounds { not_before_us: *not_before_us, time_us: stamped.time_us };
+                let bounds = TimeBounds { not_before_us: *not_before_us, time_us: timed.time_us };
                 let part = index.part(topic, *partition);
                 let topic_id = self.of(*node, part).last().and_then(|cached| cached.topic_id);
                 let probe = LeaderProbe { bounds, node: *node, topic_id, epoch: *leader_epoch, error: *error };
@@ -206,7 +206,7 @@ mod tests {
 
     fn folded(stream: &Sample) -> (BrokerCaches, MetadataLog) {
         let (mut caches, (log, mut index)) = (BrokerCaches::default(), log(stream));
-        stream.facts.iter().for_each(|stamped| caches.fold(stamped, &mut index));
+        stream.events.iter().for_each(|timed| caches.fold(timed, &mut index));
         (caches, log)
     }
 

@@ -149,9 +149,9 @@ pub(crate) struct ClientHistory {
 }
 
 impl ClientHistory {
-    pub(crate) fn fold(&mut self, stamped: &TimedEvent, index: &mut Index) {
-        let time_us = stamped.time_us;
-        match &stamped.fact {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, index: &mut Index) {
+        let time_us = timed.time_us;
+        match &timed.fact {
             Event::StepRequested { .. } => self.has_begun = true,
             Event::PartitionCount { group, producer, topic, topic_id, to, node, reason, .. } if self.quota.take() => {
                 let producer_key = index.producer_key(group, *producer);
@@ -199,7 +199,7 @@ impl ClientHistory {
                 }
             }
             Event::AuditPair(pair) => self.fold_audit(pair, index),
-            _ => self.fold_of_part(stamped, index),
+            _ => self.fold_of_part(timed, index),
         }
     }
 
@@ -213,9 +213,9 @@ impl ClientHistory {
         }
     }
 
-    fn fold_of_part(&mut self, stamped: &TimedEvent, index: &mut Index) {
-        let time_us = stamped.time_us;
-        let (group, producer, topic, partition, node, due_us) = match &stamped.fact {
+    fn fold_of_part(&mut self, timed: &TimedEvent, index: &mut Index) {
+        let time_us = timed.time_us;
+        let (group, producer, topic, partition, node, due_us) = match &timed.fact {
             Event::RouteChanged { group, producer, topic, partition, to, .. } => (group, producer, topic, partition, Some(*to), time_us),
             Event::BatchError { group, producer, topic, partition, node, code, .. } if *code != NETWORK_EXCEPTION => {
                 (group, producer, topic, partition, Some(*node), time_us)
@@ -231,7 +231,7 @@ impl ClientHistory {
         }
         let at = FirstAck { time_us, producer_key: index.producer_key(group, *producer), node, due_us };
         let of_part = self.parts.entry(index.part(topic, *partition)).or_default();
-        match &stamped.fact {
+        match &timed.fact {
             Event::RouteChanged { to, .. } => of_part.routed.push(at.producer_key, (time_us, *to)),
             Event::BatchError { node, code, .. } => {
                 let errors = of_part.errors.entry(at.producer_key).or_insert_with(|| Vec::with_capacity(1));

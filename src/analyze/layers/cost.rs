@@ -83,8 +83,8 @@ mod tests {
         let stream = Sample::new(&[]).probes(0, 10, 20, 12_340, 0).probes(10, 12, 300, 150_000, 900);
         let mut cost = ProbeCost::default();
         assert_eq!(cost.finding(), None);
-        for stamped in &stream.facts {
-            if let Event::ProbeSecond(second) = &stamped.fact {
+        for timed in &stream.events {
+            if let Event::ProbeSecond(second) = &timed.fact {
                 cost.fold(second);
             }
         }

@@ -90,45 +90,45 @@ pub(crate) struct LayerContext<'a> {
 }
 
 impl Layers {
-    pub(crate) fn fold(&mut self, stamped: &TimedEvent, steps: &StepLedger) {
-        match &stamped.fact {
-            Event::ControllerImage(image) => self.log.image(stamped.time_us, image, &mut self.index),
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
+        match &timed.fact {
+            Event::ControllerImage(image) => self.log.image(timed.time_us, image, &mut self.index),
             Event::ControllerRecord(record) => {
                 // Only in ZooKeeper mode is a broker in service as soon as it registers.
                 if let ControllerChange::BrokerChanged(state) | ControllerChange::BrokerRegistered(state) = &record.change
                     && !state.is_fenced
                 {
-                    self.nodes.unfenced(state.broker, stamped.time_us);
-                    self.health.unfenced(state.broker, stamped.time_us);
+                    self.nodes.unfenced(state.broker, timed.time_us);
+                    self.health.unfenced(state.broker, timed.time_us);
                 }
-                self.log.record(stamped.time_us, record, &mut self.index);
+                self.log.record(timed.time_us, record, &mut self.index);
             }
             Event::ControllerTruncated { end_offset, .. } => self.log.truncated(*end_offset),
-            Event::ControllerCommitted { .. } | Event::ControllerFollowed { .. } | Event::NodeFetched { .. } => self.quorum.fold(stamped),
+            Event::ControllerCommitted { .. } | Event::ControllerFollowed { .. } | Event::NodeFetched { .. } => self.quorum.fold(timed),
             Event::BrokerShows { node, not_before_us, shows } => {
-                self.health.responded(*node, *not_before_us, stamped.time_us, shows, &mut self.index);
+                self.health.responded(*node, *not_before_us, timed.time_us, shows, &mut self.index);
                 if self.infers_log {
-                    self.log.infer(*node, stamped.time_us, shows, &self.health, &mut self.index);
+                    self.log.infer(*node, timed.time_us, shows, &self.health, &mut self.index);
                 }
-                self.caches.fold(stamped, &mut self.index);
+                self.caches.fold(timed, &mut self.index);
             }
-            Event::Servable { .. } => self.caches.fold(stamped, &mut self.index),
+            Event::Servable { .. } => self.caches.fold(timed, &mut self.index),
             Event::Broker(seen) => {
-                self.nodes.fold(stamped, steps);
+                self.nodes.fold(timed, steps);
                 self.health.sampled(seen);
                 self.ends.fold(seen, &mut self.index);
             }
             Event::StepRequested { .. } => {
-                self.nodes.fold(stamped, steps);
-                self.clients.fold(stamped, &mut self.index);
+                self.nodes.fold(timed, steps);
+                self.clients.fold(timed, &mut self.index);
             }
             Event::RunStarted(run) => {
                 run.groups.iter().for_each(|group| _ = self.index.groups.intern(&group.name));
             }
-            Event::App(fact) => self.interruptions.fold(stamped.time_us, fact),
+            Event::App(event) => self.interruptions.fold(timed.time_us, event),
             Event::Second(second) => self.ends.fold_clients(second),
             Event::ProbeSecond(second) => self.cost.fold(second),
-            _ => self.clients.fold(stamped, &mut self.index),
+            _ => self.clients.fold(timed, &mut self.index),
         }
     }
 

@@ -32,15 +32,15 @@ pub(crate) struct NodeStates {
 }
 
 impl NodeStates {
-    pub(crate) fn fold(&mut self, stamped: &TimedEvent, steps: &StepLedger) {
-        match &stamped.fact {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
+        match &timed.fact {
             Event::StepRequested { step, nodes, .. } => {
                 let is_up = match steps.find(*step).map_or(NodeEffect::Unchanged, |step| step.effect.on_nodes()) {
                     NodeEffect::Exited | NodeEffect::Paused | NodeEffect::Disconnected => false,
                     NodeEffect::Running | NodeEffect::Connected => true,
                     NodeEffect::Unchanged => return,
                 };
-                nodes.iter().for_each(|node| self.change(*node, StateChange { time_us: stamped.time_us, is_up, is_by_step: true }));
+                nodes.iter().for_each(|node| self.change(*node, StateChange { time_us: timed.time_us, is_up, is_by_step: true }));
             }
             Event::Broker(seen) => {
                 if let Some(state) = &seen.state {
@@ -114,7 +114,7 @@ mod tests {
 
     fn nodes(stream: &Sample) -> NodeStates {
         let mut nodes = NodeStates::default();
-        stream.replay(|fact, steps| nodes.fold(fact, steps));
+        stream.replay(|event, steps| nodes.fold(event, steps));
         nodes
     }
 

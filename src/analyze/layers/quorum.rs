@@ -22,12 +22,12 @@ pub(crate) struct Quorum {
 }
 
 impl Quorum {
-    pub(crate) fn fold(&mut self, stamped: &TimedEvent) {
-        let time_us = stamped.time_us;
+    pub(crate) fn fold(&mut self, timed: &TimedEvent) {
+        let time_us = timed.time_us;
         if !self.quota.take() {
             return;
         }
-        match &stamped.fact {
+        match &timed.fact {
             Event::ControllerCommitted { high_watermark, not_before_us } => {
                 self.committed.push((*high_watermark, TimeBounds { not_before_us: *not_before_us, time_us }));
             }
@@ -109,7 +109,7 @@ mod tests {
 
     fn quorum(stream: &Sample) -> Quorum {
         let mut quorum = Quorum::default();
-        stream.facts.iter().for_each(|fact| quorum.fold(fact));
+        stream.events.iter().for_each(|event| quorum.fold(event));
         quorum
     }
 

@@ -156,7 +156,7 @@ fn a_wait_that_a_later_step_ends_is_explained_by_that_steps_records() {
 fn a_leader_that_rejects_requests_for_a_while_is_named_with_its_error() {
     let stream = cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020);
     let mut stream = propagated(stream, &[1, 2, 3], 10_030);
-    stream.facts.retain(|stamped| !matches!(stamped.fact, Event::Servable { .. }));
+    stream.events.retain(|timed| !matches!(timed.fact, Event::Servable { .. }));
     let stream = stream
         .serves(3, MOVED, Some(78), 10_050)
         .requested(STEADY, succeeded(1, "produce_error", 4), 10_200)
@@ -206,8 +206,8 @@ fn the_cause_is_unknown_if_the_client_reports_no_leaders() {
 #[test]
 fn a_client_that_waits_for_a_paused_leader_has_stale_metadata() {
     let mut stream = propagated(detected_kill(), &[1, 3], 19_012);
-    for stamped in &mut stream.facts {
-        if let Event::StepRequested { action, .. } = &mut stamped.fact {
+    for timed in &mut stream.events {
+        if let Event::StepRequested { action, .. } = &mut timed.fact {
             *action = "pause".to_owned();
         }
     }

@@ -15,7 +15,7 @@ use crate::record::sample::{Pair, Sample, scenarios};
 
 fn analysis(stream: &Sample) -> (Analysis, Findings) {
     let mut analysis = Analysis::new();
-    stream.facts.iter().for_each(|fact| analysis.fold(fact));
+    stream.events.iter().for_each(|event| analysis.fold(event));
     let findings = analysis.finish();
     (analysis, findings)
 }
@@ -52,8 +52,8 @@ fn steps() -> Sample {
 /// Seconds of both groups with failures in some.
 fn loaded() -> Sample {
     let failing = |stream: Sample, second: i64, failed: u64| {
-        stream.second("steady", second, |figures| {
-            figures.counts = Totals { due: 100, sent: 100, ok: 100 - failed, failed, indeterminate: 0 };
+        stream.second("steady", second, |metrics| {
+            metrics.counts = Totals { due: 100, sent: 100, ok: 100 - failed, failed, indeterminate: 0 };
         })
     };
     let mut stream = steps();
@@ -117,9 +117,9 @@ proptest! {
             while let Some(((at_ms, action), number)) = steps.next_if(|((at_ms, _), _)| *at_ms < (second + 1) * 1_000) {
                 stream = stream.step(number, &action, "2", at_ms);
             }
-            stream = stream.second("steady", second, |figures| {
-                figures.histograms.clear();
-                figures.counts = Totals { due: 50, sent: 50, ok: 50 - failed, failed: *failed, indeterminate: 0 };
+            stream = stream.second("steady", second, |metrics| {
+                metrics.histograms.clear();
+                metrics.counts = Totals { due: 50, sent: 50, ok: 50 - failed, failed: *failed, indeterminate: 0 };
             });
         }
         let (analysis, findings) = analysis(&stream.end(38_000));
@@ -174,9 +174,9 @@ fn latencies_are_those_of_the_windows_seconds() {
     slow.record_n(400_000, 100);
     let mut stream = steps();
     for second in -2..30 {
-        stream = stream.second("other", second, |_| {}).second("steady", second, |figures| {
+        stream = stream.second("other", second, |_| {}).second("steady", second, |metrics| {
             if second == 13 {
-                figures.put_histogram("response_ok", &slow).unwrap();
+                metrics.put_histogram("response_ok", &slow).unwrap();
             }
         });
     }
@@ -197,7 +197,7 @@ fn latencies_are_those_of_the_windows_seconds() {
             ("service.p99.99", "", "warm-up", Ok(3.0)),
         ],
     );
-    let silent = Sample::new(&[("steady", 1)]).second("steady", 1, |figures| figures.histograms.clear()).end(5_000);
+    let silent = Sample::new(&[("steady", 1)]).second("steady", 1, |metrics| metrics.histograms.clear()).end(5_000);
     check(&silent, &[("latency.p99", "", "baseline", Err("no samples")), ("latency.p99", "", "after", Err("no samples"))]);
 }
 
@@ -372,9 +372,9 @@ fn first_acks_nodes_and_the_generator_have_metrics() {
 fn every_metric_is_listed_once_and_matches_its_lookup() {
     let stream = stalled();
     let (analysis, findings) = analysis(&stream);
-    let figures = analysis.figures(&findings);
-    let keys: BTreeSet<&FigureKey> = figures.iter().map(|figure| &figure.key).collect();
-    assert_eq!(keys.len(), figures.len());
+    let metrics = analysis.figures(&findings);
+    let keys: BTreeSet<&FigureKey> = metrics.iter().map(|metric| &metric.key).collect();
+    assert_eq!(keys.len(), metrics.len());
     for info in Metric::all().iter().filter(|info| !matches!(info.groups, Groups::Requesters | Groups::Consumers)) {
         assert_eq!(keys.contains(&FigureKey::of(info.metric)), !info.name.starts_with("transactions."), "{}", info.name);
     }
@@ -382,8 +382,8 @@ fn every_metric_is_listed_once_and_matches_its_lookup() {
     let listed = ["step 1", "step 2", "kill", "start", "restart", "step 3", "wait"].map(has);
     assert_eq!(listed, [true, true, true, true, true, false, false]);
     let measured = MetricSource::of(&analysis, &findings);
-    for figure in analysis.metrics(&findings).iter().step_by(7) {
-        assert_eq!(measured.value_of(&figure.key, &[]), figure.value, "{:?}", figure.key);
+    for metric in analysis.metrics(&findings).iter().step_by(7) {
+        assert_eq!(measured.value_of(&metric.key, &[]), metric.value, "{:?}", metric.key);
     }
 }
 

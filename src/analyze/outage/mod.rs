@@ -123,8 +123,8 @@ impl Default for OutageIntervals {
 }
 
 impl OutageIntervals {
-    pub(crate) fn fold(&mut self, stamped: &TimedEvent) {
-        match &stamped.fact {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent) {
+        match &timed.fact {
             Event::RunStarted(run) => {
                 for group in &run.groups {
                     self.groups.intern(&group.name);
@@ -132,11 +132,11 @@ impl OutageIntervals {
             }
             Event::PartitionFirstUsed { group, producer, topic, partition, due_us } => {
                 let pair = self.pair(group, *producer, topic, *partition);
-                self.dropped += u64::from(!self.used(pair, stamped.worker, *due_us));
+                self.dropped += u64::from(!self.used(pair, timed.worker, *due_us));
             }
             Event::Gap { group, producer, topic, partition, last_ok_us, first_due_us, first_error_us, first_ok_us } => {
                 let pair = self.pair(group, *producer, topic, *partition);
-                let has_capacity = self.used(pair, stamped.worker, *first_due_us) && self.intervals.len() < self.capacity;
+                let has_capacity = self.used(pair, timed.worker, *first_due_us) && self.intervals.len() < self.capacity;
                 if !has_capacity {
                     self.dropped += 1;
                     return;

@@ -116,7 +116,7 @@ fn a_stall_that_began_in_the_warm_up_is_reported_separately() {
 #[test]
 fn the_time_to_the_first_ack_is_not_a_stall() {
     let mut stream = quiet().gap(Pair("steady", 1, 1), -1_900, Some(-900));
-    if let Some(Event::Gap { last_ok_us, .. }) = stream.facts.last_mut().map(|stamped| &mut stamped.fact) {
+    if let Some(Event::Gap { last_ok_us, .. }) = stream.events.last_mut().map(|timed| &mut timed.fact) {
         *last_ok_us = None;
     }
     let findings = findings(&stream.end(40_000));
@@ -161,7 +161,7 @@ fn pairs_and_intervals_beyond_the_limit_are_counted_and_make_the_run_unknown() {
     let mut analysis = Analysis::new();
     // There are four pairs.
     analysis.intervals.capacity = 3;
-    stream.facts.iter().for_each(|fact| analysis.fold(fact));
+    stream.events.iter().for_each(|event| analysis.fold(event));
     assert_eq!((analysis.intervals.pairs.len(), analysis.intervals.intervals.len(), analysis.intervals.dropped), (3, 1, 2), "each once");
     let findings = analysis.finish();
     assert_eq!(findings.verdict, Verdict::Unknown);

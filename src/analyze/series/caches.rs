@@ -73,9 +73,9 @@ pub(super) struct CacheSeries {
 pub(super) type Outage<'a> = &'a dyn Fn(&str, u32, &str, i32) -> i64;
 
 impl CacheSeries {
-    pub(super) fn fold(&mut self, stamped: &TimedEvent) {
-        let time_ms = millis(stamped.time_us);
-        match &stamped.fact {
+    pub(super) fn fold(&mut self, timed: &TimedEvent) {
+        let time_ms = millis(timed.time_us);
+        match &timed.fact {
             Event::RunStarted(run) => {
                 self.clients = run.groups.iter().map(|group| (self.groups.intern(&group.name), group.clients())).collect();
             }

@@ -67,9 +67,9 @@ pub(super) struct PartitionLanes {
 
 impl PartitionLanes {
     /// Applies a metadata log event.
-    pub(super) fn fold(&mut self, stamped: &TimedEvent) {
-        let time_ms = millis(stamped.time_us);
-        match &stamped.fact {
+    pub(super) fn fold(&mut self, timed: &TimedEvent) {
+        let time_ms = millis(timed.time_us);
+        match &timed.fact {
             Event::ControllerImage(image) => self.image(time_ms, image),
             Event::ControllerRecord(record) => {
                 self.unfollowed_since_ms = None;

@@ -63,9 +63,9 @@ pub(crate) struct ChartContext<'a> {
 }
 
 impl Series {
-    pub(crate) fn fold(&mut self, stamped: &TimedEvent, histograms: &Histograms) {
-        let worker = stamped.worker;
-        match &stamped.fact {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms) {
+        let worker = timed.worker;
+        match &timed.fact {
             Event::RunStarted(run) => {
                 // Register the groups in plan order, regardless of which reports first.
                 for group in &run.groups {
@@ -74,9 +74,9 @@ impl Series {
                 for group in &run.requesters {
                     self.requesters.line(&group.name);
                 }
-                self.caches.fold(stamped);
+                self.caches.fold(timed);
             }
-            Event::PhaseStarted { phase } if self.phases.len() < PHASES_MAX => self.phases.push((*phase, millis(stamped.time_us))),
+            Event::PhaseStarted { phase } if self.phases.len() < PHASES_MAX => self.phases.push((*phase, millis(timed.time_us))),
             Event::Second(second) => {
                 let bucket = self.bucket(second.second);
                 if let Some(group) = self.groups.line(&second.group) {
@@ -101,8 +101,8 @@ impl Series {
                 self.lanes.add_watermarks(bucket, seen);
             }
             _ => {
-                self.lanes.fold(stamped);
-                self.caches.fold(stamped);
+                self.lanes.fold(timed);
+                self.caches.fold(timed);
             }
         }
     }

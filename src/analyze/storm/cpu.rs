@@ -106,8 +106,8 @@ mod tests {
             .broker(1, 5, at(5, 1_333))
             .broker(2, 5, at(5, 7_000));
         let mut cpus = Cpus::default();
-        for stamped in &stream.facts {
-            if let Event::Broker(seen) = &stamped.fact {
+        for timed in &stream.events {
+            if let Event::Broker(seen) = &timed.fact {
                 let part = if seen.second < 4 { RunPart::Baseline } else { RunPart::After };
                 cpus.fold(part, seen);
             }

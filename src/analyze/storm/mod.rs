@@ -33,23 +33,23 @@ pub(crate) struct Storm {
 
 impl Storm {
     /// `parts` must already have processed the event.
-    pub(crate) fn fold(&mut self, stamped: &TimedEvent, parts: &RunParts) {
-        match &stamped.fact {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, parts: &RunParts) {
+        match &timed.fact {
             Event::RunStarted(run) => {
                 self.clients.begin(run);
                 self.load_began_us = Some(-run.phases_us[0]);
             }
-            Event::PhaseStarted { phase: Phase::Drain } => self.load_ended_us = Some(stamped.time_us),
+            Event::PhaseStarted { phase: Phase::Drain } => self.load_ended_us = Some(timed.time_us),
             Event::Second(second) => {
-                self.covered(second.second, stamped.time_us, parts);
+                self.covered(second.second, timed.time_us, parts);
                 self.unreadable += u64::from(self.clients.producers(parts, second).is_err());
             }
             Event::RequesterSecond(second) => {
-                self.covered(second.second, stamped.time_us, parts);
+                self.covered(second.second, timed.time_us, parts);
                 self.unreadable += u64::from(self.clients.requesters(parts.of(second.second), second).is_err());
             }
             Event::MetadataRequest { group, producer, reason, round_trip_us, .. } => {
-                let sent_us = stamped.time_us.saturating_sub(i64::try_from(*round_trip_us).unwrap_or(i64::MAX));
+                let sent_us = timed.time_us.saturating_sub(i64::try_from(*round_trip_us).unwrap_or(i64::MAX));
                 let second = sent_us.div_euclid(SECOND_US);
                 self.clients.request(parts, (group, *producer), reason, second);
             }

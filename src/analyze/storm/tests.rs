@@ -8,9 +8,9 @@ use crate::record::sample::Sample;
 fn findings(stream: &Sample) -> Vec<StormFinding> {
     let mut storm = Storm::default();
     let mut parts = RunParts::default();
-    stream.replay(|fact, steps| {
-        parts.fold(fact, steps);
-        storm.fold(fact, &parts);
+    stream.replay(|event, steps| {
+        parts.fold(event, steps);
+        storm.fold(event, &parts);
     });
     assert_eq!((storm.unreadable, parts.merged_steps()), (0, 0));
     storm.findings()

@@ -74,10 +74,10 @@ impl Claims {
         is_needed.then(|| segments.flat_map(|segment| [segment.offsets.start, segment.offsets.end - 1]).collect())
     }
 
-    pub(super) fn facts(&self, logs: &Logs<'_>) -> Vec<Event> {
+    pub(super) fn events(&self, logs: &Logs<'_>) -> Vec<Event> {
         let of_groups =
             self.groups.iter().flat_map(|group| group.audit(logs, &self.deleted).into_iter().map(|event| event.of(&group.name)));
-        of_groups.chain(self.transactions.facts(logs.unread.is_empty().then_some((logs.shapes, self.deleted.is_empty())))).collect()
+        of_groups.chain(self.transactions.events(logs.unread.is_empty().then_some((logs.shapes, self.deleted.is_empty())))).collect()
     }
 }
 

@@ -121,8 +121,8 @@ fn a_transaction_is_atomic_and_agrees_with_its_outcome() {
         for outcome in [Indeterminate, outcome] {
             all.record("p", ProducerIndex(0), Transaction { first: 0, last: 3, records: 4, outcome, duration_us: 0 });
         }
-        let facts = all.facts(Some((&[(partition("in", 0), log(first)), (partition("in", 1), log(second))].into(), true)));
-        serde_json::to_value(&facts[0]).unwrap()["not_atomic"].as_u64()
+        let events = all.events(Some((&[(partition("in", 0), log(first)), (partition("in", 1), log(second))].into(), true)));
+        serde_json::to_value(&events[0]).unwrap()["not_atomic"].as_u64()
     };
     assert_eq!(not_atomic("..ttC", Committed, "---"), None, "deleted records prove nothing");
     for (first, second, expected) in [

@@ -45,7 +45,7 @@ impl Transactions {
     }
 
     /// The flag in `logs` is true if no topic was deleted. Without logs, atomicity is unknown.
-    pub(crate) fn facts(&self, logs: Option<LogShapes<'_>>) -> Vec<Event> {
+    pub(crate) fn events(&self, logs: Option<LogShapes<'_>>) -> Vec<Event> {
         let of_group = |(group, producers): (&String, &BTreeMap<ProducerIndex, Vec<Transaction>>)| {
             let not_atomic = logs.and_then(|logs| producers.iter().map(|(producer, all)| not_atomic(group, *producer, all, logs)).sum());
             let mut counts = TransactionCounts { not_atomic, ..TransactionCounts::default() };

@@ -138,7 +138,7 @@ async fn poll(tracer: &mut Tracer, clock: &Clock, within: Duration) -> (TraceRou
     let started = clock.now();
     let first = tracer.observe(within).await;
     let diagnosis = first.diagnose();
-    if !diagnosis.may_pass() || first.sighting.took > FIRST_POLL_MAX || within < 2 * SECOND_POLL_AT {
+    if !diagnosis.may_pass() || first.observation.took > FIRST_POLL_MAX || within < 2 * SECOND_POLL_AT {
         return (first, diagnosis);
     }
     pause(clock, started + SECOND_POLL_AT).await;
@@ -260,7 +260,7 @@ impl Printer {
 
     /// Prints one line per change. With JSON, also prints a full snapshot if the diagnosis changed.
     fn changed(self, changed: &[Change], observation: &TraceRound, diagnosis: &Diagnosis, out: &mut impl Write) -> anyhow::Result<()> {
-        let observed = &observation.sighting;
+        let observed = &observation.observation;
         let wall_time = jiff::Timestamp::try_from(std::time::UNIX_EPOCH + observed.ended_at).unwrap_or_default();
         let stamp = self.painter.paint(Tone::Faint, &wall_time.strftime("%H:%M:%S%.3f").to_string());
         for change in changed {

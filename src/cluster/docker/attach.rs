@@ -39,8 +39,8 @@ impl DockerCluster {
             return Err(ClusterError::NotAsStarted(self.run.to_string()));
         }
         self.restore_nodes(&inventory::of_run(&self.daemon, self.run.as_str()).await?, options).await?;
-        if let Some(relay) = self.relay() {
-            relay.heal();
+        if let Some(proxy) = self.relay() {
+            proxy.heal();
         }
         for node in self.nodes().iter().filter(|_| spec.links.nodes) {
             let cut = self.links_cut(node.id).await?;
@@ -63,11 +63,11 @@ impl DockerCluster {
         // The cluster was kept on purpose, so this process must not remove it.
         cleanup.0.disarm();
         let nodes = objects.nodes().map(|container| node_of(&run, container)).collect::<Result<Vec<_>, _>>()?;
-        let relay = LinkProxy::before(&nodes, &options.clock, options.seed).map_err(|source| ClusterError::Relay { source })?;
+        let proxy = LinkProxy::before(&nodes, &options.clock, options.seed).map_err(|source| ClusterError::Relay { source })?;
         let image = objects.label(labels::IMAGE).unwrap_or_default().to_owned();
         let network = RunNetwork::default();
         let (access, recreated) = Default::default();
-        Ok(Self { daemon, run, image, nodes, is_kept: true, is_reused: true, spec, network, recreated, relay, access, cleanup })
+        Ok(Self { daemon, run, image, nodes, is_kept: true, is_reused: true, spec, network, recreated, proxy, access, cleanup })
     }
 
     /// Starts the anchors, then reconnects every node, resets its limits and resumes it.

@@ -60,7 +60,7 @@ pub struct DockerCluster {
     network: RunNetwork,
     /// The logs of nodes' replaced containers. Write-locked while a container's name passes to its replacement.
     recreated: RwLock<BTreeMap<BrokerId, logs::LogTail>>,
-    relay: Option<LinkProxy>,
+    proxy: Option<LinkProxy>,
     access: Access,
     cleanup: CleanupGuard,
 }
@@ -215,7 +215,7 @@ impl Cluster for DockerCluster {
     }
 
     fn relay(&self) -> Option<&LinkProxy> {
-        self.relay.as_ref()
+        self.proxy.as_ref()
     }
 
     fn access(&self) -> Access {

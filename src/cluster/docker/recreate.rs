@@ -63,8 +63,8 @@ impl DockerCluster {
             request.labels.get_or_insert_default().extend(changed);
         }
         if replacement.has_new_address {
-            let relay = self.relay().ok_or_else(|| rejected("moved", "the cluster was started without a client proxy".to_owned()))?;
-            let client = relay.move_listener(node).map_err(|source| ClusterError::Relay { source })?;
+            let proxy = self.relay().ok_or_else(|| rejected("moved", "the cluster was started without a client proxy".to_owned()))?;
+            let client = proxy.move_listener(node).map_err(|source| ClusterError::Relay { source })?;
             request.env.iter_mut().flatten().for_each(|variable| *variable = moved(variable, &client));
         }
         Ok(request)

@@ -99,8 +99,8 @@ impl DockerCluster {
         for attempt in 0..PORT_ATTEMPTS {
             let wirings = assign_ports(&daemon, spec, &format!("{run} {attempt}")).await?;
             let nodes: Vec<_> = wirings.iter().map(Wiring::node).collect();
-            let relay = match LinkProxy::before(&nodes, &options.clock, options.seed) {
-                Ok(relay) => relay,
+            let proxy = match LinkProxy::before(&nodes, &options.clock, options.seed) {
+                Ok(proxy) => proxy,
                 Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
                     last = error.to_string();
                     continue;
@@ -117,7 +117,7 @@ impl DockerCluster {
                 spec: spec.clone(),
                 network: RunNetwork::default(),
                 recreated: Default::default(),
-                relay,
+                proxy,
                 access: secrets.as_ref().map(|secrets| secrets.access().clone()).unwrap_or_default(),
                 cleanup: CleanupGuard(LastResort::armed(daemon.address(), run)),
             };

@@ -34,7 +34,7 @@ pub(super) struct ExistingCluster {
     needs: ClusterNeeds,
     run: RunId,
     nodes: Vec<Node>,
-    relay: Option<LinkProxy>,
+    proxy: Option<LinkProxy>,
     /// Held while the guard decides, so that simultaneous faults see each other.
     admission: tokio::sync::Mutex<()>,
     /// Held during an action on the node, so that a repair waits for the fault to complete.
@@ -99,13 +99,13 @@ impl ExistingCluster {
         needs: ClusterNeeds,
         run: RunId,
         mapping: Mapping,
-        relay: Option<LinkProxy>,
+        proxy: Option<LinkProxy>,
         journal: Journal,
     ) -> Self {
         let node_locks = mapping.controls.keys().map(|node| (*node, Arc::default())).collect();
         let state = Mutex::new(FaultState { journal, admitted: BTreeSet::new(), repaired_at: BTreeMap::new() });
         let shared = Arc::new(ActionContext { mapping, has_topics: needs.keeps_topics, state });
-        Self { endpoint, nodes: survey.nodes(), survey, needs, run, relay, admission: tokio::sync::Mutex::default(), node_locks, shared }
+        Self { endpoint, nodes: survey.nodes(), survey, needs, run, proxy, admission: tokio::sync::Mutex::default(), node_locks, shared }
     }
 
     fn is_broker(&self, node: BrokerId) -> bool {
@@ -223,7 +223,7 @@ impl Cluster for ExistingCluster {
     }
 
     fn relay(&self) -> Option<&LinkProxy> {
-        self.relay.as_ref()
+        self.proxy.as_ref()
     }
 
     fn access(&self) -> Access {

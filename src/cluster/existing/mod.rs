@@ -226,11 +226,11 @@ impl ExistingRuntime<'_> {
             let waiting = |missing| (options.progress)(Progress::Waiting { missing });
             guard.wait_until_safe(&needs.candidates(&mapping), &Default::default, &waiting).await?;
         }
-        let relay = spec.links.clients.then(|| LinkProxy::start(&[], &endpoint.clock, options.seed)).transpose();
-        let relay = relay.map_err(|source| ClusterError::Relay { source })?;
+        let proxy = spec.links.clients.then(|| LinkProxy::start(&[], &endpoint.clock, options.seed)).transpose();
+        let proxy = proxy.map_err(|source| ClusterError::Relay { source })?;
         let addresses = [endpoint.bootstrap.clone(), survey.listeners()].concat();
         let journal = Journal::begin(journals, run, &survey.cluster_id, &addresses, needs.has_groups)?;
-        Ok(ExistingCluster::new(((*endpoint).clone(), survey), needs.clone(), run.clone(), mapping, relay, journal))
+        Ok(ExistingCluster::new(((*endpoint).clone(), survey), needs.clone(), run.clone(), mapping, proxy, journal))
     }
 }
 

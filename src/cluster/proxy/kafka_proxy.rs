@@ -91,7 +91,7 @@ impl ProxyConfig {
             // These advertise the cluster's proxy. This proxy bypasses it and applies its faults itself.
             direct: listeners().filter(|(node, _)| node.relay_listener.is_some()).map(|(node, listener)| (node.id, listener)).collect(),
             tls: cluster.access().clients.split().0,
-            links: cluster.relay().map(|relay: &LinkProxy| relay.links.subscribe()),
+            links: cluster.relay().map(|proxy: &LinkProxy| proxy.links.subscribe()),
             seed,
             ..Self::default()
         }
@@ -115,7 +115,7 @@ impl LinkProxy {
         clock: &Clock,
     ) -> io::Result<(HostPort, Security, Option<KafkaProxy>)> {
         let security = cluster.access().clients;
-        if let Some(listener) = cluster.relay().and_then(|relay| relay.listener(node.id)) {
+        if let Some(listener) = cluster.relay().and_then(|proxy| proxy.listener(node.id)) {
             return Ok((listener, security, None));
         }
         let mut config = ProxyConfig::of(cluster, group.unwrap_or_default(), 0);

@@ -90,10 +90,10 @@ impl LinkProxy {
     /// # Errors
     /// If a port is in use or the thread cannot be spawned.
     pub fn start(legs: &[ProxiedBroker], clock: &Clock, seed: u64) -> io::Result<Self> {
-        let (mut relay, work) = Self::split(legs, clock, seed)?;
+        let (mut proxy, work) = Self::split(legs, clock, seed)?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        relay.thread = Some(std::thread::Builder::new().name("chaos-relay".to_owned()).spawn(move || runtime.block_on(work()))?);
-        Ok(relay)
+        proxy.thread = Some(std::thread::Builder::new().name("chaos-relay".to_owned()).spawn(move || runtime.block_on(work()))?);
+        Ok(proxy)
     }
 
     /// The handle, and the function that serves its listeners on the calling thread.

@@ -18,7 +18,7 @@ const QUIET_PERIOD: Duration = Duration::from_millis(150);
 
 /// A proxy in front of a listener that acts as a broker.
 struct Harness {
-    relay: LinkProxy,
+    proxy: LinkProxy,
     broker: TcpListener,
 }
 
@@ -26,11 +26,11 @@ impl Harness {
     async fn new() -> Self {
         let broker = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let leg = ProxiedBroker { broker: ONE, port: 0, target: broker.local_addr().unwrap() };
-        Self { relay: LinkProxy::start(&[leg], &Clock::real(), 7).unwrap(), broker }
+        Self { proxy: LinkProxy::start(&[leg], &Clock::real(), 7).unwrap(), broker }
     }
 
     async fn connect(&self) -> TcpStream {
-        TcpStream::connect(address(&self.relay)).await.unwrap()
+        TcpStream::connect(address(&self.proxy)).await.unwrap()
     }
 
     /// A client of a group that has sent its first request, and the broker's side of its connection, which has read it.
@@ -43,12 +43,12 @@ impl Harness {
     }
 
     fn set(&self, group: Option<&str>, fault: ClientFault) {
-        self.relay.set(&[ONE], group, fault);
+        self.proxy.set(&[ONE], group, fault);
     }
 }
 
-fn address(relay: &LinkProxy) -> SocketAddr {
-    relay.listeners.lock().unwrap()[&ONE]
+fn address(proxy: &LinkProxy) -> SocketAddr {
+    proxy.listeners.lock().unwrap()[&ONE]
 }
 
 /// The first request of a client, as far as its client id.
@@ -131,9 +131,9 @@ async fn closes_and_resets_are_forwarded_in_both_directions() {
 
 #[tokio::test]
 async fn a_broker_that_refuses_ends_the_clients_connection_at_once() {
-    let Harness { relay, broker } = Harness::new().await;
+    let Harness { proxy, broker } = Harness::new().await;
     drop(broker);
-    assert_eq!(end_of_new(address(&relay)).await, Some(Err(ErrorKind::ConnectionReset)));
+    assert_eq!(end_of_new(address(&proxy)).await, Some(Err(ErrorKind::ConnectionReset)));
 }
 
 #[tokio::test]
@@ -156,7 +156,7 @@ async fn a_black_hole_for_one_group_leaves_the_others_alone_and_loses_nothing() 
     harness.set(None, ClientFault::None);
     assert_eq!((read(&mut faulted_server, 4).await, read(&mut faulted, 4).await), (b"held".to_vec(), b"back".to_vec()));
     assert_eq!(read(&mut new_server, request_header("a-7").len()).await, request_header("a-7"));
-    assert!(harness.relay.is_whole());
+    assert!(harness.proxy.is_whole());
 }
 
 #[tokio::test]
@@ -170,7 +170,7 @@ async fn a_black_hole_for_all_clients_blocks_new_connections_and_closes() {
     drop((client, abandoned));
     assert!(is_silent(&mut server).await);
     assert!(timeout(QUIET_PERIOD, harness.broker.accept()).await.is_err());
-    harness.relay.heal();
+    harness.proxy.heal();
     assert_eq!(end(&mut server).await, Some(Ok(0)));
     let (mut new_server, _) = timeout(HANG, harness.broker.accept()).await.unwrap().unwrap();
     assert_eq!(read(&mut new_server, request_header("a-1").len()).await, request_header("a-1"));
@@ -192,8 +192,8 @@ async fn a_reset_affects_existing_and_new_connections() {
     assert!(matches!(end(&mut new_server).await, Some(Ok(0) | Err(_))), "without a byte of the request");
     assert_forwarded(&mut other, &mut other_server).await;
     harness.set(None, ClientFault::Reset);
-    assert_eq!(end_of_new(address(&harness.relay)).await, reset);
-    harness.relay.heal();
+    assert_eq!(end_of_new(address(&harness.proxy)).await, reset);
+    harness.proxy.heal();
     let (mut client, mut server) = harness.pair("a-2").await;
     assert_forwarded(&mut client, &mut server).await;
 }
@@ -208,7 +208,7 @@ async fn a_half_open_connection_is_closed_only_on_the_broker_side() {
     assert!(is_silent(&mut client).await);
     let (mut new, mut new_server) = harness.pair("a-0").await;
     assert_forwarded(&mut new, &mut new_server).await;
-    harness.relay.heal();
+    harness.proxy.heal();
     assert_eq!(end(&mut client).await, Some(Err(ErrorKind::ConnectionReset)));
     assert_forwarded(&mut new, &mut new_server).await;
 }
@@ -233,7 +233,7 @@ async fn a_delay_applies_in_each_direction_and_a_rate_limits_throughput() {
     assert!(took >= Duration::from_millis(190), "{took:?}");
 
     // At the limited rate this would take 200 s, which is longer than `HANG`.
-    harness.relay.heal();
+    harness.proxy.heal();
     let bytes = vec![0; 20_000_000];
     tokio::join!(client.write_all(&bytes), read(&mut server, bytes.len())).0.unwrap();
 }
@@ -249,8 +249,8 @@ async fn many_concurrent_connections_work_and_end_with_the_proxy() {
         assert_forwarded(client, server).await;
         assert_forwarded(server, client).await;
     }
-    assert_eq!(harness.relay.refused(), 0);
-    drop(harness.relay);
+    assert_eq!(harness.proxy.refused(), 0);
+    drop(harness.proxy);
     for (client, server) in &mut pairs {
         assert!(end(client).await.is_some() && end(server).await.is_some());
     }
@@ -266,7 +266,7 @@ async fn a_port_that_is_taken_is_an_error() {
 #[tokio::test]
 async fn a_fault_for_a_consumer_affects_only_that_consumer() {
     let harness = Harness::new().await;
-    harness.relay.set_consumers(["reader", "reader-2"].map(str::to_owned));
+    harness.proxy.set_consumers(["reader", "reader-2"].map(str::to_owned));
     let (mut first, _first_server) = harness.pair("reader").await;
     let (mut second, mut second_server) = harness.pair("reader-2").await;
     harness.set(Some("reader"), ClientFault::Reset);
@@ -294,10 +294,10 @@ async fn a_group_that_is_exempt_from_a_reset_reconnects() {
 #[tokio::test]
 async fn a_moved_listener_serves_at_its_new_port_and_the_old_one_refuses() {
     let harness = Harness::new().await;
-    let old = address(&harness.relay);
-    let new = harness.relay.move_listener(ONE).unwrap();
-    assert_eq!((harness.relay.listener(ONE), new.port == old.port()), (Some(new), false));
+    let old = address(&harness.proxy);
+    let new = harness.proxy.move_listener(ONE).unwrap();
+    assert_eq!((harness.proxy.listener(ONE), new.port == old.port()), (Some(new), false));
     harness.pair("a-0").await;
     assert_eq!(TcpStream::connect(old).await.unwrap_err().kind(), ErrorKind::ConnectionRefused);
-    assert!(harness.relay.move_listener(BrokerId(2)).is_err());
+    assert!(harness.proxy.move_listener(BrokerId(2)).is_err());
 }

@@ -74,8 +74,8 @@ fn failed(name: &str, reason: impl std::fmt::Display, is_plan_fault: bool) -> En
     EngineError::App { app: name.to_owned(), reason: reason.to_string(), is_plan_fault }
 }
 
-fn emit(facts: &EventSink, clock: &Clock, event: RunEvent) {
-    facts.emit(clock.now(), event.into_fact());
+fn emit(events: &EventSink, clock: &Clock, event: RunEvent) {
+    events.emit(clock.now(), event.into_event());
 }
 
 impl<'a> Effects<'a> {
@@ -104,7 +104,7 @@ impl<'a> Effects<'a> {
         spec: &FlowSpec,
         commands: &CommandContext,
         reader: &CommittedReader,
-        facts: &EventSink,
+        events: &EventSink,
         progress: Progress<'_>,
     ) {
         let is_fed = |topic: &TopicName| self.plan.producers.iter().any(|group| group.topics.contains(topic));
@@ -112,14 +112,14 @@ impl<'a> Effects<'a> {
         let readers = Readers::of(&spec.from, spec.app.as_deref(), &lock(&self.shared.readings), is_end);
         let apps = self.apps_of(spec, &readers.apps);
         let began = commands.clock.now();
-        let origin_ms = commands.clock.unix_us_of(facts.origin()) / 1_000;
+        let origin_ms = commands.clock.unix_us_of(events.origin()) / 1_000;
         let stale = lock(&self.stale).remove(&spec.name).unwrap_or_default();
         let setup = FlowSetup { spec: spec.clone(), seed: self.plan.seed, origin_ms, readers, stale };
         let sink = spec.command().map(|program| commands.command(&spec.name, program));
         let reader = CommittedReader { stall_timeout: spec.within, ..reader.clone() };
         let outcome = flows::check(setup, &reader, sink.as_ref(), progress).await;
         let result = flows::result(spec, apps, outcome, millis(commands.clock.now().since(began)));
-        emit(facts, &commands.clock, RunEvent::Flow(Box::new(result)));
+        emit(events, &commands.clock, RunEvent::Flow(Box::new(result)));
     }
 
     /// The check reaches the cluster as an application does, so it needs no certificates.
@@ -199,20 +199,20 @@ impl Workload for Effects<'_> {
 
     fn describe(&self, _: &mut RunStarted) {}
 
-    fn start<'b>(&'b self, _: &'b [(BrokerId, HostPort)], EngineContext { facts, clock, .. }: &'b EngineContext) -> Starting<'b> {
+    fn start<'b>(&'b self, _: &'b [(BrokerId, HostPort)], EngineContext { facts: events, clock, .. }: &'b EngineContext) -> Starting<'b> {
         Box::pin(async move {
             let effects = &self.plan.effects;
             for spec in &effects.flows {
                 let pending = flows::result(spec, self.apps_of(spec, &[]), FlowOutcome::unknown("the run ended before it was checked"), 0);
-                emit(facts, clock, RunEvent::Flow(Box::new(pending)));
+                emit(events, clock, RunEvent::Flow(Box::new(pending)));
             }
             let checks = effects.checks.iter().map(|spec| (CommandKind::Check, &spec.name));
             for (kind, name) in checks.chain(effects.helpers.iter().map(|spec| (CommandKind::Helper, &spec.name))) {
-                emit(facts, clock, RunEvent::Command(CommandResult::unknown(kind, name, "has no result, because the run ended first")));
+                emit(events, clock, RunEvent::Command(CommandResult::unknown(kind, name, "has no result, because the run ended first")));
             }
             self.start_helpers(|role| *role == HelperRole::Driver(None), &self.drivers).await?;
             let drivers = std::mem::take(&mut *lock(&self.drivers));
-            Ok(Box::new(RunningDrivers { drivers, shared: Arc::clone(&self.shared), facts: facts.clone(), clock: clock.clone() }) as _)
+            Ok(Box::new(RunningDrivers { drivers, shared: Arc::clone(&self.shared), events: events.clone(), clock: clock.clone() }) as _)
         })
     }
 
@@ -221,7 +221,7 @@ impl Workload for Effects<'_> {
         self.plan.effects.settle + if has_driver { STOP_GRACE } else { Duration::ZERO }
     }
 
-    fn verify<'b>(&'b self, context: SetupContext<'b>, facts: &'b EventSink, progress: Progress<'b>) -> BoxFuture<'b, ()> {
+    fn verify<'b>(&'b self, context: SetupContext<'b>, events: &'b EventSink, progress: Progress<'b>) -> BoxFuture<'b, ()> {
         Box::pin(async move {
             let Some(commands) = self.commands.get() else { return };
             let reader = CommittedReader {
@@ -231,15 +231,15 @@ impl Workload for Effects<'_> {
                 stall_timeout: self.plan.audit.within,
             };
             for spec in &self.plan.effects.flows {
-                self.verify_flow(spec, commands, &reader, facts, progress).await;
+                self.verify_flow(spec, commands, &reader, events, progress).await;
             }
             for spec in &self.plan.effects.checks {
                 progress(&format!("running the check {}", spec.name));
-                emit(facts, &commands.clock, RunEvent::Command(self.run_check(spec, commands, context, &reader).await));
+                emit(events, &commands.clock, RunEvent::Command(self.run_check(spec, commands, context, &reader).await));
             }
             let services = std::mem::take(&mut *lock(&self.services));
             for service in services.into_iter().rev() {
-                emit(facts, &commands.clock, RunEvent::Command(service.stop().await));
+                emit(events, &commands.clock, RunEvent::Command(service.stop().await));
             }
         })
     }
@@ -250,7 +250,7 @@ impl Workload for Effects<'_> {
 struct RunningDrivers {
     drivers: Vec<Helper>,
     shared: Arc<SharedState>,
-    facts: EventSink,
+    events: EventSink,
     clock: Clock,
 }
 
@@ -258,12 +258,12 @@ impl GroupHandle for RunningDrivers {
     fn stop_sending(&self, _: Moment) {}
 
     fn finish(self: Box<Self>, _: Duration) -> BoxFuture<'static, ()> {
-        let Self { drivers, shared, facts, clock } = *self;
+        let Self { drivers, shared, events, clock } = *self;
         Box::pin(async move {
             join_all(drivers.into_iter().map(Helper::stop))
                 .await
                 .into_iter()
-                .for_each(|result| emit(&facts, &clock, RunEvent::Command(result)));
+                .for_each(|result| emit(&events, &clock, RunEvent::Command(result)));
             shared.drivers_stopped.cancel();
         })
     }

@@ -68,9 +68,9 @@ impl Generator {
 
     /// Starts reporting on the current tokio runtime, beginning with the current second.
     #[must_use]
-    pub fn watch(self: &Arc<Self>, clock: Clock, facts: EventSink) -> GeneratorWatch {
+    pub fn watch(self: &Arc<Self>, clock: Clock, events: EventSink) -> GeneratorWatch {
         let stop = CancellationToken::new();
-        let task = tokio::spawn(report_seconds(Arc::clone(self), clock, facts, stop.clone()));
+        let task = tokio::spawn(report_seconds(Arc::clone(self), clock, events, stop.clone()));
         GeneratorWatch { stop, task: AbortOnDropHandle::new(task) }
     }
 
@@ -105,7 +105,7 @@ impl GeneratorWatch {
     }
 }
 
-async fn report_seconds(generator: Arc<Generator>, clock: Clock, facts: EventSink, stop: CancellationToken) {
+async fn report_seconds(generator: Arc<Generator>, clock: Clock, events: EventSink, stop: CancellationToken) {
     let mut sum = LatencyHistogram::new();
     let report = |second, at: Moment, _| {
         let now = clock.now();
@@ -113,9 +113,9 @@ async fn report_seconds(generator: Arc<Generator>, clock: Clock, facts: EventSin
         metrics.wall_set_by_us = clock.wall_set_by_us();
         // Cannot saturate: `u64::MAX` microseconds are 500,000 years.
         metrics.told_late_us = u64::try_from(now.since(at).as_micros()).unwrap_or(u64::MAX);
-        facts.emit(at, Event::Generator(Box::new(metrics)));
+        events.emit(at, Event::Generator(Box::new(metrics)));
     };
-    each_second(&clock, clock.now(), facts.origin(), &stop, report).await;
+    each_second(&clock, clock.now(), events.origin(), &stop, report).await;
 }
 
 #[cfg(test)]
@@ -128,16 +128,16 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn each_second_is_reported_with_its_own_lateness() {
         let clock = Clock::real();
-        let (facts, mut source) = channel::channel(clock.now() + Duration::from_millis(1_500), 0, 64);
+        let (events, mut source) = channel::channel(clock.now() + Duration::from_millis(1_500), 0, 64);
         let generator = Arc::new(Generator::new());
-        let watch = generator.watch(clock, facts);
+        let watch = generator.watch(clock, events);
         tokio::time::sleep(Duration::from_millis(100)).await;
         generator.late(&[1_000, 7_001]);
         tokio::time::sleep(Duration::from_millis(1_900)).await;
         watch.finish().await;
         let mut metrics = Vec::new();
-        while let Some(fact) = source.try_next() {
-            let Event::Generator(second) = fact.fact else { panic!() };
+        while let Some(event) = source.try_next() {
+            let Event::Generator(second) = event.fact else { panic!() };
             metrics.push((second.second, second.lateness.is_some(), second.lateness_max_us));
         }
         assert_eq!(metrics, [(-2, true, 7_001), (-1, false, 0), (0, false, 0)]);

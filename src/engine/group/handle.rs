@@ -65,7 +65,7 @@ impl<M: ClientFactory> RunningGroup<M> {
         self.stop_reporting.cancel();
         let Ok(mut reporter) = self.reporter.await else { return };
         let now = clock.now();
-        let steady = self.group.recorder.facts.origin();
+        let steady = self.group.recorder.events.origin();
         reporter.report(now, second_of(now, steady), self.group.stop.borrow().end, &clock, &self.group.snapshots());
         emit_final_events(&self.group, now, &reporter.counts(), &cached).await;
     }
@@ -91,7 +91,7 @@ async fn report_seconds<M: ClientFactory>(
     load_start: Moment,
     stop_reporting: CancellationToken,
 ) -> SecondReporter {
-    let steady = group.recorder.facts.origin();
+    let steady = group.recorder.events.origin();
     let mut second = second_of(group.clock.now().max(load_start), steady);
     loop {
         let end = second_end(second, steady);
@@ -141,7 +141,7 @@ async fn emit_final_events<M: ClientFactory>(group: &Group<M>, at: Moment, count
         let partitions = cached.get(&index).map(|cached| by_topic(group, cached));
         created.recorder.finish(at, &counts[first..], partitions.as_ref())
     };
-    bulk::emit_all(&group.recorder.facts, at, group.created().into_iter().flat_map(of_client)).await;
+    bulk::emit_all(&group.recorder.events, at, group.created().into_iter().flat_map(of_client)).await;
 }
 
 fn by_topic<M: ClientFactory>(group: &Group<M>, cached: &[u32]) -> BTreeMap<String, u32> {

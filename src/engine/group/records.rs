@@ -39,7 +39,7 @@ impl Records {
             let seed = producer_seed_u64(group.seed, name, producer, Purpose::Payload);
             RecordSource::Binary(Payload::new(record.size_bytes, name, producer, seed), record.keys.map(|count| Keys::new(count, seed)))
         };
-        let steady = group.recorder.facts.origin();
+        let steady = group.recorder.events.origin();
         Self { slot, sequence: 0, source, steady, steady_wall_us: group.clock.unix_us_of(steady) }
     }
 

@@ -17,7 +17,7 @@ use crate::engine::group::client::{Client, ClientFactory};
 use crate::engine::group::records::Records;
 use crate::engine::group::state::{CreatedClient, Group, Stop};
 use crate::engine::recorder::{Blocked, SenderProgress, mark};
-use crate::engine::{BURSTS_PER_TURN, RECORDS_PER_LOOK};
+use crate::engine::{BURSTS_PER_TURN, RECORDS_PER_LOOK as RECORDS_PER_BURST};
 use crate::kafka::event::{BlockedOn, Failure, RecordTag};
 use crate::kafka::net::producer::TrySendError;
 use crate::load::arrivals::DueTimes;
@@ -94,7 +94,7 @@ impl<M: ClientFactory> Sender<M> {
         let now = self.group.clock.now();
         let end = self.stop.borrow().end;
         let active_from = self.group.active_from;
-        let blocked = self.try_send(now, RECORDS_PER_LOOK, |lateness| {
+        let blocked = self.try_send(now, RECORDS_PER_BURST, |lateness| {
             let due = Some(active_from + Duration::from_micros(due_times.next_us())).filter(|due| *due <= now && *due < end)?;
             due_times.advance();
             lateness.note(now.since(due));
@@ -114,7 +114,7 @@ impl<M: ClientFactory> Sender<M> {
             if self.is_over(now) {
                 return;
             }
-            if let Some((on, due)) = self.try_send(now, RECORDS_PER_LOOK, |_| Some(now)) {
+            if let Some((on, due)) = self.try_send(now, RECORDS_PER_BURST, |_| Some(now)) {
                 Box::pin(self.send_blocking(on, now, due)).await;
             }
             bursts += 1;
@@ -223,7 +223,7 @@ impl<M: ClientFactory> Sender<M> {
 /// Lateness of the sends of one burst.
 #[derive(Debug, Default)]
 struct Lateness {
-    values_us: [u64; RECORDS_PER_LOOK],
+    values_us: [u64; RECORDS_PER_BURST],
     count: usize,
     is_behind: bool,
 }

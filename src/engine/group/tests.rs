@@ -176,7 +176,7 @@ impl Harness {
     fn start(spec: &ProducerGroup) -> Self {
         let clock = Clock::real();
         let start = clock.now();
-        let (facts, source) = channel::channel(start + Duration::from_secs(1), 0, 100_000);
+        let (events, source) = channel::channel(start + Duration::from_secs(1), 0, 100_000);
         let (behaviours, receivers): (Vec<_>, Vec<_>) = (0..2).map(|_| watch::channel(Behaviour::Acknowledges)).unzip();
         let created = Arc::default();
         let values = Arc::default();
@@ -188,7 +188,7 @@ impl Harness {
             values: Arc::clone(&values),
             closed: Arc::clone(&closed),
         };
-        let context = fixtures::context(&clock, start, facts);
+        let context = fixtures::context(&clock, start, events);
         let handle = start_group(spec, &context, fakes);
         Self { clock, handle, source, behaviours, created, values, closed, start }
     }
@@ -201,12 +201,12 @@ impl Harness {
     async fn finish(mut self, drain: Duration) -> Reported {
         Box::new(self.handle).finish(drain).await;
         let mut reported =
-            Reported { facts: Vec::new(), seconds: Vec::new(), totals: Vec::new(), values: self.values.lock().unwrap().clone() };
-        while let Some(stamped) = self.source.try_next() {
-            match stamped.fact {
+            Reported { events: Vec::new(), seconds: Vec::new(), totals: Vec::new(), values: self.values.lock().unwrap().clone() };
+        while let Some(timed) = self.source.try_next() {
+            match timed.fact {
                 Event::Second(second) => reported.seconds.push(*second),
                 Event::ProducerTotals { totals, .. } => reported.totals.push(totals),
-                fact => reported.facts.push(fact),
+                event => reported.events.push(event),
             }
         }
         reported.check();
@@ -215,7 +215,7 @@ impl Harness {
 }
 
 struct Reported {
-    facts: Vec<Event>,
+    events: Vec<Event>,
     seconds: Vec<GroupSecond>,
     totals: Vec<Totals>,
     values: Vec<Vec<u8>>,
@@ -235,19 +235,19 @@ impl Reported {
     }
 
     fn gaps(&self) -> Vec<(u32, i32, i64, Option<i64>)> {
-        let gap = |fact: &Event| match fact {
+        let gap = |event: &Event| match event {
             Event::Gap { producer, partition, first_due_us, first_ok_us, .. } => {
                 Some((producer.0, partition.0, first_due_us / 1_000, first_ok_us.map(|at| at / 1_000)))
             }
             _ => None,
         };
-        self.facts.iter().filter_map(gap).collect()
+        self.events.iter().filter_map(gap).collect()
     }
 
     fn errors(&self) -> BTreeMap<String, u64> {
         let mut sums = BTreeMap::new();
-        for fact in &self.facts {
-            if let Event::RecordErrors { outcome, count, .. } = fact {
+        for event in &self.events {
+            if let Event::RecordErrors { outcome, count, .. } = event {
                 *sums.entry(outcome.clone()).or_default() += count;
             }
         }
@@ -459,16 +459,16 @@ async fn dropping_a_group_ends_it() {
 
 #[test]
 fn metadata_requests_are_counted_when_sent_and_reported_when_they_end() {
-    let (facts, mut source) = channel::channel(Moment(0), 0, 64);
-    let recorder = Arc::new(GroupRecorder::new(&open(1.0), facts, Arc::new(Ledger::new(0)), SupportedMetrics::ALL));
+    let (events, mut source) = channel::channel(Moment(0), 0, 64);
+    let recorder = Arc::new(GroupRecorder::new(&open(1.0), events, Arc::new(Ledger::new(0)), SupportedMetrics::ALL));
     let client = crate::engine::recorder::client::ClientRecorder::new(recorder, crate::ids::ProducerIndex(0), 1, Moment(0));
     let sent =
         |reason| ClientEvent::MetadataRequestSent { node: crate::ids::BrokerId(1), reason, full: true, topics: 1, request_bytes: 40 };
     client.event(Moment(5), &sent(UpdateReason::Age));
-    let facts = client.finish(Moment(100), &[(0, 0)], None);
-    let [Event::MetadataRequest { outcome, reason, round_trip_us: 95, .. }, Event::ProducerTotals { metadata_requests, .. }] = &facts[..]
+    let events = client.finish(Moment(100), &[(0, 0)], None);
+    let [Event::MetadataRequest { outcome, reason, round_trip_us: 95, .. }, Event::ProducerTotals { metadata_requests, .. }] = &events[..]
     else {
-        panic!("{facts:?}")
+        panic!("{events:?}")
     };
     assert_eq!((outcome.as_str(), reason.as_str()), ("unanswered", "age"));
     assert_eq!(metadata_requests.as_ref().unwrap().get("age"), Some(&1));

@@ -102,7 +102,7 @@ impl LineCollector {
         self.records(&line.records)?;
         let lost = line.untold + line.metadata_lost;
         if lost > 0 {
-            self.recorder.facts.emit(self.at(line.t.map_or(0, |(until, _)| until)), Event::FactsLost { count: lost });
+            self.recorder.events.emit(self.at(line.t.map_or(0, |(until, _)| until)), Event::FactsLost { count: lost });
         }
         if let Some(blocked) = line.blocked {
             self.blocked(&blocked)?;
@@ -121,15 +121,15 @@ impl LineCollector {
     pub(super) fn close(mut self, at: Moment) -> Vec<Event> {
         self.report_second(at, at);
         let counts = self.reporter.counts();
-        let mut facts = Vec::new();
+        let mut events = Vec::new();
         for (index, state) in self.clients.iter().enumerate() {
             let Some(state) = state else { continue };
             let first = self.senders.partition_point(|sender| sender.client < index);
             let topics = self.recorder.topics.iter().zip(&state.cached);
             let cached: BTreeMap<String, u32> = topics.map(|(topic, count)| (topic.to_string(), *count)).collect();
-            facts.extend(state.recorder.finish(at, &counts[first..], Some(&cached)));
+            events.extend(state.recorder.finish(at, &counts[first..], Some(&cached)));
         }
-        facts
+        events
     }
 
     fn at(&self, micros: i64) -> Moment {
@@ -258,7 +258,7 @@ impl LineCollector {
 
     /// Reports the seconds that ended by `until`, up to which the data is complete. No data is newer than `present`.
     fn report_seconds(&mut self, until: Moment, present: Moment) {
-        let steady = self.recorder.facts.origin();
+        let steady = self.recorder.events.origin();
         while second_end(self.schedule.next_second, steady) <= until {
             self.report_second(second_end(self.schedule.next_second, steady), present);
         }
@@ -272,7 +272,7 @@ impl LineCollector {
         if let Some((cpu_us_total, rss_bytes, threads)) = self.process {
             let group = self.recorder.name.clone();
             let process = ClientProcess { group, second, cpu_us_total, rss_bytes, threads };
-            self.recorder.facts.emit(at, Event::ClientProcess(Box::new(process)));
+            self.recorder.events.emit(at, Event::ClientProcess(Box::new(process)));
         }
         self.schedule.next_second += 1;
     }

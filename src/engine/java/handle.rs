@@ -31,7 +31,7 @@ const SUPPLY_INTERVAL: Duration = Duration::from_millis(20);
 pub(super) struct StartParams {
     pub(super) group: String,
     pub(super) clock: Clock,
-    pub(super) facts: EventSink,
+    pub(super) events: EventSink,
     /// First moment at which a record may be due.
     pub(super) active_from: Moment,
     pub(super) steady: Moment,
@@ -110,7 +110,7 @@ impl JavaHandle {
         match tokio::time::timeout(within, &mut self.reader).await {
             Ok(Ok(Some(collector))) => {
                 let at = self.start.clock.now();
-                bulk::emit_all(&self.start.facts, at, collector.close(at)).await;
+                bulk::emit_all(&self.start.events, at, collector.close(at)).await;
             }
             // The reader has reported the failure.
             Ok(_) => {}

@@ -188,6 +188,6 @@ fn start(driver: JavaDriver, group: &ProducerGroup, context: &EngineContext) -> 
     let supply = context.generator.contents.get(&group.name).map(|content| Supply::new(content, group, &senders, context));
     let collector = LineCollector::new(recorder, senders, Arc::clone(&context.generator), schedule, reporter);
     let start =
-        StartParams { group: group.name.clone(), clock: context.clock.clone(), facts: context.facts.clone(), active_from, steady, end };
+        StartParams { group: group.name.clone(), clock: context.clock.clone(), events: context.facts.clone(), active_from, steady, end };
     JavaHandle::start(driver, collector, supply, start)
 }

@@ -24,8 +24,8 @@ fn collector(load: Load) -> (LineCollector, EventSource) {
 
 fn collector_with(load: Load, ledger: Arc<Ledger>) -> (LineCollector, EventSource) {
     let group = group(load);
-    let (facts, source) = channel::channel(START, 0, 256);
-    let recorder = Arc::new(GroupRecorder::new(&group, facts, ledger, supported_metrics(&group, (true, true))));
+    let (events, source) = channel::channel(START, 0, 256);
+    let recorder = Arc::new(GroupRecorder::new(&group, events, ledger, supported_metrics(&group, (true, true))));
     let senders = schedule::senders(&group, 0..group.count);
     let due_counts = schedule::due_counts(&group, 7, &senders);
     let reporter = SecondReporter::new(Arc::clone(&recorder), Arc::clone(&senders), due_counts, START);
@@ -41,14 +41,14 @@ fn emitted(mut source: EventSource) -> Vec<TimedEvent> {
     std::iter::from_fn(|| source.try_next()).collect()
 }
 
-fn seconds(facts: &[TimedEvent]) -> Vec<GroupSecond> {
-    let second = |fact: &TimedEvent| if let Event::Second(second) = &fact.fact { Some(GroupSecond::clone(second)) } else { None };
-    facts.iter().filter_map(second).collect()
+fn seconds(events: &[TimedEvent]) -> Vec<GroupSecond> {
+    let second = |event: &TimedEvent| if let Event::Second(second) = &event.fact { Some(GroupSecond::clone(second)) } else { None };
+    events.iter().filter_map(second).collect()
 }
 
-fn totals(facts: &[Event]) -> Vec<Totals> {
-    let of = |fact: &Event| if let Event::ProducerTotals { totals, .. } = fact { Some(*totals) } else { None };
-    facts.iter().filter_map(of).collect()
+fn totals(events: &[Event]) -> Vec<Totals> {
+    let of = |event: &Event| if let Event::ProducerTotals { totals, .. } = event { Some(*totals) } else { None };
+    events.iter().filter_map(of).collect()
 }
 
 #[test]
@@ -65,15 +65,15 @@ fn driver_output_becomes_the_groups_metrics() {
     ];
     feed(&mut collector, &lines).unwrap();
     let last = collector.close(START + Duration::from_secs(1));
-    let facts = emitted(source);
-    let second = &seconds(&facts)[0];
+    let events = emitted(source);
+    let second = &seconds(&events)[0];
     assert_eq!(second.counts, Totals { due: 5, sent: 5, ok: 3, failed: 1, indeterminate: 1 });
     assert_eq!(second.metadata_requests.as_ref().unwrap()["unknown"], 2);
     assert_eq!((second.blocked_metadata, second.blocked_memory), (Some(1), Some(0)));
     assert_eq!((second.buffer_free_bytes, second.metadata_request_bytes, second.stalled_pairs), (None, None, None), "not all tell");
-    let requests: Vec<(&str, u64, i32)> = facts
+    let requests: Vec<(&str, u64, i32)> = events
         .iter()
-        .filter_map(|fact| match &fact.fact {
+        .filter_map(|event| match &event.fact {
             Event::MetadataRequest { outcome, round_trip_us, node, reason, full: None, .. } if reason == "unknown" => {
                 Some((outcome.as_str(), *round_trip_us, node.0))
             }
@@ -82,9 +82,9 @@ fn driver_output_becomes_the_groups_metrics() {
         .collect();
     assert_eq!(requests, [("updated", 3_000, -1), ("disconnected", 10_000, 2)]);
     let growth =
-        |fact: &TimedEvent| matches!(&fact.fact, Event::PartitionCount { from: 0, to: 3, reason: None, .. } if fact.time_us == 5_000);
-    assert_eq!(facts.iter().filter(|fact| growth(fact)).count(), 1);
-    assert!(facts.iter().any(|fact| matches!(&fact.fact, Event::ClientProcess(process) if process.rss_bytes == 900)));
+        |event: &TimedEvent| matches!(&event.fact, Event::PartitionCount { from: 0, to: 3, reason: None, .. } if event.time_us == 5_000);
+    assert_eq!(events.iter().filter(|event| growth(event)).count(), 1);
+    assert!(events.iter().any(|event| matches!(&event.fact, Event::ClientProcess(process) if process.rss_bytes == 900)));
     let first = Totals { due: 3, sent: 3, ok: 2, failed: 0, indeterminate: 1 };
     assert_eq!(totals(&last), [first, Totals { due: 2, sent: 2, ok: 1, failed: 1, indeterminate: 0 }]);
 }
@@ -98,13 +98,13 @@ fn snapshots_report_only_changes() {
     ];
     feed(&mut collector, &lines).unwrap();
     let last = collector.close(START + Duration::from_secs(1));
-    let change = |fact: &TimedEvent| match fact.fact {
-        Event::PartitionCount { from, to, .. } => Some((fact.time_us, from, to)),
+    let change = |event: &TimedEvent| match event.fact {
+        Event::PartitionCount { from, to, .. } => Some((event.time_us, from, to)),
         _ => None,
     };
     let changes: Vec<_> = emitted(source).iter().filter_map(change).collect();
     assert_eq!(changes, [(1_000, 0, 3), (3_000, 3, 6), (4_000, 6, 0), (6_000, 0, 2)]);
-    let cached = |fact: &Event| if let Event::ProducerTotals { cached_partitions, .. } = fact { cached_partitions.clone() } else { None };
+    let cached = |event: &Event| if let Event::ProducerTotals { cached_partitions, .. } = event { cached_partitions.clone() } else { None };
     assert_eq!(last.iter().find_map(cached).unwrap()["orders"], 2);
 }
 
@@ -118,9 +118,9 @@ fn an_abandoned_record_counts_once() {
     feed(&mut collector, &lines).unwrap();
     let last = collector.close(START + Duration::from_secs(2));
     assert_eq!(totals(&last), [Totals { due: 2, sent: 2, ok: 1, failed: 0, indeterminate: 1 }]);
-    let facts = emitted(source);
-    let late = |fact: &TimedEvent| matches!(&fact.fact, Event::RecordErrors { outcome, count: 1, .. } if outcome == "late_ok");
-    assert!(facts.iter().any(late), "{facts:?}");
+    let events = emitted(source);
+    let late = |event: &TimedEvent| matches!(&event.fact, Event::RecordErrors { outcome, count: 1, .. } if outcome == "late_ok");
+    assert!(events.iter().any(late), "{events:?}");
 }
 
 #[test]
@@ -147,7 +147,7 @@ fn unknown_ids_are_errors_and_dropped_events_are_counted() {
     }
     let (mut collector, source) = collector(Load::Max);
     feed(&mut collector, &[r#"{"untold":3,"metadata_lost":1,"t":[5,5]}"#]).unwrap();
-    assert!(emitted(source).iter().any(|fact| matches!(fact.fact, Event::FactsLost { count: 4 })));
+    assert!(emitted(source).iter().any(|event| matches!(event.fact, Event::FactsLost { count: 4 })));
 }
 
 #[test]
@@ -194,7 +194,9 @@ fn records_fail_if_their_client_cannot_be_created() {
     feed(&mut collector, &lines).unwrap();
     let last = collector.close(START + Duration::from_secs(1));
     assert_eq!(totals(&last), [Totals { due: 1, sent: 1, ok: 0, failed: 1, indeterminate: 0 }]);
-    assert!(emitted(source).iter().any(|fact| matches!(&fact.fact, Event::RecordErrors { outcome, count: 1, .. } if outcome == "failed")));
+    assert!(
+        emitted(source).iter().any(|event| matches!(&event.fact, Event::RecordErrors { outcome, count: 1, .. } if outcome == "failed"))
+    );
 }
 
 #[test]
@@ -203,12 +205,12 @@ fn an_outcome_dated_before_its_record_is_counted_as_early() {
     // Completed before its send time, before its due time, and exactly at both.
     let records = r#"{"made":[[0,0]],"sent":[[0,3]],"records":[[0,0,2,0,10,9,0,0],[0,0,2,12,10,11,0,0],[0,0,2,20,20,20,0,0]]}"#;
     feed(&mut collector, &[records, r#"{"t":[1000000,1000000]}"#]).unwrap();
-    let facts = emitted(source);
-    let early = |fact: &TimedEvent| {
-        if let Event::RecordErrors { outcome, count, .. } = &fact.fact { Some((outcome.clone(), *count)) } else { None }
+    let events = emitted(source);
+    let early = |event: &TimedEvent| {
+        if let Event::RecordErrors { outcome, count, .. } = &event.fact { Some((outcome.clone(), *count)) } else { None }
     };
-    assert_eq!(facts.iter().filter_map(early).collect::<Vec<_>>(), [("early".to_owned(), 2)]);
-    assert_eq!(seconds(&facts)[0].counts.ok, 3);
+    assert_eq!(events.iter().filter_map(early).collect::<Vec<_>>(), [("early".to_owned(), 2)]);
+    assert_eq!(seconds(&events)[0].counts.ok, 3);
 }
 
 #[test]

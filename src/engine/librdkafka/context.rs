@@ -300,18 +300,18 @@ mod tests {
     struct Fixture {
         clock: Clock,
         recorder: Arc<GroupRecorder>,
-        facts: EventSource,
+        events: EventSource,
         context: Context,
     }
 
     impl Fixture {
         fn new() -> Self {
             let clock = Clock::manual();
-            let (facts, source) = channel::channel(clock.now(), 0, 20);
-            let recorder = Arc::new(GroupRecorder::new(&group(&[]), facts, Arc::new(Ledger::new(0)), SupportedMetrics::LIBRDKAFKA));
+            let (events, source) = channel::channel(clock.now(), 0, 20);
+            let recorder = Arc::new(GroupRecorder::new(&group(&[]), events, Arc::new(Ledger::new(0)), SupportedMetrics::LIBRDKAFKA));
             let client = ClientRecorder::new(Arc::clone(&recorder), ProducerIndex(0), 1, clock.now());
             let context = Context::new(clock.clone(), Arc::new(client));
-            Self { clock, recorder, facts: source, context }
+            Self { clock, recorder, events: source, context }
         }
 
         /// Sends a record now and acknowledges it `after_ms` later.
@@ -347,11 +347,11 @@ mod tests {
 
         /// The reported partition counts and first uses, with times in milliseconds.
         fn reported(&mut self) -> Vec<(i64, String)> {
-            let facts = std::iter::from_fn(|| self.facts.try_next());
-            facts
-                .filter_map(|stamped| match stamped.fact {
-                    Event::PartitionCount { from, to, .. } => Some((stamped.time_us / 1_000, format!("{from} -> {to}"))),
-                    Event::PartitionFirstUsed { partition, .. } => Some((stamped.time_us / 1_000, format!("uses {}", partition.0))),
+            let events = std::iter::from_fn(|| self.events.try_next());
+            events
+                .filter_map(|timed| match timed.fact {
+                    Event::PartitionCount { from, to, .. } => Some((timed.time_us / 1_000, format!("{from} -> {to}"))),
+                    Event::PartitionFirstUsed { partition, .. } => Some((timed.time_us / 1_000, format!("uses {}", partition.0))),
                     _ => None,
                 })
                 .collect()

@@ -58,14 +58,14 @@ async fn run(group: &ProducerGroup, load: Duration, mut is_done: impl FnMut(&[Gr
     let (_socket, closed) = crate::clock::loopback::closed_port();
     let clock = Clock::real();
     let start = clock.now();
-    let (facts, mut source) = channel::channel(start, 0, 100_000);
-    let context = EngineContext { bootstrap: vec![closed], ..fixtures::context(&clock, start, facts) };
+    let (events, mut source) = channel::channel(start, 0, 100_000);
+    let context = EngineContext { bootstrap: vec![closed], ..fixtures::context(&clock, start, events) };
     let handle = LibrdkafkaEngine.start(group, &context).await.unwrap();
     handle.stop_sending(start + load);
     let mut seconds = Vec::new();
     let mut totals = Vec::new();
     let mut errors = BTreeMap::new();
-    let mut take = |fact, seconds: &mut Vec<_>| match fact {
+    let mut take = |event, seconds: &mut Vec<_>| match event {
         Event::Second(second) => seconds.push(*second),
         Event::ProducerTotals { totals: of_one, .. } => totals.push(of_one),
         Event::RecordErrors { outcome, kind, count, .. } => *errors.entry(format!("{outcome} {kind}")).or_default() += count,
@@ -76,7 +76,7 @@ async fn run(group: &ProducerGroup, load: Duration, mut is_done: impl FnMut(&[Gr
         take(source.next().await.unwrap().fact, &mut seconds);
     }
     handle.finish(Duration::from_millis(100)).await;
-    std::iter::from_fn(|| source.try_next()).for_each(|stamped| take(stamped.fact, &mut seconds));
+    std::iter::from_fn(|| source.try_next()).for_each(|timed| take(timed.fact, &mut seconds));
     (seconds, totals, errors)
 }
 

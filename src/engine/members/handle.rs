@@ -59,10 +59,10 @@ impl RunningGroups {
 
 async fn report(
     groups: Vec<Arc<Group>>,
-    EngineContext { clock, facts, load_start, steady, ledger, .. }: EngineContext,
+    EngineContext { clock, facts: events, load_start, steady, ledger, .. }: EngineContext,
     closed: CancellationToken,
 ) {
-    let flush = |group: &Group| group.tracker().events.drain(..).for_each(|(at, event)| facts.emit(at, event.of(&group.spec.name)));
+    let flush = |group: &Group| group.tracker().events.drain(..).for_each(|(at, event)| events.emit(at, event.of(&group.spec.name)));
     let samples = closed.run_until_cancelled(async {
         loop {
             sleep(POLL_INTERVAL).await;
@@ -73,7 +73,7 @@ async fn report(
         }
     });
     let seconds = each_second(&clock, clock.now().max(load_start), steady, &closed, |second, at, _| {
-        groups.iter().for_each(|group| facts.emit(at, Event::ConsumerSecond(Box::new(group.tracker().take_second(second, at)))));
+        groups.iter().for_each(|group| events.emit(at, Event::ConsumerSecond(Box::new(group.tracker().take_second(second, at)))));
     });
     tokio::join!(samples, seconds);
     for group in &groups {

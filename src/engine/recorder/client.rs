@@ -182,29 +182,29 @@ impl ClientRecorder {
         let group = self.group.name.clone();
         let topic = topic.clone();
         let (topic_id, node, reason, update_version) = (None, None, None, None);
-        let fact = Event::PartitionCount { group, producer: self.first, topic, topic_id, from, to, node, reason, update_version };
-        self.group.facts.emit(at, fact);
+        let event = Event::PartitionCount { group, producer: self.first, topic, topic_id, from, to, node, reason, update_version };
+        self.group.events.emit(at, event);
     }
 
     /// Returns the final events of a closed client whose records all have outcomes. `counts` holds due and sent records per sender;
     /// `cached` is each topic's partition count in the client's metadata, if known.
     pub(crate) fn finish(&self, at: Moment, counts: &[(u64, u64)], cached: Option<&BTreeMap<String, u32>>) -> Vec<Event> {
-        let mut facts = Vec::new();
+        let mut events = Vec::new();
         let mut state = lock(&self.state);
         let RecorderState { lifecycle, senders } = &mut *state;
-        facts.extend(lifecycle.unanswered(at, &self.group, self.first));
+        events.extend(lifecycle.unanswered(at, &self.group, self.first));
         for (slot, (sender, (due, sent))) in senders.iter_mut().zip(counts).enumerate() {
             let producer = self.producer(slot);
-            let mut pair_facts = Vec::new();
+            let mut pair_events = Vec::new();
             for (topic, partition, pair) in sender.pairs_mut() {
-                pair.finish(at, &mut pair_facts);
-                facts.extend(pair_facts.drain(..).map(|fact| self.pair_fact(producer, &self.group.topics[topic], partition, fact)));
+                pair.finish(at, &mut pair_events);
+                events.extend(pair_events.drain(..).map(|event| self.pair_event(producer, &self.group.topics[topic], partition, event)));
             }
             self.store_outcomes(producer, *sent, sender);
             let totals = Totals { due: *due, sent: *sent, ..sender.totals };
-            facts.push(lifecycle.totals(&self.group, producer, slot == 0, totals, cached));
+            events.push(lifecycle.totals(&self.group, producer, slot == 0, totals, cached));
         }
-        facts
+        events
     }
 
     fn store_outcomes(&self, producer: ProducerIndex, sent: u64, sender: &mut SenderState) {
@@ -221,11 +221,11 @@ impl ClientRecorder {
         ProducerIndex(self.first.0 + slot as u32)
     }
 
-    fn pair_fact(&self, producer: ProducerIndex, topic: &TopicName, partition: PartitionIndex, fact: PairEvent) -> Event {
-        let us = |at| self.group.facts.time_us(at);
+    fn pair_event(&self, producer: ProducerIndex, topic: &TopicName, partition: PartitionIndex, event: PairEvent) -> Event {
+        let us = |at| self.group.events.time_us(at);
         let group = self.group.name.clone();
         let topic = topic.clone();
-        match fact {
+        match event {
             PairEvent::Gap { last_ok, first_due, first_error, first_ok } => Event::Gap {
                 group,
                 producer,
@@ -256,27 +256,27 @@ impl ClientRecorder {
         slot: usize,
         delivery: &BatchDelivery<'_>,
         records: &[RecordTag],
-        facts: &mut Vec<Event>,
+        events: &mut Vec<Event>,
     ) {
         let Some(topic) = self.group.topic_index(delivery.topic) else { return };
         let kind = kind_of(delivery.outcome);
         let producer = self.producer(slot);
         let Some(sender) = state.senders.get_mut(slot) else { return };
-        let mut pair_facts = Vec::new();
+        let mut pair_events = Vec::new();
         sender.complete(records);
         if kind == OutcomeKind::Ok {
             let pair = sender.pair(topic, delivery.partition);
             if !pair.is_used() {
-                facts.extend(self.first_used(producer, delivery, records));
+                events.extend(self.first_used(producer, delivery, records));
             } else if let Some(node) = pair.take_change() {
-                facts.extend(self.after_change(producer, node, delivery, records));
+                events.extend(self.after_change(producer, node, delivery, records));
             }
-            sender.ok(at, topic, delivery.partition, records, &mut pair_facts);
+            sender.ok(at, topic, delivery.partition, records, &mut pair_events);
         } else {
-            sender.bad(topic, delivery.partition, records, &mut pair_facts);
+            sender.bad(topic, delivery.partition, records, &mut pair_events);
         }
         self.keep_for_audit(&mut sender.pair(topic, delivery.partition).outcomes, kind, records);
-        facts.extend(pair_facts.into_iter().map(|(partition, fact)| self.pair_fact(producer, delivery.topic, partition, fact)));
+        events.extend(pair_events.into_iter().map(|(partition, event)| self.pair_event(producer, delivery.topic, partition, event)));
         if sender.waiting.is_none() {
             kind.count(&mut sender.totals, records.len() as u64);
             self.record_latencies(at, kind, records);
@@ -360,7 +360,7 @@ impl ClientRecorder {
             producer,
             topic: delivery.topic.clone(),
             partition: delivery.partition,
-            due_us: self.group.facts.time_us(mark::due(first.mark)),
+            due_us: self.group.events.time_us(mark::due(first.mark)),
         })
     }
 
@@ -371,7 +371,7 @@ impl ClientRecorder {
         delivery: &BatchDelivery<'_>,
         records: &[RecordTag],
     ) -> Option<Event> {
-        let due_us = self.group.facts.time_us(mark::due(records.first()?.mark));
+        let due_us = self.group.events.time_us(mark::due(records.first()?.mark));
         let group = self.group.name.clone();
         let topic = delivery.topic.clone();
         Some(Event::DeliveredAfterChange { group, producer, topic, partition: delivery.partition, node, due_us })
@@ -408,27 +408,27 @@ impl ClientObserver for ClientRecorder {
         self.note_on_pairs(&mut state, at, event);
         let fact = state.lifecycle.event(at, event, &self.group, self.first);
         drop(state);
-        if let Some(fact) = fact {
-            self.group.facts.emit(at, fact);
+        if let Some(event) = fact {
+            self.group.events.emit(at, event);
         }
     }
 
     fn delivered(&self, at: Moment, delivery: &BatchDelivery<'_>) {
-        let mut facts = Vec::new();
+        let mut events = Vec::new();
         {
             let mut state = lock(&self.state);
             if matches!(delivery.outcome, Outcome::Ok { .. }) {
-                facts.extend(state.lifecycle.first_ack(at, &self.group, self.first));
+                events.extend(state.lifecycle.first_ack(at, &self.group, self.first));
                 self.group.shards.local().note_partition(delivery.partition);
             }
             for records in delivery.records.chunk_by(|left, right| mark::slot(left.mark) == mark::slot(right.mark)) {
                 if let Some(first) = records.first() {
-                    self.complete(&mut state, at, mark::slot(first.mark), delivery, records, &mut facts);
+                    self.complete(&mut state, at, mark::slot(first.mark), delivery, records, &mut events);
                 }
             }
         }
-        for fact in facts {
-            self.group.facts.emit(at, fact);
+        for event in events {
+            self.group.events.emit(at, event);
         }
     }
 }

@@ -31,19 +31,19 @@ impl RecordErrorCounts {
     }
 
     /// Emits and clears the counts.
-    pub(crate) fn flush(&mut self, group: &str, facts: &EventSink) {
+    pub(crate) fn flush(&mut self, group: &str, events: &EventSink) {
         for ((outcome, kind, code), entry) in std::mem::take(&mut self.0) {
-            let fact = Event::RecordErrors {
+            let event = Event::RecordErrors {
                 group: group.to_owned(),
                 outcome: outcome.to_owned(),
                 kind,
                 code,
                 text: entry.text,
                 count: entry.count,
-                first_us: facts.time_us(entry.first),
-                last_us: facts.time_us(entry.last),
+                first_us: events.time_us(entry.first),
+                last_us: events.time_us(entry.last),
             };
-            facts.emit(entry.last, fact);
+            events.emit(entry.last, event);
         }
     }
 }
@@ -78,9 +78,9 @@ impl BatchErrorCounts {
     }
 
     /// Emits and clears the sums.
-    pub(crate) fn flush(&mut self, group: &str, facts: &EventSink) {
+    pub(crate) fn flush(&mut self, group: &str, events: &EventSink) {
         for (key, (records, last)) in self.0.drain().filter(|(_, (records, _))| *records > 0) {
-            facts.emit(last, batch_error(group, key, records));
+            events.emit(last, batch_error(group, key, records));
         }
     }
 }
@@ -106,13 +106,13 @@ mod tests {
 
     #[test]
     fn an_error_storm_is_one_event_per_kind() {
-        let (facts, mut source) = channel::channel(Moment(0), 0, 8);
+        let (events, mut source) = channel::channel(Moment(0), 0, 8);
         let failure = Failure { kind: "TimeoutException".into(), code: None, text: "first".into() };
         let mut counts = RecordErrorCounts::default();
         counts.add(Moment(10), "failed", &failure, 3);
         counts.add(Moment(30), "failed", &Failure { text: "second".into(), ..failure }, 4);
-        counts.flush("g", &facts);
-        counts.flush("g", &facts);
+        counts.flush("g", &events);
+        counts.flush("g", &events);
         let Event::RecordErrors { text, count, first_us, last_us, .. } = source.try_next().unwrap().fact else { panic!() };
         assert_eq!((text.as_str(), count, first_us, last_us), ("first", 7, 10, 30));
         assert!(source.try_next().is_none());
@@ -120,7 +120,7 @@ mod tests {
 
     #[test]
     fn the_first_batch_error_is_emitted_at_once_and_the_rest_as_a_sum() {
-        let (facts, mut source) = channel::channel(Moment(0), 0, 8);
+        let (events, mut source) = channel::channel(Moment(0), 0, 8);
         let key = BatchErrorKey {
             producer: ProducerIndex(0),
             partition: TopicPartition { topic: TopicName::from("t"), partition: PartitionIndex(1) },
@@ -132,7 +132,7 @@ mod tests {
         assert!(counts.add(Moment(1), key.clone(), 5));
         assert!(!counts.add(Moment(2), key.clone(), 7));
         assert!(!counts.add(Moment(3), key.clone(), 8));
-        counts.flush("g", &facts);
+        counts.flush("g", &events);
         let event = source.try_next().unwrap();
         assert_eq!((event.time_us, event.fact), (3, batch_error("g", key.clone(), 15)));
         assert!(counts.add(Moment(4), key, 5));

@@ -166,11 +166,11 @@ impl Lifecycle {
     /// The event for a Metadata request that is still in flight at the end of the run.
     pub(crate) fn unanswered(&mut self, at: Moment, group: &GroupRecorder, producer: ProducerIndex) -> Option<Event> {
         if let Some(request) = self.third_party_request.take() {
-            return Some(request.fact(at, group, producer, self.update_version, "unanswered"));
+            return Some(request.event(at, group, producer, self.update_version, "unanswered"));
         }
         let request = self.request.take()?;
         let took = at.since(request.sent_at);
-        Some(request_fact(group, producer, request, 0, took, self.update_version, "unanswered"))
+        Some(request_event(group, producer, request, 0, took, self.update_version, "unanswered"))
     }
 
     /// A sender's totals. Client-wide values are reported with the first sender.
@@ -238,7 +238,7 @@ impl Lifecycle {
         }
         drop(metrics);
         let request = Request { sent_at, node, reason, full, topics, request_bytes };
-        Some(request_fact(group, producer, request, response_bytes, round_trip, update_version, outcome_name(outcome)))
+        Some(request_event(group, producer, request, response_bytes, round_trip, update_version, outcome_name(outcome)))
     }
 
     fn blocked(&mut self, on: BlockedOn, took: Duration, group: &GroupRecorder) {
@@ -256,7 +256,7 @@ impl Lifecycle {
     }
 }
 
-fn request_fact(
+fn request_event(
     group: &GroupRecorder,
     producer: ProducerIndex,
     request: Request,

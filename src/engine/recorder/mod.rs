@@ -46,7 +46,7 @@ pub struct GroupRecorder {
     pub(crate) name: String,
     pub(crate) topics: Vec<TopicName>,
     topic_indexes: HashMap<TopicName, usize>,
-    pub(crate) facts: EventSink,
+    pub(crate) events: EventSink,
     /// Receives each record's outcome.
     pub(crate) ledger: Arc<Ledger>,
     supported: SupportedMetrics,
@@ -60,12 +60,12 @@ pub struct GroupRecorder {
 }
 
 impl GroupRecorder {
-    pub(crate) fn new(group: &ProducerGroup, facts: EventSink, ledger: Arc<Ledger>, supported: SupportedMetrics) -> Self {
+    pub(crate) fn new(group: &ProducerGroup, events: EventSink, ledger: Arc<Ledger>, supported: SupportedMetrics) -> Self {
         Self {
             name: group.name.clone(),
             topics: group.topics.clone(),
             topic_indexes: group.topics.iter().enumerate().map(|(index, topic)| (topic.clone(), index)).collect(),
-            facts,
+            events,
             ledger,
             supported,
             requests_unknown: AtomicBool::new(false),
@@ -81,8 +81,8 @@ impl GroupRecorder {
 
     /// A recorder for a group of native producers, which support every metric.
     #[must_use]
-    pub fn native(group: &ProducerGroup, facts: EventSink, ledger: Arc<Ledger>) -> Self {
-        Self::new(group, facts, ledger, SupportedMetrics::ALL)
+    pub fn native(group: &ProducerGroup, events: EventSink, ledger: Arc<Ledger>) -> Self {
+        Self::new(group, events, ledger, SupportedMetrics::ALL)
     }
 
     /// Returns and resets the outcome counts, histograms and Metadata requests, labelled as `second`. The senders' counts (due, sent, in

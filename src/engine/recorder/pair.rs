@@ -146,8 +146,8 @@ impl Pair {
     }
 
     /// Records an acknowledgement of records with these due times.
-    pub(crate) fn ok(&mut self, at: Moment, dues: impl Iterator<Item = Moment> + Clone, facts: &mut Vec<PairEvent>) {
-        self.apply_dues(&dues, facts);
+    pub(crate) fn ok(&mut self, at: Moment, dues: impl Iterator<Item = Moment> + Clone, events: &mut Vec<PairEvent>) {
+        self.apply_dues(&dues, events);
         let last_ok = self.last_ok();
         let mut records = 0;
         let (mut first_due, first_error) = self.take_failures();
@@ -163,7 +163,7 @@ impl Pair {
             (None, None) => false,
         } || first_error.is_some_and(|error| at.since(error) >= GAP_MIN);
         if is_outage {
-            self.open_outage(OpenOutage { before: self.run, first_due, first_error, first_ok: at }, facts);
+            self.open_outage(OpenOutage { before: self.run, first_due, first_error, first_ok: at }, events);
         }
         if is_outage || last_ok.is_none() {
             self.run = Run { first_ok: at, last_ok: at, records };
@@ -174,8 +174,8 @@ impl Pair {
     }
 
     /// Records a failed or indeterminate outcome of records with these due times.
-    pub(crate) fn bad(&mut self, dues: impl Iterator<Item = Moment> + Clone, facts: &mut Vec<PairEvent>) {
-        self.apply_dues(&dues, facts);
+    pub(crate) fn bad(&mut self, dues: impl Iterator<Item = Moment> + Clone, events: &mut Vec<PairEvent>) {
+        self.apply_dues(&dues, events);
         let last_ok = self.last_ok();
         let earliest = dues.filter(|due| is_after(*due, last_ok)).min();
         let trouble = self.trouble.get_or_insert_default();
@@ -183,23 +183,23 @@ impl Pair {
     }
 
     /// Ends the outage of records that never got a partition, after an ack on any partition.
-    pub(crate) fn served(&mut self, at: Moment, last_ok: Option<Moment>, facts: &mut Vec<PairEvent>) {
+    pub(crate) fn served(&mut self, at: Moment, last_ok: Option<Moment>, events: &mut Vec<PairEvent>) {
         let (unserved, first_error) = self.take_failures();
         if let Some(first_due) = unserved.filter(|due| at.since(*due) >= GAP_MIN) {
-            facts.push(PairEvent::Gap { last_ok, first_due, first_error, first_ok: Some(at) });
+            events.push(PairEvent::Gap { last_ok, first_due, first_error, first_ok: Some(at) });
         }
     }
 
     /// Emits the remaining events at the end of the run.
-    pub(crate) fn finish(&mut self, at: Moment, facts: &mut Vec<PairEvent>) {
-        while self.settle_oldest(facts) {}
+    pub(crate) fn finish(&mut self, at: Moment, events: &mut Vec<PairEvent>) {
+        while self.settle_oldest(events) {}
         if self.is_used() {
-            facts.push(PairEvent::Run(self.run));
+            events.push(PairEvent::Run(self.run));
         }
         let last_ok = self.last_ok();
         let (unserved, first_error) = self.take_failures();
         if let Some(first_due) = unserved.filter(|due| at.since(*due) >= GAP_MIN) {
-            facts.push(PairEvent::Gap { last_ok, first_due, first_error, first_ok: None });
+            events.push(PairEvent::Gap { last_ok, first_due, first_error, first_ok: None });
         }
     }
 
@@ -213,36 +213,36 @@ impl Pair {
         failures
     }
 
-    fn open_outage(&mut self, outage: OpenOutage, facts: &mut Vec<PairEvent>) {
+    fn open_outage(&mut self, outage: OpenOutage, events: &mut Vec<PairEvent>) {
         let open = &mut self.trouble.get_or_insert_default().open;
         open.reserve_exact(1);
         open.push_back(outage);
         if open.len() > MAX_OPEN {
-            self.settle_oldest(facts);
+            self.settle_oldest(events);
         }
     }
 
     /// Applies due times to the open outages, and settles those that are now complete.
-    fn apply_dues(&mut self, dues: &(impl Iterator<Item = Moment> + Clone), facts: &mut Vec<PairEvent>) {
+    fn apply_dues(&mut self, dues: &(impl Iterator<Item = Moment> + Clone), events: &mut Vec<PairEvent>) {
         let Some(Trouble { open, .. }) = self.trouble.as_deref_mut() else { return };
         // A due time after one outage is also after all earlier ones.
         let past = open.iter_mut().map(|outage| outage.apply_dues(dues.clone())).take_while(|is_past| *is_past).count();
         let known = open.iter().take(past).take_while(|outage| !dues.clone().all(|due| outage.awaits_retry(due))).count();
         for _ in 0..known {
-            self.settle_oldest(facts);
+            self.settle_oldest(events);
         }
     }
 
     /// Reports the oldest open outage, or merges the runs around it if it was too short. Returns whether one was open.
-    fn settle_oldest(&mut self, facts: &mut Vec<PairEvent>) -> bool {
+    fn settle_oldest(&mut self, events: &mut Vec<PairEvent>) -> bool {
         let Some(Trouble { open, .. }) = self.trouble.as_deref_mut() else { return false };
         let Some(outage) = open.pop_front() else { return false };
         let last_ok = outage.last_ok();
         if let Some(first_due) = outage.first_due.filter(|due| outage.first_ok.since(*due) >= GAP_MIN) {
             if last_ok.is_some() {
-                facts.push(PairEvent::Run(outage.before));
+                events.push(PairEvent::Run(outage.before));
             }
-            facts.push(PairEvent::Gap { last_ok, first_due, first_error: outage.first_error, first_ok: Some(outage.first_ok) });
+            events.push(PairEvent::Gap { last_ok, first_due, first_error: outage.first_error, first_ok: Some(outage.first_ok) });
         } else if last_ok.is_some() {
             let next = open.front_mut().map_or(&mut self.run, |next| &mut next.before);
             next.first_ok = outage.before.first_ok;
@@ -281,28 +281,28 @@ mod tests {
 
     fn play(script: &[ScriptStep], end: u64) -> Vec<PairEvent> {
         let mut pair = Pair::default();
-        let mut facts = Vec::new();
+        let mut events = Vec::new();
         for step in script {
             match *step {
-                Ok(at, dues) => pair.ok(ms(at), dues.iter().copied().map(ms), &mut facts),
-                Bad(dues) => pair.bad(dues.iter().copied().map(ms), &mut facts),
+                Ok(at, dues) => pair.ok(ms(at), dues.iter().copied().map(ms), &mut events),
+                Bad(dues) => pair.bad(dues.iter().copied().map(ms), &mut events),
                 Error(at) => pair.error(ms(at)),
             }
         }
-        pair.finish(ms(end), &mut facts);
-        facts
+        pair.finish(ms(end), &mut events);
+        events
     }
 
     #[test]
     fn the_oldest_open_outage_is_settled_at_the_limit() {
         let mut pair = Pair::default();
-        let mut facts = Vec::new();
+        let mut events = Vec::new();
         let open = |at: u64| OpenOutage { before: Run::default(), first_due: Some(ms(at)), first_error: None, first_ok: ms(at + 900) };
         for outage in 0..=MAX_OPEN as u64 {
-            assert_eq!(facts.len(), 0);
-            pair.open_outage(open(outage * 1_000), &mut facts);
+            assert_eq!(events.len(), 0);
+            pair.open_outage(open(outage * 1_000), &mut events);
         }
-        assert_eq!(facts, [gap(None, 0, None, Some(900))]);
+        assert_eq!(events, [gap(None, 0, None, Some(900))]);
     }
 
     #[test]
@@ -355,19 +355,19 @@ mod tests {
             ("never served", &[Bad(&[100]), Bad(&[50])], 5_000, vec![gap(None, 50, None, None)]),
             ("lost at the end", &[Ok(5, &[0]), Error(60), Bad(&[50, 100])], 5_000, vec![run(5, 5, 1), gap(Some(5), 50, Some(60), None)]),
         ];
-        for (name, script, end, facts) in table {
-            assert_eq!(play(script, end), facts, "{name}");
+        for (name, script, end, events) in table {
+            assert_eq!(play(script, end), events, "{name}");
         }
     }
 
     #[test]
     fn an_ack_on_any_partition_ends_the_outage_of_unpartitioned_records() {
         let mut pair = Pair::default();
-        let mut facts = Vec::new();
-        pair.bad([ms(10)].into_iter(), &mut facts);
-        pair.served(ms(900), None, &mut facts);
-        pair.served(ms(950), None, &mut facts);
-        assert_eq!(facts, [gap(None, 10, None, Some(900))]);
+        let mut events = Vec::new();
+        pair.bad([ms(10)].into_iter(), &mut events);
+        pair.served(ms(900), None, &mut events);
+        pair.served(ms(950), None, &mut events);
+        assert_eq!(events, [gap(None, 10, None, Some(900))]);
     }
 
     proptest! {
@@ -375,23 +375,23 @@ mod tests {
         #[test]
         fn every_acknowledged_record_is_in_exactly_one_run(steps in prop::collection::vec((0_u64..400, prop::collection::vec(0_u64..600, 1..4), 0_u8..4), 1..60)) {
             let mut pair = Pair::default();
-            let mut facts = Vec::new();
+            let mut events = Vec::new();
             let mut at = 1_000;
             let mut oks = 0;
             for (wait, ages, kind) in steps {
                 at += wait;
                 let dues: Vec<Moment> = ages.iter().map(|age| ms(at - age)).collect();
                 if kind == 0 {
-                    pair.bad(dues.iter().copied(), &mut facts);
+                    pair.bad(dues.iter().copied(), &mut events);
                 } else {
                     oks += dues.len() as u64;
-                    pair.ok(ms(at), dues.iter().copied(), &mut facts);
+                    pair.ok(ms(at), dues.iter().copied(), &mut events);
                 }
             }
-            pair.finish(ms(at), &mut facts);
+            pair.finish(ms(at), &mut events);
             let (mut records, mut last_ok) = (0, None);
-            for fact in facts {
-                match fact {
+            for event in events {
+                match event {
                     PairEvent::Run(run) => {
                         prop_assert!(run.first_ok <= run.last_ok && last_ok.is_none_or(|last| last <= run.first_ok));
                         (records, last_ok) = (records + run.records, Some(run.last_ok));

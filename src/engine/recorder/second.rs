@@ -103,9 +103,9 @@ impl SecondReporter {
         let sent_after = self.sent_after;
         self.group.ledger.service.report(&self.group.name, GroupService { at: Some(at), is_idle, stalled_pairs, overdue, sent_after });
         self.sent_after = self.previous.replace(at).filter(|_| row.counts.sent > 0 && !clients.is_empty()).or(sent_after);
-        lock(&self.group.record_errors).flush(&self.group.name, &self.group.facts);
-        lock(&self.group.batch_errors).flush(&self.group.name, &self.group.facts);
-        self.group.facts.emit(at, Event::Second(Box::new(row)));
+        lock(&self.group.record_errors).flush(&self.group.name, &self.group.events);
+        lock(&self.group.batch_errors).flush(&self.group.name, &self.group.events);
+        self.group.events.emit(at, Event::Second(Box::new(row)));
     }
 
     /// Records due and sent so far, per sender.

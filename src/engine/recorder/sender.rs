@@ -72,16 +72,16 @@ impl SenderState {
         topic: usize,
         partition: PartitionIndex,
         records: &[RecordTag],
-        facts: &mut Vec<(PartitionIndex, PairEvent)>,
+        events: &mut Vec<(PartitionIndex, PairEvent)>,
     ) {
         let mut own = Vec::new();
         if self.known_pair(topic, NO_PARTITION).is_some_and(|pair| pair.unserved().is_some()) {
             let last_ok = self.pairs().filter(|(own, ..)| *own == topic).filter_map(|(.., pair)| pair.last_ok()).max();
             self.pair(topic, NO_PARTITION).served(at, last_ok, &mut own);
-            facts.extend(own.drain(..).map(|fact| (NO_PARTITION, fact)));
+            events.extend(own.drain(..).map(|event| (NO_PARTITION, event)));
         }
         self.pair(topic, partition).ok(at, records.iter().map(|record| mark::due(record.mark)), &mut own);
-        facts.extend(own.into_iter().map(|fact| (partition, fact)));
+        events.extend(own.into_iter().map(|event| (partition, event)));
     }
 
     /// Records a failed or indeterminate outcome.
@@ -90,11 +90,11 @@ impl SenderState {
         topic: usize,
         partition: PartitionIndex,
         records: &[RecordTag],
-        facts: &mut Vec<(PartitionIndex, PairEvent)>,
+        events: &mut Vec<(PartitionIndex, PairEvent)>,
     ) {
         let mut own = Vec::new();
         self.pair(topic, partition).bad(records.iter().map(|record| mark::due(record.mark)), &mut own);
-        facts.extend(own.into_iter().map(|fact| (partition, fact)));
+        events.extend(own.into_iter().map(|event| (partition, event)));
     }
 
     /// The client has reported the outcome of these records.

@@ -18,7 +18,7 @@ pub(crate) struct ThirdPartyRequest {
 
 impl ThirdPartyRequest {
     /// The event for its completion.
-    pub(super) fn fact(
+    pub(super) fn event(
         self,
         at: Moment,
         group: &GroupRecorder,
@@ -55,13 +55,13 @@ impl ClientRecorder {
         let mut state = lock(&self.state);
         let lifecycle = &mut state.lifecycle;
         let unanswered = lifecycle.third_party_request.replace(ThirdPartyRequest { sent_at: at, node });
-        let unanswered = unanswered.map(|request| request.fact(at, &self.group, self.first, lifecycle.update_version, "unanswered"));
+        let unanswered = unanswered.map(|request| request.event(at, &self.group, self.first, lifecycle.update_version, "unanswered"));
         // The last reason is the unknown one.
         lifecycle.metadata_requests[REASONS.len() - 1] += 1;
         self.group.shards.local().metadata_requests[REASONS.len() - 1] += 1;
         drop(state);
-        if let Some(fact) = unanswered {
-            self.group.facts.emit(at, fact);
+        if let Some(event) = unanswered {
+            self.group.events.emit(at, event);
         }
     }
 
@@ -71,11 +71,11 @@ impl ClientRecorder {
         let lifecycle = &mut state.lifecycle;
         lifecycle.update_version = update_version.unwrap_or(lifecycle.update_version);
         let Some(request) = lifecycle.third_party_request.take() else { return };
-        let fact = request.fact(at, &self.group, self.first, lifecycle.update_version, outcome_name(outcome));
+        let event = request.event(at, &self.group, self.first, lifecycle.update_version, outcome_name(outcome));
         if outcome == MetadataOutcome::Updated {
             self.group.shards.local().series(Series::MetadataRoundTrip).record(micros(at.since(request.sent_at)));
         }
         drop(state);
-        self.group.facts.emit(at, fact);
+        self.group.events.emit(at, event);
     }
 }

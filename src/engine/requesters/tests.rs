@@ -27,8 +27,8 @@ impl Fixture {
         let brokers = vec![FakeBroker::start(1, 0, &state).await, FakeBroker::start(2, 0, &state).await];
         let clock = Clock::real();
         let load_start = clock.now() + Duration::from_millis(20);
-        let (facts, source) = channel::channel(load_start, 0, 1_024);
-        let context = fixtures::context(&clock, load_start, facts);
+        let (events, source) = channel::channel(load_start, 0, 1_024);
+        let context = fixtures::context(&clock, load_start, events);
         Self { state, brokers, context, source }
     }
 
@@ -45,8 +45,8 @@ impl Fixture {
     /// Sums over all seconds, by group. Gauges have their last values.
     fn reported(&mut self) -> BTreeMap<String, RequesterSecond> {
         let mut sums: BTreeMap<String, RequesterSecond> = BTreeMap::new();
-        while let Some(stamped) = self.source.try_next() {
-            let Event::RequesterSecond(second) = stamped.fact else { panic!("{stamped:?}") };
+        while let Some(timed) = self.source.try_next() {
+            let Event::RequesterSecond(second) = timed.fact else { panic!("{timed:?}") };
             let sum = sums.entry(second.group.clone()).or_default();
             assert_eq!(second.round_trips().unwrap().map_or(0, |times| times.count()), second.ok);
             sum.due += second.due;

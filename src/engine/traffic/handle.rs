@@ -44,7 +44,7 @@ async fn report(wire: Wire, EngineContext { clock, facts, load_start, steady, le
     report_service(GroupService::default());
     let flush = || {
         let events = wire.tracker().outbox.take(load_start, steady);
-        events.into_iter().for_each(|(at, fact)| facts.emit(at, fact));
+        events.into_iter().for_each(|(at, event)| facts.emit(at, event));
     };
     let ticks = closed.run_until_cancelled(async {
         loop {

@@ -144,7 +144,7 @@ impl Instance {
         let (Some((topic_id, to)), (group, producer)) = (self.topics.get(topic).copied(), self.identity(outbox)) else { return };
         let topic = topic.clone();
         let update_version = Some(self.version);
-        outbox.fact(at, Event::PartitionCount { group, producer, topic, topic_id, from, to, node, reason: None, update_version });
+        outbox.client_event(at, Event::PartitionCount { group, producer, topic, topic_id, from, to, node, reason: None, update_version });
     }
 
     /// Returns the former leader if this is a change. Like a client, it ignores an older epoch and a hint that is not newer.
@@ -172,7 +172,7 @@ impl Instance {
                 pair.writes.troubled(given.at);
                 self.troubled = Some(given.at);
             }
-            outbox.fact(given.at, leader_seen(identity, partition, from, given, outbox.role != Role::ForeignProducers));
+            outbox.client_event(given.at, leader_seen(identity, partition, from, given, outbox.role != Role::ForeignProducers));
         }
         Some(from)
     }
@@ -195,7 +195,7 @@ impl Instance {
                 self.partition_count(at, &of.topic, 0, None, outbox);
             }
             if let Some(given) = given {
-                outbox.fact(given.at, leader_seen(self.identity(outbox), of, None, given, outbox.role != Role::ForeignProducers));
+                outbox.client_event(given.at, leader_seen(self.identity(outbox), of, None, given, outbox.role != Role::ForeignProducers));
             }
         }
         let (instance, pair) = (self.index, self.pairs.entry(of.clone()).or_default());
@@ -206,7 +206,7 @@ impl Instance {
             let group = outbox.name.clone();
             let producer = ProducerIndex(instance);
             let topic = of.topic.clone();
-            outbox.fact(at, Event::RouteChanged { group, producer, topic, partition: of.partition, from, to: node });
+            outbox.client_event(at, Event::RouteChanged { group, producer, topic, partition: of.partition, from, to: node });
         }
         let known = given.and_then(|given| Some((given.leader.node?, at.since(given.at))));
         if let Some((leader, known_for)) = known.filter(|(leader, known_for)| *leader != node && *known_for > REROUTE_GRACE)
@@ -234,11 +234,14 @@ impl Instance {
         let is_first = writes.last_ok.is_none();
         let is_changed = std::mem::take(&mut writes.is_changed);
         if is_first {
-            outbox.fact(at, Event::PartitionFirstUsed { group: outbox.name.clone(), producer, topic: of.topic.clone(), partition, due_us });
+            outbox.client_event(
+                at,
+                Event::PartitionFirstUsed { group: outbox.name.clone(), producer, topic: of.topic.clone(), partition, due_us },
+            );
         } else if is_changed {
             let group = outbox.name.clone();
             let topic = of.topic.clone();
-            outbox.fact(at, Event::DeliveredAfterChange { group, producer, topic, partition, node: writes.route, due_us });
+            outbox.client_event(at, Event::DeliveredAfterChange { group, producer, topic, partition, node: writes.route, due_us });
         }
         self.pace.partition = Some(of.clone());
         if let Some(mut gap) = writes.acknowledged(at) {
@@ -315,7 +318,7 @@ impl Instance {
         if at.since(pair.error_at) >= EVENT_INTERVAL {
             pair.error_at = at;
             let ((group, producer), topic, retried) = (self.identity(outbox), of.topic.clone(), code.is_retriable());
-            outbox.fact(
+            outbox.client_event(
                 at,
                 Event::BatchError { group, producer, topic, partition: of.partition, node, code: code.0, retried, records: batch.records },
             );

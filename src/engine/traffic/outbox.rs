@@ -81,14 +81,16 @@ impl Outbox {
     }
 
     /// An event of the kind that producer groups write.
-    pub(super) fn fact(&mut self, at: Moment, fact: Event) {
+    pub(super) fn client_event(&mut self, at: Moment, event: Event) {
         use Event::*;
-        let is_missing =
-            matches!(fact, LeaderSeen { .. } | RouteChanged { .. } | DeliveredAfterChange { .. } | BatchError { .. } | Disconnected { .. });
+        let is_missing = matches!(
+            event,
+            LeaderSeen { .. } | RouteChanged { .. } | DeliveredAfterChange { .. } | BatchError { .. } | Disconnected { .. }
+        );
         if self.role == Role::App || (self.role == Role::ForeignProducers && is_missing) {
-            self.push(at, fact);
+            self.push(at, event);
         } else {
-            self.event(at, AppEvent::Observed { observed: Box::new(fact) });
+            self.event(at, AppEvent::Observed { observed: Box::new(event) });
         }
     }
 
@@ -97,12 +99,12 @@ impl Outbox {
         let topic = of.topic.clone();
         let partition = of.partition;
         let first_due_us = absolute_us(gap.from);
-        self.fact(at, Event::Gap { group, producer, topic, partition, last_ok_us, first_due_us, first_error_us, first_ok_us });
+        self.client_event(at, Event::Gap { group, producer, topic, partition, last_ok_us, first_due_us, first_error_us, first_ok_us });
     }
 
-    fn push(&mut self, at: Moment, fact: Event) {
+    fn push(&mut self, at: Moment, event: Event) {
         if self.waiting.len() < WAITING_MAX {
-            self.waiting.push((at, fact));
+            self.waiting.push((at, event));
         } else {
             self.lost += 1;
         }
@@ -111,9 +113,9 @@ impl Outbox {
     /// Events from before the load's start get that start as their time.
     pub(super) fn take(&mut self, load_start: Moment, steady: Moment) -> Vec<(Moment, Event)> {
         let mut events = std::mem::take(&mut self.waiting);
-        for (at, fact) in &mut events {
+        for (at, event) in &mut events {
             *at = load_start.max(*at);
-            rebase(fact, &|time_us| *time_us = absolute_us(load_start).max(*time_us) - absolute_us(steady));
+            rebase(event, &|time_us| *time_us = absolute_us(load_start).max(*time_us) - absolute_us(steady));
         }
         let last = events.last().map_or(load_start, |(at, _)| *at);
         let count = std::mem::take(&mut self.lost);
@@ -122,8 +124,8 @@ impl Outbox {
     }
 }
 
-fn rebase(fact: &mut Event, shift: &dyn Fn(&mut i64)) {
-    match fact {
+fn rebase(event: &mut Event, shift: &dyn Fn(&mut i64)) {
+    match event {
         Event::Gap { last_ok_us, first_due_us, first_error_us, first_ok_us, .. } => {
             [last_ok_us, first_error_us, first_ok_us].into_iter().flatten().chain([first_due_us]).for_each(shift);
         }

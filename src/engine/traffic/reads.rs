@@ -108,7 +108,10 @@ impl Reads {
         let read = self.read(of);
         let former = read.reader.replace(reader);
         if former != Some(reader) {
-            by.leaders.get(of).into_iter().for_each(|given| outbox.fact(at, leader_seen(outbox.reader(), of, read.route, *given, false)));
+            by.leaders
+                .get(of)
+                .into_iter()
+                .for_each(|given| outbox.client_event(at, leader_seen(outbox.reader(), of, read.route, *given, false)));
             if let Some((previous_position, offset)) = read.backlog.position.zip(offset).filter(|_| former.is_some_and(is_gone)) {
                 let committed = read.backlog.committed;
                 let resumed = Resumed { instance: by.index, partition: of.clone(), offset, previous_position, committed };
@@ -118,7 +121,10 @@ impl Reads {
         let from = read.route.replace(node);
         if from != Some(node) {
             let (group, producer) = outbox.reader();
-            outbox.fact(at, Event::RouteChanged { group, producer, topic: of.topic.clone(), partition: of.partition, from, to: node });
+            outbox.client_event(
+                at,
+                Event::RouteChanged { group, producer, topic: of.topic.clone(), partition: of.partition, from, to: node },
+            );
         }
         read.active_until = at + max_wait + IDLE_AFTER;
         let Some(offset) = offset else { return };
@@ -150,7 +156,8 @@ impl Reads {
         if read.last_ok.replace(at).is_none() {
             let (group, producer) = outbox.reader();
             let due_us = absolute_us(since);
-            outbox.fact(at, Event::PartitionFirstUsed { group, producer, topic: of.topic.clone(), partition: of.partition, due_us });
+            outbox
+                .client_event(at, Event::PartitionFirstUsed { group, producer, topic: of.topic.clone(), partition: of.partition, due_us });
         }
         read.is_failing = false;
         read.active_until = at + max_wait + IDLE_AFTER;
@@ -218,8 +225,10 @@ impl Reads {
         read.wait.troubled(at);
         let (group, producer) = outbox.reader();
         let topic = of.topic.clone();
-        outbox
-            .fact(at, Event::BatchError { group, producer, topic, partition: of.partition, node, code: code.0, retried: true, records: 0 });
+        outbox.client_event(
+            at,
+            Event::BatchError { group, producer, topic, partition: of.partition, node, code: code.0, retried: true, records: 0 },
+        );
     }
 
     pub(super) fn leader_changed(
@@ -231,7 +240,7 @@ impl Reads {
         outbox: &mut Outbox,
     ) {
         if self.all.get(of).is_some_and(|read| read.is_read_by(instance)) {
-            outbox.fact(given.at, leader_seen(outbox.reader(), of, from, given, false));
+            outbox.client_event(given.at, leader_seen(outbox.reader(), of, from, given, false));
         }
     }
 

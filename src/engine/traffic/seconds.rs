@@ -250,7 +250,7 @@ impl Tracker {
         let stalls = stalls.chain(self.reads.stalls(at).filter(|_| has_readers));
         let stalls: Vec<Duration> = stalls.filter(|stall| *stall > STALLED_AFTER).collect();
         let group = self.group_second(second, metadata, &stalls);
-        self.outbox.fact(at, Event::Second(Box::new(group)));
+        self.outbox.client_event(at, Event::Second(Box::new(group)));
         let metrics = &mut self.metrics;
         metrics.served_after = metrics.previous.replace(at).filter(|_| is_served).or(metrics.served_after);
         GroupService {

@@ -309,7 +309,7 @@ impl Tracker {
 
     fn metadata_ended(&mut self, at: Moment, index: u32, node: BrokerId, call: &Call, (response_bytes, outcome): (usize, &str)) {
         let Body::Metadata(topics) = call.body else { return };
-        let fact = Event::MetadataRequest {
+        let event = Event::MetadataRequest {
             group: self.outbox.name.clone(),
             producer: ProducerIndex(index),
             reason: UNKNOWN_REASON.to_owned(),
@@ -323,7 +323,7 @@ impl Tracker {
             update_version: self.instance(index).version,
             outcome: outcome.to_owned(),
         };
-        self.outbox.fact(at, fact);
+        self.outbox.client_event(at, event);
     }
 
     fn update_leader(&mut self, index: u32, partition: &TopicPartition, given: KnownLeader, is_new_topic: bool) {
@@ -460,8 +460,10 @@ impl Tracker {
             let producer = ProducerIndex(producer);
             let cause = cause.to_owned();
             let metadata_in_flight = connection.had_metadata_in_flight;
-            self.outbox
-                .fact(at, Event::Disconnected { group, producer, node, cause, in_flight: unanswered, metadata_in_flight, not_ready_us });
+            self.outbox.client_event(
+                at,
+                Event::Disconnected { group, producer, node, cause, in_flight: unanswered, metadata_in_flight, not_ready_us },
+            );
         }
     }
 

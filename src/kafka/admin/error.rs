@@ -16,7 +16,7 @@ pub enum AdminError {
     #[error(transparent)]
     Rpc(#[from] RpcError),
     /// A broker rejected the whole request.
-    #[error("{asked} was rejected: {code}{}", told(message.as_deref()))]
+    #[error("{asked} was rejected: {code}{}", reported(message.as_deref()))]
     Refused {
         /// Kafka's name of the request.
         asked: &'static str,
@@ -91,7 +91,7 @@ pub struct PartitionFailure {
 
 impl fmt::Display for PartitionFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "partition {}: {}{}", self.partition, self.code, told(self.message.as_deref()))
+        write!(f, "partition {}: {}{}", self.partition, self.code, reported(self.message.as_deref()))
     }
 }
 
@@ -108,10 +108,10 @@ pub struct TopicFailure {
 
 impl fmt::Display for TopicFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "topic {}: {}{}", self.topic, self.code, told(self.message.as_deref()))
+        write!(f, "topic {}: {}{}", self.topic, self.code, reported(self.message.as_deref()))
     }
 }
 
-fn told(message: Option<&str>) -> String {
+fn reported(message: Option<&str>) -> String {
     message.filter(|text| !text.is_empty()).map_or_else(String::new, |text| format!(": {text}"))
 }

@@ -17,8 +17,8 @@ pub(super) enum SnapshotError {
     #[error(transparent)]
     Log(#[from] LogError),
     /// A chunk starts at the wrong position.
-    #[error("received data at position {told}, expected {asked}")]
-    Position { asked: i64, told: i64 },
+    #[error("received data at position {reported}, expected {requested}")]
+    Position { requested: i64, reported: i64 },
     /// A chunk before the end is empty.
     #[error("received no data at position {position} of {size}")]
     Empty { position: i64, size: i64 },
@@ -64,7 +64,7 @@ impl SnapshotReader {
     /// Adds a chunk and returns whether it was the last.
     pub(super) fn push(&mut self, position: i64, size: i64, chunk: &Bytes) -> Result<bool, SnapshotError> {
         if position != self.position {
-            return Err(SnapshotError::Position { asked: self.position, told: position });
+            return Err(SnapshotError::Position { requested: self.position, reported: position });
         }
         if chunk.is_empty() {
             return Err(SnapshotError::Empty { position, size });

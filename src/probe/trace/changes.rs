@@ -84,8 +84,9 @@ fn arrow(what: &str, before: &str, after: &str) -> Option<String> {
 }
 
 fn quorum(before: &Observation, after: &Observation) -> Option<String> {
-    let active = |sighting: &Observation| sighting.quorum().map_or_else(|| "unknown".to_owned(), |quorum| quorum.leader.to_string());
-    let epoch = |sighting: &Observation| sighting.quorum().map_or_else(|| "unknown".to_owned(), |quorum| quorum.leader_epoch.0.to_string());
+    let active = |observation: &Observation| observation.quorum().map_or_else(|| "unknown".to_owned(), |quorum| quorum.leader.to_string());
+    let epoch =
+        |observation: &Observation| observation.quorum().map_or_else(|| "unknown".to_owned(), |quorum| quorum.leader_epoch.0.to_string());
     let parts = [arrow("active controller", &active(before), &active(after)), arrow("epoch", &epoch(before), &epoch(after))];
     joined(&parts)
 }
@@ -98,7 +99,7 @@ fn joined(parts: &[Option<String>]) -> Option<String> {
 
 fn nodes(members_before: &ClusterMembers<'_>, members: &ClusterMembers<'_>, before: &Observation, after: &Observation) -> Vec<String> {
     let yes_no = |state: Option<bool>| state.map_or("unknown", |state| if state { "yes" } else { "no" });
-    let responds = |node: &TracedNode<'_>| match node.voice.map(|voice| &voice.view) {
+    let responds = |node: &TracedNode<'_>| match node.responses.map(|responses| &responses.view) {
         Some(Ok(_)) => "yes".to_owned(),
         Some(Err(failure)) => failure.summary(),
         None => "not queried".to_owned(),
@@ -132,11 +133,11 @@ fn metadata_changes(before: &Observation, after: &Observation, members: &Cluster
     for (address, view) in after.views() {
         let Some(was) = views_before.get(address) else { continue };
         for difference in view_changes(was, view) {
-            by_text.entry(difference).or_default().insert(members.speaker(address));
+            by_text.entry(difference).or_default().insert(members.responder(address));
         }
     }
     let omitted = by_text.len().saturating_sub(LISTED_MAX);
-    let change = |((about, text), speakers): (_, BTreeSet<Responder>)| Change { about, shown_by: speakers.into_iter().collect(), text };
+    let change = |((about, text), responders): (_, BTreeSet<Responder>)| Change { about, shown_by: responders.into_iter().collect(), text };
     let mut found: Vec<Change> = by_text.into_iter().take(LISTED_MAX).map(change).collect();
     if omitted > 0 {
         let text = format!("and {}", counted(omitted, "similar change"));
@@ -177,7 +178,7 @@ fn topic_changes(before: &TopicView, after: &TopicView) -> Vec<(Subject, String)
     let whole = joined(&parts).map(|text| (Subject::Topic, format!("{}: {text}", after.name)));
     let of_partition = |is: &PartitionView| {
         let was = before.partitions.iter().find(|was| was.partition == is.partition)?;
-        let version = |view| PartitionVersion { speakers: [].into(), topic_id: None, view: Some(view) };
+        let version = |view| PartitionVersion { responders: [].into(), topic_id: None, view: Some(view) };
         let text = arrow("", &text::version(&version(was), &version(is)), &text::version(&version(is), &version(was)))?;
         Some((Subject::Partition, format!("{}/{}:{text}", after.name, is.partition)))
     };
@@ -201,9 +202,9 @@ fn availability_changes(before: &Observation, after: &Observation) -> Vec<String
     found
 }
 
-fn rejected(sighting: &Observation) -> BTreeMap<TopicPartition, (BrokerId, ErrorCode)> {
+fn rejected(observation: &Observation) -> BTreeMap<TopicPartition, (BrokerId, ErrorCode)> {
     let mut rejected = BTreeMap::new();
-    for (leader, served) in &sighting.served {
+    for (leader, served) in &observation.served {
         let codes = served.iter().flatten().filter_map(|(partition, result)| Some((partition.clone(), (*leader, result.err()?))));
         rejected.extend(codes);
     }

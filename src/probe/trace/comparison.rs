@@ -16,7 +16,7 @@ use crate::kafka::admin::{ErrorCode, InEpoch, PartitionView, TopicView};
 #[derive(Clone, Debug)]
 pub(super) struct PartitionVersion<'a> {
     /// The sources that report this state.
-    pub(super) speakers: Rc<[Responder]>,
+    pub(super) responders: Rc<[Responder]>,
     /// The topic ID. `None` if they do not report one, or do not know the partition.
     pub(super) topic_id: Option<TopicId>,
     /// The partition; `None`: they do not know it.
@@ -43,8 +43,8 @@ impl<'a> ComparedPartition<'a> {
     }
 
     /// Whether the metadata log has a newer state than any broker, committed before they were queried and unchanged since.
-    pub(super) fn is_behind_log(&self, sighting: &Observation) -> bool {
-        let (Some(reported), Some((id, logged))) = (self.versions.first(), sighting.logged_throughout(&self.partition)) else {
+    pub(super) fn is_behind_log(&self, observation: &Observation) -> bool {
+        let (Some(reported), Some((id, logged))) = (self.versions.first(), observation.logged_throughout(&self.partition)) else {
             return false;
         };
         let Some(view) = reported.view else { return true };
@@ -59,49 +59,49 @@ impl<'a> ComparedPartition<'a> {
     }
 
     /// Whether it is inconsistent or unavailable.
-    pub(super) fn is_urgent(&self, sighting: &Observation) -> bool {
+    pub(super) fn is_urgent(&self, observation: &Observation) -> bool {
         let Some(view) = self.newest() else { return true };
-        let is_rejected = |leader| sighting.served(leader, &self.partition).is_some_and(|served| served.is_err());
-        self.differs() || view.error.is_some() || view.leader.is_none_or(is_rejected) || self.is_behind_log(sighting)
+        let is_rejected = |leader| observation.served(leader, &self.partition).is_some_and(|served| served.is_err());
+        self.differs() || view.error.is_some() || view.leader.is_none_or(is_rejected) || self.is_behind_log(observation)
     }
 
     /// Replicas that should be in the ISR but are not. Online replicas that a reassignment adds, in either reading of the metadata log, are
     /// still catching up and do not count.
-    pub(super) fn missing(&self, sighting: &Observation) -> Vec<BrokerId> {
+    pub(super) fn missing(&self, observation: &Observation) -> Vec<BrokerId> {
         let Some(view) = self.newest().filter(|view| !view.is_full()) else { return vec![] };
-        let readings = [sighting.logged(&self.partition), sighting.logged_before(&self.partition)];
+        let readings = [observation.logged(&self.partition), observation.logged_before(&self.partition)];
         let is_added = |replica: &BrokerId| readings.iter().flatten().any(|(_, logged)| logged.adding.contains(replica));
         let is_expected = |replica: &BrokerId| !is_added(replica) || view.offline.contains(replica);
         view.replicas.iter().copied().filter(|replica| !view.isr.contains(replica) && is_expected(replica)).collect()
     }
 
     /// Whether the metadata log shows a reassignment in progress.
-    pub(super) fn is_reassigned(&self, sighting: &Observation) -> bool {
-        sighting.logged(&self.partition).is_some_and(|(_, logged)| !(logged.adding.is_empty() && logged.removing.is_empty()))
+    pub(super) fn is_reassigned(&self, observation: &Observation) -> bool {
+        observation.logged(&self.partition).is_some_and(|(_, logged)| !(logged.adding.is_empty() && logged.removing.is_empty()))
     }
 
     /// Whether it is inconsistent, unavailable or under-replicated.
-    pub(super) fn is_notable(&self, sighting: &Observation) -> bool {
-        self.is_urgent(sighting) || !self.missing(sighting).is_empty()
+    pub(super) fn is_notable(&self, observation: &Observation) -> bool {
+        self.is_urgent(observation) || !self.missing(observation).is_empty()
     }
 }
 
 /// One state of a topic, with the sources that report it.
 struct TopicVersion<'a> {
     topic: Option<&'a TopicView>,
-    speakers: Rc<[Responder]>,
+    responders: Rc<[Responder]>,
 }
 
 /// Every partition in scope that a broker or the metadata log knows, by topic and index.
-pub(super) fn partitions<'a>(sighting: &'a Observation, members: &ClusterMembers<'_>) -> impl Iterator<Item = ComparedPartition<'a>> {
-    let (speakers, topics) = by_topic(sighting, members);
-    topics.into_iter().flat_map(move |(name, reported)| of_topic(sighting, name, &grouped(&speakers, &reported)))
+pub(super) fn partitions<'a>(observation: &'a Observation, members: &ClusterMembers<'_>) -> impl Iterator<Item = ComparedPartition<'a>> {
+    let (responders, topics) = by_topic(observation, members);
+    topics.into_iter().flat_map(move |(name, reported)| of_topic(observation, name, &grouped(&responders, &reported)))
 }
 
 /// Each leader's partitions and epochs, according to the newest versions.
-pub(super) fn partitions_by_leader(sighting: &Observation, members: &ClusterMembers<'_>) -> BTreeMap<BrokerId, Vec<InEpoch>> {
+pub(super) fn partitions_by_leader(observation: &Observation, members: &ClusterMembers<'_>) -> BTreeMap<BrokerId, Vec<InEpoch>> {
     let mut partitions_by_leader: BTreeMap<BrokerId, Vec<InEpoch>> = BTreeMap::new();
-    for compared in partitions(sighting, members) {
+    for compared in partitions(observation, members) {
         if let Some(PartitionView { leader: Some(leader), leader_epoch, .. }) = compared.newest() {
             partitions_by_leader.entry(*leader).or_default().push((compared.partition, *leader_epoch));
         }
@@ -110,40 +110,40 @@ pub(super) fn partitions_by_leader(sighting: &Observation, members: &ClusterMemb
 }
 
 /// The topics in scope that the metadata log has. Those that a broker denies or rejects are excluded, because their absence proves nothing.
-fn logged_topics(sighting: &Observation) -> impl Iterator<Item = &TopicName> {
-    let rejected: HashSet<&TopicName> = sighting
+fn logged_topics(observation: &Observation) -> impl Iterator<Item = &TopicName> {
+    let rejected: HashSet<&TopicName> = observation
         .views()
         .flat_map(|(_, view)| &view.topics)
         .filter(|topic| topic.error.is_some_and(|code| code != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION))
         .map(|topic| &topic.name)
         .collect();
-    let is_in_scope = move |name: &&TopicName| sighting.scope.topic.as_ref().is_none_or(|only| only == *name);
-    let names = sighting.log.iter().flat_map(|log| log.image.topics().values()).map(|topic| &topic.name);
+    let is_in_scope = move |name: &&TopicName| observation.scope.topic.as_ref().is_none_or(|only| only == *name);
+    let names = observation.log.iter().flat_map(|log| log.image.topics().values()).map(|topic| &topic.name);
     names.filter(is_in_scope).filter(move |name| !rejected.contains(name))
 }
 
 /// Each source's view of a topic, with the source's index.
 type TopicViews<'a> = Vec<(usize, &'a Arc<TopicView>)>;
 
-fn by_topic<'a>(sighting: &'a Observation, members: &ClusterMembers<'_>) -> (Vec<Responder>, BTreeMap<&'a TopicName, TopicViews<'a>>) {
-    let mut speakers = Vec::new();
+fn by_topic<'a>(observation: &'a Observation, members: &ClusterMembers<'_>) -> (Vec<Responder>, BTreeMap<&'a TopicName, TopicViews<'a>>) {
+    let mut responders = Vec::new();
     let mut topics: BTreeMap<&TopicName, TopicViews<'a>> = BTreeMap::new();
-    for (index, (address, view)) in sighting.views().enumerate() {
-        speakers.push(members.speaker(address));
+    for (index, (address, view)) in observation.views().enumerate() {
+        responders.push(members.responder(address));
         for topic in view.topics.iter().filter(|topic| topic.error.is_none()) {
             topics.entry(&topic.name).or_default().push((index, topic));
         }
     }
-    if !speakers.is_empty() {
-        for name in logged_topics(sighting) {
+    if !responders.is_empty() {
+        for name in logged_topics(observation) {
             topics.entry(name).or_default();
         }
     }
-    (speakers, topics)
+    (responders, topics)
 }
 
 /// Groups the sources that report the same state of a topic. Those that lack the topic form a group too.
-fn grouped<'a>(speakers: &[Responder], reported: &TopicViews<'a>) -> Vec<TopicVersion<'a>> {
+fn grouped<'a>(responders: &[Responder], reported: &TopicViews<'a>) -> Vec<TopicVersion<'a>> {
     let mut groups: Vec<(Option<&Arc<TopicView>>, Vec<usize>)> = Vec::new();
     for (index, topic) in reported {
         match groups.iter_mut().find(|(other, _)| other.is_some_and(|other| Arc::ptr_eq(other, topic) || other == *topic)) {
@@ -151,19 +151,19 @@ fn grouped<'a>(speakers: &[Responder], reported: &TopicViews<'a>) -> Vec<TopicVe
             None => groups.push((Some(topic), vec![*index])),
         }
     }
-    let without: Vec<usize> = (0..speakers.len()).filter(|index| reported.iter().all(|(other, _)| other != index)).collect();
+    let without: Vec<usize> = (0..responders.len()).filter(|index| reported.iter().all(|(other, _)| other != index)).collect();
     if !without.is_empty() {
         groups.push((None, without));
     }
-    let named = |indexes: Vec<usize>| indexes.into_iter().map(|index| speakers[index].clone()).collect();
-    groups.into_iter().map(|(topic, indexes)| TopicVersion { topic: topic.map(Arc::as_ref), speakers: named(indexes) }).collect()
+    let named = |indexes: Vec<usize>| indexes.into_iter().map(|index| responders[index].clone()).collect();
+    groups.into_iter().map(|(topic, indexes)| TopicVersion { topic: topic.map(Arc::as_ref), responders: named(indexes) }).collect()
 }
 
-fn of_topic<'a>(sighting: &Observation, name: &TopicName, groups: &[TopicVersion<'a>]) -> Vec<ComparedPartition<'a>> {
+fn of_topic<'a>(observation: &Observation, name: &TopicName, groups: &[TopicVersion<'a>]) -> Vec<ComparedPartition<'a>> {
     let reported = groups.iter().filter_map(|group| group.topic).flat_map(|topic| &topic.partitions).map(|view| view.partition);
     let mut indexes: BTreeSet<PartitionIndex> = reported.collect();
-    indexes.extend(only_logged(sighting, name, &indexes));
-    indexes.retain(|index| sighting.scope.partition.is_none_or(|only| only == *index));
+    indexes.extend(only_logged(observation, name, &indexes));
+    indexes.retain(|index| observation.scope.partition.is_none_or(|only| only == *index));
     let compared = |partition| ComparedPartition {
         partition: TopicPartition { topic: name.clone(), partition },
         versions: newest_first(versions(partition, groups)),
@@ -172,12 +172,12 @@ fn of_topic<'a>(sighting: &Observation, name: &TopicName, groups: &[TopicVersion
 }
 
 /// Partitions that no broker reports, although they were in the metadata log throughout the round.
-fn only_logged(sighting: &Observation, name: &TopicName, reported: &BTreeSet<PartitionIndex>) -> Vec<PartitionIndex> {
-    let logged = sighting.log.as_ref().ok().and_then(|log| log.image.topic(name));
+fn only_logged(observation: &Observation, name: &TopicName, reported: &BTreeSet<PartitionIndex>) -> Vec<PartitionIndex> {
+    let logged = observation.log.as_ref().ok().and_then(|log| log.image.topic(name));
     let missing = logged.into_iter().flat_map(|(_, topic)| topic.partitions.keys().copied()).filter(|index| !reported.contains(index));
     let stayed = |index: &PartitionIndex| {
         let partition = TopicPartition { topic: name.clone(), partition: *index };
-        sighting.logged_throughout(&partition).is_some()
+        observation.logged_throughout(&partition).is_some()
     };
     missing.filter(stayed).collect()
 }
@@ -189,8 +189,8 @@ fn versions<'a>(partition: PartitionIndex, groups: &[TopicVersion<'a>]) -> Vec<P
         let view = index.and_then(|index| group.topic?.partitions.get(index));
         let topic_id = group.topic.filter(|_| view.is_some()).and_then(|topic| topic.id);
         match versions.iter_mut().find(|version| (version.topic_id, version.view) == (topic_id, view)) {
-            Some(version) => version.speakers = version.speakers.iter().chain(&*group.speakers).cloned().collect(),
-            None => versions.push(PartitionVersion { speakers: Rc::clone(&group.speakers), topic_id, view }),
+            Some(version) => version.responders = version.responders.iter().chain(&*group.responders).cloned().collect(),
+            None => versions.push(PartitionVersion { responders: Rc::clone(&group.responders), topic_id, view }),
         }
     }
     versions
@@ -201,21 +201,21 @@ fn newest_first(mut versions: Vec<PartitionVersion<'_>>) -> Vec<PartitionVersion
     let ids: BTreeSet<Option<TopicId>> = versions.iter().filter(|version| version.view.is_some()).map(|version| version.topic_id).collect();
     let is_one_topic = ids.len() < 2;
     let epoch = |version: &PartitionVersion<'_>| version.view.and_then(|view| view.leader_epoch).filter(|_| is_one_topic);
-    versions.sort_by_key(|version| std::cmp::Reverse((version.view.is_some(), epoch(version), version.speakers.len())));
+    versions.sort_by_key(|version| std::cmp::Reverse((version.view.is_some(), epoch(version), version.responders.len())));
     versions
 }
 
 /// How many topics brokers deny to this user, when all topics were requested.
-pub(super) fn hidden_topics(sighting: &Observation) -> usize {
+pub(super) fn hidden_topics(observation: &Observation) -> usize {
     let is_denied = |topic: &&Arc<TopicView>| topic.error == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
-    let counts = sighting.views().map(|(_, view)| view.topics.iter().filter(is_denied).count());
-    counts.max().filter(|_| sighting.scope.topic.is_none()).unwrap_or(0)
+    let counts = observation.views().map(|(_, view)| view.topics.iter().filter(is_denied).count());
+    counts.max().filter(|_| observation.scope.topic.is_none()).unwrap_or(0)
 }
 
 /// The error code for the requested topic, if every source returns one. `None` if no topic was requested.
-pub(super) fn topic_error(sighting: &Observation) -> Option<ErrorCode> {
-    let name = sighting.scope.topic.as_ref()?;
-    let mut codes = sighting.views().map(|(_, view)| view.topics.iter().find(|topic| topic.name == *name).and_then(|topic| topic.error));
+pub(super) fn topic_error(observation: &Observation) -> Option<ErrorCode> {
+    let name = observation.scope.topic.as_ref()?;
+    let mut codes = observation.views().map(|(_, view)| view.topics.iter().find(|topic| topic.name == *name).and_then(|topic| topic.error));
     let first = codes.next()??;
     codes.all(|code| code.is_some()).then_some(first)
 }

@@ -81,7 +81,7 @@ pub(super) struct TracedNode<'a> {
     /// Its advertised client listener, if any broker reports one.
     pub(super) address: Option<&'a HostPort>,
     /// Its own responses. `None` if it was not queried.
-    pub(super) voice: Option<&'a AddressResponses>,
+    pub(super) responses: Option<&'a AddressResponses>,
     /// The sources that list it in Metadata, including itself.
     pub(super) listed_by: Vec<Responder>,
     /// The sources that responded without listing it.
@@ -101,7 +101,7 @@ pub(super) struct TracedNode<'a> {
 impl TracedNode<'_> {
     /// Whether it responds to Metadata.
     pub(super) fn responds(&self) -> bool {
-        self.voice.is_some_and(|voice| voice.view.is_ok())
+        self.responses.is_some_and(|responses| responses.view.is_ok())
     }
 
     /// Whether it is, or was, a broker, and not only a controller.
@@ -111,9 +111,9 @@ impl TracedNode<'_> {
 
     /// Whether clients are directed to it: another source lists it, or it lists itself and no other source responds.
     pub(super) fn is_listed(&self) -> bool {
-        let is_other = |speaker: &&Responder| **speaker != Responder::Node(self.id);
-        match self.listed_by.iter().chain(&self.omitted_by).any(|speaker| is_other(&speaker)) {
-            true => self.listed_by.iter().any(|speaker| is_other(&speaker)),
+        let is_other = |responder: &&Responder| **responder != Responder::Node(self.id);
+        match self.listed_by.iter().chain(&self.omitted_by).any(|responder| is_other(&responder)) {
+            true => self.listed_by.iter().any(|responder| is_other(&responder)),
             false => !self.listed_by.is_empty(),
         }
     }
@@ -137,8 +137,8 @@ impl TracedNode<'_> {
 
     /// Whether requests that it forwards reach an active controller. `None` if unknown.
     pub(super) fn reaches_controller(&self) -> Option<bool> {
-        let voice = self.voice.filter(|voice| voice.view.is_ok())?;
-        match &voice.quorum {
+        let responses = self.responses.filter(|responses| responses.view.is_ok())?;
+        match &responses.quorum {
             Ok(_) => Some(true),
             Err(failure) => match failure.why {
                 // A broker without a controller waits or returns an error. A closed connection may be caused by a gateway.
@@ -156,33 +156,33 @@ impl TracedNode<'_> {
 #[derive(Clone, Debug)]
 pub(super) struct ClusterMembers<'a> {
     nodes: Vec<TracedNode<'a>>,
-    speakers: HashMap<&'a HostPort, Responder>,
+    responders: HashMap<&'a HostPort, Responder>,
 }
 
 impl<'a> ClusterMembers<'a> {
-    pub(super) fn of(sighting: &'a Observation) -> Self {
-        let addresses = addresses(sighting);
+    pub(super) fn of(observation: &'a Observation) -> Self {
+        let addresses = addresses(observation);
         let owners: HashMap<&HostPort, BrokerId> =
             addresses.iter().flat_map(|(id, of_node)| of_node.iter().map(|address| (*address, *id))).collect();
-        let speaker = |address: &'a HostPort| match owners.get(address) {
+        let responder = |address: &'a HostPort| match owners.get(address) {
             Some(id) => (address, Responder::Node(*id)),
             None => (address, Responder::Address(Arc::from(address.to_string()))),
         };
-        let speakers: HashMap<_, _> = sighting.voices.iter().map(|voice| speaker(&voice.address)).collect();
-        let replicas = replicas(sighting);
-        let quorum = sighting.quorum();
+        let responders: HashMap<_, _> = observation.voices.iter().map(|responses| responder(&responses.address)).collect();
+        let replicas = replicas(observation);
+        let quorum = observation.quorum();
         let in_quorum = quorum.iter().flat_map(|quorum| quorum.replicas()).map(|replica| replica.id);
         // Before Kafka 4.0, brokers do not report fenced brokers. One without replicas is known only to the controllers.
-        let registered = sighting.log.iter().flat_map(|log| log.image.brokers().keys().copied());
+        let registered = observation.log.iter().flat_map(|log| log.image.brokers().keys().copied());
         let known = addresses.keys().chain(&replicas).copied();
         let ids: BTreeSet<BrokerId> = known.chain(in_quorum).chain(registered).collect();
         let node = |id: BrokerId| TracedNode {
             is_replica: replicas.contains(&id),
             role: quorum.and_then(|quorum| role(quorum, id)),
             log: quorum.and_then(|quorum| log_progress(quorum, id)),
-            ..traced_node(sighting, &speakers, id, addresses.get(&id).map_or(&[][..], Vec::as_slice))
+            ..traced_node(observation, &responders, id, addresses.get(&id).map_or(&[][..], Vec::as_slice))
         };
-        Self { nodes: ids.into_iter().map(node).collect(), speakers }
+        Self { nodes: ids.into_iter().map(node).collect(), responders }
     }
 
     pub(super) fn nodes(&self) -> &[TracedNode<'a>] {
@@ -194,22 +194,22 @@ impl<'a> ClusterMembers<'a> {
     }
 
     /// The broker that advertises an address, or else the address itself.
-    pub(super) fn speaker(&self, address: &HostPort) -> Responder {
-        self.speakers.get(address).cloned().unwrap_or_else(|| Responder::Address(Arc::from(address.to_string())))
+    pub(super) fn responder(&self, address: &HostPort) -> Responder {
+        self.responders.get(address).cloned().unwrap_or_else(|| Responder::Address(Arc::from(address.to_string())))
     }
 
     /// Whether no broker advertises this address.
     pub(super) fn is_unadvertised(&self, address: &HostPort) -> bool {
-        matches!(self.speaker(address), Responder::Address(_))
+        matches!(self.responder(address), Responder::Address(_))
     }
 }
 
 /// The addresses that any response reports for each broker.
-fn addresses(sighting: &Observation) -> BTreeMap<BrokerId, Vec<&HostPort>> {
+fn addresses(observation: &Observation) -> BTreeMap<BrokerId, Vec<&HostPort>> {
     let mut addresses: BTreeMap<BrokerId, Vec<&HostPort>> = BTreeMap::new();
-    for voice in &sighting.voices {
-        let listed = voice.view.iter().flat_map(|view| &view.brokers);
-        let registered = voice.cluster.iter().flat_map(|cluster| &cluster.brokers);
+    for responses in &observation.voices {
+        let listed = responses.view.iter().flat_map(|view| &view.brokers);
+        let registered = responses.cluster.iter().flat_map(|cluster| &cluster.brokers);
         for BrokerView { id, listener, .. } in listed.chain(registered) {
             let of_node = addresses.entry(*id).or_default();
             if !of_node.contains(&listener) {
@@ -221,37 +221,37 @@ fn addresses(sighting: &Observation) -> BTreeMap<BrokerId, Vec<&HostPort>> {
 }
 
 /// The brokers that host at least one replica.
-fn replicas(sighting: &Observation) -> HashSet<BrokerId> {
+fn replicas(observation: &Observation) -> HashSet<BrokerId> {
     let mut seen = HashSet::new();
-    let topics = sighting.views().flat_map(|(_, view)| &view.topics).filter(|topic| seen.insert(Arc::as_ptr(topic)));
+    let topics = observation.views().flat_map(|(_, view)| &view.topics).filter(|topic| seen.insert(Arc::as_ptr(topic)));
     topics.flat_map(|topic| &topic.partitions).flat_map(|partition| partition.replicas.iter().copied()).collect()
 }
 
 /// A node's state from the brokers' responses, without quorum information.
 fn traced_node<'a>(
-    sighting: &'a Observation,
-    speakers: &HashMap<&HostPort, Responder>,
+    observation: &'a Observation,
+    responders: &HashMap<&HostPort, Responder>,
     id: BrokerId,
     addresses: &[&'a HostPort],
 ) -> TracedNode<'a> {
-    let own = |voice: &&AddressResponses| addresses.contains(&&voice.address);
-    let voice = sighting.voices.iter().filter(own).max_by_key(|voice| voice.view.is_ok());
+    let own = |responses: &&AddressResponses| addresses.contains(&&responses.address);
+    let responses = observation.voices.iter().filter(own).max_by_key(|responses| responses.view.is_ok());
     let (listed_by, omitted_by): (Vec<_>, Vec<_>) =
-        sighting.views().partition(|(_, view)| view.brokers.iter().any(|broker| broker.id == id));
+        observation.views().partition(|(_, view)| view.brokers.iter().any(|broker| broker.id == id));
     let named = |voices: Vec<(&HostPort, _)>| {
-        let names: BTreeSet<Responder> = voices.into_iter().filter_map(|(address, _)| speakers.get(address).cloned()).collect();
+        let names: BTreeSet<Responder> = voices.into_iter().filter_map(|(address, _)| responders.get(address).cloned()).collect();
         names.into_iter().collect()
     };
-    let address = voice.map(|voice| &voice.address).or_else(|| addresses.first().copied());
-    let registration = sighting.log.as_ref().ok().and_then(|log| log.image.brokers().get(&id));
+    let address = responses.map(|responses| &responses.address).or_else(|| addresses.first().copied());
+    let registration = observation.log.as_ref().ok().and_then(|log| log.image.brokers().get(&id));
     let listed_by: Vec<Responder> = named(listed_by);
     // Fenced brokers are not listed to clients.
-    let by_list = listed_by.iter().any(|speaker| *speaker != Responder::Node(id)).then_some(false);
-    let is_fenced = registration.map(|registration| registration.is_fenced).or_else(|| is_fenced(sighting, id, addresses)).or(by_list);
+    let by_list = listed_by.iter().any(|responder| *responder != Responder::Node(id)).then_some(false);
+    let is_fenced = registration.map(|registration| registration.is_fenced).or_else(|| is_fenced(observation, id, addresses)).or(by_list);
     TracedNode {
         id,
         address,
-        voice,
+        responses,
         listed_by,
         omitted_by: named(omitted_by),
         is_fenced,
@@ -263,11 +263,11 @@ fn traced_node<'a>(
 }
 
 /// The majority view of the other brokers, or the node's own if no other reports it.
-fn is_fenced(sighting: &Observation, id: BrokerId, addresses: &[&HostPort]) -> Option<bool> {
-    let reports = sighting.voices.iter().filter_map(|voice| {
-        let cluster = voice.cluster.as_ref().ok().filter(|cluster| cluster.includes_fenced)?;
+fn is_fenced(observation: &Observation, id: BrokerId, addresses: &[&HostPort]) -> Option<bool> {
+    let reports = observation.voices.iter().filter_map(|responses| {
+        let cluster = responses.cluster.as_ref().ok().filter(|cluster| cluster.includes_fenced)?;
         let broker = cluster.brokers.iter().find(|broker| broker.id == id)?;
-        Some((addresses.contains(&&voice.address), broker.is_fenced))
+        Some((addresses.contains(&&responses.address), broker.is_fenced))
     });
     let (own, others): (Vec<_>, Vec<_>) = reports.partition(|(is_own, _)| *is_own);
     let votes = if others.is_empty() { own } else { others };

@@ -200,13 +200,13 @@ impl From<AdminError> for ProbeFailure {
 impl Observation {
     /// The successful Metadata responses, with their addresses.
     pub fn views(&self) -> impl Iterator<Item = (&HostPort, &View)> {
-        self.voices.iter().filter_map(|voice| Some((&voice.address, voice.view.as_ref().ok()?)))
+        self.voices.iter().filter_map(|responses| Some((&responses.address, responses.view.as_ref().ok()?)))
     }
 
     /// The most recent DescribeQuorum response from any source.
     #[must_use]
     pub fn quorum(&self) -> Option<&QuorumView> {
-        let results = self.voices.iter().map(|voice| &voice.quorum).chain(self.controllers.iter().map(|(_, results)| results));
+        let results = self.voices.iter().map(|responses| &responses.quorum).chain(self.controllers.iter().map(|(_, results)| results));
         results.filter_map(|result| result.as_ref().ok()).max_by_key(|view| (view.leader_epoch, view.leader_time_ms()))
     }
 

@@ -130,16 +130,16 @@ impl TraceClient {
     /// Checks which partitions each leader serves. Leaders that did not respond to Metadata are skipped.
     pub(super) async fn served(
         &self,
-        sighting: &Observation,
+        observation: &Observation,
         by_leader: BTreeMap<BrokerId, Vec<InEpoch>>,
         deadlines: Deadlines,
     ) -> BTreeMap<BrokerId, ProbeResult<HighWatermarks>> {
-        let members = ClusterMembers::of(sighting);
+        let members = ClusterMembers::of(observation);
         let in_flight = FuturesUnordered::new();
         let mut served = BTreeMap::new();
         for (leader, partitions) in by_leader {
             let node = members.node(leader);
-            match node.and_then(|node| node.voice).map(|voice| (&voice.address, &voice.view)) {
+            match node.and_then(|node| node.responses).map(|responses| (&responses.address, &responses.view)) {
                 Some((address, Ok(_))) => in_flight.push(async move {
                     let result = self.send(deadlines.request, deadlines.round, self.admin.served_by(address, &partitions)).await;
                     (leader, result)
@@ -163,11 +163,11 @@ impl TraceClient {
     /// Queries one broker for the eligible leader replicas.
     pub(super) async fn eligible(
         &self,
-        sighting: &Observation,
+        observation: &Observation,
         topics: &[TopicName],
         deadlines: Deadlines,
     ) -> ProbeResult<BTreeMap<TopicPartition, EligibleReplicas>> {
-        match most_listed_address(sighting).filter(|_| !topics.is_empty()) {
+        match most_listed_address(observation).filter(|_| !topics.is_empty()) {
             Some(address) => self.send(deadlines.request, deadlines.round, self.admin.eligible_of(address, topics)).await,
             None => Err(ProbeFailure::not_asked("not needed for any partition")),
         }
@@ -175,8 +175,8 @@ impl TraceClient {
 }
 
 /// The address of the responding broker that most others list. An isolated broker would return stale metadata.
-pub(super) fn most_listed_address(sighting: &Observation) -> Option<&HostPort> {
-    let members = ClusterMembers::of(sighting);
+pub(super) fn most_listed_address(observation: &Observation) -> Option<&HostPort> {
+    let members = ClusterMembers::of(observation);
     let most_listed = members.nodes().iter().filter(|node| node.responds()).max_by_key(|node| node.listed_by.len());
-    most_listed.and_then(|node| node.address).or_else(|| sighting.views().next().map(|(address, _)| address))
+    most_listed.and_then(|node| node.address).or_else(|| observation.views().next().map(|(address, _)| address))
 }

@@ -76,10 +76,10 @@ impl<'a> Round<'a> {
 
     /// Repeats DescribeQuorum if a node timed out. Whether it has fetched since then distinguishes a dead node from one that only this host
     /// cannot reach.
-    pub(super) fn repeat_quorum_query(&mut self, sighting: &Observation) {
-        let is_silent = |voice: &AddressResponses| matches!(&voice.view, Err(failure) if failure.why == FailureKind::Silent);
-        if sighting.voices.iter().any(is_silent)
-            && let Some(address) = most_listed_address(sighting)
+    pub(super) fn repeat_quorum_query(&mut self, observation: &Observation) {
+        let is_silent = |responses: &AddressResponses| matches!(&responses.view, Err(failure) if failure.why == FailureKind::Silent);
+        if observation.voices.iter().any(is_silent)
+            && let Some(address) = most_listed_address(observation)
         {
             self.quorums.push(self.client.quorum(address.clone(), self.deadlines.retry, self.deadlines.round).boxed());
         }
@@ -99,16 +99,16 @@ impl<'a> Round<'a> {
     }
 
     /// The observation so far.
-    pub(super) fn sighting(&mut self, bootstrap: &[HostPort]) -> Observation {
+    pub(super) fn observation(&mut self, bootstrap: &[HostPort]) -> Observation {
         let not_yet = || ProbeFailure::not_asked("not queried yet");
         let view_results = mem::take(&mut self.view_results).into_iter();
-        let voices = view_results.map(|(address, (view, cluster))| AddressResponses { address, view, cluster, quorum: Err(not_yet()) });
+        let addresses = view_results.map(|(address, (view, cluster))| AddressResponses { address, view, cluster, quorum: Err(not_yet()) });
         Observation {
             scope: self.client.scope.clone(),
             ended_at: Duration::ZERO,
             took: Duration::ZERO,
             bootstrap: bootstrap.to_vec(),
-            voices: voices.collect(),
+            voices: addresses.collect(),
             controllers: Vec::new(),
             log: Err(not_yet()),
             log_before: None,
@@ -121,10 +121,10 @@ impl<'a> Round<'a> {
     }
 
     /// Adds the DescribeQuorum responses, once all have arrived.
-    pub(super) fn add_quorums(&mut self, sighting: &mut Observation) {
-        for voice in &mut sighting.voices {
-            if let Some(result) = self.quorum_results.remove(&voice.address) {
-                voice.quorum = result;
+    pub(super) fn add_quorums(&mut self, observation: &mut Observation) {
+        for responses in &mut observation.voices {
+            if let Some(result) = self.quorum_results.remove(&responses.address) {
+                responses.quorum = result;
             }
         }
     }

@@ -67,29 +67,29 @@ pub struct ClusterSnapshot {
 impl ClusterSnapshot {
     /// Builds the rows for an observation.
     #[must_use]
-    pub fn of(sighting: &Observation, diagnosis: &Diagnosis) -> Self {
-        let members = ClusterMembers::of(sighting);
-        let table = PartitionTable::of(sighting, &members);
-        let node = |node: &TracedNode<'_>| node_row(node, sighting, table.leads.get(&node.id).copied().unwrap_or(0), diagnosis);
+    pub fn of(observation: &Observation, diagnosis: &Diagnosis) -> Self {
+        let members = ClusterMembers::of(observation);
+        let table = PartitionTable::of(observation, &members);
+        let node = |node: &TracedNode<'_>| node_row(node, observation, table.leads.get(&node.id).copied().unwrap_or(0), diagnosis);
         let nodes = members.nodes().iter().map(node).collect();
         let (topics, partitions_seen, partitions_notable) = (table.topics, table.seen, table.notable);
         let (partitions, partitions_left_out) = table.rows();
         Self {
-            time_ms: millis(sighting.ended_at),
-            took_ms: millis(sighting.took),
+            time_ms: millis(observation.ended_at),
+            took_ms: millis(observation.took),
             outcome: diagnosis.outcome,
             layer: diagnosis.layer(),
             sentence: diagnosis.sentence.clone(),
             next: diagnosis.next.clone(),
             findings: diagnosis.findings.iter().map(finding_row).collect(),
             unknown: diagnosis.unknown.clone(),
-            cluster_id: sighting.views().find_map(|(_, view)| view.cluster_id.clone()),
-            quorum: sighting.quorum().map(quorum_row),
-            controller_log_offset: sighting.log.as_ref().ok().map(|log| log.offset),
+            cluster_id: observation.views().find_map(|(_, view)| view.cluster_id.clone()),
+            quorum: observation.quorum().map(quorum_row),
+            controller_log_offset: observation.log.as_ref().ok().map(|log| log.offset),
             nodes,
-            addresses: sighting.voices.iter().filter(|voice| members.is_unadvertised(&voice.address)).map(address_row).collect(),
-            controllers: sighting.controllers.iter().map(|(address, result)| controller_row(address, result)).collect(),
-            topic: sighting.scope.topic.clone(),
+            addresses: observation.voices.iter().filter(|responses| members.is_unadvertised(&responses.address)).map(address_row).collect(),
+            controllers: observation.controllers.iter().map(|(address, result)| controller_row(address, result)).collect(),
+            topic: observation.scope.topic.clone(),
             topics,
             partitions_seen,
             partitions_notable,
@@ -112,10 +112,10 @@ struct PartitionTable {
 }
 
 impl PartitionTable {
-    fn of(sighting: &Observation, members: &ClusterMembers<'_>) -> Self {
+    fn of(observation: &Observation, members: &ClusterMembers<'_>) -> Self {
         let mut table = Self::default();
         let mut last: Option<TopicName> = None;
-        for compared in comparison::partitions(sighting, members) {
+        for compared in comparison::partitions(observation, members) {
             table.seen += 1;
             if last.as_ref() != Some(&compared.partition.topic) {
                 table.topics += 1;
@@ -124,13 +124,13 @@ impl PartitionTable {
             if let Some(leader) = compared.newest().and_then(|view| view.leader) {
                 *table.leads.entry(leader).or_default() += 1;
             }
-            let is_notable = compared.is_notable(sighting);
+            let is_notable = compared.is_notable(observation);
             table.notable += usize::from(is_notable);
-            if is_notable || sighting.scope.topic.is_some() {
-                let is_urgent = sighting.scope.topic.is_none() && compared.is_urgent(sighting);
+            if is_notable || observation.scope.topic.is_some() {
+                let is_urgent = observation.scope.topic.is_none() && compared.is_urgent(observation);
                 let rows = &mut table.rows[usize::from(!is_urgent)];
                 match rows.len() < PARTITIONS_MAX {
-                    true => rows.push(partition_row(&compared, sighting, is_notable)),
+                    true => rows.push(partition_row(&compared, observation, is_notable)),
                     false => table.omitted += 1,
                 }
             }
@@ -168,19 +168,19 @@ fn quorum_row(quorum: &QuorumView) -> QuorumRow {
     }
 }
 
-fn node_row(node: &TracedNode<'_>, sighting: &Observation, leads: usize, diagnosis: &Diagnosis) -> NodeRow {
-    let view = node.voice.and_then(|voice| voice.view.as_ref().ok());
-    let why = node.voice.and_then(|voice| voice.view.as_ref().err());
+fn node_row(node: &TracedNode<'_>, observation: &Observation, leads: usize, diagnosis: &Diagnosis) -> NodeRow {
+    let view = node.responses.and_then(|responses| responses.view.as_ref().ok());
+    let why = node.responses.and_then(|responses| responses.view.as_ref().err());
     let known = view.map(|view| view.topics.iter().filter(|topic| topic.error.is_none()));
     NodeRow {
         node: node.id,
         is_broker: node.is_broker(),
         address: node.address.map(ToString::to_string),
-        answers: node.voice.map(|voice| voice.view.is_ok()),
+        answers: node.responses.map(|responses| responses.view.is_ok()),
         why: why.map(ToString::to_string),
         why_short: why.map(ProbeFailure::word),
         listed_by: node.listed_by.clone(),
-        listed_of: sighting.views().count(),
+        listed_of: observation.views().count(),
         fenced: node.is_fenced,
         stopping: node.registration.map(|registration| registration.in_controlled_shutdown),
         broker_epoch: node.registration.map(|registration| registration.epoch),
@@ -197,8 +197,12 @@ fn node_row(node: &TracedNode<'_>, sighting: &Observation, leads: usize, diagnos
     }
 }
 
-fn address_row(voice: &AddressResponses) -> AddressRow {
-    AddressRow { address: voice.address.to_string(), answers: voice.view.is_ok(), why: voice.view.as_ref().err().map(ToString::to_string) }
+fn address_row(responses: &AddressResponses) -> AddressRow {
+    AddressRow {
+        address: responses.address.to_string(),
+        answers: responses.view.is_ok(),
+        why: responses.view.as_ref().err().map(ToString::to_string),
+    }
 }
 
 fn controller_row(address: &HostPort, result: &ProbeResult<QuorumView>) -> ControllerRow {
@@ -210,15 +214,15 @@ fn controller_row(address: &HostPort, result: &ProbeResult<QuorumView>) -> Contr
     ControllerRow { address: address.to_string(), active, why }
 }
 
-fn partition_row(compared: &ComparedPartition<'_>, sighting: &Observation, is_marked: bool) -> PartitionRow {
-    let eligible = sighting.eligible(&compared.partition);
-    let served = compared.newest().and_then(|view| sighting.served(view.leader?, &compared.partition));
+fn partition_row(compared: &ComparedPartition<'_>, observation: &Observation, is_marked: bool) -> PartitionRow {
+    let eligible = observation.eligible(&compared.partition);
+    let served = compared.newest().and_then(|view| observation.served(view.leader?, &compared.partition));
     let refused = served.and_then(Result::err);
     PartitionRow {
         topic: compared.partition.topic.clone(),
         partition: compared.partition.partition,
         versions: compared.versions.iter().map(version_row).collect(),
-        logged: logged_row(compared, sighting),
+        logged: logged_row(compared, observation),
         elr: eligible.as_ref().map(|eligible| eligible.elr.clone()),
         last_known_elr: eligible.map(|eligible| eligible.last_known),
         high_watermark: served.and_then(Result::ok),
@@ -228,8 +232,8 @@ fn partition_row(compared: &ComparedPartition<'_>, sighting: &Observation, is_ma
     }
 }
 
-fn logged_row(compared: &ComparedPartition<'_>, sighting: &Observation) -> Option<LoggedRow> {
-    let (topic_id, logged) = sighting.logged(&compared.partition)?;
+fn logged_row(compared: &ComparedPartition<'_>, observation: &Observation) -> Option<LoggedRow> {
+    let (topic_id, logged) = observation.logged(&compared.partition)?;
     Some(LoggedRow {
         topic_id,
         leader: logged.leader,
@@ -237,7 +241,7 @@ fn logged_row(compared: &ComparedPartition<'_>, sighting: &Observation) -> Optio
         partition_epoch: logged.partition_epoch,
         replicas: logged.replicas.clone(),
         isr: logged.isr.clone(),
-        is_newer: compared.is_behind_log(sighting),
+        is_newer: compared.is_behind_log(observation),
     })
 }
 
@@ -245,7 +249,7 @@ fn version_row(version: &PartitionVersion<'_>) -> VersionRow {
     let view = version.view;
     let nodes = |of: fn(&PartitionView) -> &Vec<BrokerId>| view.map(of).cloned().unwrap_or_default();
     VersionRow {
-        shown_by: version.speakers.to_vec(),
+        shown_by: version.responders.to_vec(),
         known: view.is_some(),
         topic_id: version.topic_id,
         leader: view.and_then(|view| view.leader),

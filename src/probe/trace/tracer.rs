@@ -72,7 +72,7 @@ impl Tracer {
 
     /// Runs one round, which ends in time even if nodes do not respond.
     pub async fn look(&mut self, within: Duration) -> Observation {
-        self.observe(within).await.sighting
+        self.observe(within).await.observation
     }
 
     /// Runs one round, including the znodes.
@@ -95,25 +95,25 @@ impl Tracer {
         let ((), controller_results) = tokio::join!(round.collect_views(topics), controller_results);
         topics.end_round();
 
-        let mut sighting = round.sighting(bootstrap);
-        round.repeat_quorum_query(&sighting);
-        let (by_leader, partitions_left_out) = partitions_to_query(&sighting);
+        let mut observation = round.observation(bootstrap);
+        round.repeat_quorum_query(&observation);
+        let (by_leader, partitions_left_out) = partitions_to_query(&observation);
         // ZooKeeper mode has no eligible leader replicas.
-        let (elr_topics, topics_left_out) = if zookeeper.is_some() { (Vec::new(), 0) } else { topics_needing_elr(&sighting) };
+        let (elr_topics, topics_left_out) = if zookeeper.is_some() { (Vec::new(), 0) } else { topics_needing_elr(&observation) };
         let (served, eligible, ()) = tokio::join!(
-            client.served(&sighting, by_leader, deadlines),
-            client.eligible(&sighting, &elr_topics, deadlines),
+            client.served(&observation, by_leader, deadlines),
+            client.eligible(&observation, &elr_topics, deadlines),
             round.collect_quorums()
         );
         // Read again last, because the first reading may be older than a broker's response.
         let log = client.log(log.as_ref(), deadlines.quorum).await;
         let znodes = zookeeper.as_ref().zip(read_znodes(deadlines.quorum).await);
         let znodes = znodes.map(|(reader, after)| Znodes { ensemble: reader.ensemble.clone(), before, after });
-        round.add_quorums(&mut sighting);
+        round.add_quorums(&mut observation);
         let room = ADDRESSES_MAX.saturating_sub(known.len());
         known.extend(round.queried.into_iter().take(room));
         let ended = client.clock.now();
-        let sighting = Observation {
+        let observation = Observation {
             ended_at: client.clock.unix_time_of(ended),
             took: ended.since(began),
             controllers: controller_results,
@@ -123,15 +123,15 @@ impl Tracer {
             eligible,
             topics_left_out,
             partitions_left_out,
-            ..sighting
+            ..observation
         };
-        TraceRound::new(sighting, znodes)
+        TraceRound::new(observation, znodes)
     }
 }
 
 /// The partitions to query on each leader, and the number skipped because of the limit.
-fn partitions_to_query(sighting: &Observation) -> (BTreeMap<BrokerId, Vec<InEpoch>>, usize) {
-    let mut by_leader = comparison::partitions_by_leader(sighting, &ClusterMembers::of(sighting));
+fn partitions_to_query(observation: &Observation) -> (BTreeMap<BrokerId, Vec<InEpoch>>, usize) {
+    let mut by_leader = comparison::partitions_by_leader(observation, &ClusterMembers::of(observation));
     let mut skipped = 0;
     for partitions in by_leader.values_mut() {
         skipped += partitions.len().saturating_sub(SERVED_MAX);
@@ -142,10 +142,10 @@ fn partitions_to_query(sighting: &Observation) -> (BTreeMap<BrokerId, Vec<InEpoc
 
 /// The topics whose eligible leader replicas are needed: the requested one, or those with a notable partition. Also returns the number
 /// skipped because of the limit.
-fn topics_needing_elr(sighting: &Observation) -> (Vec<TopicName>, usize) {
-    let members = ClusterMembers::of(sighting);
-    let notable =
-        comparison::partitions(sighting, &members).filter(|compared| sighting.scope.topic.is_some() || compared.is_notable(sighting));
+fn topics_needing_elr(observation: &Observation) -> (Vec<TopicName>, usize) {
+    let members = ClusterMembers::of(observation);
+    let notable = comparison::partitions(observation, &members)
+        .filter(|compared| observation.scope.topic.is_some() || compared.is_notable(observation));
     let mut names: Vec<TopicName> = notable.map(|compared| compared.partition.topic).collect();
     names.dedup();
     let skipped = names.len().saturating_sub(ELIGIBLE_TOPICS_MAX);
@@ -160,17 +160,17 @@ mod tests {
 
     #[test]
     fn topics_beyond_the_limit_are_counted() {
-        let mut sighting = healthy();
+        let mut observation = healthy();
         let unhealthy = |index: usize| {
             let mut view = partition(0);
             view.isr.pop();
             topic(&format!("topic-{index:03}"), vec![view])
         };
-        view_of(&mut sighting, 1).topics.extend((0..ELIGIBLE_TOPICS_MAX + 7).map(|index| unhealthy(index).into()));
-        let (elr_topics, skipped) = topics_needing_elr(&sighting);
+        view_of(&mut observation, 1).topics.extend((0..ELIGIBLE_TOPICS_MAX + 7).map(|index| unhealthy(index).into()));
+        let (elr_topics, skipped) = topics_needing_elr(&observation);
         assert_eq!((elr_topics.len(), skipped, elr_topics[0].to_string()), (ELIGIBLE_TOPICS_MAX, 7, "topic-000".to_owned()));
-        sighting.scope.topic = Some("orders".into());
-        view_of(&mut sighting, 1).topics.truncate(1);
-        assert_eq!(topics_needing_elr(&sighting), (vec!["orders".into()], 0));
+        observation.scope.topic = Some("orders".into());
+        view_of(&mut observation, 1).topics.truncate(1);
+        assert_eq!(topics_needing_elr(&observation), (vec!["orders".into()], 0));
     }
 }

@@ -77,7 +77,7 @@ impl Znodes {
 /// One round of queries.
 #[derive(Clone, Debug)]
 pub(crate) struct TraceRound {
-    pub(crate) sighting: Observation,
+    pub(crate) observation: Observation,
     znodes: Option<Znodes>,
 }
 
@@ -102,22 +102,22 @@ pub(crate) struct ZooKeeperRow {
 
 impl TraceRound {
     /// Uses the znodes as the metadata log, unless they describe another cluster or a former state of this one.
-    pub(super) fn new(mut sighting: Observation, mut znodes: Option<Znodes>) -> Self {
+    pub(super) fn new(mut observation: Observation, mut znodes: Option<Znodes>) -> Self {
         if let Some(Znodes { before, after, .. }) = &mut znodes {
             let id = after.as_ref().ok().and_then(|metadata| metadata.cluster_id.clone());
-            let ids: Vec<&String> = sighting.views().filter_map(|(_, view)| view.cluster_id.as_ref()).collect();
+            let ids: Vec<&String> = observation.views().filter_map(|(_, view)| view.cluster_id.as_ref()).collect();
             if let Some(id) = id.filter(|id| !ids.is_empty() && !ids.contains(&id)) {
                 *after = Err(ZnodeError::OtherCluster(id));
-            } else if sighting.quorum().is_some() {
+            } else if observation.quorum().is_some() {
                 *after = Err(ZnodeError::KRaft);
             }
-            sighting.log_before = before.as_ref().filter(|_| after.is_ok()).map(|metadata| Arc::new(metadata.image()));
+            observation.log_before = before.as_ref().filter(|_| after.is_ok()).map(|metadata| Arc::new(metadata.image()));
             if let Ok(metadata) = after {
                 let controller = metadata.controller().unwrap_or(BrokerId(-1));
-                sighting.log = Ok(ControllerLog { image: Arc::new(metadata.image()), offset: -1, controller, pending: 0 });
+                observation.log = Ok(ControllerLog { image: Arc::new(metadata.image()), offset: -1, controller, pending: 0 });
             }
         }
-        Self { sighting, znodes }
+        Self { observation, znodes }
     }
 
     /// The znodes, unless the brokers turned out to run in KRaft mode.
@@ -126,7 +126,7 @@ impl TraceRound {
     }
 
     pub(crate) fn diagnose(&self) -> Diagnosis {
-        let mut diagnosis = diagnose_with(&self.sighting, self.znodes());
+        let mut diagnosis = diagnose_with(&self.observation, self.znodes());
         if self.znodes.is_some() && self.znodes().is_none() {
             diagnosis.unknown.push(format!("ZooKeeper ({})", ZnodeError::KRaft));
         }
@@ -144,16 +144,16 @@ impl TraceRound {
     }
 
     pub(crate) fn report(&self, diagnosis: &Diagnosis) -> TraceReport {
-        let mut picture = ClusterSnapshot::of(&self.sighting, diagnosis);
+        let mut snapshot = ClusterSnapshot::of(&self.observation, diagnosis);
         let zookeeper = self.row();
         if zookeeper.is_some() {
             // ZooKeeper has no log offset, no record of a controlled shutdown, and no epoch for a broker without a session.
-            picture.controller_log_offset = None;
-            for node in &mut picture.nodes {
+            snapshot.controller_log_offset = None;
+            for node in &mut snapshot.nodes {
                 (node.stopping, node.broker_epoch) = (None, node.broker_epoch.filter(|_| node.fenced == Some(false)));
             }
         }
-        TraceReport { picture, zookeeper }
+        TraceReport { picture: snapshot, zookeeper }
     }
 
     /// What has changed since an earlier round.
@@ -161,7 +161,7 @@ impl TraceRound {
         let [was, is] = [before, self].map(|observation| observation.row().map(|row| row.controller_state()));
         let text = was.zip(is).filter(|(was, is)| was != is).map(|(was, is)| format!("active controller {was} -> {is}"));
         let controller = text.map(|text| Change { about: Subject::Quorum, shown_by: Vec::new(), text });
-        controller.into_iter().chain(changes((&before.sighting, diagnosed), (&self.sighting, diagnosis))).collect()
+        controller.into_iter().chain(changes((&before.observation, diagnosed), (&self.observation, diagnosis))).collect()
     }
 }
 

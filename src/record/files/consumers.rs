@@ -34,8 +34,8 @@ mod tests {
                 second.errors.insert("6".to_owned(), 2);
             }
         });
-        let text = written_on_first_row(COLUMNS, &sample, |fact| {
-            if let Event::ConsumerSecond(second) = fact { Some(row(0, second).unwrap()) } else { None }
+        let text = written_on_first_row(COLUMNS, &sample, |event| {
+            if let Event::ConsumerSecond(second) = event { Some(row(0, second).unwrap()) } else { None }
         });
         let rows: Vec<&str> = text.lines().collect();
         assert_eq!(rows, [COLUMNS, "0,0,reader,100,1,20000,5,0,4001,9000,9000,", "1,0,reader,0,1,20000,,3,,,,6=2"]);

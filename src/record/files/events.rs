@@ -62,9 +62,9 @@ impl EventsFile {
         Ok(Self { path, writer: BufWriter::with_capacity(256 * 1024, Destination { file, gzip }), line: Vec::new(), bytes_left: BYTES_MAX })
     }
 
-    pub(super) fn write(&mut self, stamped: &TimedEvent) -> Result<()> {
+    pub(super) fn write(&mut self, timed: &TimedEvent) -> Result<()> {
         self.line.clear();
-        let line = Line { stamped, format: matches!(stamped.fact, Event::RunStarted(_)).then_some(FORMAT) };
+        let line = Line { stamped: timed, format: matches!(timed.fact, Event::RunStarted(_)).then_some(FORMAT) };
         serde_json::to_writer(&mut self.line, &line).map_err(|source| RecordError::Json { path: self.path.clone(), source })?;
         self.line.push(b'\n');
         self.bytes_left = self
@@ -88,10 +88,10 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("facts.jsonl");
         let mut file = EventsFile::create(path.clone(), false).unwrap();
-        let fact = TimedEvent { time_us: 1, worker: 0, fact: Event::FactsLost { count: 7 } };
+        let event = TimedEvent { time_us: 1, worker: 0, fact: Event::FactsLost { count: 7 } };
         file.bytes_left = 120;
-        file.write(&fact).unwrap();
-        let error = std::iter::repeat_with(|| file.write(&fact)).take(120).find_map(Result::err).unwrap();
+        file.write(&event).unwrap();
+        let error = std::iter::repeat_with(|| file.write(&event)).take(120).find_map(Result::err).unwrap();
         assert!(error.to_string().contains("reached the size limit"), "{error}");
         file.flush().unwrap();
         let text = std::fs::read_to_string(&path).unwrap();

@@ -128,9 +128,9 @@ impl<'a> Row<'a> {
 }
 
 /// Passes each row of an event to `take`. Events that are not about layers have none.
-pub(super) fn rows_of<'a>(stamped: &'a TimedEvent, mut take: impl FnMut(&Row<'a>)) {
-    let time_us = stamped.time_us;
-    match &stamped.fact {
+pub(super) fn rows_of<'a>(timed: &'a TimedEvent, mut take: impl FnMut(&Row<'a>)) {
+    let time_us = timed.time_us;
+    match &timed.fact {
         Event::ControllerImage(image) => image_rows(time_us, image, take),
         Event::ControllerRecord(record) => take(&record_row(time_us, record)),
         Event::ControllerCommitted { high_watermark, not_before_us } => take(&Row {
@@ -176,7 +176,7 @@ pub(super) fn rows_of<'a>(stamped: &'a TimedEvent, mut take: impl FnMut(&Row<'a>
                 ..Row::new(time_us, Layer::Servable)
             });
         }
-        _ => client_rows(stamped, take),
+        _ => client_rows(timed, take),
     }
 }
 
@@ -240,9 +240,9 @@ fn remarks(state: &PartitionState) -> &'static str {
     }
 }
 
-fn client_rows<'a>(stamped: &'a TimedEvent, mut take: impl FnMut(&Row<'a>)) {
-    let time_us = stamped.time_us;
-    match &stamped.fact {
+fn client_rows<'a>(timed: &'a TimedEvent, mut take: impl FnMut(&Row<'a>)) {
+    let time_us = timed.time_us;
+    match &timed.fact {
         Event::PartitionCount { group, producer, topic, topic_id, to, node, reason, .. } => {
             let by = reason.as_ref().map_or_else(String::new, |reason| format!(", asked by {reason}"));
             take(&Row {

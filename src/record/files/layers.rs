@@ -20,12 +20,12 @@ pub struct LayerRows {
 
 impl LayerRows {
     /// The rows for an event.
-    pub fn of(&mut self, stamped: &TimedEvent) -> Vec<[String; 20]> {
-        if let (Some(effect), Event::StepRequested { step, parent, .. }) = (self.declarations.effect(&stamped.fact), &stamped.fact) {
-            self.requested(stamped.time_us, *step, *parent, effect);
+    pub fn of(&mut self, timed: &TimedEvent) -> Vec<[String; 20]> {
+        if let (Some(effect), Event::StepRequested { step, parent, .. }) = (self.declarations.effect(&timed.fact), &timed.fact) {
+            self.requested(timed.time_us, *step, *parent, effect);
         }
         let mut cells = Vec::new();
-        rows_of(stamped, |row: &Row<'_>| {
+        rows_of(timed, |row: &Row<'_>| {
             if self.budget.admits(row.layer.name(), row.time_us) {
                 cells.push(row.cells(self.step_at(row.time_us)));
             }
@@ -110,7 +110,7 @@ mod tests {
             ),
         ];
         for (stream, expected) in rows {
-            let rows: Vec<_> = stream.facts.iter().flat_map(|fact| LayerRows::default().of(fact)).collect();
+            let rows: Vec<_> = stream.events.iter().flat_map(|event| LayerRows::default().of(event)).collect();
             let mut table = csv::Writer::from_writer(Vec::new());
             rows.iter().for_each(|row| table.write_record(row).unwrap());
             let text = String::from_utf8(table.into_inner().unwrap()).unwrap();
@@ -121,7 +121,7 @@ mod tests {
     #[test]
     fn an_image_has_a_row_per_broker_and_partition() {
         let rows: Vec<_> =
-            empty().image(&[PartitionSpec(0, 1, 4, &[1, 2])], -1_000).facts.iter().flat_map(|f| LayerRows::default().of(f)).collect();
+            empty().image(&[PartitionSpec(0, 1, 4, &[1, 2])], -1_000).events.iter().flat_map(|f| LayerRows::default().of(f)).collect();
         let descriptions: Vec<&str> = rows.iter().filter(|row| row[4] == "detected").map(|row| row[19].as_str()).collect();
         assert_eq!(
             descriptions,
@@ -130,12 +130,12 @@ mod tests {
     }
 
     fn empty() -> Sample {
-        Sample { facts: Vec::new() }
+        Sample { events: Vec::new() }
     }
 
     fn steps_of(stream: &Sample) -> Vec<String> {
         let mut rows = LayerRows::default();
-        stream.facts.iter().flat_map(|fact| rows.of(fact)).map(|row| row[0].clone()).collect()
+        stream.events.iter().flat_map(|event| rows.of(event)).map(|row| row[0].clone()).collect()
     }
 
     #[test]
@@ -163,7 +163,7 @@ mod tests {
         }
         let stream = stream.fetched(1, 5, 500).committed(ROWS_MAX + 8, 1_000);
         let mut rows = LayerRows::default();
-        let written: usize = stream.facts.iter().map(|fact| rows.of(fact).len()).sum();
+        let written: usize = stream.events.iter().map(|event| rows.of(event).len()).sum();
         assert_eq!((written as i64, rows.left_out()), (ROWS_MAX + 2, 7));
     }
 }

@@ -50,7 +50,7 @@ impl RowBudget {
 }
 
 /// `None` for other events, and beyond the budget.
-pub(super) fn row(stamped: &TimedEvent, budget: &mut RowBudget) -> Option<[String; 13]> {
+pub(super) fn row(timed: &TimedEvent, budget: &mut RowBudget) -> Option<[String; 13]> {
     let Event::MetadataRequest {
         group,
         producer,
@@ -64,16 +64,16 @@ pub(super) fn row(stamped: &TimedEvent, budget: &mut RowBudget) -> Option<[Strin
         node,
         update_version,
         outcome,
-    } = &stamped.fact
+    } = &timed.fact
     else {
         return None;
     };
-    if !budget.admits(group, stamped.time_us) {
+    if !budget.admits(group, timed.time_us) {
         return None;
     }
     Some([
-        millis(stamped.time_us).to_string(),
-        stamped.worker.to_string(),
+        millis(timed.time_us).to_string(),
+        timed.worker.to_string(),
         group.clone(),
         producer.0.to_string(),
         reason.clone(),

@@ -66,7 +66,7 @@ pub const RUN: &str = "run.json";
 /// Writes events to the files that need no analysis.
 #[derive(Debug)]
 pub struct Files {
-    facts: events::EventsFile,
+    events: events::EventsFile,
     seconds: CsvFile,
     steps: ReplacedTable,
     step_ledger: StepLedger,
@@ -97,7 +97,7 @@ impl Files {
 
     pub(crate) fn with_compression(folder: &RunFolder, gzip_events: bool) -> Result<Self> {
         Ok(Self {
-            facts: events::EventsFile::create(folder.file(if gzip_events { EVENTS_GZIP } else { FACTS }), gzip_events)?,
+            events: events::EventsFile::create(folder.file(if gzip_events { EVENTS_GZIP } else { FACTS }), gzip_events)?,
             seconds: CsvFile::create(folder.file(SECONDS), seconds::COLUMNS)?,
             steps: ReplacedTable::create(folder.file(STEPS), steps::COLUMNS)?,
             step_ledger: StepLedger::default(),
@@ -122,21 +122,21 @@ impl Files {
     ///
     /// # Errors
     /// If a file cannot be written, or a histogram in the event cannot be decoded.
-    pub fn write(&mut self, stamped: &TimedEvent) -> Result<()> {
-        self.facts.write(stamped)?;
-        self.steps.has_changed |= self.step_ledger.fold(stamped);
-        self.errors.has_changed |= self.error_ledger.fold(stamped);
-        self.layer_rows.of(stamped).into_iter().try_for_each(|row| self.layers.row(row))?;
-        match &stamped.fact {
+    pub fn write(&mut self, timed: &TimedEvent) -> Result<()> {
+        self.events.write(timed)?;
+        self.steps.has_changed |= self.step_ledger.fold(timed);
+        self.errors.has_changed |= self.error_ledger.fold(timed);
+        self.layer_rows.of(timed).into_iter().try_for_each(|row| self.layers.row(row))?;
+        match &timed.fact {
             Event::RunStarted(run) => self.latency.begin(run),
             Event::Second(second) => {
-                self.seconds.row(seconds::row(stamped.worker, second)?)?;
+                self.seconds.row(seconds::row(timed.worker, second)?)?;
                 self.latency.write_second(second)
             }
-            Event::MetadataRequest { .. } => metadata::row(stamped, &mut self.metadata_budget).map_or(Ok(()), |row| self.metadata.row(row)),
+            Event::MetadataRequest { .. } => metadata::row(timed, &mut self.metadata_budget).map_or(Ok(()), |row| self.metadata.row(row)),
             Event::Broker(sample) => self.brokers.row(self.broker_rows.row(sample)),
-            Event::RequesterSecond(second) => self.requesters.row(requesters::row(stamped.worker, second)?),
-            Event::ConsumerSecond(second) => self.consumers.row(consumers::row(stamped.worker, second)?),
+            Event::RequesterSecond(second) => self.requesters.row(requesters::row(timed.worker, second)?),
+            Event::ConsumerSecond(second) => self.consumers.row(consumers::row(timed.worker, second)?),
             Event::AuditPair(pair) => self.audit_pairs.row(audit::pair_row(pair)),
             Event::AuditPartition(partition) => self.audit_partitions.row(audit::partition_row(partition)),
             Event::LostRecords(lost) => self.lost.row(audit::lost_row(lost)),
@@ -149,7 +149,7 @@ impl Files {
     /// # Errors
     /// If a file cannot be written.
     pub fn tick(&mut self) -> Result<()> {
-        self.facts.flush()?;
+        self.events.flush()?;
         self.seconds.flush()?;
         self.metadata.flush()?;
         self.layers.flush()?;

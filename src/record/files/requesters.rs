@@ -58,8 +58,8 @@ mod tests {
                 second.errors = BTreeMap::from([("disconnected".to_owned(), 99), ("timed_out".to_owned(), 1)]);
             }
         });
-        let text = written_on_first_row(COLUMNS, &sample, |fact| {
-            if let Event::RequesterSecond(second) = fact { Some(row(0, second).unwrap()) } else { None }
+        let text = written_on_first_row(COLUMNS, &sample, |event| {
+            if let Event::RequesterSecond(second) = event { Some(row(0, second).unwrap()) } else { None }
         });
         let rows: Vec<&str> = text.lines().collect();
         assert_eq!(

@@ -117,7 +117,7 @@ pub(super) fn written_on_first_row(columns: &'static str, stream: &Sample, row: 
     let mut file = CsvFile::on_first_row(path.clone(), columns);
     file.flush().unwrap();
     assert!(!path.exists());
-    stream.facts.iter().filter_map(|stamped| row(&stamped.fact)).for_each(|row| file.row(row).unwrap());
+    stream.events.iter().filter_map(|timed| row(&timed.fact)).for_each(|row| file.row(row).unwrap());
     file.flush().unwrap();
     fs::read_to_string(&path).unwrap()
 }
@@ -127,8 +127,8 @@ fn written(stream: &Sample) -> (tempfile::TempDir, BTreeTexts) {
     let root = tempfile::tempdir().unwrap();
     let folder = RunFolder::exactly(root.path()).unwrap();
     let mut files = Files::create(&folder).unwrap();
-    for fact in &stream.facts {
-        files.write(fact).unwrap();
+    for event in &stream.events {
+        files.write(event).unwrap();
     }
     files.tick().unwrap();
     let texts = [FACTS, SECONDS, STEPS, METADATA, LAYERS, BROKERS, ERRORS, LATENCY]
@@ -262,13 +262,13 @@ fn metadata_rows_are_bounded_per_second_and_the_rest_is_counted() {
     let root = tempfile::tempdir().unwrap();
     let folder = RunFolder::exactly(root.path()).unwrap();
     let mut files = Files::create(&folder).unwrap();
-    let mut stream = Sample { facts: Vec::new() };
+    let mut stream = Sample { events: Vec::new() };
     for _ in 0..ROWS_MAX + 5 {
         stream = stream.request("storm", 0, "disconnect", 700);
     }
     stream = stream.request("storm", 0, "age", 1_000);
-    for fact in &stream.facts {
-        files.write(fact).unwrap();
+    for event in &stream.events {
+        files.write(event).unwrap();
     }
     files.tick().unwrap();
     let rows = fs::read_to_string(folder.file(METADATA)).unwrap().lines().count();
@@ -280,9 +280,9 @@ const ROWS_MAX: usize = METADATA_ROWS_PER_SECOND_MAX as usize;
 #[test]
 fn every_file_can_be_regenerated_from_the_events() {
     let (root, first) = written(&sample());
-    let facts: Vec<TimedEvent> = EventReader::open(root.path()).unwrap().map(Result::unwrap).collect();
-    assert_eq!(facts, sample().facts);
-    let (_again, second) = written(&Sample { facts });
+    let events: Vec<TimedEvent> = EventReader::open(root.path()).unwrap().map(Result::unwrap).collect();
+    assert_eq!(events, sample().events);
+    let (_again, second) = written(&Sample { events });
     assert_eq!(first, second);
 }
 

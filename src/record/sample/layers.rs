@@ -106,12 +106,12 @@ impl Sample {
     }
 
     pub(crate) fn followed(self, node: Option<i32>, at_ms: i64) -> Self {
-        let fact = Event::ControllerFollowed {
+        let event = Event::ControllerFollowed {
             node: node.map(BrokerId),
             epoch: node.map(|_| LeaderEpoch(3)),
             detail: if node.is_some() { "it says so".to_owned() } else { "nobody answers".to_owned() },
         };
-        self.at(at_ms, fact)
+        self.at(at_ms, event)
     }
 
     /// A node has the record at this offset.
@@ -150,7 +150,7 @@ impl Sample {
     }
 
     pub(crate) fn serves(self, node: i32, part: PartitionSpec, error: Option<i16>, at_ms: i64) -> Self {
-        let fact = Event::Servable {
+        let event = Event::Servable {
             node: BrokerId(node),
             topic: TopicName::from("orders"),
             partition: PartitionIndex(part.0),
@@ -159,12 +159,12 @@ impl Sample {
             error,
             high_watermark: None,
         };
-        self.at(at_ms, fact)
+        self.at(at_ms, event)
     }
 
     /// A producer's cache shows this leader and epoch, received from `from_node`.
     pub(crate) fn learned(self, pair: Pair, part: PartitionSpec, from_node: i32, version: u64, at_ms: i64) -> Self {
-        let fact = Event::LeaderSeen {
+        let event = Event::LeaderSeen {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
             topic: TopicName::from("orders"),
@@ -176,12 +176,12 @@ impl Sample {
             node: some_node(from_node),
             update_version: UpdateVersion(version),
         };
-        self.at(at_ms, fact)
+        self.at(at_ms, event)
     }
 
     /// The partition count of `orders` in a producer's cache changes from `counts.0` to `counts.1`.
     pub(crate) fn counted(self, pair: Pair, counts: (u32, u32), reason: &str, version: u64, at_ms: i64) -> Self {
-        let fact = Event::PartitionCount {
+        let event = Event::PartitionCount {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
             topic: TopicName::from("orders"),
@@ -192,14 +192,14 @@ impl Sample {
             reason: Some(reason.to_owned()),
             update_version: Some(UpdateVersion(version)),
         };
-        self.at(at_ms, fact)
+        self.at(at_ms, event)
     }
 
     /// A producer's Metadata request completes.
     pub(crate) fn requested(self, pair: Pair, requested: CompletedRequest, at_ms: i64) -> Self {
         let mut stream = self.request(pair.0, pair.1, requested.reason, at_ms);
         if let Some(Event::MetadataRequest { node, outcome, round_trip_us, update_version, .. }) =
-            stream.facts.last_mut().map(|stamped| &mut stamped.fact)
+            stream.events.last_mut().map(|timed| &mut timed.fact)
         {
             *node = BrokerId(requested.node);
             requested.outcome.clone_into(outcome);
@@ -210,7 +210,7 @@ impl Sample {
     }
 
     pub(crate) fn routed(self, pair: Pair, to: i32, at_ms: i64) -> Self {
-        let fact = Event::RouteChanged {
+        let event = Event::RouteChanged {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
             topic: TopicName::from("orders"),
@@ -218,12 +218,12 @@ impl Sample {
             from: None,
             to: BrokerId(to),
         };
-        self.at(at_ms, fact)
+        self.at(at_ms, event)
     }
 
     /// A connection closes with `in_flight` requests outstanding.
     pub(crate) fn disconnected(self, pair: Pair, node: i32, (cause, in_flight): (&str, u32), at_ms: i64) -> Self {
-        let fact = Event::Disconnected {
+        let event = Event::Disconnected {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
             node: BrokerId(node),
@@ -232,13 +232,13 @@ impl Sample {
             metadata_in_flight: false,
             not_ready_us: None,
         };
-        self.at(at_ms, fact)
+        self.at(at_ms, event)
     }
 
     /// A connection closes with its client, which had tried to use it for `for_ms`.
     pub(crate) fn never_ready(self, pair: Pair, node: i32, for_ms: u64, at_ms: i64) -> Self {
         let mut stream = self.disconnected(pair, node, ("closing", 1), at_ms);
-        if let Some(Event::Disconnected { not_ready_us, .. }) = stream.facts.last_mut().map(|stamped| &mut stamped.fact) {
+        if let Some(Event::Disconnected { not_ready_us, .. }) = stream.events.last_mut().map(|timed| &mut timed.fact) {
             *not_ready_us = Some(for_ms * 1000);
         }
         stream
@@ -246,7 +246,7 @@ impl Sample {
 
     /// A node rejects a batch with this error code.
     pub(crate) fn rejected(self, pair: Pair, node: i32, code: i16, at_ms: i64) -> Self {
-        let fact = Event::BatchError {
+        let event = Event::BatchError {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
             topic: TopicName::from("orders"),
@@ -256,11 +256,11 @@ impl Sample {
             retried: true,
             records: 1,
         };
-        self.at(at_ms, fact)
+        self.at(at_ms, event)
     }
 
     pub(crate) fn delivered(self, pair: Pair, node: i32, due_ms: i64, at_ms: i64) -> Self {
-        let fact = Event::DeliveredAfterChange {
+        let event = Event::DeliveredAfterChange {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
             topic: TopicName::from("orders"),
@@ -268,7 +268,7 @@ impl Sample {
             node: some_node(node),
             due_us: due_ms * 1000,
         };
-        self.at(at_ms, fact)
+        self.at(at_ms, event)
     }
 
     /// Seconds `from..until` of probing, each with this number of Metadata requests and this CPU time.

@@ -23,7 +23,7 @@ pub(crate) struct Pair(pub(crate) &'static str, pub(crate) u32, pub(crate) i32);
 /// A builder of an event stream. Times are in milliseconds since the start of `steady`.
 #[derive(Debug)]
 pub(crate) struct Sample {
-    pub(crate) facts: Vec<TimedEvent>,
+    pub(crate) events: Vec<TimedEvent>,
 }
 
 impl Sample {
@@ -51,30 +51,30 @@ impl Sample {
             consumers: Vec::new(),
             warnings: Vec::new(),
         };
-        Self { facts: Vec::new() }
+        Self { events: Vec::new() }
             .at(-2_000, Event::RunStarted(Box::new(run)))
             .at(-2_000, Event::PhaseStarted { phase: Phase::Warmup })
             .at(0, Event::PhaseStarted { phase: Phase::Steady })
     }
 
-    pub(crate) fn at(mut self, time_ms: i64, fact: Event) -> Self {
-        self.facts.push(TimedEvent { time_us: time_ms * 1000, worker: 0, fact });
+    pub(crate) fn at(mut self, time_ms: i64, event: Event) -> Self {
+        self.events.push(TimedEvent { time_us: time_ms * 1000, worker: 0, fact: event });
         self
     }
 
     /// Passes each event to `fold`, with the steps up to and including it, and returns all steps.
     pub(crate) fn replay(&self, mut fold: impl FnMut(&TimedEvent, &StepLedger)) -> StepLedger {
         let mut steps = StepLedger::default();
-        for fact in &self.facts {
-            steps.fold(fact);
-            fold(fact, &steps);
+        for event in &self.events {
+            steps.fold(event);
+            fold(event, &steps);
         }
         steps
     }
 
     /// Modifies the `RunStarted` event.
     pub(crate) fn started(mut self, change: impl FnOnce(&mut RunStarted)) -> Self {
-        let Event::RunStarted(run) = &mut self.facts[0].fact else { panic!("the first fact is the run") };
+        let Event::RunStarted(run) = &mut self.events[0].fact else { panic!("the first fact is the run") };
         change(run);
         self
     }
@@ -92,7 +92,7 @@ impl Sample {
 
     /// The request of a step; a container stays open until [`Self::done`].
     pub(crate) fn child(self, step: u32, parent: Option<u32>, round: Option<u32>, action: &str, target: &str, at_ms: i64) -> Self {
-        let fact = Event::StepRequested {
+        let event = Event::StepRequested {
             step: StepNumber(step),
             parent: parent.map(StepNumber),
             round,
@@ -101,7 +101,7 @@ impl Sample {
             nodes: target.parse().map(BrokerId).into_iter().collect(),
             was_controller: target.parse::<i32>().ok().map(|node| node == 1),
         };
-        self.at(at_ms, fact)
+        self.at(at_ms, event)
     }
 
     pub(crate) fn done(self, step: u32, at_ms: i64, outcome: StepOutcome) -> Self {
@@ -122,19 +122,19 @@ impl Sample {
     }
 
     pub(crate) fn first_used(self, pair: Pair, due_ms: i64) -> Self {
-        let fact = Event::PartitionFirstUsed {
+        let event = Event::PartitionFirstUsed {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
             topic: TopicName::from("orders"),
             partition: PartitionIndex(pair.2),
             due_us: due_ms * 1000,
         };
-        self.at(due_ms + 5, fact)
+        self.at(due_ms + 5, event)
     }
 
     /// An outage; `until_ms` is `None` if the run ended first.
     pub(crate) fn gap(self, pair: Pair, from_ms: i64, until_ms: Option<i64>) -> Self {
-        let fact = Event::Gap {
+        let event = Event::Gap {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
             topic: TopicName::from("orders"),
@@ -144,7 +144,7 @@ impl Sample {
             first_error_us: Some((from_ms + 2) * 1000),
             first_ok_us: until_ms.map(|ms| ms * 1000),
         };
-        self.at(until_ms.unwrap_or(60_000), fact)
+        self.at(until_ms.unwrap_or(60_000), event)
     }
 
     /// Seconds `from..until`, each with 100 records due and acknowledged within 3 ms.
@@ -208,8 +208,8 @@ impl Sample {
     /// A group of 20 requesters of all topics. Each second in `from..until` has 100 successful requests, before `change` is applied.
     pub(crate) fn requesters(mut self, group: &str, from: i64, until: i64, change: impl Fn(&mut RequesterSecond)) -> Self {
         let info = RequesterInfo { name: group.to_owned(), requesters: 20, list: "all".to_owned() };
-        for stamped in &mut self.facts {
-            if let Event::RunStarted(run) = &mut stamped.fact {
+        for timed in &mut self.events {
+            if let Event::RunStarted(run) = &mut timed.fact {
                 run.requesters.push(info.clone());
             }
         }
@@ -241,8 +241,8 @@ impl Sample {
     /// A consumer. Each second in `from..until` has 100 records of 200 B, one without a timestamp, before `change` is applied.
     pub(crate) fn consumer(mut self, group: &str, from: i64, until: i64, change: impl Fn(&mut ConsumerSecond)) -> Self {
         let info = ConsumerInfo { name: group.to_owned(), topics: vec!["orders".to_owned()] };
-        for stamped in &mut self.facts {
-            if let Event::RunStarted(run) = &mut stamped.fact {
+        for timed in &mut self.events {
+            if let Event::RunStarted(run) = &mut timed.fact {
                 run.consumers.push(info.clone());
             }
         }
@@ -294,7 +294,7 @@ impl Sample {
     }
 
     pub(crate) fn request(self, group: &str, producer: u32, reason: &str, at_ms: i64) -> Self {
-        let fact = Event::MetadataRequest {
+        let event = Event::MetadataRequest {
             group: group.to_owned(),
             producer: ProducerIndex(producer),
             reason: reason.to_owned(),
@@ -308,12 +308,12 @@ impl Sample {
             update_version: UpdateVersion(2),
             outcome: "updated".to_owned(),
         };
-        self.at(at_ms, fact)
+        self.at(at_ms, event)
     }
 
     /// A producer's final totals: records by outcome and Metadata requests by reason.
     pub(crate) fn totals(self, group: &str, producer: u32, totals: Totals, requests: &[(&str, u64)], partitions: u32) -> Self {
-        let fact = Event::ProducerTotals {
+        let event = Event::ProducerTotals {
             group: group.to_owned(),
             producer: ProducerIndex(producer),
             totals,
@@ -322,7 +322,7 @@ impl Sample {
             blocked_memory_us: Some(0),
             cached_partitions: Some(BTreeMap::from([("orders".to_owned(), partitions)])),
         };
-        self.at(60_000, fact)
+        self.at(60_000, event)
     }
 
     pub(crate) fn end(self, at_ms: i64) -> Self {

@@ -13,12 +13,12 @@ fn run_metric(metric: &str, window: &str, unit: Unit, value: Option<f64>) -> Run
 
 /// A run with this outage and Metadata request rate.
 fn run(order: u32, outage_ms: f64, requests: Option<f64>) -> RunMetrics {
-    let figures = vec![
+    let metrics = vec![
         run_metric("outage.max", "steps", Unit::Ms, Some(outage_ms)),
         run_metric("metadata-requests.per-second-per-1000-clients", "baseline", Unit::PerSecond, requests),
         run_metric("latency.max", "baseline", Unit::Ms, Some(40.0 + outage_ms / 1e6)),
     ];
-    RunMetrics { name: format!("{order:03}"), plan_sha256: "aa".to_owned(), ..RunMetrics::sample(order, figures) }
+    RunMetrics { name: format!("{order:03}"), plan_sha256: "aa".to_owned(), ..RunMetrics::sample(order, metrics) }
 }
 
 /// Two variants with `runs` runs each. Outages are similar, and request rates differ a hundredfold. One run of the second variant has no

@@ -104,7 +104,7 @@ fn check_histograms(samples: &Samples) -> Result<(), String> {
 fn page(stream: &Sample) -> String {
     let mut meters = Meters::default();
     let mut live = Live::default();
-    for event in &stream.facts {
+    for event in &stream.events {
         meters.fold(event);
         live.fold(event);
     }
@@ -235,7 +235,7 @@ fn the_documentation_lists_every_family() {
     let document = include_str!("../../../docs/reference/output.md");
     let requesters = vec![crate::record::event::RequesterInfo { name: "storm".into(), requesters: 1, list: "all".into() }];
     let mut stream = Sample::new(&[("steady", 1)]).step(1, "kill", "2", 0).at(0, Event::Generator(Box::default()));
-    if let Some(Event::RunStarted(run)) = stream.facts.first_mut().map(|stamped| &mut stamped.fact) {
+    if let Some(Event::RunStarted(run)) = stream.events.first_mut().map(|timed| &mut timed.fact) {
         run.requesters = requesters;
     }
     let page = page(&stream) + &counter("chaos_metrics_refused_total", "x", 0);

@@ -245,7 +245,7 @@ fn an_aborted_or_unstarted_run_has_a_page() {
             && cut.contains("<dd>not recorded: the run was aborted</dd>")
     );
     let stopped = Event::RunEnded { interrupted: Some("SIGINT".to_owned()) };
-    let nothing = page_of(&Sample { facts: Sample::new(&[("steady", 1)]).at(-2_000, stopped).facts });
+    let nothing = page_of(&Sample { events: Sample::new(&[("steady", 1)]).at(-2_000, stopped).events });
     assert!(nothing.contains("INTERRUPTED") && !nothing.contains("<figure"), "there is nothing to draw");
 }
 

@@ -111,8 +111,8 @@ proptest! {
     #[test]
     fn hostile_names_do_not_break_the_document(plan in any::<String>(), target in any::<String>(), why in any::<String>()) {
         let mut stream = Sample::new(&[("steady", 1)]).child(2, None, None, "kill", &target, 14_000);
-        for stamped in &mut stream.facts {
-            if let Event::RunStarted(run) = &mut stamped.fact {
+        for timed in &mut stream.events {
+            if let Event::RunStarted(run) = &mut timed.fact {
                 run.plan.clone_from(&plan);
                 run.versions.insert(why.clone(), target.clone());
             }

@@ -15,7 +15,7 @@ use crate::report::results::Results;
 
 fn written(stream: &Sample, folder: &Path) -> (Replay, Diagnosis) {
     let mut results = Results::create(RunFolder::exactly(folder).unwrap()).unwrap();
-    stream.facts.iter().for_each(|event| results.write(event).unwrap());
+    stream.events.iter().for_each(|event| results.write(event).unwrap());
     let diagnosis = results.finish().unwrap().1.diagnosis().clone();
     (Replay::read(folder).unwrap(), diagnosis)
 }
@@ -56,7 +56,7 @@ proptest! {
         }
         for (producer, partition, from_ms, length_ms, odd_us) in gaps {
             stream = stream.gap(Pair("steady", producer, partition), from_ms, length_ms.map(|length_ms| from_ms + length_ms));
-            if let crate::record::event::Event::Gap { first_due_us, .. } = &mut stream.facts.last_mut().unwrap().fact {
+            if let crate::record::event::Event::Gap { first_due_us, .. } = &mut stream.events.last_mut().unwrap().fact {
                 *first_due_us += odd_us;
             }
         }

@@ -27,9 +27,9 @@ pub(super) const POLL_TIMEOUT: Duration = Duration::from_millis(700);
 const LATE: Duration = Duration::from_secs(1);
 
 /// Starts polling at the end of the current second. Dropping the handle stops it.
-pub(super) fn watch(cluster: Arc<dyn Cluster>, probe: BrokerProbe, clock: Clock, facts: EventSink) -> AbortOnDropHandle<()> {
+pub(super) fn watch(cluster: Arc<dyn Cluster>, probe: BrokerProbe, clock: Clock, events: EventSink) -> AbortOnDropHandle<()> {
     let watch = BrokerPoller { cluster, probe, clock };
-    AbortOnDropHandle::new(tokio::spawn(async move { watch.poll_every_second(&facts).await }))
+    AbortOnDropHandle::new(tokio::spawn(async move { watch.poll_every_second(&events).await }))
 }
 
 #[derive(Debug)]
@@ -40,19 +40,19 @@ struct BrokerPoller {
 }
 
 impl BrokerPoller {
-    async fn poll_every_second(&self, facts: &EventSink) {
-        let mut second = second_of(self.clock.now(), facts.origin());
+    async fn poll_every_second(&self, events: &EventSink) {
+        let mut second = second_of(self.clock.now(), events.origin());
         loop {
-            let end = second_end(second, facts.origin());
+            let end = second_end(second, events.origin());
             sleep_until(self.clock.instant_of(end)).await;
             let is_late = self.clock.now() >= end + LATE;
             let deadline = end + if is_late { Duration::ZERO } else { POLL_TIMEOUT };
             let nodes = self.cluster.nodes().iter();
             let sample = join_all(nodes.map(|node| async move {
-                if is_late { empty_sample(node.id, second) } else { self.poll_node(node, second, deadline, facts.origin()).await }
+                if is_late { empty_sample(node.id, second) } else { self.poll_node(node, second, deadline, events.origin()).await }
             }));
             for node in sample.await {
-                facts.emit(end, Event::Broker(Box::new(node)));
+                events.emit(end, Event::Broker(Box::new(node)));
             }
             second += 1;
         }

@@ -13,7 +13,7 @@ fn probe(topics: Vec<WatchedTopic>, clock: &Clock) -> BrokerProbe {
 type Row = (i64, i32, Option<String>, Option<u64>, Option<u64>);
 
 async fn next(source: &mut EventSource) -> Row {
-    let Some(Event::Broker(sample)) = source.next().await.map(|stamped| stamped.fact) else { panic!("no look") };
+    let Some(Event::Broker(sample)) = source.next().await.map(|timed| timed.fact) else { panic!("no look") };
     let memory = sample.usage.and_then(|usage| usage.memory_bytes);
     (sample.second, sample.node.0, sample.state, memory, sample.led.map(|led| led.leaders))
 }
@@ -28,9 +28,9 @@ async fn each_node_has_a_row_and_none_waits_for_another() {
     cluster.unresponsive = Some(BrokerId(5));
     let state = Arc::clone(&cluster.state);
     let clock = Clock::real();
-    let (facts, mut source) = channel::channel(clock.now() + Duration::from_millis(50), 0, 64);
+    let (events, mut source) = channel::channel(clock.now() + Duration::from_millis(50), 0, 64);
     let probe = probe(vec![WatchedTopic { name: "orders".into(), probed: 0 }], &clock);
-    let watch = watch(Arc::new(cluster), probe, clock, facts);
+    let watch = watch(Arc::new(cluster), probe, clock, events);
     let named = |name: &str| Some(name.to_owned());
     let expected = [
         (-1, 1, named("running"), Some(1), Some(2)),
@@ -50,10 +50,10 @@ async fn each_node_has_a_row_and_none_waits_for_another() {
 #[tokio::test(start_paused = true)]
 async fn a_missed_second_has_a_row_without_values() {
     let clock = Clock::real();
-    let (facts, mut source) = channel::channel(clock.now() + Duration::from_millis(500), 0, 64);
+    let (events, mut source) = channel::channel(clock.now() + Duration::from_millis(500), 0, 64);
     let mut cluster = FakeCluster::default();
     cluster.nodes.push(node(1, None));
-    let _watch = watch(Arc::new(cluster), probe(Vec::new(), &clock), clock, facts);
+    let _watch = watch(Arc::new(cluster), probe(Vec::new(), &clock), clock, events);
     let absent = Some("absent".to_owned());
     assert_eq!(next(&mut source).await, (-1, 1, absent.clone(), None, None));
     tokio::time::advance(Duration::from_secs(3)).await;

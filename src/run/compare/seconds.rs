@@ -21,10 +21,10 @@ use crate::report::replay::ReplayError;
 /// # Errors
 /// If its events cannot be read.
 pub(super) fn of_folder(folder: &Path) -> Result<Vec<RunSeries>, CompareError> {
-    let no_facts = |source| ReplayError::NoFacts { folder: folder.to_owned(), source };
+    let no_events = |source| ReplayError::NoFacts { folder: folder.to_owned(), source };
     let mut seconds = BaselineSeconds::default();
-    for stamped in EventReader::open(folder).map_err(no_facts)? {
-        seconds.fold(&stamped.map_err(no_facts)?);
+    for timed in EventReader::open(folder).map_err(no_events)? {
+        seconds.fold(&timed.map_err(no_events)?);
     }
     Ok(seconds.series())
 }
@@ -43,8 +43,8 @@ struct BaselineSeconds {
 }
 
 impl BaselineSeconds {
-    fn fold(&mut self, stamped: &TimedEvent) {
-        match &stamped.fact {
+    fn fold(&mut self, timed: &TimedEvent) {
+        match &timed.fact {
             Event::RunStarted(run) => self.length = run.phases_us[1] / 1_000_000,
             Event::Second(second) if self.is_in(second.second) => self.group(second),
             Event::Broker(sample) => self.broker(sample),
@@ -115,7 +115,7 @@ mod tests {
     /// Series of a run whose baseline lasts 10 s; by name.
     fn series_of(sample: Sample) -> BTreeMap<String, Vec<f64>> {
         let mut seconds = BaselineSeconds::default();
-        sample.end(20_000).facts.iter().for_each(|fact| seconds.fold(fact));
+        sample.end(20_000).events.iter().for_each(|event| seconds.fold(event));
         seconds.series().into_iter().map(|series| (series.name.metric, series.seconds)).collect()
     }
 

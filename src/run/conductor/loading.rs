@@ -31,7 +31,7 @@ impl Run<'_> {
         load_start: Moment,
         phases: PhaseMachine,
         ledger: &Arc<Ledger>,
-        facts: EventSink,
+        events: EventSink,
     ) -> Result<(), RunError> {
         let plan = &self.options.plan;
         let security = cluster.access().clients;
@@ -42,18 +42,18 @@ impl Run<'_> {
             load_start,
             steady: phases.steady_at(),
             seed: plan.seed,
-            facts: facts.clone(),
+            facts: events.clone(),
             ledger: Arc::clone(ledger),
             worker: 0,
             generator: Arc::new(Generator::of(self.fleet.as_ref().map(Fleet::share).unwrap_or_default(), self.contents.clone())),
         };
         let guards = Arc::new(Guards::default());
-        let prober = layers::start_prober(&**cluster, plan, self.clock, facts.clone())?;
-        let step_facts = Arc::new(StepRecorder::new(facts.clone(), Some(prober.nudge())));
+        let prober = layers::start_prober(&**cluster, plan, self.clock, events.clone())?;
+        let step_events = Arc::new(StepRecorder::new(events.clone(), Some(prober.nudge())));
         let steps_at = phases.steps_at();
         // A lent cluster's proxy has counts from earlier runs.
         let refused_before = cluster.relay().map_or(0, LinkProxy::refused);
-        let runner = StepRunner::on(cluster, self.clock.clone(), plan.seed, Arc::clone(&guards), Arc::clone(&step_facts) as _);
+        let runner = StepRunner::on(cluster, self.clock.clone(), plan.seed, Arc::clone(&guards), Arc::clone(&step_events) as _);
         let mut members = Control { prefix: plan.prefix(), ..Control::default() };
         self.workloads.iter().for_each(|workload| workload.register(&mut members));
         let runner = runner.with_members(members);
@@ -65,8 +65,8 @@ impl Run<'_> {
             }
         };
         let broker_probe = BrokerProbe::new(scope::watched(plan).0, brokers::POLL_TIMEOUT, &security, self.clock.clone(), prober.traffic());
-        let polling = brokers::watch(Arc::clone(cluster) as _, broker_probe, self.clock.clone(), facts.clone());
-        let watch = context.generator.watch(self.clock.clone(), facts.clone());
+        let polling = brokers::watch(Arc::clone(cluster) as _, broker_probe, self.clock.clone(), events.clone());
+        let watch = context.generator.watch(self.clock.clone(), events.clone());
         let brokers = cluster::load_listeners(cluster.nodes());
         let workloads: Vec<&dyn Workload> =
             self.workloads.iter().map(|one| &**one).chain(self.fleet.iter().map(|fleet| fleet as _)).collect();
@@ -77,10 +77,10 @@ impl Run<'_> {
         // Wait for the task, so that it emits nothing after the run's last event.
         let _ = polling.await;
         prober.finish().await;
-        step_facts.cancel_open(self.clock.now());
+        step_events.cancel_open(self.clock.now());
         let connections = cluster.relay().map_or(0, LinkProxy::refused).saturating_sub(refused_before);
         if connections > 0 {
-            facts.emit(self.clock.now(), Event::RelayRefused { connections });
+            events.emit(self.clock.now(), Event::RelayRefused { connections });
         }
         // After a stop, a lent cluster is not used for another run.
         let stays = cluster.outlives_run() || (matches!(self.source, ClusterSource::Lent(_)) && self.stop.cause().is_none());

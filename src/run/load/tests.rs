@@ -87,12 +87,12 @@ async fn outcome(steps_s: Option<u64>, outstanding_s: u64, stop_after_s: Option<
     let load_start = clock.now();
     let plan = model::Phases { warmup: Duration::from_secs(2), steady: Duration::from_secs(3), recovery: Duration::from_secs(4) };
     let phases = PhaseMachine::start(plan, steps_s.is_some(), load_start);
-    let (facts, mut source) = channel::channel(load_start, 0, 64);
+    let (events, mut source) = channel::channel(load_start, 0, 64);
     let calls = Calls::default();
     let outstanding = Duration::from_secs(outstanding_s);
     let fails_after = fails_after_s.map(Duration::from_secs);
     let workloads = [&FakeGroup { calls: Arc::clone(&calls), outstanding, fails_after, clock: clock.clone(), load_start } as _];
-    let context = fixtures::context(&clock, load_start, facts);
+    let context = fixtures::context(&clock, load_start, events);
     let screen = Screen::new(Style::Quiet, false, clock);
     let load = Load { screen: &screen, stop: &stop, phases, workloads: &workloads, brokers: vec![], context: &context };
     let steps = async { tokio::time::sleep(Duration::from_secs(steps_s.unwrap_or_default())).await };
@@ -110,8 +110,8 @@ async fn outcome(steps_s: Option<u64>, outstanding_s: u64, stop_after_s: Option<
 fn phases_of(source: &mut EventSource) -> Vec<(u64, Phase)> {
     let events = std::iter::from_fn(|| source.try_next());
     events
-        .filter_map(|stamped| match stamped.fact {
-            Event::PhaseStarted { phase } => Some(((stamped.time_us as f64 / 1e6).round() as u64, phase)),
+        .filter_map(|timed| match timed.fact {
+            Event::PhaseStarted { phase } => Some(((timed.time_us as f64 / 1e6).round() as u64, phase)),
             _ => None,
         })
         .collect()

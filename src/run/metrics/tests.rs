@@ -199,16 +199,16 @@ async fn the_event_reader_sets_the_page() {
     let endpoint = endpoint(LIMITS);
     let keep = tempfile::tempdir().unwrap();
     let folder = RunFolder::exactly(&keep.path().join("out")).unwrap();
-    let (facts, source) = channel::channel(Moment(0), 0, channel::CAPACITY);
+    let (events, source) = channel::channel(Moment(0), 0, channel::CAPACITY);
     let screen = Screen::new(Style::Quiet, false, Clock::real());
     let plan = crate::plan::read("p.toml", "name = 'p'\nproducers = []").unwrap().plan;
     let supervisor = crate::run::supervisor::Supervisor::new(&plan, Clock::real());
     let results = crate::report::results::Results::create(folder).unwrap();
     let intake = Intake::start(results, source, screen, Stop::default(), Some(endpoint.page()), supervisor).unwrap();
-    for stamped in Sample::new(&[("steady", 1)]).load("steady", 0, 3).facts {
-        facts.emit_us(stamped.time_us, stamped.fact);
+    for timed in Sample::new(&[("steady", 1)]).load("steady", 0, 3).events {
+        events.emit_us(timed.time_us, timed.fact);
     }
-    drop(facts);
+    drop(events);
     intake.finish().await.unwrap();
     let page = get(&endpoint);
     assert!(

@@ -150,16 +150,16 @@ pub(crate) fn operation(to: &Target, group: Option<String>, fault: ClientFault, 
 }
 
 async fn perform(step: Attempt, (to, group, fault): (Vec<BrokerId>, Option<String>, ClientFault)) -> Confirmed {
-    let no_relay = || Outcome::Failed("the cluster was started without a client proxy".to_owned());
-    let relay = step.cluster().relay().ok_or_else(no_relay)?;
+    let no_proxy = || Outcome::Failed("the cluster was started without a client proxy".to_owned());
+    let proxy = step.cluster().relay().ok_or_else(no_proxy)?;
     let group = group.as_deref();
-    if relay.is_so(&to, group, fault) {
+    if proxy.is_so(&to, group, fault) {
         return Err(Outcome::NoOp(format!("the links between these clients and broker {} are already in this state", text::nodes(&to))));
     }
     let undo = Undo::new(&Heal::ClientLinks, |cluster, _| async { cluster.relay().into_iter().for_each(LinkProxy::heal) }.map(Ok).boxed());
     step.request();
-    relay.set(&to, group, fault);
-    if relay.is_whole() {
+    proxy.set(&to, group, fault);
+    if proxy.is_whole() {
         step.injector.guards.release(&undo);
     } else {
         step.injector.guards.hold(undo.before_teardown());
@@ -171,8 +171,8 @@ async fn perform(step: Attempt, (to, group, fault): (Vec<BrokerId>, Option<Strin
 impl Poller {
     /// Checks the link to each of these brokers once.
     async fn poll_client_links(&self, to: &[BrokerId], group: Option<&str>, fault: ClientFault) -> PollResult<String> {
-        let Some(relay) = self.cluster.relay() else { return PollResult::Never("the cluster has no client proxy".to_owned()) };
-        if !relay.is_so(to, group, fault) {
+        let Some(proxy) = self.cluster.relay() else { return PollResult::Never("the cluster has no client proxy".to_owned()) };
+        if !proxy.is_so(to, group, fault) {
             // This step's effect can no longer be observed.
             return PollResult::Met("the proxy reports that a later step has changed these links".to_owned());
         }

@@ -39,7 +39,7 @@ fn detections(metrics: &[SimulatedMetric], runs: usize, order: Order, rho: f64) 
 }
 
 fn has_difference(findings: &ComparisonFindings) -> bool {
-    let mut differences = findings.figures.iter().flat_map(|figure| &figure.differences);
+    let mut differences = findings.figures.iter().flat_map(|metric| &metric.differences);
     differences.any(|difference| difference.judgement == Judgement::Difference)
 }
 

@@ -289,14 +289,14 @@ fn the_same_runs_give_the_same_findings() {
 
 #[test]
 fn main_metrics_come_first_and_are_identified_by_name() {
-    let figures = |order| {
+    let metrics = |order| {
         RunMetrics::sample(
             order,
             vec![RunMetric { is_main: false, ..run_metric("latency.max", Some(1.0)) }, run_metric("outage.max", Some(2.0))],
         )
     };
-    let found = compare(&[variant("5s", vec![figures(1)])], Options::default());
-    assert_eq!(found.figures.iter().map(|figure| figure.name.metric.as_str()).collect::<Vec<_>>(), ["outage.max", "latency.max"]);
+    let found = compare(&[variant("5s", vec![metrics(1)])], Options::default());
+    assert_eq!(found.figures.iter().map(|metric| metric.name.metric.as_str()).collect::<Vec<_>>(), ["outage.max", "latency.max"]);
     let named = |metric: &str, window: &str, group: Option<&str>| {
         runs::MetricName { metric: metric.to_owned(), group: group.map(str::to_owned), window: window.to_owned() }.is_main()
     };

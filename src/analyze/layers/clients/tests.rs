@@ -15,11 +15,11 @@ struct Folded {
 
 fn folded(stream: &Sample) -> Folded {
     let mut folded = Folded { clients: ClientHistory::default(), log: MetadataLog::default(), index: Index::default() };
-    for stamped in &stream.facts {
-        match &stamped.fact {
-            Event::ControllerImage(image) => folded.log.image(stamped.time_us, image, &mut folded.index),
-            Event::ControllerRecord(record) => folded.log.record(stamped.time_us, record, &mut folded.index),
-            _ => folded.clients.fold(stamped, &mut folded.index),
+    for timed in &stream.events {
+        match &timed.fact {
+            Event::ControllerImage(image) => folded.log.image(timed.time_us, image, &mut folded.index),
+            Event::ControllerRecord(record) => folded.log.record(timed.time_us, record, &mut folded.index),
+            _ => folded.clients.fold(timed, &mut folded.index),
         }
     }
     folded
@@ -103,10 +103,10 @@ fn requests_and_disconnects_are_found_by_time() {
         .disconnected(pair, 3, ("setup_timeout", 0), 10_300);
     let mut folded = folded(&stream);
     let producer_key = folded.index.producer_key("steady", crate::ids::ProducerIndex(0));
-    let asked = |from: i64, until: i64| {
-        folded.clients.requests(producer_key, from * 1000, until * 1000).map(|asked| asked.node.0).collect::<Vec<_>>()
+    let requested = |from: i64, until: i64| {
+        folded.clients.requests(producer_key, from * 1000, until * 1000).map(|requested| requested.node.0).collect::<Vec<_>>()
     };
-    assert_eq!((asked(10_000, 10_400), asked(10_010, 11_000)), (vec![1], vec![2]));
+    assert_eq!((requested(10_000, 10_400), requested(10_010, 11_000)), (vec![1], vec![2]));
     assert_eq!(folded.clients.responses_from(BrokerId(2), 10_400_000, 10_600_000).count(), 1);
     let ended: Vec<i64> = folded.clients.connections_ended(producer_key, 10_150_000..=10_300_000).map(|ended| ended.time_us).collect();
     assert_eq!(ended, [10_200_000, 10_300_000]);

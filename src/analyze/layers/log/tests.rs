@@ -9,10 +9,10 @@ use crate::record::sample::layers::{PartitionSpec as Partition, fenced, register
 pub(crate) fn log(stream: &Sample) -> (MetadataLog, Index) {
     let mut log = MetadataLog::default();
     let mut index = Index::default();
-    for stamped in &stream.facts {
-        match &stamped.fact {
-            Event::ControllerImage(image) => log.image(stamped.time_us, image, &mut index),
-            Event::ControllerRecord(record) => log.record(stamped.time_us, record, &mut index),
+    for timed in &stream.events {
+        match &timed.fact {
+            Event::ControllerImage(image) => log.image(timed.time_us, image, &mut index),
+            Event::ControllerRecord(record) => log.record(timed.time_us, record, &mut index),
             Event::ControllerTruncated { end_offset, .. } => log.truncated(*end_offset),
             _ => {}
         }
@@ -88,9 +88,9 @@ fn records_that_a_new_controller_overwrites_are_discarded() {
         .record(502, fenced(2), 1_001)
         .record(501, Partition(0, 1, 5, &[1, 3]).changed(), 5_000)
         .record(501, Partition(0, 1, 5, &[1, 3]).changed(), 5_001);
-    for stamped in &mut stream.facts {
-        if let Event::ControllerRecord(record) = &mut stamped.fact {
-            record.controller_epoch = LeaderEpoch(if stamped.time_us < 2_000_000 { 3 } else { 4 });
+    for timed in &mut stream.events {
+        if let Event::ControllerRecord(record) = &mut timed.fact {
+            record.controller_epoch = LeaderEpoch(if timed.time_us < 2_000_000 { 3 } else { 4 });
         }
     }
     let (log, _) = log(&stream);

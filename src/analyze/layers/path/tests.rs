@@ -41,15 +41,15 @@ proptest! {
 
     #[test]
     fn stretches_cover_the_wait(
-        mut sightings in prop::collection::vec((0_u8..18, 1_i32..4, 10_000_i64..30_000), 0..25),
+        mut observations in prop::collection::vec((0_u8..18, 1_i32..4, 10_000_i64..30_000), 0..25),
         from_ms in 10_000_i64..12_000,
         length_ms in prop::option::of(600_i64..20_000),
     ) {
-        sightings.sort_by_key(|(_, _, at_ms)| *at_ms);
+        observations.sort_by_key(|(_, _, at_ms)| *at_ms);
         let mut starts = 0;
-        sightings.retain(|(which, ..)| *which < 17 || { starts += 1; starts == 1 });
+        observations.retain(|(which, ..)| *which < 17 || { starts += 1; starts == 1 });
         let stream = cluster().step(1, "kill", "2", 10_000);
-        let stream = sightings.into_iter().fold(stream, |stream, (which, node, at_ms)| observation(stream, which, node, at_ms));
+        let stream = observations.into_iter().fold(stream, |stream, (which, node, at_ms)| observation(stream, which, node, at_ms));
         let stream = stream.gap(STEADY, from_ms, length_ms.map(|length| from_ms + length)).end(40_000);
         let analysis = Analysis::of_sample(&stream);
         let findings = analysis.finish();

@@ -79,7 +79,7 @@ fn a_broker_that_fetched_but_did_not_apply_a_change_is_stuck_in_its_cache() {
 fn a_leader_that_rejects_requests_is_stuck_in_serving() {
     let stream = cluster().step(1, "elect-leaders", "orders", 10_000).record(503, MOVED.changed(), 10_020);
     let mut stream = propagated(stream, &[1, 2, 3], 10_030);
-    stream.facts.retain(|stamped| !matches!(stamped.fact, Event::Servable { .. }));
+    stream.events.retain(|timed| !matches!(timed.fact, Event::Servable { .. }));
     let bottleneck = bottleneck(&stream.serves(3, MOVED, Some(56), 10_050).end(40_000), 1);
     let text = "leader 3 never served orders/0: it returns KAFKA_STORAGE_ERROR (56)";
     assert_eq!(outline(&bottleneck), (Layer::Servable, Some(3), None, true, text));
@@ -168,8 +168,8 @@ fn a_connection_that_never_becomes_ready_is_stuck_on_its_route() {
     let found = bottleneck(&stream().never_ready(STEADY, 3, 33_000, 40_000).end(40_000), 1);
     assert_eq!(outline(&found), (Layer::Route, Some(3), Some("steady"), true, text));
     // A client that sends a Metadata request on another connection is not blocked by the attempt.
-    let asked = stream().requested(STEADY, succeeded(1, "age", 2), 30_000).never_ready(STEADY, 3, 33_000, 40_000).end(40_000);
-    assert_eq!(bottleneck(&asked, 1).layer, Layer::ClientCache);
+    let requested = stream().requested(STEADY, succeeded(1, "age", 2), 30_000).never_ready(STEADY, 3, 33_000, 40_000).end(40_000);
+    assert_eq!(bottleneck(&requested, 1).layer, Layer::ClientCache);
 }
 
 /// The link was a black hole already, and no leader moved.

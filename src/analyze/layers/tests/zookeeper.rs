@@ -6,7 +6,7 @@ const PLAN: &str = "name = 'p'\nproducers = []\ncluster = { kafka = '3.9', metad
 
 fn with_zookeeper() -> Sample {
     let mut stream = cluster().started(|run| PLAN.clone_into(&mut run.plan_text));
-    stream.facts.retain(|stamped| !matches!(stamped.fact, Event::NodeFetched { .. }));
+    stream.events.retain(|timed| !matches!(timed.fact, Event::NodeFetched { .. }));
     stream
 }
 

@@ -57,7 +57,7 @@ fn rates_are_over_the_reported_time() {
     let load = (10..18).fold(load, |stream, second| stream.metadata_second("steady", second, 1));
     // The run ends half a second into the drain, when all records have an outcome.
     let mut drained = load.at(18_000, Event::PhaseStarted { phase: Phase::Drain }).metadata_second("steady", 18, 9);
-    drained.facts.last_mut().unwrap().time_us = 18_500_000;
+    drained.events.last_mut().unwrap().time_us = 18_500_000;
     check(
         &drained.end(18_500),
         &[
@@ -115,9 +115,9 @@ fn requests_and_blocked_time_of_a_silent_group_are_unknown() {
 fn a_metric_that_one_client_does_not_report_is_unknown_in_total() {
     let stream = Sample::new(&[("native", 1), ("foreign", 1)]);
     let stream = (-2..10).fold(stream, |stream, second| {
-        stream.second("native", second, |_| {}).second("foreign", second, |figures| {
-            figures.metadata_requests = Some(BTreeMap::from([(crate::record::event::UNKNOWN_REASON.to_owned(), 2)]));
-            (figures.metadata_request_bytes, figures.metadata_response_bytes) = (None, None);
+        stream.second("native", second, |_| {}).second("foreign", second, |metrics| {
+            metrics.metadata_requests = Some(BTreeMap::from([(crate::record::event::UNKNOWN_REASON.to_owned(), 2)]));
+            (metrics.metadata_request_bytes, metrics.metadata_response_bytes) = (None, None);
         })
     });
     let unreported = Err("does not report");

@@ -106,8 +106,8 @@ fn updated_caches_get_half_of_the_limit_among_many_stale_ones() {
         }
     });
     let mut stream = stream;
-    for fact in stream.facts.iter_mut().filter(|stamped| matches!(stamped.fact, Event::ProducerTotals { .. })) {
-        fact.time_us = 5_000_000;
+    for event in stream.events.iter_mut().filter(|timed| matches!(timed.fact, Event::ProducerTotals { .. })) {
+        event.time_us = 5_000_000;
     }
     let caches = series(&stream.end(30_000)).caches;
     let of =

@@ -7,8 +7,8 @@ use crate::record::channel;
 
 #[test]
 fn the_first_ack_after_a_leader_or_route_change_is_reported_once() {
-    let (facts, mut source) = channel::channel(Moment(0), 0, 64);
-    let group = Arc::new(GroupRecorder::new(&group(), facts, Arc::new(Ledger::new(0)), SupportedMetrics::ALL));
+    let (events, mut source) = channel::channel(Moment(0), 0, 64);
+    let group = Arc::new(GroupRecorder::new(&group(), events, Arc::new(Ledger::new(0)), SupportedMetrics::ALL));
     let client = ClientRecorder::new(group, ProducerIndex(0), 1, Moment(0));
     let at = |ms: u64| Moment(ms * 1_000);
     let orders = TopicPartition { topic: "orders".into(), partition: PartitionIndex(0) };
@@ -35,8 +35,8 @@ fn the_first_ack_after_a_leader_or_route_change_is_reported_once() {
     leader(60, 3);
     ack(70);
     let reported: Vec<_> = std::iter::from_fn(|| source.try_next())
-        .filter_map(|stamped| match stamped.fact {
-            Event::DeliveredAfterChange { node, due_us, .. } => Some((stamped.time_us / 1_000, node.map(|node| node.0), due_us / 1_000)),
+        .filter_map(|timed| match timed.fact {
+            Event::DeliveredAfterChange { node, due_us, .. } => Some((timed.time_us / 1_000, node.map(|node| node.0), due_us / 1_000)),
             _ => None,
         })
         .collect();
@@ -46,9 +46,10 @@ fn the_first_ack_after_a_leader_or_route_change_is_reported_once() {
 
 #[test]
 fn a_sequence_number_beyond_the_audits_limit_is_counted_as_refused() {
-    let (facts, _source) = channel::channel(Moment(0), 0, 64);
+    let (events, _source) = channel::channel(Moment(0), 0, 64);
     let ledger = Arc::new(Ledger::new(10));
-    let client = ClientRecorder::new(Arc::new(GroupRecorder::native(&group(), facts, Arc::clone(&ledger))), ProducerIndex(0), 1, Moment(0));
+    let client =
+        ClientRecorder::new(Arc::new(GroupRecorder::native(&group(), events, Arc::clone(&ledger))), ProducerIndex(0), 1, Moment(0));
     let tag = |number| RecordTag { mark: mark::pack(0, Moment(1)), number, sent_at: Moment(1) };
     let records = [tag(u64::from(u32::MAX)), tag(u64::from(u32::MAX) + 1)];
     let topic = &"orders".into();

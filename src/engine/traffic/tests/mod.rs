@@ -68,7 +68,7 @@ struct Outcome {
 
 impl Outcome {
     fn of(script: Script, ended_ms: u64) -> Self {
-        let facts = script.facts(ended_ms);
+        let facts = script.all_events(ended_ms);
         let gaps = facts.iter().filter_map(gap).filter(|(from, until)| until.is_none_or(|until| until - from > 1_000)).collect();
         let events: Vec<AppEvent> = facts.into_iter().filter_map(event).collect();
         let stalls = events.iter().filter_map(|event| if let AppEvent::Stall(stall) = event { Some((**stall).clone()) } else { None });
@@ -76,13 +76,13 @@ impl Outcome {
     }
 }
 
-fn gap(fact: &Event) -> Option<(i64, Option<i64>)> {
-    let Event::Gap { first_due_us, first_ok_us, .. } = fact else { return None };
+fn gap(event: &Event) -> Option<(i64, Option<i64>)> {
+    let Event::Gap { first_due_us, first_ok_us, .. } = event else { return None };
     Some((first_due_us / 1_000, first_ok_us.map(|us| us / 1_000)))
 }
 
-fn event(fact: Event) -> Option<AppEvent> {
-    if let Event::App(app) = fact { Some(app.event) } else { None }
+fn event(event: Event) -> Option<AppEvent> {
+    if let Event::App(app) = event { Some(app.event) } else { None }
 }
 
 impl Script {
@@ -183,19 +183,19 @@ impl Script {
         self.observe(ms, node, ProxyEvent::Closed { by_client: false });
     }
 
-    fn facts(mut self, end_ms: u64) -> Vec<Event> {
+    fn all_events(mut self, end_ms: u64) -> Vec<Event> {
         self.tracker.close(at(end_ms));
         self.tracker.finish(at(end_ms));
         self.tracker.take_second(0, at(end_ms), false);
-        self.tracker.outbox.take(at(0), at(0)).into_iter().map(|(_, fact)| fact).collect()
+        self.tracker.outbox.take(at(0), at(0)).into_iter().map(|(_, event)| event).collect()
     }
 
     fn gaps(self, end_ms: u64) -> Vec<(i64, Option<i64>)> {
-        self.facts(end_ms).iter().filter_map(gap).collect()
+        self.all_events(end_ms).iter().filter_map(gap).collect()
     }
 
     fn events(self, end_ms: u64) -> Vec<AppEvent> {
-        self.facts(end_ms).into_iter().filter_map(event).collect()
+        self.all_events(end_ms).into_iter().filter_map(event).collect()
     }
 }
 
@@ -258,10 +258,10 @@ fn a_retry_counts_its_records_once() {
     script.observe(1_500, 1, ProxyEvent::Unanswered(&call));
     script.lose(1_500, 1);
     script.write(3_000, 2, 1_000);
-    let facts = script.facts(3_010);
-    let totals = facts.iter().find_map(|fact| if let Event::Second(second) = fact { Some(second.counts) } else { None }).unwrap();
+    let events = script.all_events(3_010);
+    let totals = events.iter().find_map(|event| if let Event::Second(second) = event { Some(second.counts) } else { None }).unwrap();
     assert_eq!([totals.sent, totals.ok, totals.indeterminate], [2, 2, 0]);
-    let second = |fact: &Event| match fact {
+    let second = |event: &Event| match event {
         Event::App(app) => {
             if let AppEvent::Second(second) = &app.event {
                 Some(second.counts.clone())
@@ -271,7 +271,7 @@ fn a_retry_counts_its_records_once() {
         }
         _ => None,
     };
-    let counts = facts.iter().find_map(second).unwrap();
+    let counts = events.iter().find_map(second).unwrap();
     assert_eq!([counts.acknowledged, counts.unanswered_batches, counts.retried_batches, counts.lost_connections], [2, 1, 1, 1]);
 }
 
@@ -280,7 +280,7 @@ fn a_batch_that_is_acknowledged_twice_counts_once() {
     let mut script = Script::new(Role::App);
     [(0, 0), (100, 0), (200, 200)].into_iter().for_each(|(ms, timestamp_ms)| script.write(ms, 1, timestamp_ms));
     let totals =
-        script.facts(300).iter().find_map(|fact| if let Event::Second(second) = fact { Some(second.counts) } else { None }).unwrap();
+        script.all_events(300).iter().find_map(|event| if let Event::Second(second) = event { Some(second.counts) } else { None }).unwrap();
     assert_eq!([totals.sent, totals.ok, totals.indeterminate], [4, 4, 0]);
 }
 
@@ -329,10 +329,10 @@ fn a_group_gets_only_the_events_that_its_engine_lacks() {
     for (role, routes, seconds) in [(Role::App, 1, 1), (Role::ForeignProducers, 1, 0), (Role::Complete, 0, 0)] {
         let mut script = Script::new(role);
         script.write(0, 1, 0);
-        let facts = script.facts(100);
-        let count = |is: fn(&&Event) -> bool| facts.iter().filter(is).count();
+        let events = script.all_events(100);
+        let count = |is: fn(&&Event) -> bool| events.iter().filter(is).count();
         assert_eq!(
-            (count(|fact| matches!(fact, Event::RouteChanged { .. })), count(|fact| matches!(fact, Event::Second(_)))),
+            (count(|event| matches!(event, Event::RouteChanged { .. })), count(|event| matches!(event, Event::Second(_)))),
             (routes, seconds)
         );
     }

@@ -32,7 +32,7 @@ fn is_stale(quorum: &QuorumView, id: BrokerId) -> bool {
 /// The number of directly queried controllers that responded that they are not active.
 fn inactive_count(case: &Case<'_>) -> usize {
     let is_inactive = |failure: &ProbeFailure| matches!(failure.why, FailureKind::Refused(code) if is_without_controller(code));
-    case.sighting.controllers.iter().filter(|(_, result)| result.as_ref().is_err_and(is_inactive)).count()
+    case.observation.controllers.iter().filter(|(_, result)| result.as_ref().is_err_and(is_inactive)).count()
 }
 
 /// Whether there is no active controller. One broker that reaches none may be isolated, and a standby controller does not know whether
@@ -45,7 +45,7 @@ pub(super) fn is_none_active(case: &Case<'_>) -> bool {
 
 /// Whether several controllers were given, and each responded that it is not active.
 fn are_all_inactive(case: &Case<'_>) -> bool {
-    let given = case.sighting.controllers.len();
+    let given = case.observation.controllers.len();
     given >= CONTROLLERS_MIN && inactive_count(case) == given
 }
 
@@ -61,8 +61,8 @@ fn reachability(case: &Case<'_>) -> Vec<Option<bool>> {
 
 /// Whether a broker responds and was sent DescribeQuorum.
 fn was_queried(node: &TracedNode<'_>) -> bool {
-    let is_skipped = |voice: &AddressResponses| matches!(&voice.quorum, Err(failure) if failure.why == FailureKind::NotAsked);
-    node.responds() && !node.voice.is_some_and(is_skipped)
+    let is_skipped = |responses: &AddressResponses| matches!(&responses.quorum, Err(failure) if failure.why == FailureKind::NotAsked);
+    node.responds() && !node.responses.is_some_and(is_skipped)
 }
 
 fn no_active_controller(case: &Case<'_>) -> Option<Finding> {
@@ -71,7 +71,7 @@ fn no_active_controller(case: &Case<'_>) -> Option<Finding> {
     }
     let unconnected = case.members.nodes().iter().filter(|node| node.reaches_controller() == Some(false));
     let ids: Vec<BrokerId> = unconnected.map(|node| node.id).collect();
-    let results = &case.sighting.controllers;
+    let results = &case.observation.controllers;
     let inactive_count = inactive_count(case);
     let silent: Vec<String> = results
         .iter()

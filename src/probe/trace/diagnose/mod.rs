@@ -21,7 +21,7 @@ use crate::kafka::admin::{ErrorCode, QuorumView};
 
 /// The input of the checks.
 struct Case<'a> {
-    sighting: &'a Observation,
+    observation: &'a Observation,
     members: ClusterMembers<'a>,
     quorum: Option<&'a QuorumView>,
     /// `None`: the cluster is taken to run in KRaft mode.
@@ -48,12 +48,12 @@ struct PartitionCounts {
 
 /// Diagnoses an observation.
 #[must_use]
-pub fn diagnose(sighting: &Observation) -> Diagnosis {
-    diagnose_with(sighting, None)
+pub fn diagnose(observation: &Observation) -> Diagnosis {
+    diagnose_with(observation, None)
 }
 
-pub(super) fn diagnose_with(sighting: &Observation, znodes: Option<&Znodes>) -> Diagnosis {
-    let case = Case { sighting, members: ClusterMembers::of(sighting), quorum: sighting.quorum(), znodes };
+pub(super) fn diagnose_with(observation: &Observation, znodes: Option<&Znodes>) -> Diagnosis {
+    let case = Case { observation, members: ClusterMembers::of(observation), quorum: observation.quorum(), znodes };
     let mut findings = reachability::findings(&case);
     findings.extend(znodes.map_or_else(|| controller::findings(&case), |znodes| zookeeper::findings(&case, znodes)));
     findings.extend(nodes::findings(&case));
@@ -90,10 +90,11 @@ fn conclude(case: &Case<'_>, findings: Vec<Finding>, counts: &PartitionCounts) -
 
 /// What would let the next attempt check more.
 fn how_to_check(case: &Case<'_>) -> String {
-    let sighting = case.sighting;
-    let quorum_is =
-        |why| case.quorum.is_none() && sighting.voices.iter().any(|voice| voice.quorum.as_ref().is_err_and(|error| error.why == why));
-    let is_topic_denied = hidden_topics(sighting) > 0 || topic_error(sighting) == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
+    let observation = case.observation;
+    let quorum_is = |why| {
+        case.quorum.is_none() && observation.voices.iter().any(|responses| responses.quorum.as_ref().is_err_and(|error| error.why == why))
+    };
+    let is_topic_denied = hidden_topics(observation) > 0 || topic_error(observation) == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
     let advice = [
         (quorum_is(FailureKind::Denied), "Grant this user the Describe ACL on the cluster."),
         (is_topic_denied, "Grant this user the Describe ACL on the topics."),
@@ -118,7 +119,7 @@ fn healthy_summary(case: &Case<'_>, counts: &PartitionCounts) -> String {
     let responding: Vec<BrokerId> = case.members.nodes().iter().filter(|node| node.responds()).map(|node| node.id).collect();
     let controller = case.quorum.map(|quorum| quorum.leader).or_else(|| case.znodes?.controller());
     let controller = controller.map_or_else(String::new, |controller| format!(", controller {controller} is active"));
-    let who = if responding.is_empty() { counted(case.sighting.views().count(), "address") } else { brokers(&responding) };
+    let who = if responding.is_empty() { counted(case.observation.views().count(), "address") } else { brokers(&responding) };
     let partitions = counted(counts.partitions, "partition");
     let topics = counted(counts.topics, "topic");
     let served =
@@ -137,27 +138,27 @@ fn healthy_summary(case: &Case<'_>, counts: &PartitionCounts) -> String {
 
 /// Why the quorum's state is unknown although brokers respond.
 fn unknown_quorum(case: &Case<'_>) -> Option<String> {
-    let mut responding = case.sighting.voices.iter().filter(|voice| voice.view.is_ok()).peekable();
+    let mut responding = case.observation.voices.iter().filter(|responses| responses.view.is_ok()).peekable();
     responding.peek()?;
-    let why = responding.find_map(|voice| voice.quorum.as_ref().err());
+    let why = responding.find_map(|responses| responses.quorum.as_ref().err());
     Some(format!("the metadata quorum ({})", why.map_or_else(|| "not queried".to_owned(), ToString::to_string)))
 }
 
 /// The checks that could not be made: first those that a healthy outcome requires, then the rest.
 fn skipped_checks(case: &Case<'_>, counts: &PartitionCounts) -> (Vec<String>, Vec<String>) {
-    let sighting = case.sighting;
+    let observation = case.observation;
     let (mut required, mut optional) = (Vec::new(), Vec::new());
-    if sighting.views().next().is_none() {
+    if observation.views().next().is_none() {
         return (required, optional);
     }
-    if topic_error(sighting).is_some_and(|code| code == ErrorCode::TOPIC_AUTHORIZATION_FAILED) {
+    if topic_error(observation).is_some_and(|code| code == ErrorCode::TOPIC_AUTHORIZATION_FAILED) {
         required.push(format!("the topic ({})", ErrorCode::TOPIC_AUTHORIZATION_FAILED));
     }
-    if let hidden @ 1.. = hidden_topics(sighting) {
+    if let hidden @ 1.. = hidden_topics(observation) {
         let topics = if counts.topics == 0 { "the topics".to_owned() } else { counted(hidden, "topic") };
         required.push(format!("{topics} ({})", ErrorCode::TOPIC_AUTHORIZATION_FAILED));
     }
-    for (leader, served) in &sighting.served {
+    for (leader, served) in &observation.served {
         let responds = case.members.node(*leader).is_some_and(TracedNode::responds);
         if let (true, Err(failure)) = (responds, served) {
             required.push(format!("whether broker {leader} serves the partitions it leads ({failure})"));
@@ -166,37 +167,38 @@ fn skipped_checks(case: &Case<'_>, counts: &PartitionCounts) -> (Vec<String>, Ve
     if counts.unreported > 0 {
         required.push(format!("the availability of {} (missing from the leaders' responses)", counted(counts.unreported, "partition")));
     }
-    if sighting.partitions_left_out > 0 {
-        required.push(format!("the availability of {} (query limit exceeded)", counted(sighting.partitions_left_out, "partition")));
+    if observation.partitions_left_out > 0 {
+        required.push(format!("the availability of {} (query limit exceeded)", counted(observation.partitions_left_out, "partition")));
     }
-    if sighting.brokers_left_out > 0 {
-        required.push(format!("{} (query limit exceeded)", counted(sighting.brokers_left_out, "broker")));
+    if observation.brokers_left_out > 0 {
+        required.push(format!("{} (query limit exceeded)", counted(observation.brokers_left_out, "broker")));
     }
     let only_logged = nodes::only_logged(case);
     if !only_logged.is_empty() {
         required.push(format!("{} (found only in {})", brokers(&only_logged), case.store()));
     }
-    let reports_fenced = sighting.voices.iter().filter_map(|voice| voice.cluster.as_ref().ok()).any(|cluster| cluster.includes_fenced);
-    if !reports_fenced && sighting.log.is_err() && case.znodes.is_none() {
+    let reports_fenced =
+        observation.voices.iter().filter_map(|responses| responses.cluster.as_ref().ok()).any(|cluster| cluster.includes_fenced);
+    if !reports_fenced && observation.log.is_err() && case.znodes.is_none() {
         optional.push("which brokers are fenced (requires Kafka 4.0 or later)".to_owned());
     }
-    if let Err(failure) = &sighting.log
-        && !sighting.controllers.is_empty()
+    if let Err(failure) = &observation.log
+        && !observation.controllers.is_empty()
         && case.quorum.is_some()
     {
         optional.push(format!("the metadata log ({failure})"));
     }
-    if sighting.log.is_ok() && sighting.log_before.is_none() {
+    if observation.log.is_ok() && observation.log_before.is_none() {
         optional.push(format!("whether brokers lag behind {} (it was read after they were queried)", case.store()));
     }
-    if let Err(failure) = &sighting.eligible
+    if let Err(failure) = &observation.eligible
         && failure.why != FailureKind::NotAsked
     {
         optional.push(format!("eligible leader replicas ({failure})"));
     }
     // The metadata log also contains the eligible leader replicas.
-    if sighting.topics_left_out > 0 && sighting.log.is_err() {
-        let topics = counted(sighting.topics_left_out, "topic");
+    if observation.topics_left_out > 0 && observation.log.is_err() {
+        let topics = counted(observation.topics_left_out, "topic");
         optional.push(format!("eligible leader replicas of {topics} (query limit exceeded)"));
     }
     (required, optional)

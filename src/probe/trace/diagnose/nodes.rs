@@ -25,7 +25,7 @@ const CAUSES: [Cause; 7] = [
 ];
 
 pub(super) fn findings(case: &Case<'_>) -> Vec<Finding> {
-    if case.sighting.views().next().is_none() {
+    if case.observation.views().next().is_none() {
         return vec![];
     }
     let sorted: Vec<(Cause, &TracedNode<'_>)> =
@@ -65,9 +65,9 @@ fn cause_of(case: &Case<'_>, node: &TracedNode<'_>) -> Option<Cause> {
 pub(super) fn is_retired(case: &Case<'_>, node: &TracedNode<'_>) -> bool {
     let is_unused = !node.is_replica && !matches!(node.role, Some(Role::Active | Role::Voter));
     (is_unused && node.is_fenced == Some(true) && !node.responds() && !node.was_alive())
-        && case.sighting.scope.topic.is_none()
+        && case.observation.scope.topic.is_none()
         && case.members.nodes().iter().any(|other| other.is_replica)
-        && hidden_topics(case.sighting) == 0
+        && hidden_topics(case.observation) == 0
 }
 
 /// Unfenced brokers whose address no broker reports, so they could not be queried.
@@ -77,7 +77,7 @@ pub(super) fn only_logged(case: &Case<'_>) -> Vec<BrokerId> {
 }
 
 fn was_queried(node: &TracedNode<'_>) -> bool {
-    node.voice.is_some_and(|voice| !matches!(&voice.view, Err(failure) if failure.why == FailureKind::NotAsked))
+    node.responses.is_some_and(|responses| !matches!(&responses.view, Err(failure) if failure.why == FailureKind::NotAsked))
 }
 
 fn finding(case: &Case<'_>, cause: Cause, nodes: &[&TracedNode<'_>]) -> Finding {
@@ -186,14 +186,16 @@ fn described(cause: Cause, nodes: &[&TracedNode<'_>], is_quorum_known: bool) -> 
 }
 
 fn node_details(cause: Cause, node: &TracedNode<'_>, is_quorum_known: bool) -> String {
-    let failure_text =
-        node.voice.and_then(|voice| voice.view.as_ref().err()).map(|failure| format!("{} at {}", failure.summary(), address(node)));
+    let failure_text = node
+        .responses
+        .and_then(|responses| responses.view.as_ref().err())
+        .map(|failure| format!("{} at {}", failure.summary(), address(node)));
     let fenced = match (node.is_fenced, node.is_listed()) {
         (Some(true), _) => Some("fenced".to_owned()),
         (_, false) => Some(if node.responds() { "no other broker lists it" } else { "no broker lists it" }.to_owned()),
         _ => None,
     };
-    let controller = node.voice.and_then(|voice| voice.quorum.as_ref().err()).map(ToString::to_string);
+    let controller = node.responses.and_then(|responses| responses.quorum.as_ref().err()).map(ToString::to_string);
     let parts = match cause {
         Cause::Undetected | Cause::OutOfReachFromHere => vec![failure_text, is_quorum_known.then(|| fetch_summary(node.log))],
         Cause::NotFetching | Cause::Lagging => vec![Some(fetch_summary(node.log)), fenced],

@@ -30,7 +30,7 @@ pub(super) fn findings(case: &Case<'_>) -> (Vec<Finding>, PartitionCounts) {
     let mut problems = PartitionProblems::new();
     let mut counts = PartitionCounts::default();
     let mut topics = BTreeSet::new();
-    for compared in comparison::partitions(case.sighting, &case.members) {
+    for compared in comparison::partitions(case.observation, &case.members) {
         counts.partitions += 1;
         if topics.insert(compared.partition.topic.clone()) {
             counts.topics += 1;
@@ -60,27 +60,27 @@ fn check_partition(case: &Case<'_>, compared: &ComparedPartition<'_>, problems: 
         }
     };
     if compared.differs() {
-        let behind: Vec<BrokerId> = compared.versions.iter().skip(1).flat_map(|version| node_ids(&version.speakers)).collect();
+        let behind: Vec<BrokerId> = compared.versions.iter().skip(1).flat_map(|version| node_ids(&version.responders)).collect();
         add(Cause::BrokersDisagree, &behind, &|| disagreement(compared));
     }
-    if compared.is_behind_log(case.sighting) {
+    if compared.is_behind_log(case.observation) {
         add(Cause::BrokersBehind, &[], &|| behind_log(case, compared));
     }
     let Some(view) = compared.newest() else { return };
     match (view.leader, view.error) {
         (None, Some(ErrorCode::LISTENER_NOT_FOUND)) => add(Cause::ListenerNotFound, &[], &String::new),
         (None, _) => {
-            let eligible = case.sighting.eligible(&compared.partition);
+            let eligible = case.observation.eligible(&compared.partition);
             add(Cause::NoLeader(why_no_leader(view, eligible.as_ref())), &view.replicas, &|| replicas(view, eligible.as_ref()));
         }
         (Some(leader), _) => {
-            match case.sighting.served(leader, &compared.partition) {
+            match case.observation.served(leader, &compared.partition) {
                 Some(Err(code)) => add(cause_of_error(code), &[leader], &|| describe_error(leader, view, code)),
                 Some(Ok(_)) => {}
-                None => counts.unreported += usize::from(case.sighting.served.get(&leader).is_some_and(Result::is_ok)),
+                None => counts.unreported += usize::from(case.observation.served.get(&leader).is_some_and(Result::is_ok)),
             }
-            counts.reassigned += usize::from(compared.is_reassigned(case.sighting));
-            let missing = compared.missing(case.sighting);
+            counts.reassigned += usize::from(compared.is_reassigned(case.observation));
+            let missing = compared.missing(case.observation);
             if !missing.is_empty() {
                 add(Cause::OutOfSync, &missing, &|| format!("replicas {}, ISR {}", ids(&view.replicas), ids(&view.isr)));
             }
@@ -88,8 +88,8 @@ fn check_partition(case: &Case<'_>, compared: &ComparedPartition<'_>, problems: 
     }
 }
 
-fn node_ids(speakers: &[Responder]) -> impl Iterator<Item = BrokerId> {
-    speakers.iter().filter_map(|speaker| match speaker {
+fn node_ids(responders: &[Responder]) -> impl Iterator<Item = BrokerId> {
+    responders.iter().filter_map(|responder| match responder {
         Responder::Node(id) => Some(*id),
         Responder::Address(_) => None,
     })
@@ -132,14 +132,15 @@ fn replicas(view: &PartitionView, eligible: Option<&EligibleReplicas>) -> String
 /// Contrasts the newest version with the next one.
 fn disagreement(compared: &ComparedPartition<'_>) -> String {
     let [newest, other, ..] = compared.versions.as_slice() else { return String::new() };
-    let reports = |speakers: &[Responder]| format!("{} {}", brokers(speakers), if speakers.len() == 1 { "reports" } else { "report" });
+    let reports =
+        |responders: &[Responder]| format!("{} {}", brokers(responders), if responders.len() == 1 { "reports" } else { "report" });
     let (here, there) = (text::version(newest, other), text::version(other, newest));
-    format!("{} {here}; {} {there}", reports(&newest.speakers), reports(&other.speakers))
+    format!("{} {here}; {} {there}", reports(&newest.responders), reports(&other.responders))
 }
 
 /// Contrasts the metadata log with the brokers' view.
 fn behind_log(case: &Case<'_>, compared: &ComparedPartition<'_>) -> String {
-    let (Some(reported), Some((id, logged))) = (compared.versions.first(), case.sighting.logged(&compared.partition)) else {
+    let (Some(reported), Some((id, logged))) = (compared.versions.first(), case.observation.logged(&compared.partition)) else {
         return String::new();
     };
     let of_log = PartitionView {
@@ -151,7 +152,7 @@ fn behind_log(case: &Case<'_>, compared: &ComparedPartition<'_>) -> String {
         isr: logged.isr.clone(),
         offline: reported.view.map(|view| view.offline.clone()).unwrap_or_default(),
     };
-    let of_log = PartitionVersion { speakers: [].into(), topic_id: Some(id), view: Some(&of_log) };
+    let of_log = PartitionVersion { responders: [].into(), topic_id: Some(id), view: Some(&of_log) };
     let store = if case.znodes.is_some() { "ZooKeeper" } else { "the log" };
     format!("{store} has {}; brokers report {}", text::version(&of_log, reported), text::version(reported, &of_log))
 }
@@ -163,15 +164,15 @@ const BEHIND_ADVICE: &str = "Retry in a second, because brokers apply metadata s
 /// Brokers that agree on all partitions may still report different broker lists.
 fn different_lists(case: &Case<'_>) -> Option<Finding> {
     let mut lists: BTreeMap<Vec<BrokerId>, Vec<Responder>> = BTreeMap::new();
-    for (address, view) in case.sighting.views() {
-        lists.entry(view.brokers.iter().map(|broker| broker.id).collect()).or_default().push(case.members.speaker(address));
+    for (address, view) in case.observation.views() {
+        lists.entry(view.brokers.iter().map(|broker| broker.id).collect()).or_default().push(case.members.responder(address));
     }
     if lists.len() < 2 {
         return None;
     }
     let most = lists.values().map(Vec::len).max()?;
-    let minority = lists.values().filter(|speakers| speakers.len() < most).flat_map(|speakers| node_ids(speakers)).collect();
-    let verb = |speakers: &[Responder]| if speakers.len() == 1 { "lists" } else { "list" };
+    let minority = lists.values().filter(|responders| responders.len() < most).flat_map(|responders| node_ids(responders)).collect();
+    let verb = |responders: &[Responder]| if responders.len() == 1 { "lists" } else { "list" };
     let descriptions: Vec<String> = lists.iter().map(|(listed, who)| format!("{} {} {}", brokers(who), verb(who), ids(listed))).collect();
     let sentence = format!("Brokers disagree about cluster membership: {}.", descriptions.join("; "));
     Some(Finding { nodes: minority, ..Finding::new(Cause::BrokersDisagree, sentence, DISAGREE_ADVICE) })
@@ -183,10 +184,10 @@ const DISAGREE_ADVICE: &str = "Retry in a second, because a change may still be 
 
 /// Reports a requested topic or partition that no broker knows.
 fn unknown_name(case: &Case<'_>, counts: &PartitionCounts) -> Option<Finding> {
-    let topic = case.sighting.scope.topic.as_ref()?;
+    let topic = case.observation.scope.topic.as_ref()?;
     let responding: Vec<BrokerId> = case.members.nodes().iter().filter(|node| node.responds()).map(|node| node.id).collect();
     let who = if responding.is_empty() { "any responding broker".to_owned() } else { brokers(&responding) };
-    let (cause, sentence, next) = match comparison::topic_error(case.sighting) {
+    let (cause, sentence, next) = match comparison::topic_error(case.observation) {
         Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => return None,
         // The metadata log has the topic, so the brokers are behind.
         Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) if counts.partitions > 0 => return None,
@@ -197,7 +198,7 @@ fn unknown_name(case: &Case<'_>, counts: &PartitionCounts) -> Option<Finding> {
              shows when.",
         ),
         Some(code) => (Cause::Unserved(code), format!("Brokers reject requests for topic `{topic}`: {code}."), "Check the topic name."),
-        None if counts.partitions == 0 && case.sighting.views().next().is_some() => (
+        None if counts.partitions == 0 && case.observation.views().next().is_some() => (
             Cause::UnknownPartition,
             format!("Topic `{topic}` exists, but the partition was not found on {who}."),
             "Partitions are numbered from 0. If this one was just added, the controller has rejected the change or not yet committed \
@@ -255,7 +256,7 @@ fn finding(case: &Case<'_>, cause: Cause, problem: PartitionProblem) -> Finding 
         ),
         Cause::OutOfSync => (
             format!("{which} {is} under-replicated: {example}."),
-            out_of_sync_advice(&who, case.sighting.log.is_ok() || case.znodes.is_some()),
+            out_of_sync_advice(&who, case.observation.log.is_ok() || case.znodes.is_some()),
         ),
         _ => (format!("{which} {is} unavailable: {example}."), format!("Check the server log of {who} for this error.")),
     };

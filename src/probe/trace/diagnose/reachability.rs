@@ -12,16 +12,18 @@ use crate::probe::trace::observation::{AddressResponses, FailureKind, ProbeFailu
 const NAMED_MAX: usize = 6;
 
 pub(super) fn findings(case: &Case<'_>) -> Vec<Finding> {
-    match case.sighting.views().next() {
+    match case.observation.views().next() {
         None => vec![no_broker_responds(case)],
         Some(_) => two_clusters(case).into_iter().chain(unresponsive_bootstrap(case)).collect(),
     }
 }
 
 fn no_broker_responds(case: &Case<'_>) -> Finding {
-    let voices = &case.sighting.voices;
-    let is_controller = voices.iter().any(|voice| matches!(&voice.view, Err(failure) if failure.why == FailureKind::Unsupported));
-    let handshake = voices.iter().filter_map(|voice| voice.view.as_ref().err()).find(|failure| failure.why == FailureKind::Insecure);
+    let addresses = &case.observation.voices;
+    let is_controller =
+        addresses.iter().any(|responses| matches!(&responses.view, Err(failure) if failure.why == FailureKind::Unsupported));
+    let handshake =
+        addresses.iter().filter_map(|responses| responses.view.as_ref().err()).find(|failure| failure.why == FailureKind::Insecure);
     let next = if is_controller {
         "A Kafka endpoint that does not support Metadata requests is a controller listener. Pass it to --controller, and pass a broker \
          address to --bootstrap."
@@ -31,19 +33,19 @@ fn no_broker_responds(case: &Case<'_>) -> Finding {
         "Check the host name, port and firewall for each address, and that the broker is running. If the listener requires TLS or SASL, \
          use --command-config; otherwise the connection is closed or times out. On a slow network, raise --timeout."
     };
-    let who = if voices.len() == 1 {
+    let who = if addresses.len() == 1 {
         "The address does not respond".to_owned()
     } else {
-        format!("None of {} responds", format_args!("the {} addresses", voices.len()))
+        format!("None of {} responds", format_args!("the {} addresses", addresses.len()))
     };
     let detail = handshake.map(|failure| format!(" {}.", failure.detail.trim_end_matches('.'))).unwrap_or_default();
-    Finding::new(Cause::NobodyAnswers, format!("{who} as a broker: {}.{detail}", reasons(voices)), next)
+    Finding::new(Cause::NobodyAnswers, format!("{who} as a broker: {}.{detail}", reasons(addresses)), next)
 }
 
 /// Reports addresses with different cluster IDs.
 fn two_clusters(case: &Case<'_>) -> Option<Finding> {
     let mut clusters: BTreeMap<&str, Vec<&HostPort>> = BTreeMap::new();
-    for (address, view) in case.sighting.views() {
+    for (address, view) in case.observation.views() {
         if let Some(id) = &view.cluster_id {
             clusters.entry(id).or_default().push(address);
         }
@@ -60,9 +62,15 @@ fn two_clusters(case: &Case<'_>) -> Option<Finding> {
 
 /// Reports bootstrap addresses that do not respond and that no broker advertises.
 fn unresponsive_bootstrap(case: &Case<'_>) -> Option<Finding> {
-    let given = |voice: &&AddressResponses| case.sighting.bootstrap.contains(&voice.address) && voice.view.is_err();
-    let silent: Vec<AddressResponses> =
-        case.sighting.voices.iter().filter(given).filter(|voice| case.members.is_unadvertised(&voice.address)).cloned().collect();
+    let given = |responses: &&AddressResponses| case.observation.bootstrap.contains(&responses.address) && responses.view.is_err();
+    let silent: Vec<AddressResponses> = case
+        .observation
+        .voices
+        .iter()
+        .filter(given)
+        .filter(|responses| case.members.is_unadvertised(&responses.address))
+        .cloned()
+        .collect();
     (!silent.is_empty()).then(|| {
         let (noun, verb) = if silent.len() == 1 { ("A bootstrap address", "does") } else { ("Bootstrap addresses", "do") };
         Finding::new(
@@ -74,13 +82,13 @@ fn unresponsive_bootstrap(case: &Case<'_>) -> Option<Finding> {
 }
 
 /// Formats addresses as `host:1 (connection failed), host:2 (timed out)`.
-fn reasons(voices: &[AddressResponses]) -> String {
-    let reason = |voice: &AddressResponses| {
-        format!("{} ({})", voice.address, voice.view.as_ref().map_or_else(ProbeFailure::summary, |_| "responds".to_owned()))
+fn reasons(addresses: &[AddressResponses]) -> String {
+    let reason = |responses: &AddressResponses| {
+        format!("{} ({})", responses.address, responses.view.as_ref().map_or_else(ProbeFailure::summary, |_| "responds".to_owned()))
     };
-    let mut reasons: Vec<String> = voices.iter().take(NAMED_MAX).map(reason).collect();
-    if voices.len() > NAMED_MAX {
-        reasons.push(format!("{} more", voices.len() - NAMED_MAX));
+    let mut reasons: Vec<String> = addresses.iter().take(NAMED_MAX).map(reason).collect();
+    if addresses.len() > NAMED_MAX {
+        reasons.push(format!("{} more", addresses.len() - NAMED_MAX));
     }
     listed(&reasons)
 }

@@ -44,7 +44,7 @@ fn of_controller(case: &Case<'_>, before: Option<&Metadata>, after: &Metadata) -
     before.filter(|before| (before.controller(), before.controller_epoch) == (Some(controller), after.controller_epoch))?;
     // During a migration the controller is a KRaft node, and brokers name a random broker instead.
     let names_another = |node: &&TracedNode<'_>| {
-        let cluster = node.voice.and_then(|voice| voice.cluster.as_ref().ok());
+        let cluster = node.responses.and_then(|responses| responses.cluster.as_ref().ok());
         after.is_registered(controller) && cluster.is_some_and(|cluster| cluster.controller != Some(controller))
     };
     let nodes: Vec<BrokerId> = case.members.nodes().iter().filter(names_another).map(|node| node.id).collect();

@@ -143,7 +143,7 @@ fn unreachable_and_foreign_addresses_are_diagnosed() {
             "b1:9092, b2:9092 and b3:9092 to prod and lb:9092 to test",
         ),
     ]);
-    let hint = diagnosed(|s| s.voices.iter_mut().for_each(|voice| voice.view = Err(failure(FailureKind::Unsupported)))).next;
+    let hint = diagnosed(|s| s.voices.iter_mut().for_each(|responses| responses.view = Err(failure(FailureKind::Unsupported)))).next;
     assert!(hint.contains("Pass it to --controller"), "{hint}");
 }
 
@@ -187,7 +187,7 @@ fn a_failed_query_makes_the_outcome_unknown() {
     assert_eq!(bound.unknown, ["eligible leader replicas of 7 topics (query limit exceeded)"]);
     // Skipping optional checks still allows a healthy outcome.
     let diagnosis = diagnosed(|s| {
-        s.voices.iter_mut().for_each(|voice| voice.cluster.as_mut().unwrap().includes_fenced = false);
+        s.voices.iter_mut().for_each(|responses| responses.cluster.as_mut().unwrap().includes_fenced = false);
         s.eligible = Err(ProbeFailure { why: FailureKind::Unsupported, detail: "too old".into() });
     });
     assert_eq!((diagnosis.outcome, diagnosis.unknown.len()), (Outcome::Healthy, 2), "{diagnosis:#?}");

@@ -88,10 +88,10 @@ fn the_end_of_an_error_is_reported_only_if_the_leader_serves() {
 #[test]
 fn offsets_and_ages_are_not_changes_and_the_diagnosis_is_reported_once() {
     let (mut early, mut late) = (healthy(), healthy());
-    for (sighting, ms) in [(&mut early, 5_000), (&mut late, 9_000)] {
-        time_out(sighting, &[3]);
-        last_fetch(sighting, 3, ms);
-        edit_quorum(sighting, |quorum| quorum.high_watermark += ms);
+    for (observation, ms) in [(&mut early, 5_000), (&mut late, 9_000)] {
+        time_out(observation, &[3]);
+        last_fetch(observation, 3, ms);
+        edit_quorum(observation, |quorum| quorum.high_watermark += ms);
     }
     assert_ne!(diagnose(&early).sentence, diagnose(&late).sentence);
     assert_eq!(changes((&early, &diagnose(&early)), (&late, &diagnose(&late))), []);
@@ -102,7 +102,7 @@ fn offsets_and_ages_are_not_changes_and_the_diagnosis_is_reported_once() {
 #[test]
 fn changes_beyond_the_limit_are_only_counted() {
     let many = |epoch| {
-        let mut sighting = healthy();
+        let mut observation = healthy();
         let partitions: Vec<_> = (0..3_000)
             .map(|index| crate::kafka::admin::PartitionView {
                 leader: Some(BrokerId(1)),
@@ -111,8 +111,8 @@ fn changes_beyond_the_limit_are_only_counted() {
             })
             .collect();
         let shared = std::sync::Arc::new(topic("many", partitions));
-        [1, 2, 3].into_iter().for_each(|id| view_of(&mut sighting, id).topics = vec![std::sync::Arc::clone(&shared)]);
-        sighting
+        [1, 2, 3].into_iter().for_each(|id| view_of(&mut observation, id).topics = vec![std::sync::Arc::clone(&shared)]);
+        observation
     };
     let found = between(&many(1), &many(2));
     assert_eq!(found.len(), 51);

@@ -58,7 +58,7 @@ fn quorum() -> QuorumView {
 
 pub(crate) fn healthy() -> Observation {
     let orders_topic = Arc::new(topic("orders", [0, 1, 2].map(partition).to_vec()));
-    let voice = |id| AddressResponses {
+    let responses = |id| AddressResponses {
         address: address(id),
         view: Ok(View {
             cluster_id: Some("prod".into()),
@@ -79,7 +79,7 @@ pub(crate) fn healthy() -> Observation {
         ended_at: Duration::from_secs(1_800_000_000),
         took: Duration::from_millis(80),
         bootstrap: vec![address(1)],
-        voices: [1, 2, 3].map(voice).to_vec(),
+        voices: [1, 2, 3].map(responses).to_vec(),
         controllers: vec![],
         log: Err(ProbeFailure::not_asked("--controller was not specified")),
         log_before: None,
@@ -91,65 +91,65 @@ pub(crate) fn healthy() -> Observation {
     }
 }
 
-fn voice(sighting: &mut Observation, id: i32) -> &mut AddressResponses {
-    sighting.voices.iter_mut().find(|voice| voice.address == address(id)).unwrap()
+fn responses(observation: &mut Observation, id: i32) -> &mut AddressResponses {
+    observation.voices.iter_mut().find(|responses| responses.address == address(id)).unwrap()
 }
 
 /// Makes these nodes time out.
-pub(crate) fn time_out(sighting: &mut Observation, nodes: &[i32]) {
+pub(crate) fn time_out(observation: &mut Observation, nodes: &[i32]) {
     for id in nodes {
-        let voice = voice(sighting, *id);
-        voice.view = Err(failure(FailureKind::Silent));
-        voice.cluster = Err(failure(FailureKind::Silent));
-        voice.quorum = Err(failure(FailureKind::Silent));
-        if let Some(served) = sighting.served.get_mut(&BrokerId(*id)) {
+        let responses = responses(observation, *id);
+        responses.view = Err(failure(FailureKind::Silent));
+        responses.cluster = Err(failure(FailureKind::Silent));
+        responses.quorum = Err(failure(FailureKind::Silent));
+        if let Some(served) = observation.served.get_mut(&BrokerId(*id)) {
             *served = Err(failure(FailureKind::Silent));
         }
     }
 }
 
 /// A broker's Metadata.
-pub(crate) fn view_of(sighting: &mut Observation, id: i32) -> &mut View {
-    voice(sighting, id).view.as_mut().unwrap()
+pub(crate) fn view_of(observation: &mut Observation, id: i32) -> &mut View {
+    responses(observation, id).view.as_mut().unwrap()
 }
 
 /// Changes a partition of `orders` in these brokers' Metadata.
-pub(crate) fn edit(sighting: &mut Observation, reported_by: &[i32], index: usize, change: impl Fn(&mut PartitionView)) {
+pub(crate) fn edit(observation: &mut Observation, reported_by: &[i32], index: usize, change: impl Fn(&mut PartitionView)) {
     for id in reported_by {
-        change(&mut Arc::make_mut(&mut view_of(sighting, *id).topics[0]).partitions[index]);
+        change(&mut Arc::make_mut(&mut view_of(observation, *id).topics[0]).partitions[index]);
     }
 }
 
 /// Fences a node: these brokers no longer list it, and report it as fenced.
-pub(crate) fn fence(sighting: &mut Observation, by: &[i32], node: i32) {
+pub(crate) fn fence(observation: &mut Observation, by: &[i32], node: i32) {
     for id in by {
-        let voice = voice(sighting, *id);
-        voice.view.as_mut().unwrap().brokers.retain(|broker| broker.id != BrokerId(node));
-        let registered = &mut voice.cluster.as_mut().unwrap().brokers;
+        let responses = responses(observation, *id);
+        responses.view.as_mut().unwrap().brokers.retain(|broker| broker.id != BrokerId(node));
+        let registered = &mut responses.cluster.as_mut().unwrap().brokers;
         registered.iter_mut().filter(|broker| broker.id == BrokerId(node)).for_each(|broker| broker.is_fenced = true);
     }
 }
 
 /// Fences a node as before Kafka 4.0, where brokers do not report fenced ones.
-pub(crate) fn unlist(sighting: &mut Observation, by: &[i32], node: i32) {
+pub(crate) fn unlist(observation: &mut Observation, by: &[i32], node: i32) {
     for id in by {
-        let voice = voice(sighting, *id);
-        voice.view.as_mut().unwrap().brokers.retain(|broker| broker.id != BrokerId(node));
+        let responses = responses(observation, *id);
+        responses.view.as_mut().unwrap().brokers.retain(|broker| broker.id != BrokerId(node));
     }
-    for cluster in sighting.voices.iter_mut().filter_map(|voice| voice.cluster.as_mut().ok()) {
+    for cluster in observation.voices.iter_mut().filter_map(|responses| responses.cluster.as_mut().ok()) {
         cluster.includes_fenced = false;
         cluster.brokers.retain(|broker| broker.id != BrokerId(node));
     }
 }
 
 /// Changes every DescribeQuorum response.
-pub(crate) fn edit_quorum(sighting: &mut Observation, change: impl Fn(&mut QuorumView)) {
-    sighting.voices.iter_mut().filter_map(|voice| voice.quorum.as_mut().ok()).for_each(change);
+pub(crate) fn edit_quorum(observation: &mut Observation, change: impl Fn(&mut QuorumView)) {
+    observation.voices.iter_mut().filter_map(|responses| responses.quorum.as_mut().ok()).for_each(change);
 }
 
 /// Sets the age of a voter's last fetch.
-pub(crate) fn last_fetch(sighting: &mut Observation, node: i32, ms_ago: i64) {
-    edit_quorum(sighting, |quorum| {
+pub(crate) fn last_fetch(observation: &mut Observation, node: i32, ms_ago: i64) {
+    edit_quorum(observation, |quorum| {
         for voter in quorum.voters.iter_mut().filter(|voter| voter.id == BrokerId(node)) {
             (voter.last_fetch_ms, voter.last_caught_up_ms) = (Some(NOW_MS - ms_ago), Some(NOW_MS - ms_ago));
             voter.log_end_offset = Some(500 - ms_ago / 500);
@@ -158,58 +158,58 @@ pub(crate) fn last_fetch(sighting: &mut Observation, node: i32, ms_ago: i64) {
 }
 
 /// Makes DescribeQuorum fail on these brokers.
-pub(crate) fn no_quorum(sighting: &mut Observation, nodes: &[i32], why: FailureKind) {
+pub(crate) fn no_quorum(observation: &mut Observation, nodes: &[i32], why: FailureKind) {
     for id in nodes {
-        voice(sighting, *id).quorum = Err(failure(why));
+        responses(observation, *id).quorum = Err(failure(why));
     }
 }
 
 /// Makes a leader return an error for a partition.
-pub(crate) fn reject(sighting: &mut Observation, leader: i32, index: i32, code: i16) {
-    let served: &mut ProbeResult<HighWatermarks> = sighting.served.get_mut(&BrokerId(leader)).unwrap();
+pub(crate) fn reject(observation: &mut Observation, leader: i32, index: i32, code: i16) {
+    let served: &mut ProbeResult<HighWatermarks> = observation.served.get_mut(&BrokerId(leader)).unwrap();
     served.as_mut().unwrap().insert(orders(index), Err(ErrorCode(code)));
 }
 
-pub(crate) fn eligible(sighting: &mut Observation, index: i32, elr: &[i32]) {
+pub(crate) fn eligible(observation: &mut Observation, index: i32, elr: &[i32]) {
     let replicas = EligibleReplicas { elr: ids(elr), last_known: vec![] };
-    sighting.eligible = Ok(BTreeMap::from([(orders(index), replicas)]));
+    observation.eligible = Ok(BTreeMap::from([(orders(index), replicas)]));
 }
 
 /// Limits the scope to one topic, for which brokers return `error` if it is given.
-pub(crate) fn scope_to(sighting: &mut Observation, name: &str, error: Option<ErrorCode>) {
-    sighting.scope.topic = Some(name.into());
+pub(crate) fn scope_to(observation: &mut Observation, name: &str, error: Option<ErrorCode>) {
+    observation.scope.topic = Some(name.into());
     for id in [1, 2, 3] {
         if let Some(code) = error {
             let unknown = TopicView { error: Some(code), id: None, ..topic(name, vec![]) };
-            view_of(sighting, id).topics = vec![Arc::new(unknown)];
+            view_of(observation, id).topics = vec![Arc::new(unknown)];
         }
     }
 }
 
 /// Adds a bootstrap address that belongs to no broker.
-pub(crate) fn extra_bootstrap(sighting: &mut Observation, view: ProbeResult<View>) {
+pub(crate) fn extra_bootstrap(observation: &mut Observation, view: ProbeResult<View>) {
     let address = HostPort::new("lb", 9092);
     let skipped = || failure(FailureKind::NotAsked);
-    sighting.bootstrap.push(address.clone());
-    sighting.voices.push(AddressResponses { address, view, cluster: Err(skipped()), quorum: Err(skipped()) });
+    observation.bootstrap.push(address.clone());
+    observation.voices.push(AddressResponses { address, view, cluster: Err(skipped()), quorum: Err(skipped()) });
 }
 
 /// Sets both readings of the metadata log to match the healthy cluster, with `change` applied to `orders/0`. Node 3 is fenced if no broker
 /// lists it.
-pub(crate) fn logged(sighting: &mut Observation, change: impl Fn(&mut PartitionRecord)) {
-    let image = image(sighting, change);
-    sighting.log_before = Some(Arc::clone(&image));
-    sighting.log = Ok(ControllerLog { image, offset: 499, controller: BrokerId(1), pending: 0 });
+pub(crate) fn logged(observation: &mut Observation, change: impl Fn(&mut PartitionRecord)) {
+    let image = image(observation, change);
+    observation.log_before = Some(Arc::clone(&image));
+    observation.log = Ok(ControllerLog { image, offset: 499, controller: BrokerId(1), pending: 0 });
 }
 
 /// Sets the metadata log as it was before the brokers were queried.
-pub(crate) fn logged_before(sighting: &mut Observation, change: impl Fn(&mut PartitionRecord)) {
-    sighting.log_before = Some(image(sighting, change));
+pub(crate) fn logged_before(observation: &mut Observation, change: impl Fn(&mut PartitionRecord)) {
+    observation.log_before = Some(image(observation, change));
 }
 
-fn image(sighting: &Observation, change: impl Fn(&mut PartitionRecord)) -> Arc<Image> {
+fn image(observation: &Observation, change: impl Fn(&mut PartitionRecord)) -> Arc<Image> {
     let topic_id = TopicId(uuid::Uuid::from_u128(7));
-    let is_listed = sighting.views().any(|(_, view)| view.brokers.iter().any(|broker| broker.id == BrokerId(3)));
+    let is_listed = observation.views().any(|(_, view)| view.brokers.iter().any(|broker| broker.id == BrokerId(3)));
     let mut records = vec![MetadataRecord::Topic { name: "orders".into(), id: topic_id }];
     records.extend([1, 2, 3].map(|id| MetadataRecord::RegisterBroker(registration(id, id == 3 && !is_listed))));
     for index in [0, 1, 2] {
@@ -228,8 +228,8 @@ fn image(sighting: &Observation, change: impl Fn(&mut PartitionRecord)) -> Arc<I
 }
 
 /// Registers another broker in the metadata log.
-pub(crate) fn logged_broker(sighting: &mut Observation, id: i32, is_fenced: bool) {
-    let log = sighting.log.as_mut().unwrap();
+pub(crate) fn logged_broker(observation: &mut Observation, id: i32, is_fenced: bool) {
+    let log = observation.log.as_mut().unwrap();
     Arc::make_mut(&mut log.image).replay(&MetadataRecord::RegisterBroker(registration(id, is_fenced))).unwrap();
 }
 

@@ -11,12 +11,12 @@ use crate::probe::trace::hidden;
 use crate::probe::trace::observation::{AddressResponses, FailureKind, Observation, ProbeFailure};
 
 /// Broker 4 is registered, fenced and unreachable.
-fn retire(sighting: &mut Observation) {
-    for cluster in sighting.voices.iter_mut().filter_map(|voice| voice.cluster.as_mut().ok()) {
+fn retire(observation: &mut Observation) {
+    for cluster in observation.voices.iter_mut().filter_map(|responses| responses.cluster.as_mut().ok()) {
         cluster.brokers.push(BrokerView { id: BrokerId(4), listener: address(4), rack: None, is_fenced: true });
     }
     let gone = || failure(FailureKind::Unreachable);
-    sighting.voices.push(AddressResponses { address: address(4), view: Err(gone()), cluster: Err(gone()), quorum: Err(gone()) });
+    observation.voices.push(AddressResponses { address: address(4), view: Err(gone()), cluster: Err(gone()), quorum: Err(gone()) });
 }
 
 #[test]
@@ -78,16 +78,16 @@ fn the_advice_depends_on_why_the_quorum_is_unknown() {
 }
 
 /// Brokers list no topics, and return `code` for those requested by name.
-fn omit_topics(sighting: &mut Observation, code: ErrorCode) {
+fn omit_topics(observation: &mut Observation, code: ErrorCode) {
     let cluster = |topics| ClusterView { cluster_id: None, controller: None, brokers: vec![], topics };
     let mut view = cluster(vec![]);
-    let suspects = hidden::suspects(&view, sighting.log_before.as_deref());
+    let suspects = hidden::suspects(&view, observation.log_before.as_deref());
     let sample = cluster(vec![TopicView { error: Some(code), id: None, ..topic(suspects[0].as_str(), vec![]) }]);
     hidden::mark(&mut view, suspects, &sample);
     for id in [1, 2, 3] {
-        view_of(sighting, id).topics = view.topics.iter().cloned().map(Arc::new).collect();
+        view_of(observation, id).topics = view.topics.iter().cloned().map(Arc::new).collect();
     }
-    sighting.served.clear();
+    observation.served.clear();
 }
 
 #[test]

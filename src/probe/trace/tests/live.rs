@@ -34,15 +34,15 @@ async fn observe(bootstrap: Vec<HostPort>) -> Observation {
 #[tokio::test(start_paused = true)]
 async fn every_discovered_broker_is_queried_once() {
     let (state, brokers) = cluster().await;
-    let sighting = observe(vec![brokers[0].host_port()]).await;
-    assert_eq!(sighting.views().count(), 3);
-    assert_eq!(sighting.quorum().unwrap().leader, BrokerId(1));
-    assert_eq!(sighting.served.values().filter(|served| served.is_ok()).count(), 2, "two of them lead something");
+    let observation = observe(vec![brokers[0].host_port()]).await;
+    assert_eq!(observation.views().count(), 3);
+    assert_eq!(observation.quorum().unwrap().leader, BrokerId(1));
+    assert_eq!(observation.served.values().filter(|served| served.is_ok()).count(), 2, "two of them lead something");
     let requests = state.lock().unwrap().requests.clone();
     let count = |api| requests.iter().filter(|(_, key, _)| *key == api).count();
     assert_eq!([ApiKey::Metadata, ApiKey::DescribeQuorum, ApiKey::DescribeCluster, ApiKey::ListOffsets].map(count), [3, 3, 3, 2]);
     assert!(requests.iter().all(|(client_id, ..)| client_id == "chaos-probe"));
-    let topics: Vec<_> = sighting.views().map(|(_, view)| std::sync::Arc::as_ptr(&view.topics[0])).collect();
+    let topics: Vec<_> = observation.views().map(|(_, view)| std::sync::Arc::as_ptr(&view.topics[0])).collect();
     assert!(topics.windows(2).all(|pair| pair[0] == pair[1]), "equal topics are kept once");
 }
 
@@ -55,21 +55,21 @@ async fn frozen_stopped_and_half_open_nodes_do_not_delay_the_round() {
     // Accepts connections into its backlog and never reads.
     let half_open = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let half_open = HostPort::new("127.0.0.1", half_open.local_addr().unwrap().port());
-    let sighting = observe(vec![half_open.clone(), one.host_port()]).await;
-    assert!(sighting.took <= TIMEOUT, "{:?}", sighting.took);
+    let observation = observe(vec![half_open.clone(), one.host_port()]).await;
+    assert!(observation.took <= TIMEOUT, "{:?}", observation.took);
     let why = |address: &HostPort| {
-        let voice = sighting.voices.iter().find(|voice| voice.address == *address).unwrap();
-        voice.view.as_ref().err().map(|failure| failure.why)
+        let responses = observation.voices.iter().find(|responses| responses.address == *address).unwrap();
+        responses.view.as_ref().err().map(|failure| failure.why)
     };
     assert_eq!(why(&one.host_port()), None);
     assert_eq!(why(&two.host_port()), Some(FailureKind::Silent));
     assert_eq!(why(&gone), Some(FailureKind::Unreachable));
     assert!(matches!(why(&half_open), Some(FailureKind::Silent | FailureKind::Unreachable)), "{:?}", why(&half_open));
     assert!(
-        matches!(&sighting.served[&BrokerId(2)], Err(failure) if failure.why == FailureKind::Silent),
+        matches!(&observation.served[&BrokerId(2)], Err(failure) if failure.why == FailureKind::Silent),
         "known to be silent, not asked again"
     );
-    let diagnosis = diagnose(&sighting);
+    let diagnosis = diagnose(&observation);
     assert_eq!((diagnosis.outcome, diagnosis.findings[0].cause), (Outcome::Stuck, Cause::Undetected));
     assert_eq!(diagnosis.findings[0].nodes, [BrokerId(2), BrokerId(3)]);
 }
@@ -79,9 +79,9 @@ async fn a_round_ends_if_no_address_responds() {
     crate::clock::loopback::pace_time();
     let (_socket, closed) = crate::clock::loopback::closed_port();
     // A name with a NUL fails to resolve without a DNS query.
-    let sighting = observe(vec![closed.clone(), HostPort::new("no-such-host\0", 9092)]).await;
-    assert!(sighting.took <= TIMEOUT, "{:?}", sighting.took);
-    let diagnosis = diagnose(&sighting);
+    let observation = observe(vec![closed.clone(), HostPort::new("no-such-host\0", 9092)]).await;
+    assert!(observation.took <= TIMEOUT, "{:?}", observation.took);
+    let diagnosis = diagnose(&observation);
     assert_eq!(diagnosis.outcome, Outcome::Unreachable);
     assert!(diagnosis.sentence.contains(&format!("{closed} (connection failed)")), "{}", diagnosis.sentence);
 }
@@ -90,8 +90,8 @@ async fn a_round_ends_if_no_address_responds() {
 async fn a_missing_active_controller_is_reported() {
     let (state, brokers) = cluster().await;
     state.lock().unwrap().controller = None;
-    let sighting = observe(vec![brokers[0].host_port()]).await;
-    assert_eq!(diagnose(&sighting).findings[0].cause, Cause::NoActiveController);
+    let observation = observe(vec![brokers[0].host_port()]).await;
+    assert_eq!(diagnose(&observation).findings[0].cause, Cause::NoActiveController);
 }
 
 #[tokio::test(start_paused = true)]
@@ -102,8 +102,8 @@ async fn later_rounds_query_the_brokers_that_earlier_ones_discovered() {
     one.stop().await;
     let second = tracer.look(TIMEOUT).await;
     assert_eq!(second.views().count(), 2);
-    let topic_ptr = |sighting: &Observation| {
-        let (_, view) = sighting.views().find(|(address, _)| **address == two.host_port()).unwrap();
+    let topic_ptr = |observation: &Observation| {
+        let (_, view) = observation.views().find(|(address, _)| **address == two.host_port()).unwrap();
         std::sync::Arc::as_ptr(&view.topics[0])
     };
     assert_eq!(topic_ptr(&first), topic_ptr(&second), "what has not changed is the same value");
@@ -126,10 +126,10 @@ async fn a_commit_during_the_round_is_absent_from_the_earlier_image() {
     });
     let mut tracer =
         Tracer::new(vec![one.host_port()], vec![controller.address.clone()], Scope::default(), Security::plaintext(), Clock::real());
-    let sighting = tracer.look(3 * TIMEOUT).await;
+    let observation = tracer.look(3 * TIMEOUT).await;
     committing.await.unwrap();
-    assert_eq!(sighting.log_before.unwrap().topics().len(), 1);
-    assert_eq!(sighting.log.unwrap().image.topics().len(), 2);
+    assert_eq!(observation.log_before.unwrap().topics().len(), 1);
+    assert_eq!(observation.log.unwrap().image.topics().len(), 2);
 }
 
 #[tokio::test(start_paused = true)]

@@ -19,9 +19,9 @@ use fixture::{healthy, ids};
 type Row = (&'static str, fn(&mut Observation), Cause, &'static [i32], &'static str);
 
 fn diagnosed(inject: impl Fn(&mut Observation)) -> Diagnosis {
-    let mut sighting = healthy();
-    inject(&mut sighting);
-    diagnose(&sighting)
+    let mut observation = healthy();
+    inject(&mut observation);
+    diagnose(&observation)
 }
 
 fn check(rows: &[Row]) {

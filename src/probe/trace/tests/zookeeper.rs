@@ -9,20 +9,20 @@ use crate::probe::trace::diagnosis::{Cause, Outcome};
 use crate::probe::trace::observation::{FailureKind, Observation};
 use crate::probe::trace::zookeeper::{TraceRound, ZnodeError, Znodes};
 
-fn with_znodes(sighting: Observation, reading: Result<Metadata, ReadError>) -> TraceRound {
+fn with_znodes(observation: Observation, reading: Result<Metadata, ReadError>) -> TraceRound {
     let after = reading.map(Arc::new).map_err(ZnodeError::Read);
     let ensemble = Ensemble { servers: vec![HostPort::new("zk", 2181)], chroot: "/kafka".to_owned() };
-    TraceRound::new(sighting, Some(Znodes { ensemble, before: after.clone().ok(), after }))
+    TraceRound::new(observation, Some(Znodes { ensemble, before: after.clone().ok(), after }))
 }
 
 pub(crate) fn observed(reading: Result<Metadata, ReadError>, inject: fn(&mut Observation)) -> TraceRound {
-    let mut sighting = healthy();
-    no_quorum(&mut sighting, &[1, 2, 3], FailureKind::Unsupported);
-    for cluster in sighting.voices.iter_mut().flat_map(|voice| &mut voice.cluster) {
+    let mut observation = healthy();
+    no_quorum(&mut observation, &[1, 2, 3], FailureKind::Unsupported);
+    for cluster in observation.voices.iter_mut().flat_map(|responses| &mut responses.cluster) {
         (cluster.controller, cluster.includes_fenced) = (Some(BrokerId(1)), false);
     }
-    inject(&mut sighting);
-    with_znodes(sighting, reading)
+    inject(&mut observation);
+    with_znodes(observation, reading)
 }
 
 #[test]
@@ -41,12 +41,12 @@ fn faults_are_named_without_kraft_advice() {
     type Row = (Result<Metadata, ReadError>, fn(&mut Observation), Cause, &'static [i32], &'static str);
     let sample = Metadata::sample;
     let without_3 = || Ok(sample().delete("/brokers/ids/3").state(30, 2, (1, 5), &[1, 2, 3]));
-    let moved: fn(&mut Observation) = |sighting| {
-        unlist(sighting, &[1, 2], 3);
-        edit(sighting, &[1, 2], 2, |view| (view.leader, view.leader_epoch) = (Some(BrokerId(1)), Some(LeaderEpoch(5))));
+    let moved: fn(&mut Observation) = |observation| {
+        unlist(observation, &[1, 2], 3);
+        edit(observation, &[1, 2], 2, |view| (view.leader, view.leader_epoch) = (Some(BrokerId(1)), Some(LeaderEpoch(5))));
     };
     let rows: [Row; 7] = [
-        (Ok(sample()), |sighting| time_out(sighting, &[1]), Cause::Undetected, &[1], "Broker 1 is also the controller."),
+        (Ok(sample()), |observation| time_out(observation, &[1]), Cause::Undetected, &[1], "Broker 1 is also the controller."),
         (Ok(sample().delete("/controller")), |_| {}, Cause::NoActiveController, &[], "no broker has created /controller"),
         (Err(ReadError::NoQuorum), |_| {}, Cause::NoMajority, &[], "zk:2181/kafka is running but has no quorum"),
         (Ok(sample().write(30, "/cluster/id", r#"{"id":"test"}"#)), |_| {}, Cause::TwoClusters, &[], "holds the cluster test"),
