@@ -11,8 +11,19 @@ fn unlisted(module: &str, listed: &[&[&str]]) -> Vec<String> {
 #[test]
 fn run_knows_no_runtime_by_its_types() {
     let traits = ["runtime", "Cluster"];
-    let values =
-        ["Access", "ClusterError", "Node", "NodeState", "NodeUsage", "Progress", "Relay", "RunId", "SavedLog", "SavedLogs", "UpOptions"];
+    let values = [
+        "Access",
+        "ClusterError",
+        "LinkProxy",
+        "Node",
+        "NodeState",
+        "NodeUsage",
+        "Progress",
+        "RunId",
+        "SavedLog",
+        "SavedLogs",
+        "UpOptions",
+    ];
     let addresses = ["bootstrap", "load_bootstrap", "load_listeners"];
     // A comparison's lock identifies its process in the same way as a cluster's labels.
     let processes = ["owner"];

@@ -92,7 +92,7 @@ pub fn compare(variants: &[VariantRuns], options: Options) -> ComparisonFindings
         }
     }
     let basis = if used.len() > 1 && used.iter().all(|variant| variant.runs.len() == 1) { Basis::Seconds } else { Basis::Runs };
-    let metrics::TestResults { mut metrics, tests, permutations: deals } = metrics::metrics(&used, basis, options);
+    let metrics::TestResults { mut metrics, tests, permutations } = metrics::metrics(&used, basis, options);
     let findings: Vec<VariantFinding> = variants.iter().filter(|variant| !variant.is_control).zip(&used).map(variant_finding).collect();
     let drift = drift::drift(&used, &controls, &mut metrics);
     let is_interleaved = is_interleaved(&used);
@@ -107,7 +107,7 @@ pub fn compare(variants: &[VariantRuns], options: Options) -> ComparisonFindings
         basis,
         significance: SIGNIFICANCE,
         tests,
-        deals,
+        deals: permutations,
         runs_suggested: suggested_runs(basis, &metrics),
         cells: findings,
         runs: runs(variants),

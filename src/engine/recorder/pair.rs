@@ -294,6 +294,20 @@ mod tests {
     }
 
     #[test]
+    fn a_pair_allocates_only_from_an_error_until_its_outage_is_reported() {
+        let mut pair = Pair::default();
+        let mut events = Vec::new();
+        pair.ok(ms(10), [ms(5)].into_iter(), &mut events);
+        assert!(pair.trouble.is_none());
+        pair.error(ms(1_010));
+        pair.ok(ms(3_000), [ms(1_000)].into_iter(), &mut events);
+        assert!(pair.trouble.is_some());
+        pair.ok(ms(9_010), [ms(9_000)].into_iter(), &mut events);
+        assert!(pair.trouble.is_none());
+        assert_eq!(events, [run(10, 10, 1), gap(Some(10), 1_000, Some(1_010), Some(3_000))]);
+    }
+
+    #[test]
     fn the_oldest_open_outage_is_settled_at_the_limit() {
         let mut pair = Pair::default();
         let mut events = Vec::new();
