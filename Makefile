@@ -126,7 +126,6 @@ api: c-toolchain ## compare the public Rust API with tools/api/listing.txt and w
 compat-tests: c-toolchain ## compile and run the last release's tests, benchmarks and tools against this tree
 	scripts/setup test-tools
 	$(if $(filter-out 0,$(CHAOS_TEST_BROWSER)),CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' scripts/setup browser)
-	$(OPTIMISED) scripts/compat build
 	CHAOS_TEST_BROWSER='$(CHAOS_TEST_BROWSER)' $(OPTIMISED) scripts/compat test
 
 .PHONY: compat-semver
@@ -183,7 +182,7 @@ bench: setup c-toolchain java ## run all benchmarks, including Java, librdkafka 
 	$(BENCH) page --out $(BENCH_OUT)
 
 .PHONY: bench-sink
-bench-sink: setup ## benchmark the generator, the other clients and the floor against a sink; rewrites results/bench/sink.csv (8 minutes)
+bench-sink: setup ## benchmark the generator, the other clients and the floor against a sink; rewrites results/bench/sink.csv (11 minutes)
 	scripts/setup examples
 	examples/build franz-go-bench
 	cargo build --release $(LOCKED) --all-features --example bench

@@ -1,4 +1,4 @@
-//! Finds where a live cluster is stuck. [`Tracer`] queries every layer in one round, [`Observation`] is the resulting observation, and
+//! Finds where a live cluster is stuck. [`Tracer`] queries every layer in one round, an `Observation` holds the responses, and
 //! [`diagnose`] interprets it.
 //!
 //! Only the queries use the network. Everything else is a pure function of the observation.
