@@ -51,4 +51,5 @@ pub mod run;
 mod sorted_map;
 mod step;
 pub mod ui;
+mod varint;
 mod worker;

@@ -94,8 +94,14 @@ impl<K: Ord, V> SortedMap<K, V> {
     }
 }
 
+/// A `push` for the small vectors of which there are thousands.
+pub(crate) fn push_compact<T>(items: &mut Vec<T>, item: T) {
+    reserve_one(items);
+    items.push(item);
+}
+
 /// Makes room for one more item. A full vector grows by a quarter, where `push` would double it and start with four.
-pub(crate) fn reserve_one<T>(items: &mut Vec<T>) {
+fn reserve_one<T>(items: &mut Vec<T>) {
     if items.len() == items.capacity() {
         items.reserve_exact((items.len() / 4).max(1));
     }

@@ -4,11 +4,11 @@
 //! (outage intervals and pairs, not records). Read by `report` (findings) and `ui` ([`live`]).
 //!
 //! ```text
-//! Stamped -> steps     \
-//!         -> stretches  \
-//!         -> loads       > finish -> Findings (verdict, reasons, sentences, figures)
-//!         -> requests   /
-//!         -> ...       /
+//! TimedEvent -> steps     \
+//!            -> intervals  \
+//!            -> loads       > finish -> Findings (verdict, reasons, sentences, metrics)
+//!            -> requests   /
+//!            -> ...       /
 //! ```
 
 mod abort;

@@ -8,7 +8,7 @@
 //!    |-> properties, ports, subnet, image, labels, owner   node configuration and resource labels
 //!    |-> remove <- janitor                            teardown, emergency cleanup and removal of orphans
 //!    |-> security                                     certificates and passwords, if the plan needs them
-//!    |-> relay                                        the proxy between clients and brokers, for client link faults
+//!    |-> proxy                                        the proxy between clients and brokers, for client link faults
 //!    |-> guest                                        client containers
 //!    \-> daemon, inventory                            the container engine and its labelled resources
 //! existing (survey, control, journal, restore)         a cluster that chaos did not start

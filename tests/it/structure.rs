@@ -11,14 +11,15 @@ use std::path::{Path, PathBuf};
 const LINES_MAX: usize = 500;
 
 /// Modules that every module may use.
-const COMMON: [&str; 4] = ["clock", "ids", "digits", "sorted_map"];
+const COMMON: [&str; 5] = ["clock", "ids", "digits", "sorted_map", "varint"];
 
 /// Module -> paths that it may use besides its own and [`COMMON`]. An entry allows everything below it. A module uses only earlier ones.
-const ALLOWED: [(&str, &[&str]); 29] = [
+const ALLOWED: [(&str, &[&str]); 30] = [
     ("clock", &[]),
     ("ids", &[]),
     ("digits", &[]),
     ("sorted_map", &[]),
+    ("varint", &[]),
     ("kafka", &[]),
     ("model", &[]),
     ("record", &["compat::stored"]),

@@ -8,7 +8,7 @@ use super::index::{ByProducer, Index, Interner, PartitionKey, ProducerKey, Quota
 use super::log::{ChangeKind, PartitionChange};
 use crate::ids::{BrokerId, LeaderEpoch};
 use crate::record::event::{AuditPair, Event, TimedEvent};
-use crate::sorted_map::reserve_one;
+use crate::sorted_map::push_compact;
 
 /// The most observations that are kept. Further ones are only counted.
 const KEPT_MAX: usize = 1_000_000;
@@ -178,7 +178,7 @@ impl ClientHistory {
                 let reason = index.reason(reason);
                 let version = update_version.0;
                 let is_applied = outcome == "updated";
-                push(
+                push_compact(
                     self.requests.entry(producer_key).or_default(),
                     CompletedRequest { time_us, sent_us, node: *node, reason, version, is_applied },
                 );
@@ -187,12 +187,15 @@ impl ClientHistory {
                 let producer_key = index.producer_key(group, *producer);
                 if let Some(not_ready_us) = not_ready_us {
                     let began_us = time_us - i64::try_from(*not_ready_us).unwrap_or(0);
-                    push(self.attempts.entry(producer_key).or_default(), ConnectAttempt { began_us, ended_us: time_us, node: *node });
+                    push_compact(
+                        self.attempts.entry(producer_key).or_default(),
+                        ConnectAttempt { began_us, ended_us: time_us, node: *node },
+                    );
                 }
                 if cause != CLIENT_CLOSING {
                     let is_timeout = cause == "request_timeout";
                     let has_in_flight = *in_flight > 0 && not_ready_us.is_none();
-                    push(
+                    push_compact(
                         self.disconnected.entry(producer_key).or_default(),
                         Disconnect { time_us, node: *node, is_timeout, has_in_flight },
                     );
@@ -237,7 +240,7 @@ impl ClientHistory {
                 let errors = of_part.errors.entry(at.producer_key).or_insert_with(|| Vec::with_capacity(1));
                 errors.insert(errors.partition_point(|error| error.time_us <= time_us), BatchError { time_us, node: *node, code: *code });
             }
-            _ => push(&mut of_part.delivered, at),
+            _ => push_compact(&mut of_part.delivered, at),
         }
     }
 
@@ -380,12 +383,6 @@ impl ClientHistory {
         let first = ended.partition_point(|ended| ended.time_us < *during.start());
         ended[first..].iter().take_while(move |ended| ended.time_us <= *during.end())
     }
-}
-
-/// There are thousands of these lists, so they keep little spare room.
-fn push<T>(list: &mut Vec<T>, item: T) {
-    reserve_one(list);
-    list.push(item);
 }
 
 impl CachedCount {

@@ -109,7 +109,7 @@ pub(crate) fn report(
         merge_into(impacts, interval.pair, PairImpact::of(*step_outage, all, step_outage.window.map(|at| &windows[at])));
     }
     for step in steps.steps() {
-        let mut totals = Totals::default();
+        let mut totals = ImpactsByGroup::default();
         for round in rounds(steps, windows, step.step) {
             let mut affected = Impacts::new();
             round.iter().flat_map(|at| &by_window[*at]).for_each(|(pair, impact)| merge_into(&mut affected, *pair, *impact));
@@ -121,8 +121,8 @@ pub(crate) fn report(
         }
         report.by_step.insert(step.step, totals.metrics(all));
     }
-    report.outside = Totals::default().add(outside).metrics(all);
-    report.warm_up = Totals::default().add(warm_up).metrics(all);
+    report.outside = ImpactsByGroup::default().add(outside).metrics(all);
+    report.warm_up = ImpactsByGroup::default().add(warm_up).metrics(all);
     report
 }
 
@@ -155,15 +155,15 @@ fn is_part(steps: &StepLedger, window: &StepWindow, whole: StepNumber) -> bool {
 
 /// The effects of all rounds, by group. Unaffected pairs are only counted.
 #[derive(Default)]
-struct Totals(BTreeMap<usize, GroupTotals>);
+struct ImpactsByGroup(BTreeMap<usize, GroupImpacts>);
 
 #[derive(Default)]
-struct GroupTotals {
+struct GroupImpacts {
     affected: Vec<PairImpact>,
     unaffected: usize,
 }
 
-impl Totals {
+impl ImpactsByGroup {
     fn add(&mut self, impacts: Impacts) -> &Self {
         impacts.into_iter().for_each(|(pair, impact)| self.0.entry(pair.group).or_default().affected.push(impact));
         self
@@ -174,7 +174,7 @@ impl Totals {
     }
 
     fn metrics(&self, all: &OutageIntervals) -> Vec<OutageMetrics> {
-        let of_group = |(group, GroupTotals { affected, unaffected }): (&usize, &GroupTotals)| {
+        let of_group = |(group, GroupImpacts { affected, unaffected }): (&usize, &GroupImpacts)| {
             let stalled = || affected.iter().filter(|impact| impact.outage_us > 0);
             let own = affected.iter().filter(|impact| impact.own_us > 0);
             OutageMetrics {

@@ -11,7 +11,7 @@ use crate::analyze::names::Names;
 use crate::ids::{PartitionIndex, ProducerIndex, TopicName};
 use crate::record::event::{Event, TimedEvent};
 use crate::record::files::millis;
-use crate::sorted_map::reserve_one;
+use crate::sorted_map::push_compact;
 
 /// Maximum lanes stored per kind.
 const KEPT_MAX: usize = 20_000;
@@ -202,8 +202,7 @@ impl<E> CacheLanes<E> {
         }
         let lane = self.lanes.entry(key).or_insert_with(|| CacheLane { events: Vec::new(), dropped: None });
         if lane.events.len() < EVENTS_MAX {
-            reserve_one(&mut lane.events);
-            lane.events.push(event);
+            push_compact(&mut lane.events, event);
         } else {
             lane.dropped.get_or_insert_with(|| Box::new(DroppedEvents { count: 0, first_ms: time_ms })).count += 1;
         }

@@ -75,12 +75,8 @@ impl Counts {
         let mut previous = 0;
         for equal in values.chunk_by(|one, next| one.0 == next.0) {
             let (value, _) = equal[0];
-            for mut number in [value - previous, equal.iter().map(|(_, count)| count).sum()] {
-                while number >= 0x80 {
-                    bytes.push(number as u8 | 0x80);
-                    number >>= 7;
-                }
-                bytes.push(number as u8);
+            for number in [value - previous, equal.iter().map(|(_, count)| count).sum()] {
+                crate::varint::encode(number, |byte| bytes.push(byte));
             }
             previous = value;
         }

@@ -26,7 +26,7 @@ use crate::kafka::metadata::{Snapshot, TopicView};
 use crate::kafka::wire::batch::{Packing, single_record_bytes_max_with};
 use crate::kafka::wire::compression::Codec;
 use crate::kafka::wire::headers::Extras;
-use crate::sorted_map::reserve_one;
+use crate::sorted_map::push_compact;
 
 /// Position of a partition's queue: topic slot, partition.
 pub(super) type QueueSlot = (usize, PartitionIndex);
@@ -142,8 +142,7 @@ impl Accumulator {
         let slot = self.topics.len();
         self.latest_slot = slot;
         self.slots.insert(topic.clone(), slot);
-        reserve_one(&mut self.topics);
-        self.topics.push(TopicQueues::new(topic.clone()));
+        push_compact(&mut self.topics, TopicQueues::new(topic.clone()));
         slot
     }
 

@@ -17,7 +17,7 @@ use crate::kafka::core::connections::ConnectAttempt;
 use crate::kafka::core::output::{Action, Output};
 use crate::kafka::net::link::{Connecting, Link, LinkEvent};
 use crate::kafka::net::shared::ProducerShared;
-use crate::sorted_map::reserve_one;
+use crate::sorted_map::push_compact;
 
 /// Starts a connection attempt, given the address and the number of earlier attempts.
 pub(super) type Connect<S> = Box<dyn Fn(HostPort, u32) -> Connecting<S> + Send>;
@@ -116,8 +116,7 @@ where
     for action in actions {
         match action {
             Action::Connect(ConnectAttempt { id, node, address, attempt }) => {
-                reserve_one(links);
-                links.push(Link::new(id, node, connect(address, attempt)));
+                push_compact(links, Link::new(id, node, connect(address, attempt)));
             }
             Action::Write { connection, frame } => {
                 if let Some(link) = links.iter_mut().find(|link| link.id == connection) {

@@ -108,7 +108,7 @@ fn replaced(frame: Bytes, names: &[NameSpan], rename: impl Fn(&[u8], bool) -> Ve
         let name = rename(&body[text.clone()], *is_pattern);
         let length = i16::try_from(name.len()).map_err(|_| "a name is too long")?;
         if *is_compact {
-            put_varint(&mut renamed, name.len() + 1);
+            crate::varint::encode(name.len() as u64 + 1, |byte| renamed.put_u8(byte));
         } else {
             renamed.put_i16(length);
         }
@@ -119,12 +119,4 @@ fn replaced(frame: Bytes, names: &[NameSpan], rename: impl Fn(&[u8], bool) -> Ve
     let length = i32::try_from(renamed.len() - 4).map_err(|error| error.to_string())?;
     renamed[..4].copy_from_slice(&length.to_be_bytes());
     Ok(renamed.freeze())
-}
-
-fn put_varint(bytes: &mut BytesMut, mut value: usize) {
-    while value >= 0x80 {
-        bytes.put_u8(value as u8 | 0x80);
-        value >>= 7;
-    }
-    bytes.put_u8(value as u8);
 }

@@ -73,12 +73,8 @@ impl HeaderBuffer {
     }
 
     fn put_length(&mut self, length: Option<usize>) {
-        let mut zigzag = length.map_or(1, |length| length << 1);
-        while zigzag >= 0x80 {
-            self.0.push(zigzag as u8 | 0x80);
-            zigzag >>= 7;
-        }
-        self.0.push(zigzag as u8);
+        let zigzag = length.map_or(1, |length| length << 1);
+        crate::varint::encode(zigzag as u64, |byte| self.0.push(byte));
     }
 }
 

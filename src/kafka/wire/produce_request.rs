@@ -123,12 +123,7 @@ impl ProduceWriter {
         if !self.is_flexible {
             return self.buffer.put_i32(i32::try_from(length).unwrap_or(i32::MAX));
         }
-        let mut rest = length + 1;
-        while rest >= 0x80 {
-            self.buffer.put_u8((rest as u8 & 0x7f) | 0x80);
-            rest >>= 7;
-        }
-        self.buffer.put_u8(rest as u8);
+        crate::varint::encode(length as u64 + 1, |byte| self.buffer.put_u8(byte));
     }
 
     fn end_of_structure(&mut self) {
