@@ -43,7 +43,6 @@ pub(crate) enum Outcome {
     Unknown,
 }
 
-/// One run of the search.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct SearchRun {
     /// Its directory, relative to that of the search.
@@ -98,7 +97,6 @@ pub(crate) struct Search {
     pub(crate) to: u64,
     /// The search ends when the lowest load that did not pass is at most this much above the highest that did.
     pub(crate) precision_percent: u64,
-    /// The value that each expectation is compared with.
     #[serde(skip)]
     pub(crate) thresholds: Vec<f64>,
     /// In the order in which they ran.
@@ -136,7 +134,6 @@ impl Search {
         }
     }
 
-    /// The capacity found, and what limits it.
     pub(crate) fn conclusion(&self) -> [String; 2] {
         let ((passed, limit), describe) = (self.bounds(), |load| self.raised.describe(load));
         let capacity = match (passed, limit.map(|limit| limit.outcome)) {

@@ -29,7 +29,6 @@ pub(crate) struct ConsumerError {
     pub(crate) count: u64,
 }
 
-/// Kafka's name for a kind of error that is recorded as a code.
 pub(crate) fn error_name(kind: &str) -> String {
     kind.parse().map_or_else(|_| kind.to_owned(), |code| ErrorCode(code).name())
 }
@@ -126,7 +125,6 @@ impl Consumer {
         Self::window_indices(window).iter().filter_map(|index| self.times[*index].as_ref())
     }
 
-    /// The number of records read in a window.
     pub(crate) fn records(&self, window: &NamedWindow) -> u64 {
         Self::window_indices(window).iter().map(|index| self.records[*index]).sum()
     }

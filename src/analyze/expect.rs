@@ -25,7 +25,6 @@ pub(super) fn invalidate(finding: &mut ExpectationFinding, why: String) {
     (finding.value, finding.met, finding.value_in_words, finding.unknown) = (None, None, NOT_MEASURED.to_owned(), Some(why));
 }
 
-/// An expectation as recorded in an event.
 #[derive(Clone, Debug)]
 pub(crate) struct Expected {
     /// The recorded metric name, which this version may not know.

@@ -394,7 +394,6 @@ pub struct StepFinding {
 }
 
 impl StepFinding {
-    /// Whether its action has this name.
     pub(crate) fn is_kind(&self, name: &str) -> bool {
         self.action == name
     }

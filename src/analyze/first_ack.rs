@@ -17,7 +17,6 @@ struct StartupTimes {
     ack_us: Vec<u64>,
 }
 
-/// All groups' first acknowledgements.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FirstAcks {
     groups: BTreeMap<String, StartupTimes>,

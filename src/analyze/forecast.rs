@@ -24,7 +24,6 @@ pub(crate) struct Rates {
     pub(crate) response_bytes_per_second: Option<f64>,
 }
 
-/// What one run measured of one group.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub(crate) struct Measurement {
     pub(crate) run: String,

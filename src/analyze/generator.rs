@@ -11,7 +11,6 @@ use crate::model::Window as NamedWindow;
 use crate::record::event::{Event, GeneratorSecond, TimedEvent};
 use crate::record::histogram::LatencyHistogram;
 
-/// The metrics that one worker has reported.
 #[derive(Clone, Debug, Default)]
 struct WorkerHealth {
     /// Its cumulative CPU time.
@@ -20,7 +19,6 @@ struct WorkerHealth {
     from: Option<(i64, u64)>,
     /// The same at the end of the baseline.
     to: Option<(i64, u64)>,
-    /// The last reported adjustment of its wall clock.
     clock_adjustment_us: Option<i64>,
     /// Connections that it could not open.
     refused: u64,
@@ -29,7 +27,6 @@ struct WorkerHealth {
     lateness_max_us: Option<u64>,
 }
 
-/// All workers' health.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Generator {
     steady_us: i64,

@@ -31,7 +31,6 @@ struct CountIncrease {
     reason: String,
 }
 
-/// All producers' views.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Growth {
     views: CachedTopics,

@@ -6,13 +6,10 @@ use crate::record::histogram::LatencyHistogram;
 /// A histogram is `None` if the event does not have it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Histograms {
-    /// Response time of acknowledged records.
     pub(crate) response_ok: Option<LatencyHistogram>,
     /// Response time of failed and indeterminate records.
     pub(crate) response_bad: Option<LatencyHistogram>,
-    /// Service time of acknowledged records.
     pub(crate) service_ok: Option<LatencyHistogram>,
-    /// Lateness of the generator.
     pub(crate) lateness: Option<LatencyHistogram>,
     /// One of them could not be decoded, because the file is damaged or from another program.
     pub(crate) is_unreadable: bool,

@@ -19,7 +19,6 @@ impl<T> Known<T> {
         }
     }
 
-    /// The aggregate, or `None` if it is unknown.
     pub(crate) fn get(&self) -> Option<&T> {
         self.0.as_ref()
     }

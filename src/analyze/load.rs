@@ -14,12 +14,10 @@ use crate::ids::ProducerIndex;
 use crate::record::event::{Event, GroupSecond, Phase, TimedEvent, Totals};
 use crate::record::histogram::{HistogramError, LatencyHistogram};
 
-/// A group's accumulated load.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GroupLoad {
     /// The sum of its per-second counts.
     pub(crate) seconds: Totals,
-    /// Each producer's lifetime totals.
     pub(crate) producers: BTreeMap<ProducerIndex, Totals>,
     /// End of the last second in which a record was due.
     pub(crate) due_until_us: i64,
@@ -32,7 +30,6 @@ pub(crate) struct GroupLoad {
     parts: BTreeMap<RunPart, PartLoad>,
 }
 
-/// A group's load in one part of the run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PartLoad {
     pub(crate) counts: Totals,
@@ -56,7 +53,6 @@ pub(crate) struct Traffic {
     pub(crate) metadata_requests_per_second_max: Option<u64>,
 }
 
-/// All groups' loads by name.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Loads {
     groups: BTreeMap<String, GroupLoad>,
@@ -173,7 +169,6 @@ impl GroupLoad {
         sum_us.get().filter(|_| !self.producers.is_empty()).map(|us| us / 1000)
     }
 
-    /// Its load in each part of the run.
     pub(crate) fn parts(&self) -> impl Iterator<Item = (RunPart, &PartLoad)> {
         self.parts.iter().map(|(part, load)| (*part, load))
     }

@@ -12,7 +12,6 @@ use crate::record::step::StepLedger;
 /// Later steps share one part, because each part holds histograms.
 pub(crate) const STEPS_MAX: usize = 50;
 
-/// A part of the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum RunPart {
     Warmup,
@@ -25,7 +24,6 @@ pub(crate) enum RunPart {
 }
 
 impl RunPart {
-    /// The name used in result files.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Warmup => "warm-up",
@@ -84,7 +82,6 @@ impl RunParts {
         }
     }
 
-    /// Length of the baseline.
     pub(crate) fn steady_us(&self) -> i64 {
         self.steady_us
     }

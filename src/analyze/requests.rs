@@ -14,7 +14,6 @@ use crate::record::event::{Event, GroupInfo, TimedEvent, UNKNOWN_REASON};
 
 type ByReason = BTreeMap<String, u64>;
 
-/// One group's requests.
 #[derive(Clone, Debug, Default)]
 struct GroupRequests {
     /// Producers per client; `None` means one. Only the first producer of a shared client reports its requests.
@@ -34,7 +33,6 @@ struct GroupRequests {
     response_bytes: u64,
 }
 
-/// Requests by group name.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Requests {
     groups: BTreeMap<String, GroupRequests>,

@@ -6,7 +6,6 @@ use crate::model::{EngineKind, ExistingSpec, GroupSpec, ProducerSpec, TopicSpec}
 use crate::plan::Scenario;
 use crate::record::event::RunStarted;
 
-/// A numeric Kafka property and its default.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Property {
     pub(crate) name: &'static str,
@@ -115,7 +114,6 @@ impl Settings {
         self.of_brokers(property).unwrap_or(property.default).clamp(0, i32::MAX.into()) * 1_000
     }
 
-    /// Whether a group's acknowledgements can depend on followers.
     pub(crate) fn waits_for_followers(&self, group: &str) -> bool {
         !matches!(self.group(group).and_then(|group| group.config.get("acks")).map(|acks| acks.trim()), Some("0" | "1"))
     }

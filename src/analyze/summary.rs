@@ -12,7 +12,6 @@ use crate::ids::TopicName;
 use crate::record::apps::APP_ENGINE;
 use crate::record::event::Totals;
 
-/// Maximum incidents described.
 const INCIDENTS_MAX: usize = 5;
 
 /// All sentences, the most important first.
@@ -124,12 +123,10 @@ fn growth(growth: &GrowthFinding) -> String {
     text + "."
 }
 
-/// Formats a number of pairs.
 pub(crate) fn pairs(count: u64) -> String {
     if count == 1 { "1 producer-partition pair".to_owned() } else { format!("{count} producer-partition pairs") }
 }
 
-/// Formats a range of durations in seconds.
 fn range_s(min_ms: i64, max_ms: i64) -> String {
     let tenths = |ms: i64| (ms + 50).div_euclid(100);
     let text = |tenths: i64| format!("{}{}.{}", if tenths < 0 { "-" } else { "" }, tenths.abs() / 10, tenths.abs() % 10);

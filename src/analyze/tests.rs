@@ -29,10 +29,8 @@ fn the_records_of_a_deleted_topic_are_reported_as_gone() {
     assert!(summary(twice).contains("Topic `orders` was deleted 2 times:"));
 }
 
-/// The reason given when one pair hangs.
 const HANGS: &str = "1 producer-partition pair of group `steady` had not recovered by the end";
 
-/// The reason given when the generator stalls.
 const STALLED: &str = "the load generator was late: it stalled for 501 ms (limit 500 ms), which can look like an outage";
 
 /// The reason given when a node exits without a step.
@@ -156,7 +154,6 @@ fn unacknowledged(stream: Sample, second: i64) -> Sample {
     })
 }
 
-/// Restricts the last expectation to a group.
 fn of_group(name: &str, mut stream: Sample) -> Sample {
     if let Some(Event::Expected { group, .. }) = stream.events.last_mut().map(|timed| &mut timed.fact) {
         *group = Some(name.to_owned());

@@ -11,22 +11,18 @@ use crate::record::event::{Event, StepOutcome, TimedEvent};
 use crate::record::files::millis;
 use crate::record::step::StepLedger;
 
-/// The state that a step puts a node in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum NodeState {
     Up,
     /// Killed or stopped.
     Down,
-    /// Paused.
     Paused,
 }
 
-/// The expected state of a node.
 #[derive(Clone, Debug)]
 struct Planned {
     /// Acceptable states: the target of the last step, plus earlier states as long as a poll can still show them.
     allowed: Vec<NodeState>,
-    /// The last step on this node, if any.
     step: Option<StepNumber>,
     /// When that step completed; `None` if it is in progress or failed.
     done_us: Option<i64>,
@@ -111,7 +107,6 @@ impl Unplanned {
 }
 
 impl UnplannedFinding {
-    /// The reason shown in the verdict.
     pub(crate) fn describe(&self) -> String {
         let what = match self.state.as_str() {
             "absent" => "was removed",

@@ -62,7 +62,6 @@ pub(crate) fn is_failure_of_client(code: &str) -> bool {
         || CHECKS.iter().any(|&(known, rank, rule)| known == code && is_damage(rank, rule))
 }
 
-/// What the checks read.
 pub(super) struct Evidence<'a> {
     pub(super) analysis: &'a Analysis,
     pub(super) findings: &'a Findings,
@@ -164,7 +163,6 @@ fn step_name(step: &StepRecord) -> String {
 }
 
 impl CheckSubject<'_> {
-    /// The clients that this subject concerns.
     fn clients(self, evidence: &Evidence<'_>) -> Vec<String> {
         let one = match self {
             Self::Producers(group) => Some(group.name.as_str()),

@@ -20,7 +20,6 @@ pub(crate) struct Worker {
     pub(crate) producers: u32,
     pub(crate) requesters: u32,
     pub(crate) members: u32,
-    /// The totals reported so far.
     pub(crate) totals: Totals,
     pub(crate) clock_error_us: u64,
     pub(crate) system_clock_offset_us: i64,

@@ -135,7 +135,6 @@ pub(crate) struct AppAuditor {
     seen: Mutex<BTreeMap<TopicPartition, Vec<AppRecords>>>,
 }
 
-/// One application's records in one log.
 #[derive(Debug, Default)]
 struct AppRecords {
     found: u64,
@@ -161,7 +160,6 @@ struct Hashes {
     values: Vec<u64>,
 }
 
-/// One pass over one log.
 #[derive(Debug)]
 pub(super) struct AppLogCheck<'a> {
     apps: &'a AppAuditor,

@@ -32,7 +32,6 @@ pub struct PartitionCheck {
     has_producers: Option<bool>,
 }
 
-/// One producer's records in the log.
 #[derive(Debug, Default)]
 struct ProducerRecords {
     sequences: Sequences,

@@ -39,7 +39,6 @@ pub(crate) enum Extent {
     NoTopic,
 }
 
-/// The state of one partition's read.
 struct ReadCursor {
     partition: TopicPartition,
     /// `None` before the log's start is known.

@@ -22,10 +22,8 @@ const COMMIT_PAUSE: Duration = Duration::from_millis(50);
 /// Why a log could not be read to its end.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum LogReadError {
-    /// The request failed.
     #[error(transparent)]
     Request(#[from] AdminError),
-    /// The leader returned an error code.
     #[error("the leader rejected the fetch: {0}")]
     Rejected(ErrorCode),
     /// The returned records cannot be decoded.
@@ -37,13 +35,11 @@ pub(super) enum LogReadError {
     /// The end of the log is not committed.
     #[error("offsets {from} to {to} are not committed: an in-sync replica is not fetching them")]
     Uncommitted { from: i64, to: i64 },
-    /// The audit's deadline passed.
     #[error("the audit timed out at offset {offset}")]
     TimedOut { offset: i64 },
 }
 
 impl LogReadError {
-    /// Whether a retry may succeed.
     pub(super) fn is_transient(&self) -> bool {
         match self {
             Self::Rejected(code) => !matches!(*code, ErrorCode::TOPIC_AUTHORIZATION_FAILED | ErrorCode::CLUSTER_AUTHORIZATION_FAILED),
@@ -61,7 +57,6 @@ pub(super) struct ReadTarget {
     pub(super) leader_epoch: Option<LeaderEpoch>,
 }
 
-/// Reads from one leader.
 #[derive(Debug)]
 pub(super) struct LeaderReader {
     caller: Caller,

@@ -33,7 +33,6 @@ struct EpochSpan {
 pub(super) struct EpochSpans(Vec<EpochSpan>);
 
 impl EpochSpans {
-    /// Adds the next record of the log.
     pub(super) fn add(&mut self, epoch: LeaderEpoch, record: FoundRecord) {
         let is_full = self.0.len() >= EPOCHS_MAX;
         match self.0.last_mut().filter(|last| last.epoch == epoch || is_full) {
@@ -71,7 +70,6 @@ pub(super) struct LostRange {
 }
 
 impl LostRange {
-    /// Converts the range to the payload of an event.
     pub(super) fn into_event(self, producer: &ProducerEntry, partition: &TopicPartition) -> LostRecords {
         LostRecords {
             group: producer.group.clone(),

@@ -29,7 +29,6 @@ fn value(producer: u32, number: u32) -> Vec<u8> {
     Payload::new(100, GROUP, ProducerIndex(producer), 7).write(u64::from(number), i64::from(number) * 1_000).to_vec()
 }
 
-/// A log builder.
 struct Log {
     bytes: BytesMut,
     next: i64,
@@ -41,7 +40,6 @@ impl Log {
         Self { bytes: BytesMut::new(), next: 0, epoch: 0 }
     }
 
-    /// A batch with these values.
     fn values(mut self, values: Vec<Vec<u8>>, is_control: bool) -> Self {
         let record = |(offset, value): (i64, Vec<u8>)| Record {
             transactional: is_control,

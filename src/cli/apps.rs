@@ -25,7 +25,6 @@ pub(super) fn topic_name(text: &str) -> Result<String, String> {
     crate::grammar::words::check_name(text).map(|()| text.to_owned())
 }
 
-/// The number of brokers in an unchecked plan.
 pub(super) fn planned_brokers(written: &toml::Table) -> usize {
     let size = |key| written.get("cluster")?.get(key)?.as_integer()?.try_into().ok();
     size("brokers").or_else(|| size("nodes")).unwrap_or(3)

@@ -181,7 +181,6 @@ impl Globals {
         Painter { enabled: self.colours_on(output) }
     }
 
-    /// Progress on standard error.
     fn screen(self, is_quiet: bool, clock: &Clock) -> Screen {
         let stderr = std::io::stderr();
         Screen::new(Style::suiting(is_quiet, stderr.is_terminal() && !self.is_verbose()), self.colours_on(&stderr), clock.clone())
@@ -267,18 +266,15 @@ fn execute(command: Command, globals: Globals) -> anyhow::Result<Exit> {
     exit
 }
 
-/// Parses a listener address.
 fn host_port(text: &str) -> Result<HostPort, String> {
     crate::plan::check_host_port(text)
 }
 
-/// Parses a Kafka version.
 fn kafka_version(text: &str) -> Result<String, String> {
     let version = crate::step::scene::release::release_of(text);
     crate::plan::check_kafka_version(&version).map(|()| version)
 }
 
-/// The exit code of an error, by its kind.
 fn exit_of(error: &anyhow::Error) -> Exit {
     let is_usage = error.is::<PlanError>()
         || error.is::<VaryError>()

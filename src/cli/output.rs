@@ -25,7 +25,6 @@ impl<W: Write> Output<W> {
         self.is_closed
     }
 
-    /// Treats a broken pipe as success.
     fn ignore_broken_pipe<T>(&mut self, outcome: Result<T>, all: T) -> Result<T> {
         match outcome {
             Err(error) if error.kind() == ErrorKind::BrokenPipe => {

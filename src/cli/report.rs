@@ -61,7 +61,6 @@ pub(super) fn run(args: &ReportArgs, out: &mut dyn Write, warnings: &mut dyn Wri
     Ok(worst(verdicts))
 }
 
-/// The exit code of the worst verdict.
 fn worst(verdicts: Vec<Verdict>) -> Exit {
     verdicts.into_iter().map(Exit::from).max_by_key(|exit| exit.code()).unwrap_or(Exit::Success)
 }

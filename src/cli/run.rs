@@ -168,7 +168,6 @@ fn metrics_address(text: &str) -> Result<SocketAddr, String> {
     port.or_else(|| text.parse().ok()).ok_or_else(|| hint.to_owned())
 }
 
-/// Prints the result and returns its exit code.
 fn show(ended: &Ended, json: bool, view: ViewArgs, globals: Globals) -> anyhow::Result<Exit> {
     let mut out = Output::stdout();
     if json {

@@ -9,7 +9,6 @@ use bollard::errors::Error;
 use super::error::root_cause;
 use super::{ClusterError, address};
 
-/// Timeout for the engine's first response.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for later requests. Streams and graceful stops have their own.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
@@ -108,13 +107,11 @@ pub(crate) async fn with_timeout<T>(
     }
 }
 
-/// Adds the attempted action to an engine error.
 pub(crate) fn engine_error(action: impl Into<String>) -> impl FnOnce(Error) -> ClusterError {
     let action = action.into();
     move |source| ClusterError::Engine { doing: action, source: Box::new(source) }
 }
 
-/// The HTTP status of an error response.
 pub(crate) fn status_of(error: &Error) -> Option<u16> {
     match error {
         Error::DockerResponseServerError { status_code, .. } => Some(*status_code),

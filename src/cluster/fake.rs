@@ -34,7 +34,6 @@ impl FakeEngine {
         Self { folder, requests }
     }
 
-    /// The address in `DOCKER_HOST` format.
     pub(super) fn address(&self) -> String {
         format!("unix://{}", self.folder.path().join("engine.sock").display())
     }

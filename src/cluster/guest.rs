@@ -26,7 +26,6 @@ use super::daemon::{Daemon, engine_error, status_of, with_timeout};
 use super::owner::{Liveness, Owner};
 use super::{ClusterError, RunId, labels, remove};
 
-/// Timeout for removing a guest.
 const REMOVE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Creates the guests of one run.

@@ -9,7 +9,6 @@ use super::daemon::{Daemon, engine_error, status_of};
 use super::{ClusterError, Progress, ProgressFn};
 use crate::model::Release;
 
-/// Default timeout for a pull.
 pub(crate) const PULL_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Images that can run a Kafka version, in order of preference.

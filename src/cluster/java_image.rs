@@ -7,7 +7,6 @@ use super::daemon::{Daemon, engine_error, status_of};
 use super::{ClusterError, sources};
 use crate::digits::hex;
 
-/// The label that holds the digest of the sources.
 const SOURCES_LABEL: &str = "io.kafka-chaos.java-client";
 
 /// The state of the image, with its name.

@@ -90,7 +90,6 @@ pub struct Node {
 }
 
 impl Node {
-    /// A broker that is known only by its listener.
     pub(crate) fn broker(id: BrokerId, listener: HostPort) -> Self {
         let client_listener = Some(listener);
         let proxy_listener = None;
@@ -112,7 +111,6 @@ impl Node {
     }
 }
 
-/// [`Node::load_listener`] of each initial broker.
 pub(crate) fn load_listeners(nodes: &[Node]) -> Vec<(BrokerId, HostPort)> {
     let listener = |node: &Node| Some((node.id, node.load_listener()?));
     nodes.iter().filter(|node| !node.joins_later).filter_map(listener).collect()

@@ -246,7 +246,6 @@ fn listeners(network: NetworkMode, run: &RunId, node: &Wiring, side: ListenerKin
     entries.join(",")
 }
 
-/// Where the other nodes reach a controller.
 pub(super) fn controller_address(network: NetworkMode, run: &RunId, node: &Wiring) -> Option<String> {
     let port = node.controller?;
     Some(match network {

@@ -17,12 +17,10 @@ use crate::kafka::admin::{Admin, ClusterView, QuorumView};
 use crate::kafka::net::security::Credentials;
 use crate::kafka::zookeeper::{self, ServerStatus};
 
-/// Pause between polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A starting node may accept a connection and never respond.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The responses of one poll.
 #[derive(Debug, Default)]
 struct ReadinessPoll {
     /// The quorum, from any broker that responded.

@@ -75,7 +75,6 @@ async fn until_gone(daemon: &Daemon, run: &str, empty_listings: u32, within: Dur
     }
 }
 
-/// A run that is being removed.
 #[derive(Debug)]
 struct Removal<'a> {
     daemon: &'a Daemon,
@@ -146,7 +145,6 @@ impl Removal<'_> {
         self.failing.get_or_insert_with(|| engine_error(format!("remove the {kind} {name}"))(error));
     }
 
-    /// The error to return after the time limit.
     fn error(self, within: Duration) -> ClusterError {
         match (self.failing.or(self.failed), self.left) {
             (Some(error), _) => error,
@@ -184,7 +182,6 @@ pub struct LastResort(Arc<CleanupTarget>);
 
 #[derive(Debug)]
 struct CleanupTarget {
-    /// The engine's address.
     address: String,
     run: RunId,
     is_armed: AtomicBool,

@@ -65,7 +65,6 @@ impl Capability {
     }
 }
 
-/// A provider of clusters.
 pub(crate) trait Runtime: Send + Sync {
     /// Whether its cluster for `spec` would have a capability. Does no I/O.
     fn supports(&self, spec: &ClusterConfig, capability: Capability) -> bool;
@@ -81,7 +80,6 @@ pub(crate) trait Deployment: Cluster {
     fn supports(&self, capability: Capability) -> bool;
     /// Its entries for `versions` in `run.json`.
     fn versions(&self) -> Vec<(String, String)>;
-    /// Warnings about it to include in the results.
     fn warnings(&self) -> Vec<String> {
         Vec::new()
     }
@@ -129,7 +127,6 @@ pub(crate) trait Deployment: Cluster {
     fn is_attached(&self) -> bool;
     /// Undoes the faults of an earlier run and waits until the cluster is ready.
     fn reset<'a>(&'a self, spec: &'a ClusterConfig, options: &'a UpOptions) -> Operation<'a, ()>;
-    /// Saves each node's log into `folder`.
     fn collect_logs<'a>(&'a self, folder: &'a Path) -> Operation<'a, SavedLogs>;
     /// Removes what the runtime created, unless the cluster is kept. Idempotent.
     fn teardown(&self) -> Operation<'_, ()>;

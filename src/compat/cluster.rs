@@ -12,7 +12,6 @@ use crate::model::{ClusterConfig, Layout, LinkNeeds, NetworkMode, Release, Secur
 
 /// Joined with commas.
 const RACKS: &str = "racks";
-/// Prefix of the other entries' names.
 const INTERNAL_PREFIX: &str = "chaos:";
 const IMAGE: &str = "chaos:image";
 /// `VERSION` or `VERSION=IMAGE`, joined with commas.

@@ -14,7 +14,6 @@ use crate::grammar::words;
 use crate::model::Down;
 use crate::step::*;
 
-/// Prefix of a placeholder's topic name.
 const PLACEHOLDER: &str = "see Plan::source: ";
 
 pub(crate) fn to_released(steps: &[Timed]) -> Vec<Step> {

@@ -19,7 +19,6 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Emits a group's metrics for one second. Called by [`each_second`].
 pub(super) type Reporter = Box<dyn FnMut(i64, Moment, bool) + Send>;
 
-/// The tasks of a workload.
 pub(super) struct Work {
     pub(super) clients: Vec<BoxFuture<'static, ()>>,
     pub(super) reporters: Vec<Reporter>,

@@ -15,7 +15,6 @@ pub(super) fn senders_per_client(group: &ProducerGroup) -> u32 {
     group.share.map_or(1, |share| share.get().clamp(1, mark::MAX_SENDERS))
 }
 
-/// How many clients a group has.
 pub(super) fn clients(group: &ProducerGroup) -> u32 {
     group.count.div_ceil(senders_per_client(group))
 }
@@ -42,7 +41,6 @@ pub(super) fn due_times(group: &ProducerGroup, seed: u64, producer: ProducerInde
     Some(times.starting_at(start_us(group, producer)))
 }
 
-/// Each sender's counter of due records.
 pub(super) fn due_counts(group: &ProducerGroup, seed: u64, senders: &[Arc<SenderProgress>]) -> Vec<DueCount> {
     senders.iter().map(|sender| due_times(group, seed, sender.producer).map_or(DueCount::AsSent, DueCount::Schedule)).collect()
 }

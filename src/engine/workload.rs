@@ -27,7 +27,6 @@ const KINDS: &[fn(&Scenario) -> Workloads<'_>] =
 /// Workloads of a plan, with an error in place of each one that this build cannot run.
 pub(crate) type Workloads<'a> = Vec<Result<Box<dyn Workload + 'a>, EngineError>>;
 
-/// A workload that is starting.
 pub(crate) type Starting<'a> = BoxFuture<'a, Result<Box<dyn GroupHandle>, EngineError>>;
 
 /// Displays the progress of a long task.
@@ -39,13 +38,11 @@ pub(crate) struct SetupContext<'a> {
     pub(crate) cluster: &'a dyn Deployment,
     pub(crate) clock: &'a Clock,
     pub(crate) run: &'a RunId,
-    /// The run's directory.
     pub(crate) folder: &'a Path,
     /// Runs group members, if the run has workers.
     pub(crate) workers: Option<&'a Arc<dyn Remote>>,
 }
 
-/// The times that the end of the load depends on.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Ending {
     pub(crate) steps_ended: Moment,
@@ -72,7 +69,6 @@ pub(crate) trait Workload: Debug + Send + Sync {
         Ok(())
     }
 
-    /// The runtime capabilities that it needs.
     fn needs(&self) -> &[Capability] {
         &[]
     }

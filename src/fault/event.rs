@@ -16,7 +16,6 @@ pub struct Scope {
     pub round: Option<u32>,
 }
 
-/// A step that has started and been assigned its number.
 #[derive(Clone, Debug)]
 pub(crate) struct NumberedStep {
     pub(crate) number: StepNumber,

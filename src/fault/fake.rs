@@ -30,7 +30,6 @@ pub(crate) struct FakeCluster {
     proxy: Option<LinkProxy>,
     /// Cut links, as (sender, receiver).
     cut: Mutex<BTreeSet<(BrokerId, BrokerId)>>,
-    /// Log of the calls made.
     pub(crate) calls: Mutex<Vec<String>>,
 }
 

@@ -60,7 +60,6 @@ impl Injector {
         }
     }
 
-    /// Awaits a runtime call with a timeout.
     pub(crate) async fn call_runtime<T>(&self, call: impl Future<Output = Result<T, ClusterError>>) -> Result<T, Outcome> {
         self.call_with_grace(Duration::ZERO, call).await
     }
@@ -77,7 +76,6 @@ impl Injector {
         response.map_err(|error| Outcome::Failed(error.to_string()))
     }
 
-    /// The running brokers and their listeners.
     pub(crate) async fn running_brokers(&self) -> Result<Vec<(BrokerId, &HostPort)>, Outcome> {
         self.call_runtime(running_brokers(&*self.cluster)).await
     }
@@ -94,7 +92,6 @@ impl Injector {
         found.await?.ok_or_else(|| Outcome::Failed(format!("no responding broker reports topic {name}")))
     }
 
-    /// Ids of topics of this name that were deleted.
     fn deleted_ids(&self, name: &TopicName) -> Vec<TopicId> {
         self.deleted_ids.lock().unwrap_or_else(PoisonError::into_inner).get(name).cloned().unwrap_or_default()
     }
@@ -108,7 +105,6 @@ impl Injector {
     }
 }
 
-/// A failed request fails the step.
 impl From<AdminError> for Outcome {
     fn from(error: AdminError) -> Self {
         Self::Failed(error.to_string())

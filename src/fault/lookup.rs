@@ -17,7 +17,6 @@ use crate::model::{Coordinator, Target};
 
 /// Timeout for a query that only describes a node's roles.
 const OPTIONAL_QUERY_TIMEOUT: Duration = Duration::from_millis(500);
-/// Timeout for a query that resolves the target.
 const REQUIRED_QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Poller {

@@ -29,7 +29,6 @@ pub(crate) struct StepKind {
     pub(crate) effect: Effect,
 }
 
-/// An operation with its time and its line in the plan.
 #[derive(Clone, Debug)]
 pub(crate) struct Timed {
     pub(crate) at: Duration,
@@ -37,7 +36,6 @@ pub(crate) struct Timed {
     pub(crate) operation: Operation,
 }
 
-/// What a step does.
 #[derive(Clone)]
 pub(crate) struct Operation {
     pub(crate) kind: StepKind,
@@ -88,7 +86,6 @@ pub(crate) enum Work {
     Repeat(u32, Vec<Timed>),
 }
 
-/// A part of a composite step.
 #[derive(Clone)]
 pub(crate) struct Part {
     /// Starts this long after the previous part was acknowledged, but not before that part is confirmed. `None`: immediately.
@@ -137,7 +134,6 @@ impl Operation {
         Self { target: target.to_string(), ..self }
     }
 
-    /// Appends to the details.
     pub(crate) fn details(self, details: impl Display) -> Self {
         Self { details: format!("{} {details}", self.details).trim_start().to_owned(), ..self }
     }

@@ -17,10 +17,8 @@ const PAUSE_PER_POLL: u32 = 1;
 /// Longest pause between two polls.
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 
-/// The result of one poll.
 #[derive(Debug)]
 pub(crate) enum PollResult<T> {
-    /// The condition holds.
     Met(T),
     /// The condition does not hold yet, for this reason.
     NotYet(String),
@@ -41,7 +39,6 @@ impl<T> PollResult<T> {
     }
 }
 
-/// Polls one cluster.
 #[derive(Clone, Debug)]
 pub(crate) struct Poller {
     pub(crate) cluster: Arc<dyn Cluster>,
@@ -119,7 +116,6 @@ impl Poller {
         running(&*self.cluster).await
     }
 
-    /// The running brokers and their listeners.
     pub(crate) async fn running_brokers(&self) -> Result<Vec<(BrokerId, &HostPort)>, ClusterError> {
         running_brokers(&*self.cluster).await
     }
@@ -129,7 +125,6 @@ impl Poller {
         first_response(brokers.iter().map(|(_, listener)| Box::pin(self.probe.metadata_of(listener, None)) as BoxFuture<'_, _>)).await
     }
 
-    /// The quorum state from the first broker that responds.
     pub(crate) async fn any_quorum(&self, brokers: &[(BrokerId, &HostPort)]) -> Option<QuorumView> {
         first_response(brokers.iter().map(|(_, listener)| Box::pin(self.probe.quorum_of(listener)) as BoxFuture<'_, _>)).await
     }
@@ -146,7 +141,6 @@ async fn running(cluster: &dyn Cluster) -> Result<Vec<&Node>, ClusterError> {
     Ok(states.into_iter().filter(|(_, state)| *state == NodeState::Running).map(|(node, _)| node).collect())
 }
 
-/// The running brokers of a cluster and their listeners.
 pub(crate) async fn running_brokers(cluster: &dyn Cluster) -> Result<Vec<(BrokerId, &HostPort)>, ClusterError> {
     let running = running(cluster).await?;
     Ok(running.into_iter().filter_map(|node| Some((node.id, node.client_listener.as_ref()?))).collect())

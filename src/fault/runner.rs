@@ -26,11 +26,8 @@ use crate::ids::{HostPort, StepNumber};
 use crate::kafka::admin::{Admin, AdminError, ErrorCode};
 use crate::member::control::Control;
 
-/// Client id for admin changes.
 pub(crate) const ADMIN_CLIENT_ID: &str = "chaos-admin";
-/// Client id for probes.
 pub(crate) const PROBE_CLIENT_ID: &str = "chaos-observer";
-/// Timeout for one probe request.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 /// On a slow network, the probe timeout is the time needed to open this many connections.
 const CONNECTIONS_PER_PROBE: u32 = 3;
@@ -52,7 +49,6 @@ pub struct StepRunner {
     context: StepContext,
 }
 
-/// The state shared with each step's task.
 #[derive(Clone, Debug)]
 struct StepContext {
     injector: Injector,
@@ -62,13 +58,11 @@ struct StepContext {
     observe_within: Duration,
 }
 
-/// A message from a step's task to the schedule.
 enum StepReport {
     Acknowledged(StepNumber, Moment),
     Finished(Box<NumberedStep>, Outcome),
 }
 
-/// The overall result of a plan's steps.
 #[derive(Debug, Default)]
 pub(crate) struct StepResults {
     /// Lists the failed parts of a group, not the group itself.
@@ -162,7 +156,6 @@ impl StepRunner {
     }
 }
 
-/// The event loop for one run of steps.
 struct EventLoop {
     context: StepContext,
     schedule: Schedule,
@@ -243,7 +236,6 @@ impl EventLoop {
 }
 
 impl StepContext {
-    /// Runs one step from request to completion.
     async fn perform(self, step: NumberedStep, call: Call, nodes: Vec<ResolvedNode>, reports: mpsc::Sender<StepReport>) {
         let Self { injector, poller, observe_within: confirm_within, .. } = self.clone();
         let attempt = Attempt {

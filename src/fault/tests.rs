@@ -37,7 +37,6 @@ impl Log {
         times
     }
 
-    /// The detail of a step's `Observed` event.
     fn detail(&self, number: u32) -> String {
         let events = self.0.lock().unwrap();
         let found = events.iter().find_map(|event| match event {
@@ -47,7 +46,6 @@ impl Log {
         found.unwrap_or_default()
     }
 
-    /// The first node that a step targeted.
     fn node(&self, number: u32) -> Option<ResolvedNode> {
         self.0.lock().unwrap().iter().find_map(|event| match event {
             StepEvent::Requested { step, nodes, .. } if step.number.0 == number => nodes.first().copied(),

@@ -67,7 +67,6 @@ impl Problems {
         self.list.iter().filter(|problem| !problem.is_note).map(|problem| self.line(problem)).collect()
     }
 
-    /// Each note on one line.
     pub(crate) fn notes(&self) -> Vec<String> {
         self.list.iter().filter(|problem| problem.is_note).map(|problem| self.line(problem)).collect()
     }

@@ -10,11 +10,9 @@ pub(crate) mod words;
 /// A table of a plan and the keys that it may hold.
 #[derive(Debug)]
 pub(crate) struct Table {
-    /// Its name in messages.
     pub(crate) name: &'static str,
     /// Its name among the schema's definitions.
     pub(crate) id: &'static str,
-    /// Its description.
     pub(crate) about: &'static str,
     /// Its keys, in documentation order.
     pub(crate) keys: &'static [Key],
@@ -26,25 +24,18 @@ pub(crate) struct Table {
 #[derive(Debug)]
 pub(crate) struct OneOf {
     pub(crate) keys: &'static [&'static str],
-    /// Whether one of the keys must be present.
     pub(crate) required: bool,
 }
 
-/// A key of a table.
 #[derive(Debug)]
 pub(crate) struct Key {
     pub(crate) name: &'static str,
-    /// The type of its value.
     pub(crate) kind: Kind,
-    /// Whether it is required, and its default.
     pub(crate) presence: Presence,
-    /// An example in TOML.
     pub(crate) example: &'static str,
-    /// Its description.
     pub(crate) about: &'static str,
 }
 
-/// Whether a key is required.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Presence {
     Required,
@@ -54,7 +45,6 @@ pub(crate) enum Presence {
     Default(&'static str),
 }
 
-/// The type of a value.
 #[derive(Debug)]
 pub(crate) enum Kind {
     /// A string that follows a pattern.
@@ -64,7 +54,6 @@ pub(crate) enum Kind {
         /// Regular expression for the schema; empty: any string.
         pattern: &'static str,
     },
-    /// A whole number.
     Integer {
         min: u64,
         max: u64,
@@ -89,13 +78,10 @@ pub(crate) enum Kind {
     CpusOrNone,
     /// A number from 0 to 1.
     Ratio,
-    /// One of these keywords.
     Choice {
         words: &'static [&'static str],
     },
-    /// A metric's name.
     Metric,
-    /// A window of the run.
     Window,
     /// A node id or a role.
     Target,
@@ -112,7 +98,6 @@ pub(crate) enum Kind {
     List(&'static Self),
     /// A table in braces or under a header.
     Table(&'static Table),
-    /// A list of tables.
     Tables(&'static Table),
     /// Properties: names to strings, numbers or booleans.
     Config {
@@ -159,12 +144,10 @@ impl Table {
     }
 }
 
-/// Shorthand for declaring a `Key`.
 pub(crate) const fn key(name: &'static str, kind: Kind, presence: Presence, example: &'static str, about: &'static str) -> Key {
     Key { name, kind, presence, example, about }
 }
 
-/// Shorthand for declaring a table of arguments.
 pub(crate) const fn arguments(
     name: &'static str,
     id: &'static str,
@@ -191,12 +174,9 @@ pub(crate) const SIZE_PATTERN: &str = r"^[0-9]+ *([kKMG]|[KMG]i)?B$";
 
 pub(crate) const NAME: Kind = Kind::Text { what: "a name in quotes", pattern: NAME_PATTERN };
 pub(crate) const TOPIC_NAME: Kind = Kind::Text { what: "a topic name in quotes", pattern: NAME_PATTERN };
-/// A topic's partition count.
 pub(crate) const PARTITIONS: Kind = Kind::Integer { min: 1, max: 10_000 };
-/// A partition index.
 pub(crate) const PARTITION: Kind = Kind::Integer { min: 0, max: PARTITION_MAX };
 pub(crate) const PARTITION_MAX: u64 = 9_999;
-/// A replication factor.
 pub(crate) const REPLICATION: Kind = Kind::Integer { min: 1, max: 100 };
 /// The replicas of each partition.
 pub(crate) const ASSIGNMENT: Kind = Kind::List(&Kind::List(&NODE_ID));

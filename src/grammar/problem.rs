@@ -47,7 +47,6 @@ pub(crate) struct Origin {
 }
 
 impl Problem {
-    /// A problem that prevents a run.
     pub(crate) fn error(span: Range<usize>, message: impl Into<String>) -> Self {
         let message = message.into();
         let label = String::new();
@@ -70,7 +69,6 @@ impl Problem {
         Self { label: label.into(), ..self }
     }
 
-    /// Adds a suggested fix.
     pub(crate) fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hints.push(hint.into());
         self
@@ -93,7 +91,6 @@ impl Problem {
     }
 }
 
-/// Maximum number of known words in a hint.
 const KNOWN_SHOWN_MAX: usize = 24;
 
 /// Formats words as a comma-separated list in backticks.

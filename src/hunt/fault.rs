@@ -197,7 +197,6 @@ impl Trial {
         format!("[phases]\nwarmup = \"{warmup}s\"\nsteady = \"{steady}s\"\nrecovery = \"{recovery}s\"\n")
     }
 
-    /// The `[[rule]]` and `[[step]]` tables.
     pub(crate) fn tables(&self) -> String {
         let mut text = String::new();
         for (part, TrialFault { fault, .. }) in self.parts.iter().enumerate() {

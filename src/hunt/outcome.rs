@@ -150,7 +150,6 @@ impl Outcome {
         }
     }
 
-    /// Whether the trial's files are worth keeping.
     pub(crate) fn is_worth_keeping(&self) -> bool {
         !self.symptoms.is_empty() || self.inconclusive.is_some()
     }

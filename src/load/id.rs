@@ -9,7 +9,6 @@ use std::fmt;
 use super::payload::Identity;
 use crate::ids::ProducerIndex;
 
-/// The header with a record's identity.
 pub(crate) const ID_HEADER: &str = "chaos-id";
 
 pub(crate) const ID_BYTES: usize = 36;

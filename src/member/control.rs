@@ -42,7 +42,6 @@ pub(crate) enum ActError {
 /// Resolves to the evidence that an action took effect.
 pub(crate) type Confirmation = BoxFuture<'static, Result<String, ActError>>;
 
-/// One group of processes.
 pub(crate) trait Members: Debug + Send + Sync {
     /// Its `group.id`, or `None` if an application has not used one.
     fn id(&self) -> Option<String>;

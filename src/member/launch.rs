@@ -41,7 +41,6 @@ pub(crate) enum Launcher {
     Remote(Arc<dyn Remote>),
 }
 
-/// Runs members on workers.
 pub(crate) trait Remote: Debug + Send + Sync {
     fn runs(&self, group: &str) -> bool;
     fn launch(&self, settings: &Settings, member: u32) -> io::Result<Process>;

@@ -53,7 +53,6 @@ pub(crate) fn java_transaction(spec: &TransactionSpec) -> [(&'static str, String
     ]
 }
 
-/// One line of a member's standard output.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Line {

@@ -15,7 +15,6 @@ pub(crate) struct Program {
     pub(crate) secrets: Vec<String>,
 }
 
-/// A service of a Compose file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ComposeService {
     /// Relative to the plan.

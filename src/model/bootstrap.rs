@@ -4,7 +4,6 @@ use std::fmt;
 
 use crate::ids::{BrokerId, HostPort};
 
-/// An entry of the list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum BootstrapServer {
     Address(HostPort),

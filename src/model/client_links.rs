@@ -13,7 +13,6 @@ use crate::ids::BrokerId;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClientLinks(BTreeMap<BrokerId, BrokerFaults>);
 
-/// The faults on one broker's links.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct BrokerFaults {
     common: ClientFault,

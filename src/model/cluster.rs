@@ -6,7 +6,6 @@ use std::fmt;
 use super::{LinkNeeds, SecuritySpec};
 use crate::ids::BrokerId;
 
-/// The cluster that a plan runs on.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct ClusterConfig {
     pub(crate) kafka: String,
@@ -19,7 +18,6 @@ pub(crate) struct ClusterConfig {
     pub(crate) racks: Vec<String>,
     /// Properties for every node's `server.properties`.
     pub(crate) config: BTreeMap<String, String>,
-    /// The memory limit of each node.
     pub(crate) memory_bytes: u64,
     pub(crate) heap_bytes: u64,
     pub(crate) network: NetworkMode,
@@ -63,7 +61,6 @@ impl ClusterConfig {
         (self.layout.first_free().0..).take(self.joining.into()).map(BrokerId).collect()
     }
 
-    /// What the nodes run at the start.
     pub(crate) fn release(&self) -> Release {
         Release { kafka: self.kafka.clone(), image: self.image.clone() }
     }

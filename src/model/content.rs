@@ -53,7 +53,6 @@ pub(crate) struct RegistrySpec {
 }
 
 impl ContentSpec {
-    /// The files that it names.
     pub(crate) fn paths(&self) -> impl Iterator<Item = &str> {
         let value = if let ValueSpec::TemplateFile(path) | ValueSpec::File(path, _) = &self.value { Some(path) } else { None };
         value.into_iter().chain(self.avro.iter().map(|avro| &avro.schema_file)).map(String::as_str)

@@ -79,7 +79,6 @@ impl Guarantee {
     }
 }
 
-/// Where a record has its ID.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum IdSource {
     /// An ID of `chaos`, anywhere in the record.
@@ -121,7 +120,6 @@ pub(crate) struct HelperSpec {
     pub(crate) name: String,
     pub(crate) program: Program,
     pub(crate) role: HelperRole,
-    /// The longest wait for its condition.
     pub(crate) within: Duration,
 }
 

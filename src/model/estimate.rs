@@ -5,7 +5,6 @@ use std::time::Duration;
 
 /// From the start of a container until its broker serves.
 const START: Duration = Duration::from_secs(8);
-/// The longest wait for a broker to start.
 const START_MAX: Duration = Duration::from_secs(60);
 /// From a topic change until it is observed.
 const TOPIC_CHANGE: Duration = Duration::from_secs(1);

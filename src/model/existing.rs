@@ -14,7 +14,6 @@ pub(crate) struct ExistingSpec {
     pub(crate) brokers: Vec<BrokerId>,
     /// The voters of the metadata quorum. Empty if the cluster did not report them.
     pub(crate) controllers: Vec<BrokerId>,
-    /// Whether the metadata log is read.
     pub(crate) reads_log: bool,
     /// The command-line options that select the cluster.
     pub(crate) options: Vec<String>,
@@ -67,7 +66,6 @@ pub(crate) enum NodeControl {
     },
 }
 
-/// An action on a node's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum NodeAction {

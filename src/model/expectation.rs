@@ -4,14 +4,11 @@ use std::fmt;
 
 use super::{MetricId, Window};
 
-/// A condition on a metric of the run.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Expectation {
     pub(crate) metric: MetricId,
-    /// The group that it applies to, or `None` for all groups.
     pub(crate) group: Option<String>,
     pub(crate) window: Window,
-    /// Windows that are excluded.
     pub(crate) except: Vec<Window>,
     pub(crate) comparison: Comparison,
     /// The threshold, in the metric's unit.
@@ -35,7 +32,6 @@ pub(crate) struct ExpectationText<'a> {
     pub(crate) group: Option<&'a str>,
     /// `None` means the metric's default window, which is not shown.
     pub(crate) window: Option<&'a Window>,
-    /// Windows that are excluded.
     pub(crate) except: &'a [Window],
 }
 

@@ -37,7 +37,6 @@ impl GroupSpec {
         self.config.get(name).map(|value| value.trim()).filter(|value| !value.is_empty())
     }
 
-    /// Whether the group uses the consumer protocol of KIP-848.
     pub(crate) fn uses_consumer_protocol(&self) -> bool {
         self.property("group.protocol").is_some_and(|protocol| protocol.eq_ignore_ascii_case("consumer"))
     }
@@ -49,7 +48,6 @@ impl GroupSpec {
     }
 }
 
-/// When a member commits its offsets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Commit {

@@ -46,7 +46,6 @@ pub(crate) enum MetricId {
     BrokerCpuPercent,
     BrokerCpuPercentMax,
     GeneratorLateness(Quantile),
-    /// A consumer group or transaction metric.
     Group(GroupMetric),
 }
 
@@ -217,7 +216,6 @@ pub enum Groups {
     None,
 }
 
-/// The definition of a metric.
 #[derive(Clone, Debug)]
 pub(crate) struct MetricRow {
     pub(crate) metric: MetricId,
@@ -225,7 +223,6 @@ pub(crate) struct MetricRow {
     pub(crate) name: &'static str,
     pub(crate) unit: Unit,
     pub(crate) windows: Windows,
-    /// The default window.
     pub(crate) window: Window,
     pub(crate) groups: Groups,
     pub(crate) about: &'static str,

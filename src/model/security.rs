@@ -6,7 +6,6 @@ use std::time::Duration;
 /// The user that nodes authenticate to each other as. Clients cannot use it.
 pub const NODE_USER: &str = "chaos-node";
 
-/// The common name in the certificate of clients.
 pub(crate) const CLIENT_NAME: &str = "chaos";
 
 /// The security of the client and controller listeners, and the identity of the run's clients.
@@ -43,7 +42,6 @@ pub enum PasswordSource {
 }
 
 impl SecuritySpec {
-    /// The clients' principal in ACLs.
     pub(crate) fn client_principal(&self) -> String {
         self.login.as_ref().map_or_else(|| format!("User:CN={CLIENT_NAME}"), |login| format!("User:{}", login.user))
     }

@@ -34,7 +34,6 @@ pub enum Ceiling {
     Usual,
 }
 
-/// What `wait` and `then` wait for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Condition {
     /// Every replica of every partition is in its ISR.
@@ -55,7 +54,6 @@ pub(crate) enum Condition {
 }
 
 impl Condition {
-    /// The duration of a wait for a fixed time.
     pub(crate) fn time(&self) -> Option<Duration> {
         if let Self::Elapsed(time) = self { Some(*time) } else { None }
     }

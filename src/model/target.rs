@@ -11,17 +11,14 @@ pub(crate) enum Target {
     LeaderOf(TopicPartition),
     /// The first replica in the partition's ISR that is not its leader.
     FollowerOf(TopicPartition),
-    /// The active controller.
     Controller,
     /// A running broker, chosen by the seeded generator.
     Random,
-    /// Every broker.
     All,
     Rack(Rack),
     Coordinator(Coordinator),
 }
 
-/// One of the cluster's racks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Rack {
     pub(crate) name: String,
@@ -43,7 +40,6 @@ impl Target {
         matches!(self, Self::Node(_) | Self::All | Self::Rack(_))
     }
 
-    /// Whether resolving it takes a Metadata response.
     pub(crate) fn needs_metadata(&self) -> bool {
         matches!(self, Self::LeaderOf(_) | Self::FollowerOf(_) | Self::Coordinator(_))
     }

@@ -33,7 +33,6 @@ pub(crate) struct Template(pub(crate) Vec<Piece>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TemplateError {
-    /// The byte range of the placeholder.
     pub(crate) span: Range<usize>,
     pub(crate) message: String,
     pub(crate) hint: &'static str,

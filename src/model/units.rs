@@ -23,7 +23,6 @@ const SIZE_UNITS: [(&str, u64); 8] = [
     ("B", 1),
 ];
 
-/// Units of rate with their lengths in seconds.
 const RATE_UNITS: [(&str, f64); 4] = [("s", 1.0), ("sec", 1.0), ("min", 60.0), ("h", 3600.0)];
 
 /// Why a text cannot be parsed as a duration, rate or size.

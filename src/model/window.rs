@@ -22,7 +22,6 @@ pub enum Window {
     Action(String),
 }
 
-/// Windows that every run has, with their names.
 const NAMED: [(Window, &str); 5] =
     [(Window::WarmUp, "warm-up"), (Window::Baseline, "baseline"), (Window::After, "after"), (Window::Run, "run"), (Window::Steps, "steps")];
 

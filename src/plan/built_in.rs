@@ -9,7 +9,6 @@ pub(crate) fn all() -> impl Iterator<Item = (&'static str, &'static str)> {
     FILES.iter().filter_map(|(path, text)| Some((path.strip_prefix("plans/")?.strip_suffix(".toml")?, *text)))
 }
 
-/// The text of the plan with this name.
 pub(crate) fn text(name: &str) -> Option<&'static str> {
     all().find(|(known, _)| *known == name).map(|(_, text)| text)
 }

@@ -34,7 +34,6 @@ pub(crate) const SET_MARK: &str = "# From --set: ";
 /// Marks the tables of `--topic`.
 pub(crate) const TOPIC_MARK: &str = "# From --topic.";
 
-/// The table of one `--topic`, to be appended to a plan.
 pub(crate) fn command_topic(name: &str, brokers: usize) -> String {
     format!("\n\n{TOPIC_MARK}\n{}", topic_table(name, brokers, ""))
 }
@@ -47,7 +46,6 @@ pub(super) fn topic_table(name: &str, brokers: usize, more: &str) -> String {
     format!("[[topic]]\nname = {name}\npartitions = 6\nreplication = {replicas}\n{config}\n")
 }
 
-/// The names of the `[[topic]]` tables of an unchecked plan.
 pub(crate) fn declared_topics(written: &toml::Table) -> BTreeSet<&str> {
     let topics = written.get("topic").and_then(toml::Value::as_array).into_iter().flatten();
     topics.filter_map(|topic| topic.get("name")?.as_str()).collect()

@@ -143,7 +143,6 @@ fn tables() -> Vec<&'static Table> {
     found
 }
 
-/// The table type of a value, or of its elements.
 fn nested_table(kind: &Kind) -> Option<&'static Table> {
     match kind {
         Kind::Table(table) | Kind::Tables(table) => Some(table),
@@ -192,7 +191,6 @@ fn title(table: &Table) -> String {
     }
 }
 
-/// The Markdown anchor of a table's heading.
 fn anchor(table: &Table) -> String {
     let letters = title(table).to_lowercase().replace(' ', "-");
     letters.chars().filter(|letter| letter.is_ascii_alphanumeric() || *letter == '-').collect()
@@ -213,7 +211,6 @@ fn default_text(key: &Key) -> String {
     }
 }
 
-/// Describes the values that a key accepts.
 fn accepted_values(kind: &Kind) -> String {
     match kind {
         Kind::Integer { min, max } if *max == i64::MAX as u64 => format!("{min} or more"),

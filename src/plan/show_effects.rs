@@ -38,7 +38,6 @@ pub(crate) fn text(effects: &Effects) -> Vec<String> {
     lines
 }
 
-/// Adds the keys that the plan uses.
 pub(super) fn add_json(effects: &Effects, plan: &mut Value) {
     let command = |program: &Program| mask_command(&program.command);
     let flows = effects.flows.iter().map(|flow| {

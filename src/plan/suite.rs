@@ -40,10 +40,8 @@ const AUTO_CREATION: &str = r#""auto.create.topics.enable" = true
 "default.replication.factor" = 3
 "#;
 
-/// The options that shape the generated plan.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Options<'a> {
-    /// Topics to create.
     pub(crate) topics: &'a [String],
     /// Topics to create and write to.
     pub(crate) feeds: &'a [Feed],
@@ -86,10 +84,8 @@ pub(crate) struct Feed {
     pub(crate) record: Option<(&'static str, String)>,
 }
 
-/// The tables that the `--apps` file may have.
 const APPS_FILE_TABLES: [&str; 6] = ["apps", "topic", "producers", "flow", "check", "helper"];
 
-/// A file of `[[apps]]` and the tables around them.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AppsFile<'a> {
     pub(crate) path: &'a str,

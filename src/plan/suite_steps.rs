@@ -3,7 +3,6 @@
 use crate::model::AppSpec;
 use crate::model::suite::{CLUSTER_FAULTS, FAULTS, Fault};
 
-/// What the steps act on.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Targets<'a> {
     pub(super) brokers: [i32; 3],

@@ -17,7 +17,6 @@ const LOCAL: [&str; 3] = ["duplicate key", "string values must be quoted", "inva
 pub(super) struct Syntax<'p> {
     /// The tree, as far as it could be read.
     pub(super) tree: Spanned<DeTable<'p>>,
-    /// The syntax errors.
     pub(super) problems: Vec<Problem>,
     /// Whether the tree is reliable enough to check.
     pub(super) is_reliable: bool,

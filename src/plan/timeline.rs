@@ -12,7 +12,6 @@ pub use crate::model::Estimate;
 
 /// The estimated times of a plan, relative to the start of the load.
 pub(crate) struct Times<'p> {
-    /// The end of the warm-up.
     pub(crate) steady_at: Duration,
     /// The end of the baseline.
     pub(crate) steps_at: Duration,

@@ -18,9 +18,7 @@ use crate::kafka::admin::{AdminError, Caller, End, Identity, MetadataResult, Tra
 
 /// A broker counts as silent after this time without a response.
 const SILENT_AFTER: Duration = Duration::from_secs(1);
-/// The timeout after which a request and its connection are abandoned.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-/// The backoff after a failed poll.
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 /// The number of cached responses: one for each controller ID that a broker may report, in a cluster of ordinary size.
 const CACHED_MAX: usize = 8;

@@ -25,7 +25,6 @@ pub(super) struct Cadence {
     /// A disagreement keeps polling fast until this time.
     disagree_until: Moment,
     agrees: bool,
-    /// Whether the expiry of `disagree_until` has been reported.
     expiry_reported: bool,
     /// Time spent in fast polling up to `counted_to`, since the last `take_fast_time`.
     fast_time: Duration,
@@ -33,19 +32,16 @@ pub(super) struct Cadence {
 }
 
 impl Cadence {
-    /// Starts with slow polling.
     pub(super) fn new(now: Moment) -> Self {
         Self { fast_until: now, disagree_until: now, agrees: true, expiry_reported: false, fast_time: Duration::ZERO, counted_to: now }
     }
 
-    /// Called when a step starts.
     pub(super) fn step_fired(&mut self, now: Moment) {
         self.accumulate(now);
         self.fast_until = self.fast_until.max(now + AFTER_STEP);
         self.extend_deadline(now);
     }
 
-    /// Called when a layer changes.
     pub(super) fn changed(&mut self, now: Moment) {
         self.accumulate(now);
         self.agrees = false;

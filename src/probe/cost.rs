@@ -10,7 +10,6 @@ pub(super) fn thread_cpu() -> Option<Duration> {
     rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime).try_into().ok()
 }
 
-/// The metrics of one second.
 pub(super) fn second(second: i64, traffic: TrafficCounts, cpu: Option<Duration>, fast: Duration, unsettled: Option<String>) -> ProbeSecond {
     ProbeSecond {
         second,

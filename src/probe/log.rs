@@ -99,7 +99,6 @@ pub(super) fn image_of(image: &Image, watched: &BTreeSet<TopicName>) -> Controll
     }
 }
 
-/// The changes of a record that are relevant to the probes.
 fn changes_of(change: &Change, watched: &BTreeSet<TopicName>) -> Vec<ControllerChange> {
     let is_watched = |key: &PartitionKey| watched.contains(&key.topic);
     let relevant = match change {
@@ -214,7 +213,6 @@ mod tests {
         TailRecord { offset, controller_epoch: LeaderEpoch(2), timestamp_ms: 0, entry: LogEntry::Metadata(MetadataRecord::NoOp), change }
     }
 
-    /// A probe state that watches `orders`, and the receiver of its events.
     fn probe_state() -> (ProbeState, EventSource) {
         let clock = Clock::manual();
         let (events, source) = channel::channel(clock.now(), 0, 64);

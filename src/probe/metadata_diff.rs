@@ -101,7 +101,6 @@ mod tests {
         normalized(sample::view(brokers, topics))
     }
 
-    /// The changes as short strings.
     fn describe(before: Option<&ClusterView>, now: &ClusterView) -> Vec<String> {
         let short = |shows: BrokerReport| match shows {
             BrokerReport::Brokers { brokers } => format!("brokers {brokers:?}"),

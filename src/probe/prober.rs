@@ -150,7 +150,6 @@ impl Prober {
     }
 }
 
-/// The state of the probe thread.
 struct Probes {
     shared: Arc<ProbeState>,
     nodes: Vec<ProbedNode>,

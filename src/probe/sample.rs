@@ -11,7 +11,6 @@ pub(super) type TopicSample<'a> = (&'a str, u128, &'a [(i32, i32)]);
 /// Replicas and ISR of every partition in a sample.
 const REPLICAS: [BrokerId; 2] = [BrokerId(1), BrokerId(2)];
 
-/// A broker's Metadata response.
 pub(super) fn view(brokers: &[i32], topics: &[TopicSample<'_>]) -> ClusterView {
     let broker = |id: &i32| BrokerView { id: BrokerId(*id), listener: HostPort::new("127.0.0.1", 1), rack: None, is_fenced: false };
     let mut topics: Vec<_> = topics.iter().map(|(name, id, partitions)| topic_view(name, *id, partitions)).collect();

@@ -24,11 +24,9 @@ pub(super) struct Serving(BTreeMap<TopicPartition, LastResponse>);
 struct LastResponse {
     leadership: Leadership,
     result: OffsetResult,
-    /// When the request was sent.
     sent_at: Moment,
 }
 
-/// A response that differs from the previous one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ServingChange {
     pub(super) partition: TopicPartition,

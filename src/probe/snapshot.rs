@@ -16,7 +16,6 @@ pub(super) struct LayerSnapshot {
     /// Offsets of emitted records that are not known to be committed.
     uncommitted: BTreeSet<i64>,
     progress: FetchProgress,
-    /// The polled brokers, with their views.
     brokers: BTreeMap<BrokerId, PolledBroker>,
     /// Incremented by every update that can affect the comparison.
     version: u64,
@@ -59,7 +58,6 @@ impl LayerSnapshot {
         self.version += 1;
     }
 
-    /// Applies a record that the tail has read.
     pub(super) fn apply(&mut self, record: &ControllerRecord) {
         self.uncommitted.insert(record.offset);
         self.progress.note_emitted(record.offset);
@@ -108,12 +106,10 @@ impl LayerSnapshot {
         self.progress.on_response(quorum, sent_at)
     }
 
-    /// A broker's latest metadata.
     pub(super) fn metadata(&self, broker: BrokerId) -> Option<&ClusterView> {
         self.brokers.get(&broker)?.metadata.as_ref()
     }
 
-    /// Whether a broker is known to be unresponsive.
     pub(super) fn is_silent(&self, broker: BrokerId) -> bool {
         self.brokers.get(&broker).is_some_and(|broker| broker.metadata.is_none())
     }

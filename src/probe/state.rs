@@ -98,13 +98,11 @@ impl ProbeState {
         }
     }
 
-    /// Called when a step starts.
     pub(super) fn step_fired(&self) {
         self.state().cadence.step_fired(self.clock.now());
         self.changed.notify_waiters();
     }
 
-    /// Called when a step completes.
     pub(super) fn step_done(&self) {
         self.step_completed.notify_waiters();
     }

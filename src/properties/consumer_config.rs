@@ -82,7 +82,6 @@ const ASSIGNORS: [(&str, &str, &str); 4] = [
 
 const ASSIGNOR_PACKAGE: &str = "org.apache.kafka.clients.consumer.";
 
-/// Why a property is rejected.
 #[derive(Debug, thiserror::Error)]
 #[error("{message}; {hint}")]
 pub(crate) struct Rejection {
@@ -186,12 +185,10 @@ pub(crate) fn to_java<'n, 'v>(name: &'n str, value: &'v str) -> (&'n str, &'v st
     (name, value)
 }
 
-/// Whether either engine has the property.
 pub(crate) fn exists(key: &str) -> bool {
     row(key).is_some()
 }
 
-/// The rejection of a property that this engine does not have.
 pub(crate) fn unavailable(key: &str, engine: EngineKind) -> Option<Rejection> {
     translate(key, "", engine).err()
 }

@@ -197,7 +197,6 @@ pub(crate) fn validated(fields: &Fields<'_>, mut properties: Vec<Property>, scop
     properties
 }
 
-/// Values by name.
 pub(crate) fn values(properties: &[Property]) -> BTreeMap<String, String> {
     properties.iter().map(|property| (property.key.clone(), property.value.clone())).collect()
 }

@@ -12,7 +12,6 @@ pub(crate) use merge::{Context, Files, inline, merged, validated, values};
 use self::producer_config::librdkafka_names;
 use crate::model::{EngineKind, RESERVED_PROPERTIES};
 
-/// What a property configures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Scope {
     Broker,

@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 use super::event::Event;
 use crate::ids::{BrokerId, ClientPhase, GroupProtocol, TopicName, TopicPartition};
 
-/// The `engine` of an application in `groups`.
 pub(crate) const APP_ENGINE: &str = "app";
 
 /// No name in a plan can contain a slash.
@@ -251,7 +250,6 @@ pub(crate) struct Exit {
     pub(crate) instance: u32,
     /// 128 plus the signal number if a signal ended the process. `None`: it did not start, or the code is unknown.
     pub(crate) code: Option<i64>,
-    /// Whether chaos requested the exit.
     pub(crate) is_planned: bool,
     pub(crate) last_output: Vec<String>,
 }
@@ -356,7 +354,6 @@ pub(crate) struct Response {
     pub(crate) ago_us: i64,
 }
 
-/// One second of one instance.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct AppSecond {
@@ -438,6 +435,5 @@ pub(crate) struct AppAudit {
     /// Of a consumer that reports what it read.
     pub(crate) skipped: Option<u64>,
     pub(crate) reprocessed: Option<u64>,
-    /// Why the audit is incomplete.
     pub(crate) not_audited: Option<String>,
 }

@@ -47,12 +47,10 @@ impl RunEvent {
     }
 }
 
-/// Why a run ended early.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum EndCause {
     Signal,
-    /// An `[[abort-if]]` condition was met.
     AbortIf,
     /// An application crashed before the end of the warm-up.
     AppStart,
@@ -60,7 +58,6 @@ pub(crate) enum EndCause {
     Error,
 }
 
-/// What a step does to the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Effect {
@@ -185,7 +182,6 @@ impl Subject {
         }
     }
 
-    /// The topic that loses all its records.
     pub(crate) fn deleted_topic(&self) -> Option<&TopicName> {
         if let Self::Topic { name, change: TopicChange::Delete | TopicChange::Recreate } = self { Some(name) } else { None }
     }

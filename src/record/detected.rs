@@ -15,7 +15,6 @@ pub(crate) enum Detected {
 }
 
 impl Detected {
-    /// The action's name in events.
     pub(crate) fn name(self) -> &'static str {
         ["down", "unresponsive", "up", "leader-move"][self as usize]
     }

@@ -13,7 +13,6 @@ pub(crate) struct FlowResult {
     pub(crate) dead_letter: Option<TopicName>,
     pub(crate) is_exactly_once: bool,
     pub(crate) keeps_order: bool,
-    /// The applications that are responsible for it.
     pub(crate) apps: Vec<String>,
     #[serde(flatten)]
     pub(crate) outcome: FlowOutcome,

@@ -102,7 +102,6 @@ pub(crate) enum ProcessState {
     Exited,
 }
 
-/// An unplanned failure of a member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MemberFailure {
     pub(crate) member: u32,

@@ -54,7 +54,6 @@ pub struct StepRecord {
     pub detail: String,
 }
 
-/// A step with its effect and subject.
 #[derive(Clone, Debug)]
 pub(crate) struct DeclaredStep {
     pub(crate) record: StepRecord,
@@ -104,7 +103,6 @@ impl StepLedger {
         self.declared().map(|step| &step.record)
     }
 
-    /// All steps, with their effects and subjects.
     pub(crate) fn declared(&self) -> impl Iterator<Item = &DeclaredStep> + Clone {
         self.steps.values()
     }

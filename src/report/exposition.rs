@@ -38,7 +38,6 @@ pub fn counter(name: &str, help: &str, value: u64) -> String {
     page.0
 }
 
-/// The text under construction.
 #[derive(Debug, Default)]
 struct MetricsPage(String);
 

@@ -15,7 +15,6 @@ use crate::analyze::incident::model::Diagnosis;
 /// The ID of one of the [`page::CHAPTERS`] of the HTML report.
 type Chapter = &'static str;
 
-/// A table with its HTML ID.
 type TableWithId = (&'static str, Titled);
 
 /// The variant decides which formats show a section. An empty section is omitted.

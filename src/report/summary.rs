@@ -26,10 +26,8 @@ const INCIDENTS_MAX: usize = 6;
 const CAUSES_MAX: usize = 2;
 const ITEMS_MAX: usize = 3;
 
-/// Lines, grouped into paragraphs.
 pub(super) type Paragraphs = Vec<Vec<String>>;
 
-/// How a run is printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum View {
     Screen,

@@ -61,7 +61,6 @@ pub struct Ended {
     pub is_healed: bool,
 }
 
-/// Where a run gets its cluster.
 pub(super) enum ClusterSource<'a> {
     /// The run starts or attaches to a cluster, and tears it down.
     Runtime(&'a dyn Runtime),
@@ -77,7 +76,6 @@ pub(crate) fn results_folder(out: Option<&std::path::Path>, name: &str, clock: &
     })
 }
 
-/// Runs a plan on the cluster of `source`.
 pub(super) async fn run_on(
     source: ClusterSource<'_>,
     id: RunId,
@@ -155,7 +153,6 @@ struct Run<'a> {
     contents: Contents,
     fleet: Option<Fleet>,
     warnings: Vec<String>,
-    /// The Prometheus endpoint, if requested.
     metrics: Option<MetricsEndpoint>,
     folder: RunFolder,
     id: RunId,

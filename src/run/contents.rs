@@ -34,7 +34,6 @@ pub(crate) fn is_template_file(path: &str) -> bool {
 #[derive(Debug, serde::Serialize)]
 pub(crate) struct Samples {
     pub(crate) group: String,
-    /// The number of records in a replayed file.
     pub(crate) records: Option<u64>,
     pub(crate) samples: Vec<Sample>,
 }

@@ -43,7 +43,6 @@ pub(crate) async fn run_at(options: &RunOptions<'_>, screen: &Screen, clock: &Cl
     run_on(ClusterSource::Runtime(&runtime), id, &RunOptions { plan, warnings, ..options.clone() }, screen, clock, stop).await
 }
 
-/// What a plan needs of the brokers' APIs.
 fn uses(plan: &Scenario) -> BTreeSet<ApiUse> {
     let of_steps = flatten(&plan.steps).into_iter().filter_map(|step| ApiUse::of_step(step.operation.kind.name));
     let of_clients = [

@@ -38,7 +38,6 @@ const DRAW_INTERVAL: Duration = Duration::from_millis(250);
 /// Draws between two flushes of the files: one second.
 const DRAWS_PER_FLUSH: u32 = 4;
 
-/// The running reader.
 #[derive(Debug)]
 pub(super) struct Intake {
     ended: CancellationToken,
@@ -95,7 +94,6 @@ impl RunResults {
 }
 
 impl Intake {
-    /// Starts the reader's thread.
     pub(super) fn start(
         results: Results,
         source: EventSource,
@@ -133,7 +131,6 @@ impl Intake {
     }
 }
 
-/// The thread's state.
 #[derive(Debug)]
 struct IntakeThread {
     results: Results,

@@ -12,7 +12,6 @@ use crate::ui::colour::Tone;
 /// Why requests cannot be counted on a reused cluster.
 pub(super) const REUSED_CLUSTER_NOTE: &str = "the broker logs include requests from earlier runs; run without --reuse to count requests";
 
-/// Folder of the brokers' logs, in the run's folder.
 pub(super) const LOGS: &str = "logs";
 
 #[derive(Debug)]

@@ -30,7 +30,6 @@ struct KnownStep {
 }
 
 impl Narrator {
-    /// The line for an event, if it has one.
     pub(super) fn line(&mut self, timed: &TimedEvent) -> Option<(Tone, String)> {
         let time_us = timed.time_us;
         match &timed.fact {

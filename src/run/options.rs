@@ -22,14 +22,12 @@ pub(crate) struct RunOptions<'a> {
     pub(crate) permissions: Permissions,
     /// `None`: a new directory in `results/`.
     pub(crate) out: Option<PathBuf>,
-    /// Leave the cluster running.
     pub(crate) keep: bool,
     /// Use a kept cluster that matches, if there is one.
     pub(crate) reuse: bool,
     /// A cluster that was started from the plan's `[cluster]`. The run resets it, and its owner removes it.
     pub(crate) lent: Option<Arc<dyn Deployment>>,
     pub(crate) request_log: bool,
-    /// The address of the Prometheus endpoint.
     pub(crate) metrics: Option<SocketAddr>,
 }
 

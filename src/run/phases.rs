@@ -19,12 +19,9 @@ const END_LEAD: Duration = Duration::from_millis(100);
 /// How often a run in its grace period checks whether it can end.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The inputs of the state machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PhaseInput {
-    /// Time has passed.
     Tick,
-    /// The last step is over.
     StepsOver,
     /// Every record's outcome is known.
     Settled,
@@ -32,7 +29,6 @@ pub(super) enum PhaseInput {
     Stop,
 }
 
-/// A run's current phase and its deadlines.
 #[derive(Clone, Debug)]
 pub(super) struct PhaseMachine {
     steady_at: Moment,

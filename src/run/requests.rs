@@ -23,7 +23,6 @@ const COLUMNS: [&str; 4] = ["node", "client", "request", "count"];
 
 /// Client id prefix of the requests that mark the end of a run in the logs.
 const MARKER: &str = "chaos log marker ";
-/// Kafka's default `num.network.threads`.
 const NETWORK_THREADS: u16 = 3;
 const MARKER_TIMEOUT: Duration = Duration::from_secs(2);
 const LOG_TIMEOUT: Duration = Duration::from_secs(15);

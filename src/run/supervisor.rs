@@ -35,7 +35,6 @@ impl Supervisor {
         }
     }
 
-    /// Applies an event and returns any events derived from it.
     pub(super) fn fold(&mut self, timed: &TimedEvent) -> Vec<TimedEvent> {
         if let Event::PhaseStarted { phase } = timed.fact {
             self.next_check = (Phase::Steady..=Phase::Recovery).contains(&phase).then(|| self.clock.now());

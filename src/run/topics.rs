@@ -24,7 +24,6 @@ use crate::step::new_topic;
 /// Longest wait until the brokers agree.
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The interval between polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Creates the plan's topics and waits until every broker shows them with leaders and full ISRs, and the leaders serve them.

@@ -5,7 +5,6 @@ use super::prelude::*;
 /// Checks a step's arguments and applies the step to the scene. `None`: a problem was reported.
 type Read = fn(&Fields<'_>, &mut Scene<'_>) -> Option<Operation>;
 
-/// A kind's entry in the table.
 pub(crate) struct Definition {
     arguments: &'static Table,
     effect: Effect,
@@ -56,7 +55,6 @@ pub(super) const IF: Key = key(
 /// Generates `KINDS` and the grammar of `[[step]]` from the list of definitions.
 macro_rules! table {
     ($($definition:path,)*) => {
-        /// Every kind of step.
         pub(crate) static KINDS: &[&Definition] = &[$(&$definition,)*];
 
         /// `[[step]]`.

@@ -116,7 +116,6 @@ impl Attempt {
         deployment.admit_fault(node, action).await.map_err(|error| Outcome::Failed(error.to_string()))
     }
 
-    /// Whether a repaired node in this state is back in service.
     pub(super) async fn poll_recovered(&self, node: BrokerId, state: NodeState) -> PollResult<String> {
         let serves = match state {
             NodeState::Exited { code } => super::process::exited(code),
@@ -148,7 +147,6 @@ impl Attempt {
             .await
     }
 
-    /// Confirms a step by the node's state.
     pub(super) async fn confirm_state<L: Future<Output = PollResult<String>>>(
         &self,
         node: BrokerId,
@@ -178,7 +176,6 @@ fn is_from_running_node(error: &AdminError) -> bool {
     }
 }
 
-/// The node is not yet in the expected state.
 pub(super) fn not_yet(state: NodeState) -> PollResult<String> {
     PollResult::NotYet(format!("the container state is {state:?}"))
 }

@@ -19,7 +19,6 @@ pub(super) static STOP: Definition =
     define(&STOP_KEYS, Effect::Fault(NodeEffect::Exited), read_stop, "stop = { broker = 2, grace = \"30s\" }");
 pub(super) static START: Definition = define(&START_KEYS, Effect::Repair(NodeEffect::Running), read_start, "start = { broker = 2 }");
 
-/// The typical duration of a controlled shutdown.
 const SHUTDOWN: Duration = Duration::from_secs(2);
 
 fn read_kill(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {

@@ -106,7 +106,6 @@ fn check_group(group: Option<&At<&str>>, arguments: &Fields<'_>, scene: &Scene<'
     false
 }
 
-/// Whether the step has the keys of its fault, and no others.
 fn check_keys(fault: &str, arguments: &Fields<'_>, scene: &Scene<'_>) -> bool {
     let (required, optional): (&[&str], &[&str]) = match fault {
         "error" => (&["api", "error"], &["share", "for"]),

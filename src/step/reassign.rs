@@ -101,7 +101,6 @@ async fn perform(mut step: Attempt, (topic, to, within): (TopicName, Reassignmen
     step.confirm(|| poll_reassignment(&step.poller, &topic, &moving)).await
 }
 
-/// Moves partitions of a topic.
 async fn reassign(injector: &Injector, name: &TopicName, to: &Reassignment) -> Result<Vec<Replicas>, Outcome> {
     let moving = injector.poll_until_some(|| async {
         let (topic, brokers) = injector.topic(name).await?;
@@ -118,7 +117,6 @@ fn is_elsewhere(view: &PartitionView, (partition, replicas): &Replicas) -> bool 
     view.partition == *partition && view.replicas != *replicas
 }
 
-/// The requested replicas of each selected partition.
 fn wanted(to: &Reassignment, topic: &TopicView, brokers: &[BrokerId]) -> Result<Vec<Replicas>, String> {
     let count = topic.partitions.len();
     match to {

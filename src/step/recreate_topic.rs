@@ -115,7 +115,6 @@ impl Injector {
     }
 }
 
-/// Keeps only the topic's overrides.
 fn overrides(configs: BTreeMap<String, ConfigValue>) -> BTreeMap<String, String> {
     configs.into_iter().filter(|(_, config)| config.is_own).filter_map(|(key, config)| Some((key, config.value?))).collect()
 }

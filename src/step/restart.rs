@@ -9,7 +9,6 @@ use super::process::{GRACE, start, take_down};
 use crate::fault::operation::ThreadSafe;
 
 pub(super) const DOWN: Key = key("down", Kind::Duration, Default("4s"), "down = \"4s\"", "How long it stays down.");
-/// The shutdown method.
 pub(super) const HOW: Kind = Kind::Choice { words: &["kill", "stop"] };
 const RESTART_HOW: Kind = Kind::Choice { words: &["kill", "stop", POWER_LOSS] };
 const POWER_LOSS: &str = "power-loss";

@@ -11,7 +11,6 @@ use crate::grammar::words;
 use crate::model::{Estimate, StepDuration, Usage};
 use crate::step::KINDS;
 
-/// Reads the steps of the plan, or of a `repeat`.
 pub(crate) fn read(steps: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<Timed> {
     let mut timed: Vec<(Duration, &Fields<'_>)> = Vec::new();
     for step in steps {

@@ -26,7 +26,6 @@ static KEYS: Table = arguments(
 
 pub(super) static KIND: Definition = define(&KEYS, Effect::Group, read, "upgrade = { kafka = \"4.3.0\" }");
 
-/// The release of each node at a point of the plan.
 #[derive(Debug)]
 pub(crate) struct Releases {
     pub(super) initial: Release,

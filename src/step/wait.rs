@@ -5,9 +5,7 @@ use crate::clock::Moment;
 use crate::kafka::admin::QuorumView;
 use crate::model::units;
 
-/// What to wait for.
 pub(super) const CONDITION: Kind = Kind::Text { what: "a condition or a duration in quotes", pattern: CONDITION_PATTERN };
-/// The timeout of a wait.
 pub(super) const WITHIN: Key =
     key("within", Kind::Duration, Default("60s"), "within = \"60s\"", "The step fails if the condition is not met within this time.");
 static KEYS: Table = arguments(

@@ -13,7 +13,6 @@ use crate::clock::{Clock, Moment};
 /// Limits redraws so that the display does not slow the run.
 const DRAWS_PER_SECOND: u8 = 5;
 
-/// Width of the phase bar in characters.
 const BAR_WIDTH: u64 = 30;
 
 /// Redraws the same lines of standard error.

@@ -5,7 +5,6 @@ use crate::analyze::live::Progress;
 use crate::analyze::live::{LiveGroup, LiveRole};
 use crate::digits::grouped;
 
-/// The line, without the group's name.
 #[must_use]
 pub(super) fn text(group: &LiveGroup, painter: Painter) -> String {
     let mut text = match group.role {

@@ -40,7 +40,6 @@ impl Style {
     }
 }
 
-/// One way of showing progress.
 trait Draw: Debug + Send {
     /// Shows the current activity, replacing the previous stage or phase.
     fn stage(&mut self, text: &str);
@@ -48,13 +47,11 @@ trait Draw: Debug + Send {
     fn phase(&mut self, name: &'static str, length: Option<Duration>);
     /// Prints a permanent line.
     fn note(&mut self, tone: Tone, text: &str);
-    /// Updates the groups' live metrics.
     fn groups(&mut self, groups: &[LiveGroup]);
     /// Removes everything except the permanent lines.
     fn clear(&mut self);
 }
 
-/// Maximum number of warnings remembered for deduplication.
 const SHOWN_WARNINGS_MAX: usize = 1_000;
 
 /// A handle on the screen; cheap to clone.
@@ -64,7 +61,6 @@ pub struct Screen {
     style: Style,
     /// Whether this handle belongs to one part of a larger job, such as one run of a comparison.
     is_part: bool,
-    /// Warnings that parts have already shown.
     shown_warnings: Arc<Mutex<BTreeSet<String>>>,
 }
 
@@ -163,7 +159,6 @@ impl Draw for NullDraw {
 mod tests {
     use super::*;
 
-    /// Records the drawing calls.
     #[derive(Clone, Debug, Default)]
     struct Recorder(Arc<Mutex<Vec<String>>>);
 

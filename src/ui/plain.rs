@@ -9,7 +9,6 @@ use super::{Draw, metrics};
 use crate::analyze::live::LiveGroup;
 use crate::clock::{Clock, Moment};
 
-/// Minimum interval between metrics lines.
 const METRICS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Writes lines to `out`. Write errors are ignored, because progress is not part of the run's result.

@@ -34,7 +34,6 @@ pub(super) const RULES: [RbacRule; 5] = [
     ("", "events", &["list"]),
 ];
 
-/// The command line's settings for the Job.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct JobSettings {
     pub(crate) target: KubeTarget,

@@ -52,7 +52,6 @@ impl Workers {
 /// Receives each worker's stream, with the worker's number from 1.
 type Connected<'a> = &'a (dyn Fn(u32, Connection) + Sync);
 
-/// Where workers run.
 trait Platform: Debug + Send + Sync {
     /// Starts the workers, and returns when all are connected. It may be cancelled.
     fn start<'a>(&'a self, credentials: &'a ClientFiles, connected: Connected<'a>) -> Operation<'a, ()>;

@@ -107,7 +107,6 @@ pub(super) enum MemberReport {
     Exited(Option<i64>),
 }
 
-/// A producer's ledger entry.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct ProducerReport {
     group: String,
@@ -187,7 +186,6 @@ pub(super) async fn receive<T: DeserializeOwned>(reader: &mut (dyn AsyncBufRead 
     serde_json::from_slice(line).map_err(|_| io::Error::other("a message was invalid; both sides must be the same build of chaos"))
 }
 
-/// Appends a message to a buffer.
 pub(super) fn encode(message: &impl Serialize, buffer: &mut Vec<u8>) -> io::Result<()> {
     serde_json::to_writer(&mut *buffer, message)?;
     buffer.push(b'\n');

@@ -88,7 +88,6 @@ pub(crate) struct RuleResult {
     pub(crate) failure: Option<String>,
 }
 
-/// What happened around the firings of rules.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RuleTrace {
     pub(crate) firings: Vec<Timed<Firing>>,

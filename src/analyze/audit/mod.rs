@@ -24,7 +24,6 @@ use crate::record::audit::{AuditCounts, AuditEnded, AuditPartition, LostRecords}
 use crate::record::event::{Event, TimedEvent};
 use crate::record::step::StepLedger;
 
-/// Accumulates audit events.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Audit {
     partitions: BTreeMap<TopicPartition, AuditPartition>,
@@ -36,7 +35,6 @@ pub(crate) struct Audit {
     retries: BTreeMap<String, BTreeMap<i64, u64>>,
     elections: Elections,
     ended: Option<AuditEnded>,
-    /// Why the audit was skipped.
     skipped: Option<String>,
 }
 
@@ -98,7 +96,6 @@ impl Audit {
         })
     }
 
-    /// Why the audit was skipped.
     pub(crate) fn skipped(&self) -> Option<&str> {
         self.skipped.as_deref()
     }

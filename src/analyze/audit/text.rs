@@ -6,7 +6,6 @@ use crate::digits::grouped;
 use crate::ids::LeaderEpoch;
 use crate::record::audit::LostPlace;
 
-/// Describes where records were lost.
 pub(super) fn loss_position(loss_position: LostPlace, election: Option<Election>, is_deleted: bool) -> String {
     match loss_position {
         LostPlace::LeaderChange { epoch_before, epoch, start_offset } => {

@@ -25,12 +25,9 @@ pub(super) struct Inflation {
     pub(super) degrees: f64,
 }
 
-/// One observation in a sequence.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Observation {
-    /// The index of its variant.
     pub(super) variant: usize,
-    /// Its weight in the estimate.
     pub(super) weight: f64,
     /// Its value minus its variant's mean.
     pub(super) residual: f64,
@@ -65,7 +62,6 @@ pub(super) fn exposure(variants: &[(usize, f64)]) -> f64 {
 /// The variants and weights in run order.
 struct Design<'a> {
     observations: &'a [Observation],
-    /// The number of observations per variant.
     counts: Vec<f64>,
 }
 
@@ -108,7 +104,6 @@ impl<'a> Design<'a> {
         matrix
     }
 
-    /// Subtracts each variant's mean.
     fn centre(&self, values: &mut [f64]) {
         let mut sums = vec![0.0; self.counts.len()];
         values.iter().zip(self.observations).for_each(|(value, observation)| sums[observation.variant] += value);

@@ -19,7 +19,6 @@ const KAFKA_PROPERTIES: [&str; 2] = ["kafka", "image"];
 /// The most values of one property that a warning lists.
 const VALUES_MAX: usize = 4;
 
-/// Why a run is excluded from the comparison, if it is.
 pub(super) fn exclusion_reason(run: &RunMetrics) -> Option<String> {
     match run.verdict {
         Verdict::Unknown | Verdict::Interrupted => Some(run.verdict.word().to_owned()),

@@ -34,7 +34,6 @@ pub(super) fn drift(variants: &[UsableVariant<'_>], controls: &UsableVariant<'_>
     all
 }
 
-/// The drift tests of one metric.
 struct DriftTest<'a> {
     variants: &'a [UsableVariant<'a>],
     controls: &'a UsableVariant<'a>,

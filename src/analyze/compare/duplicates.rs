@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use crate::analyze::compare::metrics::UsableVariant;
 use crate::analyze::compare::runs::{MetricName, RunMetric};
 
-/// A metric and its aliases.
 #[derive(Debug)]
 pub(super) struct DistinctMetric<'a> {
     /// The first of the identical metrics.
@@ -18,7 +17,6 @@ pub(super) struct DistinctMetric<'a> {
 }
 
 impl<'a> DistinctMetric<'a> {
-    /// A metric without aliases.
     pub(super) fn without_aliases(metric: &'a RunMetric) -> Self {
         Self { metric, aliases: Vec::new() }
     }

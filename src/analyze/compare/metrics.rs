@@ -19,13 +19,11 @@ pub(super) struct UsableVariant<'a> {
 }
 
 impl UsableVariant<'_> {
-    /// A metric's value in each run.
     pub(super) fn values(&self, name: &MetricName) -> Vec<Option<f64>> {
         self.runs.iter().map(|run| run.figures.iter().find(|metric| metric.name == *name)?.value).collect()
     }
 }
 
-/// A difference that can be tested.
 struct Test {
     metric: usize,
     /// The index among the metric's differences.
@@ -34,17 +32,14 @@ struct Test {
     is_main: bool,
 }
 
-/// The results of all tests.
 pub(super) struct TestResults {
     /// All metrics, main metrics first.
     pub(super) metrics: Vec<MetricFinding>,
-    /// The number of tests.
     pub(super) tests: usize,
     /// `None` if no permutation test was run.
     pub(super) permutations: Option<Permutations>,
 }
 
-/// Tests every metric for every pair of variants.
 pub(super) fn metrics(variants: &[UsableVariant<'_>], basis: Basis, options: Options) -> TestResults {
     let names = names(variants);
     // With single runs, equal values do not imply equal per-second series, so metrics are not merged.

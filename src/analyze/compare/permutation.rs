@@ -66,10 +66,8 @@ pub(super) fn permutations_max(requested: u32, pairs: usize) -> u32 {
     requested.max(u32::try_from(pairs).unwrap_or(u32::MAX).saturating_mul(PERMUTATIONS_PER_PAIR))
 }
 
-/// The result of a permutation test.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct PermutationResult {
-    /// One p-value per metric.
     pub(super) p: Vec<f64>,
     /// The number of permutations evaluated.
     pub(super) permutations: f64,

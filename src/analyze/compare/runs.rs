@@ -155,7 +155,6 @@ pub struct LatencyPoints {
 
 #[cfg(test)]
 impl RunMetrics {
-    /// A run that passed.
     pub(crate) fn sample(order: u32, metrics: Vec<RunMetric>) -> Self {
         Self {
             name: format!("run-{order:03}"),

@@ -44,7 +44,6 @@ pub(super) fn variance_floor(unit: Unit, mean: f64) -> f64 {
     if unit == Unit::Count { rounding.max(COUNT_VARIANCE) } else { rounding }
 }
 
-/// Summarises one variant's values.
 pub(super) fn summary_statistics(values: Vec<f64>, unknown: usize, unit: Unit) -> VariantMetric {
     let Some(sample) = Sample::of(&values, unit) else { return VariantMetric { unknown, ..VariantMetric::default() } };
     let mut sorted = values.clone();
@@ -98,7 +97,6 @@ fn median_interval(sorted: &[f64]) -> Option<Interval> {
     Some(Interval { of: Statistic::Median, low, high: *sorted.get(sorted.len() - ranks)? })
 }
 
-/// Converts a count of runs or metrics.
 #[allow(clippy::cast_precision_loss, reason = "numbers of runs and seconds stay far below 2^53")]
 pub(super) fn float(count: usize) -> f64 {
     count as f64

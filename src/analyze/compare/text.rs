@@ -8,7 +8,6 @@ use crate::analyze::compare::values::value;
 use crate::digits::listed;
 use crate::model::Unit;
 
-/// The most names that one sentence lists.
 const NAMED_MAX: usize = 8;
 
 /// All sentences, starting with differences in main metrics.
@@ -117,7 +116,6 @@ fn too_few(findings: &ComparisonFindings) -> Option<String> {
     Some(format!("{few}. The observed ranges do not overlap for: {}.", list_names(&names)))
 }
 
-/// Summarises the secondary metrics.
 fn others(findings: &ComparisonFindings) -> Option<String> {
     let others: Vec<&MetricFinding> = findings.figures.iter().filter(|metric| !metric.is_main).collect();
     let is_tested = |metric: &&&MetricFinding| metric.differences.iter().any(|difference| difference.p_adjusted.is_some());

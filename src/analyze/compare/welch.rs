@@ -47,7 +47,6 @@ impl Welch {
         if self.difference == 0.0 { 1.0 } else { two_sided_p(self.difference / self.standard_error, self.degrees) }
     }
 
-    /// The confidence interval of the difference.
     pub(super) fn interval(&self) -> Option<Interval> {
         let half = two_sided_quantile(SIGNIFICANCE, self.degrees) * self.standard_error;
         half.is_finite().then_some(Interval { of: Statistic::Difference, low: self.difference - half, high: self.difference + half })

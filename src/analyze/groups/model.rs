@@ -27,7 +27,6 @@ pub(crate) struct ConsumerGroup {
     pub(crate) unread: Option<u64>,
     pub(crate) output_duplicated: Option<u64>,
     pub(crate) output_lost: Option<u64>,
-    /// Why the audit's counts are unknown.
     pub(crate) not_audited: Option<String>,
     pub(crate) transactions: Option<TransactionCounts>,
     pub(crate) failures: Vec<TimedFailure>,

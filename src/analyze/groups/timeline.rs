@@ -33,7 +33,6 @@ pub(super) enum Departure {
     SessionTimeout,
 }
 
-/// One assignment of a partition.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Ownership {
     pub(super) process: usize,

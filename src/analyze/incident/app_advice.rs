@@ -5,7 +5,6 @@ use crate::analyze::apps::model::App;
 use crate::analyze::layers::path::Why;
 use crate::ids::GroupProtocol;
 
-/// The property names of one client library.
 struct Library {
     /// Substrings of its software name or default client ID.
     marks: &'static [&'static str],

@@ -21,7 +21,6 @@ pub(super) const BACKLOG_US: i64 = 5 * SECOND_US;
 /// A record that was due this long before a step can be the first one that the step delays.
 const IN_FLIGHT_US: i64 = SECOND_US / 2;
 
-/// The part of an outage that one episode caused.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OutageShare {
     pub(super) interval: usize,

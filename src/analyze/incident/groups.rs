@@ -76,7 +76,6 @@ fn impact(analysis: &Analysis, group: &ConsumerGroup, keep: &dyn Fn(Source) -> b
     }
 }
 
-/// The time that a pause spent in its main cause.
 fn cause_ms(pause: &PartitionPause) -> i64 {
     pause.breakdown.iter().filter(|part| part.cause == pause.cause).map(|part| part.duration_ms).sum()
 }

@@ -147,7 +147,6 @@ pub(crate) struct Diagnosis {
     /// The plan's producers write what an application reads.
     #[serde(skip)]
     pub(crate) has_feeder: bool,
-    /// How often steps deleted each topic.
     #[serde(skip)]
     pub(crate) deleted_topics: BTreeMap<TopicName, u32>,
 }
@@ -210,7 +209,6 @@ pub(crate) struct Incident {
 
 pub(crate) const GROUP_LAYER: &str = "consumer_group";
 
-/// The impact of an incident on one consumer group.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct GroupImpact {
     pub(crate) name: String,
@@ -289,7 +287,6 @@ impl Incident {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Overlap {
     pub(crate) incidents: Vec<u32>,
-    /// The length of the whole outage.
     pub(crate) outage_ms: i64,
 }
 

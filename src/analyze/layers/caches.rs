@@ -52,7 +52,6 @@ pub(crate) enum Serving {
     NotProbed,
 }
 
-/// All brokers' responses.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct BrokerCaches {
     cached: BTreeMap<PartitionKey, BTreeMap<BrokerId, Vec<CachedState>>>,
@@ -106,7 +105,6 @@ impl BrokerCaches {
         known.map(|(broker, _)| *broker)
     }
 
-    /// Whether the broker's view of this partition is probed.
     pub(crate) fn is_probed(&self, broker: BrokerId, part: PartitionKey) -> bool {
         self.cached.get(&part).is_some_and(|brokers| brokers.contains_key(&broker))
     }
@@ -137,7 +135,6 @@ impl BrokerCaches {
         self.of(broker, part).iter().rfind(|cached| cached.bounds.time_us <= time_us)
     }
 
-    /// Whether the new leader of a change served in its epoch.
     pub(crate) fn serving(&self, change: &PartitionChange) -> Serving {
         let (Some(leader), Some(history)) = (change.after.leader, self.probes.get(&change.part)) else { return Serving::NotProbed };
         let probes = || history.iter().filter(|probe| probe.node == leader && probe.is_after(change));

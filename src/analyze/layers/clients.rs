@@ -37,7 +37,6 @@ struct ReportedLeader {
     node: Option<BrokerId>,
 }
 
-/// When a producer cached a leader.
 #[derive(Clone, Copy, Debug)]
 struct CachedLeader {
     time_us: i64,
@@ -46,7 +45,6 @@ struct CachedLeader {
     reported: u32,
 }
 
-/// A partition count in a producer's cache.
 #[derive(Clone, Copy, Debug)]
 struct CachedCount {
     time_us: i64,
@@ -57,7 +55,6 @@ struct CachedCount {
     reason: Option<u32>,
 }
 
-/// A completed Metadata request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CompletedRequest {
     pub(crate) time_us: i64,
@@ -70,12 +67,10 @@ pub(crate) struct CompletedRequest {
     pub(crate) is_applied: bool,
 }
 
-/// An acknowledgement on a producer's partition.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FirstAck {
     pub(crate) time_us: i64,
     pub(crate) producer_key: ProducerKey,
-    /// The broker, if known.
     pub(crate) node: Option<BrokerId>,
     /// When the record was due.
     pub(crate) due_us: i64,
@@ -88,11 +83,9 @@ pub(crate) struct Disconnect {
     pub(crate) node: BrokerId,
     /// The client closed it when `request.timeout.ms` expired.
     pub(crate) is_timeout: bool,
-    /// Whether requests were in flight.
     pub(crate) has_in_flight: bool,
 }
 
-/// An error response to a batch.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BatchError {
     pub(crate) time_us: i64,
@@ -120,7 +113,6 @@ pub(crate) struct Discovery {
     pub(crate) is_hint: bool,
 }
 
-/// The clients' observations of one partition.
 #[derive(Clone, Debug, Default)]
 struct PartitionHistory {
     seen: ByProducer<CachedLeader>,
@@ -133,7 +125,6 @@ struct PartitionHistory {
     is_in_order: BTreeMap<ProducerKey, bool>,
 }
 
-/// Everything that producers reported.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClientHistory {
     parts: BTreeMap<PartitionKey, PartitionHistory>,
@@ -249,7 +240,6 @@ impl ClientHistory {
         self.reporting.range(..=producer_key).next_back().copied().filter(|client| client.group == producer_key.group)
     }
 
-    /// Clients whose caches held a topic at that time.
     pub(crate) fn with_topic(&self, topic: u32, time_us: i64) -> BTreeSet<ProducerKey> {
         let mut with_topic = BTreeSet::new();
         for count in self.counts.get(&topic).into_iter().flatten().filter(|count| count.time_us < time_us) {

@@ -17,7 +17,6 @@ struct Cpu {
 /// The most probe timeouts that are reported.
 const GAVE_UP_MAX: usize = 10;
 
-/// The probes' usage over all seconds.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ProbeCost {
     has_samples: bool,

@@ -86,7 +86,6 @@ impl Health {
         self.nodes.get(&id).is_some_and(|node| overlapping(&node.down, during).next().is_some())
     }
 
-    /// The broker's silences that overlap the interval, in order.
     pub(super) fn silences(&self, id: BrokerId, during: &Range<i64>) -> Vec<Silence> {
         let Some(node) = self.nodes.get(&id) else { return Vec::new() };
         let silence = |silent: &Range<i64>| Silence { during: silent.clone(), is_slow: node.is_sampled && !self.was_down(id, silent) };

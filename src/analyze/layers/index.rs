@@ -103,7 +103,6 @@ impl<T> ByProducer<T> {
     }
 }
 
-/// All interned values.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Index {
     pub(crate) groups: Interner<String>,
@@ -111,7 +110,6 @@ pub(crate) struct Index {
     parts: Interner<(u32, i32)>,
     pub(crate) topic_ids: Interner<TopicId>,
     sets: Interner<Vec<BrokerId>>,
-    /// The reasons for Metadata requests.
     pub(crate) reasons: Interner<String>,
 }
 

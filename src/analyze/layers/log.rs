@@ -29,20 +29,16 @@ pub(crate) struct LeaderAndIsr {
     pub(crate) is_unclean: bool,
 }
 
-/// How a partition changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ChangeKind {
-    /// The partition was created.
     Created,
     /// Its leader epoch changed: it has another leader, none, or the same one again.
     NewEpoch,
-    /// A replica has left its ISR.
     IsrShrunk,
     /// Anything else, such as a replica that rejoined the ISR.
     Other,
 }
 
-/// A change of a partition.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PartitionChange {
     pub(crate) offset: i64,
@@ -72,7 +68,6 @@ impl PartitionChange {
 pub(crate) enum EventKind {
     /// A broker's session expired, or it completed a controlled shutdown.
     Fenced,
-    /// A broker was unfenced and is in service again.
     Unfenced,
     /// A broker requested a controlled shutdown.
     Stopping,
@@ -81,9 +76,7 @@ pub(crate) enum EventKind {
     },
     /// A broker was removed permanently.
     Unregistered,
-    /// A controller has become the active one.
     Elected,
-    /// A topic was deleted.
     TopicRemoved {
         topic: TopicName,
         /// The interned topic ID.
@@ -102,7 +95,6 @@ pub(crate) struct LogEvent {
     pub(crate) kind: EventKind,
 }
 
-/// The metadata log as read so far.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MetadataLog {
     /// Whether any of it was read.
@@ -147,7 +139,6 @@ impl MetadataLog {
         self.last_offset = self.last_offset.min(end_offset - 1);
     }
 
-    /// Applies one record.
     pub(crate) fn record(&mut self, time_us: i64, record: &ControllerRecord, index: &mut Index) {
         if let ControllerChange::NotTakenIn { .. } = record.change {
             // It may precede the first image, which does not include it either.

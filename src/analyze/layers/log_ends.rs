@@ -25,22 +25,18 @@ struct LogEndSample {
     end: i64,
 }
 
-/// What happened to records at a leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AppendProgress {
     /// There are fewer than two samples.
     Unknown,
-    /// No records were appended.
     Idle,
     /// Records were appended but not committed: the followers are not fetching them.
     Uncommitted,
     /// Records were committed, but more than a second after they were appended.
     Lagging,
-    /// Records were appended and committed promptly.
     Committed,
 }
 
-/// All samples, by partition.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LogEnds {
     ends: BTreeMap<PartitionKey, Vec<LogEndSample>>,
@@ -89,7 +85,6 @@ impl LogEnds {
         }
     }
 
-    /// What happened to records at a leader in an interval.
     pub(crate) fn flow(&self, part: PartitionKey, leader: BrokerId, from_us: i64, until_us: i64) -> AppendProgress {
         let ends = self.ends.get(&part).map_or(&[][..], Vec::as_slice);
         let later = ends[ends.partition_point(|end| end.time_us < from_us)..].iter();

@@ -76,7 +76,6 @@ pub(crate) struct Layers {
     pub(super) uses_zookeeper: bool,
 }
 
-/// The context from the rest of the analysis.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LayerContext<'a> {
     pub(crate) steps: &'a StepLedger,
@@ -159,7 +158,6 @@ impl Layers {
         self.log.is_read && !self.log.brokers.contains_key(&node)
     }
 
-    /// What a controller-only node is called.
     pub(crate) fn controller_role(&self) -> &'static str {
         if self.uses_zookeeper { "ZooKeeper server" } else { "controller" }
     }

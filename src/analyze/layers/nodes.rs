@@ -13,7 +13,6 @@ use crate::record::step::StepLedger;
 /// A started or unpaused node is assumed to have caught up after this time, even without an unfencing record.
 const SETTLED_AFTER_US: i64 = 15 * SECOND_US;
 
-/// A change of a node's state.
 #[derive(Clone, Copy, Debug)]
 struct StateChange {
     time_us: i64,
@@ -22,10 +21,8 @@ struct StateChange {
     is_by_step: bool,
 }
 
-/// The history of each node's state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NodeStates {
-    /// Changes of each node's state, by time.
     changes: BTreeMap<BrokerId, Vec<StateChange>>,
     /// When a broker was unfenced.
     unfenced: BTreeMap<BrokerId, Vec<i64>>,
@@ -73,7 +70,6 @@ impl NodeStates {
         self.last_change(node, time_us).is_some_and(|change| !change.is_up)
     }
 
-    /// Whether it was down at any time in the interval.
     pub(crate) fn was_down(&self, node: BrokerId, from_us: i64, until_us: i64) -> bool {
         self.down_from(node, from_us, until_us).is_some()
     }

@@ -20,7 +20,6 @@ pub(crate) struct TimeBounds {
 }
 
 impl TimeBounds {
-    /// An event whose time is known.
     pub(crate) fn exact(time_us: i64) -> Self {
         Self { not_before_us: Some(time_us), time_us }
     }

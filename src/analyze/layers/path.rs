@@ -114,7 +114,6 @@ impl Origin {
     }
 }
 
-/// Why records waited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Reason {
     pub(crate) cause: Cause,
@@ -172,7 +171,6 @@ pub(crate) struct Wait {
 /// A partition, and whether its followers matter.
 type BlocksKey = (PartitionKey, bool);
 
-/// Explains the outages of one run.
 #[derive(Debug)]
 pub(crate) struct OutageExplainer<'a> {
     layers: &'a Layers,
@@ -319,7 +317,6 @@ impl<'a> OutageExplainer<'a> {
     }
 }
 
-/// The state of one outage's explanation.
 struct Walk<'a> {
     explainer: &'a OutageExplainer<'a>,
     layers: &'a Layers,

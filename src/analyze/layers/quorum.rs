@@ -57,7 +57,6 @@ impl Quorum {
         known.map(|(node, _)| *node)
     }
 
-    /// Whether this node's progress was ever reported.
     pub(crate) fn is_reported(&self, node: BrokerId) -> bool {
         self.fetched.contains_key(&node)
     }
@@ -84,7 +83,6 @@ impl Quorum {
         &self.voters
     }
 
-    /// The last active controller before a time.
     pub(crate) fn active_before(&self, time_us: i64) -> Option<BrokerId> {
         self.followed.iter().rev().find_map(|(at_us, node)| node.filter(|_| *at_us < time_us))
     }

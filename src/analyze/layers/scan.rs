@@ -11,13 +11,11 @@ use crate::ids::BrokerId;
 use crate::record::event::StepOutcome;
 use crate::record::layer_events::Layer;
 
-/// A layer that caught up late, or never.
 #[derive(Clone, Debug)]
 pub(crate) struct LateLayer<'a> {
     pub(crate) layer: Layer,
     pub(crate) node: Option<BrokerId>,
     pub(crate) group: Option<u32>,
-    /// The partition change, if there is one.
     pub(crate) change: Option<&'a PartitionChange>,
     pub(crate) offset: Option<i64>,
     pub(crate) since_us: i64,

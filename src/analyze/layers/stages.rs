@@ -16,7 +16,6 @@ use crate::ids::BrokerId;
 use crate::kafka::wire::error::ErrorCode;
 use crate::record::layer_events::Layer;
 
-/// A stage, without its time bounds.
 #[derive(Clone, Debug)]
 pub(crate) struct LayerStage {
     pub(crate) layer: Layer,
@@ -263,7 +262,6 @@ fn waiting_clients(
         .collect()
 }
 
-/// The stage of a group's metadata caches.
 fn cache_stage(layers: &Layers, group: u32, learned: &[(ProducerKey, Discovery)], never: u64) -> LayerStage {
     let mut cache = LayerStage { group: Some(group), never, ..stage(Layer::ClientCache, None, "metadata cache".to_owned()) };
     for (_, discovery) in learned {

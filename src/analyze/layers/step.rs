@@ -14,19 +14,16 @@ use crate::record::step::StepRecord;
 /// The most preceding controller records that are reported per change.
 const CAUSES_MAX: usize = 6;
 
-/// A wait and its explanation.
 pub(crate) struct ExplainedWait {
     pub(crate) wait: Wait,
     pub(crate) segments: Vec<OutageSegment>,
 }
 
-/// A step without child steps.
 #[derive(Debug)]
 pub(crate) struct LayerStep<'a> {
     pub(crate) record: &'a StepRecord,
     pub(crate) began_us: i64,
     pub(crate) until_us: i64,
-    /// The end of the run.
     pub(crate) end_us: i64,
     /// The most significant change of each partition.
     pub(crate) changes: BTreeMap<PartitionKey, &'a PartitionChange>,

@@ -41,7 +41,6 @@ pub(super) fn leader_and_epoch(state: LeaderAndIsr) -> String {
     format!("{leader}, epoch {}", state.epoch.0)
 }
 
-/// A partition's state after a change.
 pub(super) fn state(layers: &Layers, change: &PartitionChange) -> String {
     match change.kind {
         ChangeKind::Created => format!("created: {}", leader_and_epoch(change.after)),

@@ -28,7 +28,6 @@ pub use crate::compat::metric::{Figure, FigureKey};
 use crate::model::{Groups, MetricId, Window};
 use crate::record::course::Effect;
 
-/// A metric of one group and window.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct MetricKey {
     pub(crate) metric: MetricId,
@@ -130,7 +129,6 @@ impl Analysis {
         has_any.then_some(None).into_iter().chain(names.into_iter().map(Some)).collect()
     }
 
-    /// The windows of this run.
     fn windows(&self) -> Vec<Window> {
         let mut windows = vec![Window::WarmUp, Window::Baseline, Window::After, Window::Run, Window::Steps];
         let numbered = self.steps.declared().filter(|step| step.parent.is_none()).zip(1..);

@@ -39,7 +39,6 @@ impl Scope<'_> {
         self.summed(RequestSource::Producers, of_run, |stats| Some(stats.by_reason.as_ref()?.get(reason).copied().unwrap_or(0)))
     }
 
-    /// The distribution of requests per producer.
     pub(super) fn per_producer(&self) -> Result<Spread, Unknown> {
         let counts: Option<Vec<Vec<u64>>> = if self.is_whole_run()? {
             self.groups().map(|group| self.measured.analysis.requests.per_producer(&group.name)).collect()
@@ -64,7 +63,6 @@ impl Scope<'_> {
         if counts.is_empty() { Err(Unknown::NotSeen) } else { Ok(count(counts.iter().sum())) }
     }
 
-    /// The maximum over all groups.
     pub(super) fn max_over_groups(&self, client_kind: RequestSource, of: fn(&RequestStats) -> Option<u64>) -> Result<f64, Unknown> {
         let values: Option<Vec<u64>> = self.stats(client_kind)?.iter().map(of).collect();
         values.and_then(|values| values.into_iter().max()).map(count).ok_or(Unknown::NotTold)

@@ -14,7 +14,6 @@ use crate::analyze::storm::clients::Coverage;
 use crate::analyze::window::StepWindow;
 use crate::model::{MetricId, RequestSource, Window};
 
-/// The data from which metrics are computed.
 #[derive(Debug)]
 pub(crate) struct MetricSource<'a> {
     pub(super) analysis: &'a Analysis,
@@ -76,7 +75,6 @@ impl<'a> Scope<'a> {
         Self { measured, window, selection, group, latencies, outages, group_totals, request_stats }
     }
 
-    /// The metric's value, or why there is none.
     pub(super) fn value(&self, metric: MetricId) -> Result<f64, Unknown> {
         match metric {
             MetricId::Records(fate) => self.records(fate),
@@ -153,7 +151,6 @@ pub(super) fn float(value: i64) -> f64 {
     value as f64
 }
 
-/// Converts microseconds to milliseconds.
 pub(super) fn ms(us: u64) -> f64 {
     count(us) / 1000.0
 }

@@ -9,7 +9,6 @@ use crate::ids::StepNumber;
 use crate::model::Window;
 use crate::record::step::StepLedger;
 
-/// A set of phases and steps of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct PartSet {
     warm_up: bool,
@@ -51,7 +50,6 @@ impl Selection {
         Ok(Self { included, excluded, steady_us, more_steps, has_exceptions: !except.is_empty() })
     }
 
-    /// Whether any windows are excluded.
     pub(super) fn has_exceptions(&self) -> bool {
         self.has_exceptions
     }
@@ -74,7 +72,6 @@ impl Selection {
         })
     }
 
-    /// Whether the step is selected.
     pub(super) fn contains(&self, step: StepNumber) -> bool {
         self.included.steps.contains(&step)
     }

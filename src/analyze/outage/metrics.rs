@@ -33,7 +33,6 @@ pub struct OutageMetrics {
     pub never_recovered: u64,
 }
 
-/// The outage metrics of a run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct OutageReport {
     pub(crate) by_step: BTreeMap<StepNumber, Vec<OutageMetrics>>,
@@ -45,7 +44,6 @@ pub(crate) struct OutageReport {
     pub(crate) never: BTreeMap<usize, BTreeSet<Pair>>,
 }
 
-/// The effect of one step, or one round of steps, on one pair.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct PairImpact {
     /// The longest outage that began with the step.

@@ -32,7 +32,6 @@ pub const ABOVE_BASELINE_US: i64 = 500_000;
 /// The limit on pairs, and on the intervals of all pairs together: about 300 MB.
 const KEPT_MAX: usize = 2_000_000;
 
-/// A producer and a partition that it uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Pair {
     pub(crate) group: usize,
@@ -48,7 +47,6 @@ impl Pair {
     }
 }
 
-/// What the outages of a group are measured against.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct GroupBasis {
     /// A layer is an outage's bottleneck only if it took longer than this.
@@ -74,7 +72,6 @@ pub(crate) struct StepOutage {
     pub(crate) began_before: bool,
 }
 
-/// When a pair was first used, and by which worker.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PairUse {
     pub(crate) worker: u32,
@@ -87,7 +84,6 @@ fn is_in_use(pair: Pair, usage: PairUse, during_us: Range<i64>, basis: &[GroupBa
     pair.has_partition() && usage.since_us < during_us.end && basis[pair.group].due_until_us > during_us.start
 }
 
-/// An interval without service.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OutageInterval {
     pub(crate) pair: Pair,
@@ -97,7 +93,6 @@ pub(crate) struct OutageInterval {
     pub(crate) first_ok_us: Option<i64>,
 }
 
-/// All pairs and intervals of a run.
 #[derive(Clone, Debug)]
 pub(crate) struct OutageIntervals {
     pub(crate) groups: Names,

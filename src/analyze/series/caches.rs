@@ -39,7 +39,6 @@ struct CacheLane<E> {
     dropped: Option<Box<DroppedEvents>>,
 }
 
-/// A lane's events beyond [`EVENTS_MAX`].
 #[derive(Clone, Debug)]
 struct DroppedEvents {
     count: u64,
@@ -50,7 +49,6 @@ struct DroppedEvents {
 #[derive(Clone, Debug)]
 struct CacheLanes<E> {
     lanes: BTreeMap<Key, CacheLane<E>>,
-    /// Events dropped because of the lane limit.
     dropped: u64,
     /// Group and producer of every lane, including dropped lanes.
     reporting: BTreeSet<(usize, u32)>,
@@ -208,7 +206,6 @@ impl<E> CacheLanes<E> {
         }
     }
 
-    /// Number of producers in a group that reported any event.
     fn reporting_in(&self, group: usize) -> u64 {
         self.reporting.range((group, 0)..=(group, u32::MAX)).count() as u64
     }

@@ -19,15 +19,12 @@ const DROPPED_MAX: usize = 100_000;
 /// Maximum events stored per partition.
 const EVENTS_MAX: usize = 2_000;
 
-/// Maximum partitions shown.
 const SHOWN_MAX: usize = 40;
 
-/// Maximum events shown across all partitions.
 const SHOWN_EVENTS_MAX: usize = 10_000;
 
 type Key = (TopicName, PartitionIndex);
 
-/// A high watermark at the end of a second.
 #[derive(Clone, Copy, Debug)]
 struct Watermark {
     second: i64,
@@ -56,7 +53,6 @@ struct PartitionLane {
     high_watermark: Line<Watermark>,
 }
 
-/// All partitions.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PartitionLanes {
     lanes: BTreeMap<Key, PartitionLane>,
@@ -66,7 +62,6 @@ pub(super) struct PartitionLanes {
 }
 
 impl PartitionLanes {
-    /// Applies a metadata log event.
     pub(super) fn fold(&mut self, timed: &TimedEvent) {
         let time_ms = millis(timed.time_us);
         match &timed.fact {

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-/// Maximum series stored.
 const KEPT_MAX: usize = 12;
 
 /// Maximum dropped names that are counted.
@@ -54,7 +53,6 @@ impl<K: Clone + Ord, T: Default> Lines<K, T> {
         self.lines.iter_mut().map(|(_, line)| line)
     }
 
-    /// Number of dropped names.
     pub(super) fn left_out(&self) -> u64 {
         self.dropped.len() as u64
     }

@@ -13,7 +13,6 @@ use crate::record::event::{GroupSecond, RequesterSecond, Totals};
 
 type ByReason = BTreeMap<String, u64>;
 
-/// A group in one bucket.
 #[derive(Clone, Debug, Default)]
 struct GroupBucket {
     samples: SampleCount,
@@ -41,7 +40,6 @@ impl Merge for GroupBucket {
     }
 }
 
-/// Time series of a producer group.
 #[derive(Clone, Debug, Default)]
 pub(super) struct GroupSeries {
     line: Line<GroupBucket>,
@@ -106,7 +104,6 @@ impl GroupSeries {
     }
 }
 
-/// Request counts in one bucket.
 #[derive(Clone, Copy, Debug, Default)]
 struct RequestCounts {
     sent: u64,
@@ -127,7 +124,6 @@ impl Merge for RequesterBucket {
     }
 }
 
-/// Time series of a requester group.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RequesterSeries {
     line: Line<RequesterBucket>,

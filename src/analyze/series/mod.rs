@@ -36,7 +36,6 @@ use scale::Scale;
 /// Each phase starts once, but a corrupt file may contain more.
 const PHASES_MAX: usize = 100;
 
-/// All time series of a run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Series {
     scale: Scale,

@@ -31,7 +31,6 @@ impl Merge for NodeBucket {
     }
 }
 
-/// Time series of a node.
 #[derive(Clone, Debug, Default)]
 pub(super) struct NodeSeries {
     line: Line<NodeBucket>,

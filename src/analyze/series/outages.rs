@@ -8,7 +8,6 @@ use super::charts::{OutageColumn, OutageMap, OutageRow, OutageStep, Points};
 use crate::analyze::outage::{OutageIntervals, Pair, StepOutage};
 use crate::record::files::millis;
 
-/// Maximum rows, and maximum columns.
 const AXIS_MAX: usize = 100;
 
 /// Maximum outages shown across all steps.

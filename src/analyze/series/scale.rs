@@ -9,7 +9,6 @@ pub(super) const BUCKETS_MAX: u64 = 600;
 
 const SECOND_MS: i64 = 1_000;
 
-/// Maps seconds to buckets.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Scale {
     /// First and last second seen, if any.
@@ -79,7 +78,6 @@ impl<T> Default for Line<T> {
 }
 
 impl<T: Merge> Line<T> {
-    /// Merges `value` into `bucket`.
     pub(super) fn add(&mut self, bucket: i64, value: T) {
         match self.buckets.entry(bucket) {
             Entry::Vacant(free) => {

@@ -56,7 +56,6 @@ pub(super) struct GroupTraffic {
     waiting: BTreeMap<i64, BTreeMap<ProducerIndex, Sent>>,
 }
 
-/// One group in one part.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sums {
     pub(super) requests: Known<(u64, PeakSecond)>,
@@ -68,7 +67,6 @@ pub(super) struct Sums {
     pub(super) by_client: BTreeMap<ProducerIndex, Sent>,
 }
 
-/// Request counts of one producer.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Sent {
     pub(super) requests: u64,
@@ -77,7 +75,6 @@ pub(super) struct Sent {
 }
 
 impl Sent {
-    /// Counts one request.
     fn request(&mut self, reason: &str, second: i64) {
         self.requests += 1;
         self.by_age += u64::from(reason == "age");
@@ -103,7 +100,6 @@ struct SecondCounts<'a> {
 }
 
 impl ClientTraffic {
-    /// Registers the plan's groups.
     pub(super) fn begin(&mut self, run: &RunStarted) {
         let group =
             |name: &str, is_requesters, clients| GroupTraffic { name: name.to_owned(), is_requesters, clients, ..GroupTraffic::default() };
@@ -111,7 +107,6 @@ impl ClientTraffic {
         self.groups.extend(run.requesters.iter().map(|info| group(&info.name, true, info.requesters)));
     }
 
-    /// Adds one second of a producer group.
     pub(super) fn producers(&mut self, parts: &RunParts, second: &GroupSecond) -> Result<(), HistogramError> {
         let more = SecondCounts {
             second: second.second,
@@ -128,7 +123,6 @@ impl ClientTraffic {
         Ok(())
     }
 
-    /// Adds one second of a requester group.
     pub(super) fn requesters(&mut self, part: RunPart, second: &RequesterSecond) -> Result<(), HistogramError> {
         let more = SecondCounts {
             second: second.second,
@@ -161,7 +155,6 @@ impl ClientTraffic {
         merge(&mut sums.round_trips, round_trips)
     }
 
-    /// Records that a group reported this second.
     pub(super) fn covered(&mut self, part: RunPart, second: i64, covered: Coverage) {
         let Seconds { recent, closed } = self.seconds.entry(part).or_default();
         let max = recent.entry(second).or_default();

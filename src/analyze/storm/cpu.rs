@@ -7,7 +7,6 @@ use crate::analyze::parts::RunPart;
 use crate::ids::BrokerId;
 use crate::record::broker_second::{BrokerSecond, Usage};
 
-/// CPU usage of all nodes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Cpus {
     /// Each node's last usage, with its second.

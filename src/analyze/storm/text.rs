@@ -47,7 +47,6 @@ fn producers(findings: &Findings) -> Option<String> {
     ))
 }
 
-/// Response sizes by number of topics and partitions.
 fn sizes(requesters: &[RequesterFinding]) -> Option<String> {
     let mut distinct: Vec<_> =
         requesters.iter().filter_map(|group| Some((group.topics_max?, group.partitions_max?, group.response_bytes_per_answer?))).collect();

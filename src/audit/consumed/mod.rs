@@ -26,7 +26,6 @@ pub(crate) struct ProcessedRange {
     pub(crate) times_us: [i64; 2],
 }
 
-/// A group's progress on one partition.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PartitionHistory {
     /// In order of time.
@@ -34,7 +33,6 @@ pub(crate) struct PartitionHistory {
     pub(crate) committed: Option<u64>,
     /// The last position that a member reported. It reveals an offset reset on a partition that was never processed.
     pub(crate) position: u64,
-    /// When the partition was last processed or assigned.
     pub(crate) last_us: i64,
 }
 
@@ -46,7 +44,6 @@ pub(crate) struct GroupHistory {
     pub(crate) has_transactions: bool,
     pub(crate) output: Option<TopicName>,
     pub(crate) partitions: BTreeMap<TopicPartition, PartitionHistory>,
-    /// Why the history cannot be audited.
     pub(crate) incomplete: Option<String>,
 }
 

@@ -35,7 +35,6 @@ impl Transactions {
         known.push(transaction);
     }
 
-    /// Adds the transactions of other producers.
     pub(crate) fn merge(&mut self, more: Self) {
         more.0.into_iter().for_each(|(group, producers)| self.0.entry(group).or_default().extend(producers));
     }

@@ -107,7 +107,6 @@ pub(crate) fn stale_ids(source: &IdSource, seed: u64, line: &[u8], named: &mut F
     is_stale
 }
 
-/// The ID as a report shows it.
 pub(super) fn text(source: &IdSource, seed: u64, partition: &TopicPartition, entry: &RecordEntry<'_>) -> Option<String> {
     if *source == IdSource::Generated {
         return generated_id(seed, entry).map(|id| id.to_string());

@@ -13,7 +13,6 @@ pub(crate) struct ReadPosition {
     pub(crate) fetched: i64,
 }
 
-/// The progress of one application.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AppProgress {
     pub(crate) positions: BTreeMap<TopicPartition, ReadPosition>,
@@ -21,7 +20,6 @@ pub(crate) struct AppProgress {
     pub(crate) behind: BTreeSet<TopicName>,
 }
 
-/// The readers of one flow's input.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Readers {
     pub(crate) apps: Vec<String>,

@@ -40,7 +40,6 @@ impl KafkaArg {
     }
 }
 
-/// Whether a change sets the Kafka version.
 fn sets_version(change: &Change) -> bool {
     let (Change::Vary(text) | Change::Along(text)) = change;
     let parts = |path: &str| path.split('.').map(|part| part.trim().trim_matches(['"', '\'']).to_owned()).collect::<Vec<_>>();

@@ -159,7 +159,6 @@ fn stored_subjects(folder: &Path) -> anyhow::Result<Vec<GateSubject>> {
     Ok(compare::gate::subjects(folder, &manifest)?)
 }
 
-/// Runs the variants of a plan.
 async fn run_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyhow::Result<Finished> {
     let existing = arguments.cluster.connect().await?;
     let text = arguments.apps.text(path, existing.as_ref().map(|existing| existing.survey.brokers.len()))?;
@@ -200,7 +199,6 @@ async fn run_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyho
     execute(opened, &variants, existing, permissions, &clock, arguments, globals).await
 }
 
-/// Resumes a started comparison.
 async fn resume(folder: &Path, arguments: &Arguments, globals: Globals) -> anyhow::Result<Finished> {
     if arguments.dry_run {
         // Do not lock or write to the directory: another process may be using it.

@@ -100,7 +100,6 @@ fn text(plan: &Scenario, warnings: &[String], style: Style) -> String {
     lines.join("\n") + "\n"
 }
 
-/// Appends a section, unless `body` is empty.
 pub(super) fn push_section(lines: &mut Vec<String>, title: &str, body: Vec<String>, style: Style) {
     if !body.is_empty() {
         lines.extend([String::new(), style.heading(title)]);

@@ -145,7 +145,6 @@ impl Project {
         subnet.ok_or_else(|| format!("the network {network} has no IPv4 subnet"))
     }
 
-    /// The secrets in the service's command and environment.
     pub(crate) fn secrets(&self) -> Vec<String> {
         let variables = self.template.env.iter().flatten().filter_map(|variable| variable.split_once('='));
         let env: BTreeMap<String, String> = variables.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();

@@ -29,7 +29,6 @@ const START_SCRIPT: &str = "/etc/kafka/docker/run";
 const FORMAT_EMPTY_DISK: &str =
     r#"if [ -f "$1/meta.properties" ]; then grep -v '^directory.id=' "$1/meta.properties" >"$2/meta.properties"; fi"#;
 
-/// Settings shared by all containers of a run.
 pub(super) struct ContainerSettings<'a> {
     pub(super) spec: &'a ClusterConfig,
     pub(super) run: &'a RunId,
@@ -70,7 +69,6 @@ pub(super) fn endpoint(run: &RunId, node: BrokerId, subnet: Subnet) -> EndpointS
     EndpointSettings { aliases: Some(vec![run.container_name(node)]), ipam_config: Some(address), ..EndpointSettings::default() }
 }
 
-/// The request that creates a node's Kafka container.
 pub(super) fn node(common: &ContainerSettings<'_>, node: &Wiring, environment: BTreeMap<String, String>) -> ContainerCreateBody {
     let memory = i64::try_from(common.spec.memory_bytes).unwrap_or(i64::MAX);
     let network = match common.spec.network {

@@ -14,7 +14,6 @@ const CPU_PERIOD_US: i64 = 100_000;
 const CPU_UNLIMITED: i64 = -1;
 
 impl DockerCluster {
-    /// The node's current limits.
     pub(super) async fn read_limits(&self, node: BrokerId) -> Result<Limits, ClusterError> {
         let container = self.container(node)?;
         let response = self.daemon.client().inspect_container(&container, None::<InspectContainerOptions>).await;

@@ -22,15 +22,11 @@ const SAVED_BYTES_MAX: usize = 16 << 20;
 const LINES_SEARCHED: usize = 1000;
 const ERROR_LINES_MAX: usize = 12;
 const LINES_LAST: usize = 6;
-/// Timeout for reading one log.
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Which part of a log to read.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum LogRange {
-    /// The last bytes.
     Last { bytes: usize },
-    /// The last lines.
     Lines(usize),
 }
 
@@ -38,7 +34,6 @@ pub(super) enum LogRange {
 #[derive(Debug)]
 pub(super) struct Log {
     pub(super) bytes: Vec<u8>,
-    /// Number of bytes omitted at the start.
     pub(super) bytes_cut: u64,
     /// Request counts of the whole log, including the omitted part. `None` if the engine no longer has its start.
     pub(super) requests: Option<RequestCounts>,

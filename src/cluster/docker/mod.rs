@@ -132,7 +132,6 @@ impl DockerCluster {
         Ok(())
     }
 
-    /// The name of a node's container.
     fn container(&self, node: BrokerId) -> Result<String, ClusterError> {
         if self.nodes.iter().any(|known| known.id == node) {
             Ok(self.run.container_name(node))

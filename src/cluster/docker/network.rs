@@ -29,7 +29,6 @@ pub(super) struct RunNetwork {
 }
 
 impl RunNetwork {
-    /// Whether a node may be disconnected.
     pub(super) fn may_be_disconnected(&self, node: BrokerId) -> bool {
         self.disconnected.lock().unwrap_or_else(PoisonError::into_inner).contains(&node)
     }

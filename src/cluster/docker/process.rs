@@ -7,14 +7,11 @@ use procfs_core::net::InterfaceDeviceStatus;
 use crate::cluster::NodeUsage;
 use crate::cluster::process_usage::ProcessUsage;
 
-/// A container's init process, as reported by the engine.
 #[derive(Debug)]
 pub(super) struct InitProcess<'a> {
     /// The PID on the engine's host.
     pub(super) pid: i64,
-    /// The container ID.
     pub(super) container: &'a str,
-    /// Whether the container has its own network namespace.
     pub(super) has_own_network: bool,
 }
 

@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 
 /// The first message that Kafka logs at each start.
 const START: &[u8] = b"Registered signal handlers";
-/// Marks a request log entry.
 const REQUEST: &[u8] = b"Completed request:";
 /// Maximum prefix of a line that is parsed. The request header comes first, and a Fetch entry can be megabytes long.
 const LINE_BYTES_MAX: usize = 4096;
@@ -14,7 +13,6 @@ const LINE_BYTES_MAX: usize = 4096;
 /// Completed requests by client ID and API name, such as `METADATA`.
 pub type RequestCounts = BTreeMap<(String, String), u64>;
 
-/// Counts requests in a streamed log.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RequestCounter {
     counts: RequestCounts,

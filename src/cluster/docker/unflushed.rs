@@ -24,7 +24,6 @@ pub(super) struct LogSegment {
     pub(super) bytes: u64,
 }
 
-/// The unflushed part of one partition's log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct UnflushedTail {
     pub(super) recovery_point: i64,
@@ -73,7 +72,6 @@ pub(super) fn tails(listing: &str, flushed: &BTreeSet<TopicName>) -> Vec<Unflush
 #[derive(Debug, Default)]
 pub(super) struct BatchBoundary {
     recovery_point: i64,
-    /// Bytes read so far.
     read: u64,
     /// Where the next batch begins.
     next: u64,

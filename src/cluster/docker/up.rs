@@ -27,7 +27,6 @@ use crate::cluster::subnet::Subnet;
 use crate::cluster::{ClusterError, LinkProxy, Progress, ProgressFn, RunId, image, inventory, janitor, labels, ports, ready, zookeeper};
 use crate::model::{ClusterConfig, NODES_MAX, NetworkMode, supports_zookeeper};
 
-/// Maximum attempts with different ports.
 const PORT_ATTEMPTS: u32 = 5;
 
 /// Options for starting a cluster.

@@ -12,7 +12,6 @@ use crate::cluster::owner::Liveness;
 use crate::ids::HostPort;
 use crate::kafka::admin::ClusterView;
 
-/// Which runs are cleaned, and how.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CleanScope {
     /// Also clean runs that may still be active elsewhere, or whose topics are gone.
@@ -21,7 +20,6 @@ pub(crate) struct CleanScope {
 }
 
 impl CleanScope {
-    /// The reason to skip a run, if any.
     fn skips(self, liveness: Liveness) -> Option<&'static str> {
         match liveness {
             Liveness::Alive => Some("its process is running; skipped"),

@@ -23,12 +23,10 @@ const PROJECT_LABEL: &str = "com.docker.compose.project";
 /// The variables from which the Apache, Confluent and Bitnami images read their node ID.
 const ID_VARIABLES: [&str; 4] = ["KAFKA_NODE_ID", "KAFKA_CFG_NODE_ID", "KAFKA_BROKER_ID", "KAFKA_CFG_BROKER_ID"];
 
-/// Whether the map needs a container engine.
 pub(super) fn has_containers(map: &NodeMap) -> bool {
     map.compose.is_some() || map.nodes.values().any(|control| matches!(control, NodeControl::Container(_)))
 }
 
-/// A node's container.
 #[derive(Debug)]
 pub(super) struct NodeContainer {
     /// Journals store the ID, so that they never act on a later container of the same name.
@@ -122,13 +120,11 @@ impl RuntimeClients {
     }
 }
 
-/// One node, ready to be acted on.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ControlledNode<'a> {
     pub(super) node: BrokerId,
     pub(super) control: &'a NodeControl,
     pub(super) clients: &'a RuntimeClients,
-    /// The working directory of commands.
     pub(super) directory: &'a Path,
 }
 
@@ -138,7 +134,6 @@ impl ControlledNode<'_> {
         Ok(ContainerHandle { daemon, container: container.to_owned(), node: self.node })
     }
 
-    /// The state of its container, if it has one.
     pub(super) async fn state(&self) -> Result<Option<NodeState>, ClusterError> {
         let NodeControl::Container(container) = self.control else { return Ok(None) };
         self.handle(container).await?.state().await.map(Some)

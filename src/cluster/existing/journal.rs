@@ -27,9 +27,7 @@ pub(super) struct Journal {
     /// The bootstrap servers and advertised listeners, which identify the cluster while it is down.
     pub(super) addresses: Vec<String>,
     owner: HashMap<String, String>,
-    /// The working directory of commands.
     pub(super) directory: PathBuf,
-    /// Whether the run may have created groups.
     pub(super) has_groups: bool,
     /// The run's topics existed when it first changed a node, and their deletion has not begun.
     #[serde(default)]
@@ -75,7 +73,6 @@ pub(super) struct ConfigRestore {
     pub(super) unset: BTreeSet<String>,
 }
 
-/// The directory of journals.
 pub(crate) fn directory() -> Result<PathBuf, ClusterError> {
     let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
     let state = variable("XDG_STATE_HOME").or_else(|| Some(variable("HOME")?.join(".local/state")));

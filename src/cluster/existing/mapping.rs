@@ -60,7 +60,6 @@ pub(super) struct Mapping {
     /// Such as `the container kafka-1`.
     names: BTreeMap<BrokerId, String>,
     cluster_id: String,
-    /// The log directories that the brokers report.
     directories: BTreeSet<String>,
 }
 

@@ -59,7 +59,6 @@ fn run_of(name: &str) -> Option<&str> {
     (run.len() == RUN_ID_LENGTH && run.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))).then_some(run)
 }
 
-/// A plan's requirements on the cluster.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClusterNeeds {
     /// The faults that its steps can inject.
@@ -92,7 +91,6 @@ pub(crate) struct Preflight {
     pub(crate) rejection: Option<ClusterError>,
 }
 
-/// An existing cluster, for one run.
 #[derive(Debug)]
 pub(crate) struct ExistingRuntime<'a> {
     pub(crate) endpoint: &'a ClusterEndpoint,

@@ -13,7 +13,6 @@ use crate::kafka::admin::{Admin, AdminError, ClusterView, ConfigChange, RpcError
 
 const RETRY_BACKOFF: Duration = Duration::from_millis(500);
 
-/// The topics and groups of one run.
 #[derive(Debug, Default)]
 pub(super) struct Leftovers {
     pub(super) topics: Vec<TopicName>,

@@ -37,7 +37,6 @@ const ZOOKEEPER_PROPERTIES: [&str; 2] = ["zookeeper.connect", "zookeeper.session
 /// The operations that a run needs on its topics, with their bits. Create is left to Kafka, because it can also be granted on the cluster.
 const OPERATIONS: [(&str, u8); 4] = [("Describe", 8), ("Write", 4), ("Read", 3), ("Delete", 6)];
 
-/// Connection settings for an existing cluster.
 #[derive(Clone, Debug)]
 pub(crate) struct ClusterEndpoint {
     pub(crate) bootstrap: Vec<HostPort>,

@@ -12,7 +12,6 @@ const FETCH_LAG_MAX_MS: i64 = 5_000;
 /// Why a node fault cannot start.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Blocker {
-    /// The problem may be transient.
     Passing(String),
     Final(String),
 }

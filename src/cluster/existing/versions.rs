@@ -38,7 +38,6 @@ pub(crate) enum ApiUse {
     RecreateTopic,
 }
 
-/// The first Metadata version with topic IDs.
 const TOPIC_IDS: (ApiKey, i16) = (ApiKey::Metadata, 10);
 
 impl ApiUse {

@@ -34,7 +34,6 @@ use crate::ids::{BrokerId, HostPort};
 use crate::kafka::net::security::{Security, Stream};
 use crate::model::{ClientFault, ClientLinks};
 
-/// Bytes read from a socket at a time.
 const READ_BYTES: usize = 64 * 1024;
 
 /// A shorter read is copied, so that a few waiting bytes do not keep a whole buffer alive.
@@ -43,7 +42,6 @@ const COPIED_BYTES_MAX: usize = 4 * 1024;
 /// Time for a broker to handle a request that is delivered late.
 const HANDLE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// State shared by all connections on the proxy's thread.
 #[derive(Debug)]
 pub(super) struct ThreadState {
     pub(super) clock: Clock,
@@ -91,7 +89,6 @@ impl ThreadState {
     }
 }
 
-/// A client's connection to one broker.
 #[derive(Debug)]
 pub(super) struct Connection {
     pub(super) broker: BrokerId,
@@ -104,7 +101,6 @@ pub(super) struct Connection {
     pub(super) decoder: Option<Decoder>,
 }
 
-/// A connection in progress.
 struct Session {
     connection: Connection,
     identifier: ClientIdentifier,

@@ -13,7 +13,6 @@ use crate::model::{ClientFault, Pace};
 /// Bytes discarded per read on a half-open connection.
 const DISCARD_BYTES: usize = 64 * 1024;
 
-/// An end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Side {
     Client,
@@ -34,7 +33,6 @@ impl Side {
 #[must_use]
 pub(super) enum Directive {
     Continue,
-    /// Reset both sides.
     Reset,
     /// Close the broker's side without notifying the client.
     CloseBroker,
@@ -106,7 +104,6 @@ impl Flow {
         self.pace().map_or(room, |pace| pace::chunk_bytes(pace, room))
     }
 
-    /// Queues bytes received from a side.
     pub(super) fn enqueue(&mut self, side: Side, bytes: Bytes, now: Moment, lane: &mut Lane, rng: &mut ChaCha12Rng) {
         if self.is_half_open || bytes.is_empty() {
             return;
@@ -115,13 +112,11 @@ impl Flow {
         self.pipe_mut(side).push(at, bytes);
     }
 
-    /// Records that a side has closed or reset its stream.
     pub(super) fn finish(&mut self, side: Side, end: StreamEnd, now: Moment) {
         let at = now + self.pace().map_or(Duration::ZERO, |pace| pace.delay);
         self.pipe_mut(side).finish(at, end);
     }
 
-    /// Whether a side has stopped sending.
     pub(super) fn is_finished(&self, side: Side) -> bool {
         self.pipe(side).is_finished()
     }
@@ -136,12 +131,10 @@ impl Flow {
         self.pipe_mut(to.other()).pop(now)
     }
 
-    /// Records that `written` bytes were written to a side.
     pub(super) fn advance(&mut self, to: Side, written: usize) {
         self.pipe_mut(to.other()).advance(written);
     }
 
-    /// Records that the end of the stream was forwarded to a side.
     pub(super) fn ended(&mut self, to: Side) {
         self.pipe_mut(to.other()).ended();
     }

@@ -28,7 +28,6 @@ use crate::model::ClientLinks;
 /// Larger than any application's instance count.
 const COMMANDS_MAX: usize = 1_024;
 
-/// The connection that an observation is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ConnectionSource {
     /// `None`: the clients of a group share their listeners.
@@ -142,7 +141,6 @@ impl ProxyFaults {
     }
 }
 
-/// State shared by all connections of the proxy.
 #[derive(Debug)]
 pub(super) struct ProxyState {
     pub(super) config: ProxyConfig,

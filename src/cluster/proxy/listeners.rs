@@ -55,7 +55,6 @@ impl Listeners {
         this
     }
 
-    /// The proxy port for a broker's address.
     pub(super) fn port_of(self: &Rc<Self>, node: BrokerId, address: HostPort) -> io::Result<u16> {
         let mut advertised = self.advertised.borrow_mut();
         let key = (node, address);

@@ -217,7 +217,6 @@ fn bind(host: Ipv4Addr, port: u16) -> io::Result<Socket> {
 /// A broker's listening socket, and those that replace it.
 type Sockets = (std::net::TcpListener, mpsc::Receiver<std::net::TcpListener>);
 
-/// Accepts connections for a broker.
 async fn accept_loop(
     leg: ProxiedBroker,
     (socket, mut next): Sockets,

@@ -11,12 +11,10 @@ use crate::clock::Moment;
 /// Maximum bytes queued per direction. Beyond it the sender blocks, as with a full TCP window.
 pub(super) const CAPACITY: usize = 256 * 1024;
 
-/// How a stream ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StreamEnd {
     /// An orderly close (FIN).
     Closed,
-    /// The connection was reset.
     Reset,
 }
 
@@ -37,7 +35,6 @@ pub(super) struct Pipe {
     end: Option<(Moment, StreamEnd)>,
     /// Due time of the last chunk. No later chunk may be due earlier.
     last_at: Moment,
-    /// Forwarding is suspended.
     is_held: bool,
     has_ended: bool,
 }
@@ -91,7 +88,6 @@ impl Pipe {
         Some(bytes)
     }
 
-    /// Records that the end of the stream was forwarded.
     pub(super) fn ended(&mut self) {
         self.has_ended = true;
     }
@@ -101,7 +97,6 @@ impl Pipe {
         self.has_ended
     }
 
-    /// Whether the sender has stopped sending.
     pub(super) fn is_finished(&self) -> bool {
         self.end.is_some()
     }

@@ -51,7 +51,6 @@ fn address(proxy: &LinkProxy) -> SocketAddr {
     proxy.listeners.lock().unwrap()[&ONE]
 }
 
-/// The first request of a client, as far as its client id.
 fn request_header(client_id: &str) -> Vec<u8> {
     let mut bytes = vec![0, 0, 0, 40, 0, 18, 0, 3, 0, 0, 0, 1];
     bytes.extend_from_slice(&u16::try_from(client_id.len()).unwrap().to_be_bytes());

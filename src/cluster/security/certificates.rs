@@ -31,7 +31,6 @@ impl Authority {
         Ok(Self { issuer: Issuer::new(params, key), pem })
     }
 
-    /// The CA certificate.
     pub(super) fn pem(&self) -> String {
         self.pem.clone()
     }
@@ -46,7 +45,6 @@ impl Authority {
         self.sign(params, "chaos-node")
     }
 
-    /// A client certificate.
     pub(super) fn client(&self, name: &str) -> Result<ClientCertificate, ClusterError> {
         let mut params = CertificateParams::default();
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];

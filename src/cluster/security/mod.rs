@@ -42,7 +42,6 @@ pub struct AccessParts {
 }
 
 impl Access {
-    /// Access to a cluster with these client settings.
     pub(crate) fn of(security: &Security) -> Self {
         let (stores, credentials) = (security.stores(), security.credentials().cloned());
         let authority = stores.map(|stores| stores.authorities.clone());
@@ -112,13 +111,11 @@ impl AccessParts {
     }
 }
 
-/// The secrets of a cluster that is being started.
 #[derive(Debug)]
 pub(super) struct Secrets {
     spec: SecuritySpec,
     authority: Option<Authority>,
     credentials: Option<Credentials>,
-    /// The password with which nodes authenticate to each other.
     node_password: Secret,
     /// Expiry of the nodes' certificates, as Unix time.
     valid_until: Option<Duration>,

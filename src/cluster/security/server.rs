@@ -4,7 +4,6 @@ use crate::kafka::net::security::{ClientCertificate, Credentials, Mechanism, Sec
 use crate::kafka::properties::property_line;
 use crate::model::{NODE_USER, SecuritySpec};
 
-/// Class names of Kafka's login modules.
 const PLAIN_MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
 const SCRAM_MODULE: &str = "org.apache.kafka.common.security.scram.ScramLoginModule";
 
@@ -42,7 +41,6 @@ pub(super) fn properties(
     Secret::new(lines)
 }
 
-/// The JAAS configuration for a Java client.
 pub(super) fn client_login(credentials: &Credentials) -> Secret {
     let module = if credentials.mechanism == Mechanism::Plain { PLAIN_MODULE } else { SCRAM_MODULE };
     let (user, password) = (quoted(&credentials.user), quoted(credentials.password.expose()));
@@ -54,7 +52,6 @@ fn entry(user: &str, password: &Secret) -> String {
     format!("\"user_{}\"=\"{}\"", quoted(user), quoted(password.expose()))
 }
 
-/// Escapes text for a quoted JAAS value.
 fn quoted(text: &str) -> String {
     text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n").replace('\r', "\\r").replace('\t', "\\t")
 }

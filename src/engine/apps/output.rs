@@ -35,7 +35,6 @@ fn excerpt(line: &str, byte: usize) -> String {
 pub(in crate::engine) struct OutputLog {
     path: PathBuf,
     file: Option<File>,
-    /// Why the file is incomplete.
     error: Option<io::Error>,
     secrets: Vec<String>,
     /// The incomplete lines of standard output and standard error.

@@ -74,7 +74,6 @@ impl LaunchEnv {
         }
     }
 
-    /// The secrets to mask in the program's saved output.
     pub(in crate::engine) fn secrets(&self, program: &Program) -> Vec<String> {
         let password = self.login.iter().map(|login| login.password.expose().to_owned());
         program.secrets.iter().cloned().chain(password).chain(self.project.iter().flat_map(|project| project.secrets())).collect()

@@ -10,7 +10,6 @@ const EPOCHS_MAX: usize = 1_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Cursor {
-    /// The next offset to read.
     pub(super) offset: i64,
     /// The first offset read in each epoch.
     epochs: BTreeMap<LeaderEpoch, i64>,

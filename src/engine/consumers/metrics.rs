@@ -11,7 +11,6 @@ use crate::record::consumers::ConsumerSecond;
 use crate::record::event::Event;
 use crate::record::histogram::LatencyHistogram;
 
-/// A consumer's metrics, shared by its tasks.
 #[derive(Debug, Default)]
 pub(super) struct SharedMetrics(Mutex<ConsumerMetrics>);
 
@@ -36,7 +35,6 @@ impl SharedMetrics {
         latencies_us.iter().for_each(|latency_us| metrics.latencies.record(*latency_us));
     }
 
-    /// A Fetch request failed.
     pub(super) fn failed(&self, error: &AdminError) {
         self.error(match error {
             AdminError::Rpc(error) => error.kind(),
@@ -44,7 +42,6 @@ impl SharedMetrics {
         });
     }
 
-    /// A leader returned an error for a partition.
     pub(super) fn code(&self, code: ErrorCode) {
         self.error(&code.0.to_string());
     }
@@ -67,7 +64,6 @@ impl SharedMetrics {
         lock(&self.0).last_arrival
     }
 
-    /// Returns and resets the metrics.
     pub(super) fn take(&self) -> ConsumerSecond {
         let mut metrics = lock(&self.0);
         let mut counts = std::mem::take(&mut metrics.counts);
@@ -78,7 +74,6 @@ impl SharedMetrics {
     }
 }
 
-/// Emits the consumer's metrics for each second.
 pub(super) fn reporter(consumer: Arc<ConsumerState>) -> Reporter {
     Box::new(move |second, at, _| {
         let mut counts = consumer.metrics.take();

@@ -35,7 +35,6 @@ use crate::record::event::{ConsumerInfo, RunStarted};
 /// During the drain, a consumer that receives nothing for this long has caught up.
 const QUIET: Duration = Duration::from_secs(1);
 
-/// State shared by a consumer's tasks.
 #[derive(Debug)]
 struct ConsumerState {
     spec: ConsumerGroup,

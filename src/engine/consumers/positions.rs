@@ -10,7 +10,6 @@ use crate::engine::recorder::lock;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition};
 use crate::kafka::admin::{ClusterView, FetchFrom, FetchPosition, NO_TOPIC_ID};
 
-/// All partitions of a consumer's topics.
 #[derive(Debug, Default)]
 pub(super) struct Positions {
     by_partition: Mutex<BTreeMap<TopicPartition, Position>>,

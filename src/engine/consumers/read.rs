@@ -99,7 +99,6 @@ fn seek(consumer: &ConsumerState, key: &TopicPartition, requested: &FetchPositio
     }
 }
 
-/// Processes one partition of a Fetch response.
 fn process(consumer: &ConsumerState, at: Moment, key: &TopicPartition, requested: &FetchPosition, fetched: &Fetched) {
     match fetched.error {
         None => {}
@@ -121,7 +120,6 @@ fn process(consumer: &ConsumerState, at: Moment, key: &TopicPartition, requested
     }
 }
 
-/// The records of one partition in a response.
 struct Received {
     next: i64,
     /// The leader epoch and end offset of each batch.

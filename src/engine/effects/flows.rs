@@ -17,7 +17,6 @@ use crate::record::effects::{FlowOutcome, FlowResult};
 /// Limit of a command's standard output: about 200 million IDs.
 const OUTPUT_BYTES_MAX: u64 = 8 << 30;
 
-/// Records between progress updates.
 const PROGRESS_EVERY: u64 = 500_000;
 
 pub(super) fn result(spec: &FlowSpec, apps: Vec<String>, outcome: FlowOutcome, took_ms: u64) -> FlowResult {

@@ -245,7 +245,6 @@ impl Workload for Effects<'_> {
     }
 }
 
-/// The drivers during the load.
 #[derive(Debug)]
 struct RunningDrivers {
     drivers: Vec<Helper>,

@@ -27,7 +27,6 @@ pub struct Generator {
     lateness: Box<[Mutex<LatencyHistogram>]>,
     /// The count of connections that had failed for lack of resources before this generator was created.
     refused_before: u64,
-    /// The clients that this process runs.
     pub(crate) share: Share,
     /// The record sources of groups that do not send binary values.
     pub(crate) contents: Contents,

@@ -13,7 +13,6 @@ use crate::kafka::event::Failure;
 use crate::kafka::net::producer::{Record, TrySendError};
 use crate::kafka::wire::headers::Extras;
 
-/// A producer client.
 pub(crate) trait Client: Clone + Send + Sync + 'static {
     /// Returns a function that accepts a few consecutive records without blocking. It may lock the client until it is dropped.
     fn burst(&self) -> impl FnMut(Moment, &Record<'_>, Extras<'_>) -> Result<(), TrySendError>;
@@ -21,7 +20,6 @@ pub(crate) trait Client: Clone + Send + Sync + 'static {
     fn send(&self, record: &Record<'_>, extras: Extras<'_>) -> impl Future<Output = Result<(), Failure>> + Send;
     /// Completes or fails all records, so that every accepted record has an outcome.
     fn close(&self, timeout: Duration) -> impl Future<Output = ()> + Send;
-    /// A snapshot of its state.
     fn view(&self) -> ClientStatus;
 }
 
@@ -38,10 +36,8 @@ pub(crate) struct ClientStatus {
     pub(crate) unserved: Vec<(TopicName, PartitionIndex, u64)>,
 }
 
-/// Creates the clients of a group.
 pub(crate) trait ClientFactory: Debug + Send + Sync + 'static {
     type Client: Client;
-    /// The measurements that its clients support.
     const SUPPORTED: SupportedMetrics;
     /// Creates a client that reports to `recorder`. Does no I/O.
     fn create(&self, client_id: &str, seed: u64, recorder: Arc<ClientRecorder>) -> Self::Client;

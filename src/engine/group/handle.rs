@@ -134,7 +134,6 @@ fn fail_blocked_records<M: ClientFactory>(group: &Group<M>) {
     }
 }
 
-/// Emits the final events of every client that was created.
 async fn emit_final_events<M: ClientFactory>(group: &Group<M>, at: Moment, counts: &[(u64, u64)], cached: &BTreeMap<usize, Vec<u32>>) {
     let of_client = |(index, created): (usize, CreatedClient<M::Client>)| {
         let first = group.senders.partition_point(|sender| sender.client < index);

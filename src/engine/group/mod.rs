@@ -20,7 +20,6 @@ use crate::engine::recorder::GroupRecorder;
 use crate::model::ProducerGroup;
 use crate::record::event::Event;
 
-/// Starts a group whose clients are created by `factory`.
 pub(crate) fn start_group<M: ClientFactory>(spec: &ProducerGroup, context: &EngineContext, factory: M) -> RunningGroup<M> {
     context.facts.emit(context.clock.now(), Event::GroupStarted { group: spec.name.clone(), warnings: Vec::new() });
     let recorder = Arc::new(GroupRecorder::new(spec, context.facts.clone(), Arc::clone(&context.ledger), M::SUPPORTED));

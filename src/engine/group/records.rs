@@ -23,7 +23,6 @@ enum RecordSource {
 
 pub(super) struct Records {
     slot: u32,
-    /// The current record's sequence number.
     pub(super) sequence: u64,
     source: RecordSource,
     steady: Moment,
@@ -71,7 +70,6 @@ impl Records {
         Ok((Record { topic, partition: None, key, value, timestamp_ms, mark: mark::pack(self.slot, due), number: self.sequence }, extras))
     }
 
-    /// The index of the current record's topic.
     #[inline]
     pub(super) fn topic_index(&self, topics: &[TopicName]) -> usize {
         // Most producers have one topic, and a division is slow.

@@ -23,7 +23,6 @@ use crate::kafka::net::producer::TrySendError;
 use crate::load::arrivals::DueTimes;
 use crate::model::Load;
 
-/// A running producer.
 pub(crate) struct Sender<M: ClientFactory> {
     group: Arc<Group<M>>,
     progress: Arc<SenderProgress>,

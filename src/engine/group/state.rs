@@ -19,7 +19,6 @@ use crate::load::arrivals::DueTimes;
 use crate::load::seed::{Purpose, producer_seed_u64};
 use crate::model::ProducerGroup;
 
-/// When the load ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Stop {
     /// No record is due at or after it.
@@ -28,7 +27,6 @@ pub(crate) struct Stop {
     pub(crate) give_up: bool,
 }
 
-/// A running group.
 pub(crate) struct Group<M: ClientFactory> {
     pub(crate) spec: ProducerGroup,
     pub(crate) clock: Clock,
@@ -41,14 +39,12 @@ pub(crate) struct Group<M: ClientFactory> {
     pub(crate) senders: Arc<[Arc<SenderProgress>]>,
     factory: M,
     clients: Box<[ClientSlot<M::Client>]>,
-    /// Whether all clients are closed.
     is_closed: AtomicBool,
 }
 
 /// Holds a client once its first record is due.
 type ClientSlot<C> = Mutex<Option<CreatedClient<C>>>;
 
-/// A created client and its recorder.
 #[derive(Clone, Debug)]
 pub(crate) struct CreatedClient<C> {
     pub(crate) client: C,
@@ -61,7 +57,6 @@ impl<M: ClientFactory> std::fmt::Debug for Group<M> {
     }
 }
 
-/// The run's settings that a group needs.
 #[derive(Clone, Debug)]
 pub(crate) struct RunSettings {
     pub(crate) clock: Clock,
@@ -100,7 +95,6 @@ impl<M: ClientFactory> Group<M> {
         self.active_from + Duration::from_micros(schedule::start_us(&self.spec, producer))
     }
 
-    /// Each sender's counter of due records.
     pub(crate) fn due_counts(&self) -> Vec<DueCount> {
         schedule::due_counts(&self.spec, self.seed, &self.senders)
     }
@@ -127,7 +121,6 @@ impl<M: ClientFactory> Group<M> {
         self.clients.iter().enumerate().filter_map(|(index, slot)| Some((index, lock(slot).clone()?))).collect()
     }
 
-    /// A snapshot of each client.
     pub(crate) fn snapshots(&self) -> Vec<ClientSnapshot> {
         let of = |(index, created): (usize, CreatedClient<M::Client>)| ClientSnapshot {
             index,

@@ -27,7 +27,6 @@ use crate::record::event::{GroupSecond, Totals};
 
 const LATENCY: Duration = Duration::from_millis(3);
 
-/// A fake client's current behaviour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Behaviour {
     /// Accepts records and acknowledges them after `LATENCY`.
@@ -222,7 +221,6 @@ struct Reported {
 }
 
 impl Reported {
-    /// Checks the invariants of every run.
     fn check(&self) {
         let mut sum = Totals::default();
         for second in &self.seconds {

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use crate::clock::Moment;
 
-/// A clock request and its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct RoundTrip {
     pub(super) requested_at: Moment,
@@ -15,7 +14,6 @@ pub(super) struct RoundTrip {
     pub(super) nanos: i64,
 }
 
-/// The offset of the driver's clock from this process's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ClockOffset {
     /// `System.nanoTime` minus this process's clock.

@@ -40,11 +40,9 @@ pub(super) struct Schedule {
     /// No record is due at or after it. If the stop command arrives late, the driver reports a later end, so that every sent record was
     /// due.
     pub(super) end: Moment,
-    /// The next second to report.
     pub(super) next_second: i64,
 }
 
-/// The state of a client that the driver has created.
 #[derive(Debug)]
 struct KnownClient {
     recorder: Arc<ClientRecorder>,
@@ -54,7 +52,6 @@ struct KnownClient {
     buffer_free_bytes: Option<u64>,
 }
 
-/// The error for an unknown ID.
 fn unknown(what: &str, number: impl std::fmt::Display) -> DriverError {
     DriverError::Unknown(format!("{what} {number} does not exist"))
 }
@@ -80,7 +77,6 @@ impl LineCollector {
         }
     }
 
-    /// Processes one line.
     pub(super) fn process_line(&mut self, line: Line) -> Result<(), DriverError> {
         for (producer, sent) in line.sent {
             self.senders.get(producer as usize).ok_or_else(|| unknown("producer", producer))?.set_sent(sent);

@@ -29,13 +29,10 @@ const CLOCK_ROUNDS: u64 = 25;
 const ERROR_LINES: usize = 20;
 const ERROR_LINE_BYTES: usize = 400;
 
-/// A failure of the driver, or of the communication with it.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum DriverError {
-    /// The client rejected the group's configuration.
     #[error("{0}")]
     Rejected(String),
-    /// The driver exited unexpectedly.
     #[error("the Java driver exited{}{}", code_words(*code), last_words(said))]
     Exited { code: Option<i64>, said: String },
     #[error("the Java driver sent no data for {} s{}", within.as_secs(), last_words(said))]
@@ -52,7 +49,6 @@ pub(super) enum DriverError {
     /// The driver violated the protocol, for example with an unknown ID.
     #[error("the Java driver sent an unexpected message: {0}")]
     Unknown(String),
-    /// An error of the container engine.
     #[error(transparent)]
     Engine(#[from] ClusterError),
     #[error("cannot write to the Java driver: {0}")]
@@ -67,7 +63,6 @@ fn last_words(said: &str) -> String {
     if said.is_empty() { "; no error output".to_owned() } else { format!("; error output:\n{said}") }
 }
 
-/// Reads the driver's output.
 pub(super) struct DriverOutput {
     output: BoxStream<'static, Result<GuestOutput, ClusterError>>,
     partial: BytesMut,
@@ -76,10 +71,8 @@ pub(super) struct DriverOutput {
     errors: StderrTail,
 }
 
-/// Writes to the driver's standard input.
 pub(super) struct DriverInput(Pin<Box<dyn AsyncWrite + Send>>);
 
-/// A driver that is ready to start its group.
 pub(super) struct JavaDriver {
     pub(super) reader: DriverOutput,
     pub(super) writer: DriverInput,
@@ -89,7 +82,6 @@ pub(super) struct JavaDriver {
     pub(super) version: String,
     /// The JVM.
     pub(super) java: String,
-    /// The JVM's heap limit.
     pub(super) heap_bytes: u64,
     /// Whether the client reports how long sends wait for metadata, and for memory.
     pub(super) reports_waits: (bool, bool),

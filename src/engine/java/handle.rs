@@ -26,7 +26,6 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(4);
 
 const SUPPLY_INTERVAL: Duration = Duration::from_millis(20);
 
-/// A group's start parameters.
 #[derive(Debug)]
 pub(super) struct StartParams {
     pub(super) group: String,
@@ -39,7 +38,6 @@ pub(super) struct StartParams {
     pub(super) end: Option<Moment>,
 }
 
-/// A running group.
 pub(super) struct JavaHandle {
     start: StartParams,
     commands: mpsc::Sender<String>,
@@ -56,7 +54,6 @@ impl fmt::Debug for JavaHandle {
     }
 }
 
-/// Reports the first failure.
 #[derive(Debug)]
 struct FailureReporter {
     group: String,

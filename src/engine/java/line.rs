@@ -16,7 +16,6 @@ pub(super) struct Line {
     /// The driver is ready: client version, JVM, heap limit in bytes, and whether (0 or 1) the client reports the time that sends wait for
     /// metadata and for memory.
     pub(super) ready: Option<(String, String, u64, u8, u8)>,
-    /// The client rejected the configuration.
     pub(super) refused: Option<String>,
     /// The response to `clock N`: N, and `System.nanoTime`.
     pub(super) clock: Option<(u64, i64)>,
@@ -26,7 +25,6 @@ pub(super) struct Line {
     pub(super) errors: Vec<ErrorLine>,
     /// Created clients and their creation times. Includes clients whose creation failed, because their records have outcomes.
     pub(super) made: Vec<(usize, i64)>,
-    /// The clients' metadata events.
     pub(super) metadata: Vec<MetadataLine>,
     /// Metadata events dropped because the driver's buffer was full.
     pub(super) metadata_lost: u64,
@@ -34,7 +32,6 @@ pub(super) struct Line {
     pub(super) waits: Vec<WaitLine>,
     /// Send lateness in microseconds, with counts.
     pub(super) late: Vec<(i64, u32)>,
-    /// Outcomes of records.
     pub(super) records: Vec<RecordLine>,
     /// Outcomes dropped because the driver's buffer was full.
     pub(super) untold: u64,
@@ -73,9 +70,7 @@ pub(super) struct MetadataLine(pub(super) MetadataKind, pub(super) usize, pub(su
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum MetadataKind {
-    /// A Metadata request went to a node.
     Sent,
-    /// There is a new snapshot.
     Updated,
     /// A Metadata request failed because of a disconnect.
     CutOff,
@@ -104,7 +99,6 @@ pub(super) const OK: i64 = 0;
 /// The error number of a record whose sender stopped waiting.
 pub(super) const ABANDONED: i64 = -1;
 
-/// Parses a line.
 pub(super) fn parse(text: &[u8]) -> Result<Line, serde_json::Error> {
     serde_json::from_slice(text)
 }

@@ -42,7 +42,6 @@ const HEAP_BASE_BYTES: u64 = 256 << 20;
 const HEAP_PER_CLIENT_BYTES: u64 = 2 << 20;
 /// `buffer.memory` of a client, if the plan does not set it.
 const BUFFER_BYTES_DEFAULT: u64 = 32 << 20;
-/// Largest heap.
 const HEAP_BYTES_MAX: u64 = 8 << 30;
 
 /// The Java client engine. One per group.
@@ -69,7 +68,6 @@ pub(super) async fn image(group: &str, host: &GuestHost, kafka: &str) -> Result<
     }
 }
 
-/// A group that is too large for one JVM.
 #[derive(Debug, thiserror::Error)]
 #[error("{0} producers exceed the java engine's limit of {PRODUCERS_MAX} per group (one thread each); split them into several groups")]
 struct TooManyProducers(u32);

@@ -10,7 +10,6 @@ use crate::model::{Arrivals, EngineKind, Load};
 use crate::record::channel::{self, EventSource};
 use crate::record::event::{GroupSecond, TimedEvent, Totals};
 
-/// A group of two producers.
 pub(in crate::engine) fn group(load: Load) -> ProducerGroup {
     ProducerGroup { name: "steady".into(), count: 2, engine: EngineKind::Java, load, ..crate::engine::fixtures::group() }
 }

@@ -46,7 +46,6 @@ pub(super) fn block_max(group: &ProducerGroup) -> Duration {
     Duration::from_millis(given.unwrap_or(BLOCK_MAX_MS))
 }
 
-/// Creates a group's clients.
 pub(super) struct LibrdkafkaFactory {
     pub(super) settings: ClientConfig,
     pub(super) clock: Clock,

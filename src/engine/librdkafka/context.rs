@@ -34,7 +34,6 @@ const BATCH_MAX: usize = 4_096;
 /// The facility of log lines about a change of a topic's partition count, other than from 0.
 const PARTITION_COUNT: &str = "PARTCNT";
 
-/// One client's callback state.
 #[derive(Debug)]
 pub(super) struct Context {
     clock: Clock,
@@ -52,7 +51,6 @@ pub(super) struct Context {
     batch: Mutex<Batch>,
     requests: Mutex<Requests>,
     last_stats: Mutex<Option<(Moment, Statistics)>>,
-    /// The last reported partition counts.
     partition_counts: Mutex<BTreeMap<String, u32>>,
     /// The last statistics could not be parsed, so the previous ones are out of date.
     is_stale: AtomicBool,
@@ -204,12 +202,10 @@ impl Context {
         }
     }
 
-    /// Whether a nonzero partition count was reported for the topic.
     fn has_count(&self, topic: &str) -> bool {
         lock(&self.partition_counts).get(topic).is_some_and(|count| *count > 0)
     }
 
-    /// Reports a topic's partition count if it has changed.
     fn partition_count(&self, now: Moment, topic: &str, to: u32) {
         let from = lock(&self.partition_counts).insert(topic.to_owned(), to).unwrap_or(0);
         if from != to {

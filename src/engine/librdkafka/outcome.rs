@@ -15,7 +15,6 @@ pub(super) fn of_error(code: Code, partition: i32) -> Outcome {
     if partition < 0 || certainly_not_written(code) { Outcome::Failed(failure) } else { Outcome::Indeterminate(failure) }
 }
 
-/// A failure with librdkafka's name and description.
 pub(super) fn failure(code: Code) -> Failure {
     let number = i16::try_from(code as i32).ok().map(ErrorCode);
     Failure { kind: format!("{code:?}"), code: number, text: code.to_string() }

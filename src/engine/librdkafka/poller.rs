@@ -14,10 +14,8 @@ use crate::clock::Clock;
 use crate::engine::librdkafka::client::SharedClient;
 use crate::engine::recorder::lock;
 
-/// Maximum threads per group.
 const THREADS_MAX: usize = 4;
 
-/// Pause between two rounds.
 const PAUSE: Duration = Duration::from_millis(1);
 
 /// Maximum events per client and round. An event holds many outcomes, but only one log line.

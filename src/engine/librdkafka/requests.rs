@@ -22,7 +22,6 @@ struct BrokerCounts {
     current: u64,
 }
 
-/// One client's requests so far.
 #[derive(Debug, Default)]
 pub(super) struct Requests {
     brokers: HashMap<String, BrokerCounts>,

@@ -33,19 +33,15 @@ struct Topic<'a> {
 #[derive(Debug, Deserialize)]
 struct Partition {
     partition: i32,
-    /// The partition no longer exists.
     #[serde(default)]
     unknown: bool,
 }
 
-/// One snapshot of a client's statistics.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Statistics {
-    /// Free space in its queue, in bytes.
     pub(super) queue_free_bytes: u64,
     /// Metadata requests per broker, by librdkafka's names.
     pub(super) metadata_requests: BTreeMap<String, u64>,
-    /// Partition counts of its topics.
     pub(super) partition_counts: BTreeMap<String, u32>,
     /// The greatest metadata age of any topic, in ms; `None`: no topic has metadata.
     pub(super) metadata_age_ms: Option<u64>,

@@ -36,7 +36,6 @@ enum State {
     Ended(Failure),
 }
 
-/// The parts of a client that the transaction thread needs.
 pub(super) struct ClientParts<'a> {
     pub(super) producer: &'a BaseProducer<Context>,
     pub(super) recorder: &'a ClientRecorder,

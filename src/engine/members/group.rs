@@ -28,7 +28,6 @@ const ACTS_MAX: usize = 16;
 pub(super) struct Group {
     pub(super) spec: GroupSpec,
     pub(super) id: String,
-    /// Prefix of its transactional IDs.
     pub(super) prefix: String,
     /// Whether a transactional client writes to its topics.
     pub(super) has_transactions: bool,

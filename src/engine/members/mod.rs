@@ -51,7 +51,6 @@ const FORM_TIMEOUT: Duration = Duration::from_secs(70);
 struct Groups<'a> {
     plan: &'a Scenario,
     specs: &'a [GroupSpec],
-    /// Topics that transactional clients write to.
     transactional: Vec<TopicName>,
     pause_min: Duration,
     /// The proxies of the groups with `observe = "wire"`.

@@ -34,7 +34,6 @@ pub(super) struct Partition {
     /// Whether that process still holds it.
     pub(super) is_owned: bool,
     pub(super) is_new: bool,
-    /// Its topic was deleted.
     pub(super) is_deleted: bool,
     pub(super) position: i64,
     /// Whether the owner has reported a position. Until then, the position is the committed offset.

@@ -248,7 +248,6 @@ impl ClientRecorder {
         }
     }
 
-    /// Records the outcome of one sender's records.
     fn complete(
         &self,
         state: &mut RecorderState,

@@ -21,7 +21,6 @@ struct Entry {
 }
 
 impl RecordErrorCounts {
-    /// Adds `count` records.
     pub(crate) fn add(&mut self, at: Moment, outcome: &'static str, failure: &Failure, count: u64) {
         let key = (outcome, failure.kind.clone(), failure.code.map(|code| code.0));
         let entry = self.0.entry(key).or_insert_with(|| Entry { text: failure.text.clone(), count: 0, first: at, last: at });
@@ -30,7 +29,6 @@ impl RecordErrorCounts {
         entry.last = entry.last.max(at);
     }
 
-    /// Emits and clears the counts.
     pub(crate) fn flush(&mut self, group: &str, events: &EventSink) {
         for ((outcome, kind, code), entry) in std::mem::take(&mut self.0) {
             let event = Event::RecordErrors {
@@ -48,7 +46,6 @@ impl RecordErrorCounts {
     }
 }
 
-/// The key by which batch errors are aggregated.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct BatchErrorKey {
     pub(crate) producer: ProducerIndex,
@@ -77,7 +74,6 @@ impl BatchErrorCounts {
         is_first
     }
 
-    /// Emits and clears the sums.
     pub(crate) fn flush(&mut self, group: &str, events: &EventSink) {
         for (key, (records, last)) in self.0.drain().filter(|(_, (records, _))| *records > 0) {
             events.emit(last, batch_error(group, key, records));

@@ -24,7 +24,6 @@ pub(crate) struct Lifecycle {
     request: Option<Request>,
     /// The in-flight request of a client that reports only what [`ThirdPartyRequest`] holds.
     pub(super) third_party_request: Option<ThirdPartyRequest>,
-    /// Reason of the last completed request.
     last_reason: Option<UpdateReason>,
     pub(super) update_version: UpdateVersion,
     blocked_metadata: Duration,
@@ -33,7 +32,6 @@ pub(crate) struct Lifecycle {
     connecting: BTreeMap<BrokerId, Moment>,
 }
 
-/// A Metadata request in flight.
 #[derive(Clone, Copy, Debug)]
 struct Request {
     sent_at: Moment,

@@ -12,7 +12,6 @@ use crate::kafka::event::UpdateReason;
 use crate::record::event::{GroupSecond, Totals, UNKNOWN_REASON};
 use crate::record::histogram::LatencyHistogram;
 
-/// A group's histograms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Series {
     ResponseOk,
@@ -32,7 +31,6 @@ impl Series {
     ];
 }
 
-/// A record's outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum OutcomeKind {
     Ok,
@@ -41,7 +39,6 @@ pub(crate) enum OutcomeKind {
 }
 
 impl OutcomeKind {
-    /// Adds records with this outcome to `totals`.
     pub(crate) fn count(self, totals: &mut Totals, records: u64) {
         *match self {
             Self::Ok => &mut totals.ok,
@@ -107,12 +104,10 @@ pub(crate) struct GroupMetrics {
 }
 
 impl GroupMetrics {
-    /// The histogram of a series, to record into.
     pub(crate) fn series(&mut self, series: Series) -> &mut LatencyHistogram {
         self.histograms[series as usize].get_or_insert_with(Box::default)
     }
 
-    /// The response and service time histograms of an outcome.
     pub(crate) fn latencies(&mut self, kind: OutcomeKind) -> (&mut LatencyHistogram, &mut LatencyHistogram) {
         let [response_ok, response_bad, service_ok, service_bad, _] = &mut self.histograms;
         let (response, service) = match kind {
@@ -122,7 +117,6 @@ impl GroupMetrics {
         (response.get_or_insert_with(Box::default), service.get_or_insert_with(Box::default))
     }
 
-    /// Records that a partition has acknowledged records.
     pub(crate) fn note_partition(&mut self, partition: PartitionIndex) {
         self.partitions_used_max = self.partitions_used_max.max(u32::try_from(partition.0 + 1).unwrap_or(0));
     }

@@ -47,7 +47,6 @@ pub struct GroupRecorder {
     pub(crate) topics: Vec<TopicName>,
     topic_indexes: HashMap<TopicName, usize>,
     pub(crate) events: EventSink,
-    /// Receives each record's outcome.
     pub(crate) ledger: Arc<Ledger>,
     supported: SupportedMetrics,
     /// A client's count of Metadata requests was lost.
@@ -96,7 +95,6 @@ impl GroupRecorder {
         metrics
     }
 
-    /// The metrics that the group's clients currently support.
     pub(crate) fn supported(&self) -> SupportedMetrics {
         let requests = self.supported.metadata_requests && !self.requests_unknown.load(Ordering::Relaxed);
         SupportedMetrics { metadata_requests: requests, ..self.supported }
@@ -108,7 +106,6 @@ impl GroupRecorder {
     }
 }
 
-/// A record whose `send` is blocked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Blocked {
     pub(crate) due: Moment,
@@ -124,9 +121,7 @@ pub(crate) struct Blocked {
 #[derive(Debug)]
 pub(crate) struct SenderProgress {
     pub(crate) producer: ProducerIndex,
-    /// Its client's index in the group.
     pub(crate) client: usize,
-    /// Its index among the client's senders.
     pub(crate) slot: u32,
     /// Calls of `send`, including one that has not returned.
     sent: AtomicU64,
@@ -165,19 +160,16 @@ impl SenderProgress {
         self.sent().saturating_sub(1)
     }
 
-    /// Records that `send` is blocked.
     pub(crate) fn block(&self, Blocked { due, sent_at, topic, on }: Blocked) {
         self.blocked_topic.store((topic as u64) << 1 | u64::from(on == BlockedOn::Memory), Ordering::Relaxed);
         self.blocked_sent_at.store(sent_at.0, Ordering::Relaxed);
         self.blocked_due.store(due.0, Ordering::Release);
     }
 
-    /// Records that `send` has returned.
     pub(crate) fn unblock(&self) {
         self.blocked_due.store(0, Ordering::Release);
     }
 
-    /// The blocked record, if any.
     pub(crate) fn blocked(&self) -> Option<Blocked> {
         let due = self.blocked_due.load(Ordering::Acquire);
         let sent_at = Moment(self.blocked_sent_at.load(Ordering::Relaxed));

@@ -15,7 +15,6 @@ use crate::clock::Moment;
 use crate::ids::BrokerId;
 use crate::record::event::GAP_MIN_US;
 
-/// The shortest outage that is reported.
 pub(crate) const GAP_MIN: Duration = Duration::from_micros(GAP_MIN_US.unsigned_abs());
 
 /// Maximum open outages per pair. More means that some records wait for over this many `GAP_MIN`s while others are acknowledged, which the
@@ -48,7 +47,6 @@ pub(crate) struct Run {
     pub(crate) records: u64,
 }
 
-/// The state of one producer-partition pair.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pair {
     /// The current run; `records` is 0 before the first ack.
@@ -114,12 +112,10 @@ fn is_after(due: Moment, last_ok: Option<Moment>) -> bool {
 }
 
 impl Pair {
-    /// Whether a record was ever acknowledged.
     pub(crate) fn is_used(&self) -> bool {
         self.run.records > 0
     }
 
-    /// The last acknowledgement.
     pub(crate) fn last_ok(&self) -> Option<Moment> {
         self.is_used().then_some(self.run.last_ok)
     }

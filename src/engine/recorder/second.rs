@@ -15,7 +15,6 @@ use crate::kafka::event::BlockedOn;
 use crate::load::arrivals::DueTimes;
 use crate::record::event::{Event, GroupSecond, Totals};
 
-/// A snapshot of one client's metrics.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClientMetrics {
     /// Time since the last full Metadata response.
@@ -28,7 +27,6 @@ pub(crate) struct ClientMetrics {
     pub(crate) waiting: Vec<Unserved>,
 }
 
-/// A client's snapshot, with its recorder and its index in the group.
 #[derive(Clone, Debug)]
 pub(crate) struct ClientSnapshot {
     pub(crate) index: usize,
@@ -36,7 +34,6 @@ pub(crate) struct ClientSnapshot {
     pub(crate) metrics: ClientMetrics,
 }
 
-/// How a sender's due records are counted.
 #[derive(Clone, Debug)]
 pub(crate) enum DueCount {
     /// By the schedule, whether or not they were sent.
@@ -45,7 +42,6 @@ pub(crate) enum DueCount {
     AsSent,
 }
 
-/// Reports the seconds of one group.
 #[derive(Debug)]
 pub(crate) struct SecondReporter {
     group: Arc<GroupRecorder>,

@@ -14,7 +14,6 @@ use crate::sorted_map::SortedMap;
 
 pub(crate) use crate::audit::ledger::NO_PARTITION;
 
-/// One sender's state.
 #[derive(Debug, Default)]
 pub(crate) struct SenderState {
     pub(crate) totals: Totals,
@@ -28,14 +27,12 @@ pub(crate) struct SenderState {
     outstanding: u64,
 }
 
-/// A closed loop's wait.
 #[derive(Debug, Default)]
 pub(crate) struct Waiting {
     /// Mark of the awaited record.
     for_mark: Option<u64>,
     /// Marks of abandoned records that have no outcome yet.
     abandoned: Vec<u64>,
-    /// Wakes the sender.
     pub(crate) outcome_known: Arc<Notify>,
 }
 
@@ -97,7 +94,6 @@ impl SenderState {
         events.extend(own.into_iter().map(|event| (partition, event)));
     }
 
-    /// The client has reported the outcome of these records.
     pub(crate) fn complete(&mut self, records: &[RecordTag]) {
         self.completed += records.len() as u64;
         if self.outstanding > 0 {

@@ -4,11 +4,8 @@
 pub(crate) struct SupportedMetrics {
     /// The number of Metadata requests, with or without reasons.
     pub(crate) metadata_requests: bool,
-    /// The sizes of Metadata requests and responses.
     pub(crate) metadata_bytes: bool,
-    /// How long its sends waited for metadata.
     pub(crate) waits_for_metadata: bool,
-    /// How long they waited for memory.
     pub(crate) waits_for_memory: bool,
     /// Which partitions have records without an outcome, and since when.
     pub(crate) unserved: bool,

@@ -9,7 +9,6 @@ use crate::ids::{BrokerId, ProducerIndex, UpdateVersion};
 use crate::kafka::event::MetadataOutcome;
 use crate::record::event::{Event, UNKNOWN_REASON};
 
-/// A Metadata request in flight.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ThirdPartyRequest {
     sent_at: Moment,
@@ -17,7 +16,6 @@ pub(crate) struct ThirdPartyRequest {
 }
 
 impl ThirdPartyRequest {
-    /// The event for its completion.
     pub(super) fn event(
         self,
         at: Moment,

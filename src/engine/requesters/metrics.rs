@@ -9,7 +9,6 @@ use crate::kafka::admin::{ResponseCounts, RpcError};
 use crate::record::histogram::LatencyHistogram;
 use crate::record::requesters::RequesterSecond;
 
-/// The group's metrics, shared by its requesters.
 #[derive(Debug, Default)]
 pub(super) struct SharedMetrics(Mutex<RequesterMetrics>);
 
@@ -28,31 +27,26 @@ impl SharedMetrics {
 }
 
 impl RequesterMetrics {
-    /// A requester has connected or disconnected.
     pub(super) fn connected(&mut self, is_connected: bool) {
         let change: fn(u64, u64) -> u64 = if is_connected { u64::saturating_add } else { u64::saturating_sub };
         self.counts.connected = change(self.counts.connected, 1);
     }
 
-    /// A connection attempt failed.
     pub(super) fn not_connected(&mut self, error: &RpcError) {
         self.error(error.kind());
     }
 
-    /// A request was sent.
     pub(super) fn sent(&mut self, node: BrokerId) {
         self.counts.sent += 1;
         self.counts.in_flight += 1;
         *self.counts.by_node.entry(node.to_string()).or_default() += 1;
     }
 
-    /// Counts the bytes of a request and its response.
     pub(super) fn count_bytes(&mut self, request_bytes: u64, response_bytes: u64) {
         self.counts.request_bytes += request_bytes;
         self.counts.response_bytes += response_bytes;
     }
 
-    /// A response was received.
     pub(super) fn responded(&mut self, round_trip: Duration, response: Duration, content: &ResponseCounts) {
         self.counts.in_flight -= 1;
         self.counts.ok += 1;
@@ -66,14 +60,12 @@ impl RequesterMetrics {
         }
     }
 
-    /// A request failed.
     pub(super) fn failed(&mut self, error: &RpcError) {
         self.counts.in_flight -= 1;
         self.counts.failed += 1;
         self.error(error.kind());
     }
 
-    /// Fails the in-flight requests at the end of the run.
     pub(super) fn fail_in_flight(&mut self) {
         let left = std::mem::take(&mut self.counts.in_flight);
         self.counts.failed += left;

@@ -35,7 +35,6 @@ use crate::model::{RequesterGroup, TopicList};
 use crate::plan::Scenario;
 use crate::record::event::{RequesterInfo, RunStarted};
 
-/// State shared by the requesters of a group.
 #[derive(Debug)]
 struct GroupState {
     spec: RequesterGroup,
@@ -50,7 +49,6 @@ struct GroupState {
 }
 
 impl GroupState {
-    /// The requesters that this process runs.
     fn indexes(&self) -> Range<u32> {
         self.context.generator.share.of(&self.spec.name, self.spec.count)
     }

@@ -24,7 +24,6 @@ pub(super) struct Requester {
     group: Arc<GroupState>,
     client_id: String,
     due_times: DueTimes,
-    /// The index of its current broker.
     broker: usize,
     connection: Option<MetadataRequester>,
     backoff: Duration,

@@ -8,7 +8,6 @@ use crate::engine::dedicated::Reporter;
 use crate::load::arrivals::DueTimes;
 use crate::record::event::Event;
 
-/// Emits the group's metrics for each second.
 pub(super) fn reporter(group: Arc<GroupState>) -> Reporter {
     let mut due_times: Vec<DueTimes> = group.indexes().map(|index| group.due_times(index)).collect();
     Box::new(move |second, at: Moment, is_last| {

@@ -15,7 +15,6 @@ const RETRY_MARGIN: Duration = Duration::from_secs(2);
 /// Number of log end offsets kept, one per second.
 const HISTORY_MAX: usize = 128;
 
-/// Maximum number of forward jumps kept.
 const JUMPS_MAX: usize = 16;
 
 /// The number of offsets from one to a later one.
@@ -23,7 +22,6 @@ pub(super) fn distance(from: i64, to: i64) -> u64 {
     to.saturating_sub(from).max(0).unsigned_abs()
 }
 
-/// One group's committed offset.
 #[derive(Clone, Copy, Debug, Default)]
 struct Committed {
     offset: Option<i64>,

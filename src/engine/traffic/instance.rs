@@ -24,7 +24,6 @@ const EVENT_INTERVAL: Duration = Duration::from_millis(50);
 /// A stall that is shorter than this when the process ends is an ordinary request in flight.
 pub(super) const OPEN_STALL_MIN: Duration = Duration::from_secs(1);
 
-/// A leader, and how the instance learned of it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct KnownLeader {
     pub(super) leader: PartitionLeader,
@@ -54,7 +53,6 @@ pub(super) struct Instance {
     pub(super) state: Option<ProcessState>,
     pub(super) stopping_at: Option<Moment>,
     pub(super) has_connected: bool,
-    /// Counts of the current second.
     pub(super) counts: WireCounts,
     pub(super) failed_connections: BTreeMap<BrokerId, u64>,
     pub(super) version: UpdateVersion,
@@ -326,7 +324,6 @@ impl Instance {
         self.interrupt(at);
     }
 
-    /// The route to a broker has been failing since `since`.
     pub(super) fn trouble(&mut self, node: BrokerId, since: Moment, now: Moment) {
         self.troubled = Some(now);
         self.pace.interrupt(since);

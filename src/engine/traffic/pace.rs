@@ -32,7 +32,6 @@ const SEARCHES_FOR: Duration = Duration::from_secs(3);
 
 const TRANSACTIONS_MAX: usize = 1_000;
 
-/// An open transaction.
 #[derive(Debug, Default)]
 pub(super) struct Transaction {
     pub(super) since: Moment,

@@ -49,7 +49,6 @@ pub(super) struct PartitionRead {
     pub(super) is_behind: bool,
     /// It is not the application's input: see [`Reads::tick`](super::reads::Reads::tick).
     pub(super) is_exempt: bool,
-    /// Its topic was deleted.
     pub(super) is_deleted: bool,
     /// It had not resumed by the end.
     pub(super) is_abandoned: bool,

@@ -45,7 +45,6 @@ pub(super) struct Reads {
     first_fetch: Option<Moment>,
     /// Records that counted as processed when they were fetched, before the application's first commit.
     pub(super) recounted: u64,
-    /// Counts since the last sample.
     pub(super) sample: Sample,
 }
 
@@ -58,7 +57,6 @@ pub(super) struct FetchedPartition<'a> {
     pub(super) max_wait: Duration,
 }
 
-/// The source of a commit.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Committer {
     /// The instance, if it is a member of the group.

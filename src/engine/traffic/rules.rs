@@ -60,7 +60,6 @@ pub(super) struct Rules {
     /// The application has not worked since that fault.
     is_interrupted: bool,
     must_write: bool,
-    /// The end of the last recovery.
     recovered_at: Moment,
     writes: u32,
     wrote_at: Moment,

@@ -105,7 +105,6 @@ impl Tracker {
         self.metrics.has_requests
     }
 
-    /// Whether the instance's current process has connected.
     pub(in crate::engine) fn has_connected(&self, index: u32) -> bool {
         self.instances.get(&index).is_some_and(|instance| instance.has_connected)
     }

@@ -85,7 +85,6 @@ impl Wait {
         self.troubled_at = at;
     }
 
-    /// A Fetch request has succeeded.
     pub(super) fn served(&mut self, at: Moment, allowed: Duration) -> Stalls {
         let stalled = self.trouble.and_then(|_| self.stalled_since(at, allowed));
         if stalled.is_some() {

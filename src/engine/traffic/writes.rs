@@ -97,7 +97,6 @@ impl Writes {
         is_new
     }
 
-    /// The batch was rejected or lost its connection.
     pub(super) fn failed(&mut self, at: Moment, batch: &BatchHeader, is_retriable: bool) {
         self.in_flight = self.in_flight.saturating_sub(1);
         self.unresolved += u64::from(batch.records);

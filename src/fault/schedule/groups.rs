@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use crate::fault::event::Outcome;
 use crate::ids::StepNumber;
 
-/// Groups that have begun and are not finished.
 #[derive(Debug, Default)]
 pub(super) struct Groups(BTreeMap<StepNumber, Group>);
 
@@ -15,7 +14,6 @@ struct Group {
     open: usize,
     /// All parts have begun and are acknowledged.
     is_acknowledged: bool,
-    /// The first part that failed.
     failed: Option<StepNumber>,
 }
 

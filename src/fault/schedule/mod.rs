@@ -26,14 +26,12 @@ use crate::record::course::Effect;
 
 pub use crate::compat::fault::{Firing, Next};
 
-/// The next instruction for the caller.
 pub(crate) enum Instruction {
     /// Find the target's nodes, and pass them to [`Schedule::resolved`] before anything else. `is_fault`: their roles matter too.
     Resolve {
         target: Target,
         is_fault: bool,
     },
-    /// Report that a group of steps begins.
     Begin {
         step: NumberedStep,
         nodes: Vec<ResolvedNode>,
@@ -54,7 +52,6 @@ pub(crate) enum Instruction {
     Done,
 }
 
-/// An entry of the queue.
 enum QueueItem {
     Step(Due, Box<Pending>),
     /// One round of a `repeat`: its steps' due times count from when it is taken.
@@ -67,7 +64,6 @@ enum QueueItem {
 #[derive(Clone, Copy, Debug)]
 enum Due {
     Now,
-    /// Not before this moment.
     At(Moment),
     /// This long after the previous acknowledgement, and only once all earlier parts of the same scope are finished, because a node that is
     /// still shutting down cannot be started.

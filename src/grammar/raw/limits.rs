@@ -9,7 +9,6 @@ use crate::grammar::problem::Problem;
 use crate::grammar::{CPU_THOUSANDTHS, Key, Kind};
 use crate::model::{Ceiling, units};
 
-/// The keyword that removes a limit.
 const NONE: &str = "none";
 
 impl Fields<'_> {

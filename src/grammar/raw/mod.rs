@@ -20,7 +20,6 @@ pub(crate) use config::Property;
 pub(crate) use partitions::OneOrEach;
 pub(crate) use values::{IdOrText, TextsOrText};
 
-/// A value with its source span.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct At<T> {
     pub(crate) value: T,
@@ -83,7 +82,6 @@ impl<'p> Fields<'p> {
         self.grammar.keys.iter().filter(|key| matches!(key.presence, Presence::Required)).for_each(|key| self.require(key.name));
     }
 
-    /// Reports the key if it is absent.
     pub(crate) fn require(&self, key: &'static str) {
         if !self.has(key) && !self.misspelt.contains(&key) {
             let message = format!("{} requires `{key}`", self.grammar.name);
@@ -114,7 +112,6 @@ impl<'p> Fields<'p> {
         self.entries.contains_key(key)
     }
 
-    /// Whether the key is present and holds a list.
     pub(crate) fn is_list(&self, key: &str) -> bool {
         self.entries.get(key).is_some_and(|value| value.get_ref().is_array())
     }
@@ -136,7 +133,6 @@ impl<'p> Fields<'p> {
         Some((rule?, self.entries.get(key)))
     }
 
-    /// A hint with the key's example.
     fn example_hint(&self, key: &str) -> String {
         format!("for example `{}`", self.grammar.key(key).map_or("", |rule| rule.example))
     }

@@ -12,14 +12,12 @@ use crate::grammar::problem::Problem;
 use crate::grammar::{Key, Kind, Presence, Table};
 use crate::model::units::{self, UnitError};
 
-/// A node id or the name of a role.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum IdOrText<'p> {
     Id(u64),
     Text(&'p str),
 }
 
-/// A keyword, or a list of strings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum TextsOrText<'p> {
     Text(At<&'p str>),
@@ -95,7 +93,6 @@ impl<'p> Fields<'p> {
         }
     }
 
-    /// A node id, or the name of a role.
     pub(crate) fn target(&self, key: &str) -> Option<At<IdOrText<'p>>> {
         let (rule, value) = self.lookup(key)?;
         let value = value?;
@@ -134,7 +131,6 @@ impl<'p> Fields<'p> {
         }
     }
 
-    /// A list of strings.
     pub(crate) fn texts(&self, key: &str) -> Option<Vec<At<&'p str>>> {
         let (rule, value) = self.lookup(key)?;
         let Kind::List(kind) = &rule.kind else { return None };
@@ -142,7 +138,6 @@ impl<'p> Fields<'p> {
         Some(items.iter().filter_map(|item| self.string_of(rule.name, kind, item)).collect())
     }
 
-    /// A keyword, or a list of strings.
     pub(crate) fn texts_or_text(&self, key: &str) -> Option<TextsOrText<'p>> {
         let (rule, value) = self.lookup(key)?;
         let value = value?;
@@ -165,7 +160,6 @@ impl<'p> Fields<'p> {
         items.iter().map(row).collect()
     }
 
-    /// A nested table.
     pub(crate) fn table(&self, key: &str) -> Option<Self> {
         let (rule, value) = self.lookup(key)?;
         let Kind::Table(grammar) = rule.kind else { return None };

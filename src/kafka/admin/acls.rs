@@ -78,7 +78,6 @@ impl Admin {
         .await
     }
 
-    /// Deletes an ACL, if it exists.
     pub(crate) async fn delete_acl(&self, acl: &Acl) -> Result<(), AdminError> {
         let filter = DeleteAclsFilter::default()
             .with_resource_type_filter(acl.resource as i8)

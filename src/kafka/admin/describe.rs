@@ -18,7 +18,6 @@ use crate::kafka::net::rpc::RpcError;
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::versions::BrokerVersions;
 
-/// The topic of the KRaft metadata log.
 const METADATA_TOPIC: &str = "__cluster_metadata";
 
 impl Admin {
@@ -127,12 +126,10 @@ impl AttemptError {
         }
     }
 
-    /// Fails if a response has an error code.
     pub(super) fn check(api: &'static str, code: i16, message: Option<&StrBytes>) -> Result<(), Self> {
         ErrorCode::from_wire(code).map_or(Ok(()), |code| Err(Self::rejected(api, code, message)))
     }
 
-    /// The failure for a response with an error code.
     pub(super) fn rejected(api: &'static str, code: ErrorCode, message: Option<&StrBytes>) -> Self {
         let error = AdminError::Refused { asked: api, code, message: message.map(ToString::to_string) };
         if is_transient(code) { Self::Transient(error) } else { Self::Fatal(error) }
@@ -269,7 +266,6 @@ fn listener(host: &str, port: i32) -> HostPort {
     HostPort::new(host, u16::try_from(port).unwrap_or(0))
 }
 
-/// Converts a topic name to the protocol's type.
 pub(super) fn wire_name(topic: &TopicName) -> WireTopicName {
     WireTopicName(StrBytes::from_string(topic.as_str().to_owned()))
 }

@@ -33,16 +33,13 @@ use crate::ids::HostPort;
 use crate::kafka::wire::fake_broker::messages::{self, text};
 use crate::kafka::wire::fake_broker::{Call, Handler, Listener, Reply};
 
-/// The state shared by all brokers of a fake cluster.
 #[derive(Debug, Default)]
 pub(crate) struct FakeState {
-    /// Brokers that are listed, with their ports.
     pub(crate) brokers: BTreeMap<i32, u16>,
     /// Replicas per partition; the first leads unless `leaders` says otherwise. The ISR is all of them but `out_of_sync`.
     pub(crate) topics: BTreeMap<String, Vec<Vec<i32>>>,
     /// Ids of the topics created by requests, numbered in creation order.
     pub(crate) topic_ids: BTreeMap<String, u128>,
-    /// Number of topics created by requests.
     pub(crate) topics_created: u128,
     /// Leaders of partitions that are not led by their first replica; -1 for none.
     pub(crate) leaders: BTreeMap<(String, i32), i32>,
@@ -58,13 +55,10 @@ pub(crate) struct FakeState {
     pub(crate) ends: BTreeMap<(String, i32), (i64, i64)>,
     /// Leader epochs of partitions, by topic and index; -1 if absent.
     pub(crate) epochs: BTreeMap<(String, i32), i32>,
-    /// Replicas that are in no ISR.
     pub(crate) out_of_sync: BTreeSet<i32>,
     /// Eligible leader replicas of partitions, by topic and index.
     pub(crate) eligible: BTreeMap<(String, i32), Vec<i32>>,
-    /// Brokers that report no topics.
     pub(crate) without_topics: BTreeSet<i32>,
-    /// The active controller, if any.
     pub(crate) controller: Option<i32>,
     /// The highest `metadata.version` of each broker that has one.
     pub(crate) supported: BTreeMap<i32, i16>,
@@ -77,9 +71,7 @@ pub(crate) struct FakeState {
     pub(crate) loses_response: bool,
     /// Whether the next CreateTopics is applied but its response omits the last topic.
     pub(crate) omits_topic: bool,
-    /// Highest supported version of ApiVersions.
     pub(crate) api_versions_max: i16,
-    /// Number of connections accepted by all brokers.
     pub(crate) connections: usize,
     /// Client id, API key and version of each request.
     pub(crate) requests: Vec<(String, ApiKey, i16)>,
@@ -92,7 +84,6 @@ pub(crate) fn shared(controller: i32) -> Shared {
     Arc::new(Mutex::new(FakeState { controller: Some(controller), api_versions_max: 4, ..FakeState::default() }))
 }
 
-/// A cluster with only broker 1.
 pub(crate) async fn one_broker() -> (Shared, FakeBroker) {
     let state = shared(1);
     let broker = FakeBroker::start(1, 0, &state).await;
@@ -137,7 +128,6 @@ impl FakeBroker {
         self.node.is_frozen.store(is_frozen, Ordering::Relaxed);
     }
 
-    /// Freezes the broker for `span`.
     pub(crate) fn freeze_for(&self, span: Duration) {
         self.freeze(true);
         let is_frozen = Arc::clone(&self.node.is_frozen);

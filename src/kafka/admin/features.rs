@@ -19,7 +19,6 @@ const SERIES: [((u32, u32), i16); 6] = [((3, 9), 21), ((4, 0), 25), ((4, 1), 27)
 const UPGRADE: i8 = 1;
 const SAFE_DOWNGRADE: i8 = 2;
 
-/// One node's view of the features.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Features {
     /// The highest level of each feature that the node supports.
@@ -46,12 +45,10 @@ impl Features {
 }
 
 impl Admin {
-    /// The features of any broker.
     pub(crate) async fn features(&self) -> Result<Features, AdminError> {
         self.send_any(&request(), |response| read(&response)).await
     }
 
-    /// The features of one broker or controller.
     pub(crate) async fn features_of(&self, listener: &HostPort) -> Result<Features, AdminError> {
         read(&self.send(listener, &request()).await?).map_err(AttemptError::into_error)
     }

@@ -75,7 +75,6 @@ pub(crate) struct FetchPosition {
     pub(crate) last_epoch: Option<LeaderEpoch>,
 }
 
-/// The batches of one partition in one response.
 #[derive(Debug)]
 pub(crate) struct FetchedBatches {
     pub(crate) log: Bytes,

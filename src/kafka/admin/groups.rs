@@ -28,7 +28,6 @@ pub(crate) enum KeyType {
     Transaction = 1,
 }
 
-/// A group as its coordinator describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct GroupView {
     pub(crate) state: String,
@@ -84,7 +83,6 @@ impl Admin {
         Ok(GroupView { state: found.group_state.to_string(), epoch: None, members })
     }
 
-    /// The IDs of the groups that a broker coordinates.
     pub(crate) async fn groups_of(&self, broker: &HostPort) -> Result<Vec<String>, AdminError> {
         let response = self.send(broker, &ListGroupsRequest::default()).await?;
         check("ListGroups", response.error_code).map(|()| response.groups.iter().map(|group| group.group_id.to_string()).collect())

@@ -10,9 +10,7 @@ use super::{Admin, AdminError};
 use crate::ids::{HostPort, LeaderEpoch, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::wire::error::ErrorCode;
 
-/// The special timestamp for the latest offset.
 const LATEST: i64 = -1;
-/// The special timestamp for the earliest offset.
 const EARLIEST: i64 = -2;
 /// Replica id of a consumer, which sees offsets only up to the high watermark.
 const CONSUMER: WireBrokerId = WireBrokerId(-1);

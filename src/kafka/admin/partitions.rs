@@ -36,12 +36,9 @@ type PartitionOutcome = (i32, i16, Option<StrBytes>);
 /// A request that changes partitions of a topic, and the decoding of its response.
 trait PartitionOperation: Sync {
     type Message: Request + Sync;
-    /// Kafka's name of the request.
     const API: &'static str;
-    /// The error code that means that the change is already in effect.
     const ALREADY_APPLIED: Option<ErrorCode>;
 
-    /// Builds a request for some of the partitions.
     fn request(&self, topic: &TopicName, partitions: &[PartitionIndex], timeout_ms: i32) -> Self::Message;
     /// The results, or the code and message of the whole request.
     fn results(response: <Self::Message as Request>::Response) -> Result<Vec<PartitionOutcome>, (ErrorCode, Option<StrBytes>)>;

@@ -22,7 +22,6 @@ const FETCH_LIMITS: FetchBounds = FetchBounds { partition_bytes: 4 << 20, bytes:
 /// How long a leader waits for its followers; below the admin client's timeout.
 const TIMEOUT_MS: i32 = 4_000;
 
-/// A partition and its leader.
 #[derive(Clone, Debug)]
 pub(crate) struct LedPartition {
     pub(crate) partition: TopicPartition,
@@ -30,7 +29,6 @@ pub(crate) struct LedPartition {
     pub(crate) leader: HostPort,
 }
 
-/// Batches of marked records.
 #[derive(Debug, Default)]
 pub(crate) struct MarkedBatches {
     builders: Vec<BatchBuilder>,

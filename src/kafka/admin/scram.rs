@@ -8,7 +8,6 @@ use kafka_protocol::protocol::StrBytes;
 use super::{Admin, AdminError, AttemptError, ErrorCode, is_transient};
 use crate::kafka::net::security::{Credentials, ScramVerifier};
 
-/// Kafka's name of the request.
 const API: &str = "AlterUserScramCredentials";
 
 impl Admin {

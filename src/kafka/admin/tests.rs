@@ -15,7 +15,6 @@ fn topic(name: &str, partitions: u32) -> NewTopic {
     NewTopic { name: name.into(), placement: Placement::Counted { partitions, replication_factor: 1 }, config: [].into() }
 }
 
-/// An address without a listener.
 async fn dead_address(state: &Shared) -> HostPort {
     let broker = FakeBroker::start(9, 0, state).await;
     let address = broker.host_port();

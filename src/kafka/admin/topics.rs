@@ -52,19 +52,14 @@ pub enum Placement {
 /// A change to one topic, with the encoding of its request and the decoding of its response.
 trait TopicOperation: Sync {
     type Message: Request + Sync;
-    /// The error code that means that the change is already in effect.
     const ALREADY_APPLIED: ErrorCode;
-    /// Kafka's name of the request.
     const API: &'static str;
 
     fn topic(&self) -> &TopicName;
-    /// Builds one request for several changes.
     fn request(changes: &[&Self], timeout_ms: i32, version: i16) -> Self::Message;
-    /// The result for each topic.
     fn results(response: <Self::Message as Request>::Response) -> Vec<TopicOutcome>;
 }
 
-/// One topic's result on the wire.
 struct TopicOutcome {
     name: WireTopicName,
     code: i16,
@@ -73,7 +68,6 @@ struct TopicOutcome {
     id: Uuid,
 }
 
-/// An increase of one topic's partition count.
 struct PartitionIncrease {
     topic: TopicName,
     to: u32,

@@ -358,12 +358,10 @@ impl Accumulator {
         self.codec.map(|codec| Packing { codec, expected_ratio: ratio.estimate() })
     }
 
-    /// The queue of a batch's partition.
     pub(super) fn queue_of(&mut self, batch: &Batch) -> (QueueSlot, &mut PartitionQueue) {
         self.queue_in(&batch.topic, batch.partition)
     }
 
-    /// The queue of a partition.
     pub(super) fn queue_in(&mut self, topic: &TopicName, partition: PartitionIndex) -> (QueueSlot, &mut PartitionQueue) {
         let slot = self.slot_of(topic);
         ((slot, partition), self.topics[slot].partitions.get_or_default(partition))
@@ -432,7 +430,6 @@ impl Accumulator {
         self.topics[0].waiting.remove(&partition);
     }
 
-    /// Whether a node has exceeded the availability timeout.
     pub(super) fn is_node_slow(&self, node: BrokerId) -> bool {
         self.latencies.is_slow(node)
     }

@@ -11,7 +11,6 @@ use rustc_hash::FxHashMap;
 use crate::clock::Moment;
 use crate::ids::{BrokerId, PartitionIndex};
 
-/// One topic's weights.
 #[derive(Debug, Default)]
 pub(super) struct LoadStats {
     partitions: Vec<PartitionIndex>,

@@ -35,7 +35,6 @@ use crate::kafka::wire::producer_messages::{API_VERSIONS_VERSION_MAX, DecodedApi
 /// The APIs that a producer uses after ApiVersions.
 const APIS: [ApiKey; 3] = [ApiKey::Produce, ApiKey::Metadata, ApiKey::InitProducerId];
 
-/// A request of this client.
 #[derive(Debug)]
 pub(super) enum RequestKind {
     ApiVersions { version: i16 },
@@ -351,7 +350,6 @@ impl ProducerCore {
         }
     }
 
-    /// Closes a connection from the client side.
     pub(super) fn close_connection(&mut self, node: BrokerId, cause: DisconnectCause, now: Moment) {
         let Some(connection) = self.connections.get(node).filter(|connection| connection.state != ConnectionState::Disconnected) else {
             return;

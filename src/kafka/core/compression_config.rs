@@ -22,7 +22,6 @@ enum Kind {
 }
 
 impl CompressionKeys {
-    /// `compression.type`
     pub(super) fn set_type(&mut self, value: &str) -> Result<(), ConfigError> {
         self.kind = match value {
             "none" => Kind::None,
@@ -45,7 +44,6 @@ impl CompressionKeys {
         Ok(())
     }
 
-    /// `compression.zstd.level`
     pub(super) fn set_zstd_level(&mut self, value: &str) -> Result<(), ConfigError> {
         match value.parse() {
             Ok(level @ -131_072..=22) => self.zstd_level = Some(level),

@@ -8,7 +8,6 @@ use crate::kafka::core::batch::Batch;
 use crate::kafka::core::sequences::SentNumber;
 use crate::kafka::wire::producer_messages::ProducePartition;
 
-/// The batches of a Produce request in flight.
 #[derive(Debug)]
 pub(super) struct InFlightBatches {
     entries: Vec<InFlightEntry>,
@@ -26,13 +25,11 @@ struct InFlightEntry {
 /// The state of a sent batch when its result arrives.
 #[derive(Debug)]
 pub(super) enum InFlightBatch {
-    /// A batch that awaits its result.
     Waiting(Box<Batch>),
     /// The placeholder of an abandoned batch.
     Abandoned(Abandoned),
 }
 
-/// The placeholder of a batch that was abandoned in flight.
 #[derive(Debug)]
 pub(super) struct Abandoned {
     pub(super) topic: TopicName,
@@ -42,7 +39,6 @@ pub(super) struct Abandoned {
 }
 
 impl InFlightBatch {
-    /// Its topic and partition.
     pub(super) fn topic_partition(&self) -> (&TopicName, PartitionIndex) {
         match self {
             Self::Waiting(batch) => (&batch.topic, batch.partition),
@@ -74,7 +70,6 @@ impl InFlightBatches {
         self.entries.into_iter().filter_map(|entry| entry.sent)
     }
 
-    /// The batches that await a result.
     pub(super) fn waiting(&self) -> impl Iterator<Item = &Batch> {
         self.entries.iter().filter_map(|entry| match &entry.sent {
             Some(InFlightBatch::Waiting(batch)) => Some(&**batch),

@@ -15,7 +15,6 @@ use crate::kafka::core::metadata::MetadataMachine;
 use crate::kafka::metadata::Snapshot;
 use crate::kafka::wire::error::ErrorCode;
 
-/// The leader hints of one response.
 #[derive(Debug)]
 pub(super) struct LeaderHints {
     endpoints: Vec<(BrokerId, HostPort)>,

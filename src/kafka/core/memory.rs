@@ -37,7 +37,6 @@ impl Memory {
         self.free_bytes
     }
 
-    /// The bytes granted and not yet redeemed.
     #[cfg(test)]
     pub(in crate::kafka::core) fn granted_bytes(&self) -> usize {
         self.granted.iter().map(|(_, bytes)| bytes).sum()

@@ -38,7 +38,6 @@ pub struct MetadataMachine {
     request_version: u64,
     /// The last response or failed attempt. `None` (Java: 0) allows the next request immediately.
     last_refresh: Option<Moment>,
-    /// The last accepted full response.
     last_successful_refresh: Option<Moment>,
     failed_attempts: u32,
     equivalent_responses: u32,
@@ -46,7 +45,6 @@ pub struct MetadataMachine {
     need_partial: bool,
     /// Highest accepted epoch per partition; outlives the snapshot.
     seen_epochs: FxHashMap<TopicName, SortedMap<PartitionIndex, LeaderEpoch>>,
-    /// Topic-level errors of the last response.
     errors: FxHashMap<TopicName, ErrorCode>,
     /// Invalid or unauthorized topics (17, 29). They stay here if a partial response does not include them.
     rejected: FxHashMap<TopicName, ErrorCode>,

@@ -295,7 +295,6 @@ impl ProducerCore {
         self.expiry_check_at = oldest.map(|created_at| created_at + timeout);
     }
 
-    /// The batches that await a response.
     pub(super) fn batches_in_flight(&self) -> impl Iterator<Item = &Batch> {
         self.connections
             .iter()
@@ -313,7 +312,6 @@ impl ProducerCore {
         self.accumulator.batches().chain(self.batches_in_flight()).next().is_none()
     }
 
-    /// Fails all remaining records.
     pub(super) fn fail_all(&mut self, failure: &Failure, now: Moment) {
         self.accumulator.forget_sequences();
         let mut remaining = self.accumulator.take_all();
@@ -327,7 +325,6 @@ impl ProducerCore {
     }
 }
 
-/// All Produce requests that await a response.
 fn produces_in_flight(connections: &mut Connections<RequestKind>) -> impl Iterator<Item = &mut InFlightBatches> {
     connections.in_flight_mut().filter_map(|request| match &mut request.kind {
         RequestKind::Produce { batches, .. } => Some(batches),

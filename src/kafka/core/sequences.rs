@@ -19,7 +19,6 @@ pub struct Sequences {
     producer: Option<ProducerIdAndEpoch>,
     /// Sequence number of the next record.
     next: i32,
-    /// Sequence number of the last acknowledged record.
     last_acked: Option<i32>,
     /// Numbered batches without an outcome, in order. They are in flight or queued for a retry.
     in_flight: Vec<NumberedBatch>,

@@ -17,7 +17,6 @@ use crate::kafka::metadata::TopicView;
 use crate::kafka::wire::headers::Extras;
 use crate::sorted_map::SortedMap;
 
-/// One topic's queues.
 #[derive(Debug)]
 pub(super) struct TopicQueues {
     pub(super) name: TopicName,
@@ -30,7 +29,6 @@ pub(super) struct TopicQueues {
     pub(super) ratio: CompressionRatio,
 }
 
-/// The state of a partition's queue that outlives its batches.
 #[derive(Debug, Default)]
 pub(super) struct PartitionQueue {
     /// The size of the last drained batch, used to preallocate the next one.

@@ -36,7 +36,6 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Driver<S> {
         Self { shared, connect, links: Vec::new(), timer: None, timer_at: None }
     }
 
-    /// Runs until the client is closed.
     pub(super) async fn run(mut self) {
         // Signal completion even if a pass panics, so that `close` does not wait forever.
         let _finished = self.shared.finished.clone().drop_guard();

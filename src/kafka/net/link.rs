@@ -23,7 +23,6 @@ use crate::kafka::net::security::{HandshakeError, Session};
 use crate::kafka::wire::frame::FrameReader;
 use crate::kafka::wire::outgoing::OutgoingFrame;
 
-/// Maximum bytes per socket read.
 const READ_BYTES: usize = 64 * 1024;
 
 thread_local! {
@@ -161,7 +160,6 @@ fn auth_failure_in(error: &io::Error) -> Option<Failure> {
     }
 }
 
-/// Maximum number of slices per vectored write.
 const SLICES_PER_WRITE: usize = 64;
 
 fn poll_write<S: AsyncWrite + Unpin>(

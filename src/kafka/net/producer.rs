@@ -202,7 +202,6 @@ impl Producer {
         self.shared.core().config().block_max
     }
 
-    /// Reports the end of a wait to the observer.
     fn report_wait<T>(&self, on: BlockedOn, since: Moment, result: Result<T, Failure>) -> Result<T, Failure> {
         let now = self.shared.clock.now();
         let event = ClientEvent::Blocked { on, took: now.since(since), satisfied: result.is_ok() };

@@ -24,7 +24,6 @@ use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::{FrameReader, WireError, correlation_id_of, decode_response, encode_request};
 use crate::kafka::wire::versions::BrokerVersions;
 
-/// Bytes read from the socket at a time.
 const READ_BYTES: usize = 16 * 1024;
 
 /// Why a call returned no response.

@@ -24,7 +24,6 @@ pub(crate) struct ProducerShared {
     pub(crate) observer: Arc<dyn ClientObserver>,
     /// Notified when buffer memory is granted to a blocked sender.
     pub(crate) memory_granted: Notify,
-    /// The latest authentication failure.
     pub(crate) auth_failures: watch::Sender<Option<Failure>>,
     /// Cancelled when the client starts to close, which ends every blocked `send`.
     pub(crate) closing: CancellationToken,
@@ -56,7 +55,6 @@ impl ProducerShared {
         self.core.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Wakes the driver.
     pub(crate) fn wake(&self) {
         self.bell.ring();
     }

@@ -54,7 +54,6 @@ impl Traffic {
     }
 }
 
-/// Kafka's name for an API key.
 pub(super) fn api_name(key: i16) -> String {
     ApiKey::try_from(key).map_or_else(|()| format!("request {key}"), |api| format!("{api:?}"))
 }

@@ -91,7 +91,6 @@ fn join(reader: &mut FieldReader, version: i16, view: &ProxyView) -> Option<Memb
     Some(Membership { is_static, session_timeout, rebalance_timeout, topics, owned: Some(owned), ..member })
 }
 
-/// The partitions in a SyncGroup response.
 pub(super) fn assignment(bytes: Bytes, view: &ProxyView) -> Option<Vec<TopicPartition>> {
     let mut reader = FieldReader::new(bytes, false)?;
     reader.skip(2).map_or(Some(Vec::new()), |()| named_partitions(&mut reader, view))

@@ -7,7 +7,6 @@ use self::Effect::{NotApplied, Unknown};
 use self::Origin::{Eviction, Injected, LeaderMove};
 use self::Reaction::{FindCoordinator, MayStop, Refresh, Rejoin, Retry};
 
-/// Whether the request took effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
     NotApplied,
@@ -15,13 +14,10 @@ pub(crate) enum Effect {
     Unknown,
 }
 
-/// What a correct client does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Reaction {
     Retry,
-    /// It requests metadata, and retries.
     Refresh,
-    /// It looks up its coordinator, and retries.
     FindCoordinator,
     Rejoin,
     /// The error is fatal by design. The client may stop, but it must not lose or skip records.

@@ -40,7 +40,6 @@ pub(crate) enum ProxyEvent<'a> {
     Violation(&'a str),
 }
 
-/// A request.
 #[derive(Clone, Debug)]
 pub(crate) struct Call {
     pub(crate) api: i16,
@@ -83,7 +82,6 @@ pub(crate) enum Body {
 pub(crate) struct Produce {
     pub(crate) acks: i16,
     pub(crate) timeout: Duration,
-    /// The transactional ID.
     pub(crate) transaction: Option<String>,
     pub(crate) batches: Vec<(TopicPartition, BatchHeader)>,
     /// For each batch, a hash of each record's key and value. Empty unless the [`ProxyView`] enables hashing.
@@ -146,7 +144,6 @@ pub(crate) struct Fetch {
 /// A response, as the client receives it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Reply {
-    /// The top-level error.
     pub(crate) error: Option<ErrorCode>,
     pub(crate) content: Content,
 }
@@ -199,7 +196,6 @@ pub(crate) struct PartitionReply {
     pub(crate) error: Option<ErrorCode>,
     /// The base offset of a produced batch, the offset after the fetched batches, or the committed offset.
     pub(crate) offset: Option<i64>,
-    /// Fetched records.
     pub(crate) records: u64,
     /// The offset after the last fetched record that the consumer must process: neither a marker nor aborted.
     pub(crate) data_end: Option<i64>,

@@ -8,7 +8,6 @@ use kafka_protocol::messages::ApiKey;
 
 use crate::kafka::wire::validate::{NameSpan, request_names, response_names};
 
-/// The prefix of Kafka's internal topics.
 const INTERNAL: &str = "__";
 
 /// The APIs that an application in a namespace is offered, and their highest versions. Any other could reach beyond the namespace.

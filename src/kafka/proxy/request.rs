@@ -22,7 +22,6 @@ const COMMIT_VERSION_MAX: i16 = 10;
 
 const READ_COMMITTED: i8 = 1;
 
-/// The part of a header that all versions share.
 pub(super) struct Header {
     pub(super) api: i16,
     pub(super) version: i16,

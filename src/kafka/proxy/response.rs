@@ -31,7 +31,6 @@ pub(super) const REWRITTEN: [(ApiKey, i16); 7] = [
 /// DescribeCluster lists brokers, not controllers.
 const BROKER_ENDPOINTS: i8 = 1;
 
-/// From this version on, FindCoordinator has a list of coordinators.
 const COORDINATORS_SINCE: i16 = 4;
 
 /// FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH and FETCH_SESSION_TOPIC_ID_ERROR fail a whole Fetch, never a partition.
@@ -47,7 +46,6 @@ pub(super) const LIST_OFFSETS_MAX: i16 = 11;
 /// From this version on, OffsetFetch has a group-level error.
 const GROUP_ERROR_SINCE: i16 = 2;
 
-/// The state of rewriting one response.
 pub(super) struct Rewrite<'a, 'b> {
     pub(super) call: &'a Call,
     pub(super) context: &'a mut TapContext<'b>,

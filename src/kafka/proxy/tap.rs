@@ -24,7 +24,6 @@ use crate::kafka::wire::names::api_name;
 /// With this many requests in flight, the client has to wait.
 const IN_FLIGHT_MAX: usize = 4_096;
 
-/// The environment of a proxied connection.
 pub(crate) struct TapContext<'a> {
     pub(crate) now: Moment,
     pub(crate) view: &'a mut ProxyView,
@@ -221,7 +220,6 @@ impl Tap {
         Ok(Some(frame))
     }
 
-    /// The requests that have no response.
     pub(crate) fn in_flight(&self) -> impl Iterator<Item = &Call> {
         self.pending.iter().filter_map(|pending| pending.call.as_ref())
     }

@@ -13,7 +13,6 @@ use uuid::Uuid;
 use super::local_log::OffsetAndEpoch;
 use crate::kafka::wire::error::ErrorCode;
 
-/// The metadata log's topic.
 const TOPIC: &str = "__cluster_metadata";
 /// Its topic ID, which is the same in every cluster.
 const TOPIC_ID: Uuid = Uuid::from_u128(1);
@@ -30,20 +29,16 @@ const LATE_COMMIT_WAIT: Duration = Duration::from_millis(50);
 /// The longest time that a commit takes in a healthy quorum.
 const COMMIT_SOON: Duration = Duration::from_millis(200);
 
-/// The parameters of a Fetch request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct FetchParams {
-    /// Epoch of the active controller.
     pub(super) leader_epoch: i32,
     /// The position to fetch from.
     pub(super) from: OffsetAndEpoch,
-    /// The known high watermark, if any.
     pub(super) high_watermark: Option<i64>,
     /// How long the oldest uncommitted record has been waiting.
     pub(super) uncommitted_for: Option<Duration>,
 }
 
-/// The relevant parts of a Fetch response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct FetchResult {
     pub(super) error: Option<ErrorCode>,
@@ -95,24 +90,18 @@ pub(super) fn fetch_result(response: FetchResponse) -> Option<FetchResult> {
     })
 }
 
-/// The parameters of a FetchSnapshot request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct SnapshotParams {
-    /// Epoch of the active controller.
     pub(super) leader_epoch: i32,
     /// The snapshot ID.
     pub(super) at: OffsetAndEpoch,
-    /// The byte position to read from.
     pub(super) position: i64,
 }
 
-/// A chunk of a snapshot.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct SnapshotChunk {
     pub(super) error: Option<ErrorCode>,
-    /// The chunk's byte position.
     pub(super) position: i64,
-    /// The size of the whole snapshot in bytes.
     pub(super) size: i64,
     pub(super) bytes: Bytes,
 }

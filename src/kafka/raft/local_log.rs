@@ -28,7 +28,6 @@ pub struct Skipped {
     pub refused: u64,
 }
 
-/// The log as received so far.
 #[derive(Debug, Default)]
 pub(super) struct LocalLog {
     committed: Image,
@@ -48,13 +47,11 @@ struct PendingRecord {
     entry: LogEntry,
 }
 
-/// Why a batch cannot be appended.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum AppendError {
     /// The batch starts after the end of the log.
     #[error("a batch begins at offset {offset}, expected {end}")]
     Gap { offset: i64, end: i64 },
-    /// Its records cannot be parsed.
     #[error(transparent)]
     Log(#[from] LogError),
 }
@@ -74,17 +71,14 @@ impl LocalLog {
         self.committed_to.offset
     }
 
-    /// The number of uncommitted records.
     pub(super) fn pending(&self) -> usize {
         self.pending.len()
     }
 
-    /// The image of the committed records.
     pub(super) fn committed(&self) -> &Image {
         &self.committed
     }
 
-    /// The image of all received records.
     pub(super) fn latest(&self) -> &Image {
         &self.latest
     }
@@ -131,7 +125,6 @@ impl LocalLog {
         true
     }
 
-    /// Passes the uncommitted records to `emit`, in order.
     pub(super) fn emit_pending(&self, mut emit: impl FnMut(&TailRecord)) {
         let mut image = self.committed.clone();
         for record in &self.pending {
@@ -185,7 +178,6 @@ impl LocalLog {
     }
 }
 
-/// Decodes a record.
 pub(super) fn decode_entry(is_control: bool, record: &LogRecord<'_>) -> LogEntry {
     let value = record.value.unwrap_or_default();
     let entry = if is_control {
@@ -196,7 +188,6 @@ pub(super) fn decode_entry(is_control: bool, record: &LogRecord<'_>) -> LogEntry
     entry.unwrap_or_else(|error| LogEntry::Unreadable { reason: error.to_string() })
 }
 
-/// Applies an entry to an image.
 pub(super) fn apply_entry(image: &mut Image, entry: &LogEntry) -> Change {
     match entry {
         LogEntry::Metadata(record) => image.replay(record).unwrap_or_else(|error| Change::Refused { reason: error.to_string() }),

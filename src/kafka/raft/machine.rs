@@ -35,20 +35,16 @@ const DOUBLINGS_MAX: u32 = 7;
 /// While a record stays uncommitted for this long, the tail checks at this interval whether another controller has become the leader.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What to do next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TailAction {
-    /// Find the active controller.
     FindLeader,
     /// Fetch from the controller at this address.
     Fetch(usize, FetchParams),
     /// Fetch a snapshot chunk from the controller at this address.
     Snapshot(usize, SnapshotParams),
-    /// Wait until this time.
     Pause(Moment),
 }
 
-/// The active controller being followed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct ActiveController {
     /// An index into the list of controller addresses.
@@ -68,7 +64,6 @@ enum TailState {
 pub(super) struct TailMachine {
     state: TailState,
     log: LocalLog,
-    /// The highest epoch seen.
     epoch: i32,
     /// Whether to report every record from the start of the log, instead of one initial image.
     emits_history: bool,
@@ -78,9 +73,7 @@ pub(super) struct TailMachine {
     last_response_at: Option<Moment>,
     /// Since when records have been waiting for a commit.
     uncommitted_since: Option<Moment>,
-    /// When the tail last checked for a newer leader.
     leader_checked_at: Moment,
-    /// The loss of the leader has been reported.
     is_loss_reported: bool,
     /// Each controller's status since the leader was lost, by address index.
     statuses: Vec<Option<String>>,
@@ -109,7 +102,6 @@ impl TailMachine {
         self.log.skipped()
     }
 
-    /// The next action.
     pub(super) fn next(&self, now: Moment) -> TailAction {
         match &self.state {
             TailState::Searching { not_before } if now < *not_before => TailAction::Pause(*not_before),

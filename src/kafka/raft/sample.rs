@@ -9,7 +9,6 @@ use super::record::{
 };
 use crate::ids::{BrokerId, PartitionIndex, TopicId};
 
-/// Encodes a record's value in this record version.
 pub(crate) fn value_of(record: &MetadataRecord, version: i16) -> Vec<u8> {
     let mut out = Writer::default();
     let (kind, tagged) = out.body_of(record, version);
@@ -281,19 +280,16 @@ pub(crate) fn control_of(record: &ControlRecord) -> (Vec<u8>, Vec<u8>) {
     ([&[0, 0][..], &kind.to_be_bytes()].concat(), value)
 }
 
-/// A batch of these records.
 pub(crate) fn batch(base_offset: i64, epoch: i32, records: &[MetadataRecord]) -> Bytes {
     let records: Vec<_> = records.iter().map(|record| (None, value_of(record, newest(record)))).collect();
     batch_of(base_offset, epoch, false, &records)
 }
 
-/// A batch of one control record.
 pub(crate) fn control_batch(base_offset: i64, epoch: i32, record: &ControlRecord) -> Bytes {
     let (key, value) = control_of(record);
     batch_of(base_offset, epoch, true, &[(Some(key), value)])
 }
 
-/// The timestamp of all batches.
 pub(crate) const TIMESTAMP_MS: i64 = 1_700_000_000_000;
 
 /// Encodes a batch without the codec crate, which cannot write control batches.
@@ -334,7 +330,6 @@ fn batch_of(base_offset: i64, epoch: i32, is_control: bool, records: &[(Option<V
     batch.freeze()
 }
 
-/// The latest version of a record's type.
 pub(crate) fn newest(record: &MetadataRecord) -> i16 {
     match record {
         MetadataRecord::RegisterBroker(_) => 4,

@@ -38,7 +38,6 @@ pub(super) enum Repeat {
 }
 
 impl LeaderSearch {
-    /// Starts querying all controllers.
     pub(super) fn start(controllers: &[HostPort], repeat: Repeat, admin: &Arc<Admin>, clock: &Clock) -> Self {
         let (tx, results) = mpsc::channel(controllers.len().max(1));
         let mut tasks = JoinSet::new();

@@ -10,26 +10,21 @@ use super::local_log::{OffsetAndEpoch, Skipped, apply_entry, decode_entry};
 use super::record::{ControlRecord, MetadataRecord};
 use crate::kafka::wire::log::{LogError, next_batch};
 
-/// Why a snapshot cannot be loaded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum SnapshotError {
     /// The bytes are not valid record batches.
     #[error(transparent)]
     Log(#[from] LogError),
-    /// A chunk starts at the wrong position.
     #[error("received data at position {reported}, expected {requested}")]
     Position { requested: i64, reported: i64 },
-    /// A chunk before the end is empty.
     #[error("received no data at position {position} of {size}")]
     Empty { position: i64, size: i64 },
     #[error("the snapshot ends at {size} bytes without a footer")]
     NoFooter { size: i64 },
-    /// A record cannot be decoded or applied.
     #[error("invalid snapshot record: {reason}")]
     InvalidRecord { reason: String },
 }
 
-/// A snapshot that is being read.
 #[derive(Debug)]
 pub(super) struct SnapshotReader {
     at: OffsetAndEpoch,
@@ -46,12 +41,10 @@ impl SnapshotReader {
         Self { at, position: 0, rest: BytesMut::new(), image: Image::default(), skipped: Skipped::default(), has_footer: false }
     }
 
-    /// The log position at which the snapshot ends.
     pub(super) fn at(&self) -> OffsetAndEpoch {
         self.at
     }
 
-    /// The byte position of the next chunk.
     pub(super) fn position(&self) -> i64 {
         self.position
     }

@@ -82,7 +82,6 @@ impl Drop for Tail {
     }
 }
 
-/// The state of the tail's task.
 struct TailTask {
     config: Arc<TailConfig>,
     machine: TailMachine,
@@ -169,7 +168,6 @@ impl TailTask {
     }
 }
 
-/// The next response of a running search, if there is one.
 async fn next_of(search: &mut Option<LeaderSearch>) -> Option<QuorumResult> {
     search.as_mut()?.next().await
 }

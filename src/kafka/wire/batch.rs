@@ -260,7 +260,6 @@ fn zigzag(value: i64) -> u64 {
     (value.cast_unsigned() << 1) ^ (value >> 63).cast_unsigned()
 }
 
-/// Bytes of a length as a zigzag varint.
 #[inline]
 fn varint_bytes(length: usize) -> usize {
     varint_u64_bytes((length as u64) << 1)

@@ -13,17 +13,14 @@ pub(super) const MAGIC_AT: usize = 16;
 /// The only format that is read.
 pub(super) const MAGIC: u8 = 2;
 pub(super) const TRANSACTIONAL_BIT: i16 = 1 << 4;
-/// The batch holds control records.
 pub(super) const CONTROL_BIT: i16 = 1 << 5;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct BatchHeader {
-    /// The size of the whole batch.
     pub(crate) bytes: usize,
     pub(crate) next_offset: i64,
     /// 0 for a control batch.
     pub(crate) records: u32,
-    /// The first record's timestamp.
     pub(crate) timestamp_ms: i64,
     pub(crate) fingerprint: u64,
     /// The producer ID, if the batch is part of a transaction or ends one.

@@ -15,7 +15,6 @@ use crate::kafka::wire::headers::{Extras, Headers, varint};
 
 /// The limit on a decompressed batch: hundreds of times the default `message.max.bytes`.
 const DECOMPRESSED_BYTES_MAX: usize = 256 << 20;
-/// The attribute bits that identify the codec.
 const CODEC_BITS: i16 = 0b111;
 /// The batch uses `LogAppendTime` instead of the records' timestamps.
 const LOG_APPEND_TIME_BIT: i16 = 1 << 3;

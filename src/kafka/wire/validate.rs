@@ -30,7 +30,6 @@ pub(super) struct Field {
     pub(super) kind: FieldKind,
 }
 
-/// The type of a field.
 #[derive(Debug)]
 pub(super) enum FieldKind {
     /// This number of bytes.
@@ -47,13 +46,11 @@ pub(super) enum FieldKind {
     Bytes,
     /// A nullable array.
     Array(&'static Self),
-    /// A nested structure.
     Struct(&'static [Field]),
     /// A nullable structure, preceded by a presence byte.
     Optional(&'static [Field]),
 }
 
-/// A field of every version from `since` on.
 pub(super) const fn since(since: i16, kind: FieldKind) -> Field {
     within(since, i16::MAX, kind)
 }
@@ -63,12 +60,10 @@ pub(super) const fn within(since: i16, until: i16, kind: FieldKind) -> Field {
     Field { since, until, tag: None, kind }
 }
 
-/// A tagged field.
 pub(super) const fn tagged(tag: u32, since: i16, kind: FieldKind) -> Field {
     Field { since, until: i16::MAX, tag: Some(tag), kind }
 }
 
-/// Validates the header and body of a response frame.
 pub(super) fn check(frame: &[u8], api: ApiKey, version: i16, header_version: i16) -> Result<(), String> {
     Validator::new(frame, version, None).response(api, header_version)
 }
@@ -81,7 +76,6 @@ pub(super) fn check_request(frame: &[u8], api: ApiKey, version: i16) -> Result<u
 /// The location of a name in a frame. Null and empty names are excluded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct NameSpan {
-    /// The position of its length.
     pub(crate) start: usize,
     pub(crate) text: Range<usize>,
     pub(crate) is_compact: bool,

@@ -18,7 +18,6 @@ use crate::kafka::raft::record::{BrokerRegistration, MetadataRecord, PartitionRe
 /// The values of properties whose names contain one of these are never kept.
 const SECRET_NAMES: [&str; 4] = ["password", "jaas", "secret", ".key"];
 
-/// The last write to a znode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ZnodeWrite {
     pub(crate) zxid: i64,

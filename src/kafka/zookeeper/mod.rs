@@ -40,7 +40,6 @@ impl fmt::Display for Ensemble {
     }
 }
 
-/// Why the znodes cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ReadError {
     #[error("no server accepts a session: {0}")]

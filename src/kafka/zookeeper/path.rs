@@ -20,7 +20,6 @@ pub(super) enum ZnodePath {
     Topic(TopicName),
     /// A partition's leader and ISR.
     State(TopicName, PartitionIndex),
-    /// Marks a topic for deletion.
     Deletion(TopicName),
     Config(ConfigResource),
 }

@@ -12,7 +12,6 @@ use crate::ids::HostPort;
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 const RESPONSE_BYTES_MAX: u64 = 4_096;
 
-/// The state of a server that responds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ServerStatus {
     Serving,
@@ -20,7 +19,6 @@ pub(crate) enum ServerStatus {
     NotServing,
 }
 
-/// The server's state, or why it is unknown.
 pub(crate) async fn status(server: &HostPort) -> Result<ServerStatus, String> {
     let request = async {
         let mut stream = TcpStream::connect((&*server.host, server.port)).await?;

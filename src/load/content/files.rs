@@ -17,7 +17,6 @@ const COPY_BYTES_MAX: u64 = 64 << 20;
 
 const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
 
-/// Locates the files that a plan names.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PlanFiles {
     /// Relative paths start here.

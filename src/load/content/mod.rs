@@ -90,12 +90,10 @@ impl Content {
         Ok(content)
     }
 
-    /// The text of the Avro schema.
     pub(crate) fn schema(&self) -> Option<&str> {
         self.avro.as_ref().map(Encoder::text)
     }
 
-    /// The number of records in a replayed file.
     pub(crate) fn records(&self) -> Option<u64> {
         if let ValueSource::Replay(replay) = &self.values { Some(replay.records) } else { None }
     }

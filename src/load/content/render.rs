@@ -6,7 +6,6 @@ use crate::load::id::{ID_BYTES, uuid_text};
 use crate::load::payload::{GOLDEN, mix};
 use crate::model::template::{Piece, Template};
 
-/// The placeholder values of one record.
 pub(super) struct Placeholders<'a> {
     pub(super) id: &'a [u8; ID_BYTES],
     pub(super) counter: u64,

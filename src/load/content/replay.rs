@@ -16,7 +16,6 @@ use crate::model::FileFormat;
 /// The index holds the position of every record whose number is a multiple of this.
 const INDEX_EVERY: u64 = 1_024;
 
-/// A record as a file holds it.
 #[derive(Debug, Default)]
 pub(super) struct FileRecord {
     pub(super) key: Option<Vec<u8>>,
@@ -117,7 +116,6 @@ impl Replay {
     }
 }
 
-/// One producer's position in the file.
 #[derive(Debug)]
 pub(super) struct ReplayCursor {
     part: Range<u64>,

@@ -9,7 +9,6 @@ const RECORD_BYTES_MAX: usize = 16 << 20;
 /// Thousands of producers have one buffer each.
 const BUFFER_BYTES: usize = 8 << 10;
 
-/// A position from which scanning can resume.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ScanPosition {
     offset: u64,
@@ -36,7 +35,6 @@ pub(super) struct Scanner {
     pub(super) line: u64,
 }
 
-/// Follows the nesting of JSON text.
 #[derive(Default)]
 struct Nesting {
     depth: usize,

@@ -13,7 +13,6 @@ use crate::load::keys::Keys;
 use crate::load::payload::mix;
 use crate::load::seed::{Purpose, group_hash, producer_seed_u64};
 
-/// The last record of a [`Writer`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Written<'a> {
     pub(crate) key: Option<&'a [u8]>,
@@ -33,7 +32,6 @@ pub(crate) struct Writer<C = Arc<Content>> {
     cursor: Option<ReplayCursor>,
     id: [u8; ID_BYTES],
     record: FileRecord,
-    /// The values of the plan's headers.
     own_headers: Vec<Vec<u8>>,
     encoded: Vec<u8>,
     headers: HeaderBuffer,

@@ -36,7 +36,6 @@ const POSITIONS_INTERVAL: Duration = Duration::from_millis(250);
 
 type Consumer = BaseConsumer<Callbacks>;
 
-/// The client configuration for a member's properties.
 pub(crate) fn consumer_config(properties: &BTreeMap<String, String>) -> ClientConfig {
     let mut config = ClientConfig::new();
     // Only the debug log has the generation, and only the statistics show where and from which offset a partition is fetched.

@@ -11,7 +11,6 @@ use crate::model::Window;
 #[derive(Clone, Copy)]
 struct MetricScope {
     windows: Windows,
-    /// The default window.
     default_window: &'static Window,
     groups: Groups,
 }

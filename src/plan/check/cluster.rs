@@ -14,7 +14,6 @@ use crate::step::scene::release::{image, kafka};
 use super::security;
 use crate::grammar::words;
 
-/// The parsed `[cluster]` section.
 #[derive(Debug)]
 pub(super) struct Cluster {
     pub(super) spec: ClusterConfig,

@@ -8,7 +8,6 @@ use crate::model::ConsumerGroup;
 use super::group_names::GroupNames;
 use crate::step::scene::Scene;
 
-/// Reads all consumers and adds their names to `names`.
 pub(super) fn read(sections: &[Fields<'_>], names: &mut GroupNames, scene: &Scene<'_>) -> Vec<ConsumerGroup> {
     let group = |fields: &Fields<'_>| ConsumerGroup { name: names.read(fields, scene), topics: topics(fields, scene) };
     sections.iter().map(group).collect()

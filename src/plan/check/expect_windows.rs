@@ -44,7 +44,6 @@ impl<'a> PlanWindows<'a> {
         None
     }
 
-    /// Reads the windows that `except` excludes.
     pub(super) fn read_exceptions(
         &self,
         fields: &Fields<'_>,
@@ -126,7 +125,6 @@ fn is_outage_metric(metric: MetricId) -> bool {
     matches!(metric, MetricId::Outage(_) | MetricId::OutageStalled | MetricId::OutageHang)
 }
 
-/// A hint that lists the steps by number.
 fn describe(steps: &[Timed]) -> String {
     let named: Vec<String> =
         steps.iter().take(STEPS_SHOWN_MAX).zip(1..).map(|(step, number)| format!("{number} {}", step.operation.summary)).collect();
@@ -137,7 +135,6 @@ fn describe(steps: &[Timed]) -> String {
     }
 }
 
-/// The maximum number of steps listed in a hint.
 const STEPS_SHOWN_MAX: usize = 5;
 
 fn window_hint(windows: Windows) -> String {

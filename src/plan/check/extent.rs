@@ -51,7 +51,6 @@ impl StepParts {
         self.0.is_empty()
     }
 
-    /// Every action that occurs in the steps.
     pub(super) fn actions(&self) -> BTreeSet<&'static str> {
         self.0.iter().flat_map(|step_part| &step_part.actions).copied().collect()
     }

@@ -6,7 +6,6 @@ use crate::grammar::raw::Fields;
 use crate::grammar::words;
 use crate::step::scene::Scene;
 
-/// The names read so far.
 #[derive(Clone, Debug)]
 pub(super) struct GroupNames {
     known: Vec<String>,

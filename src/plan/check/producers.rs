@@ -120,7 +120,6 @@ fn record(fields: &Fields<'_>) -> RecordSpec {
     }
 }
 
-/// The period in which a group is active.
 pub(super) fn active(fields: &Fields<'_>, scene: &Scene<'_>) -> Active {
     let always = Active { from: Duration::ZERO, until: None };
     let Some(active) = fields.table("active") else { return always };

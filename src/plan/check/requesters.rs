@@ -10,7 +10,6 @@ use super::group_names::GroupNames;
 use super::producers;
 use crate::step::scene::Scene;
 
-/// Reads all requester groups and adds their names to `names`.
 pub(super) fn read(sections: &[Fields<'_>], names: &mut GroupNames, scene: &Scene<'_>) -> Vec<RequesterGroup> {
     let group = |fields: &Fields<'_>| RequesterGroup {
         name: names.read(fields, scene),

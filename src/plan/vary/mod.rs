@@ -129,7 +129,6 @@ fn rendered(problems: &[Problems], colour: bool) -> String {
     problems.iter().map(|problems| problems.render(colour)).collect::<Vec<_>>().join("\n\n")
 }
 
-/// A key with its values.
 #[derive(Debug)]
 struct Varied {
     path: KeyPath,

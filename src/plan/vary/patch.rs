@@ -10,7 +10,6 @@ use crate::model::EngineKind;
 use crate::plan::sections::PLAN;
 use crate::properties::Scope;
 
-/// The maximum number of names listed in a message.
 const NAMES_SHOWN_MAX: usize = 12;
 
 /// Why a path does not lead to a key.
@@ -38,7 +37,6 @@ pub(super) enum Aliases {
     Keep,
 }
 
-/// Sets every key that the path matches.
 pub(super) fn set(document: &mut DocumentMut, path: &KeyPath, value: &KeyValue, aliases: Aliases) -> Result<(), PathError> {
     set_in(&PLAN, document.as_table_mut(), &path.0, value, aliases)
 }

@@ -2,7 +2,6 @@
 
 use std::fmt;
 
-/// A path to a key of a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct KeyPath(pub(super) Vec<PathSegment>);
 

@@ -6,7 +6,6 @@ use toml_edit::Value;
 
 use crate::model::units;
 
-/// A value of a key.
 #[derive(Clone, Debug)]
 pub(super) struct KeyValue {
     /// The value as written, without enclosing quotes unless it is the empty string.
@@ -27,7 +26,6 @@ impl KeyValue {
         }
     }
 
-    /// Whether it is a table in braces.
     pub(super) fn is_table(&self) -> bool {
         self.value.is_inline_table()
     }

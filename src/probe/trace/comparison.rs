@@ -23,7 +23,6 @@ pub(super) struct PartitionVersion<'a> {
     pub(super) view: Option<&'a PartitionView>,
 }
 
-/// All reported states of a partition.
 #[derive(Clone, Debug)]
 pub(super) struct ComparedPartition<'a> {
     pub(super) partition: TopicPartition,
@@ -37,7 +36,6 @@ impl<'a> ComparedPartition<'a> {
         self.versions.first()?.view
     }
 
-    /// Whether the sources disagree.
     pub(super) fn differs(&self) -> bool {
         self.versions.len() > 1
     }

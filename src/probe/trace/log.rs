@@ -83,7 +83,6 @@ fn not_read(state: &LogState, waited: Duration) -> ProbeFailure {
     }
 }
 
-/// Applies the tail's events to the image.
 #[derive(Debug)]
 struct ImageUpdater(watch::Sender<LogState>);
 

@@ -90,7 +90,6 @@ pub(super) struct TracedNode<'a> {
     pub(super) is_fenced: Option<bool>,
     /// Its registration in the metadata log. `None` if it has none, or the log was not read.
     pub(super) registration: Option<&'a Broker>,
-    /// Whether some partition has a replica there.
     pub(super) is_replica: bool,
     /// Its role in the quorum. `None` if it has none, or the role is unknown.
     pub(super) role: Option<Role>,
@@ -99,12 +98,10 @@ pub(super) struct TracedNode<'a> {
 }
 
 impl TracedNode<'_> {
-    /// Whether it responds to Metadata.
     pub(super) fn responds(&self) -> bool {
         self.responses.is_some_and(|responses| responses.view.is_ok())
     }
 
-    /// Whether it is, or was, a broker, and not only a controller.
     pub(super) fn is_broker(&self) -> bool {
         self.address.is_some() || self.is_replica || self.registration.is_some()
     }
@@ -198,13 +195,11 @@ impl<'a> ClusterMembers<'a> {
         self.responders.get(address).cloned().unwrap_or_else(|| Responder::Address(Arc::from(address.to_string())))
     }
 
-    /// Whether no broker advertises this address.
     pub(super) fn is_unadvertised(&self, address: &HostPort) -> bool {
         matches!(self.responder(address), Responder::Address(_))
     }
 }
 
-/// The addresses that any response reports for each broker.
 fn addresses(observation: &Observation) -> BTreeMap<BrokerId, Vec<&HostPort>> {
     let mut addresses: BTreeMap<BrokerId, Vec<&HostPort>> = BTreeMap::new();
     for responses in &observation.voices {
@@ -220,7 +215,6 @@ fn addresses(observation: &Observation) -> BTreeMap<BrokerId, Vec<&HostPort>> {
     addresses
 }
 
-/// The brokers that host at least one replica.
 fn replicas(observation: &Observation) -> HashSet<BrokerId> {
     let mut seen = HashSet::new();
     let topics = observation.views().flat_map(|(_, view)| &view.topics).filter(|topic| seen.insert(Arc::as_ptr(topic)));

@@ -27,7 +27,6 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(3_600);
 pub(super) type ViewResponse = (HostPort, ProbeResult<ClusterView>, ProbeResult<ClusterDescription>);
 pub(super) type QuorumResponse = (HostPort, ProbeResult<QuorumView>);
 
-/// Sends the requests of a trace.
 #[derive(Debug)]
 pub(super) struct TraceClient {
     admin: Admin,
@@ -37,12 +36,10 @@ pub(super) struct TraceClient {
     quorum_permits: Semaphore,
 }
 
-/// The deadlines and timeouts of one round.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Deadlines {
     /// Brokers are not queried until the metadata log has been read, or until this time.
     pub(super) log_before: Moment,
-    /// The timeout of one request.
     pub(super) request: Duration,
     /// The deadline for Metadata and DescribeCluster requests.
     pub(super) views: Moment,
@@ -50,7 +47,6 @@ pub(super) struct Deadlines {
     pub(super) retry: Duration,
     /// The timeout of DescribeQuorum through a broker, which holds the request while it knows no active controller.
     pub(super) forwarding: Duration,
-    /// The deadline for those DescribeQuorum requests.
     pub(super) quorum: Moment,
     /// The deadline of the round.
     pub(super) round: Moment,

@@ -14,7 +14,6 @@ use crate::ids::HostPort;
 use crate::kafka::admin::{ClusterDescription, ClusterView, QuorumView};
 use crate::kafka::raft::image::Image;
 
-/// The maximum number of addresses queried in one round.
 pub(super) const ADDRESSES_MAX: usize = 100;
 
 pub(super) struct Round<'a> {
@@ -98,7 +97,6 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// The observation so far.
     pub(super) fn observation(&mut self, bootstrap: &[HostPort]) -> Observation {
         let not_yet = || ProbeFailure::not_asked("not queried yet");
         let view_results = mem::take(&mut self.view_results).into_iter();
@@ -130,7 +128,6 @@ impl<'a> Round<'a> {
     }
 }
 
-/// The addresses that a broker's responses name.
 fn named_addresses(view: Option<&ClusterView>, cluster: Option<&ClusterDescription>) -> Vec<HostPort> {
     let listed = view.into_iter().flat_map(|view| &view.brokers);
     let registered = cluster.into_iter().flat_map(|cluster| &cluster.brokers);

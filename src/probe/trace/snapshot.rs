@@ -99,7 +99,6 @@ impl ClusterSnapshot {
     }
 }
 
-/// The partition rows and counts.
 #[derive(Default)]
 struct PartitionTable {
     topics: usize,

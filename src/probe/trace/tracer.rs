@@ -32,7 +32,6 @@ pub struct Tracer {
     client: TraceClient,
     bootstrap: Vec<HostPort>,
     controllers: Vec<HostPort>,
-    /// The security settings of all listeners.
     security: Security,
     /// Addresses that earlier rounds discovered, in case the bootstrap servers have failed since.
     known: BTreeSet<HostPort>,

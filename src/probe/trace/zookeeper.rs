@@ -20,7 +20,6 @@ use crate::kafka::zookeeper::{self, Ensemble, Metadata, ReadError};
 
 pub(super) type ZnodeResult = Result<Arc<Metadata>, ZnodeError>;
 
-/// Why the znodes cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum ZnodeError {
     #[error(transparent)]
@@ -74,14 +73,12 @@ impl Znodes {
     }
 }
 
-/// One round of queries.
 #[derive(Clone, Debug)]
 pub(crate) struct TraceRound {
     pub(crate) observation: Observation,
     znodes: Option<Znodes>,
 }
 
-/// The output of a trace.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct TraceReport {
     #[serde(flatten)]
@@ -156,7 +153,6 @@ impl TraceRound {
         TraceReport { picture: snapshot, zookeeper }
     }
 
-    /// What has changed since an earlier round.
     pub(crate) fn changes(&self, diagnosis: &Diagnosis, (before, diagnosed): (&Self, &Diagnosis)) -> Vec<Change> {
         let [was, is] = [before, self].map(|observation| observation.row().map(|row| row.controller_state()));
         let text = was.zip(is).filter(|(was, is)| was != is).map(|(was, is)| format!("active controller {was} -> {is}"));

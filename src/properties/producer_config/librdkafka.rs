@@ -16,7 +16,6 @@ pub const ALWAYS: [(&str, &str, &str); 4] = [
     ("delivery.report.only.error", "false", "reports the outcome of every record"),
 ];
 
-/// How a value is converted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Conversion {
     /// An integer within librdkafka's bounds, unchanged.
@@ -33,7 +32,6 @@ enum Conversion {
     ByEngine,
 }
 
-/// The mapping of one Java property.
 #[derive(Clone, Copy, Debug)]
 struct Mapping {
     java: &'static str,

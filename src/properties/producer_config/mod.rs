@@ -140,7 +140,6 @@ pub(super) fn respelled(name: &str, value: String) -> String {
     words.iter().find(|word| word.eq_ignore_ascii_case(&value)).map_or(value, |word| (*word).to_owned())
 }
 
-/// The finding for a property that this engine does not have.
 pub(super) fn unavailable(key: &str, engine: EngineKind) -> Option<Finding> {
     let (message, hint) = match (setting(key), librdkafka_names::own(key), engine == EngineKind::Librdkafka) {
         (Some(_), _, true) => return librdkafka::unavailable(key),

@@ -73,7 +73,6 @@ fn is_within<T: std::str::FromStr + PartialOrd>(value: &str, min: &str, max: &st
     value.parse::<T>().is_ok_and(|value| min.is_none_or(|min| value >= min) && max.is_none_or(|max| value <= max))
 }
 
-/// The major and minor version.
 fn series(version: &str) -> Vec<u32> {
     version.split('.').take(2).filter_map(|part| part.parse().ok()).collect()
 }

@@ -190,7 +190,6 @@ pub(crate) fn millis(time_us: i64) -> i64 {
     (time_us + 500).div_euclid(1000)
 }
 
-/// A CSV cell, which is empty for `None`.
 pub(crate) fn cell<T: ToString>(value: Option<T>) -> String {
     value.map_or_else(String::new, |value| value.to_string())
 }

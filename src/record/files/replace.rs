@@ -17,7 +17,6 @@ pub fn replace(path: &Path, content: &[u8]) -> Result<()> {
     fs::rename(&part, path).map_err(RecordError::io("replace", path))
 }
 
-/// Replaces a CSV file.
 pub(crate) fn replace_table<C: AsRef<[u8]>, R: IntoIterator<Item = C>>(
     path: &Path,
     columns: &str,
@@ -33,7 +32,6 @@ pub(crate) fn replace_table<C: AsRef<[u8]>, R: IntoIterator<Item = C>>(
     replace(path, &content)
 }
 
-/// A table that is replaced whenever its rows have changed.
 #[derive(Debug)]
 pub(super) struct ReplacedTable {
     path: PathBuf,

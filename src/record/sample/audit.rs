@@ -16,7 +16,6 @@ impl Sample {
         self.at(at_ms, Event::AuditPartition(Box::new(log))).at(at_ms, Event::AuditPair(Box::new(pair)))
     }
 
-    /// A partition that could not be read.
     pub(crate) fn unread(self, at_ms: i64, partition: i32, why: &str) -> Self {
         let log = AuditPartition { unread: Some(why.to_owned()), ..AuditPartition::empty(orders(partition), 0) };
         self.at(at_ms, Event::AuditPartition(Box::new(log)))

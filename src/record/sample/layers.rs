@@ -41,7 +41,6 @@ impl PartitionSpec {
     }
 }
 
-/// The id of `orders`.
 pub(crate) fn topic_id() -> TopicId {
     TopicId(uuid::Uuid::from_u128(7))
 }
@@ -67,7 +66,6 @@ pub(crate) fn unfenced(broker: i32) -> ControllerChange {
     ControllerChange::BrokerChanged(broker_state(broker, 311, false))
 }
 
-/// A broker has requested a controlled shutdown.
 pub(crate) fn stopping(broker: i32) -> ControllerChange {
     ControllerChange::BrokerChanged(BrokerState { in_controlled_shutdown: true, ..broker_state(broker, 5, false) })
 }
@@ -195,7 +193,6 @@ impl Sample {
         self.at(at_ms, event)
     }
 
-    /// A producer's Metadata request completes.
     pub(crate) fn requested(self, pair: Pair, requested: CompletedRequest, at_ms: i64) -> Self {
         let mut stream = self.request(pair.0, pair.1, requested.reason, at_ms);
         if let Some(Event::MetadataRequest { node, outcome, round_trip_us, update_version, .. }) =
@@ -244,7 +241,6 @@ impl Sample {
         stream
     }
 
-    /// A node rejects a batch with this error code.
     pub(crate) fn rejected(self, pair: Pair, node: i32, code: i16, at_ms: i64) -> Self {
         let event = Event::BatchError {
             group: pair.0.to_owned(),
@@ -289,7 +285,6 @@ impl Sample {
     }
 }
 
-/// A completed Metadata request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CompletedRequest {
     pub(crate) node: i32,

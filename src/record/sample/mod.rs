@@ -72,7 +72,6 @@ impl Sample {
         steps
     }
 
-    /// Modifies the `RunStarted` event.
     pub(crate) fn started(mut self, change: impl FnOnce(&mut RunStarted)) -> Self {
         let Event::RunStarted(run) = &mut self.events[0].fact else { panic!("the first fact is the run") };
         change(run);

@@ -118,7 +118,6 @@ fn metric_columns(finding: &MetricFinding) -> Vec<String> {
     vec![metric.clone(), group, window.clone(), finding.unit.name().to_owned(), finding.is_main.to_string()]
 }
 
-/// The metric's aliases, separated by `; `.
 fn aliases(metric: &MetricFinding) -> String {
     metric.also.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
 }
@@ -138,7 +137,6 @@ fn judgement_columns(judgement: Judgement) -> [String; 4] {
     [name.to_owned(), number(detectable), text(needed.map(|needed| needed.to_string())), text(apart.map(|apart| apart.to_string()))]
 }
 
-/// Varied keys, as columns.
 fn keys(variants: &[VariantFinding]) -> Vec<String> {
     variants.first().map_or_else(Vec::new, |variant| variant.settings.iter().map(|(key, _)| key.clone()).collect())
 }

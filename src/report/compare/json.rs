@@ -11,7 +11,6 @@ use crate::analyze::compare::results::{ComparisonFindings, VariantMetric};
 struct CompareFile<'a> {
     #[serde(flatten)]
     findings: &'a ComparisonFindings,
-    /// One point per variant.
     curve: Vec<CurvePoint<'a>>,
 }
 
@@ -22,7 +21,6 @@ pub(super) struct CurvePoint<'a> {
     settings: &'a [(String, String)],
     /// Time until the last producer's cache showed a change.
     pub(super) seen_ms: Option<MedianEstimate>,
-    /// The longest outage.
     pub(super) outage_ms: Option<MedianEstimate>,
     /// Measured in the baseline window, or calculated if that is too short.
     pub(super) metadata_requests_per_second_per_1000_clients: Option<MedianEstimate>,

@@ -20,13 +20,11 @@ use crate::report::text::table::{Table, Titled};
 /// Maximum line width. Metric names are long, and several variants appear side by side.
 const WIDTH: usize = 140;
 
-/// Maximum number of metrics shown.
 const SHOWN_MAX: usize = 40;
 
 /// Maximum number of aliases shown per metric.
 const NAMES_MAX: usize = 8;
 
-/// Width reserved for the metric's name.
 const NAME_WIDTH: usize = 60;
 
 /// Renders the page. It is at most 140 characters wide unless variant names are unusually long.

@@ -115,7 +115,6 @@ pub(super) fn steps(page: &mut MetricsPage, meters: &Meters) {
     page.single("chaos_step_requested_seconds", GAUGE, at, steps.latest.map(|(_, at_us)| at_us as f64 / 1e6));
 }
 
-/// The load generator: this process.
 pub(super) fn generator(page: &mut MetricsPage, meters: &Meters) {
     let late = "Delay that the load generator adds between a record's scheduled time and its send() call.";
     page.family("chaos_generator_lateness_seconds", HISTOGRAM, late, [histogram(&[], &meters.generator.lateness)]);

@@ -11,7 +11,6 @@ pub(crate) const STYLES: [&str; 2] =
 /// A page's scripts in order: the chart library, then ours.
 pub(crate) type Scripts = [&'static str; 2];
 
-/// The scripts of a run report.
 pub(super) const RUN_SCRIPTS: Scripts = [
     UPLOT,
     concat!(
@@ -30,7 +29,6 @@ pub(super) const RUN_SCRIPTS: Scripts = [
     ),
 ];
 
-/// The scripts of a comparison report.
 pub(crate) const COMPARE_SCRIPTS: Scripts = [
     UPLOT,
     concat!(

@@ -18,7 +18,6 @@ use crate::analyze::series::charts::{
 use crate::record::layer_events::Layer;
 use crate::report::text::steps::step_label;
 
-/// Maximum number of bands drawn.
 const BANDS_MAX: usize = 500;
 
 /// Maximum number of groups in the chart of time to first acknowledgement.

@@ -12,27 +12,23 @@ pub(crate) struct HtmlSection {
     pub(crate) body: Markup,
 }
 
-/// The parts of a page.
 #[derive(Debug)]
 pub(crate) struct HtmlPage<'a> {
     /// The window's title.
     pub(crate) title: String,
     /// The version of chaos, for the `generator` meta tag.
     pub(crate) version: &'a str,
-    /// The heading and subtitle.
     pub(crate) header: Markup,
     /// Empty sections are omitted.
     pub(crate) sections: Vec<HtmlSection>,
     /// Sections that start collapsed, after the others. Their headings replace the table of contents.
     pub(crate) collapsed: Vec<HtmlSection>,
-    /// The footer.
     pub(crate) footer: Markup,
     /// The chart data: JSON escaped by [`escape_for_script`].
     pub(crate) data: &'a str,
     pub(crate) scripts: Scripts,
 }
 
-/// Assembles the document.
 pub(crate) fn document(page: HtmlPage<'_>) -> Markup {
     let sections: Vec<HtmlSection> = page.sections.into_iter().filter(|section| !section.body.0.is_empty()).collect();
     html! {

@@ -9,7 +9,6 @@ use crate::analyze::findings::{ExpectationFinding, Findings};
 /// Maximum number of sentences, reasons or warnings shown.
 const SHOWN_MAX: usize = 200;
 
-/// A list of at most `SHOWN_MAX` items.
 pub(crate) fn list(class: &str, items: &[String], what: &str) -> Markup {
     html! {
         @if !items.is_empty() {
@@ -19,7 +18,6 @@ pub(crate) fn list(class: &str, items: &[String], what: &str) -> Markup {
     }
 }
 
-/// The reasons for the verdict, and the result of each expectation.
 pub(crate) fn verdict(findings: &Findings) -> Markup {
     html! {
         (list("reasons", &findings.reasons, "reasons"))

@@ -6,16 +6,12 @@ use super::inline_code::with_code;
 use crate::digits::grouped;
 use crate::report::text::table::{Align, Titled};
 
-/// Maximum number of rows per table.
 pub(crate) const ROWS_MAX: usize = 1_000;
 
-/// Maximum number of characters per cell.
 const CELL_MAX: usize = 500;
 
-/// Number of distinct indentation levels.
 const INDENTS_MAX: usize = 3;
 
-/// The HTML attributes of a table and its rows.
 #[derive(Clone, Copy)]
 pub(crate) struct TableAttrs {
     pub(crate) id: Option<&'static str>,

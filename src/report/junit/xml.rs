@@ -43,14 +43,12 @@ impl Element {
     }
 }
 
-/// Serializes the document with its XML declaration.
 pub(crate) fn document(root: &Element) -> String {
     let mut writer = Writer::new_with_indent(Vec::new(), ' ', 2);
     root.write(&mut writer).expect("writing to memory cannot fail");
     format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n{}\n", String::from_utf8_lossy(&writer.into_inner()))
 }
 
-/// Whether XML 1.0 allows the character.
 fn is_allowed(character: char) -> bool {
     matches!(character, '\t' | '\n' | '\r' | '\u{20}'..='\u{d7ff}' | '\u{e000}'..='\u{fffd}' | '\u{10000}'..='\u{10ffff}')
 }

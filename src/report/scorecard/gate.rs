@@ -10,7 +10,6 @@ use crate::digits::grouped;
 pub(crate) const GATED_METRICS: [&str; 5] =
     ["outage.max", "records.lost", "records.duplicated", "records.failed", "metadata-requests.total"];
 
-/// One subject for each application.
 pub(crate) fn subjects(runs: &[Run]) -> Vec<GateSubject> {
     let scorecard = Scorecard::of(runs);
     let subject = |score: &super::AppScore| {

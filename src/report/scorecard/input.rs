@@ -45,7 +45,6 @@ const FAILURES: [&str; 6] = ["not_recovered", "app_exited", "records_skipped", "
 /// The period before an incident that `is_active` covers.
 const ACTIVITY_MS: i64 = 10_000;
 
-/// One run of a suite.
 #[derive(Debug)]
 pub(crate) struct Run {
     pub(super) number: u32,
@@ -63,7 +62,6 @@ impl Run {
         Ok(Self { number, file: (file.verdict != Verdict::Interrupted).then_some(file) })
     }
 
-    /// A run that has no result.
     pub(crate) fn missing(number: u32) -> Self {
         Self { number, file: None }
     }
@@ -221,7 +219,6 @@ impl App {
         self.reasons_with(&FAILURES)
     }
 
-    /// The failures, each with its reason code.
     pub(super) fn coded_failures(&self) -> impl Iterator<Item = (&String, &String)> {
         self.reasons.iter().zip(&self.reason_codes).filter(|(_, code)| FAILURES.contains(&code.as_str()))
     }
@@ -283,7 +280,6 @@ impl RunFile {
         }
     }
 
-    /// Whether a step of the fault failed or did not run.
     pub(super) fn has_failed(&self, fault: usize) -> bool {
         let steps = self.steps_of(fault);
         self.includes(fault) && (steps.is_empty() || !steps.iter().all(|step| step.has_succeeded()))
@@ -317,7 +313,6 @@ impl RunFile {
         }
     }
 
-    /// The name of the fault behind a finding.
     pub(super) fn fault_behind(&self, finding: &FlowFinding) -> Option<&'static str> {
         Some(FAULTS[self.fault_of(self.incidents.iter().find(|incident| Some(incident.incident) == finding.incident)?)?].name)
     }

@@ -76,7 +76,6 @@ struct AppScore {
     failures: Vec<String>,
     /// Runs in which it crashed or hung before the first fault.
     early_failures: usize,
-    /// Why some results are unknown.
     unknown: Vec<String>,
 }
 
@@ -111,7 +110,6 @@ struct BugScore {
 }
 
 impl Scorecard {
-    /// PASS, FAIL or UNKNOWN.
     pub(crate) fn verdict(&self) -> Verdict {
         self.verdict
     }

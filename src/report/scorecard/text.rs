@@ -53,7 +53,6 @@ impl Scorecard {
     }
 }
 
-/// Wraps text with a hanging indent.
 fn paragraph(text: &str) -> Vec<String> {
     let lines = wrapped(text, WIDTH - 4).into_iter().enumerate();
     lines.map(|(at, line)| fitted(&format!("{}{line}", if at == 0 { "  " } else { "    " }), WIDTH)).collect()

@@ -6,7 +6,6 @@ use crate::analyze::audit::{findings::LostFinding, remarks};
 use crate::analyze::findings::Findings;
 use crate::digits::grouped;
 
-/// The audit counts of each group.
 pub(crate) fn audit(findings: &Findings) -> Titled {
     let mut table = Table::new(&COLUMNS);
     let Some(audit) = &findings.audit else { return Titled::new(TITLE, table) };
@@ -55,7 +54,6 @@ pub(crate) fn lost(findings: &Findings) -> Titled {
     Titled { notes, ..Titled::new("Lost records: acknowledged but not in the log", table) }
 }
 
-/// The range of the lost records' due times.
 fn due(range: &LostFinding) -> String {
     match (range.due_after_ms, range.due_before_ms) {
         (Some(after), Some(before)) => format!("{} to {}", moment_ms(after), moment_ms(before)),

@@ -15,7 +15,6 @@ fn known(count: Option<u64>) -> String {
     count.map_or("unknown".to_owned(), grouped)
 }
 
-/// The table of the one-screen summary.
 pub(crate) fn overview(diagnosis: &Diagnosis) -> Table {
     let mut table = Table::new(&["<Group", "Processed", "Reprocessed", "Skipped", "Unread", "Rebalances", "Revoked", "Pause"]);
     for ConsumerGroup { name, totals, unread, .. } in diagnosis.consumer_groups.iter().filter(|group| !group.is_app) {

@@ -25,7 +25,6 @@ pub(crate) fn consumers(findings: &Findings) -> Titled {
     Titled::new("Consumers: end to end = arrival - due", table)
 }
 
-/// Errors by the window in which they occurred.
 pub(crate) fn errors(errors: &[ConsumerError]) -> Titled {
     let mut table = Table::new(&["<consumer", "<window", "<error", "count"]);
     errors.iter().for_each(|row| table.row([row.consumer.clone(), row.window.to_owned(), row.error.clone(), grouped(row.count)]));

@@ -11,7 +11,6 @@ use crate::record::effects::Example;
 use crate::record::error::Result;
 use crate::record::files::{cell, replace_table};
 
-/// Maximum number of rows in the one-screen summary.
 const ROWS_MAX: usize = 5;
 const INCIDENT_WIDTH: usize = 26;
 const ID_WIDTH: usize = 36;

@@ -45,7 +45,6 @@ pub(crate) fn records(findings: &Findings) -> Titled {
     Titled::new("Records", table)
 }
 
-/// Latencies of each group by window.
 pub(crate) fn latency(findings: &Findings) -> Titled {
     let mut table = Table::new(&["<group", "<window", "ok", "response p50", "p99", "max", "service p50", "p99", "max", "not ok", "p99"]);
     for group in &findings.groups {
@@ -65,7 +64,6 @@ fn quantiles(quantiles: Option<Quantiles>) -> [String; 3] {
     quantiles.map_or_else(|| ["-"; 3].map(str::to_owned), |q| [q.p50_us, q.p99_us, q.max_us].map(span_us))
 }
 
-/// Metadata requests of each group's producers.
 pub(crate) fn requests(findings: &Findings) -> Titled {
     let mut table = Table::new(&["<group", "all", "per producer", "by age", "<reasons", "<failed", "sent", "received"]);
     for group in &findings.groups {

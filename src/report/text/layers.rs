@@ -62,7 +62,6 @@ fn step(page: &TextPage, findings: &Findings, layers: &LayerFinding) -> Vec<Stri
     lines
 }
 
-/// Describes the layer that delayed the step.
 pub(crate) fn delay_text(layers: &LayerFinding) -> String {
     layers.held.as_ref().map_or_else(
         || match layers.unexplained {
@@ -78,7 +77,6 @@ pub(crate) fn delay_text(layers: &LayerFinding) -> String {
     )
 }
 
-/// A wrapped list item.
 fn item(indent: &str, text: &str) -> Vec<String> {
     let parts = wrapped(text, WIDTH - 6);
     parts.iter().enumerate().map(|(at, line)| format!("{indent}{} {line}", if at == 0 { "-" } else { " " })).collect()
@@ -122,7 +120,6 @@ pub(crate) fn rows(layers: &LayerFinding, waterfall: &Waterfall, end_ms: i64) ->
     table
 }
 
-/// A line of a waterfall.
 struct WaterfallRow {
     layer: Layer,
     subject: String,

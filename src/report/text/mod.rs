@@ -67,7 +67,6 @@ fn tables(page: &mut TextPage, run: Option<&RunStarted>, findings: &Findings, di
     }
 }
 
-/// The text under construction.
 #[derive(Debug)]
 pub(crate) struct TextPage {
     style: Style,

@@ -53,7 +53,6 @@ fn step_cells(findings: &Findings, step: &StepFinding) -> [String; 4] {
     [step.step.to_string(), moment_ms(step.requested_ms), what, controller.to_owned()]
 }
 
-/// The step's nesting depth.
 pub(crate) fn depth(findings: &Findings, step: &StepFinding) -> usize {
     let mut depth = 0;
     let mut parent = step.parent;

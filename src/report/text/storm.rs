@@ -10,7 +10,6 @@ use crate::digits::{bytes, grouped};
 /// Maximum number of windows shown; `run.json` has all.
 const SHOWN_MAX: usize = 14;
 
-/// Maximum number of nodes per row.
 const NODES_MAX: usize = 8;
 
 /// The tables. A run without steps and requesters has no windows worth comparing, and gets none.

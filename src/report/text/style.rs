@@ -2,7 +2,6 @@
 
 use crate::analyze::findings::Verdict;
 
-/// How emphasis is shown.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Style {
     /// Whether escape sequences may be written.

@@ -9,10 +9,8 @@ pub(crate) const WIDTH: usize = 120;
 
 const INDENT: &str = "  ";
 const GAP: usize = 2;
-/// Columns are never shrunk below this width.
 const COLUMN_WIDTH_MIN: usize = 12;
 
-/// A column's alignment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Align {
     /// For text.
@@ -21,7 +19,6 @@ pub(crate) enum Align {
     Right,
 }
 
-/// A table with its title, and notes below it.
 #[derive(Debug)]
 pub(crate) struct Titled {
     pub(crate) title: &'static str,
@@ -52,7 +49,6 @@ impl Table {
         Self { columns: titles.iter().map(column).collect(), rows: Vec::new(), width: WIDTH }
     }
 
-    /// Sets the maximum line width.
     pub(crate) fn within(self, width: usize) -> Self {
         Self { width, ..self }
     }

@@ -21,7 +21,6 @@ use crate::record::channel::EventSink;
 use crate::record::event::Event;
 use crate::record::second::{second_end, second_of};
 
-/// Timeout for one poll of all nodes.
 pub(super) const POLL_TIMEOUT: Duration = Duration::from_millis(700);
 /// A poll that would start this late is skipped, because it would describe the next second.
 const LATE: Duration = Duration::from_secs(1);
@@ -87,7 +86,6 @@ impl BrokerPoller {
     }
 }
 
-/// A sample with every value unknown.
 fn empty_sample(node: BrokerId, second: i64) -> BrokerSecond {
     BrokerSecond { second, node, state: None, usage: None, led: None }
 }

@@ -140,7 +140,6 @@ pub enum CompareError {
     Replay(#[from] ReplayError),
 }
 
-/// A hint on how to resume, if any run has finished.
 fn resume_hint(finished: usize, folder: &Path) -> String {
     let next = format!("resume with: chaos compare --resume {}", folder.display());
     match finished {

@@ -36,7 +36,6 @@ impl FromStr for CellOfFolders {
     }
 }
 
-/// A run that was read, with its folder.
 struct LoadedRun {
     folder: PathBuf,
     metrics: RunMetrics,

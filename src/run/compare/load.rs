@@ -64,7 +64,6 @@ fn empty(cell: &CellEntry, is_control: bool) -> VariantRuns {
     VariantRuns { name, settings, is_control, runs: Vec::new() }
 }
 
-/// A stored run's metrics and seed.
 pub(super) fn run_metrics(folder: &Path, order: u32, common_plan_sha256: Option<String>) -> Result<(RunMetrics, u64), CompareError> {
     let replay = Replay::read(folder)?;
     let run = replay.run().ok_or_else(|| ReplayError::NoRun { folder: PathBuf::from(folder) })?;

@@ -12,7 +12,6 @@ use rustix::fs::{FlockOperation, flock};
 use super::CompareError;
 use crate::cluster::owner::{Liveness, Owner, Place};
 
-/// The lock file's name, in the comparison's directory.
 const LOCK_FILE: &str = "in-use";
 
 /// Maximum number of attempts while other processes acquire and release the lock.

@@ -17,7 +17,6 @@ pub enum Role {
     Round(u32),
 }
 
-/// A scheduled run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Slot {
     /// The position in the order, from 1.
@@ -36,7 +35,6 @@ pub(super) fn order(variants: usize, repeats: u32, seed: u64) -> Vec<Slot> {
     (1..).zip(all).map(|(number, (variant, role))| Slot { number, variant, role }).collect()
 }
 
-/// The order of the variants in one round.
 fn shuffled(variants: usize, round: u32, seed: u64) -> Vec<usize> {
     let mut rng = ChaCha12Rng::seed_from_u64(seed);
     rng.set_stream(u64::from(round));

@@ -10,7 +10,6 @@ const RUN_OVERHEAD: Duration = Duration::from_secs(6);
 /// The overhead of runs beyond their planned load time.
 #[derive(Clone, Copy, Debug)]
 pub struct Pace {
-    /// Whether all runs use one cluster.
     one_cluster: bool,
     /// The total overhead of the `runs` finished runs.
     overhead: Duration,

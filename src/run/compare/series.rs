@@ -25,17 +25,14 @@ use crate::run::{Ended, Permissions, RunError, RunOptions, Site, Stop, capabilit
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
 
-/// Maximum number of attempts per run.
 const ATTEMPTS: u32 = 2;
 
-/// The runs of a comparison, and what they need.
 #[derive(Debug)]
 pub(crate) struct ComparisonRunner<'a> {
     pub(crate) folder: &'a Path,
     pub(crate) manifest: &'a Manifest,
     /// In the manifest's order.
     pub(crate) variants: &'a [Variant],
-    /// Whether finished but unusable runs are repeated.
     pub(crate) repeat_unusable: bool,
     /// Each run restores an existing cluster, and has its own workers.
     pub(crate) site: Site<'a>,

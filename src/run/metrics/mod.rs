@@ -23,7 +23,6 @@ use tokio_util::sync::CancellationToken;
 use super::RunError;
 use crate::report::exposition;
 
-/// Limits on clients.
 #[derive(Clone, Copy, Debug)]
 struct ClientLimits {
     /// Concurrent connections.
@@ -107,7 +106,6 @@ impl Drop for MetricsEndpoint {
     }
 }
 
-/// State shared by all connections.
 #[derive(Debug)]
 struct ServerState {
     latest: watch::Receiver<Arc<str>>,

@@ -7,7 +7,6 @@ use crate::properties;
 use crate::properties::Scope;
 use crate::step::prelude::*;
 
-/// The prefix of per-listener properties.
 const LISTENER_PREFIX: &str = "listener.name.";
 
 const DYNAMIC: &[&str] = &[
@@ -88,7 +87,6 @@ pub(super) fn is_irreversible(name: &str) -> bool {
     IRREVERSIBLE.iter().any(|start| name.trim().to_ascii_lowercase().starts_with(start))
 }
 
-/// Warns about properties that are probably static.
 pub(super) fn warn_of_static(arguments: &Fields<'_>, scene: &Scene<'_>) {
     let is_static = |name: &str| !DYNAMIC.contains(&name) && !name.starts_with(LISTENER_PREFIX);
     let of_set = properties::inline(arguments, "set", Scope::Broker).into_iter().map(|property| (property.key, property.key_span));

@@ -20,7 +20,6 @@ pub(crate) struct ClientLinkState {
     is_uncertain: bool,
     /// The groups that steps name. They are checked once the whole plan is read.
     groups: Vec<(String, Range<usize>)>,
-    /// Whether a step applies to all clients.
     affects_all: bool,
 }
 
@@ -30,7 +29,6 @@ impl ClientLinkState {
         self.is_uncertain = true;
     }
 
-    /// Whether a step applies to this group.
     pub(crate) fn affects(&self, group: &str) -> bool {
         self.affects_all || self.groups.iter().any(|(name, _)| name == group)
     }
@@ -48,7 +46,6 @@ impl ClientLinkState {
     }
 }
 
-/// Reads a `link` from clients.
 pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
     let group = arguments.text("group");
     scene.client_links.affects_all |= group.is_none();
@@ -82,7 +79,6 @@ pub(super) fn read(fault: Option<&str>, lasts: Option<Duration>, arguments: &Fie
     Some(operation(&to, group, fault, lasts.filter(|_| fault != ClientFault::None)))
 }
 
-/// Reads the fault to inject.
 fn client_fault(fault: Option<&str>, arguments: &Fields<'_>, scene: &Scene<'_>) -> Option<ClientFault> {
     let delay = arguments.duration("delay");
     let jitter = arguments.duration("jitter");

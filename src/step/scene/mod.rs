@@ -34,9 +34,7 @@ pub(crate) struct Scene<'p> {
     /// The Kafka version. Empty if it is invalid.
     pub(crate) kafka: String,
     pub(crate) racks: Vec<String>,
-    /// JVM heap of each node.
     pub(crate) heap_bytes: u64,
-    /// The brokers' default `min.insync.replicas`.
     pub(crate) min_in_sync_replicas: Option<u64>,
     pub(crate) security: Option<SecuritySpec>,
     /// The brokers' `super.users`, if the plan sets them.
@@ -53,13 +51,11 @@ pub(crate) struct Scene<'p> {
     pub(crate) client_links: ClientLinkState,
     /// The nesting depth of step lists at this point.
     pub(crate) depth: usize,
-    /// Whether the plan has producers or applications.
     pub(crate) has_producers: bool,
     /// The applications and groups behind the protocol-aware proxy.
     pub(crate) proxied: Vec<String>,
 }
 
-/// Topics that exist at a point of the plan.
 #[derive(Debug)]
 pub(crate) struct TopicStates {
     /// Partition counts by topic; `None` if the count is invalid.
@@ -158,7 +154,6 @@ impl<'p> Scene<'p> {
         is_unknown || self.nodes.brokers().contains(&node)
     }
 
-    /// Describes the cluster's nodes at this point.
     pub(crate) fn describe_nodes(&self) -> String {
         let Some(layout) = self.layout else { return format!("the cluster has brokers {}", describe::join(self.nodes.brokers())) };
         let first = layout.first_free();
@@ -216,7 +211,6 @@ impl TopicStates {
         self.deleted.remove(name);
     }
 
-    /// A topic's replication factor, if known.
     pub(crate) fn replicas_of(&self, name: &str) -> Option<usize> {
         self.replicas.get(name).copied()
     }

@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use crate::ids::BrokerId;
 use crate::model::{Ceiling, Layout, LimitChange, Target};
 
-/// The known state of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct KnownState {
     process: ProcessState,
@@ -29,7 +28,6 @@ const HEALTHY: KnownState = KnownState {
     link: NetworkState::Connected,
     limits: KnownLimits { cpu_thousandths: Some(Ceiling::Usual), memory_bytes: Some(Ceiling::Usual) },
 };
-/// The state of a node about which nothing is known.
 const UNKNOWN: KnownState = KnownState {
     process: ProcessState::Unknown,
     link: NetworkState::Unknown,
@@ -53,7 +51,6 @@ enum NetworkState {
     Unknown,
 }
 
-/// What a step does to its nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NodeChange {
     TakeDown,
@@ -73,7 +70,6 @@ impl NodeChange {
     }
 }
 
-/// The nodes' states.
 #[derive(Debug)]
 pub(crate) struct NodeStates {
     states: BTreeMap<BrokerId, KnownState>,
@@ -107,7 +103,6 @@ impl NodeStates {
         Self { uses_zookeeper, ..self }
     }
 
-    /// The name for a node that is not a broker.
     pub(crate) fn dedicated_role(&self) -> &'static str {
         if self.uses_zookeeper { "ZooKeeper server" } else { "dedicated controller" }
     }

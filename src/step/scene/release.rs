@@ -4,7 +4,6 @@ use crate::grammar::problem::Problem;
 use crate::grammar::raw::Fields;
 use crate::properties::server_config::RELEASES;
 
-/// The oldest supported Kafka version.
 const KAFKA_OLDEST: (u32, u32) = (3, 9);
 
 pub(crate) fn image<'p>(fields: &Fields<'p>) -> Option<&'p str> {

@@ -35,7 +35,6 @@ pub(crate) fn node_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) ->
     id_or_role(key, fields, scene, |id| scene.node(id).map(Target::Node))
 }
 
-/// A broker or a role under `key`.
 pub(crate) fn broker_or_role(key: &str, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<Target> {
     id_or_role(key, fields, scene, |id| scene.broker(id).map(Target::Node))
 }

@@ -9,7 +9,6 @@ use super::*;
 use crate::model::Unit;
 use noise::{Noise, Order, SimulatedMetric, variants};
 
-/// The number of simulated comparisons per case.
 const COMPARISONS: u64 = 200;
 
 /// Fewer permutations than the default, so that the tests take seconds.

@@ -20,7 +20,6 @@ pub(super) enum Noise {
     LogNormal(f64, f64),
 }
 
-/// A metric of simulated runs.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SimulatedMetric {
     pub(super) metric: &'static str,
@@ -31,7 +30,6 @@ pub(super) struct SimulatedMetric {
     pub(super) effect: f64,
 }
 
-/// The order of two variants' runs.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Order {
     /// Shuffled rounds, each with one run of every variant.
@@ -40,7 +38,6 @@ pub(super) enum Order {
     Sequential,
 }
 
-/// The random number generator of one comparison.
 #[derive(Debug)]
 pub(super) struct Random(ChaCha12Rng);
 

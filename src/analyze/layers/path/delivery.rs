@@ -20,7 +20,6 @@ const SAMPLED_MIN_US: i64 = 2_500_000;
 /// A delay of at most this length, starting within this time of a change, is attributed to the leader and its followers settling.
 const SETTLING_US: i64 = 4 * SECOND_US;
 
-/// The reason implied by a leader's error response.
 pub(super) fn rejection(leader: BrokerId, code: i16) -> Reason {
     let cause = match ErrorCode(code).name().as_str() {
         "NOT_ENOUGH_REPLICAS" | "NOT_ENOUGH_REPLICAS_AFTER_APPEND" => Cause::NotEnoughReplicas,

@@ -19,7 +19,6 @@ const ELECTION_MAX_US: i64 = 8 * SECOND_US;
 /// A broker reports a failed log directory with its next heartbeat.
 pub(super) const DIRECTORY_REPORTED_US: i64 = 3 * SECOND_US;
 
-/// An interval without an active controller.
 #[derive(Clone, Debug)]
 pub(super) struct ControllerGap {
     pub(super) during: Range<i64>,
@@ -41,7 +40,6 @@ pub(super) struct ReplicaFailure {
     pub(super) node: BrokerId,
     pub(super) during: Range<i64>,
     pub(super) evidence: FailureEvidence,
-    /// Whether the node was also seen to be down.
     pub(super) is_down: bool,
     /// No replica could be elected when it was fenced.
     pub(super) left_no_leader: bool,

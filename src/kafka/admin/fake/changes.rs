@@ -15,7 +15,6 @@ use kafka_protocol::messages::{
 
 use super::{FakeState, text};
 
-/// Default values of properties.
 const DEFAULTS: [(&str, &str); 2] = [("num.io.threads", "8"), ("retention.ms", "604800000")];
 
 const BROKER: i8 = 4;

@@ -78,11 +78,9 @@ pub(super) struct Lab {
     pub(super) next: Option<Moment>,
     /// The Metadata response that [`Lab::run`] gives.
     pub(super) cluster: DecodedMetadata,
-    /// Whether the brokers support InitProducerId.
     pub(super) has_producer_ids: bool,
 }
 
-/// A request on the wire.
 #[derive(Debug, Clone)]
 pub(super) struct SentRequest {
     pub(super) node: BrokerId,
@@ -231,7 +229,6 @@ impl Lab {
         self.core.on_disconnected(node, id, self.now);
     }
 
-    /// Cuts the connection of a request, if it is still open.
     pub(super) fn drop_connection(&mut self, written: &SentRequest) {
         if self.links.iter().any(|(linked, _)| *linked == written.connection) {
             self.links.retain(|(linked, _)| *linked != written.connection);
@@ -240,7 +237,6 @@ impl Lab {
         }
     }
 
-    /// Cuts the connection to a node, if there is one.
     pub(super) fn disconnect_if_connected(&mut self, node: i32) {
         if self.links.iter().any(|(_, linked)| *linked == BrokerId(node)) {
             self.disconnect(node);
@@ -264,7 +260,6 @@ impl Lab {
         self.core.on_frame(written.node, written.connection, frame, self.now);
     }
 
-    /// Responds to Produce with an error code and a log start offset.
     pub(super) fn respond_produce_with_start(&mut self, written: &SentRequest, code: i16, log_start_offset: i64) {
         let frame = produce_frame_with(written, |_| (code, -1), log_start_offset);
         self.core.on_frame(written.node, written.connection, frame, self.now);
@@ -330,7 +325,6 @@ pub(super) fn producer_id_frame(written: &SentRequest, code: i16, epoch: i16) ->
     response(written, &assigned.with_error_code(code))
 }
 
-/// A batch as a broker reads it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct SentBatch {
     pub(super) partition: i32,

@@ -10,7 +10,6 @@ use crate::ids::{BrokerId, HostPort, LeaderEpoch, PartitionIndex, UpdateVersion}
 use crate::kafka::event::{ClientEvent, UpdateReason};
 use crate::kafka::wire::error::ErrorCode;
 
-/// An error code with its leader hint.
 #[derive(Clone, Copy)]
 pub(super) struct Hint {
     pub(super) code: i16,

@@ -44,7 +44,6 @@ impl MetadataLab {
         request
     }
 
-    /// Performs a full update with these topics.
     pub(super) fn full_update(&mut self, topics: Vec<DecodedTopic>) {
         self.machine.request_update(UpdateReason::Disconnect);
         self.exchange(topics);

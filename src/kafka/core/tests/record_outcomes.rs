@@ -12,24 +12,19 @@ use super::lab::{Lab, SentBatch, SentRequest, ms, partition};
 use crate::ids::BrokerId;
 use crate::kafka::event::Outcome;
 
-/// One step of the simulation.
 #[derive(Clone, Copy, Debug)]
 enum SimStep {
-    /// A record is sent to a partition.
     Append(i32),
     /// The oldest request on the wire to this node, or to any, is handled.
     Handle(Handling, i32),
-    /// A node's connection breaks.
     Disconnect(i32),
     /// Another node leads a partition.
     MoveLeader(i32, i32),
-    /// Time passes.
     Wait(u64),
 }
 
 #[derive(Clone, Copy, Debug)]
 enum Handling {
-    /// Handled normally.
     Normal,
     /// Rejected with a retriable error before anything is written.
     Reject(i16),
@@ -114,7 +109,6 @@ struct Simulation {
     lab: Lab,
     broker: Broker,
     sent: u64,
-    /// The records of each partition.
     sent_to: BTreeMap<i32, Vec<u64>>,
 }
 

@@ -7,7 +7,6 @@ use crate::kafka::event::{ClientEvent, Outcome};
 const PRODUCE: i16 = 0;
 const NO_LINGER: [(&str, &str); 1] = [("linger.ms", "0")];
 
-/// Sends one record, and returns its request.
 fn send_record(lab: &mut Lab, index: i32, mark: u64) -> SentRequest {
     lab.append(index, mark);
     lab.run_silent(ms(1));

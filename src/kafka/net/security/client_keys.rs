@@ -15,7 +15,6 @@ use x509_cert::spki::SubjectPublicKeyInfoOwned;
 
 use super::store::KeyEntry;
 
-/// The keys of a keystore.
 #[derive(Debug)]
 pub(super) struct ClientKeys(Vec<Arc<CertifiedKey>>);
 

@@ -107,7 +107,6 @@ impl Security {
         self.stores().is_none_or(|stores| stores.verifies_host)
     }
 
-    /// The files that the settings were read from, if any.
     pub(crate) fn source(&self) -> Option<&ClientFiles> {
         self.source.as_deref()
     }

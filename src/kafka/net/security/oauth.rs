@@ -28,7 +28,6 @@ const RETRY_AFTER: Duration = Duration::from_secs(5);
 const ERRORS: [&str; 6] =
     ["invalid_request", "invalid_client", "invalid_grant", "unauthorized_client", "unsupported_grant_type", "invalid_scope"];
 
-/// A token request.
 pub(super) struct Grant {
     /// Has a host, and no user information.
     pub(super) url: Uri,

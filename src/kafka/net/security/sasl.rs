@@ -66,7 +66,6 @@ pub struct Credentials {
     pub password: Secret,
 }
 
-/// What a login presents to the broker.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Proof<'a> {
     Password(&'a Credentials, &'a SaltedCache),
@@ -83,7 +82,6 @@ impl Proof<'_> {
     }
 }
 
-/// The next step of a login.
 #[derive(Debug)]
 pub(super) enum LoginStep {
     /// Send this frame and wait for the response.
@@ -92,14 +90,11 @@ pub(super) enum LoginStep {
     Done { lifetime: Option<Duration> },
 }
 
-/// The state of one login.
 #[derive(Debug)]
 pub(super) struct Login<'a> {
     proof: Proof<'a>,
     client_id: StrBytes,
-    /// The correlation ID of the last request.
     pub(super) correlation_id: i32,
-    /// The negotiated version of SaslAuthenticate.
     pub(super) authenticate_version: i16,
     stage: LoginStage<'a>,
 }
@@ -115,7 +110,6 @@ enum LoginStage<'a> {
 }
 
 impl<'a> Login<'a> {
-    /// The login of a new connection, and its first step.
     pub(super) fn begin(proof: Proof<'a>, client_id: &StrBytes) -> Result<(Self, LoginStep), HandshakeError> {
         let requested = API_VERSIONS_VERSION_MAX;
         let frame = encode_api_versions(0, client_id, requested)?;
@@ -136,7 +130,6 @@ impl<'a> Login<'a> {
         Ok((login, step))
     }
 
-    /// Handles the response to the last request.
     pub(super) fn on_response(&mut self, frame: Bytes) -> Result<LoginStep, HandshakeError> {
         if correlation_id_of(&frame) != Some(self.correlation_id) {
             return Err(HandshakeError::SaslRefused(ErrorCode::ILLEGAL_SASL_STATE));

@@ -17,7 +17,6 @@ use super::secret::Secret;
 const ITERATIONS_MIN: u32 = 4096;
 /// Limits the CPU time that a fake broker can make the client spend.
 const ITERATIONS_MAX: u32 = 1_000_000;
-/// Bytes of randomness in a nonce.
 const NONCE_BYTES: usize = 24;
 
 /// Why a SCRAM exchange failed.
@@ -57,7 +56,6 @@ pub(super) enum Hash {
 #[derive(Default)]
 pub(super) struct SaltedCache(Mutex<Option<SaltedPassword>>);
 
-/// A salted password and the parameters that it was derived with.
 struct SaltedPassword {
     salt: Vec<u8>,
     iterations: NonZeroU32,
@@ -85,7 +83,6 @@ impl SaltedCache {
     }
 }
 
-/// One SCRAM exchange.
 #[derive(Debug)]
 pub(super) struct Scram<'a> {
     hash: Hash,
@@ -158,12 +155,10 @@ impl<'a> Scram<'a> {
         Self { hash, password, salted, client_nonce, client_first_bare, expected: None }
     }
 
-    /// The client's first message.
     pub(super) fn client_first(&self) -> String {
         format!("n,,{}", self.client_first_bare)
     }
 
-    /// Builds the client's final message from the server's first.
     pub(super) fn client_final(&mut self, server_first: &str) -> Result<String, ScramError> {
         if let Some(error) = field(server_first, 'e') {
             return Err(ScramError::Told(error.to_owned()));

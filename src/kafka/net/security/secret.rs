@@ -7,7 +7,6 @@ use secrecy::{ExposeSecret, SecretString};
 
 use super::scram::{self, ScramError};
 
-/// Shown in place of a secret.
 const HIDDEN: &str = "[hidden]";
 
 /// A secret that `Debug` and `Display` hide and that cannot be serialised. Only [`Secret::expose`] reads it, for use in a connection or a

@@ -17,7 +17,6 @@ pub enum Stream<S> {
 }
 
 impl<S> Stream<S> {
-    /// The stream below TLS.
     pub(crate) fn socket(&self) -> &S {
         match self {
             Self::Plain(stream) => stream,

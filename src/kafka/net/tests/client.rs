@@ -17,7 +17,6 @@ pub(crate) struct Recorder {
     outcomes: Mutex<Vec<RecordOutcome>>,
 }
 
-/// The outcome of one record.
 #[derive(Clone, Debug)]
 pub(crate) struct RecordOutcome {
     /// When it was reported.
@@ -57,7 +56,6 @@ impl Client {
         Self::start_at(cluster, vec![FakeCluster::address(1)], properties)
     }
 
-    /// Starts a client with this bootstrap list.
     pub(crate) fn start_at(cluster: &FakeCluster, bootstrap: Vec<HostPort>, properties: &[(&str, &str)]) -> Self {
         let recorder = Arc::new(Recorder::default());
         let observer = Arc::clone(&recorder) as Arc<dyn ClientObserver>;
@@ -80,7 +78,6 @@ impl Client {
         self.producer.send(&record).await
     }
 
-    /// Milliseconds since the client's start.
     pub(crate) fn elapsed_ms(&self) -> u128 {
         self.ms_of(self.cluster.clock.now())
     }
@@ -90,12 +87,10 @@ impl Client {
         at.since(self.started).as_millis()
     }
 
-    /// The record outcomes reported so far.
     pub(crate) fn outcomes(&self) -> Vec<RecordOutcome> {
         self.recorder.outcomes.lock().unwrap().clone()
     }
 
-    /// The client events reported so far.
     pub(crate) fn events(&self) -> Vec<(Moment, ClientEvent)> {
         self.recorder.events.lock().unwrap().clone()
     }

@@ -129,7 +129,6 @@ impl Connection {
         decoded::<R>(&self.exchange(version, &R::request(version), &R::response(version)), version)
     }
 
-    /// The partitions of the last response.
     fn partitions(&self) -> &[PartitionReply] {
         let Content::Partitions(partitions) = &self.replies.last().unwrap().content else { panic!("{:?}", self.replies) };
         partitions

@@ -33,7 +33,6 @@ enum Step {
     Snapshot(prop::sample::Index),
     /// The tail performs its next action.
     Fetch,
-    /// The connection breaks.
     Lose,
 }
 

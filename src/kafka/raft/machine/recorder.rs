@@ -105,7 +105,6 @@ impl EventRecorder {
         self.0.lock().unwrap().image.clone()
     }
 
-    /// The reported high watermark.
     pub(crate) fn committed(&self) -> i64 {
         self.0.lock().unwrap().committed
     }

@@ -15,7 +15,6 @@ use crate::kafka::wire::log::next_batch;
 const PENDING_MAX: usize = 200_000;
 
 impl TailMachine {
-    /// Handles a Fetch response.
     pub(in crate::kafka::raft) fn on_fetch(&mut self, now: Moment, response: FetchResult, observer: &dyn TailObserver) {
         let TailState::Fetching(leader) = self.state else { return };
         if let Some(code) = response.error {
@@ -131,7 +130,6 @@ impl TailMachine {
         self.uncommitted_since = None;
     }
 
-    /// Handles a FetchSnapshot response.
     pub(in crate::kafka::raft) fn on_snapshot_chunk(&mut self, now: Moment, response: &SnapshotChunk, observer: &dyn TailObserver) {
         let TailState::Loading(leader, snapshot) = &mut self.state else { return };
         let leader = *leader;

@@ -18,7 +18,6 @@ impl<'a> Fields<'a> {
         Self { rest: body }
     }
 
-    /// How many bytes are left.
     pub(super) fn left(&self) -> usize {
         self.rest.len()
     }
@@ -60,7 +59,6 @@ impl<'a> Fields<'a> {
         varint(|| self.take())?.ok_or(RecordError::Number)
     }
 
-    /// A string that may be null.
     pub(super) fn text_or_null(&mut self) -> Result<Option<String>, RecordError> {
         let Some(length) = self.length()? else { return Ok(None) };
         let bytes = self.bytes(length)?;

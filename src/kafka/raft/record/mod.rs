@@ -238,5 +238,4 @@ fn tagged_text(fields: &mut Fields<'_>) -> Result<Option<String>, RecordError> {
     Ok(text)
 }
 
-/// A log directory's id.
 type DirectoryId = Uuid;

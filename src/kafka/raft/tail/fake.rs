@@ -13,7 +13,6 @@ use crate::kafka::raft::record::ControlRecord;
 use crate::kafka::raft::sample::{batch, control_batch, topic};
 use crate::kafka::wire::fake_broker::{Call, Handler, Listener, Reply, messages};
 
-/// The state that all controllers share.
 #[derive(Debug, Default)]
 pub(crate) struct FakeQuorum {
     /// The active controller's index and epoch. Its node ID is the index plus one.
@@ -21,7 +20,6 @@ pub(crate) struct FakeQuorum {
     /// Batches, one record each.
     pub(crate) log: Vec<Bytes>,
     pub(crate) high_watermark: i64,
-    /// The highest supported Fetch version.
     pub(crate) fetch_max: i16,
     /// For each Fetch request, its maximum wait in milliseconds and its high watermark (version 18 and later).
     pub(crate) fetches: Vec<(i32, Option<i64>)>,
@@ -34,7 +32,6 @@ impl FakeQuorum {
         Self { active: Some((0, 1)), log: vec![elected], high_watermark: 1, fetch_max: 18, ..Self::default() }
     }
 
-    /// Appends and commits a topic record.
     pub(crate) fn commit_topic(&mut self, name: &str) {
         let offset = self.log.len() as i64;
         self.log.push(batch(offset, 1, &[topic(name, offset as u128)]));

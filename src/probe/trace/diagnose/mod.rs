@@ -19,7 +19,6 @@ use crate::digits::counted;
 use crate::ids::BrokerId;
 use crate::kafka::admin::{ErrorCode, QuorumView};
 
-/// The input of the checks.
 struct Case<'a> {
     observation: &'a Observation,
     members: ClusterMembers<'a>,

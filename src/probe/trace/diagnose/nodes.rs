@@ -13,7 +13,6 @@ use crate::probe::trace::text::{age, brokers, number};
 /// The maximum number of brokers described individually in a sentence.
 const DESCRIBED_MAX: usize = 4;
 
-/// The causes that concern nodes.
 const CAUSES: [Cause; 7] = [
     Cause::Undetected,
     Cause::OutOfReachFromHere,

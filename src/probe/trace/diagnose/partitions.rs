@@ -12,10 +12,8 @@ use crate::probe::trace::diagnosis::{Cause, Finding, NoLeader};
 use crate::probe::trace::membership::Responder;
 use crate::probe::trace::text::{self, brokers, ids, partitions};
 
-/// The maximum number of partitions named in a finding.
 const NAMED_MAX: usize = 5;
 
-/// Partitions with the same problem.
 struct PartitionProblem {
     first: Vec<TopicPartition>,
     count: usize,

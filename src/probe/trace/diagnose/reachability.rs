@@ -8,7 +8,6 @@ use crate::ids::HostPort;
 use crate::probe::trace::diagnosis::{Cause, Finding};
 use crate::probe::trace::observation::{AddressResponses, FailureKind, ProbeFailure};
 
-/// The maximum number of addresses named in a sentence.
 const NAMED_MAX: usize = 6;
 
 pub(super) fn findings(case: &Case<'_>) -> Vec<Finding> {

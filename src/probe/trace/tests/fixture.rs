@@ -95,7 +95,6 @@ fn responses(observation: &mut Observation, id: i32) -> &mut AddressResponses {
     observation.voices.iter_mut().find(|responses| responses.address == address(id)).unwrap()
 }
 
-/// Makes these nodes time out.
 pub(crate) fn time_out(observation: &mut Observation, nodes: &[i32]) {
     for id in nodes {
         let responses = responses(observation, *id);
@@ -108,7 +107,6 @@ pub(crate) fn time_out(observation: &mut Observation, nodes: &[i32]) {
     }
 }
 
-/// A broker's Metadata.
 pub(crate) fn view_of(observation: &mut Observation, id: i32) -> &mut View {
     responses(observation, id).view.as_mut().unwrap()
 }
@@ -142,12 +140,10 @@ pub(crate) fn unlist(observation: &mut Observation, by: &[i32], node: i32) {
     }
 }
 
-/// Changes every DescribeQuorum response.
 pub(crate) fn edit_quorum(observation: &mut Observation, change: impl Fn(&mut QuorumView)) {
     observation.voices.iter_mut().filter_map(|responses| responses.quorum.as_mut().ok()).for_each(change);
 }
 
-/// Sets the age of a voter's last fetch.
 pub(crate) fn last_fetch(observation: &mut Observation, node: i32, ms_ago: i64) {
     edit_quorum(observation, |quorum| {
         for voter in quorum.voters.iter_mut().filter(|voter| voter.id == BrokerId(node)) {
@@ -164,7 +160,6 @@ pub(crate) fn no_quorum(observation: &mut Observation, nodes: &[i32], why: Failu
     }
 }
 
-/// Makes a leader return an error for a partition.
 pub(crate) fn reject(observation: &mut Observation, leader: i32, index: i32, code: i16) {
     let served: &mut ProbeResult<HighWatermarks> = observation.served.get_mut(&BrokerId(leader)).unwrap();
     served.as_mut().unwrap().insert(orders(index), Err(ErrorCode(code)));

@@ -21,10 +21,8 @@ struct ChartData<'a> {
     latencies_left_out: usize,
 }
 
-/// A variant's latency by percentile.
 #[derive(Debug, Serialize)]
 pub(super) struct LatencyCurve<'a> {
-    /// The variant's index.
     cell: usize,
     /// `None`: all groups.
     group: Option<&'a str>,
@@ -46,7 +44,6 @@ pub(super) fn json(findings: &ComparisonFindings) -> Result<String, serde_json::
     Ok(escape_for_script(&serde_json::to_string(&data)?))
 }
 
-/// The percentile curves of all variants shown.
 pub(super) fn latencies(findings: &ComparisonFindings) -> impl Iterator<Item = LatencyCurve<'_>> {
     let variants = findings.cells.iter().take(VARIANTS_MAX).enumerate();
     let all = variants.flat_map(|(cell, finding)| finding.latencies.iter().map(move |latency| (cell, latency)));

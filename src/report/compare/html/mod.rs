@@ -29,7 +29,6 @@ use crate::report::html::frame::{HtmlPage, HtmlSection, document};
 /// Name of the page in a comparison's folder.
 pub const COMPARE: &str = "compare.html";
 
-/// Maximum number of variants shown.
 const VARIANTS_MAX: usize = 100;
 
 /// The input of the page.

@@ -13,7 +13,6 @@ use crate::report::html::summary::list;
 use crate::report::html::table::{TableAttrs, more, table, truncated};
 use crate::report::text::table::{Table, Titled};
 
-/// Maximum number of findings shown.
 const SENTENCES_MAX: usize = 200;
 
 /// Maximum number of variants that the heading names besides the baseline.
@@ -113,7 +112,6 @@ fn drift(drift: &[DriftFinding]) -> Table {
     table
 }
 
-/// The statistical method behind the judgements.
 pub(super) fn method(content: Content<'_>) -> Markup {
     let findings = content.findings;
     let basis = match findings.basis {

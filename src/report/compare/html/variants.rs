@@ -15,7 +15,6 @@ use crate::report::text::table::{Table, Titled};
 /// Maximum number of excluded runs named per variant.
 const EXCLUDED_NAMED_MAX: usize = 5;
 
-/// One row per variant.
 pub(super) fn section(findings: &ComparisonFindings) -> Markup {
     let mut rows = Table::new(&["<variant", "<settings", "runs used", "<verdicts", "<excluded"]);
     for variant in findings.cells.iter().take(VARIANTS_MAX) {
@@ -27,7 +26,6 @@ pub(super) fn section(findings: &ComparisonFindings) -> Markup {
     }
 }
 
-/// A note on the variants that the page omits.
 pub(super) fn more_variants(findings: &ComparisonFindings) -> Markup {
     more(findings.cells.len().saturating_sub(VARIANTS_MAX), "variants")
 }

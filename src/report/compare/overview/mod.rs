@@ -71,7 +71,6 @@ impl<'a> Overview<'a> {
         self.findings.cells.iter().map(|variant| variant.runs).sum()
     }
 
-    /// The number of rows in which a variant differs from the baseline.
     pub(super) fn differences(&self, variant: usize) -> usize {
         self.rows.iter().filter(|row| row.change(variant).is_some()).count()
     }

@@ -7,7 +7,6 @@ use std::path::{Component, Path};
 
 use super::{Manifest, RunEntry};
 
-/// Describes the first flaw, if there is one.
 pub(super) fn flaw(manifest: &Manifest) -> Option<String> {
     if manifest.cells.is_empty() {
         return Some("it has no variants".to_owned());

@@ -59,7 +59,6 @@ const PROTOCOL: &str = "security.protocol";
 /// Properties that affect only brokers or the JVM, by prefix.
 const IRRELEVANT: [&str; 2] = ["security.providers", "security.inter.broker.protocol"];
 
-/// Returns the content of a file that a property names.
 type ReadFile<'a> = &'a dyn Fn(&str) -> io::Result<Vec<u8>>;
 
 /// Values by name, each with its line.

@@ -25,7 +25,6 @@ use crate::kafka::wire::producer_messages::encode_api_versions;
 const ITERATIONS: u32 = 4096;
 const SALT: &[u8] = b"salt of the earth";
 
-/// The broker's TLS settings.
 pub(super) struct ServerTls {
     certificate: (String, String),
     clients: Option<String>,
@@ -36,7 +35,6 @@ impl ServerTls {
         Self { certificate, clients: None }
     }
 
-    /// Requires a client certificate signed by this CA.
     pub(super) fn with_client_ca(self, authority: &Authority) -> Self {
         self.with_client_ca_pem(authority.pem())
     }
@@ -64,7 +62,6 @@ impl ServerTls {
     }
 }
 
-/// The behaviour of the fake broker.
 #[derive(Default)]
 pub(super) struct Broker {
     pub(super) tls: Option<ServerTls>,
@@ -76,7 +73,6 @@ pub(super) struct Broker {
     pub(super) is_impostor: bool,
     /// The only OAUTHBEARER message that it accepts.
     pub(super) bearer: Option<String>,
-    /// Records the API of every request.
     pub(super) requests: Arc<Mutex<Vec<ApiKey>>>,
     /// How many logins it accepts on a connection, if limited.
     pub(super) logins_max: Option<usize>,
@@ -137,7 +133,6 @@ impl Broker {
     }
 }
 
-/// The SASL state of one connection.
 #[derive(Default)]
 struct Conversation {
     mechanism: Option<Mechanism>,

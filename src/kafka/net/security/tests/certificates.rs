@@ -2,7 +2,6 @@
 
 use rcgen::{BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, date_time_ymd};
 
-/// When a certificate is valid.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Validity {
     Current,
@@ -10,7 +9,6 @@ pub(super) enum Validity {
     NotYetValid,
 }
 
-/// Signs certificates.
 pub(super) struct Authority {
     issuer: Issuer<'static, KeyPair>,
     pem: String,

@@ -45,7 +45,6 @@ fn configured(properties: &str) -> Result<Security, PropertiesError> {
     Security::of_client_properties(properties, &fixture)
 }
 
-/// Connects to `broker` under the name `host`.
 async fn secure(security: &Security, broker: Broker, host: &str) -> Result<Secured<tokio::io::DuplexStream>, HandshakeError> {
     let client_id = StrBytes::from_static_str("test");
     security.secure(broker.start(), host, &client_id).await

@@ -26,15 +26,12 @@ use crate::kafka::wire::fake_broker::{Call, Hooks, Reply, serve_pipelined};
 pub(crate) enum ConnectMode {
     #[default]
     Accept,
-    /// The TCP connection is refused.
     Refuse,
-    /// The client's password is rejected.
     FailAuth,
     /// Packets are dropped, so the attempt hangs.
     Blackhole,
 }
 
-/// A request that a broker received.
 #[derive(Clone, Debug)]
 pub(crate) struct ReceivedRequest {
     /// When it was fully received.
@@ -44,7 +41,6 @@ pub(crate) struct ReceivedRequest {
     pub(crate) version: i16,
 }
 
-/// One partition of a [`FakeTopic`].
 #[derive(Clone, Debug)]
 pub(crate) struct FakePartition {
     /// The leader's ID, or -1 if there is none.
@@ -61,11 +57,9 @@ pub(crate) struct FakeTopic {
     pub(crate) partitions: Vec<FakePartition>,
 }
 
-/// One broker of a [`ClusterState`].
 #[derive(Debug, Default)]
 pub(crate) struct FakeBroker {
     pub(crate) connect_mode: ConnectMode,
-    /// Whether Metadata responses list this broker.
     pub(crate) is_listed: bool,
     /// If set, the outdated topics that its Metadata responses contain.
     pub(crate) stale_topics: Option<BTreeMap<String, FakeTopic>>,
@@ -74,18 +68,14 @@ pub(crate) struct FakeBroker {
     pub(crate) shutdown: CancellationToken,
 }
 
-/// The cluster's state and the requests that it has received.
 #[derive(Debug)]
 pub(crate) struct ClusterState {
     /// By node id.
     pub(crate) brokers: BTreeMap<i32, FakeBroker>,
     /// By name.
     pub(crate) topics: BTreeMap<String, FakeTopic>,
-    /// The highest version of Produce.
     pub(crate) produce_max: i16,
-    /// The highest version of ApiVersions.
     pub(crate) api_versions_max: i16,
-    /// The delay before each response.
     pub(crate) latency: Duration,
     /// The capacity of each pipe. A value smaller than a frame causes partial writes.
     pub(crate) pipe_bytes: usize,
@@ -93,7 +83,6 @@ pub(crate) struct ClusterState {
     pub(crate) sends_hints: bool,
     /// In order of arrival.
     pub(crate) requests: Vec<ReceivedRequest>,
-    /// The time and address of each connection attempt.
     pub(crate) attempts: Vec<(Moment, HostPort)>,
     next_producer_id: i64,
 }
@@ -130,7 +119,6 @@ impl FakeCluster {
         self.state.lock().unwrap()
     }
 
-    /// Where a broker listens.
     pub(crate) fn address(node: i32) -> HostPort {
         HostPort::new(&format!("broker-{node}"), 9092)
     }
@@ -143,13 +131,11 @@ impl FakeCluster {
         state.topics.insert(name.to_owned(), FakeTopic { id, partitions });
     }
 
-    /// Adds partitions to a topic.
     pub(crate) fn add_partitions(&self, topic: &str, leaders: &[i32]) {
         let added = leaders.iter().map(|leader| FakePartition { leader: *leader, epoch: 0, log: Vec::new() });
         self.state().topics.get_mut(topic).unwrap().partitions.extend(added);
     }
 
-    /// Elects a new partition leader, or none for -1.
     pub(crate) fn elect(&self, topic: &str, partition: usize, leader: i32) {
         let mut state = self.state();
         let partition = &mut state.topics.get_mut(topic).unwrap().partitions[partition];
@@ -166,7 +152,6 @@ impl FakeCluster {
         std::mem::take(&mut broker.shutdown).cancel();
     }
 
-    /// Restarts a killed broker.
     pub(crate) fn restart(&self, node: i32) {
         let mut state = self.state();
         let broker = state.brokers.get_mut(&node).unwrap();
@@ -195,7 +180,6 @@ impl FakeCluster {
         self.state().brokers.get_mut(&node).unwrap().hooks.always(api, reaction);
     }
 
-    /// The received requests of one API.
     pub(crate) fn requests(&self, api: ApiKey) -> Vec<ReceivedRequest> {
         self.state().requests.iter().filter(|request| request.api == api).cloned().collect()
     }
@@ -217,7 +201,6 @@ impl FakeCluster {
 }
 
 impl ClusterState {
-    /// The broker that listens on `address`.
     fn node_at(&self, address: &HostPort) -> Option<i32> {
         self.brokers.keys().copied().find(|node| FakeCluster::address(*node) == *address)
     }
