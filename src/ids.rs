@@ -151,7 +151,6 @@ impl fmt::Display for HostPort {
     }
 }
 
-/// How a member takes part in its group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum GroupProtocol {

@@ -49,7 +49,6 @@ pub(crate) struct SearchRun {
     pub(crate) run: String,
     pub(crate) load: u64,
     pub(crate) outcome: Outcome,
-    /// Why it did not pass.
     pub(crate) reason: Option<String>,
     pub(crate) records_per_second: Option<f64>,
     pub(crate) latency_p99_us: Option<u64>,

@@ -20,7 +20,6 @@ pub(crate) struct Consumers {
     pub(crate) unreadable: u64,
 }
 
-/// How often a consumer met an error in one window.
 #[derive(Clone, Debug, serde::Serialize)]
 pub(crate) struct ConsumerError {
     pub(crate) consumer: String,

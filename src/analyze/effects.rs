@@ -19,7 +19,6 @@ const BUFFERED_MS: i64 = 45_000;
 /// Inputs can be affected for this long after an incident's outage.
 const AFTERMATH_MS: i64 = 5_000;
 
-/// The latest result of each flow and command.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Effects {
     flows: Vec<FlowResult>,

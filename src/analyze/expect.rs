@@ -39,7 +39,6 @@ pub(crate) struct Expected {
 }
 
 impl Expected {
-    /// Parses a `Event::Expected`. `None` for any other event.
     pub(crate) fn from_event(event: &Event) -> Option<Self> {
         let Event::Expected { metric, group, window, except, comparison, value } = event else { return None };
         Some(Self {

@@ -80,7 +80,6 @@ impl Growth {
     }
 }
 
-/// The topic that a step grows, and its new partition count.
 #[derive(Debug, PartialEq, Eq)]
 struct TopicGrowth {
     topic: String,

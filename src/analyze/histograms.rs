@@ -7,7 +7,6 @@ use crate::record::histogram::LatencyHistogram;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Histograms {
     pub(crate) response_ok: Option<LatencyHistogram>,
-    /// Response time of failed and indeterminate records.
     pub(crate) response_bad: Option<LatencyHistogram>,
     pub(crate) service_ok: Option<LatencyHistogram>,
     pub(crate) lateness: Option<LatencyHistogram>,

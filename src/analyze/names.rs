@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-/// Names in the order in which they were first seen.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Names {
     names: Vec<String>,

@@ -46,7 +46,6 @@ impl RunPart {
     }
 }
 
-/// The steps that have been requested so far.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RunParts {
     steady_us: i64,

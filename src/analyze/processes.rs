@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use crate::analyze::findings::ProcessFinding;
 use crate::record::event::{ClientProcess, Event, TimedEvent};
 
-/// Peak usage by group name.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Processes {
     groups: BTreeMap<String, ClientProcess>,

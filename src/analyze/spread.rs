@@ -28,7 +28,6 @@ impl Spread {
     }
 }
 
-/// The nearest-rank percentile of a sorted, non-empty slice.
 fn nearest_rank(sorted: &[i64], percent: usize) -> i64 {
     let rank = (sorted.len() * percent).div_ceil(100).max(1);
     sorted[rank - 1]

@@ -161,7 +161,6 @@ fn of_group(name: &str, mut stream: Sample) -> Sample {
     stream
 }
 
-/// Restricts the last expectation to a window.
 fn over(name: &str, mut stream: Sample) -> Sample {
     if let Some(Event::Expected { window, .. }) = stream.events.last_mut().map(|timed| &mut timed.fact) {
         *window = Some(name.to_owned());

@@ -24,7 +24,6 @@ pub(super) const LATENESS_P99_MAX_US: u64 = 20_000;
 /// The lateness of a record after the warm-up, or a process stall, above which the run is invalid. It would look like an outage.
 const LATENESS_MAX_US: u64 = ABOVE_BASELINE_US.unsigned_abs();
 
-/// The precedence of reasons, highest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
     /// Any other problem is a consequence of the early end.
@@ -196,7 +195,6 @@ impl Case<'_> {
         reasons
     }
 
-    /// The time from a step's request until it was observed.
     fn duration_ms(&self) -> Option<i64> {
         let [CheckSubject::Step(step)] = self.subjects[..] else { return None };
         step.observed_us.max(step.acknowledged_us).map(|ended_us| millis(ended_us - step.requested_us))

@@ -50,7 +50,6 @@ impl StepWindow {
     }
 }
 
-/// Windows of all disruptive leaf steps, in firing order.
 pub(crate) fn step_windows(steps: &StepLedger) -> Vec<StepWindow> {
     let parents: BTreeSet<StepNumber> = steps.declared().filter_map(|step| step.parent).collect();
     steps

@@ -127,7 +127,6 @@ impl AppClaims {
     }
 }
 
-/// The claims of all applications, and the results of reading the logs.
 #[derive(Debug, Default)]
 pub(crate) struct AppAuditor {
     pub(crate) claims: BTreeMap<String, AppClaims>,

@@ -19,14 +19,12 @@ const FETCH_LIMITS: FetchBounds = FetchBounds { partition_bytes: 4 << 20, bytes:
 /// Delay before checking again whether the leader's whole log is committed.
 const COMMIT_PAUSE: Duration = Duration::from_millis(50);
 
-/// Why a log could not be read to its end.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum LogReadError {
     #[error(transparent)]
     Request(#[from] AdminError),
     #[error("the leader rejected the fetch: {0}")]
     Rejected(ErrorCode),
-    /// The returned records cannot be decoded.
     #[error("{0}")]
     Corrupt(#[from] LogError),
     /// A batch is too large, or the leader returned none although the log continues.
@@ -49,7 +47,6 @@ impl LogReadError {
     }
 }
 
-/// A partition to read, with the identifiers that a fetch needs.
 #[derive(Clone, Debug)]
 pub(super) struct ReadTarget {
     pub(super) partition: TopicPartition,

@@ -58,7 +58,6 @@ impl EpochSpans {
     }
 }
 
-/// A range of lost records between two surviving ones.
 #[derive(Debug)]
 pub(super) struct LostRange {
     first: u32,

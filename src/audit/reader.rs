@@ -63,7 +63,6 @@ pub struct Reading {
     pub bytes: u64,
 }
 
-/// The partitions to read, classified by a Metadata response.
 #[derive(Debug, Default)]
 struct Classified {
     by_leader: BTreeMap<BrokerId, Vec<ReadTarget>>,

@@ -12,7 +12,6 @@ use roaring::RoaringBitmap;
 /// Longer runs of consecutive numbers are inserted as a range. Shorter ones are faster one by one.
 const RUN_MIN: u32 = 8;
 
-/// The most numbers that are stored without an allocation.
 const INLINE_MAX: usize = 5;
 
 /// A set of sequence numbers up to 2^32 - 1.

@@ -89,10 +89,7 @@ impl Arguments {
     }
 }
 
-/// Runs the command.
-///
-/// # Errors
-/// A bad plan, or an environment in which it cannot run. The runs so far are reported first.
+/// If a run fails, the runs so far are reported first.
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let workers = arguments.plan.workers(false)?;
     let Prepared { checked, existing, permissions } = arguments.plan.load(&[]).await?;

@@ -32,10 +32,6 @@ pub(super) struct CleanArgs {
     cluster: BootstrapArgs,
 }
 
-/// Runs the command.
-///
-/// # Errors
-/// [`crate::cluster::ClusterError`] if the container engine does not respond or a removal fails; an I/O error if `out` cannot be written.
 pub(super) async fn run(args: &CleanArgs, out: &mut dyn Write) -> anyhow::Result<Exit> {
     if let Some(endpoint) = args.cluster.endpoint()? {
         // Ignore write errors: the cluster must be restored even if the output is closed.

@@ -105,10 +105,6 @@ fn property(text: &str) -> Result<(String, String), String> {
     Ok((name.trim().to_owned(), value.trim().to_owned()))
 }
 
-/// Runs the command.
-///
-/// # Errors
-/// [`crate::cluster::ClusterError`] if the container engine, the image or the cluster fails; an I/O error if `out` cannot be written.
 pub(super) async fn run(args: ClusterArgs, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
     let painter = Painter { enabled: colour };
     match args.command {

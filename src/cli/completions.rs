@@ -24,9 +24,6 @@ pub(super) struct CompletionsArgs {
 }
 
 /// Prints the script.
-///
-/// # Errors
-/// If `out` cannot be written to.
 pub(super) fn run(args: &CompletionsArgs, mut program: Command, out: &mut dyn Write) -> anyhow::Result<Exit> {
     // Generate into memory, because the generator panics on a write error.
     let mut script = Vec::new();

@@ -70,9 +70,6 @@ impl Check {
 }
 
 /// Runs the command. A failed check gives the exit code for an environment error.
-///
-/// # Errors
-/// If `out` cannot be written.
 pub(super) async fn run(args: &DoctorArgs, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
     let checks = run_checks(&args.kafka).await;
     let all_ok = checks.iter().all(|check| check.ok);

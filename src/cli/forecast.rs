@@ -56,10 +56,6 @@ fn runs_in(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
     Ok(paths.into_iter().filter(|path| path.is_dir()).collect())
 }
 
-/// Runs the command.
-///
-/// # Errors
-/// The runs cannot be read, or do not support a projection.
 pub(super) fn run(arguments: &Arguments, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
     let folders: Vec<Vec<PathBuf>> = arguments.folders.iter().map(|folder| runs_in(folder)).collect::<Result<_, _>>()?;
     let (mut runs, mut excluded) = (Vec::new(), Vec::new());

@@ -98,10 +98,6 @@ struct State<S> {
     search: S,
 }
 
-/// Runs the command.
-///
-/// # Errors
-/// Invalid arguments, or an environment in which the hunt cannot run.
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
     junit::guarding(arguments.junit.as_deref(), NAME, hunt(&arguments, globals)).await
 }

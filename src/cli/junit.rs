@@ -8,18 +8,12 @@ use anyhow::Context;
 use crate::report::junit;
 
 /// Writes the document, replacing the file.
-///
-/// # Errors
-/// If it cannot be written.
 pub(super) fn write(path: &Path, document: &str) -> anyhow::Result<()> {
     fs::write(path, document)
         .with_context(|| format!("cannot write {}: --junit needs a file path in an existing directory", path.display()))
 }
 
 /// Writes a placeholder that marks the run as unfinished. It remains if the process is killed.
-///
-/// # Errors
-/// If it cannot be written.
 pub(super) fn begin(path: &Path, plan: &str) -> anyhow::Result<()> {
     write(path, &junit::unfinished(plan, "the run was killed before it reported a result"))
 }

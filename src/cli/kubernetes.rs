@@ -139,7 +139,6 @@ fn label(text: &str) -> Result<(String, String), &'static str> {
     Ok((key.trim().to_owned(), value.trim().to_owned()))
 }
 
-/// Parses the syntax of `kubectl taint`.
 fn toleration(text: &str) -> Result<Toleration, &'static str> {
     let (taint, effect) = text.trim().split_once(':').map_or((text.trim(), None), |(taint, effect)| (taint, Some(effect)));
     let (key, value) = taint.split_once('=').map_or((taint, None), |(key, value)| (key, Some(value)));

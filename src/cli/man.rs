@@ -26,9 +26,6 @@ pub(super) struct ManArgs {
 }
 
 /// Prints a page, or writes all of them.
-///
-/// # Errors
-/// If `out` or a file cannot be written to.
 pub(super) fn run(args: &ManArgs, program: Command, out: &mut dyn Write) -> anyhow::Result<Exit> {
     // Pages for the `help` subcommand would add nothing.
     let mut program = program.disable_help_subcommand(true);

@@ -186,7 +186,6 @@ impl Globals {
         Screen::new(Style::suiting(is_quiet, stderr.is_terminal() && !self.is_verbose()), self.colours_on(&stderr), clock.clone())
     }
 
-    /// Logs to standard error at the requested verbosity.
     fn start_tracing(self) {
         let level = match self.verbose {
             0 => return,

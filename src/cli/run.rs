@@ -74,10 +74,6 @@ pub(super) struct OutputArgs {
     quiet: bool,
 }
 
-/// Runs the command.
-///
-/// # Errors
-/// A bad plan, or an environment in which it cannot run.
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let Arguments { plan, keep, reuse, request_log, output, .. } = &arguments;
     let workers = plan.workers(arguments.dry_run)?;

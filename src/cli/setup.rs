@@ -32,10 +32,6 @@ pub(super) struct SetupArgs {
     no_java: bool,
 }
 
-/// Runs the command.
-///
-/// # Errors
-/// If the container engine does not respond or a build fails.
 pub(super) async fn run(args: &SetupArgs, out: &mut dyn Write) -> anyhow::Result<Exit> {
     let stop = Stop::default();
     stop.listen_to_signals()?;

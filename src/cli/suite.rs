@@ -122,10 +122,6 @@ impl AppArgs {
     }
 }
 
-/// Runs the command.
-///
-/// # Errors
-/// Invalid arguments, or an environment in which the suite cannot run.
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let suite = async {
         let baseline = baseline(&arguments.gate)?;
@@ -232,7 +228,6 @@ async fn run_all(
     Ok(stop.cause().is_some_and(|cause| cause.signal().is_some()))
 }
 
-/// The path and text of the `--apps` file, if there is one.
 fn read_apps(arguments: &Arguments) -> Result<Option<(String, String)>, UsageError> {
     let Some(path) = &arguments.apps else {
         if arguments.command.is_empty() {
@@ -269,7 +264,6 @@ fn recorded_runs(folder: &Path) -> anyhow::Result<Vec<Run>> {
     Ok(runs)
 }
 
-/// Prints the scorecard and writes its files.
 fn publish(folder: &Path, runs: &[Run], arguments: &Arguments, baseline: Option<&Baseline>, globals: Globals) -> anyhow::Result<Exit> {
     let scorecard = Scorecard::of(runs);
     let (json, markdown, xml) = (scorecard.json()?, scorecard.markdown(), scorecard.junit());

@@ -35,10 +35,6 @@ fn length(text: &str) -> Result<Duration, &'static str> {
     units::duration(text).ok().filter(|length| length.as_secs() >= 1).ok_or("expected a duration from 1s to 24h, such as 30m")
 }
 
-/// Runs the command.
-///
-/// # Errors
-/// The cluster cannot be used, or the results cannot be written.
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let prepare = async {
         let existing = arguments.cluster.connect().await?.ok_or_else(|| UsageError("--bootstrap is required".to_owned()))?;

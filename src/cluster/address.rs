@@ -13,9 +13,6 @@ use crate::digits::hex;
 const DEFAULT_ADDRESS: &str = "unix:///var/run/docker.sock";
 
 /// The engine's address in `DOCKER_HOST`'s form: that variable, or else the endpoint of the current Docker context.
-///
-/// # Errors
-/// If the context cannot be read.
 pub(super) fn current(variable: impl Fn(&str) -> Option<String>) -> Result<String, ClusterError> {
     let variable = |name| variable(name).filter(|value| !value.is_empty());
     if let Some(host) = variable("DOCKER_HOST") {

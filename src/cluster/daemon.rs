@@ -80,7 +80,6 @@ impl Daemon {
         Ok(info.mem_total.and_then(|bytes| u64::try_from(bytes).ok()))
     }
 
-    /// Checks that the engine publishes ports on this machine.
     pub(crate) async fn check_local(&self) -> Result<(), ClusterError> {
         address::check_local(&self.address).await
     }

@@ -147,7 +147,6 @@ pub fn layout_words(layout: Layout, network: NetworkMode) -> String {
     }
 }
 
-/// The labels of every object that a run creates.
 pub(crate) fn of_run(run: &RunId, owner: &Owner) -> HashMap<String, String> {
     [
         (RUN, run.to_string()),

@@ -22,7 +22,6 @@ pub(crate) const CLIENT_PORT: u16 = 9094;
 
 /// Where a node keeps its data: in an anonymous volume, which a replacement can take over and which is removed with its last container.
 pub(crate) const LOG_DIR: &str = "/var/lib/kafka/data";
-/// Where the image reads configuration files.
 pub(super) const CONFIG_DIR: &str = "/mnt/shared/config";
 /// Mount point of the small disk. The metadata log stays in the first log directory.
 pub(crate) const SMALL_DISK: &str = "/tmp/kafka-small-disk";
@@ -44,7 +43,6 @@ pub(crate) struct Wiring {
 }
 
 impl Wiring {
-    /// All ports of 127.0.0.1 that the node uses.
     pub(crate) fn ports(&self) -> Vec<u16> {
         [self.client, self.controller, self.internal, self.proxy].into_iter().flatten().collect()
     }
@@ -71,7 +69,6 @@ impl Wiring {
     }
 }
 
-/// How many ports of 127.0.0.1 a cluster needs.
 pub(crate) fn ports_needed(spec: &ClusterConfig) -> usize {
     let brokers = spec.layout.brokers().len() + usize::from(spec.joining);
     let internal = if spec.network == NetworkMode::Host { brokers } else { 0 };
@@ -143,7 +140,6 @@ pub(crate) fn environment(
 /// With this variable, the start script of Kafka 4 replaces the root logger by one without an appender. [`logging`] sets the level instead.
 const ROOT_LEVEL: &str = "KAFKA_LOG4J_ROOT_LOGLEVEL";
 
-/// The variables that configure the JVM and logging.
 pub(super) fn script_environment(spec: &ClusterConfig, request_log: bool) -> BTreeMap<String, String> {
     let settings = spec.config.iter().filter(|(name, _)| is_script_setting(name));
     let mut environment: BTreeMap<String, String> = settings.map(|(name, value)| (variable_of(name), value.clone())).collect();
@@ -213,7 +209,6 @@ fn own_properties(spec: &ClusterConfig, run: &RunId, all: &[Wiring], node: &Wiri
     properties
 }
 
-/// Whether the node's second log directory lies on a small disk.
 pub(crate) fn has_small_disk(spec: &ClusterConfig, node: &Wiring) -> bool {
     spec.disk.is_some_and(|disk| disk.broker == node.id)
 }

@@ -14,7 +14,6 @@ use super::daemon::{Daemon, engine_error, status_of};
 use super::inventory::{self, RunObjects};
 use super::{ClusterError, RunId};
 
-/// Time limit for all attempts to remove a run.
 const REMOVE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time limit for the emergency cleanup to reach the engine.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -221,7 +220,6 @@ impl LastResort {
     }
 }
 
-/// Connects to the engine with retries, because it may be restarting.
 async fn connect_with_retries(address: &str) -> Result<Daemon, ClusterError> {
     let mut last_error = None;
     let attempts = async {

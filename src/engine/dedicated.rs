@@ -28,7 +28,6 @@ pub(super) struct Work {
     pub(super) end: watch::Sender<Moment>,
 }
 
-/// The handle of a workload's thread. Dropping it cancels the work.
 #[derive(Debug)]
 pub(super) struct WorkHandle {
     clock: Clock,

@@ -17,11 +17,9 @@ use crate::model::{EngineKind, ProducerGroup, ProducerSpec, TransactionSpec};
 use crate::plan::Scenario;
 use crate::record::event::{GroupInfo, RunStarted};
 
-/// How a group's producers use transactions.
 #[derive(Clone, Debug)]
 pub(super) struct TransactionConfig {
     pub(super) spec: TransactionSpec,
-    /// Prefix of their transactional IDs.
     pub(super) id_prefix: String,
 }
 

@@ -46,7 +46,6 @@ impl Share {
     }
 }
 
-/// A plan's clients, divided among workers.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Division {
     /// Has none of the divided groups.

@@ -15,7 +15,6 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// An offset that has not been confirmed for this long is unknown.
 pub(super) const STALE_AFTER: Duration = Duration::from_secs(1);
 
-/// The end offsets that a leader reports for a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Ends {
     pub(super) high_watermark: i64,

@@ -57,7 +57,6 @@ pub(crate) struct Awaited {
     pub(crate) until: Moment,
 }
 
-/// Clients that start and stop together.
 pub(crate) trait Workload: Debug + Send + Sync {
     /// Validates the configuration without starting anything, and returns warnings.
     fn check(&self) -> Result<Vec<String>, EngineError> {

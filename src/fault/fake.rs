@@ -18,7 +18,6 @@ use crate::kafka::admin::fake::{FakeBroker, Shared, shared};
 pub(crate) struct FakeCluster {
     pub(crate) state: Shared,
     pub(crate) nodes: Vec<Node>,
-    /// A node whose state query never returns.
     pub(crate) unresponsive: Option<BrokerId>,
     up: Mutex<BTreeMap<BrokerId, FakeNode>>,
     /// Nodes that are off the network; their brokers are frozen.
@@ -71,7 +70,6 @@ impl FakeCluster {
         (Arc::new(self), work())
     }
 
-    /// Adds a broker that has not been started.
     pub(crate) async fn with_joiner(mut self) -> Self {
         let id = self.nodes.len() as i32 + 1;
         let broker = FakeBroker::start(id, 0, &self.state).await;

@@ -69,7 +69,6 @@ pub enum HealFailure {
 type UndoFuture<'a> = BoxFuture<'a, Result<(), HealFailure>>;
 type UndoCall = dyn for<'a> Fn(&'a dyn Cluster, &'a Clock) -> UndoFuture<'a> + Send + Sync;
 
-/// How to undo one fault. The step that injects the fault supplies it.
 #[derive(Clone)]
 pub(crate) struct Undo {
     name: String,

@@ -21,7 +21,6 @@ use crate::member::control::Control;
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How far the metadata of a healthy broker may lag behind the controller.
 const LAG_MAX: Duration = Duration::from_secs(2);
-/// Pause between polls of a broker's metadata.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Acts on one cluster.

@@ -21,7 +21,6 @@ impl<T: Send + Sync + RefUnwindSafe + 'static> ThreadSafe for T {}
 
 type Function<A, R> = Arc<dyn Fn(A) -> R + Send + Sync + RefUnwindSafe>;
 
-/// The properties of a step that do not depend on its arguments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct StepKind {
     /// Its key in plans, and its `action` in results.
@@ -51,7 +50,6 @@ pub(crate) struct Operation {
     pub(crate) length: Function<usize, StepDuration>,
     /// The kinds of its parts that `[[expect]]` can name as windows.
     pub(crate) parts: Vec<StepKind>,
-    /// The runtime capability that it needs beyond the Kafka protocol.
     pub(crate) needs: Option<Capability>,
     /// The partition count that it gives its topic.
     pub(crate) partitions: Option<u32>,
@@ -67,7 +65,6 @@ pub(crate) struct Operation {
     pub(crate) public: Option<Action>,
 }
 
-/// How the schedule carries an operation out.
 #[derive(Clone)]
 pub(crate) enum Work {
     Call(Call),

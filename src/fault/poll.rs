@@ -14,15 +14,12 @@ use crate::kafka::admin::{Admin, AdminError, ClusterView, QuorumView};
 
 /// The pause after a poll is this multiple of its duration, so that polling does not load a slow cluster.
 const PAUSE_PER_POLL: u32 = 1;
-/// Longest pause between two polls.
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
 pub(crate) enum PollResult<T> {
     Met(T),
-    /// The condition does not hold yet, for this reason.
     NotYet(String),
-    /// The condition can never hold, for this reason.
     Never(String),
 }
 

@@ -35,9 +35,7 @@ const CONNECTIONS_PER_PROBE: u32 = 3;
 const CHANGE_RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout for observing a step's effect, unless [`StepRunner::with_observe_within`] overrides it.
 const OBSERVE_TIMEOUT: Duration = Duration::from_secs(60);
-/// Interval between two attempts to confirm a step.
 const CONFIRM_INTERVAL: Duration = Duration::from_millis(20);
-/// Capacity of the channel for the reports of running steps.
 const REPORTS_MAX: usize = 64;
 /// A separate random stream for targets, so that they are independent of other uses of the plan's seed.
 const RANDOM_STREAM: u64 = 0x7461_7267;
@@ -138,7 +136,6 @@ impl StepRunner {
         self
     }
 
-    /// Lets steps act on consumer group members.
     pub(crate) fn with_members(mut self, members: Control) -> Self {
         self.context.injector.members = members;
         self

@@ -7,7 +7,6 @@ pub(crate) mod problem;
 pub(crate) mod raw;
 pub(crate) mod words;
 
-/// A table of a plan and the keys that it may hold.
 #[derive(Debug)]
 pub(crate) struct Table {
     pub(crate) name: &'static str,
@@ -16,11 +15,9 @@ pub(crate) struct Table {
     pub(crate) about: &'static str,
     /// Its keys, in documentation order.
     pub(crate) keys: &'static [Key],
-    /// Sets of mutually exclusive keys.
     pub(crate) choices: &'static [OneOf],
 }
 
-/// A set of keys of which a table has at most one, or exactly one.
 #[derive(Debug)]
 pub(crate) struct OneOf {
     pub(crate) keys: &'static [&'static str],

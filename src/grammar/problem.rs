@@ -59,12 +59,10 @@ impl Problem {
         Self { severity: Severity::Warning, ..Self::error(span, message) }
     }
 
-    /// Information that needs no action.
     pub(crate) fn note(span: Range<usize>, message: impl Into<String>) -> Self {
         Self { is_note: true, ..Self::warning(span, message) }
     }
 
-    /// Sets the text under the caret.
     pub(crate) fn label(self, label: impl Into<String>) -> Self {
         Self { label: label.into(), ..self }
     }
@@ -85,7 +83,6 @@ impl Problem {
         }
     }
 
-    /// Marks the problem as reporting a missing item.
     pub(crate) fn absent(self) -> Self {
         Self { absent: true, ..self }
     }
@@ -93,12 +90,10 @@ impl Problem {
 
 const KNOWN_SHOWN_MAX: usize = 24;
 
-/// Formats words as a comma-separated list in backticks.
 pub(crate) fn list(words: &[&str]) -> String {
     words.iter().map(|word| format!("`{word}`")).collect::<Vec<_>>().join(", ")
 }
 
-/// The known word that is most similar to `word`, if any is close enough.
 pub(crate) fn nearest<'k>(word: &str, known: &[&'k str]) -> Option<&'k str> {
     let folded = word.to_lowercase().replace('_', "-");
     let score = |candidate: &str| strsim::jaro_winkler(&folded, &candidate.to_lowercase());

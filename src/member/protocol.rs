@@ -147,7 +147,6 @@ pub(crate) struct Position {
 /// No real offset or time is this large, and sums of smaller ones cannot overflow.
 const NUMBER_MAX: i64 = 1 << 56;
 
-/// The most records in one entry of `records_consumed`.
 const RANGE_MAX: i64 = i32::MAX as i64;
 
 impl Line {

@@ -14,7 +14,6 @@ pub(crate) const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
 const BACKOFF: Duration = Duration::from_millis(1);
 
-/// Repeats a call while it fails with a retriable error.
 pub(crate) fn retry(gives_up: &dyn Fn() -> bool, call: impl Fn() -> KafkaResult<()>) -> KafkaResult<()> {
     loop {
         match call() {

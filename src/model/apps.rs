@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// A command line with its environment and working directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Program {
     /// The program and its arguments. If empty, the image's default command runs.
@@ -26,7 +25,6 @@ pub(crate) struct ComposeService {
     pub(crate) kafka_host: String,
 }
 
-/// An unmodified application, measured through the proxy.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct AppSpec {
     pub(crate) name: String,

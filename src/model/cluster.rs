@@ -76,7 +76,6 @@ impl ClusterConfig {
     }
 }
 
-/// A Kafka version and where it comes from.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Release {
     pub(crate) kafka: String,

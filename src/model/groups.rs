@@ -70,7 +70,6 @@ impl Commit {
     }
 }
 
-/// The `transaction` table of producers or of a consumer group.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct TransactionSpec {
     pub(crate) duration: Duration,

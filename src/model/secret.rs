@@ -31,7 +31,6 @@ const ENDINGS: [&str; 16] = [
     "userinfo",
 ];
 
-/// Parts of the names of properties that hold secrets.
 const SECRETS: [&str; 6] = ["jaas.config", "password", "passphrase", "keystore.key", "client.secret", ".key.pem"];
 
 /// Whether a property of this name holds a secret, which must never appear in a plan.

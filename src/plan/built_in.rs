@@ -4,7 +4,6 @@ use crate::grammar::problem::nearest;
 
 const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/plans.rs"));
 
-/// The name and text of every built-in plan.
 pub(crate) fn all() -> impl Iterator<Item = (&'static str, &'static str)> {
     FILES.iter().filter_map(|(path, text)| Some((path.strip_prefix("plans/")?.strip_suffix(".toml")?, *text)))
 }

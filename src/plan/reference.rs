@@ -196,7 +196,6 @@ fn anchor(table: &Table) -> String {
     letters.chars().filter(|letter| letter.is_ascii_alphanumeric() || *letter == '-').collect()
 }
 
-/// Describes a set of mutually exclusive keys.
 fn choice(choice: &OneOf) -> String {
     let keys = list(choice.keys);
     format!("Set {} one of {keys}.", if choice.required { "exactly" } else { "at most" })

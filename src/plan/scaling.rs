@@ -4,7 +4,6 @@ use super::Scenario;
 use crate::model::Load;
 use crate::model::units::RATE_MAX;
 
-/// The most producers that the grammar allows in a group.
 pub(super) const PRODUCERS_MAX: u64 = 100_000;
 
 /// The groups whose rate or count is scaled. They keep their proportions.

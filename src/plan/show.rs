@@ -47,7 +47,6 @@ pub(crate) fn to_text(plan: &Scenario) -> String {
     lines.join("\n") + "\n"
 }
 
-/// The maximum number of topic names listed for a group.
 const NAMES_SHOWN_MAX: usize = 4;
 
 /// Appends a section's lines, with its name in the left column.

@@ -10,7 +10,6 @@ use crate::step::sequence::{StepTimes, lay_out};
 pub use crate::compat::plan::Timeline;
 pub use crate::model::Estimate;
 
-/// The estimated times of a plan, relative to the start of the load.
 pub(crate) struct Times<'p> {
     pub(crate) steady_at: Duration,
     /// The end of the baseline.

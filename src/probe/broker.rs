@@ -16,16 +16,13 @@ use crate::clock::Moment;
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::{AdminError, Caller, End, Identity, MetadataResult, Traffic};
 
-/// A broker counts as silent after this time without a response.
 const SILENT_AFTER: Duration = Duration::from_secs(1);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 /// The number of cached responses: one for each controller ID that a broker may report, in a cluster of ordinary size.
 const CACHED_MAX: usize = 8;
 
-/// Why a poll returned no result.
 enum PollError {
-    /// The broker did not respond.
     Silent(AdminError),
     /// A step completed while a response was overdue.
     Interrupted,

@@ -20,7 +20,6 @@ const DISAGREE_MAX: Duration = Duration::from_secs(60);
 
 #[derive(Debug)]
 pub(super) struct Cadence {
-    /// Polling is fast until this time, whatever is observed.
     fast_until: Moment,
     /// A disagreement keeps polling fast until this time.
     disagree_until: Moment,

@@ -52,7 +52,6 @@ pub struct ProbeConfig {
     pub facts: EventSink,
 }
 
-/// Settings that are not part of the released [`ProbeConfig`].
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ProbeExtras {
     /// If there are servers, the controller's layers are read from them, and controller listeners are ignored.

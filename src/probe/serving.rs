@@ -13,7 +13,6 @@ pub(super) struct Leadership {
     pub(super) epoch: LeaderEpoch,
 }
 
-/// A partition's high watermark, or the broker's error code.
 pub(super) type OffsetResult = Result<i64, ErrorCode>;
 
 /// One broker's latest response for each partition.

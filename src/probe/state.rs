@@ -123,7 +123,6 @@ impl ProbeState {
         }
     }
 
-    /// Handles the active controller's response to a request sent at `sent_at`.
     pub(super) fn on_quorum_response(&self, quorum: &QuorumView, sent_at: Moment) {
         let now = self.clock.now();
         let mut state = self.state();
@@ -197,7 +196,6 @@ impl ProbeState {
         self.state().snapshot.unconfirmed_leaderships(node)
     }
 
-    /// Handles a broker's ListOffsets response for these partitions.
     pub(super) fn on_list_offsets(
         &self,
         node: BrokerId,

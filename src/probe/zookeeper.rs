@@ -12,7 +12,6 @@ use crate::kafka::raft::ImageReason;
 use crate::kafka::zookeeper::{self, Ensemble, Metadata, ReadError, ZnodeScope};
 use crate::record::layer_events::ControllerImage;
 
-/// Follows the znodes until it is dropped.
 pub(super) async fn watch(shared: Arc<ProbeState>, servers: Vec<HostPort>) {
     let scope = ZnodeScope { topics: Some(shared.watched().set.clone()), configs: true };
     let mut recorder = ZnodeRecorder::default();

@@ -54,7 +54,6 @@ impl Files {
     }
 }
 
-/// The inputs that decide whether a property applies.
 #[derive(Clone, Copy)]
 pub(crate) struct Context<'a> {
     pub(crate) files: &'a Files,

@@ -46,7 +46,6 @@ pub(crate) fn dotted(name: &str) -> String {
     name.to_lowercase().replace('_', ".").replace("...", "-").replace("..", "_")
 }
 
-/// Whether the property belongs to TLS, SASL or authorization.
 pub(crate) fn is_security(name: &str) -> bool {
     const PREFIXES: [&str; 9] =
         ["security.", "ssl.", "sasl.", "enable.ssl.", "enable.sasl.", "https.ca.", "listener.name.", "authorizer.", "principal.builder."];

@@ -116,7 +116,6 @@ pub(crate) struct CommandResult {
     pub(crate) exit_code: Option<i64>,
     /// chaos had sent it SIGTERM.
     pub(crate) was_stopped: bool,
-    /// Why it has no exit code.
     pub(crate) unknown: Option<String>,
     pub(crate) last_output: Vec<String>,
 }

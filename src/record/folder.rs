@@ -8,7 +8,6 @@ use jiff::Timestamp;
 
 use crate::record::error::{RecordError, Result};
 
-/// The maximum number of runs of one plan that can start in the same second.
 const SAME_SECOND_MAX: u32 = 100;
 
 /// A run's directory, which exists and was empty when the run claimed it.

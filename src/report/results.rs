@@ -25,7 +25,6 @@ pub struct Results {
     folder: RunFolder,
     files: Files,
     analysis: Analysis,
-    /// The number of outages when `recovery.csv` was last written.
     outage_count: usize,
 }
 
@@ -117,9 +116,6 @@ impl Results {
 }
 
 /// The run's HTML report; `None` if the first event is missing.
-///
-/// # Errors
-/// If serialization fails.
 pub(super) fn page_of(analysis: &Analysis, findings: &Findings) -> std::result::Result<Option<String>, serde_json::Error> {
     let Some(run) = analysis.run() else { return Ok(None) };
     diagnosed_page(Content { run, findings, series: &analysis.series(), errors: analysis.errors() }, analysis.diagnosis()).map(Some)

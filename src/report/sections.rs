@@ -12,7 +12,6 @@ use super::text::{TextPage, apps, audit, consumer_groups, consumers, flows, grou
 use crate::analyze::findings::Findings;
 use crate::analyze::incident::model::Diagnosis;
 
-/// The ID of one of the [`page::CHAPTERS`] of the HTML report.
 type Chapter = &'static str;
 
 type TableWithId = (&'static str, Titled);

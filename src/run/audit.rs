@@ -19,7 +19,6 @@ use crate::record::bulk;
 use crate::record::channel::EventSink;
 use crate::ui::Screen;
 
-/// How often the progress line is updated.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Reads all topics and emits the results. If it is cancelled while reading, it emits nothing.

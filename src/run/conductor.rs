@@ -130,7 +130,6 @@ pub(super) async fn run_on(
     outcome
 }
 
-/// Options for starting a cluster that show its progress on the screen.
 pub(super) fn up_options(screen: &Screen, clock: &Clock) -> UpOptions {
     let screen = screen.clone();
     let progress = move |progress: Progress| match progress {

@@ -67,7 +67,6 @@ pub(crate) fn check(existing: Option<&Existing>, permissions: Permissions, plan:
     }
 }
 
-/// Rejects steps that are never allowed on an existing cluster.
 fn check_steps(plan: &Scenario) -> Result<(), ClusterError> {
     capabilities::check(plan, existing::supports)?;
     let irreversible = flatten(&plan.steps).into_iter().find_map(|step| Some((step.line, step.operation.irreversible.as_ref()?)));

@@ -32,7 +32,6 @@ use crate::report::text::Place;
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
 
-/// How often the screen is drawn.
 const DRAW_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Draws between two flushes of the files: one second.

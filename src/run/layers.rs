@@ -10,9 +10,6 @@ use crate::probe::{ProbeConfig, ProbeExtras, ProbedNode, Prober};
 use crate::record::channel::EventSink;
 
 /// Starts probing all metadata layers of a cluster.
-///
-/// # Errors
-/// If the probe thread cannot be started.
 pub(super) fn start_prober(cluster: &dyn Deployment, plan: &Scenario, clock: &Clock, events: EventSink) -> Result<Prober, RunError> {
     let probed = |node: &Node| ProbedNode {
         id: node.id,

@@ -16,7 +16,6 @@ use crate::model::ClusterConfig;
 use crate::record::error::RecordError;
 use crate::record::files::replace;
 
-/// The file's name, in the run's folder.
 pub(super) const REQUESTS: &str = "requests.csv";
 
 const COLUMNS: [&str; 4] = ["node", "client", "request", "count"];
@@ -63,9 +62,6 @@ fn lacks_marker(log: &SavedLog, markers: &[(BrokerId, String)]) -> bool {
 }
 
 /// Writes the table. Returns `Ok(false)` without writing if any node's requests cannot be counted, because the totals would be too low.
-///
-/// # Errors
-/// If it cannot be written.
 pub(super) fn write(path: &Path, logs: &[SavedLog]) -> Result<bool, RecordError> {
     let Some(counts) = logs.iter().map(|log| Some((log.node, log.requests.as_ref()?))).collect::<Option<Vec<_>>>() else {
         return Ok(false);

@@ -9,7 +9,6 @@ use crate::probe::WatchedTopic;
 
 /// Maximum number of partitions whose leaders are watched. Each broker lists all of them once a second.
 const WATCHED_MAX: u32 = 1_000;
-/// Maximum number of partitions whose offsets are queried.
 const PROBED_MAX: u32 = 64;
 /// Maximum number of partitions traced through the controller and brokers. During a change, each broker lists all of them up to 100 times a
 /// second.

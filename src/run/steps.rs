@@ -11,7 +11,6 @@ use crate::record::channel::EventSink;
 use crate::record::course::{Effect, RunEvent};
 use crate::record::event::{Event, StepOutcome};
 
-/// Emits the events of steps, and tracks which steps are unfinished.
 #[derive(Debug)]
 pub(super) struct StepRecorder {
     sink: EventSink,
@@ -25,7 +24,6 @@ impl StepRecorder {
         Self { sink, nudge, open: Mutex::default() }
     }
 
-    /// Marks all unfinished steps as cancelled, at the end of the run.
     pub(super) fn cancel_open(&self, now: Moment) {
         let open = std::mem::take(&mut *self.open());
         for step in open {

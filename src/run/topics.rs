@@ -21,7 +21,6 @@ use crate::plan::Scenario;
 use crate::record::course::{Subject, TopicChange};
 use crate::step::new_topic;
 
-/// Longest wait until the brokers agree.
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(60);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);

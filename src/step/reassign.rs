@@ -28,7 +28,6 @@ pub(super) static KIND: Definition =
     define(&KEYS, Effect::AdminChange, read, "reassign = { topic = \"orders\", partition = 0, to = [2, 1] }")
         .about("Moves partitions to other brokers.");
 
-/// The typical duration of a reassignment with little data.
 const MOVE: Duration = Duration::from_secs(3);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {

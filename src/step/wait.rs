@@ -31,7 +31,6 @@ pub(super) static KIND: Definition = define(&KEYS, Effect::Wait, read, "wait = {
 const CLIENTS_RECOVERED: &str = "clients-recovered";
 const APPS_RECOVERED: &str = "apps-recovered";
 const GROUPS_STABLE: &str = "groups-stable";
-/// The conditions, for "did you mean" suggestions.
 const CONDITIONS: [&str; 6] = ["isr-full", "caught-up", CLIENTS_RECOVERED, APPS_RECOVERED, GROUPS_STABLE, "leader-of(TOPIC/PARTITION)"];
 
 /// The estimated duration of a wait whose cause is unknown.

@@ -133,7 +133,6 @@ impl Fleet {
         }
     }
 
-    /// Ends the workers and removes what was created for them.
     pub(crate) async fn remove(&self) -> Result<(), ClusterError> {
         self.tasks.lock().unwrap_or_else(PoisonError::into_inner).abort_all();
         self.platform.remove().await

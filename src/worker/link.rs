@@ -24,7 +24,6 @@ use crate::record::workers::{WorkerEnvelope, WorkerEvent};
 /// The ping interval before the load starts. Afterwards, only every tenth ping is sent.
 const PING_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A worker is ready after this many pings.
 const SAMPLES_MIN: usize = 5;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

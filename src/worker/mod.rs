@@ -59,7 +59,6 @@ trait Platform: Debug + Send + Sync {
     fn delivers_credentials(&self) -> bool;
     /// What happened to a worker whose stream has ended, if that is known.
     fn explain(&self, worker: u32) -> BoxFuture<'_, Option<String>>;
-    /// Ends the workers and removes what `start` has created.
     fn remove(&self) -> Operation<'_, ()>;
 }
 

@@ -38,7 +38,6 @@ use crate::record::event::{Event, TimedEvent};
 /// The coordinator connects as soon as a pod runs.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Capacity of the queue of events waiting for the stream.
 const EVENTS_MAX: usize = 1 << 20;
 const REPORTS_MAX: usize = 1_024;
 

@@ -17,7 +17,6 @@ const ELECTIONS_MAX: usize = 1_000;
 /// Only the positions with the most lost records are reported.
 const POSITIONS_MAX: usize = 50;
 
-/// A leader election, as recorded in the metadata log.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::analyze) struct Election {
     pub(in crate::analyze) at_us: i64,

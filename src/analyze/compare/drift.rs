@@ -171,7 +171,6 @@ fn known_values(variant: &UsableVariant<'_>, name: &MetricName) -> Vec<f64> {
     variant.values(name).into_iter().flatten().collect()
 }
 
-/// Each known value with its run's position in the sequence.
 fn observations(variant: &UsableVariant<'_>, name: &MetricName) -> Vec<(f64, f64)> {
     variant.runs.iter().zip(variant.values(name)).filter_map(|(run, value)| Some((f64::from(run.order), value?))).collect()
 }

@@ -69,7 +69,6 @@ impl Tolerance {
     }
 }
 
-/// The results of one variant's or application's runs.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GateSubject {
     pub(crate) name: String,

@@ -138,7 +138,6 @@ fn known_in_few(variants: [(usize, usize); 2]) -> Option<Judgement> {
     worst.map(|(known, of)| Judgement::KnownInFewRuns { known, of })
 }
 
-/// The position and value of each run in which the metric is known.
 fn in_sequence(variant: &UsableVariant<'_>, name: &MetricName) -> Vec<(u32, f64)> {
     variant.runs.iter().zip(variant.values(name)).filter_map(|(run, value)| Some((run.order, value?))).collect()
 }

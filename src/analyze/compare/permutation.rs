@@ -17,7 +17,6 @@ const TIE_FACTOR: f64 = 1.0 - 1e-9;
 /// The weight of a secondary metric's t. Among hundreds of them, some are extreme in every permutation and would mask the main metrics.
 pub(super) const SECONDARY_WEIGHT: f64 = 0.7;
 
-/// One metric's values in the runs of two variants.
 #[derive(Clone, Debug)]
 pub(super) struct MetricSample {
     /// One per run. `None` if unknown.
@@ -101,7 +100,6 @@ pub(super) fn p_values(metrics: &[MetricSample], first: usize, runs: usize, perm
     PermutationResult { permutations: counts.permutations, p: counts.adjusted_p() }
 }
 
-/// Counts over the permutations evaluated so far.
 struct PermutationCounts<'a> {
     metrics: &'a [MetricSample],
     observed: &'a [f64],

@@ -11,7 +11,6 @@ const RELATIVE_RESOLUTION: f64 = 1e-3;
 /// Even a perfectly regular count varies by one, depending on the window's phase. This is the largest variance that can cause.
 const COUNT_VARIANCE: f64 = 0.25;
 
-/// Mean and variance of at least one value.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Sample {
     pub(super) count: f64,

@@ -6,7 +6,6 @@ use crate::analyze::compare::results::{Interval, Statistic};
 use crate::analyze::compare::sample::Sample;
 use crate::analyze::compare::student::{detectable, two_sided_p, two_sided_quantile};
 
-/// The difference of two means, with its standard error.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Welch {
     /// Second mean minus first.

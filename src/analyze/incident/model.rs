@@ -18,7 +18,6 @@ use crate::analyze::workers::Worker;
 use crate::ids::TopicName;
 use crate::record::groups::TransactionCounts;
 
-/// Why records were not acknowledged, or not processed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Cause {
@@ -299,7 +298,6 @@ pub(crate) struct CauseSegment {
     pub(crate) duration_ms: i64,
 }
 
-/// A setting or procedure that governs a cause.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Advice {
     pub(crate) setting: String,

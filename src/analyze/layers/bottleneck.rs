@@ -123,7 +123,6 @@ fn of_late(layers: &Layers, step: &LayerStep<'_>, late: &LateLayer<'_>) -> Bottl
     }
 }
 
-/// A layer with its node or group: the key by which delays are aggregated.
 type StageKey = (Layer, Option<BrokerId>, Option<u32>);
 
 /// Aggregates over all changes of a step.

@@ -9,7 +9,6 @@ use crate::ids::{BrokerId, LeaderEpoch};
 use crate::record::event::{Event, TimedEvent};
 use crate::record::layer_events::BrokerReport;
 
-/// A partition's state in a broker's Metadata response.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CachedState {
     pub(crate) bounds: TimeBounds,
@@ -22,7 +21,6 @@ pub(crate) struct CachedState {
 /// When a broker reported a topic, and the interned topic ID. `None` if it did not know the topic.
 type CachedTopicId = (TimeBounds, Option<u32>);
 
-/// A leader's response to a probe request that carried its epoch.
 #[derive(Clone, Copy, Debug)]
 struct LeaderProbe {
     bounds: TimeBounds,

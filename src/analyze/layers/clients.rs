@@ -76,7 +76,6 @@ pub(crate) struct FirstAck {
     pub(crate) due_us: i64,
 }
 
-/// The end of a client's connection to a node.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Disconnect {
     pub(crate) time_us: i64,
@@ -101,7 +100,6 @@ pub(crate) struct ConnectAttempt {
     pub(crate) node: BrokerId,
 }
 
-/// How a producer learned of a change.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Discovery {
     pub(crate) time_us: i64,
@@ -306,7 +304,6 @@ impl ClientHistory {
         Discovery { time_us: seen.time_us, node, reason, is_hint }
     }
 
-    /// A client's Metadata requests that were in flight at any time in the interval.
     pub(crate) fn requests(&self, client: ProducerKey, from_us: i64, until_us: i64) -> impl Iterator<Item = &CompletedRequest> {
         let request = self.requests.get(&client).into_iter().flatten();
         request.filter(move |request| request.time_us >= from_us && request.sent_us <= until_us)

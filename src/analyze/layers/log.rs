@@ -19,7 +19,6 @@ pub(super) const KEPT_MAX: usize = 500_000;
 /// A controller timestamp older than this is ignored, because it must come from a different clock.
 const CLOCK_SKEW_MAX_US: i64 = 10_000_000;
 
-/// A partition's state in the metadata log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LeaderAndIsr {
     pub(crate) topic_id: u32,
@@ -69,7 +68,6 @@ pub(crate) enum EventKind {
     /// A broker's session expired, or it completed a controlled shutdown.
     Fenced,
     Unfenced,
-    /// A broker requested a controlled shutdown.
     Stopping,
     Registered {
         broker_epoch: i64,
@@ -190,7 +188,6 @@ impl MetadataLog {
         }
     }
 
-    /// The number of records that could not be applied.
     pub(crate) fn unapplied(&self) -> usize {
         self.unapplied.len()
     }

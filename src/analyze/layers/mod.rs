@@ -162,7 +162,6 @@ impl Layers {
         if self.uses_zookeeper { "ZooKeeper server" } else { "controller" }
     }
 
-    /// The cost of the probes. `None` if no probe ran.
     pub(crate) fn probes(&self) -> Option<ProbeFinding> {
         self.cost.finding()
     }

@@ -31,7 +31,6 @@ use crate::ids::{BrokerId, PartitionIndex, TopicName};
 use crate::record::layer_events::Layer;
 use crate::record::step::StepLedger;
 
-/// The observation behind a segment's cause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Why {
     /// The broker was fenced afterwards.
@@ -65,7 +64,6 @@ pub(crate) enum Why {
     InFlight,
     /// The leader was taking over the partition.
     TakingOver,
-    /// The leader returned this error code.
     Rejected(i16),
     /// The client's own request timeout ended the connection.
     TimedOut,
@@ -74,7 +72,6 @@ pub(crate) enum Why {
     Late,
     /// The client does not report which leader it uses.
     Unreported,
-    /// The proxy applied a protocol fault.
     Injected,
     Rebalancing,
     /// The process that had been reading the partition exited or was paused.

@@ -20,7 +20,6 @@ const RETRY_INTERVAL_MAX_US: i64 = 3 * SECOND_US;
 /// Fewer errors can belong to different batches.
 const RETRIES_MIN: usize = 4;
 
-/// Consecutive sequence errors of one pair.
 #[derive(Clone, Debug)]
 pub(crate) struct RetryLoop {
     pub(crate) during: RangeInclusive<i64>,

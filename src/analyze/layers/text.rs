@@ -64,7 +64,6 @@ pub(super) fn change(layers: &Layers, change: &PartitionChange) -> String {
     }
 }
 
-/// Describes a controller record, without naming its node.
 pub(super) fn describe_event(layers: &Layers, event: &LogEvent) -> String {
     match &event.kind {
         EventKind::Fenced if layers.uses_zookeeper => "ZooKeeper session ended".to_owned(),

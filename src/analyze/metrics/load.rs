@@ -9,7 +9,6 @@ use crate::model::{Fate, Quantile, Since};
 use crate::record::event::Totals;
 use crate::record::histogram::LatencyHistogram;
 
-/// Latencies of acknowledged records; `None` without any.
 #[derive(Debug)]
 pub(super) struct Latencies {
     response: Option<LatencyHistogram>,
@@ -88,7 +87,6 @@ impl Scope<'_> {
     }
 }
 
-/// A quantile in milliseconds; `None` without values.
 pub(super) fn quantile_ms(latency: &LatencyHistogram, quantile: Quantile) -> Option<f64> {
     match quantile {
         Quantile::Max => (!latency.is_empty()).then(|| ms(latency.max_us())),

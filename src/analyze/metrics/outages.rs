@@ -79,7 +79,6 @@ impl Scope<'_> {
     }
 }
 
-/// The median, p99 or maximum of a distribution.
 pub(super) fn statistic(spread: Spread, point: Point) -> i64 {
     match point {
         Point::Median => spread.median,

@@ -60,7 +60,6 @@ pub(super) struct Scope<'a> {
     pub(super) latencies: OnceCell<Latencies>,
     pub(super) outages: OnceCell<Outages>,
     pub(super) group_totals: OnceCell<Vec<GroupTotals>>,
-    /// Metadata request statistics of producers and of requesters.
     pub(super) request_stats: [OnceCell<Result<Vec<RequestStats>, Unknown>>; 2],
 }
 

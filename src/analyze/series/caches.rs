@@ -13,19 +13,15 @@ use crate::record::event::{Event, TimedEvent};
 use crate::record::files::millis;
 use crate::sorted_map::push_compact;
 
-/// Maximum lanes stored per kind.
 const KEPT_MAX: usize = 20_000;
 
 /// Maximum leader lanes opened by an initial value. The remaining lanes are reserved for leader changes.
 const KEPT_FROM_FIRST_MAX: usize = KEPT_MAX / 2;
 
-/// Maximum events stored per lane.
 const EVENTS_MAX: usize = 500;
 
-/// Maximum lanes shown per kind.
 const SHOWN_MAX: usize = 200;
 
-/// Maximum events shown across all lanes of a kind.
 const SHOWN_EVENTS_MAX: usize = 10_000;
 
 /// Group index, producer, topic index and partition. Partition -1 means the whole topic.

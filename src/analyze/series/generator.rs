@@ -9,7 +9,6 @@ use super::sketch::Sketch;
 use crate::analyze::histograms::Histograms;
 use crate::record::event::GeneratorSecond;
 
-/// CPU time used during a measured interval.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct CpuTime {
     pub(super) cpu_us: u64,

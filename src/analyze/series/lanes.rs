@@ -16,7 +16,6 @@ const KEPT_MAX: usize = 2_000;
 /// Maximum dropped partitions that are counted.
 const DROPPED_MAX: usize = 100_000;
 
-/// Maximum events stored per partition.
 const EVENTS_MAX: usize = 2_000;
 
 const SHOWN_MAX: usize = 40;

@@ -48,7 +48,6 @@ pub(crate) struct Series {
     caches: caches::CacheSeries,
 }
 
-/// Chart inputs that come from other parts of the analysis.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ChartContext<'a> {
     pub(crate) loads: &'a Loads,

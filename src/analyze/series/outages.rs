@@ -10,7 +10,6 @@ use crate::record::files::millis;
 
 const AXIS_MAX: usize = 100;
 
-/// Maximum outages shown across all steps.
 const CELLS_MAX: usize = 20_000;
 
 /// Maximum steps shown. A longer list would be impractical to choose from.

@@ -60,7 +60,6 @@ impl Scale {
     }
 }
 
-/// Combines two adjacent buckets.
 pub(super) trait Merge {
     fn merge(&mut self, later: Self);
 }

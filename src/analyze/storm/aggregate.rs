@@ -83,7 +83,6 @@ fn by_reason(parts: &[&Sums]) -> Option<BTreeMap<String, u64>> {
     Some(all)
 }
 
-/// Summary statistics of `counts`; `None` if there are none.
 pub(crate) fn spread(counts: impl IntoIterator<Item = u64>) -> Option<Spread> {
     Spread::of(counts.into_iter().map(|count| i64::try_from(count).unwrap_or(i64::MAX)))
 }

@@ -20,7 +20,6 @@ use super::parts::{RunPart, RunParts};
 use super::window::SECOND_US;
 use crate::record::event::{Event, Phase, TimedEvent};
 
-/// Incremental state of the Metadata storm analysis.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Storm {
     pub(crate) clients: clients::ClientTraffic,

@@ -7,7 +7,6 @@ use crate::digits::{self, grouped};
 /// A peak below this many requests per second, or below twice the baseline peak, is not a storm.
 const STORM_MIN: u64 = 10;
 
-/// Maximum requester groups named in a sentence.
 const NAMED_MAX: usize = 4;
 
 /// Describes the producers' request peak, response sizes and the effect on requesters.

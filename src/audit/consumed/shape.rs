@@ -26,7 +26,6 @@ pub(crate) struct LogShape {
     pending: HashMap<i64, PendingTransaction>,
 }
 
-/// The source offsets of the copies in an output topic.
 #[derive(Debug, Default)]
 pub(super) struct Copies {
     pub(super) committed: RoaringTreemap,
@@ -36,7 +35,6 @@ pub(super) struct Copies {
     pub(super) open: RoaringTreemap,
 }
 
-/// The sequence numbers of one producer's transactional records, by transaction outcome.
 #[derive(Debug, Default)]
 pub(super) struct TransactionSequences {
     pub(super) committed: RoaringBitmap,

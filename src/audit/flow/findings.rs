@@ -101,7 +101,6 @@ fn merged(spans: impl IntoIterator<Item = FindingSpan>, gap_ms: i64) -> Vec<Find
     merged
 }
 
-/// The examples that still lack their ID and location.
 #[derive(Debug)]
 pub(crate) struct PendingExamples {
     inputs: Inputs,

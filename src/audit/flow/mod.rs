@@ -27,7 +27,6 @@ use crate::model::{FlowSpec, IdSource};
 use crate::record::effects::{Example, FindingKind, FlowCounts, FlowLatency, FlowOutcome};
 use crate::record::histogram::LatencyHistogram;
 
-/// The inputs of a check other than the records.
 #[derive(Debug)]
 pub(crate) struct FlowSetup {
     pub(crate) spec: FlowSpec,

@@ -108,10 +108,6 @@ const REPEATS: u32 = 6;
 /// Maximum runs per variant.
 const REPEATS_MAX: i64 = 1_000;
 
-/// Runs the command.
-///
-/// # Errors
-/// Invalid arguments, an invalid plan, or an environment in which it cannot run.
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let first_variant_folder = || arguments.cells.first().and_then(|variant| variant.folders.first());
     if arguments.kafka.is_explicit()
@@ -323,7 +319,6 @@ fn advice(folder: &Path, manifest: &Manifest) -> Result<Option<String>, CompareE
     Ok((unusable > 0).then_some(text))
 }
 
-/// Reports on recorded runs or a recorded comparison.
 fn compare_folders(folders: &[PathBuf], arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let options = [
         ("--vary", !arguments.changes.0.is_empty()),

@@ -46,9 +46,6 @@ pub(super) enum Destination<'a> {
 }
 
 /// Compares the variants, writes the files and prints the table. Returns `Exit::Unknown` if no run is usable.
-///
-/// # Errors
-/// A file or `out` cannot be written.
 pub(super) fn print_report(
     variants: &[VariantRuns],
     options: OutputOptions<'_>,

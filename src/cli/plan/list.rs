@@ -45,9 +45,6 @@ impl PlanInfo {
 }
 
 /// Prints the plans in `dir`, or without it the built-in ones.
-///
-/// # Errors
-/// The directory cannot be read, or `out` cannot be written.
 pub(super) fn run(dir: Option<&Path>, json: bool, out: &mut dyn Write, colour: bool) -> anyhow::Result<Exit> {
     let rows = match dir {
         Some(dir) => rows(dir)?,

@@ -26,9 +26,6 @@ const STEADY_STATE_NOTE: &str = "Metadata requests are steady-state estimates: o
      missing topics cause additional requests.";
 
 /// Prints the dry run.
-///
-/// # Errors
-/// If `out` cannot be written to.
 pub(super) fn run(
     plan: &Scenario,
     warnings: &[String],

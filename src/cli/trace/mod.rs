@@ -101,10 +101,6 @@ fn ensemble(text: &str) -> Result<Ensemble, String> {
     ensemble.ok_or_else(|| "write HOST:PORT[,HOST:PORT][/CHROOT], such as zk1:2181,zk2:2181/kafka".to_owned())
 }
 
-/// Runs the command.
-///
-/// # Errors
-/// If `out` cannot be written.
 pub(super) async fn run(args: TraceArgs, out: &mut Output<Stdout>, colour: bool) -> anyhow::Result<Exit> {
     let clock = Clock::real();
     let scope = Scope { topic: args.topic.as_deref().map(TopicName::from), partition: args.partition.map(PartitionIndex) };

@@ -27,7 +27,6 @@ use crate::model::{ComposeService, secret};
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
 const SERVICE_LABEL: &str = "com.docker.compose.service";
 
-/// Removes all of the project's resources when dropped.
 #[derive(Debug)]
 struct Cleanup(LastResort);
 
@@ -53,7 +52,6 @@ impl std::fmt::Debug for Project {
     }
 }
 
-/// The Compose program, with the engine and the directory that it works on.
 struct Compose {
     program: &'static [&'static str],
     engine: String,

@@ -22,7 +22,6 @@ const LOG_FILE_SIZE: &str = "64m";
 const LOG_FILES: &str = "4";
 /// Memory limit of an anchor, which runs only a sleeping shell.
 const ANCHOR_MEMORY_BYTES: i64 = 64 << 20;
-/// The default command of both Kafka images.
 const START_SCRIPT: &str = "/etc/kafka/docker/run";
 /// Formats the log directory `$2` like `$1`, if that one is formatted. A tmpfs is empty after a restart, and the start script formats
 /// either all directories or none. Kafka generates the missing directory id, and so treats the disk as a replacement.

@@ -10,7 +10,6 @@ use crate::ids::BrokerId;
 
 /// The CFS period to which the CPU quota applies.
 const CPU_PERIOD_US: i64 = 100_000;
-/// The quota that means no limit.
 const CPU_UNLIMITED: i64 = -1;
 
 impl DockerCluster {

@@ -8,7 +8,6 @@ use super::DockerCluster;
 use crate::cluster::ClusterError;
 use crate::ids::BrokerId;
 
-/// The error of `ip route get` for a blackhole route.
 const BLACK_HOLE_ERROR: &str = "Invalid argument";
 
 impl DockerCluster {
@@ -18,7 +17,6 @@ impl DockerCluster {
         self.for_each_address(from, to, "ip route replace blackhole $peer || exit 1").await.map(|_| ())
     }
 
-    /// Removes any blackhole routes on `from` to these nodes.
     pub(super) async fn remove_black_holes(&self, from: BrokerId, to: &[BrokerId]) -> Result<(), ClusterError> {
         let blocked: Vec<BrokerId> = self.black_holes(from).await?.into_iter().filter(|node| to.contains(node)).collect();
         self.for_each_address(from, &blocked, "ip route del blackhole $peer || exit 1").await.map(|_| ())
@@ -49,7 +47,6 @@ impl DockerCluster {
     }
 }
 
-/// Whether a line of the form `NODE OUTPUT` reports a blackhole route to this node.
 fn is_black_hole(line: &str, node: BrokerId) -> bool {
     line.split_once(' ').is_some_and(|(id, text)| id == node.to_string() && text.contains(BLACK_HOLE_ERROR))
 }

@@ -16,7 +16,6 @@ use crate::ids::BrokerId;
 
 /// Maximum bytes read of one node's log. The engine keeps no more than this (see `container`).
 pub(super) const LOG_BYTES_MAX: usize = 256 << 20;
-/// Maximum bytes saved from the end of a node's log.
 const SAVED_BYTES_MAX: usize = 16 << 20;
 /// For error messages: how many lines are searched for errors, and how many error lines and final lines are shown.
 const LINES_SEARCHED: usize = 1000;
@@ -153,7 +152,6 @@ fn is_error_line(line: &str) -> bool {
     has(&[" ERROR ", " FATAL ", "Exception", "Caused by:", "Error:"]) && !has(&[" INFO ", " DEBUG ", " TRACE "])
 }
 
-/// The tail of a log stream, with request counts of the whole stream.
 #[derive(Clone, Debug)]
 pub(super) struct LogTail {
     chunks: VecDeque<Bytes>,

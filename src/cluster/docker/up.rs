@@ -265,7 +265,6 @@ fn node_container(
     Ok((request, launch.properties, launch.logging))
 }
 
-/// Validates what can be checked without the container engine.
 fn check(spec: &ClusterConfig, run: &RunId) -> Result<(), ClusterError> {
     let (brokers, controllers) = (spec.layout.brokers().len(), spec.layout.controllers().len());
     if brokers == 0 || controllers == 0 || spec.layout.nodes().len() + usize::from(spec.joining) > NODES_MAX {

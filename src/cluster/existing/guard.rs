@@ -26,7 +26,6 @@ const REQUESTED_BY_NAME_MAX: usize = 100;
 
 const REQUIRED_ACLS: &str = "node faults need Describe on the cluster, and Describe and DescribeConfigs on all topics";
 
-/// The prefix of Redpanda's cluster IDs.
 const REDPANDA: &str = "redpanda.";
 
 fn missing_acl(what: &str) -> Blocker {

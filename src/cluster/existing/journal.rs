@@ -65,7 +65,6 @@ pub(super) enum FaultStage {
     Repairing,
 }
 
-/// The change that restores a broker's dynamic properties.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct ConfigRestore {
     pub(super) broker: BrokerId,

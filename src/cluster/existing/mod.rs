@@ -48,7 +48,6 @@ const PREFIX_START: &str = "chaos-";
 /// The length of the IDs that [`RunId::fresh`] generates.
 const RUN_ID_LENGTH: usize = 8;
 
-/// The prefix of a run's topics, groups and transactional IDs.
 pub(crate) fn prefix_of(run: &str) -> String {
     format!("{PREFIX_START}{run}-")
 }
@@ -82,12 +81,10 @@ impl ClusterNeeds {
     }
 }
 
-/// The result of a dry run's checks.
 #[derive(Debug)]
 pub(crate) struct Preflight {
     pub(crate) topology: Topology,
     pub(crate) warnings: Vec<String>,
-    /// Why a run would not start.
     pub(crate) rejection: Option<ClusterError>,
 }
 

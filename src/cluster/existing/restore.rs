@@ -20,7 +20,6 @@ pub(super) struct Leftovers {
     pub(super) groups: Vec<(String, HostPort)>,
 }
 
-/// Why an attempt failed, and whether it is retriable.
 struct Failure(String, bool);
 
 impl From<AdminError> for Failure {
@@ -54,7 +53,6 @@ impl<'a> Restorer<'a> {
         }
     }
 
-    /// Waits until any broker responds.
     pub(super) async fn view(&self) -> Result<ClusterView, ClusterError> {
         self.retry("reach the cluster", || async { Ok(self.admin.metadata(None).await?) }).await
     }

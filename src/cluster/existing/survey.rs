@@ -45,7 +45,6 @@ pub(crate) struct ClusterEndpoint {
     pub(crate) clock: Clock,
 }
 
-/// The nodes and settings that the cluster reports.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Survey {
     pub(crate) cluster_id: String,

@@ -9,7 +9,6 @@ use crate::model::describe::join;
 /// A voter that has not fetched for this long is lagging. Voters normally fetch twice a second.
 const FETCH_LAG_MAX_MS: i64 = 5_000;
 
-/// Why a node fault cannot start.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Blocker {
     Passing(String),

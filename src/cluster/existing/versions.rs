@@ -53,7 +53,6 @@ impl ApiUse {
         })
     }
 
-    /// The required APIs with their minimum versions.
     fn apis(self) -> &'static [(ApiKey, i16)] {
         use ApiKey::*;
         match self {

@@ -130,7 +130,6 @@ impl Kube {
         format!("namespace `{}` of {cluster}, at {}", self.namespace, self.server)
     }
 
-    /// Loads the client configuration and the name of its context.
     async fn config(KubeTarget { kubeconfig, context, .. }: &KubeTarget) -> Result<(Config, Option<String>), KubeconfigError> {
         let read = kubeconfig.as_ref().map_or_else(Kubeconfig::read, Kubeconfig::read_from);
         let is_default = kubeconfig.is_none() && context.is_none() && std::env::var_os("KUBECONFIG").is_none_or(|paths| paths.is_empty());

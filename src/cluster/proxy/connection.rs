@@ -80,7 +80,6 @@ impl ThreadState {
         })
     }
 
-    /// Counts the error if the process has run out of file descriptors.
     pub(super) fn count_fd_error(&self, error: &io::Error) {
         // EMFILE and ENFILE on every Unix.
         if matches!(error.raw_os_error(), Some(23 | 24)) {
@@ -120,7 +119,6 @@ impl Connection {
         }
     }
 
-    /// Serves a client until both sides have ended.
     pub(super) async fn serve(mut self, mut client: TcpStream) {
         let group = self.decoder.as_ref().map(|decoder| decoder.group().to_owned());
         let mut identifier = ClientIdentifier::default();
@@ -341,7 +339,6 @@ impl Session {
         self.lanes = Rc::clone(self.connection.thread.lanes.borrow_mut().entry(key).or_default());
     }
 
-    /// Writes the bytes that are due to a side. Returns whether anything changed.
     fn write(&mut self, context: &mut Context<'_>, stream: &mut (impl AsyncWrite + Unpin), to: Side) -> bool {
         if to == Side::Broker && self.connection.decoder.as_ref().and_then(Decoder::gate).is_some() {
             return false;

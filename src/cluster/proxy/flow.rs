@@ -10,7 +10,6 @@ use super::pipe::{Due, Pipe, StreamEnd};
 use crate::clock::Moment;
 use crate::model::{ClientFault, Pace};
 
-/// Bytes discarded per read on a half-open connection.
 const DISCARD_BYTES: usize = 64 * 1024;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +27,6 @@ impl Side {
     }
 }
 
-/// What the caller must do with the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
 pub(super) enum Directive {
@@ -95,7 +93,6 @@ impl Flow {
         self.fault == ClientFault::BlackHole
     }
 
-    /// How many bytes may be read from a side now.
     pub(super) fn read_capacity(&self, side: Side) -> usize {
         if self.is_half_open {
             return if side == Side::Client && !self.from_client.is_finished() { DISCARD_BYTES } else { 0 };
@@ -139,7 +136,6 @@ impl Flow {
         self.pipe_mut(to.other()).ended();
     }
 
-    /// Whether the end of the stream was forwarded in both directions.
     pub(super) fn is_over(&self) -> bool {
         self.from_client.has_ended() && self.from_broker.has_ended()
     }

@@ -14,14 +14,12 @@ const ID_BYTES_MAX: usize = 512;
 /// Client ID suffix of a probe that checks a link on behalf of a group.
 pub(super) const PROBE_SUFFIX: &str = "look";
 
-/// Buffers the first bytes of a connection.
 #[derive(Debug, Default)]
 pub(super) struct ClientIdentifier {
     first: BytesMut,
     is_finished: bool,
 }
 
-/// The result of parsing a connection's first bytes.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Identification {
     /// The client ID is incomplete, and the bytes stay buffered.
@@ -31,7 +29,6 @@ pub(super) enum Identification {
 }
 
 impl ClientIdentifier {
-    /// Whether identification is finished, so that bytes pass unparsed.
     pub(super) fn is_finished(&self) -> bool {
         self.is_finished
     }

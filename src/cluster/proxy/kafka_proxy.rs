@@ -125,7 +125,6 @@ impl LinkProxy {
     }
 }
 
-/// Fault state shared by the handle and the thread.
 #[derive(Debug, Default)]
 pub(super) struct ProxyFaults {
     rules: Mutex<Rules>,

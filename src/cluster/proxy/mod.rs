@@ -55,7 +55,6 @@ use crate::model::{ClientFault, ClientLinks};
 
 /// The accept backlog. A whole group may connect at once.
 const BACKLOG: i32 = 4_096;
-/// Pause before retrying a failed accept or connect.
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 /// Client ID suffix of a probe that checks a link as a member of a group: `GROUP-look`.
 pub const PROBE_CLIENT_SUFFIX: &str = identify::PROBE_SUFFIX;

@@ -48,7 +48,6 @@ pub(super) fn latency(pace: &Pace, rng: &mut ChaCha12Rng) -> Duration {
     (pace.delay + Duration::from_micros(shift_us)).saturating_sub(pace.jitter)
 }
 
-/// How many bytes may be read at once.
 pub(super) fn chunk_bytes(pace: &Pace, room: usize) -> usize {
     let Some(rate) = pace.bytes_per_second else { return room };
     let chunk = u128::from(rate.get()) * CHUNK_DURATION.as_millis() / 1000;

@@ -18,7 +18,6 @@ pub(super) enum StreamEnd {
     Reset,
 }
 
-/// Data that may be forwarded now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Due<'a> {
     /// Pass the number of bytes written to [`Pipe::advance`].

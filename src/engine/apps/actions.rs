@@ -35,7 +35,6 @@ pub(super) struct RuleExecutor {
     pub(super) admin: Admin,
     /// The plan's topics. The lock serializes leader moves.
     pub(super) topics: Mutex<Vec<TopicName>>,
-    /// Prefix of the run's group IDs.
     pub(super) prefix: String,
 }
 

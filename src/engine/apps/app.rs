@@ -23,7 +23,6 @@ use crate::member::control::{Act, ActError, Confirmation, Members};
 use crate::model::{AppSpec, Feature};
 use crate::record::apps::{Exit, ProcessState};
 
-/// Maximum number of queued actions per process.
 const ACTS_MAX: usize = 16;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use crate::ids::LeaderEpoch;
 use crate::kafka::admin::Divergence;
 
-/// Only this many of the latest epochs are kept.
 const EPOCHS_MAX: usize = 1_000;
 
 #[derive(Debug, Default)]

@@ -51,7 +51,6 @@ impl SharedMetrics {
         self.error("LOG_TRUNCATION");
     }
 
-    /// A batch could not be read.
     pub(super) fn malformed(&self) {
         self.error("malformed");
     }

@@ -18,7 +18,6 @@ const BOUNDS: FetchBounds = FetchBounds { partition_bytes: 1 << 20, bytes: 8 << 
 const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 const REFRESH_BACKOFF: Duration = Duration::from_millis(50);
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(1);
-/// Pause after a failed Fetch request.
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 const OFFSET_OUT_OF_RANGE: ErrorCode = ErrorCode(1);
 

@@ -20,7 +20,6 @@ use crate::record::effects::{CommandKind, CommandResult};
 
 const OUTPUT_BYTES_MAX: u64 = 64 << 20;
 
-/// The data needed to describe each input record.
 #[derive(Clone, Copy)]
 pub(super) struct InputContext<'a> {
     pub(super) seed: u64,

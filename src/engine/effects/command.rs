@@ -37,7 +37,6 @@ pub(super) struct Command {
 /// Receives each chunk of output. Returns whether to log it, or why the program must be killed.
 pub(super) type ChunkReader<'a> = dyn FnMut(&GuestOutput) -> Result<bool, String> + Send + 'a;
 
-/// When chaos ends a program.
 pub(super) enum Until<F> {
     /// It is killed after this long.
     Limit(Duration),

@@ -52,7 +52,6 @@ pub(super) struct Effects<'a> {
     stale: Mutex<BTreeMap<String, FxHashSet<u64>>>,
 }
 
-/// State shared by all programs of a run.
 #[derive(Debug)]
 struct CommandContext {
     env: Arc<LaunchEnv>,

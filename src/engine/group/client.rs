@@ -23,7 +23,6 @@ pub(crate) trait Client: Clone + Send + Sync + 'static {
     fn view(&self) -> ClientStatus;
 }
 
-/// A snapshot of a client's state, taken once a second.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClientStatus {
     /// Time since the last full Metadata response; for librdkafka, the greatest per-topic age. `None`: no response yet, or unknown.

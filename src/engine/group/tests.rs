@@ -46,7 +46,6 @@ struct Fakes {
     behaviours: BTreeMap<String, watch::Receiver<Behaviour>>,
     created: Arc<Mutex<BTreeMap<String, Moment>>>,
     values: Arc<Mutex<Vec<Vec<u8>>>>,
-    /// How many clients have been closed.
     closed: Arc<AtomicUsize>,
 }
 

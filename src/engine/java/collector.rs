@@ -20,7 +20,6 @@ use crate::kafka::wire::error::ErrorCode;
 use crate::record::event::{ClientProcess, Event};
 use crate::record::second::{second_end, second_of};
 
-/// Accumulates a group's metrics from the driver's lines.
 #[derive(Debug)]
 pub(super) struct LineCollector {
     recorder: Arc<GroupRecorder>,

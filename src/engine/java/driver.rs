@@ -23,7 +23,6 @@ const SILENCE_MAX: Duration = Duration::from_secs(30);
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time limit for the exit code after the driver's output has ended.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Round trips used to estimate the clock offset.
 const CLOCK_ROUNDS: u64 = 25;
 /// Limits on the retained standard error: number of lines, and bytes per line.
 const ERROR_LINES: usize = 20;
@@ -186,7 +185,6 @@ impl DriverOutput {
     }
 }
 
-/// The last lines of standard error.
 #[derive(Debug, Default)]
 struct StderrTail {
     lines: VecDeque<String>,

@@ -72,7 +72,6 @@ pub(super) async fn image(group: &str, host: &GuestHost, kafka: &str) -> Result<
 #[error("{0} producers exceed the java engine's limit of {PRODUCERS_MAX} per group (one thread each); split them into several groups")]
 struct TooManyProducers(u32);
 
-/// A group was started without being prepared.
 #[derive(Debug, thiserror::Error)]
 #[error("the Java driver was started before it was prepared")]
 struct NotPrepared;

@@ -67,7 +67,6 @@ pub(super) struct LibrdkafkaClient {
     shared: Arc<SharedClient>,
 }
 
-/// State shared by the senders and the polling thread.
 pub(super) struct SharedClient {
     clock: Clock,
     recorder: Arc<ClientRecorder>,
@@ -76,7 +75,6 @@ pub(super) struct SharedClient {
     settings: ClientConfig,
     /// Set by the polling thread: the client, or the creation error with which every record then fails.
     producer: OnceLock<Result<BaseProducer<Context>, Failure>>,
-    /// Wakes senders that wait for the client's creation.
     created: Notify,
     /// New records are rejected, so that they do not fill the space that a purge frees.
     is_closing: AtomicBool,

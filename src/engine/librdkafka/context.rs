@@ -28,7 +28,6 @@ use crate::engine::recorder::lock;
 use crate::ids::{PartitionIndex, TopicName};
 use crate::kafka::event::{BatchDelivery, ClientObserver, Outcome, RecordTag};
 
-/// Maximum records per reassembled batch.
 const BATCH_MAX: usize = 4_096;
 
 /// The facility of log lines about a change of a topic's partition count, other than from 0.
@@ -292,7 +291,6 @@ mod tests {
     const TEXT: &[u8] = br#"{ "msg_size": 100, "msg_size_max": 1000, "topics": {},
         "brokers": { "b/1": { "req": { "Metadata": 2 } } } }"#;
 
-    /// A context with a manual clock, its recorder and its events.
     struct Fixture {
         clock: Clock,
         recorder: Arc<GroupRecorder>,

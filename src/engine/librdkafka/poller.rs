@@ -37,9 +37,6 @@ struct Inbox {
 
 impl Pollers {
     /// Starts the threads for this number of clients.
-    ///
-    /// # Errors
-    /// If a thread cannot be spawned.
     pub(super) fn start(group: &str, clients: usize, clock: &Clock) -> io::Result<Self> {
         let cores = thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let mut pollers = Self { threads: Vec::new(), next: Mutex::new(0) };

@@ -48,7 +48,6 @@ pub(super) struct Statistics {
 }
 
 impl Statistics {
-    /// Parses statistics in the format of librdkafka 2.12.
     pub(super) fn read(text: &[u8]) -> Result<Self, serde_json::Error> {
         let text: RawStatistics<'_> = serde_json::from_slice(text)?;
         let sent = |broker: &Broker<'_>| broker.req.get("Metadata").copied();

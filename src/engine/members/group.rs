@@ -21,7 +21,6 @@ use crate::model::GroupSpec;
 use crate::properties::consumer_config;
 use crate::record::groups::ProcessState;
 
-/// Maximum number of queued actions per process.
 const ACTS_MAX: usize = 16;
 
 #[derive(Debug)]

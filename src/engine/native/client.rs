@@ -39,7 +39,6 @@ impl Client for Producer {
     }
 }
 
-/// Creates native producers with the cluster's security settings.
 #[derive(Debug)]
 pub(crate) struct ProducerFactory {
     pub(crate) config: ProducerConfig,

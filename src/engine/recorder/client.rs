@@ -50,7 +50,6 @@ impl Stalled {
         self.merge(Self { pairs: 1, longest: since_due });
     }
 
-    /// Adds another client's counts.
     pub(crate) fn merge(&mut self, other: Self) {
         self.pairs += other.pairs;
         self.longest = self.longest.max(other.longest);

@@ -194,7 +194,6 @@ impl Lifecycle {
         }
     }
 
-    /// Counts requests that have no events of their own.
     #[cfg(feature = "librdkafka")]
     pub(crate) fn count_requests(&mut self, reason: usize, more: u64, group: &GroupRecorder) {
         self.metadata_requests[reason] += more;

@@ -194,7 +194,6 @@ pub(crate) fn thread_number() -> usize {
     THREAD.with(|number| *number)
 }
 
-/// One shard per core, up to `MAX_SHARDS`.
 pub(crate) fn shard_count() -> usize {
     std::thread::available_parallelism().map_or(1, std::num::NonZero::get).min(MAX_SHARDS)
 }

@@ -186,7 +186,6 @@ impl Pair {
         }
     }
 
-    /// Emits the remaining events at the end of the run.
     pub(crate) fn finish(&mut self, at: Moment, events: &mut Vec<PairEvent>) {
         while self.settle_oldest(events) {}
         if self.is_used() {

@@ -81,7 +81,6 @@ impl SenderState {
         events.extend(own.into_iter().map(|event| (partition, event)));
     }
 
-    /// Records a failed or indeterminate outcome.
     pub(crate) fn bad(
         &mut self,
         topic: usize,

@@ -12,7 +12,6 @@ use crate::record::channel::{self, EventSource};
 use crate::record::event::{Event, RequesterSecond};
 use crate::record::histogram::LatencyHistogram;
 
-/// Two fake brokers and an engine context.
 struct Fixture {
     state: FakeState,
     brokers: Vec<FakeBroker>,

@@ -29,7 +29,6 @@ struct Committed {
     decides: bool,
 }
 
-/// Offsets that an instance skipped or rewound over.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct OffsetJump {
     pub(super) at: Moment,

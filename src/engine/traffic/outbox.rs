@@ -9,7 +9,6 @@ use crate::record::groups::GroupEvent;
 /// Enough for a start-up of a minute, and no more than the event stream accepts at once.
 const WAITING_MAX: usize = 50_000;
 
-/// The kind of client behind the proxy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::engine) enum Role {
     /// An application, known only from its traffic.
@@ -20,7 +19,6 @@ pub(in crate::engine) enum Role {
     Complete,
 }
 
-/// An interval without service on one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Gap {
     pub(super) last_ok: Option<Moment>,

@@ -103,7 +103,6 @@ impl Pace {
         self.is_interrupted
     }
 
-    /// A request that prepares a write has failed.
     pub(super) fn rejected(&mut self, at: Moment) {
         self.rejected_since.get_or_insert(at);
     }

@@ -21,7 +21,6 @@ const STALLED_AFTER: Duration = Duration::from_millis(500);
 /// Injections that end within this time of a recorded one are not recorded again.
 const INJECTION_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Maximum number of distinct one-time events of each kind.
 const DISTINCT_MAX: usize = 20;
 
 #[derive(Debug, Default)]

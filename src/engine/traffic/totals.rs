@@ -8,7 +8,6 @@ use crate::clock::Moment;
 use crate::record::apps::{AppEvent, Progress};
 use crate::record::groups::{FinalOffsets, GroupEvent, Sample};
 
-/// Maximum number of partitions whose offsets are recorded.
 const SAMPLED_MAX: usize = 200;
 
 impl Reads {

@@ -188,7 +188,6 @@ impl Schedule {
         }
     }
 
-    /// Fails a step whose target cannot be resolved.
     fn unresolved(&mut self, pending: &Pending, error: TargetError) {
         let step = self.open(pending, false);
         let number = step.number;

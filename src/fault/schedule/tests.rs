@@ -92,7 +92,6 @@ impl Driver {
         self.drain()
     }
 
-    /// Acknowledges and finishes a step at the same time.
     fn complete(&mut self, step: u32) -> Next {
         self.schedule.acknowledged(StepNumber(step), self.clock.now());
         self.finish(step, true)

@@ -28,7 +28,6 @@ pub(crate) struct At<T> {
 
 type Value<'p> = Spanned<DeValue<'p>>;
 
-/// A table of the plan, read by its grammar.
 #[derive(Debug)]
 pub(crate) struct Fields<'p> {
     grammar: &'static Table,

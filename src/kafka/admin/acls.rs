@@ -44,7 +44,6 @@ pub(crate) struct Acl {
     pub(crate) permission: AclPermission,
 }
 
-/// What one broker's authorizer knows about the resource of an ACL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct AclState {
     pub(crate) exists: bool,

@@ -137,14 +137,12 @@ impl FakeBroker {
         });
     }
 
-    /// Stops the broker and starts a new one on the same port.
     pub(crate) async fn restart(self) -> Self {
         let port = self.listener.address.port();
         self.listener.stop().await;
         Self::start(self.node.id, port, &self.node.state).await
     }
 
-    /// Stops the broker and waits until its listener is closed.
     pub(crate) async fn stop(self) {
         self.listener.stop().await;
     }

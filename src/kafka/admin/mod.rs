@@ -65,9 +65,7 @@ use crate::ids::HostPort;
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout of a call including all retries, unless [`Admin::with_patience`] overrides it.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
-/// Pause between two attempts.
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
-/// Maximum number of idle connections per broker.
 const IDLE_MAX: usize = 2;
 
 /// An admin client. Connects lazily and supports concurrent calls.
@@ -84,7 +82,6 @@ pub struct Admin {
     idle: Mutex<HashMap<HostPort, Vec<Rpc>>>,
 }
 
-/// A failed attempt, and whether a retry may help.
 enum AttemptError {
     Transient(AdminError),
     Fatal(AdminError),

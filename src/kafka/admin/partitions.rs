@@ -30,10 +30,8 @@ pub enum Election {
 /// Replicas of one partition, preferred leader first.
 pub type Replicas = (PartitionIndex, Vec<BrokerId>);
 
-/// One partition's index, error code and error message.
 type PartitionOutcome = (i32, i16, Option<StrBytes>);
 
-/// A request that changes partitions of a topic, and the decoding of its response.
 trait PartitionOperation: Sync {
     type Message: Request + Sync;
     const API: &'static str;

@@ -49,7 +49,6 @@ pub enum Placement {
     Assigned(Vec<Vec<BrokerId>>),
 }
 
-/// A change to one topic, with the encoding of its request and the decoding of its response.
 trait TopicOperation: Sync {
     type Message: Request + Sync;
     const ALREADY_APPLIED: ErrorCode;

@@ -125,7 +125,6 @@ impl ProducerCore {
         }
     }
 
-    /// Handles a Metadata request whose connection was closed.
     pub(super) fn on_metadata_lost(
         &mut self,
         node: BrokerId,
@@ -193,7 +192,6 @@ impl ProducerCore {
         self.publish(&previous, None, false, now);
     }
 
-    /// Closes the connections to all known nodes, then rebootstraps.
     fn close_and_rebootstrap(&mut self, now: Moment) {
         let nodes: Vec<BrokerId> = self.machine.snapshot().nodes.iter().map(|(node, _)| *node).collect();
         for node in nodes {
@@ -202,7 +200,6 @@ impl ProducerCore {
         self.rebootstrap(now);
     }
 
-    /// The time at which the unsuccessful refresh triggers a rebootstrap.
     pub(super) fn rebootstrap_at(&self) -> Option<Moment> {
         if self.config.recovery_strategy == RecoveryStrategy::None {
             return None;

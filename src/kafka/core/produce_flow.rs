@@ -122,7 +122,6 @@ impl ProducerCore {
         self.send_request(node, correlation_id, frame, RequestKind::Produce { version, batches }, now);
     }
 
-    /// Fails batches that cannot be encoded for their node.
     fn fail_unencodable(&mut self, batches: Vec<Batch>, message: Option<&str>, now: Moment) {
         for batch in batches {
             self.accumulator.unmute(&batch.topic, batch.partition);
@@ -182,7 +181,6 @@ impl ProducerCore {
         }
     }
 
-    /// Handles batches whose connection was closed.
     pub(super) fn fail_batches(&mut self, node: BrokerId, batches: InFlightBatches, cause: DisconnectCause, now: Moment) {
         let (code, text) = match cause {
             DisconnectCause::RequestTimeout => (ErrorCode::REQUEST_TIMED_OUT, format!("Disconnected from node {node} due to timeout")),

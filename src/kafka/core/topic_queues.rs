@@ -90,7 +90,6 @@ impl TopicQueues {
         (self.partitions.get_or_default(partition), self.waiting.get_or_insert_with(partition, || VecDeque::with_capacity(1)))
     }
 
-    /// Whether the last batch of a partition takes no more records.
     #[inline]
     fn is_last_full(&self, partition: PartitionIndex) -> bool {
         self.waiting.get(&partition).and_then(VecDeque::back).is_none_or(Batch::is_full)

@@ -72,7 +72,6 @@ mod parts {
                 *self.0.0.lock().unwrap()
             }
 
-            /// Blocks until the value satisfies `is_wanted`.
             pub(in super::super) fn wait_for(&self, is_wanted: impl Fn(&T) -> bool) {
                 let mut value = self.0.0.lock().unwrap();
                 while !is_wanted(&value) {

@@ -22,7 +22,6 @@ use crate::sorted_map::push_compact;
 /// Starts a connection attempt, given the address and the number of earlier attempts.
 pub(super) type Connect<S> = Box<dyn Fn(HostPort, u32) -> Connecting<S> + Send>;
 
-/// The I/O task of one client.
 pub(super) struct Driver<S> {
     shared: Arc<ProducerShared>,
     connect: Connect<S>,

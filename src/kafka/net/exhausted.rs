@@ -15,7 +15,6 @@ const RESERVED_MAX: u64 = 64;
 
 static FAILURES: AtomicU64 = AtomicU64::new(0);
 
-/// Counts the error if it is caused by descriptor exhaustion.
 pub(super) fn record(error: &io::Error) {
     if is_exhaustion(error) {
         FAILURES.fetch_add(1, Ordering::Relaxed);

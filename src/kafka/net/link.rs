@@ -67,7 +67,6 @@ struct Open<S> {
     reader: FrameReader,
     /// Whether the stream may still buffer written data.
     is_unflushed: bool,
-    /// When re-authentication is due.
     session: Option<(Moment, Session)>,
 }
 

@@ -288,7 +288,6 @@ impl Rpc {
         }
     }
 
-    /// Sends a request and waits for its response frame.
     async fn exchange<R: Request>(&mut self, request: &R, version: i16, deadline: Instant, timeout: Duration) -> Result<Bytes, RpcError> {
         if self.is_broken {
             return Err(self.closed(io::ErrorKind::NotConnected.into()));

@@ -22,12 +22,10 @@ pub(crate) struct ProducerShared {
     pub(crate) cell: SnapshotCell,
     pub(crate) clock: Clock,
     pub(crate) observer: Arc<dyn ClientObserver>,
-    /// Notified when buffer memory is granted to a blocked sender.
     pub(crate) memory_granted: Notify,
     pub(crate) auth_failures: watch::Sender<Option<Failure>>,
     /// Cancelled when the client starts to close, which ends every blocked `send`.
     pub(crate) closing: CancellationToken,
-    /// Cancelled when the driver has stopped.
     pub(crate) finished: CancellationToken,
     /// The deadline for closing, or 0 if the client is not closing.
     close_deadline: AtomicU64,

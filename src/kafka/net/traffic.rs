@@ -38,7 +38,6 @@ impl Traffic {
         TrafficCounts { requests, request_bytes, response_bytes }
     }
 
-    /// Counts a request that is about to be written.
     pub(super) fn sent(&self, api_key: i16, bytes: usize) {
         let mut counts = self.counts();
         *counts.requests.entry(api_key).or_default() += 1;

@@ -114,7 +114,6 @@ const TABLE: &[(&str, &[BrokerError])] = &[
     ("EndTxn", &[after_write(MOVED), CONCURRENT, after_write(UNAVAILABLE), LOADING, after_write(UNEXPECTED)]),
 ];
 
-/// The APIs for which the proxy can respond with an error.
 pub(crate) fn error_apis() -> impl Iterator<Item = &'static str> {
     TABLE.iter().map(|(api, _)| *api)
 }

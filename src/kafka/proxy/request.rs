@@ -17,7 +17,6 @@ use crate::kafka::wire::batch_header::produced_batch;
 use crate::kafka::wire::frame::request_body;
 use crate::kafka::wire::log::next_unpacked;
 
-/// The highest version of OffsetCommit whose layout is known.
 const COMMIT_VERSION_MAX: i16 = 10;
 
 const READ_COMMITTED: i8 = 1;

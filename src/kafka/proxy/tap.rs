@@ -36,7 +36,6 @@ pub(crate) struct TapContext<'a> {
     pub(crate) observe: &'a mut dyn FnMut(ProxyEvent<'_>),
 }
 
-/// Why the connection must end.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum CloseReason {
     Injected,
@@ -75,7 +74,6 @@ impl Tap {
         self.pending.len() >= IN_FLIGHT_MAX
     }
 
-    /// When a delayed response becomes due.
     pub(crate) fn next_at(&self, now: Moment) -> Option<Moment> {
         Some(self.not_before).filter(|at| *at > now)
     }

@@ -30,7 +30,6 @@ use crate::ids::{BrokerId, LeaderEpoch};
 
 /// The pause before retrying a controller that claims leadership but has sent no valid response since the last attempt.
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
-/// The maximum number of times that the pause doubles.
 const DOUBLINGS_MAX: u32 = 7;
 /// While a record stays uncommitted for this long, the tail checks at this interval whether another controller has become the leader.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -40,14 +39,12 @@ pub(super) enum TailAction {
     FindLeader,
     /// Fetch from the controller at this address.
     Fetch(usize, FetchParams),
-    /// Fetch a snapshot chunk from the controller at this address.
     Snapshot(usize, SnapshotParams),
     Pause(Moment),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct ActiveController {
-    /// An index into the list of controller addresses.
     address: usize,
     node: BrokerId,
     epoch: i32,
@@ -69,9 +66,7 @@ pub(super) struct TailMachine {
     emits_history: bool,
     /// The reason for an image that is yet to be reported. While `None`, records are reported individually.
     image_due: Option<ImageReason>,
-    /// When the last valid Fetch response arrived.
     last_response_at: Option<Moment>,
-    /// Since when records have been waiting for a commit.
     uncommitted_since: Option<Moment>,
     leader_checked_at: Moment,
     is_loss_reported: bool,
@@ -166,7 +161,6 @@ impl TailMachine {
         }
     }
 
-    /// Handles the loss of the controller being followed.
     pub(super) fn on_leader_lost(&mut self, now: Moment, why: &str, observer: &dyn TailObserver) {
         // Back off if attempts keep failing without a valid response in between.
         let pause = self.failures.checked_sub(1).map_or(Duration::ZERO, |doublings| RETRY_BACKOFF * (1 << doublings.min(DOUBLINGS_MAX)));

@@ -12,14 +12,12 @@ use crate::clock::Clock;
 use crate::ids::HostPort;
 use crate::kafka::admin::{Admin, AdminError, QuorumView};
 
-/// The pause between two requests to the same controller.
 const PAUSE: Duration = Duration::from_millis(50);
 /// The pause once the search has lasted for [`LONG_SEARCH`].
 const LONG_PAUSE: Duration = Duration::from_millis(500);
 /// After this long, an election is unlikely to finish soon.
 const LONG_SEARCH: Duration = Duration::from_secs(30);
 
-/// A controller's address index and its DescribeQuorum result.
 pub(super) type QuorumResult = (usize, Result<QuorumView, AdminError>);
 
 /// A running search. Dropping it stops it.
@@ -29,7 +27,6 @@ pub(super) struct LeaderSearch {
     _tasks: JoinSet<()>,
 }
 
-/// How often each controller is queried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Repeat {
     /// Until the search is dropped.

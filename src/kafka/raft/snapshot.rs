@@ -12,7 +12,6 @@ use crate::kafka::wire::log::{LogError, next_batch};
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum SnapshotError {
-    /// The bytes are not valid record batches.
     #[error(transparent)]
     Log(#[from] LogError),
     #[error("received data at position {reported}, expected {requested}")]

@@ -122,7 +122,6 @@ impl TailTask {
         }
     }
 
-    /// Queries all controllers until one claims leadership.
     async fn find_leader(&mut self) {
         self.leader_check = None;
         let mut search = LeaderSearch::start(&self.config.controllers, Repeat::UntilDropped, &self.admin, &self.clock);

@@ -50,7 +50,6 @@ pub(super) fn varint(rest: &mut &[u8]) -> Option<i64> {
     None
 }
 
-/// Encodes the headers of one record after another.
 #[derive(Debug, Default)]
 pub(crate) struct HeaderBuffer(Vec<u8>);
 

@@ -19,7 +19,6 @@ use super::frame::{WireError, decode_response};
 use super::layouts::layout_of;
 use super::validate::{Field, FieldKind, check};
 
-/// Generates random bytes for a layout.
 struct Generator {
     bytes: BytesMut,
     random: ChaCha8Rng,

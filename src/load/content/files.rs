@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 use super::ContentError;
 
-/// The size limit of a template or schema.
 const TEXT_BYTES_MAX: u64 = 1 << 20;
 
 /// The size limit of a file that is held in memory: one in UTF-16, or one that is copied to pods.
@@ -33,7 +32,6 @@ pub(super) enum FileSource {
     Memory(Arc<[u8]>),
 }
 
-/// Reads a source from an offset on, independently of other readers.
 #[derive(Debug)]
 pub(super) struct Reader {
     pub(super) source: FileSource,

@@ -52,7 +52,6 @@ enum ValueSource {
     Replay(Replay),
 }
 
-/// The checked source of one group's records.
 #[derive(Debug)]
 pub(crate) struct Content {
     group: String,

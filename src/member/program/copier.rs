@@ -20,7 +20,6 @@ use crate::member::transaction::{self, ATTEMPT_TIMEOUT, retry};
 use crate::model::TransactionSpec;
 use crate::record::groups::TransactionOutcome;
 
-/// Keeps the first delivery failure.
 #[derive(Default)]
 struct Deliveries(OnceLock<KafkaError>);
 
@@ -44,7 +43,6 @@ pub(super) struct Copier {
     topic: TopicName,
     spec: Option<TransactionSpec>,
     open: Option<OpenTransaction>,
-    /// Transactions begun so far.
     count: u64,
     /// The outcome of the last transaction, until `must_rewind` has acted on it.
     last: Option<TransactionOutcome>,

@@ -69,7 +69,6 @@ impl Host {
         !self.is_stopping()
     }
 
-    /// Writes a line with one system call.
     pub(super) fn report(&self, event: MemberEvent) {
         let line = serde_json::to_string(&Line { event, clock_us: Some(self.clock.now().0.cast_signed()) });
         if line.map_err(io::Error::from).and_then(|line| io::stdout().write_all((line + "\n").as_bytes())).is_err() {

@@ -58,7 +58,6 @@ pub struct Setting {
     pub value: String,
 }
 
-/// A plan with one value for each key that varies.
 #[derive(Clone, Debug)]
 pub(crate) struct Variant {
     /// The values of the `--vary` keys, joined with `, `. Empty if it is the only variant.

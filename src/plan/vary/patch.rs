@@ -12,7 +12,6 @@ use crate::properties::Scope;
 
 const NAMES_SHOWN_MAX: usize = 12;
 
-/// Why a path does not lead to a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum PathError {
     /// The path does not exist. The message lists the alternatives.
@@ -192,7 +191,6 @@ fn unknown(what: &str, word: &str, known: &[&str]) -> PathError {
     PathError::NotFound(format!("{what} `{word}`: {hint}"))
 }
 
-/// Lists the first few names in backticks.
 fn names(names: &[&str]) -> String {
     let shown = names.iter().take(NAMES_SHOWN_MAX).map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ");
     if names.len() > NAMES_SHOWN_MAX { format!("{shown} and {} more", names.len() - NAMES_SHOWN_MAX) } else { shown }

@@ -5,7 +5,6 @@ use std::fmt;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct KeyPath(pub(super) Vec<PathSegment>);
 
-/// A part of a path, between two dots.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum PathSegment {
     /// `*`: every entry of a list.

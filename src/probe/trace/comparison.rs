@@ -12,7 +12,6 @@ use super::observation::Observation;
 use crate::ids::{BrokerId, PartitionIndex, TopicId, TopicName, TopicPartition};
 use crate::kafka::admin::{ErrorCode, InEpoch, PartitionView, TopicView};
 
-/// A partition's state as some sources report it.
 #[derive(Clone, Debug)]
 pub(super) struct PartitionVersion<'a> {
     /// The sources that report this state.
@@ -73,7 +72,6 @@ impl<'a> ComparedPartition<'a> {
         view.replicas.iter().copied().filter(|replica| !view.isr.contains(replica) && is_expected(replica)).collect()
     }
 
-    /// Whether the metadata log shows a reassignment in progress.
     pub(super) fn is_reassigned(&self, observation: &Observation) -> bool {
         observation.logged(&self.partition).is_some_and(|(_, logged)| !(logged.adding.is_empty() && logged.removing.is_empty()))
     }

@@ -18,7 +18,6 @@ use crate::kafka::raft::record::MetadataRecord;
 use crate::kafka::raft::{ImageReason, LogEntry, Tail, TailConfig, TailEvent, TailObserver};
 use crate::probe::CLIENT_ID;
 
-/// Tails the active controller's log until it is dropped.
 #[derive(Debug)]
 pub(super) struct MetadataLogReader {
     _tail: Tail,

@@ -149,7 +149,6 @@ impl TracedNode<'_> {
     }
 }
 
-/// All known nodes, sorted by ID.
 #[derive(Clone, Debug)]
 pub(super) struct ClusterMembers<'a> {
     nodes: Vec<TracedNode<'a>>,

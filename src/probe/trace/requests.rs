@@ -41,9 +41,7 @@ pub(super) struct Deadlines {
     /// Brokers are not queried until the metadata log has been read, or until this time.
     pub(super) log_before: Moment,
     pub(super) request: Duration,
-    /// The deadline for Metadata and DescribeCluster requests.
     pub(super) views: Moment,
-    /// The timeout of the repeated DescribeQuorum request.
     pub(super) retry: Duration,
     /// The timeout of DescribeQuorum through a broker, which holds the request while it knows no active controller.
     pub(super) forwarding: Duration,
@@ -156,7 +154,6 @@ impl TraceClient {
         }
     }
 
-    /// Queries one broker for the eligible leader replicas.
     pub(super) async fn eligible(
         &self,
         observation: &Observation,

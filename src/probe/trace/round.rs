@@ -44,7 +44,6 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// Queries the addresses that have not been queried yet.
     pub(super) fn query_all(&mut self, addresses: impl IntoIterator<Item = HostPort>) {
         for address in addresses {
             if self.queried.contains(&address) {

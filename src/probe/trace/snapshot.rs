@@ -16,7 +16,6 @@ use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{ErrorCode, PartitionView, QuorumView};
 use crate::record::layer_events::Layer;
 
-/// The maximum number of partitions shown. The rest are only counted.
 const PARTITIONS_MAX: usize = 200;
 
 /// A cluster snapshot: the complete output for one observation.

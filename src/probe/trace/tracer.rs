@@ -21,9 +21,7 @@ use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{InEpoch, Security};
 use crate::kafka::zookeeper::Ensemble;
 
-/// The maximum number of partitions queried per leader.
 const SERVED_MAX: usize = 10_000;
-/// The maximum number of topics whose eligible leader replicas are queried.
 const ELIGIBLE_TOPICS_MAX: usize = 100;
 
 /// Observes one cluster on demand. It keeps its connections and the discovered brokers between rounds.

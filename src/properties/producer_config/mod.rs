@@ -220,7 +220,6 @@ fn invalid_value(setting: &Setting, value: &str, client: &str) -> Option<Finding
     Some(about_value(setting.name, Severity::Error, message, hint))
 }
 
-/// A property's value, if it is set and is an integer.
 fn number(config: &BTreeMap<String, String>, key: &str) -> Option<i64> {
     config.get(key)?.trim().parse().ok()
 }

@@ -94,7 +94,6 @@ pub(crate) fn is_public(name: &str) -> bool {
     rows(Scope::Broker, name).any(|row| row.kind != "password")
 }
 
-/// Whether brokers hide the value of this property.
 pub(crate) fn is_password(name: &str) -> bool {
     rows(Scope::Broker, name).any(|row| row.kind == "password")
 }

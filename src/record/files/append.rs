@@ -5,7 +5,6 @@ use std::path::PathBuf;
 
 use crate::record::error::{RecordError, Result};
 
-/// A table whose file begins with the header.
 #[derive(Debug)]
 pub(super) struct CsvFile {
     path: PathBuf,

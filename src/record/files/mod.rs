@@ -185,7 +185,6 @@ impl Files {
     }
 }
 
-/// Microseconds as whole milliseconds, rounded to the nearest.
 pub(crate) fn millis(time_us: i64) -> i64 {
     (time_us + 500).div_euclid(1000)
 }

@@ -28,7 +28,6 @@ pub(super) struct CurvePoint<'a> {
     pub(super) broker_cpu_percent: Option<MedianEstimate>,
 }
 
-/// The median and confidence interval over a variant's runs.
 #[derive(Debug, Serialize)]
 pub(super) struct MedianEstimate {
     pub(super) median: f64,

@@ -22,7 +22,6 @@ const WIDTH: usize = 140;
 
 const SHOWN_MAX: usize = 40;
 
-/// Maximum number of aliases shown per metric.
 const NAMES_MAX: usize = 8;
 
 const NAME_WIDTH: usize = 60;

@@ -10,7 +10,6 @@ use crate::record::sample::Sample;
 /// A sample's value by its name and labels.
 type Samples = BTreeMap<String, f64>;
 
-/// Parses a page, or returns the first violation of the format.
 fn read(page: &str) -> Result<Samples, String> {
     let mut samples = Samples::new();
     let mut families: BTreeMap<&str, &str> = BTreeMap::new();

@@ -20,7 +20,6 @@ use crate::report::text::steps::step_label;
 
 const BANDS_MAX: usize = 500;
 
-/// Maximum number of groups in the chart of time to first acknowledgement.
 const FIRST_ACK_MAX: usize = 100;
 
 #[derive(Debug, Serialize)]

@@ -4,7 +4,6 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::assets::{STYLES, Scripts, policy};
 
-/// A part of a page with its own heading.
 #[derive(Debug)]
 pub(crate) struct HtmlSection {
     pub(crate) id: &'static str,

@@ -8,7 +8,6 @@ use crate::record::event::RunStarted;
 use crate::report::headline::Headline;
 use crate::report::text::head::all_warnings;
 
-/// The plan's name, the verdict and the subtitle.
 pub(super) fn header(content: Content<'_>, headline: Option<&Headline>) -> Markup {
     let Content { run, findings, .. } = content;
     let warnings = all_warnings(findings).len();

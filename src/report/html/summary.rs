@@ -6,7 +6,6 @@ use super::inline_code::with_code;
 use super::table::{more, truncated};
 use crate::analyze::findings::{ExpectationFinding, Findings};
 
-/// Maximum number of sentences, reasons or warnings shown.
 const SHOWN_MAX: usize = 200;
 
 pub(crate) fn list(class: &str, items: &[String], what: &str) -> Markup {

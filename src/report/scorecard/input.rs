@@ -54,9 +54,6 @@ pub(crate) struct Run {
 
 impl Run {
     /// Reads the text of a `run.json`.
-    ///
-    /// # Errors
-    /// If the text is not a valid `run.json`.
     pub(crate) fn parse(number: u32, json: &str) -> Result<Self, serde_json::Error> {
         let file: RunFile = serde_json::from_str(json)?;
         Ok(Self { number, file: (file.verdict != Verdict::Interrupted).then_some(file) })
@@ -66,7 +63,6 @@ impl Run {
         Self { number, file: None }
     }
 
-    /// The name of a run's directory within the suite's.
     pub(crate) fn folder(number: u32) -> String {
         format!("run-{number}")
     }
@@ -205,7 +201,6 @@ struct Impact {
     is_active: bool,
 }
 
-/// What happened to one application during one fault of one run.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FaultSample {
     /// `None` if it was not measured, or never ended.

@@ -115,9 +115,6 @@ impl Scorecard {
     }
 
     /// `scorecard.json`.
-    ///
-    /// # Errors
-    /// If serialization fails.
     pub(crate) fn json(&self) -> Result<String, serde_json::Error> {
         Ok(serde_json::to_string_pretty(self)? + "\n")
     }

@@ -11,7 +11,6 @@ use crate::digits::grouped;
 use crate::report::text::format::moment_ms;
 use crate::report::text::table::fitted;
 
-/// Characters kept of any text from a run.
 const TEXT_MAX: usize = 600;
 
 /// Characters after which a slash starts an absolute path.

@@ -31,7 +31,6 @@ pub(crate) fn moment_ms(ms: i64) -> String {
     format!("{} s", seconds(ms.saturating_mul(1_000)))
 }
 
-/// Wraps text into lines of at most `width` characters.
 pub(crate) fn wrapped(text: &str, width: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for word in text.split_whitespace() {

@@ -134,7 +134,6 @@ pub(crate) fn first_ack(findings: &Findings) -> Titled {
     Titled::new("From producer creation to the first ack (median / max over producers)", table)
 }
 
-/// The generator's send delay and resource usage.
 pub(crate) fn generator(findings: &Findings) -> Vec<String> {
     let generator = &findings.generator;
     let mut parts = Vec::new();
@@ -155,7 +154,6 @@ pub(crate) fn generator(findings: &Findings) -> Vec<String> {
     parts
 }
 
-/// The resource usage of external client processes.
 pub(crate) fn processes(findings: &Findings) -> Vec<String> {
     let process = |process: &ProcessFinding| {
         let cpu = process.cpu_seconds;

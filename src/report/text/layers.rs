@@ -235,12 +235,10 @@ pub(crate) fn probes(page: &mut TextPage, findings: &Findings) {
     page.section("Probes", lines);
 }
 
-/// Describes the CPU and the requests that the probes used.
 pub(crate) fn probe_costs(probes: &ProbeFinding) -> [String; 2] {
     [cpu(probes), requests(probes)]
 }
 
-/// The cases in which fast polling stopped before the layers agreed.
 pub(crate) fn fast_poll_timeouts(probes: &ProbeFinding) -> impl Iterator<Item = String> + '_ {
     probes.gave_up.iter().map(|what| format!("stopped fast polling before the layers agreed {what}"))
 }

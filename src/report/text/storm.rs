@@ -7,7 +7,6 @@ use crate::analyze::findings::Findings;
 use crate::analyze::storm::findings::{BrokerFinding, ClientFinding, StormFinding};
 use crate::digits::{bytes, grouped};
 
-/// Maximum number of windows shown; `run.json` has all.
 const SHOWN_MAX: usize = 14;
 
 const NODES_MAX: usize = 8;

@@ -4,7 +4,6 @@ use crate::analyze::findings::Verdict;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Style {
-    /// Whether escape sequences may be written.
     pub(crate) colour: bool,
 }
 

@@ -74,7 +74,6 @@ impl Table {
         &self.rows
     }
 
-    /// The positions of the columns in which some row has a value.
     pub(crate) fn used_columns(&self) -> Vec<usize> {
         (0..self.columns.len()).filter(|at| self.rows.iter().any(|row| !row[*at].is_empty())).collect()
     }

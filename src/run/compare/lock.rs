@@ -17,7 +17,6 @@ const LOCK_FILE: &str = "in-use";
 /// Maximum number of attempts while other processes acquire and release the lock.
 const ATTEMPTS: u32 = 5;
 
-/// Locks a comparison's directory until it is dropped.
 #[derive(Debug)]
 pub(super) struct Lock {
     path: PathBuf,

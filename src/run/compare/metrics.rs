@@ -6,7 +6,6 @@ use crate::analyze::compare::runs::{LatencyPoints, MetricName, RunMetric, Varian
 use crate::analyze::metrics::{MetricKey, MetricValue};
 use crate::model::{Groups, Window};
 
-/// The latency metrics that form a percentile curve.
 const CURVE: [(&str, f64); 6] = [
     ("latency.p50", 50.0),
     ("latency.p90", 90.0),

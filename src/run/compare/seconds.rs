@@ -17,9 +17,6 @@ use crate::record::histogram::LatencyHistogram;
 use crate::report::replay::ReplayError;
 
 /// The series of a stored run.
-///
-/// # Errors
-/// If its events cannot be read.
 pub(super) fn of_folder(folder: &Path) -> Result<Vec<RunSeries>, CompareError> {
     let no_events = |source| ReplayError::NoFacts { folder: folder.to_owned(), source };
     let mut seconds = BaselineSeconds::default();

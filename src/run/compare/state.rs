@@ -101,9 +101,6 @@ pub fn states(folder: &Path, manifest: &Manifest) -> Result<Vec<State>, CompareE
 }
 
 /// Moves a run's directory to `set-aside/`, with the first free number as a suffix.
-///
-/// # Errors
-/// If it cannot be moved.
 pub(super) fn set_aside(folder: &Path, run: &str) -> Result<PathBuf, CompareError> {
     let aside = folder.join(SET_ASIDE);
     let file = |path: &Path| {

@@ -7,7 +7,6 @@ use crate::fault::fake::FakeCluster;
 use crate::model::ClusterConfig;
 use crate::ui::Style;
 
-/// Provides one cluster, and calls the function when it starts it.
 struct FakeRuntime<'a>(Arc<FakeCluster>, &'a (dyn Fn() + Sync));
 
 fn record<T: Send + 'static>(cluster: &FakeCluster, call: &str, value: T) -> Operation<'static, T> {

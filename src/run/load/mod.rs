@@ -122,7 +122,6 @@ impl Load<'_> {
         }
     }
 
-    /// Emits the start of a phase and shows it on the screen.
     fn announce_phase(&self, phase: Phase) {
         let now = self.context.clock.now();
         self.context.facts.emit(now, Event::PhaseStarted { phase });
@@ -145,7 +144,6 @@ fn first_failure(handles: &[Box<dyn GroupHandle>]) -> BoxFuture<'static, EngineE
     select_all(handles.iter().map(|handle| handle.failed())).map(|(error, _, _)| error).boxed()
 }
 
-/// Sleeps until `moment`, or forever if it is `None`.
 async fn at(clock: &Clock, moment: Option<Moment>) {
     match moment {
         Some(moment) => sleep_until(clock.instant_of(moment)).await,

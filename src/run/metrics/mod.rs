@@ -59,9 +59,6 @@ impl Page {
 
 impl MetricsEndpoint {
     /// Starts listening. The initial page is that of a run that has not begun.
-    ///
-    /// # Errors
-    /// If the address cannot be bound, or the thread cannot be started.
     pub(super) fn start(address: SocketAddr) -> Result<Self, RunError> {
         Self::start_with_limits(address, LIMITS)
     }
@@ -94,7 +91,6 @@ impl MetricsEndpoint {
         self.page.clone()
     }
 
-    /// The number of requests and connections rejected so far.
     pub(super) fn rejected(&self) -> u64 {
         self.rejected.load(Ordering::Relaxed)
     }
@@ -177,6 +173,5 @@ fn respond<B>(request: &Request<B>, shared: &ServerState) -> hyper::http::Result
     response.header(header::CACHE_CONTROL, "no-store").body(body)
 }
 
-/// The name and help text of the endpoint's own counter.
 const REJECTED_COUNTER: (&str, &str) =
     ("chaos_metrics_refused_total", "Requests to this endpoint rejected as malformed, too slow or over the connection limit.");

@@ -39,7 +39,6 @@ pub(super) static KIND: Definition =
     define(&KEYS, Effect::AdminChange, read, "config = { topic = \"orders\", set = { \"min.insync.replicas\" = 1 } }")
         .about("Changes dynamic topic or broker properties.");
 
-/// Properties by name, as a broker reports them.
 type ReportedConfigs = BTreeMap<String, ConfigValue>;
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {

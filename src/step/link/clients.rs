@@ -12,7 +12,6 @@ const DROP_TIMEOUT: Duration = Duration::from_millis(300);
 /// Timeout for an expected response, in addition to any injected delay.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The statically known state of the links between clients and brokers.
 #[derive(Debug, Default)]
 pub(crate) struct ClientLinkState {
     links: ClientLinks,

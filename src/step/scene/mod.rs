@@ -22,14 +22,12 @@ use crate::step::link::{clients::ClientLinkState, nodes::NodeLinkState};
 use self::members::MemberStates;
 use self::nodes::NodeStates;
 
-/// The statically known state at a point of the plan.
 #[derive(Debug)]
 pub(crate) struct Scene<'p> {
     pub(crate) problems: &'p Collector,
     text: &'p str,
     /// `None` if `[cluster]` is invalid, in which case nodes are not checked.
     pub(crate) layout: Option<Layout>,
-    /// How nodes reach the host's network.
     pub(crate) network: NetworkMode,
     /// The Kafka version. Empty if it is invalid.
     pub(crate) kafka: String,
@@ -49,7 +47,6 @@ pub(crate) struct Scene<'p> {
     pub(crate) members: MemberStates,
     pub(crate) links: NodeLinkState,
     pub(crate) client_links: ClientLinkState,
-    /// The nesting depth of step lists at this point.
     pub(crate) depth: usize,
     pub(crate) has_producers: bool,
     /// The applications and groups behind the protocol-aware proxy.

@@ -22,7 +22,6 @@ struct KnownLimits {
     memory_bytes: Option<Ceiling>,
 }
 
-/// The state of a node before any step.
 const HEALTHY: KnownState = KnownState {
     process: ProcessState::Up,
     link: NetworkState::Connected,
@@ -81,7 +80,6 @@ pub(crate) struct NodeStates {
     certain: bool,
 }
 
-/// Why a step would have no effect, with a hint.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct NoEffect {
     pub(crate) message: String,

@@ -11,7 +11,6 @@ use crate::grammar::words;
 /// Roles that need no partition.
 const PLAIN_ROLES: [(&str, Target); 3] = [("controller", Target::Controller), ("random", Target::Random), ("all", Target::All)];
 
-/// The roles, for "did you mean" suggestions.
 const ROLES: [&str; 8] = [
     "controller",
     "random",

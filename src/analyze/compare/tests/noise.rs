@@ -6,7 +6,6 @@ use rand_chacha::ChaCha12Rng;
 use crate::analyze::compare::runs::{MetricName, RunMetric, RunMetrics, VariantRuns};
 use crate::model::Unit;
 
-/// How a metric varies from run to run.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Noise {
     /// Mean and standard deviation.

@@ -12,7 +12,6 @@ use crate::record::course::{Effect, NodeEffect};
 use crate::record::files::millis;
 use crate::record::step::DeclaredStep;
 
-/// The evidence about a set of lost records.
 #[derive(Debug)]
 pub(super) struct Loss<'a> {
     group: &'a str,

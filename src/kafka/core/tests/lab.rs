@@ -61,11 +61,9 @@ pub(super) fn cluster_metadata(brokers: i32, topics: Vec<DecodedTopic>) -> Decod
     DecodedMetadata { version: 12, brokers, topics, ..DecodedMetadata::default() }
 }
 
-/// A core whose network is controlled by the test.
 pub(super) struct Lab {
     pub(super) core: ProducerCore,
     pub(super) now: Moment,
-    /// Written requests without a response, oldest first.
     pub(super) written: VecDeque<SentRequest>,
     pub(super) events: Vec<ClientEvent>,
     pub(super) outcomes: Vec<(u64, Outcome)>,
@@ -74,7 +72,6 @@ pub(super) struct Lab {
     links: Vec<(ConnectionId, BrokerId)>,
     /// Connection attempts to these nodes fail.
     pub(super) dead: Vec<BrokerId>,
-    /// When the core wants to be called again.
     pub(super) next: Option<Moment>,
     /// The Metadata response that [`Lab::run`] gives.
     pub(super) cluster: DecodedMetadata,

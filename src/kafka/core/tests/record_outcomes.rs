@@ -18,7 +18,6 @@ enum SimStep {
     /// The oldest request on the wire to this node, or to any, is handled.
     Handle(Handling, i32),
     Disconnect(i32),
-    /// Another node leads a partition.
     MoveLeader(i32, i32),
     Wait(u64),
 }

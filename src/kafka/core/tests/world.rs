@@ -31,7 +31,6 @@ const TOPICS: [&str; 2] = ["orders", "more"];
 pub(super) struct World {
     pub(super) core: ProducerCore,
     pub(super) now: Moment,
-    /// When the core wants to be called again.
     next: Option<Moment>,
     connecting: Vec<ConnectAttempt>,
     links: Vec<SimConnection>,
@@ -60,7 +59,6 @@ struct SimConnection {
     outstanding: VecDeque<SentRequest>,
 }
 
-/// How the simulated broker responds.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Reply {
     Normal,
@@ -158,7 +156,6 @@ impl World {
         self.now = self.now + duration;
     }
 
-    /// Advances to the time at which the core wants to run.
     pub(super) fn advance_to_next(&mut self) {
         self.now = self.next.map_or(self.now, |next| next.max(self.now));
     }
@@ -211,7 +208,6 @@ impl World {
         }
     }
 
-    /// Responds to the oldest request on a connection.
     pub(super) fn reply(&mut self, which: usize, reply: Reply) {
         if self.links.is_empty() {
             return;
@@ -410,7 +406,6 @@ impl World {
         assert_eq!(free, total, "all is done, and memory is still held");
     }
 
-    /// Shuts the client down and checks that every record has its outcome.
     pub(super) fn shut_down(&mut self) {
         self.core.begin_close();
         self.core.shut_down(self.now);

@@ -223,7 +223,6 @@ impl Hash {
     }
 }
 
-/// The value of a `name=value` attribute in a comma-separated message.
 fn field(message: &str, name: char) -> Option<&str> {
     message.split(',').find_map(|part| part.strip_prefix(name)?.strip_prefix('='))
 }

@@ -15,7 +15,6 @@ use x509_cert::ext::pkix::name::GeneralName;
 use x509_cert::ext::pkix::{BasicConstraints, NameConstraints, SubjectAltName};
 use x509_cert::{Certificate, TbsCertificate, Version};
 
-/// A certificate that cannot be verified safely.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Unverifiable {
     #[error("an X.509 version 1 certificate, which is not supported; reissue it with a subjectAltName")]

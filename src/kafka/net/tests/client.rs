@@ -10,7 +10,6 @@ use crate::kafka::core::config::ProducerConfig;
 use crate::kafka::event::{BatchDelivery, ClientEvent, ClientObserver, Failure, Outcome};
 use crate::kafka::net::producer::{Producer, Record};
 
-/// Records a client's events and delivery outcomes.
 #[derive(Debug, Default)]
 pub(crate) struct Recorder {
     events: Mutex<Vec<(Moment, ClientEvent)>>,
@@ -36,7 +35,6 @@ impl ClientObserver for Recorder {
     }
 }
 
-/// A producer on a fake cluster, with its observer.
 #[derive(Debug)]
 pub(crate) struct Client {
     pub(crate) producer: Producer,
@@ -45,7 +43,6 @@ pub(crate) struct Client {
     started: Moment,
 }
 
-/// Builds a producer configuration from name-value pairs.
 pub(crate) fn config(pairs: &[(&str, &str)]) -> ProducerConfig {
     ProducerConfig::from_properties(&pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()).unwrap()
 }

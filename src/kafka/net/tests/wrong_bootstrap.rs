@@ -22,7 +22,6 @@ async fn fails(cluster: &FakeCluster, nodes: &[i32], properties: &[(&str, &str)]
     client
 }
 
-/// The intervals between connection attempts to one broker.
 fn gaps_ms(cluster: &FakeCluster, node: i32) -> Vec<u128> {
     let state = cluster.state();
     let moments: Vec<Moment> =

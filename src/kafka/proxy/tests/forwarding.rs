@@ -8,7 +8,6 @@ use kafka_protocol::messages::*;
 use super::samples::*;
 use super::{Body, Connection, Content, LISTENER, PartitionLeader, Produce, assert_violation, contains, decoded, partition, versions};
 
-/// Asserts that both frames are forwarded without a copy.
 #[track_caller]
 fn assert_passes(connection: &mut Connection, request: &Bytes, response: &Bytes) {
     let sent = connection.send(request).unwrap().unwrap();

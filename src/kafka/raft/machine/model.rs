@@ -31,7 +31,6 @@ enum Step {
     Elect(prop::sample::Index),
     /// A snapshot replaces the start of the log.
     Snapshot(prop::sample::Index),
-    /// The tail performs its next action.
     Fetch,
     Lose,
 }

@@ -93,7 +93,6 @@ impl TailMachine {
         self.log.emit_pending(|record| observer.event(now, &TailEvent::Record(record)));
     }
 
-    /// Handles a divergence between the controller's log and ours.
     fn on_divergence(&mut self, now: Moment, leader: ActiveController, diverging: OffsetAndEpoch, observer: &dyn TailObserver) {
         let to_offset = self.log.divergence(diverging.epoch, diverging.offset);
         let end = self.log.end().offset;

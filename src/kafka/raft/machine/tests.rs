@@ -11,7 +11,6 @@ use crate::kafka::raft::record::{ControlRecord, MetadataRecord};
 use crate::kafka::raft::sample::{batch, control_batch, leads, topic};
 use crate::kafka::wire::error::ErrorCode;
 
-/// A machine with its clock and recorded events.
 struct TailFixture {
     clock: Clock,
     machine: TailMachine,

@@ -49,7 +49,6 @@ fn are_all_inactive(case: &Case<'_>) -> bool {
     given >= CONTROLLERS_MIN && inactive_count(case) == given
 }
 
-/// Whether any request reached an active controller.
 pub(super) fn is_some_active(case: &Case<'_>) -> bool {
     case.quorum.is_some() || reachability(case).contains(&Some(true))
 }

@@ -34,14 +34,12 @@ impl Case<'_> {
     }
 }
 
-/// Partition statistics that are collected along with the findings.
 #[derive(Debug, Default)]
 struct PartitionCounts {
     topics: usize,
     partitions: usize,
     /// Partitions that were missing from their leader's response.
     unreported: usize,
-    /// Partitions that are being reassigned, according to the metadata log.
     reassigned: usize,
 }
 
@@ -135,7 +133,6 @@ fn healthy_summary(case: &Case<'_>, counts: &PartitionCounts) -> String {
     format!("Metadata is consistent on {who}{controller}, and {served}{reassigned}.{remark}")
 }
 
-/// Why the quorum's state is unknown although brokers respond.
 fn unknown_quorum(case: &Case<'_>) -> Option<String> {
     let mut responding = case.observation.voices.iter().filter(|responses| responses.view.is_ok()).peekable();
     responding.peek()?;

@@ -10,7 +10,6 @@ use crate::probe::trace::membership::{CAUGHT_UP_AGE_MS_MAX, FETCH_AGE_MS_MAX, Fe
 use crate::probe::trace::observation::FailureKind;
 use crate::probe::trace::text::{age, brokers, number};
 
-/// The maximum number of brokers described individually in a sentence.
 const DESCRIBED_MAX: usize = 4;
 
 const CAUSES: [Cause; 7] = [

@@ -41,7 +41,6 @@ fn no_broker_responds(case: &Case<'_>) -> Finding {
     Finding::new(Cause::NobodyAnswers, format!("{who} as a broker: {}.{detail}", reasons(addresses)), next)
 }
 
-/// Reports addresses with different cluster IDs.
 fn two_clusters(case: &Case<'_>) -> Option<Finding> {
     let mut clusters: BTreeMap<&str, Vec<&HostPort>> = BTreeMap::new();
     for (address, view) in case.observation.views() {

@@ -153,7 +153,6 @@ pub(crate) fn last_fetch(observation: &mut Observation, node: i32, ms_ago: i64) 
     });
 }
 
-/// Makes DescribeQuorum fail on these brokers.
 pub(crate) fn no_quorum(observation: &mut Observation, nodes: &[i32], why: FailureKind) {
     for id in nodes {
         responses(observation, *id).quorum = Err(failure(why));
@@ -181,7 +180,6 @@ pub(crate) fn scope_to(observation: &mut Observation, name: &str, error: Option<
     }
 }
 
-/// Adds a bootstrap address that belongs to no broker.
 pub(crate) fn extra_bootstrap(observation: &mut Observation, view: ProbeResult<View>) {
     let address = HostPort::new("lb", 9092);
     let skipped = || failure(FailureKind::NotAsked);
@@ -222,7 +220,6 @@ fn image(observation: &Observation, change: impl Fn(&mut PartitionRecord)) -> Ar
     Arc::new(image)
 }
 
-/// Registers another broker in the metadata log.
 pub(crate) fn logged_broker(observation: &mut Observation, id: i32, is_fenced: bool) {
     let log = observation.log.as_mut().unwrap();
     Arc::make_mut(&mut log.image).replay(&MetadataRecord::RegisterBroker(registration(id, is_fenced))).unwrap();

@@ -15,7 +15,6 @@ use crate::report::text::table::{Table, Titled};
 
 const SENTENCES_MAX: usize = 200;
 
-/// Maximum number of variants that the heading names besides the baseline.
 const NAMED_MAX: usize = 4;
 
 /// The plan's name or, without a plan, the names of the variants.

@@ -12,7 +12,6 @@ use crate::report::html::chart::placeholder;
 use crate::report::html::table::{TableAttrs, more, table};
 use crate::report::text::table::{Table, Titled};
 
-/// Maximum number of excluded runs named per variant.
 const EXCLUDED_NAMED_MAX: usize = 5;
 
 pub(super) fn section(findings: &ComparisonFindings) -> Markup {

@@ -6,7 +6,6 @@ use crate::analyze::compare::values::value;
 use crate::analyze::compare::{is_testable, runs_min};
 use crate::digits::{counted, listed};
 
-/// Maximum number of gains, and of costs, that the sentence names.
 const CLAUSES_MAX: usize = 2;
 
 /// A notice if a variant has too few runs for any difference to be significant.

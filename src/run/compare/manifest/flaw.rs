@@ -30,7 +30,6 @@ pub(super) fn flaw(manifest: &Manifest) -> Option<String> {
     (1..).zip(&manifest.runs).find_map(of_run).or_else(|| duplicate_folder(manifest))
 }
 
-/// Reports a directory that two runs share.
 fn duplicate_folder(manifest: &Manifest) -> Option<String> {
     let mut folders = BTreeSet::new();
     let run = manifest.runs.iter().find(|run| !folders.insert(run.folder.as_str()))?;

@@ -25,7 +25,6 @@ pub(super) fn options(line: &str) -> Option<BTreeMap<String, String>> {
     }
 }
 
-/// Reads a bare word or a quoted string.
 fn token(chars: &mut std::iter::Peekable<std::str::Chars<'_>>) -> Option<String> {
     let mut text = String::new();
     let Some(quote) = chars.next_if(|next| *next == '"' || *next == '\'') else {

@@ -183,7 +183,6 @@ impl Conversation {
     }
 }
 
-/// Sends ApiVersions and reads the first byte of the response.
 pub(super) async fn send_api_versions(mut stream: Stream<DuplexStream>) -> std::io::Result<u8> {
     let request = encode_api_versions(1, &StrBytes::from_static_str("test"), 4).unwrap();
     stream.write_all(&request).await?;

@@ -21,7 +21,6 @@ use crate::kafka::net::security::HandshakeError;
 pub(crate) use crate::kafka::wire::fake_broker::Reaction;
 use crate::kafka::wire::fake_broker::{Call, Hooks, Reply, serve_pipelined};
 
-/// How a broker treats connection attempts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum ConnectMode {
     #[default]
