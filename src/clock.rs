@@ -112,6 +112,14 @@ impl Clock {
         }
     }
 
+    /// Sleeps until `moment`, or forever if it is `None`.
+    pub(crate) async fn sleep_until(&self, moment: Option<Moment>) {
+        match moment {
+            Some(moment) => tokio::time::sleep_until(self.instant_of(moment)).await,
+            None => std::future::pending().await,
+        }
+    }
+
     /// Wall-clock time of a moment, for display and for correlation with broker logs. It is derived from one reading at the start, so later
     /// steps of the system clock do not affect it.
     #[must_use]

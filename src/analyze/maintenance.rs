@@ -178,8 +178,19 @@ mod tests {
                 let leader_epoch = Some(LeaderEpoch(epoch));
                 let topic = "t".into();
                 let partition = PartitionIndex(0);
-                let (isr, offline) = Default::default();
-                shows(9, BrokerReport::Partition { topic, topic_id: None, partition, leader, leader_epoch, isr, offline, error: None })
+                shows(
+                    9,
+                    BrokerReport::Partition {
+                        topic,
+                        topic_id: None,
+                        partition,
+                        leader,
+                        leader_epoch,
+                        isr: Vec::new(),
+                        offline: Vec::new(),
+                        error: None,
+                    },
+                )
             }
         };
         let mut events = vec![(0, event(Leader(0, 1)))];

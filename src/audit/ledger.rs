@@ -115,8 +115,15 @@ impl Ledger {
     /// Creates a ledger for at most `records_max` outcomes. 0 disables it: nothing is stored or counted as rejected.
     #[must_use]
     pub fn new(records_max: u64) -> Self {
-        let (admitted, refused, producers, deleted, service, claims) = Default::default();
-        Self { records_max, admitted, refused, producers, deleted, service, claims }
+        Self {
+            records_max,
+            admitted: AtomicU64::default(),
+            refused: AtomicU64::default(),
+            producers: Mutex::default(),
+            deleted: Mutex::default(),
+            service: ServiceReports::default(),
+            claims: Mutex::default(),
+        }
     }
 
     /// Whether outcomes are stored for an audit.

@@ -7,6 +7,7 @@ use super::apps::{AppAuditor, AppClaims};
 use super::check::{EPOCHS_MAX, PartitionCheck, PartitionFindings};
 use super::ledger::{Index, Ledger, NO_PARTITION, Outcomes, PairOutcomes, ProducerEntry};
 use crate::ids::{LeaderEpoch, PartitionIndex, ProducerIndex, TopicId, TopicPartition};
+use crate::kafka::raft::sample::topic_id;
 use crate::kafka::wire::batch_header::BatchHeader;
 use crate::kafka::wire::log::next_unpacked;
 use crate::load::payload::Payload;
@@ -15,10 +16,6 @@ use crate::record::audit::{AuditCounts, LostPlace};
 use crate::record::event::Event;
 
 const GROUP: &str = "steady";
-
-fn topic_id(number: u128) -> TopicId {
-    TopicId(uuid::Uuid::from_u128(number))
-}
 
 fn partition() -> TopicPartition {
     TopicPartition { topic: "orders".into(), partition: PartitionIndex(0) }

@@ -5,10 +5,9 @@ use std::collections::{BTreeMap, HashMap};
 use bollard::models::{ContainerSummary, ContainerSummaryStateEnum, Volume};
 use bollard::query_parameters::{ListContainersOptionsBuilder, ListNetworksOptionsBuilder, ListVolumesOptionsBuilder};
 
-use super::ClusterError;
 use super::daemon::{Daemon, engine_error};
-use super::labels;
 use super::owner::Owner;
+use super::{ClusterError, labels};
 
 /// A container with our label.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -100,10 +100,8 @@ impl GroupHandle for WorkHandle {
 impl Drop for WorkHandle {
     fn drop(&mut self) {
         self.cancel.cancel();
-        if let Some(thread) = self.thread.take() {
-            // The panic hook has reported any panic.
-            let _ = thread.join();
-        }
+        // The panic hook has reported any panic.
+        let _ = self.thread.take().map(JoinHandle::join);
     }
 }
 

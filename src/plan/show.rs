@@ -14,10 +14,9 @@ use crate::ids::TopicName;
 use crate::model::secret::mask_properties;
 use crate::model::units::{show_duration, show_size};
 use crate::model::{
-    Active, Arrivals, BootstrapServer, ConsumerGroup, Estimate, Load, NetworkMode, ProducerSpec, Replication, RequesterGroup, SecuritySpec,
-    TopicList, TopicSpec,
+    Active, Arrivals, BootstrapServer, ConsumerGroup, ContentSpec, Estimate, Load, NetworkMode, ProducerSpec, Replication, RequesterGroup,
+    SecuritySpec, TopicList, TopicSpec, ValueSpec,
 };
-use crate::model::{ContentSpec, ValueSpec};
 
 pub use crate::compat::plan::{json, text};
 

@@ -34,13 +34,10 @@ impl Scenario {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::compat::action::Action;
-    use crate::compat::action::Step;
-    use crate::compat::action::{Condition, Target};
+    use crate::compat::action::{Action, Condition, Step, Target};
     use crate::compat::step::from_released;
     use crate::ids::BrokerId;
-    use crate::model::Down;
-    use crate::model::StepDuration;
+    use crate::model::{Down, StepDuration};
 
     fn length_of(action: &Action, brokers: usize) -> StepDuration {
         (from_released(&[step(0, action.clone())], &[])[0].operation.length)(brokers)

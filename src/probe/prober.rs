@@ -3,10 +3,9 @@
 //! It is a dedicated thread, so that polling delays no record and its CPU cost can be measured.
 
 use std::collections::BTreeMap;
-use std::io;
 use std::sync::Arc;
-use std::thread;
 use std::time::Duration;
+use std::{io, thread};
 
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;

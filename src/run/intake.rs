@@ -104,8 +104,17 @@ impl Intake {
         let ended = CancellationToken::new();
         let (tx, outcome) = oneshot::channel();
         let metrics = page.map(|page| (page, Meters::default(), GroupPage::default()));
-        let (narrator, live) = Default::default();
-        let reader = IntakeThread { results, source, screen, stop, narrator, live, supervisor, metrics, failure: None };
+        let reader = IntakeThread {
+            results,
+            source,
+            screen,
+            stop,
+            narrator: Narrator::default(),
+            live: Live::default(),
+            supervisor,
+            metrics,
+            failure: None,
+        };
         // This runtime only drives timers and the event channel.
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().map_err(RunError::Thread)?;
         let until = ended.clone();

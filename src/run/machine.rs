@@ -7,7 +7,6 @@ use std::thread::available_parallelism;
 use procfs_core::{CpuInfo, FromRead, Meminfo};
 
 /// The machine, for `run.json`: `cores`, `memory_bytes`, `cpu`.
-#[must_use]
 pub(super) fn machine() -> BTreeMap<String, String> {
     let events = [
         ("cores", available_parallelism().ok().map(|cores| cores.to_string())),
@@ -18,7 +17,6 @@ pub(super) fn machine() -> BTreeMap<String, String> {
 }
 
 /// The kernel's release; `None` where it cannot be read.
-#[must_use]
 pub(super) fn kernel() -> Option<String> {
     fs::read_to_string("/proc/sys/kernel/osrelease").ok().map(|release| release.trim().to_owned())
 }

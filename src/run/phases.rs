@@ -46,7 +46,6 @@ pub(super) struct PhaseMachine {
 
 impl PhaseMachine {
     /// A run whose load begins at `load_start`. A zero-length warm-up is skipped.
-    #[must_use]
     pub(super) fn start(plan: model::Phases, has_steps: bool, load_start: Moment) -> Self {
         let steady_at = load_start + plan.warmup;
         let steps_at = steady_at + plan.steady;
@@ -93,31 +92,26 @@ impl PhaseMachine {
         self.until = self.until.max(Some(now + END_LEAD));
     }
 
-    #[must_use]
     pub(super) fn phase(&self) -> Phase {
         self.phase
     }
 
     /// When the phase times out; `None` if it has no deadline.
-    #[must_use]
     pub(super) fn until(&self) -> Option<Moment> {
         self.until
     }
 
     /// The origin of all times: the start of `steady`.
-    #[must_use]
     pub(super) fn steady_at(&self) -> Moment {
         self.steady_at
     }
 
     /// The origin of the steps' `at` times.
-    #[must_use]
     pub(super) fn steps_at(&self) -> Moment {
         self.steps_at
     }
 
     /// When the load ends, once that is known. Without steps it is known from the start.
-    #[must_use]
     pub(super) fn load_end(&self) -> Option<Moment> {
         match self.phase {
             _ if self.held_until.is_some() => None,

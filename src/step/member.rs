@@ -4,7 +4,7 @@
 
 use super::prelude::*;
 use super::restart::restarting;
-use super::wait::{self};
+use super::wait;
 use crate::member::control::{Act, ActError, Members};
 
 const NAME_OF_MEMBER: Kind = Kind::Text { what: "GROUP/NUMBER in quotes", pattern: "^[A-Za-z0-9._-]+/[0-9]+$" };

@@ -1,11 +1,9 @@
 //! Formats a group's live metrics as one line.
 
 use super::colour::{Painter, Tone};
-use crate::analyze::live::Progress;
-use crate::analyze::live::{LiveGroup, LiveRole};
+use crate::analyze::live::{LiveGroup, LiveRole, Progress};
 use crate::digits::grouped;
 
-#[must_use]
 pub(super) fn text(group: &LiveGroup, painter: Painter) -> String {
     let mut text = match group.role {
         LiveRole::Producers => of_producers(group, painter),

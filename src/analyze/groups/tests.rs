@@ -2,7 +2,7 @@
 
 use super::model::{ConsumerGroup, code, length_ms};
 use crate::analyze::Analysis;
-use crate::ids::{BrokerId, PartitionIndex, TopicPartition};
+use crate::ids::{BrokerId, PartitionIndex, TopicPartition, orders};
 use crate::record::groups::GroupEvent::{self, Assigned, Closing, Coordinator, Formed, Joined, PollTimeout, Revoked, SlowCommit};
 use crate::record::groups::ProcessState::{self, Killed, Running, Stopping};
 use crate::record::groups::{CoordinatorView, Pause};
@@ -14,10 +14,6 @@ const PLAN: &str = "name = 'p'\ncluster = { nodes = 1 }\ntopic = [{ name = 'orde
 
 /// Each with its time in milliseconds.
 type Events = Vec<(i64, GroupEvent)>;
-
-fn orders(partition: i32) -> TopicPartition {
-    TopicPartition { topic: "orders".into(), partition: PartitionIndex(partition) }
-}
 
 fn process(process: usize, state: ProcessState) -> GroupEvent {
     GroupEvent::Process { process, member: process as u32, state }

@@ -117,29 +117,12 @@ fn stepless(from_us: i64, until_us: i64) -> Incident {
 
 fn without_impact(name: String, steps: Vec<u32>, start_us: i64, end_us: Option<i64>) -> Incident {
     Incident {
-        incident: 0,
         name,
         steps,
         start_ms: millis(start_us),
         end_ms: end_us.map(millis),
-        cause: Cause::None,
-        layer: None,
-        node: None,
-        group: None,
-        partition: None,
-        stalled_pairs: 0,
-        total_pairs: 0,
-        never_recovered: 0,
-        longest_outage_ms: 0,
-        is_partial: false,
-        overlap: None,
-        breakdown: Vec::new(),
         explanation: "No producer stalled for longer than the outage threshold.".to_owned(),
-        advice: Vec::new(),
-        consumer_groups: Vec::new(),
-        apps: BTreeMap::new(),
-        named_group: None,
-        is_of_app: false,
+        ..Incident::default()
     }
 }
 

@@ -18,7 +18,7 @@ use crate::analyze::workers::Worker;
 use crate::ids::TopicName;
 use crate::record::groups::TransactionCounts;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Cause {
     SessionTimeout,
@@ -51,6 +51,7 @@ pub(crate) enum Cause {
     RequestLoop,
     UnansweredRequest,
     ApplicationStalled,
+    #[default]
     None,
     Unknown,
 }
@@ -165,7 +166,7 @@ impl Diagnosis {
 }
 
 /// A fault or admin change, its repair and everything it caused; or a stall that no step explains.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct Incident {
     /// Its number, from 1.
     pub(crate) incident: u32,

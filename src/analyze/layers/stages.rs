@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Layers;
 use super::caches::Serving;
 use super::clients::Discovery;
 use super::index::ProducerKey;
@@ -11,7 +10,7 @@ use super::order::{StageObservation, TightBounds, TimeBounds, tighten};
 use super::path::Wait;
 use super::results::NOT_PROBED;
 use super::step::LayerStep;
-use super::text;
+use super::{Layers, text};
 use crate::ids::BrokerId;
 use crate::kafka::wire::error::ErrorCode;
 use crate::record::layer_events::Layer;

@@ -31,7 +31,7 @@ fn nodes(nodes: &[BrokerId]) -> String {
     if nodes.is_empty() { "none".to_owned() } else { nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ") }
 }
 
-fn leader(leader: Option<BrokerId>) -> String {
+pub(crate) fn leader(leader: Option<BrokerId>) -> String {
     leader.map_or_else(|| "none".to_owned(), |leader| leader.to_string())
 }
 

@@ -70,8 +70,16 @@ impl<'a> Scope<'a> {
         selection: &'a Result<Selection, Unknown>,
         group: Option<&'a str>,
     ) -> Self {
-        let (latencies, outages, group_totals, request_stats) = Default::default();
-        Self { measured, window, selection, group, latencies, outages, group_totals, request_stats }
+        Self {
+            measured,
+            window,
+            selection,
+            group,
+            latencies: OnceCell::new(),
+            outages: OnceCell::new(),
+            group_totals: OnceCell::new(),
+            request_stats: Default::default(),
+        }
     }
 
     pub(super) fn value(&self, metric: MetricId) -> Result<f64, Unknown> {

@@ -72,8 +72,17 @@ fn location(partition: &TopicPartition, entry: &RecordEntry<'_>) -> String {
 
 impl FlowCheck {
     pub(crate) fn new(setup: FlowSetup) -> Self {
-        let (inputs, findings, tally, latest, named, gaps) = Default::default();
-        Self { setup, inputs, findings, tally, latest, output_partition: None, latency: LatencyHistogram::new(), named, gaps }
+        Self {
+            setup,
+            inputs: Inputs::default(),
+            findings: FlowFindings::default(),
+            tally: FlowTally::default(),
+            latest: FxHashMap::default(),
+            output_partition: None,
+            latency: LatencyHistogram::new(),
+            named: Vec::new(),
+            gaps: Vec::new(),
+        }
     }
 
     fn time_ms(&self, entry: &RecordEntry<'_>) -> i32 {

@@ -2,14 +2,13 @@
 
 use serde_json::{Value, json};
 
-use super::dry_run::push_section;
 use crate::cluster::ClusterError;
 use crate::cluster::existing::Topology;
 use crate::cluster::kubernetes::{self, KubeTarget, brokers};
 use crate::digits::grouped;
 use crate::plan::Scenario;
 use crate::report::text::style::Style;
-use crate::report::text::table::Table;
+use crate::report::text::table::{Table, push_section};
 use crate::worker::Workers;
 
 #[derive(Debug, Default)]

@@ -18,7 +18,7 @@ use crate::plan::forecast::{Forecast, GroupForecast, RequesterForecast};
 use crate::plan::{Scenario, show, show_effects, show_groups};
 use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;
-use crate::report::text::table::{Table, WIDTH};
+use crate::report::text::table::{Table, WIDTH, push_section};
 use crate::run::{Sample, Samples};
 
 /// A caveat for estimates that come from the plan alone.
@@ -95,13 +95,6 @@ fn text(plan: &Scenario, warnings: &[String], style: Style) -> String {
         lines.extend(wrapped(&format!("warning: {warning}"), WIDTH));
     }
     lines.join("\n") + "\n"
-}
-
-pub(super) fn push_section(lines: &mut Vec<String>, title: &str, body: Vec<String>, style: Style) {
-    if !body.is_empty() {
-        lines.extend([String::new(), style.heading(title)]);
-        lines.extend(body);
-    }
 }
 
 fn requirements(plan: &Scenario, forecast: &Forecast) -> String {

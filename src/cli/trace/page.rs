@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::analyze::layers::text::leader;
 use crate::digits::grouped;
 use crate::ids::{BrokerId, TopicId};
 use crate::probe::trace::{
@@ -267,10 +268,6 @@ fn logged_cells(partition: &PartitionRow, logged: &LoggedRow, store: &str) -> Ve
         ids(&logged.replicas),
         ids(&logged.isr),
     ]
-}
-
-fn leader(leader: Option<BrokerId>) -> String {
-    leader.map_or_else(|| "none".to_owned(), |leader| leader.to_string())
 }
 
 fn serves(partition: &PartitionRow, version: &VersionRow) -> String {

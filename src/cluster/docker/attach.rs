@@ -66,8 +66,20 @@ impl DockerCluster {
         let proxy = LinkProxy::before(&nodes, &options.clock, options.seed).map_err(|source| ClusterError::Relay { source })?;
         let image = objects.label(labels::IMAGE).unwrap_or_default().to_owned();
         let network = RunNetwork::default();
-        let (access, recreated) = Default::default();
-        Ok(Self { daemon, run, image, nodes, is_kept: true, is_reused: true, spec, network, recreated, proxy, access, cleanup })
+        Ok(Self {
+            daemon,
+            run,
+            image,
+            nodes,
+            is_kept: true,
+            is_reused: true,
+            spec,
+            network,
+            recreated: Default::default(),
+            proxy,
+            access: Default::default(),
+            cleanup,
+        })
     }
 
     /// Starts the anchors, then reconnects every node, resets its limits and resumes it.

@@ -214,7 +214,7 @@ impl Session {
             tokio::select! {
                 biased;
                 () = transfer => {}
-                () = sleep_until(&clock, next_at) => {}
+                () = clock.sleep_until(next_at) => {}
                 Some(()) = OptionFuture::from(gate.map(CancellationToken::cancelled_owned)) => {}
                 open = links.changed() => if open.is_err() { return Directive::Continue },
             }
@@ -390,11 +390,4 @@ fn progress(has_changed: bool) -> Poll<()> {
 fn reset(stream: &TcpStream) {
     // An error means that the connection is already closed.
     let _ = SockRef::from(stream).set_linger(Some(Duration::ZERO));
-}
-
-async fn sleep_until(clock: &Clock, moment: Option<Moment>) {
-    match moment {
-        Some(moment) => tokio::time::sleep_until(clock.instant_of(moment)).await,
-        None => std::future::pending().await,
-    }
 }

@@ -40,8 +40,17 @@ pub(super) struct Decoder {
 impl Decoder {
     pub(super) fn new(listener: Rc<Listener>, source: ConnectionSource, retired: CancellationToken) -> Self {
         let (requests, responses) = (Framer::new(REQUEST_BYTES_MAX), Framer::new(FRAME_BYTES_MAX));
-        let (tap, outgoing) = Default::default();
-        let this = Self { listener, source, requests, responses, tap, outgoing, is_closed: false, retired, gate: None };
+        let this = Self {
+            listener,
+            source,
+            requests,
+            responses,
+            tap: Tap::default(),
+            outgoing: Bytes::new(),
+            is_closed: false,
+            retired,
+            gate: None,
+        };
         this.observe(ProxyEvent::Opened);
         this
     }

@@ -28,7 +28,6 @@ impl Side {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[must_use]
 pub(super) enum Directive {
     Continue,
     Reset,

@@ -176,11 +176,19 @@ pub(crate) struct KafkaProxy {
 impl KafkaProxy {
     pub(crate) fn start(config: ProxyConfig, observer: Arc<dyn Observer>, clock: &Clock) -> io::Result<Self> {
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
-        let (bootstrap, refused, end) = Default::default();
         let faults = Arc::new(ProxyFaults { rules: Mutex::new(Rules::new(&config.rules)), ..ProxyFaults::default() });
         let ports = config.port.into_iter().chain(std::iter::repeat(0)).take(config.bootstrap.len());
         let servers = ports.map(|port| (config.host(), port)).collect();
-        let mut proxy = Self { servers, bootstrap, commands, faults, links: config.links.clone(), refused, end, thread: None };
+        let mut proxy = Self {
+            servers,
+            bootstrap: Vec::new(),
+            commands,
+            faults,
+            links: config.links.clone(),
+            refused: Arc::default(),
+            end: CancellationToken::new(),
+            thread: None,
+        };
         let clock = clock.clone();
         let faults = Arc::clone(&proxy.faults);
         let refused = Arc::clone(&proxy.refused);
@@ -192,8 +200,8 @@ impl KafkaProxy {
             let links = config.links.clone().unwrap_or(no_faults);
             let thread = Rc::new(ThreadState::new(clock, refused, watch::channel(BTreeSet::new()).1));
             let view = RefCell::new(ProxyView::new(config.host(), config.namespace.clone(), config.hashes_records));
-            let (connections, sentinels) = Default::default();
-            let shared = ProxyState { config, links, observer, faults, thread, view, connections, sentinels };
+            let shared =
+                ProxyState { config, links, observer, faults, thread, view, connections: Cell::default(), sentinels: RefCell::default() };
             LocalSet::new().block_on(&runtime, end.run_until_cancelled(handle_commands(Rc::new(shared), received)));
         };
         proxy.thread = Some(std::thread::Builder::new().name("chaos-proxy".to_owned()).spawn(work)?);

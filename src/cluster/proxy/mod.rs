@@ -191,10 +191,8 @@ impl LinkProxy {
 impl Drop for LinkProxy {
     fn drop(&mut self) {
         self.end.cancel();
-        if let Some(thread) = self.thread.take() {
-            // The panic hook has reported any panic.
-            let _ = thread.join();
-        }
+        // The panic hook has reported any panic.
+        let _ = self.thread.take().map(JoinHandle::join);
     }
 }
 

@@ -66,8 +66,14 @@ pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
     let shared = Arc::<SharedState>::default();
     let mut workloads = Workloads::new();
     if !plan.apps.is_empty() {
-        let (not_ready, launched, thread, projects) = Default::default();
-        workloads.push(Ok(Box::new(Apps { plan, not_ready, shared: Arc::clone(&shared), launched, thread, projects })));
+        workloads.push(Ok(Box::new(Apps {
+            plan,
+            not_ready: OnceLock::new(),
+            shared: Arc::clone(&shared),
+            launched: OnceLock::new(),
+            thread: Mutex::default(),
+            projects: Mutex::default(),
+        })));
     }
     if plan.effects.is_empty() {
         shared.drivers_stopped.cancel();

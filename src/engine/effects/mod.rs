@@ -79,8 +79,7 @@ fn emit(events: &EventSink, clock: &Clock, event: RunEvent) {
 
 impl<'a> Effects<'a> {
     pub(super) fn new(plan: &'a Scenario, shared: Arc<SharedState>) -> Self {
-        let (commands, services, drivers, stale) = Default::default();
-        Self { plan, shared, commands, services, drivers, stale }
+        Self { plan, shared, commands: OnceLock::new(), services: Mutex::default(), drivers: Mutex::default(), stale: Mutex::default() }
     }
 
     async fn start_helpers(&self, is_due: fn(&HelperRole) -> bool, started: &Mutex<Vec<Helper>>) -> Result<(), EngineError> {

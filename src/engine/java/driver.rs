@@ -221,8 +221,7 @@ impl StderrTail {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use futures_util::StreamExt;
-    use futures_util::stream;
+    use futures_util::{StreamExt, stream};
 
     use super::*;
 

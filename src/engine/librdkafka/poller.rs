@@ -4,11 +4,10 @@
 //! `poll` spins through the last millisecond of its timeout. Clients are also created and destroyed here, because both block on
 //! librdkafka's threads.
 
-use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::thread;
 use std::time::Duration;
+use std::{io, thread};
 
 use crate::clock::Clock;
 use crate::engine::librdkafka::client::SharedClient;

@@ -67,8 +67,15 @@ pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
     let produced = plan.producers.iter().filter(|group| transactions.contains_key(&group.name)).flat_map(|group| &group.topics);
     let transactional = specs.iter().filter_map(|spec| spec.transaction.and(spec.output.as_ref())).chain(produced).cloned().collect();
     let pause_min = outage_threshold.map_or(PAUSE_MIN, |threshold| threshold.min(PAUSE_MIN));
-    let (wires, formed, thread) = Default::default();
-    vec![Ok(Box::new(Groups { plan, specs, transactional, pause_min, wires, formed, thread }))]
+    vec![Ok(Box::new(Groups {
+        plan,
+        specs,
+        transactional,
+        pause_min,
+        wires: Mutex::default(),
+        formed: OnceLock::new(),
+        thread: Mutex::default(),
+    }))]
 }
 
 fn failed(spec: &GroupSpec, reason: String) -> EngineError {

@@ -48,8 +48,18 @@ pub(super) struct Supervisor {
 
 impl Supervisor {
     pub(super) fn new(group: Arc<Group>, member: u32, process: usize, reply: Reply) -> Self {
-        let (output, on_signal, on_exit, kill_at, silence, has_failed) = Default::default();
-        Self { group, member, process, output, on_startup: Some(reply), on_signal, on_exit, kill_at, silence, has_failed }
+        Self {
+            group,
+            member,
+            process,
+            output: OutputParser::default(),
+            on_startup: Some(reply),
+            on_signal: None,
+            on_exit: Vec::new(),
+            kill_at: None,
+            silence: Duration::ZERO,
+            has_failed: false,
+        }
     }
 
     pub(super) async fn run(mut self, acts: mpsc::Receiver<(Act, Reply)>) {

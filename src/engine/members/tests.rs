@@ -22,12 +22,23 @@ fn partition() -> TopicPartition {
 
 /// Two running members, of which the first owns the only partition.
 fn tracker() -> GroupTracker {
-    let (config, process, on_assign, output, transaction) = Default::default();
     let name = "g".to_owned();
     let topics = vec!["t".into()];
     let engine = EngineKind::Librdkafka;
     let commit = Commit::Auto;
-    let spec = GroupSpec { name, count: 2, topics, engine, config, process, on_assign, commit, output, transaction, bootstrap: None };
+    let spec = GroupSpec {
+        name,
+        count: 2,
+        topics,
+        engine,
+        config: Default::default(),
+        process: Default::default(),
+        on_assign: Default::default(),
+        commit,
+        output: Default::default(),
+        transaction: Default::default(),
+        bootstrap: None,
+    };
     let mut tracker = GroupTracker::new(spec, &[partition()], Duration::from_millis(500));
     for member in 0..2 {
         let process = tracker.add_process(at(0), member);

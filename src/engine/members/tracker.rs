@@ -72,31 +72,29 @@ pub(super) struct GroupTracker {
 
 impl GroupTracker {
     pub(super) fn new(spec: GroupSpec, partitions: &[TopicPartition], pause_min: Duration) -> Self {
-        let (events, processes, version, failure, sample, written_at, listed, view) = Default::default();
-        let (steady, polled_at, committed_at, unstable_at, second, latency, transactions, segments, is_closing) = Default::default();
         let partitions = partitions.iter().map(|partition| (partition.clone(), Partition::default())).collect();
         let pause_min_us = pause_min.as_micros() as i64;
         Self {
             spec,
             pause_min_us,
-            steady,
-            events,
-            processes,
-            version,
-            failure,
-            sample,
-            written_at,
+            steady: None,
+            events: Vec::new(),
+            processes: Vec::new(),
+            version: None,
+            failure: None,
+            sample: Sample::default(),
+            written_at: Moment::default(),
             partitions,
-            listed,
-            view,
-            polled_at,
-            committed_at,
-            unstable_at,
-            second,
-            latency,
-            transactions,
-            segments,
-            is_closing,
+            listed: BTreeMap::new(),
+            view: None,
+            polled_at: Moment::default(),
+            committed_at: Moment::default(),
+            unstable_at: Moment::default(),
+            second: ConsumerSecond::default(),
+            latency: LatencyHistogram::new(),
+            transactions: TransactionCounts::default(),
+            segments: 0,
+            is_closing: false,
         }
     }
 

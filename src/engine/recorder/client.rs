@@ -3,8 +3,7 @@
 //! It is called once per batch, which costs two rarely contended locks and a few nanoseconds per record.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::sync::Notify;

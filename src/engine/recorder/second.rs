@@ -67,8 +67,17 @@ impl SecondReporter {
     ) -> Self {
         let due_counts = due_counts.into_iter().map(|count| (count, 0)).collect();
         group.ledger.service.report(&group.name, GroupService::default());
-        let (sum, spare, reported) = Default::default();
-        Self { group, senders, due_counts, active_from, sum, spare, reported, previous: None, sent_after: None }
+        Self {
+            group,
+            senders,
+            due_counts,
+            active_from,
+            sum: GroupMetrics::default(),
+            spare: GroupMetrics::default(),
+            reported: Totals::default(),
+            previous: None,
+            sent_after: None,
+        }
     }
 
     /// Reports everything since the last call as `second`, which ended at `at`. No record is due at or after `end`.

@@ -385,7 +385,10 @@ impl Instance {
 
     /// Forgets a process that is gone, and returns the number of records with an unknown outcome.
     pub(super) fn end(&mut self) -> u64 {
-        (self.leaders, self.topics, self.joining_since, self.lost_coordinator) = Default::default();
+        self.leaders.clear();
+        self.topics.clear();
+        self.joining_since = None;
+        self.lost_coordinator = None;
         std::mem::take(&mut self.pairs).values().map(|pair| pair.writes.unresolved).sum()
     }
 }

@@ -133,22 +133,20 @@ impl Tracker {
     fn opened(&mut self, at: Moment, ConnectionSource { instance, connection, node, is_bootstrap }: ConnectionSource) {
         instance.into_iter().for_each(|index| self.count_connection(index, is_bootstrap));
         let generation = instance.map_or(0, |index| self.instance(index).generation);
-        let (client_id, in_flight, session) = Default::default();
-        let (is_established, has_produced, unanswered, had_metadata_in_flight) = Default::default();
         let opened = Connection {
             instance,
             node,
             generation,
             opened_at: at,
-            is_established,
-            has_produced,
+            is_established: false,
+            has_produced: false,
             is_of_transactions: false,
-            client_id,
-            in_flight,
-            unanswered,
+            client_id: String::new(),
+            in_flight: InFlight::default(),
+            unanswered: 0,
             was_overdue: false,
-            had_metadata_in_flight,
-            session,
+            had_metadata_in_flight: false,
+            session: BTreeSet::new(),
         };
         self.connections.insert(connection, opened);
     }

@@ -148,6 +148,10 @@ impl Writes {
     }
 
     pub(super) fn forget(&mut self) {
-        (self.waiting_since, self.created, self.trouble, self.first_error, self.fatal_error) = Default::default();
+        self.waiting_since = None;
+        self.created = None;
+        self.trouble = None;
+        self.first_error = None;
+        self.fatal_error = None;
     }
 }

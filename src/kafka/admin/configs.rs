@@ -110,9 +110,7 @@ impl Admin {
             }
         }
     }
-}
 
-impl Admin {
     /// One property of many topics. A topic that lacks it is left out.
     pub(crate) async fn property_of_topics(
         &self,

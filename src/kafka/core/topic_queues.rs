@@ -43,8 +43,14 @@ pub(super) struct PartitionQueue {
 
 impl TopicQueues {
     pub(super) fn new(name: TopicName) -> Self {
-        let (partitions, waiting, load, ratio) = Default::default();
-        Self { name, partitions, waiting, sticky: None, load, ratio }
+        Self {
+            name,
+            partitions: SortedMap::default(),
+            waiting: SortedMap::default(),
+            sticky: None,
+            load: LoadStats::default(),
+            ratio: CompressionRatio::default(),
+        }
     }
 
     /// The partition for a record without a key. Switches if the current one has received enough bytes.

@@ -3,9 +3,8 @@
 use std::ops::Deref;
 use std::sync::Arc;
 
-use super::render;
 use super::replay::{FileRecord, ReplayCursor};
-use super::{Content, ValueSource};
+use super::{Content, ValueSource, render};
 use crate::ids::ProducerIndex;
 use crate::kafka::wire::headers::{Extras, HeaderBuffer};
 use crate::load::id::{self, ID_BYTES, ID_HEADER, ProducerKey, RecordId};

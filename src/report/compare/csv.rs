@@ -10,6 +10,7 @@ use serde::Serialize;
 use crate::analyze::compare::results::{ComparisonFindings, Interval, Judgement, MetricFinding, VariantFinding};
 use crate::analyze::compare::runs::{MetricName, VariantRuns};
 use crate::analyze::compare::text::drift_tags;
+use crate::analyze::groups::model::code;
 
 /// `compare.csv`: statistics over each variant's runs.
 ///
@@ -44,7 +45,7 @@ pub fn compare_csv(findings: &ComparisonFindings) -> Result<String> {
             let numbers = [stats.median, stats.mean, stats.standard_deviation, stats.min, stats.max];
             row.extend(numbers.map(number));
             row.extend(bounds(stats.interval));
-            row.push(stats.interval.map_or_else(String::new, |interval| json_name(&interval.of)));
+            row.push(stats.interval.map_or_else(String::new, |interval| code(interval.of)));
             row.extend([aliases(metric), number(stats.trend), drift_tags(metric, &[&variant.name])]);
             table.write_record(row)?;
         }
@@ -68,7 +69,7 @@ pub fn differences_csv(findings: &ComparisonFindings) -> Result<String> {
             let mut row = metric_columns(metric);
             row.extend([findings.cells[0].name.clone(), variant.name.clone()]);
             row.extend(settings(findings, variant));
-            row.extend([json_name(&difference.basis), number(difference.difference)]);
+            row.extend([code(difference.basis), number(difference.difference)]);
             row.extend(bounds(difference.interval));
             row.extend([difference.p, difference.p_adjusted, difference.p_permutation].map(number));
             row.extend(judgement_columns(difference.judgement));
@@ -157,11 +158,6 @@ fn bounds(interval: Option<Interval>) -> [String; 2] {
 fn number(value: Option<f64>) -> String {
     let rounded = |value: f64| format!("{value:.6e}").parse::<f64>().unwrap_or(value);
     value.map_or_else(String::new, |value| rounded(value).to_string())
-}
-
-/// A value's name in JSON, which the tables also use.
-fn json_name(value: &impl Serialize) -> String {
-    serde_json::to_value(value).ok().and_then(|value| value.as_str().map(str::to_owned)).unwrap_or_default()
 }
 
 fn strings<const N: usize>(names: [&str; N]) -> Vec<String> {

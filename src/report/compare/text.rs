@@ -15,7 +15,7 @@ use crate::analyze::compare::values::{probability, value};
 use crate::digits::counted;
 use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;
-use crate::report::text::table::{Table, Titled};
+use crate::report::text::table::{Table, Titled, push_section};
 
 /// Maximum line width. Metric names are long, and several variants appear side by side.
 const WIDTH: usize = 140;
@@ -37,11 +37,11 @@ pub(crate) fn with_alerts(findings: &ComparisonFindings, alerts: &[String], colo
     let overview = Overview::of(findings, alerts);
     let mut lines = screen::opening(findings, &overview, style);
     for Titled { title, table, notes } in tables(findings) {
-        push_section(&mut lines, style, title, table.lines(style));
+        push_section(&mut lines, title, table.lines(style), style);
         lines.extend(notes.iter().flat_map(|note| bullet(note)).map(|line| style.faint(&line)));
     }
     let warnings = findings.warnings.iter().flat_map(|warning| bullet(warning)).map(|line| style.warning(&line));
-    push_section(&mut lines, style, "Warnings", warnings.collect());
+    push_section(&mut lines, "Warnings", warnings.collect(), style);
     lines.join("\n") + "\n"
 }
 
@@ -206,13 +206,6 @@ fn test_result(metric: &MetricFinding, difference: &DifferenceFinding) -> (&'sta
         Judgement::SameInEveryRun => ("identical", String::new()),
         Judgement::NotMeasured => ("not measured", String::new()),
         Judgement::KnownInFewRuns { known, of } => ("not compared", format!("known in {known} of {of} runs")),
-    }
-}
-
-fn push_section(lines: &mut Vec<String>, style: Style, title: &str, body: Vec<String>) {
-    if !body.is_empty() {
-        lines.extend([String::new(), style.heading(title)]);
-        lines.extend(body);
     }
 }
 

@@ -46,6 +46,10 @@ fn partition(text: &str) -> Option<(usize, usize)> {
     None
 }
 
+pub(crate) fn list(class: &str, items: &[String]) -> Markup {
+    html! { @if !items.is_empty() { ul class=(class) { @for item in items { li { (with_code(item)) } } } } }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -6,7 +6,7 @@ use super::Scorecard;
 use super::tables::{LEGEND, OUTAGES};
 use crate::analyze::findings::Verdict;
 use crate::report::html::frame::{HtmlPage, HtmlSection, document};
-use crate::report::html::inline_code::with_code;
+use crate::report::html::inline_code::{list, with_code};
 use crate::report::html::table::{TableAttrs, table};
 
 impl Scorecard {
@@ -83,8 +83,4 @@ fn tone(verdict: Option<Verdict>) -> Option<&'static str> {
         Some(Verdict::Fail | Verdict::Hang) => Some("bad"),
         _ => Some("unknown"),
     }
-}
-
-fn list(class: &str, items: &[String]) -> Markup {
-    html! { @if !items.is_empty() { ul class=(class) { @for item in items { li { (with_code(item)) } } } } }
 }

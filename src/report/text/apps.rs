@@ -1,5 +1,6 @@
 //! The sentences and tables of applications.
 
+use super::consumer_groups::known;
 use super::format::{moment_ms, span_ms};
 use super::head::or_dash;
 use super::table::{Table, Titled, fitted};
@@ -10,10 +11,6 @@ use crate::record::apps::Resumed;
 
 /// Maximum number of resumptions listed per application. `run.json` has them all.
 const RESUMED_MAX: usize = 40;
-
-fn known(count: Option<u64>) -> String {
-    count.map_or("unknown".to_owned(), grouped)
-}
 
 /// One application for the headline, and whether it has lost or duplicated records.
 pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, bool) {

@@ -11,7 +11,7 @@ use crate::record::files::{cell, millis};
 /// Maximum number of rebalances listed per group. `group-rebalances.csv` has them all.
 const REBALANCES_MAX: usize = 40;
 
-fn known(count: Option<u64>) -> String {
+pub(super) fn known(count: Option<u64>) -> String {
     count.map_or("unknown".to_owned(), grouped)
 }
 

@@ -134,6 +134,14 @@ pub(crate) fn fitted(cell: &str, width: usize) -> String {
     cell.chars().take(width.saturating_sub(2)).chain("..".chars()).collect()
 }
 
+/// Appends a section, unless `body` is empty.
+pub(crate) fn push_section(lines: &mut Vec<String>, title: &str, body: Vec<String>, style: Style) {
+    if !body.is_empty() {
+        lines.extend([String::new(), style.heading(title)]);
+        lines.extend(body);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -2,9 +2,8 @@
 //!
 //! A run is finished when its `run.json` has a verdict other than INTERRUPTED. The final verdict is written at the end of the run.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use serde::Deserialize;
 

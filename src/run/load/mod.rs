@@ -78,7 +78,7 @@ impl Load<'_> {
                 }
                 () = &mut drain => PhaseInput::Settled,
                 () = &mut steps, if in_steps => PhaseInput::StepsOver,
-                () = at(&self.context.clock, until) => PhaseInput::Tick,
+                () = self.context.clock.sleep_until(until) => PhaseInput::Tick,
             };
             let Some(phase) = self.phases.on(input, self.context.clock.now()) else { continue };
             self.announce_phase(phase);
@@ -142,13 +142,6 @@ fn first_failure(handles: &[Box<dyn GroupHandle>]) -> BoxFuture<'static, EngineE
         return std::future::pending().boxed();
     }
     select_all(handles.iter().map(|handle| handle.failed())).map(|(error, _, _)| error).boxed()
-}
-
-async fn at(clock: &Clock, moment: Option<Moment>) {
-    match moment {
-        Some(moment) => sleep_until(clock.instant_of(moment)).await,
-        None => std::future::pending().await,
-    }
 }
 
 fn finish(handles: Vec<Box<dyn GroupHandle>>, drain: Duration) -> BoxFuture<'static, ()> {

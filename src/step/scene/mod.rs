@@ -53,7 +53,7 @@ pub(crate) struct Scene<'p> {
     pub(crate) proxied: Vec<String>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct TopicStates {
     /// Partition counts by topic; `None` if the count is invalid.
     existing: BTreeMap<String, Option<u32>>,
@@ -71,14 +71,7 @@ pub(crate) struct TopicStates {
 
 impl<'p> Scene<'p> {
     pub(crate) fn new(problems: &'p Collector, text: &'p str, layout: Option<Layout>, cluster: &ClusterConfig) -> Self {
-        let topics = TopicStates {
-            existing: BTreeMap::new(),
-            replicas: BTreeMap::new(),
-            families: BTreeMap::new(),
-            deleted: BTreeMap::new(),
-            ever: BTreeSet::new(),
-            complete: true,
-        };
+        let topics = TopicStates { complete: true, ..TopicStates::default() };
         let nodes = NodeStates::new(layout).with_zookeeper(cluster.uses_zookeeper);
         let links = NodeLinkState::new(layout);
         let client_links = ClientLinkState::default();

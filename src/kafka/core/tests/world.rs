@@ -8,9 +8,8 @@ use bytes::{Bytes, BytesMut};
 
 use super::lab::{
     START, SentRequest, api_versions_frame, cluster_metadata, config, metadata_frame, partition, produce_frame, producer_id_frame,
-    read_request, topic,
+    read_request, topic, topic_error, topic_metadata,
 };
-use super::lab::{topic_error, topic_metadata};
 use super::leader_hints::{Hint, hinting_frame};
 use crate::clock::Moment;
 use crate::ids::{BrokerId, HostPort, PartitionIndex, UpdateVersion};

@@ -27,7 +27,7 @@ async fn acknowledged(client: &Client) -> u128 {
     client.ms_of(outcomes[0].at)
 }
 
-fn disconnects(client: &Client) -> Vec<(u128, BrokerId, DisconnectCause)> {
+pub(super) fn disconnects(client: &Client) -> Vec<(u128, BrokerId, DisconnectCause)> {
     let end = |(at, event)| match event {
         ClientEvent::Disconnected { node, cause, .. } => Some((client.ms_of(at), node, cause)),
         _ => None,

@@ -7,6 +7,7 @@ use tokio::net::TcpListener;
 
 use super::client::{Client, Recorder, config};
 use super::fake::{ConnectMode, FakeCluster, Reaction};
+use super::faults::disconnects;
 use crate::clock::{Clock, Moment};
 use crate::ids::{HostPort, TopicName};
 use crate::kafka::event::{ClientEvent, DisconnectCause};
@@ -27,14 +28,6 @@ fn gaps_ms(cluster: &FakeCluster, node: i32) -> Vec<u128> {
     let moments: Vec<Moment> =
         state.attempts.iter().filter(|(_, address)| *address == FakeCluster::address(node)).map(|(at, _)| *at).collect();
     moments.windows(2).map(|pair| pair[1].since(pair[0]).as_millis()).collect()
-}
-
-fn disconnects(client: &Client) -> Vec<(u128, DisconnectCause)> {
-    let disconnects = client.events().into_iter().filter_map(|(at, event)| match event {
-        ClientEvent::Disconnected { cause, .. } => Some((client.ms_of(at), cause)),
-        _ => None,
-    });
-    disconnects.collect()
 }
 
 #[tokio::test(start_paused = true)]
@@ -81,7 +74,7 @@ async fn the_setup_timeout_of_a_blackholed_address_grows() {
     cluster.set_connect_mode(1, ConnectMode::Blackhole);
     let client = fails(&cluster, &[1], &[]).await;
     let disconnects = disconnects(&client);
-    assert!(disconnects.iter().all(|(_, cause)| *cause == DisconnectCause::SetupTimeout), "{disconnects:?}");
+    assert!(disconnects.iter().all(|(_, _, cause)| *cause == DisconnectCause::SetupTimeout), "{disconnects:?}");
     assert!((8_000..=12_001).contains(&disconnects[0].0), "{disconnects:?}");
     assert!((16_000..=24_200).contains(&(disconnects[1].0 - disconnects[0].0)), "{disconnects:?}");
 }
@@ -92,7 +85,7 @@ async fn a_silent_address_is_abandoned_after_the_request_timeout_and_stays_in_ba
     cluster.always(1, ApiKey::ApiVersions, Some(Reaction::Silence));
     let client = fails(&cluster, &[1], &[("request.timeout.ms", "10000")]).await;
     let disconnects = disconnects(&client);
-    assert!(disconnects.iter().all(|(_, cause)| *cause == DisconnectCause::RequestTimeout), "{disconnects:?}");
+    assert!(disconnects.iter().all(|(_, _, cause)| *cause == DisconnectCause::RequestTimeout), "{disconnects:?}");
     let pauses: Vec<u128> = gaps_ms(&cluster, 1).iter().map(|gap| gap - 10_001).collect();
     for (pause, min_ms) in pauses.iter().zip([40, 80, 160, 320]) {
         assert!((min_ms..=1_060).contains(pause), "an open connection alone does not end the backoff: {pauses:?}");

@@ -7,7 +7,7 @@ mod sentence;
 
 use self::rows::OverviewRow;
 use crate::analyze::compare::results::{Basis, ComparisonFindings, Judgement};
-use crate::analyze::compare::text::{self};
+use crate::analyze::compare::text;
 use crate::digits::{counted, listed};
 use crate::report::text::table::Table;
 
