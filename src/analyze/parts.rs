@@ -67,7 +67,6 @@ impl RunParts {
         }
     }
 
-    /// The part that contains `second`, given the steps seen so far.
     pub(crate) fn of(&self, second: i64) -> RunPart {
         let end_us = (second + 1).saturating_mul(SECOND_US);
         match self.steps.iter().rposition(|(requested_us, _)| *requested_us < end_us) {

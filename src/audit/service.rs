@@ -6,7 +6,6 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use crate::clock::Moment;
 
-/// The latest report of every producer group, by group name and worker.
 #[derive(Debug, Default)]
 pub(crate) struct ServiceReports(Mutex<Reports>);
 

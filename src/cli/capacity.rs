@@ -29,7 +29,6 @@ enum Raise {
     Clients,
 }
 
-/// Arguments of `chaos capacity`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:

@@ -10,7 +10,6 @@ use crate::cluster::daemon::Daemon;
 use crate::cluster::existing::{self, CleanScope};
 use crate::cluster::{inventory, janitor, remove};
 
-/// Arguments of `chaos clean`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:

@@ -21,15 +21,12 @@ use crate::plan::{self, PlanError};
 use crate::run::Permissions;
 use crate::ui::colour::{Painter, Tone};
 
-/// The default Kafka version.
 pub(super) const KAFKA_DEFAULT: &str = "4.3.0";
 /// Node memory and heap without a plan. These match the plan defaults.
 const MEMORY_BYTES: u64 = 768 << 20;
 const HEAP_BYTES: u64 = 384 << 20;
-/// Capacity of the progress queue.
 const PROGRESS_MAX: usize = 256;
 
-/// Arguments of `chaos cluster`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:

@@ -7,7 +7,6 @@ use clap_complete::Shell;
 
 use super::Exit;
 
-/// Arguments of `chaos completions`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:

@@ -26,7 +26,6 @@ const OPEN_FILES_WANTED: u64 = 4096;
 /// Memory for the default cluster (three nodes of 768 MiB) and `chaos` itself.
 const MEMORY_WANTED: u64 = 3 * (768 << 20) + (256 << 20);
 
-/// Arguments of `chaos doctor`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -44,7 +43,6 @@ pub(super) struct DoctorArgs {
     json: bool,
 }
 
-/// The result of one check.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 struct Check {
     name: &'static str,

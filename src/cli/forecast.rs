@@ -15,7 +15,6 @@ use crate::report::replay::Replay;
 use crate::report::text::style::Style;
 use crate::run::compare::RUNS;
 
-/// Arguments of `chaos forecast`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example:

@@ -24,7 +24,6 @@ const STATE: &str = "state.json";
 const STATE_FORMAT: u32 = 1;
 const PARALLEL_MAX: i64 = 32;
 
-/// Arguments of `chaos hunt`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:

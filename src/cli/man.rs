@@ -9,7 +9,6 @@ use clap_mangen::Man;
 
 use super::{Exit, UsageError};
 
-/// Arguments of `chaos man`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:

@@ -10,7 +10,6 @@ use crate::report::html::REPORT;
 use crate::report::junit::document;
 use crate::report::replay::Replay;
 
-/// Arguments of `chaos report`.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = "\
 Examples:

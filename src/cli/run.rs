@@ -17,7 +17,6 @@ use crate::run::{Ended, RunOptions, Stop, run_at};
 use crate::ui::colour::Tone;
 use crate::worker::Workers;
 
-/// Arguments of `chaos run`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:

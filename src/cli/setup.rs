@@ -14,7 +14,6 @@ use crate::cluster::daemon::Daemon;
 use crate::cluster::{ClusterError, image, sources};
 use crate::run::Stop;
 
-/// Arguments of `chaos setup`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:

@@ -24,7 +24,6 @@ const NAME: &str = "suite";
 const PLAN: &str = "suite.toml";
 const RUNS_MAX: u32 = 100;
 
-/// Arguments of `chaos suite`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:

@@ -12,7 +12,6 @@ use crate::run::Permissions;
 
 const NAME: &str = "chaos watch";
 
-/// Arguments of `chaos watch`.
 #[derive(Debug, clap::Args)]
 #[command(mut_arg("bootstrap", |bootstrap| bootstrap.required(true)), after_help = "\
 Examples:

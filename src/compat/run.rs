@@ -135,11 +135,11 @@ impl Series<'_> {
     /// If a run cannot be executed or the cluster cannot be removed.
     pub async fn carry_out(&self) -> Result<(), CompareError> {
         let Self { folder, manifest, cells, again, screen, clock, stop } = *self;
-        let cells = &to_variants(cells);
+        let variants = &to_variants(cells);
         ComparisonRunner {
             folder,
             manifest,
-            variants: cells,
+            variants,
             repeat_unusable: again,
             site: Site::default(),
             permissions: Permissions::default(),

@@ -13,7 +13,6 @@ use crate::clock::{Clock, Moment};
 use crate::engine::{EngineContext, EngineError, GroupHandle};
 use crate::record::second::each_second;
 
-/// How long the thread may take to exit after the drain.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Emits a group's metrics for one second. Called by [`each_second`].

@@ -232,7 +232,7 @@ impl Search {
         self.running.retain(|running| running.number != trial.number);
     }
 
-    /// Returns a line for the user if there is news.
+    /// Returns a line for the user if there is something new.
     pub(crate) fn record(&mut self, trial: &Trial, outcome: &Outcome, took: Duration) -> Option<String> {
         self.cancel(trial);
         self.trials += 1;

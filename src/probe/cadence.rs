@@ -11,7 +11,6 @@ use crate::clock::Moment;
 const FAST_INTERVAL: Duration = Duration::from_millis(10);
 /// The interval of slow polling, from start to start.
 const SLOW_INTERVAL: Duration = Duration::from_millis(500);
-/// How long polling stays fast after a step starts.
 const AFTER_STEP: Duration = Duration::from_secs(5);
 /// How long polling stays fast after the layers agree, because changes tend to come in bursts.
 const AFTER_AGREEMENT: Duration = Duration::from_millis(500);

@@ -90,7 +90,7 @@ impl Hunt<'_> {
             let Some((trial, outcome, took)) = running.next().await else { return failure.map_or(Ok(()), Err) };
             search.elapsed = earlier + self.clock.now().since(began);
             match &outcome {
-                Ok(Some(outcome)) => search.record(&trial, outcome, took).iter().for_each(|news| self.screen.note(Tone::Plain, news)),
+                Ok(Some(outcome)) => search.record(&trial, outcome, took).iter().for_each(|line| self.screen.note(Tone::Plain, line)),
                 _ => search.cancel(&trial),
             }
             if let Err(error) = outcome.and_then(|_| (self.save)(search)) {

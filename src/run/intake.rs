@@ -122,7 +122,7 @@ impl Intake {
             // A panic drops `tx`, which `finish` detects. Sending fails only if the receiver is gone.
             let _ = tx.send(runtime.block_on(reader.read(until)));
         };
-        thread::Builder::new().name("chaos-facts".to_owned()).spawn(read).map_err(RunError::Thread)?;
+        thread::Builder::new().name("chaos-events".to_owned()).spawn(read).map_err(RunError::Thread)?;
         Ok(Self { ended, outcome })
     }
 

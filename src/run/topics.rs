@@ -75,7 +75,6 @@ pub(super) async fn delete_all(admin: &Admin, nodes: &[Node], prefix: &str) -> R
     delete(admin, nodes, &names).await
 }
 
-/// Deletes topics and waits until no broker shows them.
 async fn delete(admin: &Admin, nodes: &[Node], names: &[TopicName]) -> Result<(), RunError> {
     if names.is_empty() {
         return Ok(());

@@ -17,7 +17,6 @@ static KEYS: Table = arguments(
 
 pub(super) static KIND: Definition = define(&KEYS, Effect::Fault(NodeEffect::Exited), read, "power-loss = { broker = 2 }");
 
-/// Estimated run time of the helper container that truncates the logs.
 const TRUNCATION_TIME: Duration = Duration::from_secs(1);
 
 fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {

@@ -51,7 +51,7 @@ pub(crate) fn alerts(variants: &[VariantRuns]) -> Vec<String> {
 
 /// Totals over all runs, including controls and excluded runs: a median would hide a loss in one of them.
 fn integrity(variants: &[VariantRuns], metric: &str, what: &str) -> Option<String> {
-    let count = |run: &RunMetrics| run.figures.iter().find(|figure| figure.name.metric == metric && figure.name.group.is_none())?.value;
+    let count = |run: &RunMetrics| run.figures.iter().find(|found| found.name.metric == metric && found.name.group.is_none())?.value;
     let of_variant = |variant: &VariantRuns| {
         let counts: Vec<f64> = variant.runs.iter().filter_map(count).filter(|count| *count > 0.0).collect();
         let total = value(Unit::Count, counts.iter().sum());

@@ -138,8 +138,9 @@ pub(crate) fn warnings(schedules: &[Schedule]) -> Vec<String> {
 
 /// Adds the warnings and, if a baseline is too short, the long-run rate. `schedules` are keyed by the SHA-256 of their plans.
 pub(crate) fn annotate(findings: &mut ComparisonFindings, cells: &[VariantRuns], schedules: &BTreeMap<String, Schedule>) {
-    let of_runs = |cell: &VariantRuns| cell.runs.iter().filter(|run| is_usable(run)).map(|run| schedules.get(&run.plan_sha256)).collect();
-    let variants: Vec<Vec<Option<&Schedule>>> = cells.iter().filter(|cell| !cell.is_control).map(of_runs).collect();
+    let of_runs =
+        |variant: &VariantRuns| variant.runs.iter().filter(|run| is_usable(run)).map(|run| schedules.get(&run.plan_sha256)).collect();
+    let variants: Vec<Vec<Option<&Schedule>>> = cells.iter().filter(|variant| !variant.is_control).map(of_runs).collect();
     let mut used: Vec<Schedule> = variants.iter().flatten().flatten().copied().cloned().collect();
     used.dedup();
     findings.warnings.extend(warnings(&used));

@@ -43,13 +43,13 @@ pub struct ComparisonFindings {
 impl ComparisonFindings {
     /// A metric over all groups, under any of its names.
     pub(crate) fn metric(&self, metric: &str, window: &str) -> Option<&MetricFinding> {
-        self.figures.iter().find(|figure| figure.is_called(|name| name.metric == metric && name.window == window && name.group.is_none()))
+        self.figures.iter().find(|found| found.is_called(|name| name.metric == metric && name.window == window && name.group.is_none()))
     }
 
     /// Whether any variant has a usable run.
     #[must_use]
     pub fn has_usable_runs(&self) -> bool {
-        self.cells.iter().any(|cell| cell.runs > 0)
+        self.cells.iter().any(|variant| variant.runs > 0)
     }
 }
 

@@ -26,13 +26,13 @@ const STUCK_MIN_US: i64 = 500_000;
 
 pub(crate) fn finding(layers: &Layers, step: &LayerStep<'_>) -> LayerFinding {
     let mut aggregate = StepAggregate::default();
-    let waiting = step.waits.last().map(|wait| wait.part);
+    let waiting = step.waits.last().map(|wait| wait.partition);
     for change in step.changes.values() {
-        aggregate.add_change(layers, step, change, waiting == Some(change.part));
+        aggregate.add_change(layers, step, change, waiting == Some(change.partition));
     }
-    if let Some(wait) = step.waits.last().filter(|wait| !step.changes.contains_key(&wait.part)) {
+    if let Some(wait) = step.waits.last().filter(|wait| !step.changes.contains_key(&wait.partition)) {
         // The wait was ended by a metadata change of a later step.
-        let change = step.releasing(layers, wait.part, wait.until_us.unwrap_or(step.end_us));
+        let change = step.releasing(layers, wait.partition, wait.until_us.unwrap_or(step.end_us));
         aggregate.worst = change.map(|change| (change, stages::of_change(layers, step, change))).or(aggregate.worst);
     }
     if step.changes.is_empty() {
@@ -52,8 +52,8 @@ pub(crate) fn finding(layers: &Layers, step: &LayerStep<'_>) -> LayerFinding {
         began_ms: millis(step.began_us),
         partitions: step.changes.len() as u64,
         leaders_changed: step.changes.values().filter(|change| change.kind == ChangeKind::NewEpoch).count() as u64,
-        waits: step.waits.len() as u64 + step.of_unknown_parts,
-        unexplained: step.of_unknown_parts + step.waits.iter().filter(|wait| step.is_unobserved(layers, wait)).count() as u64,
+        waits: step.waits.len() as u64 + step.of_unknown_partitions,
+        unexplained: step.of_unknown_partitions + step.waits.iter().filter(|wait| step.is_unobserved(layers, wait)).count() as u64,
         held: bottleneck,
         held_median: median.as_ref().and_then(|path| of_path(layers, step, path)),
         remarks: remarks::of(layers, step, aggregate.worst.as_ref().map(|(change, _)| *change)),
@@ -85,22 +85,28 @@ fn of_path(layers: &Layers, step: &LayerStep<'_>, path: &ExplainedWait) -> Optio
     for segment in &path.segments {
         by_key.entry((segment.reason.layer, segment.reason.node)).or_default().push(segment);
     }
-    let sum = |parts: &[&OutageSegment]| parts.iter().map(|segment| segment.for_us()).sum::<i64>();
-    let parts = by_key.into_values().max_by_key(|parts| sum(parts))?;
-    let longest = parts.iter().rev().max_by_key(|segment| segment.for_us())?;
-    let is_bottleneck = sum(&parts) > step.bottleneck_us(layers, path.wait);
-    is_bottleneck.then(|| bottleneck_in(layers, path, longest, &parts, path.wait.until_us.is_none()))
+    let sum = |segments: &[&OutageSegment]| segments.iter().map(|segment| segment.for_us()).sum::<i64>();
+    let segments = by_key.into_values().max_by_key(|segments| sum(segments))?;
+    let longest = segments.iter().rev().max_by_key(|segment| segment.for_us())?;
+    let is_bottleneck = sum(&segments) > step.bottleneck_us(layers, path.wait);
+    is_bottleneck.then(|| bottleneck_in(layers, path, longest, &segments, path.wait.until_us.is_none()))
 }
 
-/// `segment` is the longest of `parts`, which share its layer and node.
-fn bottleneck_in(layers: &Layers, path: &ExplainedWait, segment: &OutageSegment, parts: &[&OutageSegment], is_stuck: bool) -> Bottleneck {
-    let for_us = parts.iter().map(|segment| segment.for_us()).sum();
+/// `segment` is the longest of `segments`, which share its layer and node.
+fn bottleneck_in(
+    layers: &Layers,
+    path: &ExplainedWait,
+    segment: &OutageSegment,
+    segments: &[&OutageSegment],
+    is_stuck: bool,
+) -> Bottleneck {
+    let for_us = segments.iter().map(|segment| segment.for_us()).sum();
     let of_us = path.segments.iter().map(OutageSegment::for_us).sum();
     Bottleneck {
         layer: segment.reason.layer,
         node: segment.reason.node.map(|node| node.0),
         group: group_of(layers, path, segment),
-        partition: Some(layers.index.part_name(path.wait.part)),
+        partition: Some(layers.index.partition_name(path.wait.partition)),
         since_ms: millis(segment.from_us),
         for_ms: millis(for_us),
         of_ms: millis(of_us),
@@ -114,7 +120,7 @@ fn of_late(layers: &Layers, step: &LayerStep<'_>, late: &LateLayer<'_>) -> Bottl
         layer: late.layer,
         node: late.node.map(|node| node.0),
         group: late.group.map(|group| layers.index.group_name(group).to_owned()),
-        partition: late.part().map(|part| layers.index.part_name(part)),
+        partition: late.partition().map(|partition| layers.index.partition_name(partition)),
         since_ms: millis(late.since_us),
         for_ms: millis(late.for_us(step)),
         of_ms: millis(late.until_us.unwrap_or(step.end_us) - step.began_us),
@@ -147,7 +153,8 @@ impl<'a> StepAggregate<'a> {
         self.add(&stages);
         let completed = stages.completed(change.kind);
         let is_worse = self.worst.as_ref().is_none_or(|(shown, worst)| completed > worst.completed(shown.kind));
-        let is_shown = step.waits.last().is_some_and(|wait| self.worst.as_ref().is_some_and(|(shown, _)| shown.part == wait.part));
+        let is_shown =
+            step.waits.last().is_some_and(|wait| self.worst.as_ref().is_some_and(|(shown, _)| shown.partition == wait.partition));
         if is_waiting || (is_worse && !is_shown) {
             self.worst = Some((change, stages));
         }
@@ -192,7 +199,9 @@ impl<'a> StepAggregate<'a> {
 
 fn waterfall(layers: &Layers, step: &LayerStep<'_>, aggregate: &StepAggregate<'_>, worst: Option<&ExplainedWait>) -> Option<Waterfall> {
     let (partition, change, offset, stages) = match (&aggregate.worst, &aggregate.events) {
-        (Some((change, stages)), _) => (Some(layers.index.part_name(change.part)), text::change(layers, change), change.offset, stages),
+        (Some((change, stages)), _) => {
+            (Some(layers.index.partition_name(change.partition)), text::change(layers, change), change.offset, stages)
+        }
         (None, Some((what, offset, stages))) => (None, what.clone(), *offset, stages),
         (None, None) => return None,
     };

@@ -84,14 +84,14 @@ impl BrokerCaches {
                     epoch: *leader_epoch,
                     isr: index.set(isr),
                 };
-                self.cached.entry(index.part(topic, *partition)).or_default().entry(*node).or_default().push(cached);
+                self.cached.entry(index.partition_key(topic, *partition)).or_default().entry(*node).or_default().push(cached);
             }
             Event::Servable { node, topic, partition, leader_epoch, not_before_us, error, .. } if self.quota.take() => {
                 let bounds = TimeBounds { not_before_us: *not_before_us, time_us: timed.time_us };
-                let part = index.part(topic, *partition);
-                let topic_id = self.of(*node, part).last().and_then(|cached| cached.topic_id);
+                let partition = index.partition_key(topic, *partition);
+                let topic_id = self.of(*node, partition).last().and_then(|cached| cached.topic_id);
                 let probe = LeaderProbe { bounds, node: *node, topic_id, epoch: *leader_epoch, error: *error };
-                self.probes.entry(part).or_default().push(probe);
+                self.probes.entry(partition).or_default().push(probe);
             }
             _ => {}
         }
@@ -103,13 +103,13 @@ impl BrokerCaches {
         known.map(|(broker, _)| *broker)
     }
 
-    pub(crate) fn is_probed(&self, broker: BrokerId, part: PartitionKey) -> bool {
-        self.cached.get(&part).is_some_and(|brokers| brokers.contains_key(&broker))
+    pub(crate) fn is_probed(&self, broker: BrokerId, partition: PartitionKey) -> bool {
+        self.cached.get(&partition).is_some_and(|brokers| brokers.contains_key(&broker))
     }
 
     /// When a broker first reported a change, or a later state.
     pub(crate) fn first_reported(&self, broker: BrokerId, change: &PartitionChange) -> Option<TimeBounds> {
-        let cached = self.cached.get(&change.part)?.get(&broker)?;
+        let cached = self.cached.get(&change.partition)?.get(&broker)?;
         let before = cached.iter().rfind(|cached| cached.bounds.time_us < change.written.earliest_us());
         if before.is_some_and(|before| already_matches(before, change)) {
             return Some(TimeBounds { not_before_us: None, time_us: change.written.time_us });
@@ -124,17 +124,17 @@ impl BrokerCaches {
     }
 
     /// All states of a partition that a broker reported, in order.
-    pub(crate) fn of(&self, broker: BrokerId, part: PartitionKey) -> &[CachedState] {
-        self.cached.get(&part).and_then(|brokers| brokers.get(&broker)).map_or(&[], Vec::as_slice)
+    pub(crate) fn of(&self, broker: BrokerId, partition: PartitionKey) -> &[CachedState] {
+        self.cached.get(&partition).and_then(|brokers| brokers.get(&broker)).map_or(&[], Vec::as_slice)
     }
 
     /// The state that a broker reported at that time.
-    pub(crate) fn at(&self, broker: BrokerId, part: PartitionKey, time_us: i64) -> Option<&CachedState> {
-        self.of(broker, part).iter().rfind(|cached| cached.bounds.time_us <= time_us)
+    pub(crate) fn at(&self, broker: BrokerId, partition: PartitionKey, time_us: i64) -> Option<&CachedState> {
+        self.of(broker, partition).iter().rfind(|cached| cached.bounds.time_us <= time_us)
     }
 
     pub(crate) fn serving(&self, change: &PartitionChange) -> Serving {
-        let (Some(leader), Some(history)) = (change.after.leader, self.probes.get(&change.part)) else { return Serving::NotProbed };
+        let (Some(leader), Some(history)) = (change.after.leader, self.probes.get(&change.partition)) else { return Serving::NotProbed };
         let probes = || history.iter().filter(|probe| probe.node == leader && probe.is_after(change));
         match probes().find(|probe| probe.error.is_none()) {
             Some(probe) => Serving::Since(probe.bounds),
@@ -144,7 +144,7 @@ impl BrokerCaches {
 
     /// The error in the new leader's first response, if it had one.
     pub(crate) fn first_error(&self, change: &PartitionChange) -> Option<i16> {
-        let history = self.probes.get(&change.part)?;
+        let history = self.probes.get(&change.partition)?;
         let mut probes = history.iter().filter(|probe| Some(probe.node) == change.after.leader && probe.is_after(change));
         probes.next()?.error
     }
@@ -262,16 +262,16 @@ mod tests {
 
     #[test]
     fn probes_of_a_deleted_topic_do_not_count_for_the_recreated_one() {
-        let part = Partition(0, 3, 0, &[1, 2, 3]);
+        let spec = Partition(0, 3, 0, &[1, 2, 3]);
         let again = |stream: Sample| {
-            let ControllerChange::PartitionMade(mut state) = part.created() else { unreachable!("it is made") };
+            let ControllerChange::PartitionMade(mut state) = spec.created() else { unreachable!("it is made") };
             state.topic_id = TopicId(uuid::Uuid::from_u128(8));
             stream.record(501, ControllerChange::PartitionMade(state), 9_000)
         };
-        let before = || Sample::new(&[]).image(&[part], -1_000).shows_partition(3, part, -900).serves(3, part, None, -800);
+        let before = || Sample::new(&[]).image(&[spec], -1_000).shows_partition(3, spec, -900).serves(3, spec, None, -800);
         let (caches, log) = folded(&again(before()));
         assert_eq!(caches.serving(&log.changes()[0]), Serving::NotProbed);
-        let (caches, log) = folded(&again(before()).serves(3, part, Some(3), 9_010).serves(3, part, None, 9_200));
+        let (caches, log) = folded(&again(before()).serves(3, spec, Some(3), 9_010).serves(3, spec, None, 9_200));
         assert!(matches!(caches.serving(&log.changes()[0]), Serving::Since(bounds) if bounds.time_us == 9_200_000));
         assert_eq!(caches.first_error(&log.changes()[0]), Some(3));
     }

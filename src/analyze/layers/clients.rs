@@ -92,7 +92,6 @@ pub(crate) struct BatchError {
     pub(crate) code: i16,
 }
 
-/// A client's failed attempt to set up a connection to a node.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ConnectAttempt {
     pub(crate) began_us: i64,
@@ -125,7 +124,7 @@ struct PartitionHistory {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClientHistory {
-    parts: BTreeMap<PartitionKey, PartitionHistory>,
+    partitions: BTreeMap<PartitionKey, PartitionHistory>,
     leaders: Interner<ReportedLeader>,
     counts: BTreeMap<u32, Vec<CachedCount>>,
     requests: BTreeMap<ProducerKey, Vec<CompletedRequest>>,
@@ -156,7 +155,7 @@ impl ClientHistory {
                     let topic_id = topic_id.as_ref().map(|id| index.topic_ids.intern(id));
                     let reported = self.leaders.intern(&ReportedLeader { topic_id, leader: *to, epoch: *epoch, node: *node });
                     let seen = CachedLeader { time_us, version: update_version.0, reported };
-                    self.parts.entry(index.part(topic, *partition)).or_default().seen.push(producer_key, seen);
+                    self.partitions.entry(index.partition_key(topic, *partition)).or_default().seen.push(producer_key, seen);
                 }
             }
             Event::MetadataRequest { outcome, .. } if !self.has_begun && outcome == "updated" => {}
@@ -191,7 +190,7 @@ impl ClientHistory {
                 }
             }
             Event::AuditPair(pair) => self.fold_audit(pair, index),
-            _ => self.fold_of_part(timed, index),
+            _ => self.fold_partition(timed, index),
         }
     }
 
@@ -199,13 +198,16 @@ impl ClientHistory {
     fn fold_audit(&mut self, AuditPair { group, producer, topic, partition, counts }: &AuditPair, index: &mut Index) {
         let producer_key = index.producer_key(group, *producer);
         let senders = [Some(producer_key), self.client_of(producer_key)];
-        let Some(of_part) = index.find_part(topic, *partition).and_then(|part| self.parts.get_mut(&part)) else { return };
-        for producer_key in senders.into_iter().flatten().filter(|producer_key| of_part.errors.contains_key(producer_key)) {
-            *of_part.is_in_order.entry(producer_key).or_insert(true) &= counts.failed + counts.indeterminate + counts.out_of_order == 0;
+        let Some(of_partition) = index.find_partition(topic, *partition).and_then(|partition| self.partitions.get_mut(&partition)) else {
+            return;
+        };
+        for producer_key in senders.into_iter().flatten().filter(|producer_key| of_partition.errors.contains_key(producer_key)) {
+            *of_partition.is_in_order.entry(producer_key).or_insert(true) &=
+                counts.failed + counts.indeterminate + counts.out_of_order == 0;
         }
     }
 
-    fn fold_of_part(&mut self, timed: &TimedEvent, index: &mut Index) {
+    fn fold_partition(&mut self, timed: &TimedEvent, index: &mut Index) {
         let time_us = timed.time_us;
         let (group, producer, topic, partition, node, due_us) = match &timed.fact {
             Event::RouteChanged { group, producer, topic, partition, to, .. } => (group, producer, topic, partition, Some(*to), time_us),
@@ -222,14 +224,14 @@ impl ClientHistory {
             return;
         }
         let at = FirstAck { time_us, producer_key: index.producer_key(group, *producer), node, due_us };
-        let of_part = self.parts.entry(index.part(topic, *partition)).or_default();
+        let of_partition = self.partitions.entry(index.partition_key(topic, *partition)).or_default();
         match &timed.fact {
-            Event::RouteChanged { to, .. } => of_part.routed.push(at.producer_key, (time_us, *to)),
+            Event::RouteChanged { to, .. } => of_partition.routed.push(at.producer_key, (time_us, *to)),
             Event::BatchError { node, code, .. } => {
-                let errors = of_part.errors.entry(at.producer_key).or_insert_with(|| Vec::with_capacity(1));
+                let errors = of_partition.errors.entry(at.producer_key).or_insert_with(|| Vec::with_capacity(1));
                 errors.insert(errors.partition_point(|error| error.time_us <= time_us), BatchError { time_us, node: *node, code: *code });
             }
-            _ => push_compact(&mut of_part.delivered, at),
+            _ => push_compact(&mut of_partition.delivered, at),
         }
     }
 
@@ -266,7 +268,7 @@ impl ClientHistory {
         if change.kind == ChangeKind::Created {
             self.counts_since(change, index).for_each(|count| _ = learned.entry(count.producer_key).or_insert(count.discovery()));
         } else {
-            let clients = self.parts.get(&change.part).into_iter().flat_map(|part| part.seen.producers());
+            let clients = self.partitions.get(&change.partition).into_iter().flat_map(|partition| partition.seen.producers());
             learned.extend(clients.filter_map(|client| Some((client, self.learned_by(client, change, index)?))));
         }
         learned
@@ -277,7 +279,7 @@ impl ClientHistory {
         if change.kind == ChangeKind::Created {
             self.counts_since(change, index).find(|count| count.producer_key == client).map(CachedCount::discovery)
         } else {
-            let seen = self.parts.get(&change.part)?.seen.of(client).filter(|seen| seen.time_us >= change.written.earliest_us());
+            let seen = self.partitions.get(&change.partition)?.seen.of(client).filter(|seen| seen.time_us >= change.written.earliest_us());
             let mut reports = seen.filter_map(|seen| Some((seen, self.leaders.get(seen.reported)?)));
             reports.find(|(_, reported)| reported.reflects(change)).map(|(seen, reported)| self.discovery_of(client, seen, reported.node))
         }
@@ -285,11 +287,11 @@ impl ClientHistory {
 
     /// The cached partition counts that include a newly created partition.
     fn counts_since<'a>(&'a self, change: &'a PartitionChange, index: &Index) -> impl Iterator<Item = &'a CachedCount> {
-        let of_part = index.of_part(change.part);
-        let counts = of_part.and_then(|(topic, _)| self.counts.get(&topic)).into_iter().flatten();
+        let of_partition = index.topic_and_index(change.partition);
+        let counts = of_partition.and_then(|(topic, _)| self.counts.get(&topic)).into_iter().flatten();
         counts.filter(move |count| {
             count.time_us >= change.written.earliest_us()
-                && of_part.is_some_and(|(_, partition)| i64::from(count.to) > i64::from(partition))
+                && of_partition.is_some_and(|(_, partition)| i64::from(count.to) > i64::from(partition))
                 && count.topic_id.is_none_or(|id| id == change.after.topic_id)
         })
     }
@@ -334,34 +336,36 @@ impl ClientHistory {
     }
 
     /// When a client's requests for a partition first went to a node after a time.
-    pub(crate) fn routed(&self, part: PartitionKey, client: ProducerKey, to: BrokerId, after_us: i64) -> Option<i64> {
-        let routed = self.parts.get(&part)?.routed.of(client);
+    pub(crate) fn routed(&self, partition: PartitionKey, client: ProducerKey, to: BrokerId, after_us: i64) -> Option<i64> {
+        let routed = self.partitions.get(&partition)?.routed.of(client);
         routed.filter(|(time_us, node)| *node == to && *time_us >= after_us).map(|(time_us, _)| *time_us).min()
     }
 
     /// A partition's first acknowledgements after each change, from `after_us` on.
-    pub(crate) fn delivered(&self, part: PartitionKey, after_us: i64) -> impl Iterator<Item = &FirstAck> {
-        self.parts.get(&part).into_iter().flat_map(|part| &part.delivered).filter(move |at| at.time_us >= after_us)
+    pub(crate) fn delivered(&self, partition: PartitionKey, after_us: i64) -> impl Iterator<Item = &FirstAck> {
+        self.partitions.get(&partition).into_iter().flat_map(|partition| &partition.delivered).filter(move |at| at.time_us >= after_us)
     }
 
     /// The errors that brokers returned for a producer's batches. The client's own timeouts are left out.
-    pub(crate) fn errors(&self, part: PartitionKey, producer_key: ProducerKey, during: RangeInclusive<i64>) -> Vec<BatchError> {
+    pub(crate) fn errors(&self, partition: PartitionKey, producer_key: ProducerKey, during: RangeInclusive<i64>) -> Vec<BatchError> {
         let is_own_timeout = |error: &BatchError| {
             let around = error.time_us - SAME_EVENT_US..=error.time_us + SAME_EVENT_US;
             error.code == TIMED_OUT
                 && self.connections_ended(self.client_of(producer_key).unwrap_or(producer_key), around).any(|ended| ended.is_timeout)
         };
-        let errors = self.parts.get(&part).and_then(|part| part.errors.get(&producer_key)).into_iter().flatten();
+        let errors = self.partitions.get(&partition).and_then(|partition| partition.errors.get(&producer_key)).into_iter().flatten();
         errors.filter(|error| during.contains(&error.time_us) && !is_own_timeout(error)).copied().collect()
     }
 
     /// Whether the audit shows that no batch of a pair with errors was left behind.
-    pub(super) fn is_in_order(&self, part: PartitionKey, producer_key: ProducerKey) -> bool {
-        self.parts.get(&part).and_then(|part| part.is_in_order.get(&producer_key)) == Some(&true)
+    pub(super) fn is_in_order(&self, partition: PartitionKey, producer_key: ProducerKey) -> bool {
+        self.partitions.get(&partition).and_then(|partition| partition.is_in_order.get(&producer_key)) == Some(&true)
     }
 
     pub(crate) fn pairs_with_errors(&self) -> impl Iterator<Item = (PartitionKey, ProducerKey)> {
-        self.parts.iter().flat_map(|(part, of_part)| of_part.errors.keys().map(|producer_key| (*part, *producer_key)))
+        self.partitions
+            .iter()
+            .flat_map(|(partition, of_partition)| of_partition.errors.keys().map(|producer_key| (*partition, *producer_key)))
     }
 
     /// A client's connections that ended or failed, in order.

@@ -51,7 +51,7 @@ impl Health {
             BrokerReport::Brokers { brokers } => node.lists.clone_from(brokers),
             // The replicas of a fenced broker are offline too, but such a broker is not listed.
             BrokerReport::Partition { topic, partition, offline, .. } if offline.contains(&id) && node.lists.contains(&id) => {
-                self.offline.entry(index.part(topic, *partition)).or_default().entry(id).or_insert(time_us);
+                self.offline.entry(index.partition_key(topic, *partition)).or_default().entry(id).or_insert(time_us);
             }
             _ => {}
         }
@@ -93,8 +93,8 @@ impl Health {
     }
 
     /// The replicas of a partition whose log directory failed, and when that was first seen.
-    pub(super) fn offline_replicas(&self, part: PartitionKey) -> impl Iterator<Item = (BrokerId, i64)> {
-        self.offline.get(&part).into_iter().flatten().map(|(node, time_us)| (*node, *time_us))
+    pub(super) fn offline_replicas(&self, partition: PartitionKey) -> impl Iterator<Item = (BrokerId, i64)> {
+        self.offline.get(&partition).into_iter().flatten().map(|(node, time_us)| (*node, *time_us))
     }
 }
 

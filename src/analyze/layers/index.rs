@@ -107,34 +107,34 @@ impl<T> ByProducer<T> {
 pub(crate) struct Index {
     pub(crate) groups: Interner<String>,
     pub(crate) topics: Interner<TopicName>,
-    parts: Interner<(u32, i32)>,
+    partitions: Interner<(u32, i32)>,
     pub(crate) topic_ids: Interner<TopicId>,
     sets: Interner<Vec<BrokerId>>,
     pub(crate) reasons: Interner<String>,
 }
 
 impl Index {
-    pub(crate) fn part(&mut self, topic: &TopicName, partition: PartitionIndex) -> PartitionKey {
+    pub(crate) fn partition_key(&mut self, topic: &TopicName, partition: PartitionIndex) -> PartitionKey {
         let topic = self.topics.intern(topic);
-        self.parts.intern(&(topic, partition.0))
+        self.partitions.intern(&(topic, partition.0))
     }
 
-    pub(crate) fn find_part(&self, topic: &TopicName, partition: PartitionIndex) -> Option<PartitionKey> {
-        self.parts.find(&(self.topics.find(topic)?, partition.0))
+    pub(crate) fn find_partition(&self, topic: &TopicName, partition: PartitionIndex) -> Option<PartitionKey> {
+        self.partitions.find(&(self.topics.find(topic)?, partition.0))
     }
 
     /// A partition's interned topic and its partition index.
-    pub(crate) fn of_part(&self, part: PartitionKey) -> Option<(u32, i32)> {
-        self.parts.get(part).copied()
+    pub(crate) fn topic_and_index(&self, partition: PartitionKey) -> Option<(u32, i32)> {
+        self.partitions.get(partition).copied()
     }
 
     /// `orders/3`.
-    pub(crate) fn part_name(&self, part: PartitionKey) -> String {
-        self.of_part(part).map_or_else(String::new, |(_, partition)| format!("{}/{partition}", self.topic_name(part)))
+    pub(crate) fn partition_name(&self, partition: PartitionKey) -> String {
+        self.topic_and_index(partition).map_or_else(String::new, |(_, index)| format!("{}/{index}", self.topic_name(partition)))
     }
 
-    pub(crate) fn topic_name(&self, part: PartitionKey) -> &str {
-        self.of_part(part).and_then(|(topic, _)| self.topics.get(topic)).map_or("", TopicName::as_str)
+    pub(crate) fn topic_name(&self, partition: PartitionKey) -> &str {
+        self.topic_and_index(partition).and_then(|(topic, _)| self.topics.get(topic)).map_or("", TopicName::as_str)
     }
 
     pub(crate) fn producer_key(&mut self, group: &str, producer: ProducerIndex) -> ProducerKey {
@@ -175,9 +175,9 @@ mod tests {
     fn a_value_keeps_its_number() {
         let mut index = Index::default();
         let orders = TopicName::from("orders");
-        let parts: Vec<PartitionKey> = [0, 3, 0].map(|partition| index.part(&orders, PartitionIndex(partition))).to_vec();
-        assert_eq!((parts, index.part_name(1)), (vec![0, 1, 0], "orders/3".to_owned()));
-        assert_eq!(index.find_part(&orders, PartitionIndex(9)), None);
+        let partitions: Vec<PartitionKey> = [0, 3, 0].map(|partition| index.partition_key(&orders, PartitionIndex(partition))).to_vec();
+        assert_eq!((partitions, index.partition_name(1)), (vec![0, 1, 0], "orders/3".to_owned()));
+        assert_eq!(index.find_partition(&orders, PartitionIndex(9)), None);
         let one = index.set(&[BrokerId(3), BrokerId(1)]);
         let other = index.set(&[BrokerId(1), BrokerId(3)]);
         assert_eq!((one, index.nodes(other)), (other, &[BrokerId(1), BrokerId(3)][..]));

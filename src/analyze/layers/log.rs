@@ -42,7 +42,7 @@ pub(crate) enum ChangeKind {
 pub(crate) struct PartitionChange {
     pub(crate) offset: i64,
     pub(crate) written: TimeBounds,
-    pub(crate) part: PartitionKey,
+    pub(crate) partition: PartitionKey,
     pub(crate) kind: ChangeKind,
     pub(crate) before: Option<LeaderAndIsr>,
     pub(crate) after: LeaderAndIsr,
@@ -120,12 +120,12 @@ impl MetadataLog {
             self.brokers.insert(broker.broker, (broker.is_fenced, broker.in_controlled_shutdown));
         }
         for partition in &image.partitions {
-            let part = index.part(&partition.topic, partition.partition);
+            let key = index.partition_key(&partition.topic, partition.partition);
             let state = state_of(partition, index);
             if is_first {
-                self.states.insert(part, state);
-            } else if self.states.get(&part) != Some(&state) {
-                self.changed(image.offset, TimeBounds { not_before_us: None, time_us }, part, state, index);
+                self.states.insert(key, state);
+            } else if self.states.get(&key) != Some(&state) {
+                self.changed(image.offset, TimeBounds { not_before_us: None, time_us }, key, state, index);
             }
         }
         self.last_offset = self.last_offset.max(image.offset);
@@ -157,9 +157,9 @@ impl MetadataLog {
         let event = |node, kind| Some(LogEvent { offset: record.offset, written, node, kind });
         let event = match &record.change {
             ControllerChange::PartitionMade(state) | ControllerChange::PartitionChanged(state) => {
-                let part = index.part(&state.topic, state.partition);
+                let partition = index.partition_key(&state.topic, state.partition);
                 let state = state_of(state, index);
-                self.changed(record.offset, written, part, state, index);
+                self.changed(record.offset, written, partition, state, index);
                 None
             }
             ControllerChange::BrokerRegistered(state) => {
@@ -200,16 +200,16 @@ impl MetadataLog {
         &self.changes
     }
 
-    pub(crate) fn changes_of(&self, part: PartitionKey) -> impl DoubleEndedIterator<Item = &PartitionChange> {
-        self.changes_of.get(&part).into_iter().flatten().map(|at| &self.changes[*at])
+    pub(crate) fn changes_of(&self, partition: PartitionKey) -> impl DoubleEndedIterator<Item = &PartitionChange> {
+        self.changes_of.get(&partition).into_iter().flatten().map(|at| &self.changes[*at])
     }
 
     /// A partition's state at that time. Before its first change, the earliest known state.
-    pub(crate) fn state_at(&self, part: PartitionKey, time_us: i64) -> Option<LeaderAndIsr> {
-        let of_part = || self.changes_of(part);
-        match of_part().rfind(|change| change.written.earliest_us() <= time_us) {
+    pub(crate) fn state_at(&self, partition: PartitionKey, time_us: i64) -> Option<LeaderAndIsr> {
+        let of_partition = || self.changes_of(partition);
+        match of_partition().rfind(|change| change.written.earliest_us() <= time_us) {
             Some(change) => Some(change.after),
-            None => of_part().next().map_or_else(|| self.states.get(&part).copied(), |first| first.before),
+            None => of_partition().next().map_or_else(|| self.states.get(&partition).copied(), |first| first.before),
         }
     }
 
@@ -245,8 +245,8 @@ impl MetadataLog {
         }
     }
 
-    fn changed(&mut self, offset: i64, written: TimeBounds, part: PartitionKey, after: LeaderAndIsr, index: &Index) {
-        let before = self.states.insert(part, after);
+    fn changed(&mut self, offset: i64, written: TimeBounds, partition: PartitionKey, after: LeaderAndIsr, index: &Index) {
+        let before = self.states.insert(partition, after);
         if before == Some(after) {
             return;
         }
@@ -260,18 +260,18 @@ impl MetadataLog {
             Some(before) if index.nodes(before.isr).iter().any(|node| !index.nodes(after.isr).contains(node)) => ChangeKind::IsrShrunk,
             Some(_) => ChangeKind::Other,
         };
-        self.changes_of.entry(part).or_default().push(self.changes.len());
-        self.changes.push(PartitionChange { offset, written, part, kind, before, after });
+        self.changes_of.entry(partition).or_default().push(self.changes.len());
+        self.changes.push(PartitionChange { offset, written, partition, kind, before, after });
     }
 
     /// Rolls back to this offset: the former controller's records from there on were never committed.
     fn roll_back(&mut self, offset: i64) {
         let keep = |at: i64| at < offset;
         while let Some(change) = self.changes.pop_if(|change| !keep(change.offset)) {
-            self.changes_of.get_mut(&change.part).and_then(Vec::pop);
+            self.changes_of.get_mut(&change.partition).and_then(Vec::pop);
             match change.before {
-                Some(before) => _ = self.states.insert(change.part, before),
-                None => _ = self.states.remove(&change.part),
+                Some(before) => _ = self.states.insert(change.partition, before),
+                None => _ = self.states.remove(&change.partition),
             }
         }
         self.events.retain(|event| keep(event.offset));

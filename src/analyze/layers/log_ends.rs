@@ -55,7 +55,7 @@ impl LogEnds {
                 continue;
             }
             let end = LogEndSample { time_us, leader: seen.node, high_watermark: log.high_watermark, end };
-            self.ends.entry(index.part(&log.topic, log.partition)).or_default().push(end);
+            self.ends.entry(index.partition_key(&log.topic, log.partition)).or_default().push(end);
         }
         if seen.second % OPEN_SECONDS as i64 == 0 {
             self.evict_before(time_us - OPEN_SECONDS as i64 * SECOND_US);
@@ -85,8 +85,8 @@ impl LogEnds {
         }
     }
 
-    pub(crate) fn flow(&self, part: PartitionKey, leader: BrokerId, from_us: i64, until_us: i64) -> AppendProgress {
-        let ends = self.ends.get(&part).map_or(&[][..], Vec::as_slice);
+    pub(crate) fn flow(&self, partition: PartitionKey, leader: BrokerId, from_us: i64, until_us: i64) -> AppendProgress {
+        let ends = self.ends.get(&partition).map_or(&[][..], Vec::as_slice);
         let later = ends[ends.partition_point(|end| end.time_us < from_us)..].iter();
         let samples: Vec<&LogEndSample> =
             later.take_while(|end| end.time_us <= until_us - SAMPLE_TAKES_US).filter(|end| end.leader == leader).collect();

@@ -133,8 +133,8 @@ impl Layers {
 
     /// Whether the probes followed a topic.
     pub(crate) fn has_observed(&self, topic: &TopicName) -> bool {
-        let first = self.index.find_part(topic, PartitionIndex(0));
-        first.is_some_and(|part| self.log.state_at(part, i64::MIN).is_some() || self.log.changes_of(part).next().is_some())
+        let first = self.index.find_partition(topic, PartitionIndex(0));
+        first.is_some_and(|partition| self.log.state_at(partition, i64::MIN).is_some() || self.log.changes_of(partition).next().is_some())
     }
 
     /// The finding of each step. Empty if the metadata log was not read.
@@ -148,7 +148,7 @@ impl Layers {
     /// When a broker first reported a change or a later state. That includes a later state equal to the one before the change, because a
     /// broker that was down in between never reports a difference.
     pub(crate) fn first_reported(&self, broker: BrokerId, change: &log::PartitionChange) -> Option<order::TimeBounds> {
-        let later = || self.log.changes_of(change.part).filter(|later| later.offset > change.offset);
+        let later = || self.log.changes_of(change.partition).filter(|later| later.offset > change.offset);
         let of_later = later().find_map(|later| self.caches.first_reported(broker, later));
         self.caches.first_reported(broker, change).into_iter().chain(of_later).min_by_key(|bounds| bounds.time_us)
     }

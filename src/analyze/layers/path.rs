@@ -150,7 +150,8 @@ impl OutageSegment {
 
     /// The part of it between two times.
     pub(crate) fn clipped(self, from_us: i64, until_us: i64) -> Option<Self> {
-        Some(Self { from_us: self.from_us.max(from_us), until_us: self.until_us.min(until_us), ..self }).filter(|part| part.for_us() > 0)
+        Some(Self { from_us: self.from_us.max(from_us), until_us: self.until_us.min(until_us), ..self })
+            .filter(|clipped| clipped.for_us() > 0)
     }
 }
 
@@ -158,7 +159,7 @@ impl OutageSegment {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Wait {
     pub(crate) producer_key: ProducerKey,
-    pub(crate) part: PartitionKey,
+    pub(crate) partition: PartitionKey,
     /// When the first record that waited was due.
     pub(crate) from_us: i64,
     /// The next acknowledgement; `None`: there was none.
@@ -218,10 +219,10 @@ impl<'a> OutageExplainer<'a> {
     pub(crate) fn wait(&self, interval: &OutageInterval) -> Option<Wait> {
         let index = &self.layers.index;
         let pair = interval.pair;
-        let part = index.find_part(&TopicName::from(self.intervals.topics.name(pair.topic)), PartitionIndex(pair.partition))?;
+        let partition = index.find_partition(&TopicName::from(self.intervals.topics.name(pair.topic)), PartitionIndex(pair.partition))?;
         let producer_key =
             ProducerKey { group: index.groups.find(&self.intervals.groups.name(pair.group).to_owned())?, producer: pair.producer };
-        Some(Wait { producer_key, part, from_us: interval.first_due_us, until_us: interval.first_ok_us })
+        Some(Wait { producer_key, partition, from_us: interval.first_due_us, until_us: interval.first_ok_us })
     }
 
     /// Consecutive segments that cover the whole outage.
@@ -238,7 +239,7 @@ impl<'a> OutageExplainer<'a> {
     pub(crate) fn learned_by_age(&self, interval: &OutageInterval) -> bool {
         let Layers { log, clients, index, .. } = self.layers;
         let Some(wait) = self.wait(interval) else { return false };
-        let moves = log.changes_of(wait.part).filter(|change| change.moves_leader());
+        let moves = log.changes_of(wait.partition).filter(|change| change.moves_leader());
         let mut learned = moves.filter_map(|change| clients.learned_by(clients.client_of(wait.producer_key)?, change, index));
         let during = wait.from_us..=wait.until_us.unwrap_or(self.end_us);
         learned.any(|learned| during.contains(&learned.time_us) && super::text::reason(self.layers, &learned) == "age")
@@ -253,14 +254,14 @@ impl<'a> OutageExplainer<'a> {
     }
 
     /// For how long a producer's partition was in an outage between two times.
-    pub(super) fn stalled_us(&self, producer_key: ProducerKey, part: PartitionKey, from_us: i64, until_us: i64) -> i64 {
-        let waits = self.waits.get(&producer_key).into_iter().flatten().filter(|wait| wait.part == part);
+    pub(super) fn stalled_us(&self, producer_key: ProducerKey, partition: PartitionKey, from_us: i64, until_us: i64) -> i64 {
+        let waits = self.waits.get(&producer_key).into_iter().flatten().filter(|wait| wait.partition == partition);
         waits.map(|wait| (wait.until_us.unwrap_or(self.end_us).min(until_us) - wait.from_us.max(from_us)).max(0)).sum()
     }
 
-    fn blocks(&self, part: PartitionKey, needs_followers: bool) -> Rc<[OutageSegment]> {
+    fn blocks(&self, partition: PartitionKey, needs_followers: bool) -> Rc<[OutageSegment]> {
         let mut known = self.blocks.borrow_mut();
-        Rc::clone(known.entry((part, needs_followers)).or_insert_with(|| blocks::of(self, part, needs_followers).into()))
+        Rc::clone(known.entry((partition, needs_followers)).or_insert_with(|| blocks::of(self, partition, needs_followers).into()))
     }
 
     fn needs_followers(&self, group: &str) -> bool {
@@ -272,7 +273,7 @@ impl<'a> OutageExplainer<'a> {
         let group = self.layers.index.group_name(wait.producer_key.group);
         let needs_followers = self.needs_followers(group);
         let interruptions = self.layers.interruptions.of(group, &(wait.from_us..end_us));
-        let blocks = self.blocks(wait.part, needs_followers);
+        let blocks = self.blocks(wait.partition, needs_followers);
         let mut walk = Walk {
             explainer: self,
             layers: self.layers,
@@ -298,11 +299,11 @@ impl<'a> OutageExplainer<'a> {
                 walk.advance(interrupted(*why), Origin::at(None, during.start.max(walk.at_us)), during.end);
                 continue;
             }
-            let changes = self.layers.log.changes_of(wait.part).filter(|change| change.kind != ChangeKind::Other);
+            let changes = self.layers.log.changes_of(wait.partition).filter(|change| change.kind != ChangeKind::Other);
             let next_change_us = changes.map(|change| change.written.earliest_us()).find(|written_us| *written_us > walk.at_us);
             walk.limit_us = next_change_us.into_iter().fold(walk.limit_us, i64::min);
             // A client can back off for long after a protocol fault. That lasts until the partition next changes.
-            let has_changed = || self.layers.log.changes_of(wait.part).any(|change| change.written.earliest_us() == walk.at_us);
+            let has_changed = || self.layers.log.changes_of(wait.partition).any(|change| change.written.earliest_us() == walk.at_us);
             if let Some(last) = walk.segments.last().copied().filter(|last| last.reason.why == Why::Injected && !has_changed()) {
                 walk.advance(last.reason, last.origin, end_us);
                 continue;

@@ -34,7 +34,7 @@ type BrokerReport = (Option<i64>, BrokerId);
 /// When each broker reported the change. Brokers that were down or had just started are omitted.
 fn reported_at(layers: &Layers, step: &LayerStep<'_>, change: &PartitionChange) -> Vec<BrokerReport> {
     let written_us = change.written.earliest_us();
-    let watched = layers.caches.brokers(written_us).filter(|broker| layers.caches.is_probed(*broker, change.part));
+    let watched = layers.caches.brokers(written_us).filter(|broker| layers.caches.is_probed(*broker, change.partition));
     let shown = watched.map(|broker| (layers.first_reported(broker, change).map(|bounds| bounds.time_us), broker));
     let counts = |(time_us, broker): &BrokerReport| {
         layers.nodes.is_settled(*broker, written_us) && !layers.nodes.was_down(*broker, written_us, time_us.unwrap_or(step.end_us))
@@ -62,13 +62,13 @@ fn disagreement(layers: &Layers, step: &LayerStep<'_>) -> Option<String> {
         }
     }
     let (length_us, change, [(first_us, first), (last_us, last)]) = longest?;
-    let part = layers.index.part_name(change.part);
+    let partition = layers.index.partition_name(change.partition);
     let end = if last_us.is_some() { "" } else { ", until the end" };
-    let meanwhile = first_us.and_then(|first_us| layers.caches.at(last, change.part, first_us));
+    let meanwhile = first_us.and_then(|first_us| layers.caches.at(last, change.partition, first_us));
     let returned = meanwhile.map_or_else(|| "no such partition".to_owned(), |shown| describe_leader(shown.leader, shown.epoch));
     let others = if count > 1 { format!(" (the longest of {count} partitions)") } else { String::new() };
     Some(format!(
-        "Brokers disagreed on the leader of {part} for {}{end}{others}: after broker {first} had the change, broker {last} still \
+        "Brokers disagreed on the leader of {partition} for {}{end}{others}: after broker {first} had the change, broker {last} still \
          returned {returned}.",
         span(length_us)
     ))
@@ -85,11 +85,11 @@ fn leaders(layers: &Layers, step: &LayerStep<'_>) -> BTreeMap<PartitionKey, Vec<
     let mut leaders: BTreeMap<PartitionKey, Vec<_>> = BTreeMap::new();
     let within = |change: &&PartitionChange| (step.began_us..step.until_us).contains(&change.written.earliest_us());
     for change in layers.log.changes().iter().filter(within).filter(|change| change.kind == ChangeKind::NewEpoch) {
-        let of_part = leaders.entry(change.part).or_default();
-        if let (true, Some(before)) = (of_part.is_empty(), change.before) {
-            of_part.push((i64::MIN, before.leader, before.epoch));
+        let of_partition = leaders.entry(change.partition).or_default();
+        if let (true, Some(before)) = (of_partition.is_empty(), change.before) {
+            of_partition.push((i64::MIN, before.leader, before.epoch));
         }
-        of_part.push((change.written.earliest_us(), change.after.leader, change.after.epoch));
+        of_partition.push((change.written.earliest_us(), change.after.leader, change.after.epoch));
     }
     leaders
 }
@@ -97,7 +97,7 @@ fn leaders(layers: &Layers, step: &LayerStep<'_>) -> BTreeMap<PartitionKey, Vec<
 /// Leadership that returns to the same broker, either after a period without a leader or very quickly.
 fn flaps(layers: &Layers, step: &LayerStep<'_>) -> Option<String> {
     let mut flaps = Vec::new();
-    for (part, leaders) in leaders(layers, step) {
+    for (partition, leaders) in leaders(layers, step) {
         let flapped = leaders.windows(3).find(|three| {
             let is_quick = three[2].0 - three[1].0 <= FLAP_US;
             three[0].1.is_some() && three[0].1 == three[2].1 && three[1].1 != three[0].1 && (three[1].1.is_none() || is_quick)
@@ -105,8 +105,8 @@ fn flaps(layers: &Layers, step: &LayerStep<'_>) -> Option<String> {
         flaps.extend(flapped.map(|three| {
             let name = |leader: Option<BrokerId>| leader.map_or_else(|| "none".to_owned(), |leader| leader.to_string());
             let took = span(three[2].0 - three[1].0);
-            let part = layers.index.part_name(part);
-            format!("{part}: leader {} -> {} -> {} within {took}", name(three[0].1), name(three[1].1), name(three[2].1))
+            let partition = layers.index.partition_name(partition);
+            format!("{partition}: leader {} -> {} -> {} within {took}", name(three[0].1), name(three[1].1), name(three[2].1))
         }));
     }
     let first = flaps.first()?;
@@ -121,9 +121,9 @@ fn flaps(layers: &Layers, step: &LayerStep<'_>) -> Option<String> {
 fn skipped(layers: &Layers, step: &LayerStep<'_>) -> Option<String> {
     let mut count = 0;
     let mut example = None;
-    for part in leaders(layers, step).into_keys() {
+    for partition in leaders(layers, step).into_keys() {
         for broker in layers.caches.brokers(step.began_us) {
-            for pair in layers.caches.of(broker, part).windows(2) {
+            for pair in layers.caches.of(broker, partition).windows(2) {
                 let (from_us, time_us) = (pair[0].bounds.time_us, pair[1].bounds.time_us);
                 let (Some(before), Some(after)) = (pair[0].epoch, pair[1].epoch) else { continue };
                 let is_of_step = (step.began_us..step.until_us).contains(&time_us);
@@ -131,15 +131,15 @@ fn skipped(layers: &Layers, step: &LayerStep<'_>) -> Option<String> {
                     continue;
                 }
                 count += 1;
-                example.get_or_insert((broker, part, before.0, after.0));
+                example.get_or_insert((broker, partition, before.0, after.0));
             }
         }
     }
-    let (broker, part, before, after) = example?;
-    let part = layers.index.part_name(part);
+    let (broker, partition, before, after) = example?;
+    let partition = layers.index.partition_name(partition);
     let others = if count > 1 { format!(" ({count} such jumps)") } else { String::new() };
     let elections = after - before;
-    Some(format!("Broker {broker} applied {elections} elections of {part} at once, from epoch {before} to {after}{others}."))
+    Some(format!("Broker {broker} applied {elections} elections of {partition} at once, from epoch {before} to {after}{others}."))
 }
 
 /// Unclean elections, whose leaders may lack committed records.
@@ -152,10 +152,10 @@ fn unclean(layers: &Layers, step: &LayerStep<'_>) -> Option<String> {
         format!("[{}]", nodes.join(" "))
     };
     let before = first.before.map_or_else(|| "?".to_owned(), |before| isr(before.isr));
-    let part = layers.index.part_name(first.part);
+    let partition = layers.index.partition_name(first.partition);
     let others = if unclean.len() > 1 { format!(" ({} partitions)", unclean.len()) } else { String::new() };
     Some(format!(
-        "Unclean election: {part} now has {}, ISR {before} -> {}{others}; committed records may be lost.",
+        "Unclean election: {partition} now has {}, ISR {before} -> {}{others}; committed records may be lost.",
         leader_and_epoch(first.after),
         isr(first.after.isr)
     ))
@@ -179,7 +179,7 @@ fn ignored_responses(layers: &Layers, step: &LayerStep<'_>, change: &PartitionCh
         }
     }
     let (broker, count) = by_broker.into_iter().max_by_key(|(_, count)| *count)?;
-    let part = layers.index.part_name(change.part);
+    let partition = layers.index.partition_name(change.partition);
     let responses = if count == 1 { "response" } else { "responses" };
-    Some(format!("Clients ignored {count} Metadata {responses} from broker {broker} with an outdated leader epoch for {part}."))
+    Some(format!("Clients ignored {count} Metadata {responses} from broker {broker} with an outdated leader epoch for {partition}."))
 }

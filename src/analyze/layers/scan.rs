@@ -44,8 +44,8 @@ impl LateLayer<'_> {
         }
     }
 
-    pub(crate) fn part(&self) -> Option<PartitionKey> {
-        self.change.map(|change| change.part)
+    pub(crate) fn partition(&self) -> Option<PartitionKey> {
+        self.change.map(|change| change.partition)
     }
 
     pub(crate) fn for_us(&self, step: &LayerStep<'_>) -> i64 {

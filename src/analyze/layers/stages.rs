@@ -190,7 +190,7 @@ fn caches(
     committed: usize,
     fetched: &BTreeMap<BrokerId, usize>,
 ) -> BTreeMap<BrokerId, usize> {
-    let watched = |broker: &BrokerId| layers.caches.is_probed(*broker, change.part);
+    let watched = |broker: &BrokerId| layers.caches.is_probed(*broker, change.partition);
     let mut of_broker = |broker: BrokerId| {
         let after: Vec<usize> = fetched.get(&broker).copied().into_iter().chain([committed]).collect();
         let is_down = layers.nodes.is_down(broker, change.written.earliest_us());
@@ -210,7 +210,7 @@ fn client_stages(
     caches: &BTreeMap<BrokerId, usize>,
     committed: usize,
 ) -> BTreeMap<u32, Vec<usize>> {
-    let topic = layers.index.of_part(change.part).map_or(u32::MAX, |(topic, _)| topic);
+    let topic = layers.index.topic_and_index(change.partition).map_or(u32::MAX, |(topic, _)| topic);
     let groups = by_group(layers, step, topic, change.written.earliest_us(), learned);
     let mut firsts: BTreeMap<u32, Vec<usize>> = BTreeMap::new();
     for (group, (learned, never)) in &groups {
@@ -228,7 +228,7 @@ fn client_stages(
         let routed = |(producer_key, discovery): &(ProducerKey, Discovery)| {
             layers
                 .clients
-                .routed(change.part, *producer_key, leader, discovery.time_us)
+                .routed(change.partition, *producer_key, leader, discovery.time_us)
                 .filter(|_| change.kind == ChangeKind::Created || waiting.contains(producer_key))
         };
         let times_us: Vec<i64> = learned.iter().filter_map(routed).collect();
@@ -249,11 +249,12 @@ fn waiting_clients(
 ) -> BTreeSet<ProducerKey> {
     let stalled = step
         .waits_of
-        .get(&change.part)
+        .get(&change.partition)
         .into_iter()
         .flatten()
         .map(|wait| (wait.producer_key, wait.from_us..=wait.until_us.unwrap_or(i64::MAX)));
-    let delivered = layers.clients.delivered(change.part, change.written.earliest_us()).map(|at| (at.producer_key, at.due_us..=at.time_us));
+    let delivered =
+        layers.clients.delivered(change.partition, change.written.earliest_us()).map(|at| (at.producer_key, at.due_us..=at.time_us));
     let waited = stalled.chain(delivered).filter_map(|(producer_key, during)| Some((layers.clients.client_of(producer_key)?, during)));
     waited
         .filter(|(client, during)| learned.get(client).is_some_and(|discovery| during.contains(&discovery.time_us)))
@@ -317,7 +318,7 @@ fn acks(
 ) -> BTreeMap<ProducerKey, Option<i64>> {
     let mut acks: BTreeMap<ProducerKey, Option<i64>> = BTreeMap::new();
     let of_change = |wait: &&Wait| wait.until_us.is_none_or(|until_us| until_us >= change.written.earliest_us());
-    for wait in step.waits_of.get(&change.part).into_iter().flatten().filter(of_change) {
+    for wait in step.waits_of.get(&change.partition).into_iter().flatten().filter(of_change) {
         let first = acks.entry(wait.producer_key).or_insert(wait.until_us);
         *first = first.iter().chain(&wait.until_us).min().copied();
     }
@@ -328,7 +329,7 @@ fn acks(
         Serving::Since(bounds) => bounds.time_us,
         Serving::Rejected(_) | Serving::NotProbed => change.written.time_us,
     };
-    for at in layers.clients.delivered(change.part, change.written.earliest_us()) {
+    for at in layers.clients.delivered(change.partition, change.written.earliest_us()) {
         let discovery = layers.clients.client_of(at.producer_key).and_then(|client| learned.get(&client));
         let ready_us = discovery.map_or(served_us, |discovery| discovery.time_us.max(served_us));
         let is_included = change.kind == ChangeKind::Created || at.due_us <= ready_us;

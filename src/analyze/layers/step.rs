@@ -29,7 +29,7 @@ pub(crate) struct LayerStep<'a> {
     pub(crate) changes: BTreeMap<PartitionKey, &'a PartitionChange>,
     pub(crate) events: Vec<&'a LogEvent>,
     /// The number of its outages on partitions that were not observed.
-    pub(crate) of_unknown_parts: u64,
+    pub(crate) of_unknown_partitions: u64,
     /// Its outages from shortest to longest, followed by those that never ended.
     pub(crate) waits: Vec<Wait>,
     /// The same by partition.
@@ -45,15 +45,15 @@ pub(crate) fn steps<'a>(layers: &'a Layers, context: LayerContext<'a>) -> Vec<La
         let within = |time_us: i64| (window.requested_us..window.until_us).contains(&time_us);
         let mut changes: BTreeMap<PartitionKey, &PartitionChange> = BTreeMap::new();
         for change in layers.log.changes().iter().filter(|change| within(change.written.earliest_us())) {
-            let counts = changes.entry(change.part).or_insert(change);
+            let counts = changes.entry(change.partition).or_insert(change);
             if weight(change) >= weight(counts) {
                 *counts = change;
             }
         }
-        let (waits, of_unknown_parts) = waits(context, at);
+        let (waits, of_unknown_partitions) = waits(context, at);
         let (waits, intervals): (Vec<Wait>, Vec<usize>) = waits.into_iter().unzip();
         let mut waits_of: BTreeMap<PartitionKey, Vec<Wait>> = BTreeMap::new();
-        waits.iter().for_each(|wait| waits_of.entry(wait.part).or_default().push(*wait));
+        waits.iter().for_each(|wait| waits_of.entry(wait.partition).or_default().push(*wait));
         Some(LayerStep {
             record: context.steps.find(window.step).filter(|step| step.subject.members().is_none())?,
             began_us: window.requested_us,
@@ -61,7 +61,7 @@ pub(crate) fn steps<'a>(layers: &'a Layers, context: LayerContext<'a>) -> Vec<La
             end_us: context.end_us,
             changes,
             events: layers.log.events().iter().filter(|event| within(event.written.earliest_us())).collect(),
-            of_unknown_parts,
+            of_unknown_partitions,
             waits,
             waits_of,
             intervals,
@@ -109,16 +109,16 @@ impl<'a> LayerStep<'a> {
 
     /// The change that ended a partition's wait, or should have: the last one by `until_us` that set a leader, else that shrank the ISR,
     /// else that removed the leader. It may lie after the step's own window.
-    pub(crate) fn releasing(&self, layers: &'a Layers, part: PartitionKey, until_us: i64) -> Option<&'a PartitionChange> {
+    pub(crate) fn releasing(&self, layers: &'a Layers, partition: PartitionKey, until_us: i64) -> Option<&'a PartitionChange> {
         let within = |change: &&PartitionChange| (self.began_us..=until_us).contains(&change.written.earliest_us());
-        let last = |wanted: u8| layers.log.changes_of(part).rfind(|change| within(change) && weight(change) == wanted);
+        let last = |wanted: u8| layers.log.changes_of(partition).rfind(|change| within(change) && weight(change) == wanted);
         last(3).or_else(|| last(1)).or_else(|| last(2))
     }
 
     /// Whether the metadata log has nothing on the wait's partition.
     pub(crate) fn is_unobserved(&self, layers: &Layers, wait: &Wait) -> bool {
-        let is_known = layers.log.state_at(wait.part, wait.from_us).is_some();
-        !is_known && self.releasing(layers, wait.part, wait.until_us.unwrap_or(self.end_us)).is_none()
+        let is_known = layers.log.state_at(wait.partition, wait.from_us).is_some();
+        !is_known && self.releasing(layers, wait.partition, wait.until_us.unwrap_or(self.end_us)).is_none()
     }
 
     /// The controller's records that led to a change. If the step's own nodes have any, only those and controller elections are kept. The

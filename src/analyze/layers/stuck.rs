@@ -41,12 +41,12 @@ pub(crate) struct StuckBatch {
     pub(crate) retries: RetryLoop,
 }
 
-pub(super) fn retry_loops(clients: &ClientHistory, part: PartitionKey, producer_key: ProducerKey) -> Vec<RetryLoop> {
+pub(super) fn retry_loops(clients: &ClientHistory, partition: PartitionKey, producer_key: ProducerKey) -> Vec<RetryLoop> {
     // With slow responses, each new batch can arrive before the retry of the previous one. The errors look the same, but none is stuck.
-    if clients.is_in_order(part, producer_key) {
+    if clients.is_in_order(partition, producer_key) {
         return Vec::new();
     }
-    let errors = clients.errors(part, producer_key, i64::MIN..=i64::MAX);
+    let errors = clients.errors(partition, producer_key, i64::MIN..=i64::MAX);
     let series = errors.chunk_by(|error, next| {
         (error.code, error.node) == (next.code, next.node) && next.time_us - error.time_us <= RETRY_INTERVAL_MAX_US
     });
@@ -61,12 +61,12 @@ pub(super) fn retry_loops(clients: &ClientHistory, part: PartitionKey, producer_
 impl Layers {
     pub(crate) fn stuck_batches(&self, explainer: &OutageExplainer<'_>) -> Vec<StuckBatch> {
         let mut stuck = Vec::new();
-        for (part, producer_key) in self.clients.pairs_with_errors() {
-            for retries in retry_loops(&self.clients, part, producer_key) {
+        for (partition, producer_key) in self.clients.pairs_with_errors() {
+            for retries in retry_loops(&self.clients, partition, producer_key) {
                 let (from_us, until_us) = retries.during.clone().into_inner();
-                if until_us - from_us - explainer.stalled_us(producer_key, part, from_us, until_us) > LOOP_MIN_US {
+                if until_us - from_us - explainer.stalled_us(producer_key, partition, from_us, until_us) > LOOP_MIN_US {
                     let group = self.index.group_name(producer_key.group).to_owned();
-                    let partition = self.index.part_name(part);
+                    let partition = self.index.partition_name(partition);
                     stuck.push(StuckBatch { group, producer: producer_key.producer, partition, retries });
                 }
             }

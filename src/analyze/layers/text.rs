@@ -91,13 +91,17 @@ pub(super) fn reason(layers: &Layers, discovery: &Discovery) -> String {
 /// A wait that ended: `orders/3: 9.0 of 9.3 s because the controller had not yet fenced broker 2`.
 pub(super) fn delayed_in(layers: &Layers, path: &ExplainedWait, segment: &OutageSegment, for_us: i64, of_us: i64) -> String {
     let because = because(segment.reason, layers.index.group_name(path.wait.producer_key.group));
-    format!("{}: {} of {} s because {because}", layers.index.part_name(path.wait.part), seconds(for_us), seconds(of_us))
+    format!("{}: {} of {} s because {because}", layers.index.partition_name(path.wait.partition), seconds(for_us), seconds(of_us))
 }
 
 /// A wait that did not end.
 pub(super) fn stuck_in(layers: &Layers, path: &ExplainedWait, segment: &OutageSegment) -> String {
     let because = because(segment.reason, layers.index.group_name(path.wait.producer_key.group));
-    format!("{}: from {} s to the end of the run because {because}", layers.index.part_name(path.wait.part), seconds(segment.from_us))
+    format!(
+        "{}: from {} s to the end of the run because {because}",
+        layers.index.partition_name(path.wait.partition),
+        seconds(segment.from_us)
+    )
 }
 
 /// The reason as the rest of a sentence, after "because".
@@ -154,10 +158,10 @@ pub(super) fn late(layers: &Layers, step: &LayerStep<'_>, late: &LateLayer<'_>) 
     let offset = late.offset.map_or_else(String::new, |offset| offset.to_string());
     let since = seconds(late.since_us);
     let took = span(late.for_us(step));
-    let part = late.part().map_or_else(|| "the change".to_owned(), |part| layers.index.part_name(part));
-    let cached = late.node.zip(late.part()).and_then(|(node, part)| layers.caches.at(node, part, late.since_us));
+    let partition = late.partition().map_or_else(|| "the change".to_owned(), |partition| layers.index.partition_name(partition));
+    let cached = late.node.zip(late.partition()).and_then(|(node, partition)| layers.caches.at(node, partition, late.since_us));
     let still = cached
-        .map_or_else(String::new, |cached| format!("; it still reported {} for {part}", describe_leader(cached.leader, cached.epoch)));
+        .map_or_else(String::new, |cached| format!("; it still reported {} for {partition}", describe_leader(cached.leader, cached.epoch)));
     let silent = late.node.and_then(|node| layers.caches.silent(node, late.until_us.unwrap_or(step.end_us))).map(|(_, why)| why);
     let (group, (missing, all)) = (late.group.map_or("", |group| layers.index.group_name(group)), late.producers);
     match (late.layer, late.until_us) {
@@ -171,11 +175,11 @@ pub(super) fn late(layers: &Layers, step: &LayerStep<'_>, late: &LateLayer<'_>) 
             None if layers.uses_zookeeper => format!("broker {node} never applied the change written at {since} s{still}"),
             None => format!("broker {node} fetched offset {offset} at {since} s but never applied it{still}"),
         },
-        (Layer::BrokerCache, Some(_)) => format!("broker {node} took {took} to update its metadata for {part}"),
-        (Layer::Servable, None) => format!("leader {node} never served {part}: it {}", late.what),
-        (Layer::Servable, Some(_)) => format!("leader {node} took {took} to serve {part}"),
-        (Layer::ClientCache, None) => format!("{missing} of {all} producers of `{group}` had not discovered {part} after {took}"),
-        (Layer::ClientCache, Some(_)) => format!("the producers of `{group}` took up to {took} to discover {part}"),
+        (Layer::BrokerCache, Some(_)) => format!("broker {node} took {took} to update its metadata for {partition}"),
+        (Layer::Servable, None) => format!("leader {node} never served {partition}: it {}", late.what),
+        (Layer::Servable, Some(_)) => format!("leader {node} took {took} to serve {partition}"),
+        (Layer::ClientCache, None) => format!("{missing} of {all} producers of `{group}` had not discovered {partition} after {took}"),
+        (Layer::ClientCache, Some(_)) => format!("the producers of `{group}` took up to {took} to discover {partition}"),
         (Layer::Detected | Layer::Route | Layer::Delivery, _) => {
             let store = if layers.uses_zookeeper { "ZooKeeper" } else { "the metadata log" };
             format!("the request at {since} s left no record in {store}: {}", step.record.detail)

@@ -31,7 +31,6 @@ use crate::ui::Screen;
 use crate::ui::colour::Tone;
 use crate::worker::Workers;
 
-/// Arguments of `chaos compare`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -105,7 +104,6 @@ impl Arguments {
 
 /// Default runs per variant.
 const REPEATS: u32 = 6;
-/// Maximum runs per variant.
 const REPEATS_MAX: i64 = 1_000;
 
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {

@@ -21,7 +21,6 @@ const ABOUT_MIN: usize = 40;
 /// Indentation of a description below the name.
 const INDENT: usize = 4;
 
-/// One listed plan.
 #[derive(Debug)]
 struct PlanRow {
     file: PathBuf,

@@ -13,7 +13,6 @@ use crate::plan::{self, built_in, template};
 /// The schema file that editors look for next to a plan.
 const SCHEMA_FILE: &str = "plan.schema.json";
 
-/// Arguments of `chaos plan new`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Templates:

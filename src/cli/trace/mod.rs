@@ -42,7 +42,6 @@ const WATCH_EVERY: Duration = Duration::from_millis(500);
 /// The share of `--timeout` for a poll of `--watch`. It is smaller, so that an unresponsive node delays other changes less.
 const WATCH_PERCENT: u32 = 50;
 
-/// Arguments of `chaos trace`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -144,7 +143,6 @@ async fn poll(tracer: &mut Tracer, clock: &Clock, within: Duration) -> (TraceRou
     (second, diagnosis)
 }
 
-/// Output options.
 #[derive(Clone, Copy, Debug)]
 struct Printer {
     as_json: bool,

@@ -91,7 +91,7 @@ impl LinkProxy {
     pub fn start(legs: &[ProxiedBroker], clock: &Clock, seed: u64) -> io::Result<Self> {
         let (mut proxy, work) = Self::split(legs, clock, seed)?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        proxy.thread = Some(std::thread::Builder::new().name("chaos-relay".to_owned()).spawn(move || runtime.block_on(work()))?);
+        proxy.thread = Some(std::thread::Builder::new().name("chaos-links".to_owned()).spawn(move || runtime.block_on(work()))?);
         Ok(proxy)
     }
 

@@ -20,7 +20,6 @@ const QUIET_FOR: Duration = Duration::from_millis(1_500);
 /// An application that feeds another is never idle. After this time, it is enough that no old record is waiting.
 const BUSY_FOR: Duration = Duration::from_secs(12);
 
-/// State shared between the applications and the workload of flows, checks and helpers.
 #[derive(Debug, Default)]
 pub(in crate::engine) struct SharedState {
     /// The helpers that drive the applications have ended.

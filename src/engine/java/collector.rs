@@ -81,7 +81,7 @@ impl LineCollector {
             self.senders.get(producer as usize).ok_or_else(|| unknown("producer", producer))?.set_sent(sent);
         }
         self.errors.extend(line.errors.into_iter().map(error));
-        for (client, at) in line.made {
+        for (client, at) in line.created {
             self.client_created(client, self.at(at))?;
         }
         for event in line.metadata {

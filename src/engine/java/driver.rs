@@ -21,7 +21,6 @@ const READY_TIMEOUT: Duration = Duration::from_secs(60);
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 /// Time limit for writing a command, which normally fits into the pipe's buffers.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Time limit for the exit code after the driver's output has ended.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 const CLOCK_ROUNDS: u64 = 25;
 /// Limits on the retained standard error: number of lines, and bytes per line.

@@ -24,7 +24,8 @@ pub(super) struct Line {
     /// Errors that records in this and later lines refer to by number.
     pub(super) errors: Vec<ErrorLine>,
     /// Created clients and their creation times. Includes clients whose creation failed, because their records have outcomes.
-    pub(super) made: Vec<(usize, i64)>,
+    #[serde(rename = "made")]
+    pub(super) created: Vec<(usize, i64)>,
     pub(super) metadata: Vec<MetadataLine>,
     /// Metadata events dropped because the driver's buffer was full.
     pub(super) metadata_lost: u64,

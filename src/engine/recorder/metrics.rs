@@ -48,7 +48,6 @@ impl OutcomeKind {
     }
 }
 
-/// Names of the reasons for Metadata requests, as they appear in events.
 pub(crate) const REASONS: [&str; 12] = [
     "start",
     "new_topic",

@@ -136,7 +136,6 @@ impl<'p> Fields<'p> {
         format!("for example `{}`", self.grammar.key(key).map_or("", |rule| rule.example))
     }
 
-    /// Reports a value whose type does not match the grammar.
     fn wrong_type(&self, key: &str, kind: &Kind, value: &Value<'p>) {
         let found = found(value);
         let problem = Problem::error(value.span(), format!("`{key}` must be {}, not {found}", kind.what())).label(format!("found {found}"));

@@ -269,7 +269,6 @@ impl ProducerCore {
         self.output.deliveries.push(Delivery::new(now, batch.topic, batch.partition, batch.tags, outcome, batch.sends));
     }
 
-    /// Fails the queued and in-flight batches whose delivery timeout has expired.
     pub(super) fn expire_batches(&mut self, now: Moment) {
         if self.expiry_check_at.is_none_or(|at| now < at) {
             return;

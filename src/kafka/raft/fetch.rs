@@ -35,7 +35,6 @@ pub(super) struct FetchParams {
     /// The position to fetch from.
     pub(super) from: OffsetAndEpoch,
     pub(super) high_watermark: Option<i64>,
-    /// How long the oldest uncommitted record has been waiting.
     pub(super) uncommitted_for: Option<Duration>,
 }
 

@@ -58,7 +58,6 @@ impl LeaderSearch {
     }
 }
 
-/// The pause before the next request, given the duration of the search so far.
 fn pause_after(searched_for: Duration) -> Duration {
     if searched_for < LONG_SEARCH { PAUSE } else { LONG_PAUSE }
 }

@@ -178,10 +178,10 @@ impl<'a> Member<'a> {
         if offsets.is_empty() {
             return Ok(());
         }
-        let sought = self.consumer.seek_partitions(list(offsets)?, None)?;
+        let results = self.consumer.seek_partitions(list(offsets)?, None)?;
         // A partition that is not being fetched will start at its committed offset anyway.
         let is_real = |error: &KafkaError| error.rdkafka_error_code() != Some(RDKafkaErrorCode::State);
-        sought.elements().iter().filter_map(|entry| entry.error().err()).find(is_real).map_or(Ok(()), Err)
+        results.elements().iter().filter_map(|entry| entry.error().err()).find(is_real).map_or(Ok(()), Err)
     }
 
     /// Ends a transaction that is due. Returns false if it had to rewind, which invalidates the records already polled.

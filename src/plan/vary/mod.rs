@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! --vary PATH=V1,V2   -> path, value \
-//! --along PATH=V1,V2  -> path, value  > axes -> cells: patch the text, parse and check it like any other plan
+//! --along PATH=V1,V2  -> path, value  > axes -> variants: patch the text, parse and check it like any other plan
 //! ```
 //!
 //! Pure. Each variant (a "cell" in the released API) is a complete plan, whose text is stored with its runs.

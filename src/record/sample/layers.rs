@@ -77,12 +77,12 @@ pub(crate) fn registered(broker: i32) -> ControllerChange {
 
 impl Sample {
     /// The initial image of the metadata log: brokers 1 to 3, these partitions, offset 500, controller 1.
-    pub(crate) fn image(self, parts: &[PartitionSpec], at_ms: i64) -> Self {
+    pub(crate) fn image(self, specs: &[PartitionSpec], at_ms: i64) -> Self {
         let image = ControllerImage {
             offset: 500,
             controller: Some(BrokerId(1)),
             brokers: (1..=3).map(|broker| broker_state(broker, 5, false)).collect(),
-            partitions: parts.iter().map(|part| part.state()).collect(),
+            partitions: specs.iter().map(|spec| spec.state()).collect(),
         };
         let stream = self.followed(Some(1), at_ms).at(at_ms, Event::ControllerImage(Box::new(image)));
         (1..=3).fold(stream, |stream, node| stream.fetched(node, 500, at_ms))
@@ -127,8 +127,8 @@ impl Sample {
         self.shows(node, BrokerReport::Nothing { why: "timed out".to_owned() }, at_ms)
     }
 
-    pub(crate) fn shows_partition(self, node: i32, part: PartitionSpec, at_ms: i64) -> Self {
-        let state = part.state();
+    pub(crate) fn shows_partition(self, node: i32, spec: PartitionSpec, at_ms: i64) -> Self {
+        let state = spec.state();
         let shows = BrokerReport::Partition {
             topic: state.topic,
             topic_id: Some(state.topic_id),
@@ -147,12 +147,12 @@ impl Sample {
         self.shows(node, BrokerReport::Topic { topic: TopicName::from("orders"), topic_id, partition_count, error: None }, at_ms)
     }
 
-    pub(crate) fn serves(self, node: i32, part: PartitionSpec, error: Option<i16>, at_ms: i64) -> Self {
+    pub(crate) fn serves(self, node: i32, spec: PartitionSpec, error: Option<i16>, at_ms: i64) -> Self {
         let event = Event::Servable {
             node: BrokerId(node),
             topic: TopicName::from("orders"),
-            partition: PartitionIndex(part.0),
-            leader_epoch: LeaderEpoch(part.2),
+            partition: PartitionIndex(spec.0),
+            leader_epoch: LeaderEpoch(spec.2),
             not_before_us: Some((at_ms - POLL_MS) * 1000),
             error,
             high_watermark: None,
@@ -161,16 +161,16 @@ impl Sample {
     }
 
     /// A producer's cache shows this leader and epoch, received from `from_node`.
-    pub(crate) fn learned(self, pair: Pair, part: PartitionSpec, from_node: i32, version: u64, at_ms: i64) -> Self {
+    pub(crate) fn learned(self, pair: Pair, spec: PartitionSpec, from_node: i32, version: u64, at_ms: i64) -> Self {
         let event = Event::LeaderSeen {
             group: pair.0.to_owned(),
             producer: ProducerIndex(pair.1),
             topic: TopicName::from("orders"),
-            partition: PartitionIndex(part.0),
+            partition: PartitionIndex(spec.0),
             topic_id: Some(topic_id()),
             from: None,
-            to: some_node(part.1),
-            epoch: Some(LeaderEpoch(part.2)),
+            to: some_node(spec.1),
+            epoch: Some(LeaderEpoch(spec.2)),
             node: some_node(from_node),
             update_version: UpdateVersion(version),
         };

@@ -18,12 +18,12 @@ pub(crate) fn cluster() -> Sample {
     let mut stream = Sample::new(&[("steady", 2)]).image(&BEFORE, -1_500).pairs("steady", 2, 3).load("steady", -2, 40);
     for node in 1..=3 {
         stream = stream.shows_count(node, 3, -1_400);
-        stream = BEFORE.iter().fold(stream, |stream, part| stream.shows_partition(node, *part, -1_400));
+        stream = BEFORE.iter().fold(stream, |stream, spec| stream.shows_partition(node, *spec, -1_400));
     }
     for producer in 0..2 {
         let pair = Pair("steady", producer, 0);
         stream = stream.requested(pair, succeeded(1, "start", 2), -1_300).counted(pair, (0, 3), "start", 2, -1_300);
-        stream = BEFORE.iter().fold(stream, |stream, part| stream.learned(pair, *part, 1, 2, -1_300));
+        stream = BEFORE.iter().fold(stream, |stream, spec| stream.learned(pair, *spec, 1, 2, -1_300));
     }
     stream
 }

@@ -92,7 +92,7 @@ fn tables_have_a_row_per_metric_and_variant() {
 #[test]
 fn a_metric_with_aliases_appears_once_and_lists_them() {
     let mut variants = variants(8);
-    for run in variants.iter_mut().flat_map(|cell| &mut cell.runs) {
+    for run in variants.iter_mut().flat_map(|variant| &mut variant.runs) {
         let mut alias = run.figures[0].clone();
         alias.name.window = "kill".to_owned();
         run.figures.push(alias);

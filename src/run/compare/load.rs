@@ -27,8 +27,8 @@ pub struct Loaded {
 /// # Errors
 /// If a run cannot be read.
 pub fn load(folder: &Path, manifest: &Manifest) -> Result<Loaded, CompareError> {
-    let mut cells: Vec<VariantRuns> = manifest.cells.iter().map(|cell| empty(cell, false)).collect();
-    let mut controls = manifest.cells.first().map(|cell| empty(cell, true)).into_iter().collect::<Vec<_>>();
+    let mut variants: Vec<VariantRuns> = manifest.cells.iter().map(|variant| empty(variant, false)).collect();
+    let mut controls = manifest.cells.first().map(|variant| empty(variant, true)).into_iter().collect::<Vec<_>>();
     let mut finished = 0;
     for (run, state) in manifest.runs.iter().zip(states(folder, manifest)?) {
         if !state.is_finished() {
@@ -36,31 +36,31 @@ pub fn load(folder: &Path, manifest: &Manifest) -> Result<Loaded, CompareError> 
         }
         let (metrics, _) = run_metrics(&folder.join(RUNS).join(&run.folder), run.number, Some(manifest.plan_sha256.clone()))?;
         finished += 1;
-        let cell = if run.role == Role::Control { controls.first_mut() } else { cells.get_mut(run.cell) };
-        if let Some(cell) = cell {
-            cell.runs.push(metrics);
+        let variant = if run.role == Role::Control { controls.first_mut() } else { variants.get_mut(run.cell) };
+        if let Some(variant) = variant {
+            variant.runs.push(metrics);
         }
     }
-    cells.extend(controls.into_iter().filter(|cell| !cell.runs.is_empty()));
-    renumber_by_start(&mut cells);
-    let runs = cells.iter().flat_map(|cell| &cell.runs);
+    variants.extend(controls.into_iter().filter(|variant| !variant.runs.is_empty()));
+    renumber_by_start(&mut variants);
+    let runs = variants.iter().flat_map(|variant| &variant.runs);
     let folders = runs.map(|run| (run.order, folder.join(RUNS).join(&run.name))).collect();
-    complete(&mut cells, &folders)?;
-    Ok(Loaded { cells, finished })
+    complete(&mut variants, &folders)?;
+    Ok(Loaded { cells: variants, finished })
 }
 
 /// Renumbers runs by the start of their baseline. Drift depends on time, and a repeated run happens later than its place in the schedule.
-fn renumber_by_start(cells: &mut [VariantRuns]) {
-    let mut runs: Vec<&mut RunMetrics> = cells.iter_mut().flat_map(|cell| &mut cell.runs).collect();
+fn renumber_by_start(variants: &mut [VariantRuns]) {
+    let mut runs: Vec<&mut RunMetrics> = variants.iter_mut().flat_map(|variant| &mut variant.runs).collect();
     runs.sort_by_key(|run| (run.started_at.parse::<Timestamp>().ok(), run.order));
     for (position, run) in (1..).zip(runs) {
         run.order = position;
     }
 }
 
-fn empty(cell: &CellEntry, is_control: bool) -> VariantRuns {
-    let settings = cell.settings.iter().map(|setting| (setting.path.clone(), setting.value.clone())).collect();
-    let name = if cell.name.is_empty() { "the plan".to_owned() } else { cell.name.clone() };
+fn empty(variant: &CellEntry, is_control: bool) -> VariantRuns {
+    let settings = variant.settings.iter().map(|setting| (setting.path.clone(), setting.value.clone())).collect();
+    let name = if variant.name.is_empty() { "the plan".to_owned() } else { variant.name.clone() };
     VariantRuns { name, settings, is_control, runs: Vec::new() }
 }
 
@@ -92,11 +92,11 @@ fn unconfirmed(checks: &[CheckFinding]) -> Option<String> {
 
 /// Finishes loading once all runs are read: drops metrics that no run has, and adds per-second series if no variant has more than one run.
 /// `folders` maps each run's `order` to its directory.
-pub(super) fn complete(cells: &mut [VariantRuns], folders: &BTreeMap<u32, PathBuf>) -> Result<(), CompareError> {
-    metrics::drop_unknown(cells);
-    let has_single_runs = cells.iter().filter(|cell| !cell.is_control).all(|cell| cell.runs.len() <= 1);
-    for cell in cells.iter_mut().filter(|cell| has_single_runs && !cell.is_control) {
-        for run in &mut cell.runs {
+pub(super) fn complete(variants: &mut [VariantRuns], folders: &BTreeMap<u32, PathBuf>) -> Result<(), CompareError> {
+    metrics::drop_unknown(variants);
+    let has_single_runs = variants.iter().filter(|variant| !variant.is_control).all(|variant| variant.runs.len() <= 1);
+    for variant in variants.iter_mut().filter(|variant| has_single_runs && !variant.is_control) {
+        for run in &mut variant.runs {
             if let Some(folder) = folders.get(&run.order) {
                 run.series = seconds::of_folder(folder)?;
             }
@@ -121,11 +121,11 @@ mod tests {
             started_at: format!("2026-01-01T00:{minute:02}:00.5Z"),
             ..run_metrics(folder.path(), order, None).unwrap().0
         };
-        let cell = |runs: Vec<RunMetrics>| VariantRuns { name: "c".to_owned(), settings: Vec::new(), is_control: false, runs };
+        let variant = |runs: Vec<RunMetrics>| VariantRuns { name: "c".to_owned(), settings: Vec::new(), is_control: false, runs };
         // The second of four runs was repeated at the end.
-        let mut cells = [cell(vec![at(1, 1), at(3, 7)]), cell(vec![at(2, 50), at(4, 10)])];
-        renumber_by_start(&mut cells);
-        let orders: Vec<u32> = cells.iter().flat_map(|cell| &cell.runs).map(|run| run.order).collect();
+        let mut variants = [variant(vec![at(1, 1), at(3, 7)]), variant(vec![at(2, 50), at(4, 10)])];
+        renumber_by_start(&mut variants);
+        let orders: Vec<u32> = variants.iter().flat_map(|variant| &variant.runs).map(|run| run.order).collect();
         assert_eq!(orders, [1, 2, 4, 3]);
     }
 

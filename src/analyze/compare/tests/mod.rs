@@ -16,14 +16,14 @@ const QUICK: Options = Options { seed: 7, permutations: 499 };
 
 /// Metrics with the run-to-run noise of `plans/rolling-restart.toml`: outages of 9 s or 13 s, latencies, requests and a few failures.
 fn realistic_metrics() -> Vec<SimulatedMetric> {
-    let figure = |metric, unit, is_main, noise| SimulatedMetric { metric, unit, is_main, noise, effect: 0.0 };
+    let simulated = |metric, unit, is_main, noise| SimulatedMetric { metric, unit, is_main, noise, effect: 0.0 };
     vec![
-        figure("outage.max", Unit::Ms, true, Noise::TwoModes(9_000.0, 13_000.0, 0.5)),
-        figure("latency.p99", Unit::Ms, true, Noise::Normal(15.8, 1.2)),
-        figure("metadata-requests.total", Unit::Count, true, Noise::Normal(973.0, 40.0)),
-        figure("records.failed", Unit::Count, true, Noise::Poisson(0.7)),
-        figure("latency.max", Unit::Ms, false, Noise::LogNormal(40.0, 0.8)),
-        figure("outage.hang", Unit::Count, false, Noise::Poisson(0.1)),
+        simulated("outage.max", Unit::Ms, true, Noise::TwoModes(9_000.0, 13_000.0, 0.5)),
+        simulated("latency.p99", Unit::Ms, true, Noise::Normal(15.8, 1.2)),
+        simulated("metadata-requests.total", Unit::Count, true, Noise::Normal(973.0, 40.0)),
+        simulated("records.failed", Unit::Count, true, Noise::Poisson(0.7)),
+        simulated("latency.max", Unit::Ms, false, Noise::LogNormal(40.0, 0.8)),
+        simulated("outage.hang", Unit::Count, false, Noise::Poisson(0.1)),
     ]
 }
 

@@ -132,6 +132,6 @@ fn a_timestamp_from_another_clock_is_ignored() {
         9_500,
         9_000,
     );
-    let made: Vec<Option<i64>> = log(&stream).0.changes().iter().map(|change| change.written.not_before_us).collect();
-    assert_eq!(made, [Some(8_000_000), None, None]);
+    let written: Vec<Option<i64>> = log(&stream).0.changes().iter().map(|change| change.written.not_before_us).collect();
+    assert_eq!(written, [Some(8_000_000), None, None]);
 }

@@ -62,7 +62,7 @@ impl OutageExplainer<'_> {
         let outage = interval.first_due_us..interval.first_ok_us.unwrap_or(self.end_us);
         let overlaps = |during: &Range<i64>| during.start < outage.end && outage.start < during.end;
 
-        let blocks = self.wait(interval).map(|wait| self.blocks(wait.part, self.needs_followers(group))).unwrap_or_default();
+        let blocks = self.wait(interval).map(|wait| self.blocks(wait.partition, self.needs_followers(group))).unwrap_or_default();
         let injected = self.layers.interruptions.of(group, &outage).into_iter().filter(|(_, why)| *why == Why::Injected);
         let certain: Vec<Range<i64>> =
             blocks.iter().map(|block| block.from_us..block.until_us).filter(overlaps).chain(injected.map(|(during, _)| during)).collect();
@@ -85,7 +85,7 @@ impl OutageExplainer<'_> {
         let mut explained = Vec::new();
         for segment in &segments {
             let inner: Vec<i64> = cuts.range(segment.from_us..=segment.until_us.max(segment.from_us)).copied().collect();
-            let mut parts = Vec::new();
+            let mut pieces = Vec::new();
             for cut in inner.windows(2) {
                 let at_us = cut[0];
                 let is_fallback = is_fallback(segment.reason.why, interval.first_ok_us.is_some());
@@ -101,12 +101,15 @@ impl OutageExplainer<'_> {
                 };
                 let reason =
                     while_idle.iter().find(|(during, _)| reason == IDLE && during.contains(&at_us)).map_or(reason, |(_, reason)| *reason);
-                push(&mut parts, OutageSegment { reason, origin, from_us: at_us, until_us: cut[1] });
+                push(&mut pieces, OutageSegment { reason, origin, from_us: at_us, until_us: cut[1] });
             }
-            for part in parts {
-                let is_brief = part.reason == IDLE && part.for_us() < IDLE_MIN_US;
+            for piece in pieces {
+                let is_brief = piece.reason == IDLE && piece.for_us() < IDLE_MIN_US;
                 let before = explained.last().copied().filter(|_| is_fallback(segment.reason.why, true)).unwrap_or(*segment);
-                push(&mut explained, if is_brief { OutageSegment { reason: before.reason, origin: before.origin, ..part } } else { part });
+                push(
+                    &mut explained,
+                    if is_brief { OutageSegment { reason: before.reason, origin: before.origin, ..piece } } else { piece },
+                );
             }
         }
         explained
@@ -116,7 +119,7 @@ impl OutageExplainer<'_> {
     pub(crate) fn is_blocked(&self, interval: &OutageInterval, segment: &OutageSegment) -> bool {
         let needs_followers = self.needs_followers(self.intervals.groups.name(interval.pair.group));
         let is_same = |block: &OutageSegment| block.reason == segment.reason && block.clipped(segment.from_us, segment.until_us).is_some();
-        self.wait(interval).is_some_and(|wait| self.blocks(wait.part, needs_followers).iter().any(is_same))
+        self.wait(interval).is_some_and(|wait| self.blocks(wait.partition, needs_followers).iter().any(is_same))
     }
 
     /// One blocked partition can stop a whole application, as when it is part of a transaction.
@@ -127,7 +130,7 @@ impl OutageExplainer<'_> {
             let is_concurrent =
                 |wait: &&super::Wait| wait.from_us < outage.end && wait.until_us.is_none_or(|until_us| outage.start < until_us);
             for wait in waits.iter().filter(|_| owner_of(other) == owner_of(group)).filter(is_concurrent) {
-                let blocks = self.blocks(wait.part, self.needs_followers(other));
+                let blocks = self.blocks(wait.partition, self.needs_followers(other));
                 all.extend(blocks.iter().filter_map(|block| block.clipped(outage.start, outage.end)));
             }
         }

@@ -14,7 +14,7 @@ use crate::record::layer_events::Layer;
 
 struct PartitionHealth<'a> {
     explainer: &'a OutageExplainer<'a>,
-    part: PartitionKey,
+    partition: PartitionKey,
     topic: &'a str,
     needs_followers: bool,
     failures: Vec<ReplicaFailure>,
@@ -26,18 +26,19 @@ struct PartitionHealth<'a> {
 }
 
 /// The blocks of a partition, in order. Followers only block clients that wait for them.
-pub(super) fn of(explainer: &OutageExplainer<'_>, part: PartitionKey, needs_followers: bool) -> Vec<OutageSegment> {
+pub(super) fn of(explainer: &OutageExplainer<'_>, partition: PartitionKey, needs_followers: bool) -> Vec<OutageSegment> {
     let (layers, settings) = (explainer.layers, explainer.settings);
-    let (log, topic) = (&layers.log, layers.index.topic_name(part));
-    let lasts_us = settings.timeout_us(REPLICA_LAG) * 3 / 2 + REQUEST_TIMEOUT.default * 1_000;
-    let offline = layers.health.offline_replicas(part).map(|(node, seen_us)| (node, seen_us - DIRECTORY_REPORTED_US..seen_us + lasts_us));
-    let states = log.state_at(part, i64::MIN).into_iter().chain(log.changes_of(part).map(|change| change.after));
+    let (log, topic) = (&layers.log, layers.index.topic_name(partition));
+    let offline_us = settings.timeout_us(REPLICA_LAG) * 3 / 2 + REQUEST_TIMEOUT.default * 1_000;
+    let offline =
+        layers.health.offline_replicas(partition).map(|(node, seen_us)| (node, seen_us - DIRECTORY_REPORTED_US..seen_us + offline_us));
+    let states = log.state_at(partition, i64::MIN).into_iter().chain(log.changes_of(partition).map(|change| change.after));
     let partition = PartitionHealth {
         explainer,
-        part,
+        partition,
         topic,
         needs_followers,
-        failures: failures::of(explainer, part),
+        failures: failures::of(explainer, partition),
         offline: offline.collect(),
         replicas: states.map(|state| layers.index.nodes(state.isr).len()).max().unwrap_or(0),
         configured_min_isr: settings.of_topic(topic, MIN_ISR),
@@ -46,7 +47,7 @@ pub(super) fn of(explainer: &OutageExplainer<'_>, part: PartitionKey, needs_foll
         .chain(partition.offline.iter().map(|(_, during)| during))
         .chain(explainer.controller_gaps.iter().map(|gap| &gap.during));
     let edges: BTreeSet<i64> = (intervals.flat_map(|during| [during.start, during.end]))
-        .chain(log.changes_of(part).map(|change| change.written.earliest_us()))
+        .chain(log.changes_of(partition).map(|change| change.written.earliest_us()))
         .chain(log.events().iter().filter(|event| event.node.is_none()).map(|event| event.written.earliest_us()))
         .chain([i64::MAX])
         .collect();
@@ -63,7 +64,7 @@ impl PartitionHealth<'_> {
     /// Of several obstacles, the one that would remain if the others were removed comes first.
     fn at(&self, time_us: i64) -> Option<(Reason, Origin)> {
         let layers = self.explainer.layers;
-        let state = layers.log.state_at(self.part, time_us)?;
+        let state = layers.log.state_at(self.partition, time_us)?;
         if let Some(deleted_us) = layers.log.deleted_us(state.topic_id).filter(|deleted_us| *deleted_us <= time_us) {
             return Some((reason(Cause::NoLiveReplica, Layer::Delivery, None, Why::Gone), Origin::at(None, deleted_us)));
         }
@@ -129,7 +130,7 @@ impl PartitionHealth<'_> {
     /// The replica that left the ISR last, dated by its failure if it had one.
     fn last_removal(&self, time_us: i64) -> Origin {
         let layers = self.explainer.layers;
-        let mut earlier = layers.log.changes_of(self.part).rev().filter(|change| change.written.earliest_us() <= time_us);
+        let mut earlier = layers.log.changes_of(self.partition).rev().filter(|change| change.written.earliest_us() <= time_us);
         let removal = earlier.find_map(|change| {
             let leader = change.before?.leader;
             Some((change.removed(&layers.index).max_by_key(|node| Some(*node) == leader)?, change.written.earliest_us()))

@@ -42,13 +42,13 @@ pub(super) fn rejection(leader: BrokerId, code: i16) -> Reason {
 impl Walk<'_> {
     /// Explains all time up to the limit.
     pub(super) fn deliver(&mut self, update: Option<Update<'_>>) {
-        let (layers, part) = (self.layers, self.wait.part);
-        let Some(leader) = layers.log.state_at(part, self.at_us).and_then(|state| state.leader) else {
+        let (layers, partition) = (self.layers, self.wait.partition);
+        let Some(leader) = layers.log.state_at(partition, self.at_us).and_then(|state| state.leader) else {
             return self.blame(UNOBSERVED, self.limit_us);
         };
-        let errors = layers.clients.errors(part, self.wait.producer_key, self.at_us - BACKOFF_US..=self.limit_us);
+        let errors = layers.clients.errors(partition, self.wait.producer_key, self.at_us - BACKOFF_US..=self.limit_us);
         let has_sequence_errors = errors.iter().any(|error| error.code == OUT_OF_ORDER);
-        let loops = if has_sequence_errors { stuck::retry_loops(&layers.clients, part, self.wait.producer_key) } else { Vec::new() };
+        let loops = if has_sequence_errors { stuck::retry_loops(&layers.clients, partition, self.wait.producer_key) } else { Vec::new() };
         for error in errors.iter().filter(|error| error.node == leader) {
             let mut rejected = rejection(leader, error.code);
             let mut origin = self.settling(update).map_or(Origin::at(None, self.at_us), |update| update.origin);
@@ -88,10 +88,11 @@ impl Walk<'_> {
     fn behind_another_partition(&mut self, to_us: i64) {
         let (explainer, wait, at_us) = (self.explainer, self.wait, self.at_us);
         let blocked = explainer.ending_near(wait.producer_key, self.end_us, BACKOFF_US).find(|other| {
-            let is_blocked = |block: &super::OutageSegment| block.clipped(at_us, to_us).is_some_and(|part| part.for_us() > BACKOFF_US);
-            other.part != wait.part
+            let is_blocked =
+                |block: &super::OutageSegment| block.clipped(at_us, to_us).is_some_and(|clipped| clipped.for_us() > BACKOFF_US);
+            other.partition != wait.partition
                 && other.from_us <= at_us + BACKOFF_US
-                && explainer.blocks(other.part, self.needs_followers).iter().any(is_blocked)
+                && explainer.blocks(other.partition, self.needs_followers).iter().any(is_blocked)
         });
         for segment in blocked.into_iter().flat_map(|other| explainer.walk(*other, false)) {
             self.advance(segment.reason, segment.origin, segment.until_us.min(to_us));
@@ -101,17 +102,18 @@ impl Walk<'_> {
     /// Decides from the leader's log and the client's connections whether requests did not arrive, were not replicated, or were slow.
     fn at_leader(&self, leader: BrokerId, is_after_change: bool, to_us: i64) -> Reason {
         let (layers, wait) = (self.layers, self.wait);
-        let state = layers.log.state_at(wait.part, self.at_us).filter(|_| self.needs_followers);
+        let state = layers.log.state_at(wait.partition, self.at_us).filter(|_| self.needs_followers);
         let isr = state.map_or(&[][..], |state| layers.index.nodes(state.isr));
         let followers: Vec<BrokerId> = isr.iter().copied().filter(|node| *node != leader).collect();
         let is_long = to_us - self.at_us > SAMPLED_MIN_US;
-        let flow = layers.ends.flow(wait.part, leader, self.at_us, to_us);
+        let flow = layers.ends.flow(wait.partition, leader, self.at_us, to_us);
         let ended = layers
             .clients
             .connections_ended(self.client.unwrap_or(wait.producer_key), self.at_us..=to_us)
             .find(|ended| ended.node == leader);
-        let has_moved = layers.log.changes_of(wait.part).any(|change| change.moves_leader() && change.written.earliest_us() <= to_us);
-        let is_repeated = self.explainer.ending_near(wait.producer_key, wait.from_us, SECOND_US / 2).any(|other| other.part == wait.part);
+        let has_moved = layers.log.changes_of(wait.partition).any(|change| change.moves_leader() && change.written.earliest_us() <= to_us);
+        let is_repeated =
+            self.explainer.ending_near(wait.producer_key, wait.from_us, SECOND_US / 2).any(|other| other.partition == wait.partition);
         let unreachable = |why| reason(Cause::UnreachableLeader, Layer::Route, Some(leader), why);
         // With followers it is unknown which replica is the slow one.
         let slow = reason(Cause::SlowBroker, Layer::Delivery, followers.is_empty().then_some(leader), Why::Late);

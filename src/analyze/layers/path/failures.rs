@@ -26,7 +26,6 @@ pub(super) struct ControllerGap {
     pub(super) why: Why,
 }
 
-/// How a replica's failure was established, the most specific first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum FailureEvidence {
     Fenced,
@@ -78,9 +77,9 @@ pub(super) fn controller_gaps(layers: &Layers, settings: &Settings, steps: &Step
 }
 
 /// The failures of all brokers that were ever in the partition's ISR.
-pub(super) fn of(explainer: &OutageExplainer<'_>, part: PartitionKey) -> Vec<ReplicaFailure> {
+pub(super) fn of(explainer: &OutageExplainer<'_>, partition: PartitionKey) -> Vec<ReplicaFailure> {
     let Layers { log, index, health, .. } = explainer.layers;
-    let states = log.state_at(part, i64::MIN).into_iter().chain(log.changes_of(part).map(|change| change.after));
+    let states = log.state_at(partition, i64::MIN).into_iter().chain(log.changes_of(partition).map(|change| change.after));
     let members: BTreeSet<BrokerId> = states.flat_map(|state| index.nodes(state.isr)).copied().collect();
     let mut silent = Vec::new();
     for node in members {
@@ -91,7 +90,7 @@ pub(super) fn of(explainer: &OutageExplainer<'_>, part: PartitionKey) -> Vec<Rep
             ReplicaFailure { node, during: start..end, evidence, is_down: !silence.is_slow, left_no_leader: false }
         }));
     }
-    let removals = log.changes_of(part).flat_map(|change| change.removed(index).map(move |node| (change, node)));
+    let removals = log.changes_of(partition).flat_map(|change| change.removed(index).map(move |node| (change, node)));
     let mut failures: Vec<ReplicaFailure> =
         removals.filter_map(|(change, node)| before_removal(explainer, change, node, &silent)).collect();
     failures.extend(silent);
@@ -110,7 +109,7 @@ fn before_removal(
     let written_us = change.written.earliest_us();
     let has_event = |wanted: EventKind| layers.log.events_near(written_us).any(|event| event.node == Some(node) && event.kind == wanted);
     let is_reported = |(offline, seen_us): (BrokerId, i64)| offline == node && (seen_us - written_us).abs() < DIRECTORY_REPORTED_US;
-    if has_event(EventKind::Stopping) || layers.health.offline_replicas(change.part).any(is_reported) {
+    if has_event(EventKind::Stopping) || layers.health.offline_replicas(change.partition).any(is_reported) {
         return None;
     }
     let is_registered =

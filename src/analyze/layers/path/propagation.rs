@@ -40,8 +40,8 @@ impl Update<'_> {
 impl<'a> Walk<'a> {
     /// Follows the last change of leader and any later change that shrank the ISR, and returns the later one.
     pub(super) fn propagate(&mut self, past_blocks: &[OutageSegment]) -> Option<Update<'a>> {
-        let (layers, part, at_us) = (self.layers, self.wait.part, self.at_us);
-        let earlier = || layers.log.changes_of(part).rev().filter(move |change| (0..=at_us).contains(&change.written.earliest_us()));
+        let (layers, partition, at_us) = (self.layers, self.wait.partition, self.at_us);
+        let earlier = || layers.log.changes_of(partition).rev().filter(move |change| (0..=at_us).contains(&change.written.earliest_us()));
         let update = |change: &'a PartitionChange| {
             let written_us = change.written.earliest_us();
             let block = past_blocks.iter().rfind(|block| block.until_us == written_us);
@@ -83,7 +83,7 @@ impl<'a> Walk<'a> {
         let fetched_us = layers.quorum.fetched(broker, change.offset, update.written_us()).map_or(i64::MAX, |bounds| bounds.time_us);
         (
             if layers.quorum.is_reported(broker) { fetched_us.min(reported_us) } else { i64::MIN },
-            if layers.caches.is_probed(broker, change.part) { reported_us } else { i64::MIN },
+            if layers.caches.is_probed(broker, change.partition) { reported_us } else { i64::MIN },
         )
     }
 
@@ -141,7 +141,7 @@ impl<'a> Walk<'a> {
         };
         self.until_learned(update, client, Some(learned));
         self.until_earlier_batches_end(update, client, learned);
-        let routed_us = self.layers.clients.routed(self.wait.part, client, leader, learned.time_us);
+        let routed_us = self.layers.clients.routed(self.wait.partition, client, leader, learned.time_us);
         if let Some(routed_us) = routed_us.filter(|routed_us| *routed_us - self.at_us <= BACKOFF_US) {
             self.advance(reason(Cause::LeaderNotReady, Layer::Route, Some(leader), Why::TakingOver), update.origin, routed_us);
         }
@@ -181,7 +181,7 @@ impl<'a> Walk<'a> {
         let Some(former) = update.former_leader().filter(|_| self.wait.from_us <= learned.time_us) else { return };
         let clients = &self.layers.clients;
         let ended = clients.connections_ended(client, self.wait.from_us..=self.end_us).find(|ended| ended.node == former);
-        let errors = clients.errors(self.wait.part, self.wait.producer_key, self.at_us..=self.end_us);
+        let errors = clients.errors(self.wait.partition, self.wait.producer_key, self.at_us..=self.end_us);
         let responded_us = errors.iter().find(|error| error.node == former).map(|error| error.time_us);
         let is_out_of_order = errors.iter().any(|error| error.code == OUT_OF_ORDER) && self.is_stale(former, update);
         if responded_us.is_some() || is_out_of_order || ended.is_some_and(|ended| ended.has_in_flight) {
@@ -196,7 +196,7 @@ impl<'a> Walk<'a> {
     fn until_leader_serves(&mut self, update: Update<'_>, leader: BrokerId) {
         let layers = self.layers;
         self.until_leader_applied(update, leader);
-        let state = layers.log.state_at(self.wait.part, self.at_us).filter(|_| self.needs_followers);
+        let state = layers.log.state_at(self.wait.partition, self.at_us).filter(|_| self.needs_followers);
         for follower in state.into_iter().flat_map(|state| layers.index.nodes(state.isr)) {
             if self.is_stale(*follower, update) {
                 self.until_applied(*follower, update, (Cause::StaleBroker, Why::NotApplied), self.limit_us);

@@ -15,7 +15,6 @@ fn send_record(lab: &mut Lab, index: i32, mark: u64) -> SentRequest {
     written.remove(0)
 }
 
-/// Advances time, responding to Metadata, until Produce requests are written.
 fn next_written(lab: &mut Lab) -> Vec<SentRequest> {
     for _ in 0..2_000 {
         lab.run_silent(ms(1));

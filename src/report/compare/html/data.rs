@@ -36,7 +36,7 @@ pub(super) fn json(findings: &ComparisonFindings) -> Result<String, serde_json::
     let mut points = curve(findings);
     points.truncate(VARIANTS_MAX);
     let data = ChartData {
-        cells: findings.cells.iter().take(VARIANTS_MAX).map(|cell| cell.name.as_str()).collect(),
+        cells: findings.cells.iter().take(VARIANTS_MAX).map(|variant| variant.name.as_str()).collect(),
         curve: points,
         latencies: latencies(findings).take(CURVES_MAX).collect(),
         latencies_left_out: latencies(findings).count().saturating_sub(CURVES_MAX),

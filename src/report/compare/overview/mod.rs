@@ -58,7 +58,7 @@ impl<'a> Overview<'a> {
 
     /// The audit result apart from the alerts: clean or incomplete.
     pub(super) fn audit(&self) -> Option<String> {
-        let audited = self.findings.metric("records.lost", "run").map_or(0, |metric| metric.cells.iter().map(|cell| cell.runs).sum());
+        let audited = self.findings.metric("records.lost", "run").map_or(0, |metric| metric.cells.iter().map(|variant| variant.runs).sum());
         match self.runs().saturating_sub(audited) {
             0 => (audited > 0 && self.alerts.is_empty()).then(|| "No records were lost, duplicated or reordered in these runs.".to_owned()),
             unknown => {

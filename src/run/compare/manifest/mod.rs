@@ -100,7 +100,7 @@ impl Manifest {
             one_cluster: can_share(variants),
             cells: variants
                 .iter()
-                .map(|cell| CellEntry {
+                .map(|variant| CellEntry {
                     name: cell.name.clone(),
                     settings: cell.settings.clone(),
                     plan_sha256: cell.checked.plan.source.sha256.clone(),
@@ -165,8 +165,8 @@ impl Manifest {
 
     /// The variants to resume with: as the first release built them if their hashes match the stored ones, otherwise `cells`.
     pub(crate) fn variants_for_resume(&self, plan: &Scenario, changes: &[Change], variants: Vec<Variant>) -> Vec<Variant> {
-        let hashes = || self.cells.iter().map(|cell| &cell.plan_sha256);
-        let are_stored = |variants: &Vec<Variant>| hashes().eq(variants.iter().map(|cell| &cell.checked.plan.source.sha256));
+        let hashes = || self.cells.iter().map(|variant| &variant.plan_sha256);
+        let are_stored = |variants: &Vec<Variant>| hashes().eq(variants.iter().map(|variant| &variant.checked.plan.source.sha256));
         if are_stored(&variants) {
             return variants;
         }
@@ -196,7 +196,7 @@ impl Manifest {
 
 /// Whether the variants can share a cluster: they all specify the same one, and no plan changes it permanently.
 fn can_share(variants: &[Variant]) -> bool {
-    let specs = variants.iter().map(|cell| &cell.checked.plan.cluster);
+    let specs = variants.iter().map(|variant| &variant.checked.plan.cluster);
     variants.first().is_some_and(|first| specs.into_iter().all(|spec| *spec == first.checked.plan.cluster && spec.is_reusable()))
 }
 
