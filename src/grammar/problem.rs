@@ -50,8 +50,7 @@ impl Problem {
     pub(crate) fn error(span: Range<usize>, message: impl Into<String>) -> Self {
         let message = message.into();
         let label = String::new();
-        let hints = Vec::new();
-        Self { severity: Severity::Error, span, message, label, hints, absent: false, is_note: false, origin: None }
+        Self { severity: Severity::Error, span, message, label, hints: Vec::new(), absent: false, is_note: false, origin: None }
     }
 
     /// A likely mistake that does not prevent a run.

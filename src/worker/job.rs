@@ -46,8 +46,7 @@ pub(super) struct Job {
 impl Job {
     pub(super) fn new(settings: JobSettings, count: u32, plan: &Scenario, run: &RunId, clock: &Clock) -> Self {
         let manifest = settings.job(count, plan, run.as_str());
-        let run = run.to_string();
-        Self { settings, count, run, manifest, clock: clock.clone(), kube: OnceLock::new() }
+        Self { settings, count, run: run.to_string(), manifest, clock: clock.clone(), kube: OnceLock::new() }
     }
 
     async fn pods(&self, kube: &Kube) -> Result<Vec<Value>, ClusterError> {

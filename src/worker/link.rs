@@ -55,8 +55,7 @@ impl WorkerLink {
     pub(super) fn new(worker: u32, share: Share, clock: Clock) -> Self {
         let ((commands, unsent), (pipes, name, offset, results)) = (mpsc::unbounded_channel(), Default::default());
         let stage = watch::Sender::new(WorkerStage::Starting);
-        let unsent = Mutex::new(Some(unsent));
-        Self { worker, share, stage, pipes, name, clock, commands, unsent, offset, results }
+        Self { worker, share, stage, pipes, name, clock, commands, unsent: Mutex::new(Some(unsent)), offset, results }
     }
 
     /// `worker 2 (pod NAME)`.

@@ -73,10 +73,7 @@ fn stage(layer: Layer, node: Option<BrokerId>, what: String) -> LayerStage {
     let group = None;
     let is_down = false;
     let never = 0;
-    let times_us = Vec::new();
-    let by_reason = BTreeMap::new();
-    let by_node = BTreeMap::new();
-    LayerStage { layer, node, group, what, is_down, times_us, never, by_reason, by_node }
+    LayerStage { layer, node, group, what, is_down, times_us: Vec::new(), never, by_reason: BTreeMap::new(), by_node: BTreeMap::new() }
 }
 
 /// The stages of a partition's change.

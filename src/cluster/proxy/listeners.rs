@@ -141,8 +141,7 @@ impl Listener {
         let decoder = Decoder::new(Rc::clone(self), source, retired.borrow().clone());
         let target = self.target.clone();
         let links = shared.links.clone();
-        let thread = Rc::clone(&shared.thread);
-        let connection = Connection { broker: node, target, links, thread, rng, decoder: Some(decoder) };
+        let connection = Connection { broker: node, target, links, thread: Rc::clone(&shared.thread), rng, decoder: Some(decoder) };
         spawn_local(retired.borrow().clone().run_until_cancelled_owned(connection.serve(client)));
     }
 }

@@ -243,8 +243,7 @@ async fn accept_loop(
                 stream += 1;
                 let target = leg.target.into();
                 let links = links.clone();
-                let thread = Rc::clone(&thread);
-                let connection = Connection { broker: leg.broker, target, links, thread, rng, decoder: None };
+                let connection = Connection { broker: leg.broker, target, links, thread: Rc::clone(&thread), rng, decoder: None };
                 spawn_local(connection.serve(client));
             }
             Err(error) => {

@@ -64,8 +64,7 @@ struct CommandContext {
 impl CommandContext {
     fn command(&self, log: &str, program: &Program) -> Command {
         let log = self.output.join(format!("{log}.log"));
-        let env = Arc::clone(&self.env);
-        Command { program: program.clone(), env, bootstrap: Vec::new(), log, clock: self.clock.clone() }
+        Command { program: program.clone(), env: Arc::clone(&self.env), bootstrap: Vec::new(), log, clock: self.clock.clone() }
     }
 }
 

@@ -265,8 +265,7 @@ impl LineCollector {
             self.clients.iter().enumerate().filter_map(|(index, state)| Some(state.as_ref()?.snapshot(index))).collect::<Vec<_>>();
         self.reporter.report_as_of(|| present, at, second, end, &snapshots);
         if let Some((cpu_us_total, rss_bytes, threads)) = self.process {
-            let group = self.recorder.name.clone();
-            let process = ClientProcess { group, second, cpu_us_total, rss_bytes, threads };
+            let process = ClientProcess { group: self.recorder.name.clone(), second, cpu_us_total, rss_bytes, threads };
             self.recorder.events.emit(at, Event::ClientProcess(Box::new(process)));
         }
         self.schedule.next_second += 1;

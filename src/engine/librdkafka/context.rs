@@ -157,8 +157,7 @@ impl Context {
     fn failed(&self, topic: &str, partition: i32, record: RecordTag, outcome: &Outcome) {
         self.report_batch(&mut lock(&self.batch));
         let topic = TopicName::from(topic);
-        let partition = PartitionIndex(partition);
-        let delivery = BatchDelivery { topic: &topic, partition, records: &[record], outcome, sends: 1 };
+        let delivery = BatchDelivery { topic: &topic, partition: PartitionIndex(partition), records: &[record], outcome, sends: 1 };
         self.recorder.delivered(self.clock.now(), &delivery);
         self.completed(1);
     }

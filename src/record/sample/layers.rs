@@ -303,7 +303,6 @@ impl LogEnd {
     /// Of `orders`, without an epoch or a replica count.
     pub(crate) fn sample(partition: i32, high_watermark: Option<i64>, log_end_offset: Option<i64>) -> Self {
         let topic = "orders".into();
-        let partition = PartitionIndex(partition);
-        Self { topic, partition, leader_epoch: None, replicas: None, high_watermark, log_end_offset }
+        Self { topic, partition: PartitionIndex(partition), leader_epoch: None, replicas: None, high_watermark, log_end_offset }
     }
 }

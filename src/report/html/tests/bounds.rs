@@ -57,8 +57,7 @@ fn layers_at_bounds(findings: &mut Findings) {
     let waterfall = layers.waterfall.clone().unwrap();
     let stage = StageFinding { what: "registered, broker epoch 1234".to_owned(), ..waterfall.stages[0].clone() };
     let layer = Layer::BrokerCache;
-    let group = Some("steady".to_owned());
-    let segment = SegmentFinding { layer, node: Some(1), group, since_ms: 7_200_000, for_ms: 123_456 };
+    let segment = SegmentFinding { layer, node: Some(1), group: Some("steady".to_owned()), since_ms: 7_200_000, for_ms: 123_456 };
     for number in 1..=1_000 {
         let mut layers = layers.clone();
         // Most of these steps have no row in the table of steps.
