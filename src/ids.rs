@@ -7,26 +7,14 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 /// `node.id` of a Kafka node: a broker, a controller or both. Bootstrap entries have negative ids (-1, -2, ...), as in the Java client.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display)]
 #[serde(transparent)]
 pub struct BrokerId(pub i32);
 
-impl fmt::Display for BrokerId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
 /// Index of a partition within its topic, from 0.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display)]
 #[serde(transparent)]
 pub struct PartitionIndex(pub i32);
-
-impl fmt::Display for PartitionIndex {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
 
 /// Name of a topic; cheap to clone.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -54,18 +42,13 @@ impl fmt::Display for TopicName {
 }
 
 /// One partition of one topic, written `topic/partition` in plans and reports.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display)]
+#[display("{topic}/{partition}")]
 pub struct TopicPartition {
     /// The topic's name.
     pub topic: TopicName,
     /// The partition's index.
     pub partition: PartitionIndex,
-}
-
-impl fmt::Display for TopicPartition {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.topic, self.partition)
-    }
 }
 
 /// A topic's id (KIP-516); the all-zero id means "unknown" on the wire and is never stored.
@@ -84,7 +67,8 @@ pub struct LeaderEpoch(pub i32);
 pub struct UpdateVersion(pub u64);
 
 /// Identifies an idempotent producer to brokers (KIP-98). The epoch increases whenever sequence numbers restart.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display)]
+#[display("{id} in epoch {epoch}")]
 pub struct ProducerIdAndEpoch {
     /// The id, from 0.
     pub id: i64,
@@ -100,27 +84,15 @@ impl ProducerIdAndEpoch {
     }
 }
 
-impl fmt::Display for ProducerIdAndEpoch {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} in epoch {}", self.id, self.epoch)
-    }
-}
-
 /// Index of a producer within its group, from 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct ProducerIndex(pub u32);
 
 /// Number of a step that ran, from 1 in firing order. Children of `rolling` and `repeat` have their own numbers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display)]
 #[serde(transparent)]
 pub struct StepNumber(pub u32);
-
-impl fmt::Display for StepNumber {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
 
 /// The advertised host and port of a listener.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -11,7 +11,8 @@ use crate::ids::BrokerId;
 /// A longer prefix leaves too few addresses for the nodes of a large cluster.
 const PREFIX_MAX: u32 = 24;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
+#[display("{}/{prefix}", Ipv4Addr::from_bits(*base))]
 pub(crate) struct Subnet {
     base: u32,
     prefix: u32,
@@ -41,12 +42,6 @@ impl FromStr for Subnet {
             Some(Self { base: base.parse::<Ipv4Addr>().ok()?.to_bits() & (u32::MAX << (32 - prefix)), prefix })
         };
         read().ok_or_else(|| text.to_owned())
-    }
-}
-
-impl fmt::Display for Subnet {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", Ipv4Addr::from_bits(self.base), self.prefix)
     }
 }
 

@@ -69,7 +69,8 @@ pub enum HealFailure {
 type UndoFuture<'a> = BoxFuture<'a, Result<(), HealFailure>>;
 type UndoCall = dyn for<'a> Fn(&'a dyn Cluster, &'a Clock) -> UndoFuture<'a> + Send + Sync;
 
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("{name}")]
 pub(crate) struct Undo {
     name: String,
     public: Option<Heal>,
@@ -89,12 +90,6 @@ impl Undo {
     /// Also runs if the cluster is about to be removed.
     pub(crate) fn before_teardown(self) -> Self {
         Self { before_teardown: true, ..self }
-    }
-}
-
-impl fmt::Debug for Undo {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.name)
     }
 }
 

@@ -35,7 +35,8 @@ pub(crate) struct Timed {
     pub(crate) operation: Operation,
 }
 
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("{summary}")]
 pub(crate) struct Operation {
     pub(crate) kind: StepKind,
     pub(crate) subject: Subject,
@@ -163,12 +164,6 @@ impl Operation {
 
     pub(crate) fn public(self, action: impl Into<Option<Action>>) -> Self {
         Self { public: action.into(), ..self }
-    }
-}
-
-impl Debug for Operation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.summary)
     }
 }
 

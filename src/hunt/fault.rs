@@ -35,7 +35,8 @@ pub(crate) enum Injection {
 }
 
 /// One injection, or two, of which the second is aimed at the recovery from the first.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
+#[display("{}", joined(_0, ", and then "))]
 pub(crate) struct Fault(pub(crate) Vec<Injection>);
 
 impl Injection {
@@ -124,12 +125,6 @@ impl fmt::Display for Injection {
             Self::Broker { kill_broker } => write!(f, "the broker {kill_broker} is killed and stays down"),
             Self::Poison { poison } => write!(f, "a malformed record is written to {poison}"),
         }
-    }
-}
-
-impl fmt::Display for Fault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&joined(&self.0, ", and then "))
     }
 }
 

@@ -19,7 +19,8 @@ const HEADER_BYTES: usize = DUE_END + 9;
 const PREFIX: &[u8; 4] = b"9092";
 const SEED_MASK: u64 = 0xfff;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, derive_more::Display)]
+#[display("{}", String::from_utf8_lossy(&self.text()))]
 pub(crate) struct RecordId {
     pub(crate) author: ProducerKey,
     pub(crate) sequence: u64,
@@ -70,12 +71,6 @@ impl RecordId {
     /// The ID of a default binary value, which does not hold the seed.
     pub(crate) fn of(identity: Identity, seed: u64) -> Option<Self> {
         Some(Self { author: ProducerKey::new(identity.group_hash?, seed, identity.producer), sequence: identity.sequence? })
-    }
-}
-
-impl fmt::Display for RecordId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&String::from_utf8_lossy(&self.text()))
     }
 }
 

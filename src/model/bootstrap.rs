@@ -4,10 +4,11 @@ use std::fmt;
 
 use crate::ids::{BrokerId, HostPort};
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
 pub(crate) enum BootstrapServer {
     Address(HostPort),
     /// Its address is known only once the cluster runs.
+    #[display("broker({_0})")]
     Broker(BrokerId),
 }
 
@@ -20,14 +21,5 @@ impl BootstrapServer {
     /// The entries as a plan writes them.
     pub(crate) fn texts(list: &[Self]) -> Vec<String> {
         list.iter().map(Self::to_string).collect()
-    }
-}
-
-impl fmt::Display for BootstrapServer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Address(address) => address.fmt(f),
-            Self::Broker(id) => write!(f, "broker({id})"),
-        }
     }
 }

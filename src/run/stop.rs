@@ -13,11 +13,13 @@ use tokio_util::sync::CancellationToken;
 use crate::record::course::EndCause;
 
 /// Why a run ends early.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
 pub enum StopCause {
     /// A signal, by name.
+    #[display("interrupted by {_0}")]
     Signal(&'static str),
     /// A task panicked. Holds the message and its location.
+    #[display("internal error: {_0}")]
     Panic(String),
     /// The results cannot be written, or they meet an `[[abort-if]]`. Holds the reason.
     Results(String),
@@ -30,16 +32,6 @@ impl StopCause {
         match self {
             Self::Signal(name) => Some(name),
             Self::Panic(_) | Self::Results(_) => None,
-        }
-    }
-}
-
-impl fmt::Display for StopCause {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Signal(name) => write!(f, "interrupted by {name}"),
-            Self::Panic(text) => write!(f, "internal error: {text}"),
-            Self::Results(text) => f.write_str(text),
         }
     }
 }

@@ -37,19 +37,15 @@ impl Drop for Cleanup {
     }
 }
 
+#[derive(derive_more::Debug)]
+// The template holds the service's environment.
+#[debug("Project({subnet:?})")]
 pub(crate) struct Project {
     host: GuestHost,
     template: ContainerCreateBody,
     /// `None`: the service is on the host's network.
     pub(crate) subnet: Option<AppSubnet>,
     _cleanup: Cleanup,
-}
-
-/// The template holds the service's environment.
-impl std::fmt::Debug for Project {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Project").field("subnet", &self.subnet).finish_non_exhaustive()
-    }
 }
 
 struct Compose {

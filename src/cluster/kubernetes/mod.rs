@@ -65,7 +65,8 @@ pub(crate) fn is_deleted(pod: &Value) -> bool {
     !pod["metadata"]["deletionTimestamp"].is_null()
 }
 
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("Kube({namespace})")]
 pub(crate) struct Kube {
     client: Client,
     /// The API server's URL for messages, including the proxy if there is one.
@@ -73,12 +74,6 @@ pub(crate) struct Kube {
     /// `None`: the service account of a pod.
     context: Option<String>,
     pub(crate) namespace: String,
-}
-
-impl fmt::Debug for Kube {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Kube").field("namespace", &self.namespace).finish_non_exhaustive()
-    }
 }
 
 /// Hides the parsers' messages, which can quote a token or a key.

@@ -9,15 +9,11 @@ use crate::cluster::ClusterError;
 use crate::kafka::net::security::{ClientCertificate, Secret};
 
 /// A certificate authority whose key exists only in memory.
+#[derive(derive_more::Debug)]
+#[debug("Authority")]
 pub(super) struct Authority {
     issuer: Issuer<'static, KeyPair>,
     pem: String,
-}
-
-impl fmt::Debug for Authority {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Authority")
-    }
 }
 
 impl Authority {

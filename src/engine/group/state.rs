@@ -27,6 +27,8 @@ pub(crate) struct Stop {
     pub(crate) give_up: bool,
 }
 
+#[derive(derive_more::Debug)]
+#[debug("Group({spec:?})")]
 pub(crate) struct Group<M: ClientFactory> {
     pub(crate) spec: ProducerGroup,
     pub(crate) clock: Clock,
@@ -49,12 +51,6 @@ type ClientSlot<C> = Mutex<Option<CreatedClient<C>>>;
 pub(crate) struct CreatedClient<C> {
     pub(crate) client: C,
     pub(crate) recorder: Arc<ClientRecorder>,
-}
-
-impl<M: ClientFactory> std::fmt::Debug for Group<M> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Group").field("spec", &self.spec).finish_non_exhaustive()
-    }
 }
 
 #[derive(Clone, Debug)]

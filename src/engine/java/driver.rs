@@ -71,6 +71,8 @@ pub(super) struct DriverOutput {
 
 pub(super) struct DriverInput(Pin<Box<dyn AsyncWrite + Send>>);
 
+#[derive(derive_more::Debug)]
+#[debug("JavaDriver({version})")]
 pub(super) struct JavaDriver {
     pub(super) reader: DriverOutput,
     pub(super) writer: DriverInput,
@@ -83,12 +85,6 @@ pub(super) struct JavaDriver {
     pub(super) heap_bytes: u64,
     /// Whether the client reports how long sends wait for metadata, and for memory.
     pub(super) reports_waits: (bool, bool),
-}
-
-impl std::fmt::Debug for JavaDriver {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Program").field("version", &self.version).finish_non_exhaustive()
-    }
 }
 
 impl JavaDriver {

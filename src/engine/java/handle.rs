@@ -38,6 +38,8 @@ pub(super) struct StartParams {
     pub(super) end: Option<Moment>,
 }
 
+#[derive(derive_more::Debug)]
+#[debug("JavaHandle({start:?})")]
 pub(super) struct JavaHandle {
     start: StartParams,
     commands: mpsc::Sender<String>,
@@ -46,12 +48,6 @@ pub(super) struct JavaHandle {
     _writer: AbortOnDropHandle<()>,
     failure: Arc<FailureReporter>,
     failed: Mutex<Option<oneshot::Receiver<EngineError>>>,
-}
-
-impl fmt::Debug for JavaHandle {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("JavaHandle").field("start", &self.start).finish_non_exhaustive()
-    }
 }
 
 #[derive(Debug)]

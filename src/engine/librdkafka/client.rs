@@ -46,6 +46,8 @@ pub(super) fn block_max(group: &ProducerGroup) -> Duration {
     Duration::from_millis(given.unwrap_or(BLOCK_MAX_MS))
 }
 
+#[derive(derive_more::Debug)]
+#[debug("LibrdkafkaFactory")]
 pub(super) struct LibrdkafkaFactory {
     pub(super) settings: ClientConfig,
     pub(super) clock: Clock,
@@ -55,18 +57,14 @@ pub(super) struct LibrdkafkaFactory {
     pub(super) transactional_prefix: String,
 }
 
-impl std::fmt::Debug for LibrdkafkaFactory {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("MakeLibrdkafka").field("block_max", &self.block_max).finish_non_exhaustive()
-    }
-}
-
 /// A client. Clones share it.
 #[derive(Clone, Debug)]
 pub(super) struct LibrdkafkaClient {
     shared: Arc<SharedClient>,
 }
 
+#[derive(derive_more::Debug)]
+#[debug("SharedClient")]
 pub(super) struct SharedClient {
     clock: Clock,
     recorder: Arc<ClientRecorder>,
@@ -79,12 +77,6 @@ pub(super) struct SharedClient {
     /// New records are rejected, so that they do not fill the space that a purge frees.
     is_closing: AtomicBool,
     transactions: Option<Transactions>,
-}
-
-impl std::fmt::Debug for SharedClient {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Shared").field("block_max", &self.block_max).finish_non_exhaustive()
-    }
 }
 
 impl ClientFactory for LibrdkafkaFactory {

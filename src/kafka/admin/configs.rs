@@ -29,21 +29,14 @@ const DYNAMIC_TOPIC: i8 = 1;
 const DYNAMIC_BROKER: i8 = 2;
 
 /// A resource that has a configuration.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
 pub enum ConfigResource {
     /// A topic.
+    #[display("topic {_0}")]
     Topic(TopicName),
     /// One broker.
+    #[display("broker {_0}")]
     Broker(BrokerId),
-}
-
-impl fmt::Display for ConfigResource {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Topic(topic) => write!(f, "topic {topic}"),
-            Self::Broker(broker) => write!(f, "broker {broker}"),
-        }
-    }
 }
 
 /// A change of properties.

@@ -79,7 +79,8 @@ fn common_code(mut codes: impl Iterator<Item = ErrorCode>) -> Option<ErrorCode> 
 }
 
 /// The error for one partition of a request.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
+#[display("partition {partition}: {code}{}", reported(message.as_deref()))]
 pub struct PartitionFailure {
     /// The partition that failed.
     pub partition: TopicPartition,
@@ -89,14 +90,9 @@ pub struct PartitionFailure {
     pub message: Option<String>,
 }
 
-impl fmt::Display for PartitionFailure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "partition {}: {}{}", self.partition, self.code, reported(self.message.as_deref()))
-    }
-}
-
 /// The error for one topic of a request.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
+#[display("topic {topic}: {code}{}", reported(message.as_deref()))]
 pub struct TopicFailure {
     /// The topic that failed.
     pub topic: TopicName,
@@ -104,12 +100,6 @@ pub struct TopicFailure {
     pub code: ErrorCode,
     /// The broker's error message, if any.
     pub message: Option<String>,
-}
-
-impl fmt::Display for TopicFailure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "topic {}: {}{}", self.topic, self.code, reported(self.message.as_deref()))
-    }
 }
 
 fn reported(message: Option<&str>) -> String {

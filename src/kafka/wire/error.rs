@@ -10,8 +10,9 @@ use serde::{Deserialize, Serialize};
 const ERRORS: &str = include_str!("errors.tsv");
 
 /// A non-zero error code of a response.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display)]
 #[serde(transparent)]
+#[display("{} ({_0})", self.name())]
 pub struct ErrorCode(pub i16);
 
 impl ErrorCode {
@@ -146,12 +147,6 @@ impl ErrorCode {
             name.push(character.to_ascii_uppercase());
         }
         name
-    }
-}
-
-impl fmt::Display for ErrorCode {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} ({})", self.name(), self.0)
     }
 }
 

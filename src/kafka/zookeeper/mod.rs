@@ -27,17 +27,12 @@ pub(crate) use status::{ServerStatus, status};
 use crate::ids::HostPort;
 
 /// An ensemble, as in `zookeeper.connect`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
+#[display("{}{chroot}", crate::digits::joined(servers, ","))]
 pub(crate) struct Ensemble {
     pub(crate) servers: Vec<HostPort>,
     /// Empty, or a path such as `/kafka`.
     pub(crate) chroot: String,
-}
-
-impl fmt::Display for Ensemble {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}", self.servers.iter().map(ToString::to_string).collect::<Vec<_>>().join(","), self.chroot)
-    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

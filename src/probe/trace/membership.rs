@@ -20,22 +20,13 @@ pub(super) const FETCH_AGE_MS_ALIVE: i64 = 1_500;
 pub(super) const CAUGHT_UP_AGE_MS_MAX: i64 = 10_000;
 
 /// The source of a response.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, derive_more::Display)]
 #[serde(untagged)]
 pub enum Responder {
     /// A broker at its own listener.
     Node(BrokerId),
     /// An address that no broker advertises, such as a load balancer's.
     Address(Arc<str>),
-}
-
-impl fmt::Display for Responder {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Node(id) => id.fmt(f),
-            Self::Address(address) => f.write_str(address),
-        }
-    }
 }
 
 /// A node's role in the metadata quorum.

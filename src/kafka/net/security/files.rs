@@ -9,17 +9,12 @@ use serde::{Deserialize, Serialize};
 use super::{PropertiesError, Security};
 
 /// It holds secrets, so `Debug` shows nothing of it.
-#[derive(Clone, Default, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize, derive_more::Debug)]
+#[debug("ClientFiles {{ .. }}")]
 pub(crate) struct ClientFiles {
     properties: String,
     /// Base64 contents, keyed by the path in the properties.
     files: BTreeMap<String, String>,
-}
-
-impl fmt::Debug for ClientFiles {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ClientFiles").finish_non_exhaustive()
-    }
 }
 
 impl ClientFiles {

@@ -40,18 +40,14 @@ pub(super) struct Grant {
     pub(super) extensions: Vec<(String, Secret)>,
 }
 
+#[derive(derive_more::Debug)]
+// Shows nothing, because even the URL may hold a key.
+#[debug("TokenSource")]
 pub(super) struct TokenSource {
     grant: Grant,
     clock: Clock,
     /// The last outcome, and until when it is reused. Locked during a request, so that concurrent connections share it.
     cached: Mutex<Option<(Moment, Result<Secret, String>)>>,
-}
-
-/// Shows nothing, because even the URL may hold a key.
-impl fmt::Debug for TokenSource {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("TokenSource")
-    }
 }
 
 impl TokenSource {

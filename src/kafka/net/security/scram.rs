@@ -53,19 +53,14 @@ pub(super) enum Hash {
 
 /// Caches the salted password, as RFC 5802 allows. It is expensive by design and the same for all connections, so computing it for each
 /// would slow down the load generator. The Java client does not cache it.
-#[derive(Default)]
+#[derive(Default, derive_more::Debug)]
+#[debug("[hidden]")]
 pub(super) struct SaltedCache(Mutex<Option<SaltedPassword>>);
 
 struct SaltedPassword {
     salt: Vec<u8>,
     iterations: NonZeroU32,
     salted: Vec<u8>,
-}
-
-impl std::fmt::Debug for SaltedCache {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("[hidden]")
-    }
 }
 
 impl SaltedCache {
@@ -94,18 +89,16 @@ pub(super) struct Scram<'a> {
     expected: Option<ServerProof>,
 }
 
+#[derive(derive_more::Debug)]
+#[debug("[hidden]")]
 struct ServerProof {
     server_key: hmac::Key,
     auth_message: String,
 }
 
-impl std::fmt::Debug for ServerProof {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("[hidden]")
-    }
-}
-
 /// The SCRAM credential that a broker stores. It can verify a password but does not reveal it.
+#[derive(derive_more::Debug)]
+#[debug("[hidden]")]
 pub struct ScramVerifier {
     /// Kafka's numeric ID of the mechanism.
     pub mechanism: i8,
@@ -115,12 +108,6 @@ pub struct ScramVerifier {
     pub salt: Vec<u8>,
     /// The PBKDF2 output.
     pub salted_password: Vec<u8>,
-}
-
-impl std::fmt::Debug for ScramVerifier {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("[hidden]")
-    }
 }
 
 impl ScramVerifier {

@@ -67,7 +67,8 @@ pub struct ConfigResource {
 }
 
 /// The type of a configuration resource.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
+#[display(rename_all = "kebab-case")]
 pub enum ConfigKind {
     /// A topic.
     Topic,
@@ -78,6 +79,7 @@ pub enum ConfigKind {
     /// A consumer group.
     Group,
     /// Any other type, by its Kafka ID.
+    #[display("resource-{_0}")]
     Other(i8),
 }
 
@@ -91,18 +93,6 @@ impl ConfigKind {
             16 => Self::ClientMetrics,
             32 => Self::Group,
             other => Self::Other(other),
-        }
-    }
-}
-
-impl fmt::Display for ConfigKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Topic => f.write_str("topic"),
-            Self::Broker => f.write_str("broker"),
-            Self::ClientMetrics => f.write_str("client-metrics"),
-            Self::Group => f.write_str("group"),
-            Self::Other(number) => write!(f, "resource-{number}"),
         }
     }
 }
