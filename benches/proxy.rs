@@ -72,7 +72,7 @@ fn main() {
         raise_open_file_limit();
         on_real_broker();
     } else {
-        println!("Smoke test against a fake broker: the figures and verdicts are not measurements.");
+        println!("Smoke test against a fake broker: the values and verdicts are not measurements.");
         compare(&listen_on_thread(|| acknowledge).into(), SMOKE);
     }
 }

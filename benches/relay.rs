@@ -31,7 +31,7 @@ fn main() {
         let through = Percentiles::of(relayed, idle, rounds);
         println!("{idle:>4} idle connections beside it");
         println!("  direct             {direct}");
-        println!("  through the relay  {through}");
+        println!("  through the proxy  {through}");
         println!("  added              p50 {:>4} us  p99 {:>4} us", through.p50 - direct.p50, through.p99 - direct.p99);
     }
 }

@@ -26,7 +26,6 @@ use rand_chacha::rand_core::SeedableRng;
 const PARTITIONS: i32 = 6;
 const VALUE: [u8; 100] = [7; 100];
 
-/// Records per iteration.
 const RECORDS: u64 = 10_000;
 
 /// The default batch sizes of Java and librdkafka.
@@ -72,7 +71,6 @@ impl ClientObserver for NoopObserver {
     fn delivered(&self, _at: Moment, _delivery: &BatchDelivery<'_>) {}
 }
 
-/// Sends the records of one iteration.
 async fn send(producer: &Producer, clock: &Clock) {
     let topic = support::broker::topic();
     let mut now = clock.now();

@@ -5,7 +5,6 @@ use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, ExitStatus};
 use std::time::Duration;
 
-/// The polling interval.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Polls after an interruption: one minute, which is enough to remove a cluster.
 const SHUTDOWN_POLLS: u32 = 600;

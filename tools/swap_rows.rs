@@ -2,7 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The CSV file's name.
 pub(crate) const FILE: &str = "snapshot_swap.csv";
 
 /// This project's snapshot cell.
@@ -19,7 +18,6 @@ pub(crate) const SEEN: &str = "seen_by_all";
 /// Rows that measure how long a reader takes to drop the last reference to a snapshot.
 pub(crate) const DROP: &str = "drop";
 
-/// The reader counts that are measured.
 pub(crate) const READERS: [usize; 4] = [1, 2, 4, READERS_MAX];
 pub(crate) const READERS_MAX: usize = 8;
 /// The highest swap rate that is measured.
@@ -28,17 +26,14 @@ pub(crate) const SWAPS_PER_SECOND_MAX: u32 = 10_000;
 /// The minimum fraction of the requested swap rate that must be achieved.
 const ACHIEVED_FRACTION_MIN: f64 = 0.9;
 
-/// One measurement.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Row {
     /// [`READS`], [`SEEN`] or [`DROP`].
     pub(crate) what: String,
     /// The implementation through which readers get the snapshot.
     pub(crate) way: String,
-    /// The snapshot's partition count.
     pub(crate) partitions: i32,
     pub(crate) readers: usize,
-    /// The requested swap rate.
     pub(crate) swaps_per_second: u32,
     pub(crate) round: u32,
     /// CPU time per read; `None` for other kinds of rows.
@@ -47,7 +42,6 @@ pub(crate) struct Row {
     pub(crate) wall_ns: f64,
     /// The number of reads, or 1 for other kinds of rows.
     pub(crate) count: u64,
-    /// The number of swaps during the reads.
     pub(crate) swaps: u64,
     /// The achieved swap rate; `None` for other kinds of rows.
     pub(crate) swaps_per_second_made: Option<f64>,

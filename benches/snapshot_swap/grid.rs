@@ -12,11 +12,9 @@ use crate::stats::Spread;
 use crate::swap_rows::{self, DROP, OURS, READERS, READS, Row, SEEN, SWAPS_PER_SECOND_MAX, UNIT};
 use crate::{snapshots, support};
 
-/// Partitions in the snapshot.
 const PARTITIONS: [i32; 3] = [10, 1_000, 100_000];
 const SWAPS_PER_SECOND: [u32; 3] = [0, 10, SWAPS_PER_SECOND_MAX];
 
-/// The size of a benchmark run.
 struct GridSize {
     partitions: &'static [i32],
     rounds: u32,
@@ -27,7 +25,6 @@ struct GridSize {
 const FULL: GridSize = GridSize { partitions: &PARTITIONS, rounds: 5, length: Duration::from_millis(100), visibility_swaps: 20 };
 const TEST: GridSize = GridSize { partitions: &[10], rounds: 1, length: Duration::from_millis(2), visibility_swaps: 2 };
 
-/// The parameters of one measurement.
 #[derive(Clone, Copy)]
 struct Case {
     way: &'static str,

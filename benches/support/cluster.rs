@@ -7,7 +7,6 @@ use kafka_chaos::kafka::metadata::{PartitionView, Snapshot, TopicMap, TopicView}
 
 pub(crate) const TOPIC: &str = "orders";
 
-/// The number of partitions per topic in snapshots with several topics.
 pub(crate) const PARTITIONS_PER_TOPIC: i32 = 50;
 
 pub(crate) fn nodes() -> Vec<(BrokerId, HostPort)> {

@@ -150,6 +150,6 @@ mod tests {
         assert_eq!([reader.warmup, reader.baseline, reader.after].map(|window| window.unwrap().count), [99, 990, 198]);
         let of = |window| consumers.named(None).next().unwrap().records(&window);
         assert_eq!([NamedWindow::Baseline, NamedWindow::After, NamedWindow::Run].map(of), [1_000, 200, 1_300]);
-        assert_eq!((consumers.unreadable, consumers.named(Some("nobody")).count()), (0, 0));
+        assert_eq!((consumers.unreadable, consumers.named(Some("unknown")).count()), (0, 0));
     }
 }

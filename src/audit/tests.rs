@@ -321,7 +321,7 @@ fn app_audit(values: &[&str], start: i64, claim: impl Fn(&mut AppClaims, &[(i64,
     let mut check = apps.check(&of, start);
     batches.iter().filter(|batch| batch.base_offset >= start).for_each(|batch| check.batch(batch));
     check.finish();
-    let [Event::App(event)] = &apps.events(&Default::default())[..] else { panic!("one fact for one application") };
+    let [Event::App(event)] = &apps.events(&Default::default())[..] else { panic!("one event for one application") };
     let AppEvent::Audit(audit) = event.event.clone() else { panic!("{event:?}") };
     audit
 }

@@ -456,7 +456,7 @@ mod tests {
             assert_eq!(ports_needed(&spec), wanted);
             spec.links.clients = true;
             let wanted = wanted + 3;
-            assert_eq!(ports_needed(&spec), wanted, "the relay has one per broker");
+            assert_eq!(ports_needed(&spec), wanted, "the proxy has one per broker");
             let ports: Vec<u16> = (20_001..).take(wanted).collect();
             let used: Vec<u16> = wire(&spec, &ports).iter().flat_map(Wiring::ports).collect();
             assert_eq!(used, ports, "{spec:?}");

@@ -223,7 +223,7 @@ impl Cluster for FakeCluster {
     }
 
     fn mend_links<'a>(&'a self, from: BrokerId, to: &'a [BrokerId]) -> BoxFuture<'a, Result<(), ClusterError>> {
-        self.calls.lock().unwrap().push(format!("mend {from} -> {}", crate::model::describe::join(to)));
+        self.calls.lock().unwrap().push(format!("restore {from} -> {}", crate::model::describe::join(to)));
         self.cut.lock().unwrap().retain(|(cut_from, cut_to)| *cut_from != from || !to.contains(cut_to));
         Box::pin(async { Ok(()) })
     }

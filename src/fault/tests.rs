@@ -217,10 +217,10 @@ async fn a_link_that_is_cut_stays_so_and_is_healed_by_its_guard() {
     let cluster = Arc::new(FakeCluster::start(3).await);
     let run = run(&cluster, [link(node(2), Target::All, LinkAct::Cut, None), link(node(2), node(1), LinkAct::Mend, None)]).await;
     assert_eq!(run.summary.failed, []);
-    assert_eq!(cluster.calls(), ["cut 2 -> 1, 3", "mend 2 -> 1"]);
+    assert_eq!(cluster.calls(), ["cut 2 -> 1, 3", "restore 2 -> 1"]);
     assert_eq!(run.guards.in_force(), [Heal::MendLink { from: BrokerId(2), to: BrokerId(3) }]);
     assert!(run.guards.heal_all(&*cluster, &Clock::real(), true).await.is_empty());
-    assert_eq!(cluster.calls()[2..], ["mend 2 -> 3"]);
+    assert_eq!(cluster.calls()[2..], ["restore 2 -> 3"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -230,7 +230,7 @@ async fn a_temporary_link_fault_is_repaired_between_the_same_two_nodes() {
     let lasts = Duration::from_millis(40);
     let run = run(&cluster, [link(Target::LeaderOf(orders(0)), Target::Controller, LinkAct::Cut, Some(lasts))]).await;
     assert_eq!(run.summary.failed, []);
-    assert_eq!(cluster.calls(), ["cut 2 -> 1", "mend 2 -> 1"]);
+    assert_eq!(cluster.calls(), ["cut 2 -> 1", "restore 2 -> 1"]);
     let [[_, cut, _], [restored, ..]] = [run.log.times(2), run.log.times(3)];
     assert!(restored.unwrap().since(cut.unwrap()) >= lasts);
     assert_eq!(run.guards.in_force(), []);
@@ -264,7 +264,7 @@ async fn client_link_faults_are_injected_confirmed_and_undone() {
         client_link(Target::Controller, None, ClientFault::Reset, None),
         client_link(node(2), None, ClientFault::HalfOpen, None),
     ];
-    let run = tokio::select! { run = run(&cluster, actions) => run, () = proxy => panic!("the relay has ended") };
+    let run = tokio::select! { run = run(&cluster, actions) => run, () = proxy => panic!("the proxy has stopped") };
     assert_eq!(run.summary.failed, []);
     let details: Vec<String> = (1..=6).map(|step| run.log.detail(step)).collect();
     assert_eq!(details[0], "", "of a group only its parts are seen");
@@ -341,7 +341,7 @@ async fn a_broker_that_joins_is_expected_from_then_on() {
     assert_eq!(calls, ["start 3", "pause 1", "pause 2", "pause 3"]);
     assert_eq!(run.log.node(2).map(|node| node.id), Some(BrokerId(3)));
     let [_, acknowledged, observed] = run.log.times(2);
-    assert!(observed.unwrap().since(acknowledged.unwrap()) >= Duration::from_millis(100), "it does not answer before");
+    assert!(observed.unwrap().since(acknowledged.unwrap()) >= Duration::from_millis(100), "it does not respond earlier");
 }
 
 #[tokio::test(start_paused = true)]
@@ -376,7 +376,7 @@ async fn a_run_that_is_cut_off_leaves_guards_that_heal_in_reverse_order() {
         () = faulted => {}
     }
     assert!(guards.heal_all(&*cluster, &Clock::real(), false).await.is_empty());
-    assert_eq!(cluster.calls()[3..], ["unpause 1", "unpause 2"], "a node that is down stays down unless asked for");
+    assert_eq!(cluster.calls()[3..], ["unpause 1", "unpause 2"], "a node that is down stays down unless a step starts it");
     assert_eq!(guards.in_force(), []);
 }
 

@@ -229,7 +229,7 @@ mod tests {
         for size in 0..8 {
             assert_eq!(parse(Payload::new(size, "steady", ProducerIndex(3), 1).write(0, 0)), None);
         }
-        assert_eq!(parse(b"somebody else's record of some length"), None);
+        assert_eq!(parse(b"another program's record of some size"), None);
     }
 
     #[test]

@@ -137,7 +137,7 @@ mod tests {
         }
         let counted = cadence.take_fast_time(clock.now());
         let sum: u64 = spans.iter().map(|(from, until)| until - from).sum();
-        assert_eq!(counted, Duration::from_millis(sum), "what is told is what was done");
+        assert_eq!(counted, Duration::from_millis(sum), "the reported time is the time spent polling fast");
         spans
     }
 
@@ -150,8 +150,8 @@ mod tests {
             ("a step that is settled stays fast", &[(1_000, Step), (1_100, Change), (1_300, Agree)], 9_000, &[(1_000, 6_000)]),
             ("a change by itself", &[(1_000, Change), (1_400, Agree), (1_500, Agree)], 9_000, &[(1_000, 1_900)]),
             ("a difference by itself", &[(1_000, Differ), (1_200, Differ), (1_400, Agree)], 9_000, &[(1_000, 1_900)]),
-            ("a change that is nobody's", &[(1_000, Change)], 70_000, &[(1_000, 61_000)]),
-            ("each change begins the bound anew", &[(1_000, Change), (31_000, Change)], 99_000, &[(1_000, 91_000)]),
+            ("a change without a step", &[(1_000, Change)], 70_000, &[(1_000, 61_000)]),
+            ("each change restarts the limit", &[(1_000, Change), (31_000, Change)], 99_000, &[(1_000, 91_000)]),
             ("agreement after all", &[(1_000, Change), (65_000, Agree)], 70_000, &[(1_000, 61_000), (65_000, 65_500)]),
             ("a step while layers differ", &[(1_000, Change), (70_000, Step)], 140_000, &[(1_000, 61_000), (70_000, 130_000)]),
         ];

@@ -147,7 +147,7 @@ mod tests {
         assert_eq!(
             progress.on_response(&quorum(&[(1, 101), (2, 100), (3, 98)]), at(10)),
             [advance(1, 101, None), advance(2, 100, None), advance(3, 98, None)],
-            "at first all are told"
+            "the first response reports every node"
         );
         assert_eq!(progress.lagging(), Some((BrokerId(3), 98)));
         let rows: [Row<'_>; 5] = [
@@ -166,7 +166,7 @@ mod tests {
             assert_eq!(progress.on_response(&quorum(ends), at(ms)), expected, "{ms}");
             assert_eq!(progress.lagging().map(|(node, _)| node.0), behind, "{ms}");
         }
-        assert_eq!(progress.emitted.len(), 0, "nobody lacks what was told");
+        assert_eq!(progress.emitted.len(), 0, "every node has the emitted records");
     }
 
     #[test]
@@ -202,7 +202,7 @@ mod tests {
         assert_eq!(
             progress.on_response(&quorum(&[(1, 13), (3, 13)]), at(30)),
             [advance(3, 13, Some(10))],
-            "asked at 20, nothing was said of it"
+            "the response to the request at 20 omitted it"
         );
         // A new controller never learns the offset of a node that is down.
         progress.note_emitted(14);
@@ -218,7 +218,7 @@ mod tests {
         progress.note_emitted(12);
         progress.on_response(&quorum(&[(1, 13), (9, 10)]), at(10));
         assert_eq!(progress.lagging(), None);
-        assert_eq!(progress.on_response(&quorum(&[(1, 13), (9, 20)]), at(20)), [advance(9, 20, Some(10))], "it is told all the same");
+        assert_eq!(progress.on_response(&quorum(&[(1, 13), (9, 20)]), at(20)), [advance(9, 20, Some(10))], "it is still reported");
     }
 
     #[test]

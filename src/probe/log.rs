@@ -298,7 +298,7 @@ mod tests {
         let elected = record(43, Change::ControllerElected { node: BrokerId(3) });
         let rejected = record(44, Change::Refused { reason: "no such topic".into() });
         let events = [
-            TailEvent::Followed { controller: Some(BrokerId(3)), epoch: Some(LeaderEpoch(2)), detail: "it says so" },
+            TailEvent::Followed { controller: Some(BrokerId(3)), epoch: Some(LeaderEpoch(2)), detail: "it claims leadership" },
             TailEvent::Record(&change),
             committed(40),
             TailEvent::Record(&nothing),
@@ -315,7 +315,7 @@ mod tests {
         assert_eq!(shared.controller(), Some(BrokerId(3)));
         let mut emitted = std::iter::from_fn(|| source.try_next()).map(|timed| timed.fact);
         let Some(Event::ControllerFollowed { node: Some(BrokerId(3)), detail, .. }) = emitted.next() else { panic!("not followed") };
-        assert_eq!(detail, "it says so");
+        assert_eq!(detail, "it claims leadership");
         let Some(Event::ControllerRecord(first)) = emitted.next() else { panic!("no record") };
         // A manual clock treats its reading as the time since 1970.
         let since_1970_us = i64::try_from(now.0).unwrap();

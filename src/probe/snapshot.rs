@@ -340,7 +340,7 @@ mod tests {
         snapshot.apply(&moved(120, 2, 4));
         assert_eq!(snapshot.difference(), Some("offset 120 of the metadata log is not committed"));
         assert!(!snapshot.committed(120), "it is the first that is not");
-        assert!(snapshot.committed(121) && !snapshot.committed(125), "told once");
+        assert!(snapshot.committed(121) && !snapshot.committed(125), "reported once");
         assert_eq!(snapshot.difference(), Some("node 1 has fetched the metadata log up to offset 100"));
         snapshot.on_quorum_response(&quorum(&[(1, 125), (2, 121)]), AT);
         assert_eq!(snapshot.difference(), Some("broker 1 disagrees with the controller about orders/0"));
@@ -354,7 +354,7 @@ mod tests {
         assert_eq!(respond(&mut snapshot, TWO, Ok(41)), ["orders/0 in 4"]);
         assert_eq!(snapshot.difference(), None);
         assert_eq!(respond(&mut snapshot, TWO, Ok(41)), [""; 0]);
-        assert_eq!(respond(&mut snapshot, ONE, Ok(41)), [""; 0], "nobody asks the old leader");
+        assert_eq!(respond(&mut snapshot, ONE, Ok(41)), [""; 0], "the old leader is not queried");
     }
 
     #[test]
@@ -362,7 +362,7 @@ mod tests {
         let mut snapshot = settled();
         snapshot.set_metadata(TWO, None);
         assert_eq!((snapshot.is_silent(TWO), snapshot.is_silent(ONE), snapshot.is_silent(BrokerId(3))), (true, false, false));
-        assert_eq!(snapshot.difference(), None, "it may be down, and nobody knows yet");
+        assert_eq!(snapshot.difference(), None, "it may be down, without having been fenced yet");
         assert_eq!(respond(&mut snapshot, TWO, Ok(1)), [""; 0]);
         snapshot.apply(&record(120, ControllerChange::BrokerChanged(sample::brokers(&[-2]).remove(0))));
         snapshot.committed(121);

@@ -73,7 +73,7 @@ async fn assert_events(source: &mut EventSource, expected: &[&str]) {
     let mut events = Vec::new();
     while events.len() < expected.len() {
         let next = tokio::time::timeout(Duration::from_secs(20), source.next()).await;
-        let Ok(next) = next else { panic!("nothing more is told after {events:?}, and {expected:?} is expected") };
+        let Ok(next) = next else { panic!("expected {expected:?}, but no event follows {events:?}") };
         events.extend(short(&next.unwrap().fact));
     }
     events.sort();

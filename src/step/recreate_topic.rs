@@ -204,7 +204,7 @@ mod tests {
         let two: &[&[i32]] = &[&[1], &[2]];
         assert!(!is_recreated(orders(1, two)), "an old one");
         assert!(!is_recreated(orders(9, two)), "the old one");
-        assert!(!is_recreated(orders(0, two)), "nobody knows");
+        assert!(!is_recreated(orders(0, two)), "unknown");
         assert!(is_recreated(orders(2, two)));
         assert!(!is_recreated(orders(3, two)), "not the same as the broker before");
         assert!(!is_recreated(orders(2, &[&[1]])), "a partition is missing");

@@ -80,7 +80,6 @@ fn sample<R: Request>(version: i16, response: &R::Response) -> Sample {
     }
 }
 
-/// The id of `orders`.
 const ORDERS: Uuid = Uuid::from_u128(7);
 
 fn name(of: &str) -> TopicName {

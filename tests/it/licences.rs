@@ -48,7 +48,6 @@ fn one(rest: &mut &[String], allowed: &[&str]) -> Option<bool> {
     (last == ")").then_some(fits)
 }
 
-/// The host's target triple.
 fn host() -> String {
     let output = Command::new("rustc").arg("-vV").output().unwrap();
     let printed = String::from_utf8(output.stdout).unwrap();

@@ -50,13 +50,13 @@ fn shipped_plans_are_valid_described_and_short_enough() {
 fn the_committed_schema_is_the_generated_one() {
     let committed = std::fs::read_to_string(folder().join("plan.schema.json")).unwrap();
     let committed: serde_json::Value = serde_json::from_str(&committed).unwrap();
-    assert!(committed == schema::schema(), "mend it with: cargo run -- plan schema > plans/plan.schema.json");
+    assert!(committed == schema::schema(), "regenerate it with: cargo run -- plan schema > plans/plan.schema.json");
 }
 
 #[test]
 fn the_committed_reference_is_the_generated_one() {
     let committed = std::fs::read_to_string(folder().join("../docs/reference/plan.md")).unwrap();
-    assert!(committed == reference::text(), "mend it with: cargo run -- plan reference > docs/reference/plan.md");
+    assert!(committed == reference::text(), "regenerate it with: cargo run -- plan reference > docs/reference/plan.md");
 }
 
 #[test]

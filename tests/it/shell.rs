@@ -27,7 +27,6 @@ fn run_with_input(program: &str, arguments: &[&str], text: &str) -> Option<Outpu
     Some(child.wait_with_output().unwrap())
 }
 
-/// Commands that a command's help lists.
 fn commands_of(path: &[&str]) -> Vec<String> {
     let help = stdout(&chaos(&[path, &["--help"]].concat()).output().unwrap());
     let Some((_, listed)) = help.split_once("\nCommands:\n") else { return Vec::new() };

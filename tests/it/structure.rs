@@ -369,7 +369,6 @@ fn longest_super_chain(code: &str) -> usize {
     (1..).take_while(|length| code.contains(&"super::".repeat(*length))).last().unwrap_or(0)
 }
 
-/// Whether `path` is `entry` or lies below it.
 fn is_below(path: &str, entry: &str) -> bool {
     path.strip_prefix(entry).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
 }

@@ -162,7 +162,7 @@ fn consumed(node: &str, records: i64) -> Consumed {
         let [partition, offset, value] = cells[..] else { continue };
         let partition: i32 = partition.strip_prefix("Partition:").unwrap().parse().unwrap();
         let offset = offset.strip_prefix("Offset:").unwrap().parse().unwrap();
-        let identity = payload::parse(&bytes_of(value)).unwrap_or_else(|| panic!("nobody's: {line}"));
+        let identity = payload::parse(&bytes_of(value)).unwrap_or_else(|| panic!("no record identity: {line}"));
         assert_eq!(identity.is_intact, Some(true), "{line}");
         let pair = (identity.group_hash.unwrap(), identity.producer.0, partition);
         read.numbers.entry(pair).or_default().push(identity.sequence.unwrap());

@@ -25,7 +25,6 @@ pub(crate) async fn down(cluster: &DockerCluster) {
     assert_nothing_left(cluster.run_id().as_str()).await;
 }
 
-/// Waits until a node has exited, and returns its exit code.
 pub(crate) async fn wait_for_exit(cluster: &DockerCluster, node: BrokerId) -> i64 {
     for _ in 0..600 {
         if let NodeState::Exited { code } = cluster.state(node).await.unwrap() {

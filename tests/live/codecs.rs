@@ -15,7 +15,6 @@ use kafka_chaos::plan::model::Layout;
 
 use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};
 
-/// Records per codec.
 const RECORDS: u64 = 2_000;
 
 /// Counts acknowledged records and collects all other outcomes.

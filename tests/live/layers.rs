@@ -19,7 +19,7 @@ fn leadership(part: &Value) -> ((String, i64), (Option<i64>, i64)) {
 /// all layers agree at the end.
 pub(crate) fn assert_kill_is_traced(results: &Results, killed: i64, partitions: usize) {
     let records = results.events(&["controller_image", "controller_record", "controller_committed", "controller_truncated"]);
-    assert_eq!(records[0]["fact"], "controller_image", "the log is told as a whole first");
+    assert_eq!(records[0]["fact"], "controller_image", "an image of the log comes first");
     let (log, last_offset) = replayed(&records);
     assert_eq!(log.len(), partitions);
     let of_killed = records.iter().filter(|event| event["broker"] == killed);
@@ -78,7 +78,7 @@ fn replayed(records: &[Value]) -> (Leaderships, i64) {
             _ => last_offset = event["end_offset"].as_i64().unwrap() - 1,
         }
     }
-    assert!(high_watermark > last_offset, "committed up to {high_watermark}, told up to {last_offset}");
+    assert!(high_watermark > last_offset, "committed up to {high_watermark}, reported up to {last_offset}");
     (log, last_offset)
 }
 

@@ -35,7 +35,6 @@ pub(crate) fn write(folder: &Path, text: &str) -> PathBuf {
     path
 }
 
-/// The path of a shipped plan.
 pub(crate) fn shipped(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("plans/{name}.toml"))
 }

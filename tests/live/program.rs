@@ -26,7 +26,6 @@ enum Stream {
     Error,
 }
 
-/// A running `chaos` process.
 #[derive(Debug)]
 pub(crate) struct Running {
     child: Child,
@@ -87,7 +86,6 @@ impl Running {
         Ok(Some(line))
     }
 
-    /// Waits for a line that contains `part`.
     pub(crate) fn wait_for(&mut self, part: &str) {
         loop {
             match self.next_line() {
@@ -163,7 +161,6 @@ pub(crate) fn run_command(folder: &Path, plan: &str) -> (Command, PathBuf) {
     (chaos(&["run", plan.to_str().unwrap(), "--out", out.to_str().unwrap()]), out)
 }
 
-/// Runs a test plan to its end.
 pub(crate) fn run_text(plan: &str, more: &[&str]) -> Results {
     run_plan(&plans::write(tempfile::tempdir().unwrap().path(), plan), more)
 }

@@ -38,7 +38,6 @@ pub(crate) fn has_written(folder: &Path, file: &str, text: &str) -> bool {
     std::fs::read_to_string(folder.join(file)).is_ok_and(|written| written.contains(text))
 }
 
-/// A finished run with its results.
 #[derive(Debug)]
 pub(crate) struct Results {
     pub(crate) folder: PathBuf,
@@ -53,7 +52,6 @@ pub(crate) struct Results {
 }
 
 impl Results {
-    /// Loads the results in `folder`.
     pub(crate) fn of(folder: &Path, code: Option<i32>, stdout: String, stderr: String) -> Self {
         Self { run: run_json(folder), folder: folder.to_path_buf(), code, stdout, stderr, owned: None }
     }
@@ -64,18 +62,15 @@ impl Results {
         self
     }
 
-    /// The rows of one of its tables.
     pub(crate) fn rows(&self, file: &str) -> Vec<Row> {
         let mut reader = csv::Reader::from_path(self.folder.join(file)).unwrap();
         reader.deserialize().map(|row| row.unwrap()).collect()
     }
 
-    /// The rows of a table that have this value in a column.
     pub(crate) fn rows_with(&self, file: &str, column: &str, value: &str) -> Vec<Row> {
         self.rows(file).into_iter().filter(|row| row[column] == value).collect()
     }
 
-    /// The first step with this action.
     pub(crate) fn step(&self, action: &str) -> Row {
         self.rows_with("steps.csv", "action", action).remove(0)
     }
@@ -90,7 +85,6 @@ impl Results {
         time_ms(self.events(&["phase_started"]).iter().find(|event| event["phase"] == phase).unwrap())
     }
 
-    /// A group of `run.json`.
     pub(crate) fn group(&self, name: &str) -> &Value {
         self.run["groups"].as_array().unwrap().iter().find(|group| group["name"] == name).unwrap()
     }
@@ -112,7 +106,6 @@ impl Results {
         assert_eq!((self.run["verdict"].as_str(), self.code), (Some(verdict), Some(code)), "{}", self.run["reasons"]);
     }
 
-    /// The run passed.
     #[track_caller]
     pub(crate) fn assert_passed(&self) {
         self.assert_verdict("PASS", 0);

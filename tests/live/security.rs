@@ -30,7 +30,7 @@ async fn run_and_trace(security: &str, config: &str, log_is_read: bool) -> Secur
     assert_eq!(results.run["probes"]["gave_up"], serde_json::json!([]));
     let layers: std::collections::BTreeSet<String> = results.rows("layers.csv").into_iter().map(|row| row["layer"].clone()).collect();
     for layer in ["detected", "committed", "fetched", "broker_cache", "servable", "client_cache", "route", "delivery"] {
-        assert!(layers.contains(layer), "nothing is told of {layer}: {layers:?}");
+        assert!(layers.contains(layer), "no events of {layer}: {layers:?}");
     }
 
     let properties = secured.client_properties();

@@ -102,7 +102,6 @@ pub(crate) async fn alone() -> Turn {
     turn(u32::MAX).await
 }
 
-/// Polls until the condition holds.
 pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
     let polls = async {
         while !holds() {
@@ -128,7 +127,6 @@ pub(crate) async fn eventually<T>(mut read: impl AsyncFnMut() -> T, is_complete:
 /// Kafka's version for tests that need only one.
 pub(crate) const KAFKA: &str = "4.3.0";
 
-/// A small cluster for tests.
 pub(crate) fn cluster_spec(kafka: &str, layout: Layout) -> ClusterSpec {
     ClusterSpec {
         kafka: kafka.to_owned(),
@@ -153,12 +151,10 @@ fn print_progress() -> Arc<ProgressFn> {
     Arc::new(|progress: Progress| eprintln!("{progress}"))
 }
 
-/// A run ID that is unique to this test.
 pub(crate) fn run_id(test: &str) -> RunId {
     RunId::new(&format!("test-{test}-{}", RunId::fresh(&Clock::real()))).unwrap()
 }
 
-/// The high watermark of each partition that a leader serves.
 pub(crate) async fn high_watermarks(cluster: &DockerCluster, topic: &TopicName, partitions: u32) -> BTreeMap<TopicPartition, i64> {
     let admin = Admin::new(cluster.bootstrap(), "test-admin", Clock::real());
     let any_epoch = |index| (TopicPartition { topic: topic.clone(), partition: PartitionIndex(index) }, None::<LeaderEpoch>);

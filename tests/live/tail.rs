@@ -69,7 +69,7 @@ fn assert_all_kinds(compared: &BTreeMap<String, usize>, kafka: &str) {
         // The tool of Kafka 3.9 and 4.0 does not decode it.
         if kafka >= KAFKA { "LeaderChange" } else { "another control record" },
     ] {
-        assert!(compared.contains_key(kind), "no {kind} was told");
+        assert!(compared.contains_key(kind), "no {kind} was reported");
     }
 }
 

@@ -14,7 +14,6 @@ use crate::examples::{self, Rule};
 use crate::program::{Running, chaos, text};
 use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};
 
-/// Topics per CreateTopics request.
 const TOPICS_PER_REQUEST: usize = 250;
 
 /// The exit code and JSON output of `chaos trace`.
@@ -125,7 +124,7 @@ pub(crate) async fn diagnose(topics: usize) {
     cluster.kill(BrokerId(killed)).await.unwrap();
     let stuck = until(&["--bootstrap", &bootstrap, "--controller", &controllers], "no_active_controller").await;
     stuck.expect("no majority", 1, "no_active_controller", "There is no active controller");
-    assert_eq!(stuck.json["quorum"], Value::Null, "nobody could tell");
+    assert_eq!(stuck.json["quorum"], Value::Null, "no broker can describe the quorum");
     cluster.down().await.unwrap();
 }
 
@@ -169,7 +168,7 @@ async fn healthy(bootstrap: &str, controllers: &str, topics: usize) {
     let one = trace(&["--bootstrap", bootstrap, "--topic", "orders"]);
     one.expect("one topic", 0, "", "1 partition in 1 topic");
     assert_eq!(one.json["partitions"][0]["versions"].as_array().unwrap().len(), 1);
-    assert_eq!(one.json["partitions"][0]["elr"], serde_json::json!([]), "asked for, and nobody is");
+    assert_eq!(one.json["partitions"][0]["elr"], serde_json::json!([]), "the ELR was requested and is empty");
     let missing = trace(&["--bootstrap", bootstrap, "--topic", "ordrs"]);
     missing.expect("a topic that does not exist", 1, "unknown_topic", "Topic `ordrs` was not found");
     let beyond = trace(&["--bootstrap", bootstrap, "--topic", "orders", "--partition", "9"]);

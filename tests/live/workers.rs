@@ -63,7 +63,6 @@ pub(crate) fn assert_second_is_lost(results: &Results, why: &str) {
     assert!(results.rows("steps.csv").iter().all(|step| step["outcome"] == "done"), "{}", results.stdout);
 }
 
-/// A run that passes.
 fn run(project: &Project, name: &str, options: &str) -> Results {
     let results = repeats::until_on_time(&[], |attempt| {
         let out = format!("{name}{attempt}");

@@ -14,7 +14,6 @@ const FILE: &str = "about.json";
 /// The benchmark environment. A text that cannot be determined is `unknown`, never empty.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Environment {
-    /// The command that runs all benchmarks.
     pub(crate) command: String,
     pub(crate) began_at: String,
     /// Ends with `+` if the sources had uncommitted changes.

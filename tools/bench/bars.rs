@@ -30,7 +30,6 @@ pub(crate) struct Panel {
 pub(crate) struct Bar {
     pub(crate) label: String,
     pub(crate) spread: Spread,
-    /// The formatted value.
     pub(crate) text: String,
     pub(crate) is_ours: bool,
 }

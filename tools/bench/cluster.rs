@@ -14,7 +14,6 @@ pub(crate) const PARTITIONS: u32 = 6;
 pub(crate) const REPLICATION_FACTOR: u16 = 3;
 /// The timeout for every broker to report a new topic with full ISRs.
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(60);
-/// The interval between metadata polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A running cluster, which is removed on drop.

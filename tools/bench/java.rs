@@ -1,12 +1,11 @@
-//! Kafka's own `ProducerPerformance` in a container on the host's network, with the heap and the collector that `kafka-producer-perf-test.sh` of
-//! Kafka's distribution gives it.
+//! Measures Kafka's `ProducerPerformance` in a container on the host network, with the heap and collector of
+//! `kafka-producer-perf-test.sh`.
 //!
-//! CPU time is what the container's shell accounts for its ended children (JVM start and compilation are in it, as start and end are in the other
-//! subjects' figures; so is looking at the JVM's memory five times a second, some ms each second).
+//! CPU time is that of the shell's children. It includes JVM startup and compilation, as it includes startup for the other clients, and a
+//! few milliseconds per second for sampling the JVM's memory.
 //!
-//! The record comes from a file of one line, because for `--record-size` the tool draws a random number per byte, and that CPU time is not the
-//! client's. It is the text up to a line's end, as UTF-8: in ASCII, a byte per character. The tool keeps latencies in whole milliseconds, of
-//! every record up to 999,999, of more only every so many-th, so that half a million to a million are kept; it does not say how many.
+//! The payload is an ASCII file of one line, because `--record-size` spends CPU time on a random number per byte. The tool records latencies
+//! in whole milliseconds. From a million records on, it keeps only a sample, whose size it does not report.
 
 use std::process::Stdio;
 
@@ -19,16 +18,16 @@ use crate::subject::{Job, Subject};
 const HEAP: &str = "-Xmx512M";
 const COLLECTOR: &str = "-server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 -XX:+ExplicitGCInvokesConcurrent -Djava.awt.headless=true";
 
-/// Where the container has the record.
+/// The payload's path in the container.
 const RECORD_FILE: &str = "/tmp/record";
 
-/// Writes a record of `$1` bytes to `$2`; the other words are left, for the tool.
+/// Writes a payload of `$1` bytes to `$2`. The remaining arguments are for the tool.
 const WRITE_RECORD: &str = r#"
 printf "%0${1}d" 0 >"$2" || exit
 shift 2
 "#;
 
-/// Prints what the tool prints, then `peak KIB`, `threads N` and the two lines of `times`.
+/// Prints the tool's output, then `peak KIB`, `threads N` and the two lines of `times`.
 const RUN_TOOL: &str = r#"
 /opt/kafka/bin/kafka-run-class.sh org.apache.kafka.tools.ProducerPerformance "$@" &
 java=$!
@@ -49,7 +48,6 @@ echo "threads $threads"
 times
 "#;
 
-/// Runs it.
 pub(crate) async fn run(job: Job<'_>) -> anyhow::Result<Measurement> {
     let label = format!("io.kafka-chaos.run={}", job.destination.run_id);
     let mut command = Command::new("docker");
@@ -76,7 +74,7 @@ pub(crate) async fn run(job: Job<'_>) -> anyhow::Result<Measurement> {
     read(&text, version).with_context(|| format!("cannot parse the output of ProducerPerformance:\n{text}"))
 }
 
-/// The figures in the output.
+/// Parses the script's output.
 fn read(text: &str, version: &str) -> Option<Measurement> {
     let summary = text.lines().rfind(|line| line.contains("ms 99th"))?;
     let before = |unit: &str| -> Option<f64> {

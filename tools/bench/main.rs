@@ -1,7 +1,7 @@
 //! Compares this project's producer with librdkafka, franz-go and Kafka's Java producer on one real cluster, and writes `results/bench/`.
 //!
-//! Each subject is measured in a process of its own, so that CPU time and memory are its alone: this program starts itself again as `native` and
-//! as `librdkafka` (a feature), a Go program, and Kafka's `ProducerPerformance` in a container. `make bench` is its caller.
+//! Each client runs in its own process, so that CPU time and memory can be attributed to it. This program starts itself as `native` or
+//! `librdkafka`, a Go program for franz-go, and a container for Kafka's `ProducerPerformance`. `make bench` runs it.
 
 mod about;
 mod bars;
@@ -122,7 +122,7 @@ fn main() -> anyhow::Result<()> {
     }
 }
 
-/// Until the work is done or somebody interrupts it; what it started is removed in any case.
+/// Runs until the work is done or interrupted. Either way, it removes what it has started.
 fn run_until_signal(work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
         let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);

@@ -14,7 +14,6 @@ use crate::plan_run::{FinishedRun, program, write_rows};
 
 pub(crate) const FILE: &str = "many.csv";
 
-/// What to run.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct ManyArgs {
     /// Engine and number of producers, as ENGINE:N
@@ -23,13 +22,13 @@ pub(crate) struct ManyArgs {
     /// Length of the baseline
     #[arg(long, value_name = "SECONDS", default_value_t = 40)]
     pub(crate) seconds: u32,
-    /// The program `chaos` [default: beside this one]
+    /// The `chaos` executable [default: beside this one]
     #[arg(long, value_name = "PATH")]
     pub(crate) chaos: Option<PathBuf>,
     /// An earlier release of `chaos`; it repeats the native case with the most producers
     #[arg(long, value_name = "PATH")]
     pub(crate) released: Option<PathBuf>,
-    /// Kafka's version
+    /// Kafka version
     #[arg(long, value_name = "VERSION", default_value = "4.3.0")]
     pub(crate) kafka: String,
     /// Results directory

@@ -1,41 +1,36 @@
-//! What one process measured of itself, as the line of JSON in which it tells it.
+//! A client process's own measurement, which it prints as one line of JSON.
 
 use kafka_chaos::record::histogram::LatencyHistogram;
 use serde::{Deserialize, Serialize};
 
-/// One subject, one run.
+/// One run of one client.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Measurement {
-    /// Who.
     pub(crate) subject: String,
-    /// Its version.
+    /// The client library's version.
     pub(crate) version: String,
-    /// Records acknowledged.
+    /// Acknowledged records.
     pub(crate) records: u64,
-    /// Records that were not.
     pub(crate) failed: u64,
-    /// From the first record handed over to the last acknowledgement.
+    /// From the first `send` to the last acknowledgement.
     pub(crate) seconds: f64,
-    /// User and system time of the whole process, start and end included; `None`: unknown.
+    /// User and system time of the whole process, including startup and shutdown. `None` if unknown.
     pub(crate) cpu_seconds: Option<f64>,
-    /// Its greatest resident memory.
+    /// Peak resident memory.
     pub(crate) memory_bytes_max: Option<u64>,
-    /// Its threads while it sent.
+    /// The thread count during the load.
     pub(crate) threads: Option<u64>,
     /// From `send` to the acknowledgement.
     pub(crate) latency_us: Option<Latency>,
 }
 
-/// A distribution, in microseconds.
+/// In microseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Latency {
-    /// How many records it holds; `None`: the client does not say.
+    /// The number of samples. `None` if the client does not report it.
     pub(crate) count: Option<u64>,
-    /// Median.
     pub(crate) p50: u64,
-    /// 99 of 100 are no greater.
     pub(crate) p99: u64,
-    /// Greatest.
     pub(crate) max: u64,
 }
 
@@ -48,7 +43,7 @@ impl Latency {
 }
 
 impl Measurement {
-    /// Adds what the operating system says of this process. To be called when its work is done.
+    /// Adds this process's CPU time and peak memory. Call it after the load.
     pub(crate) fn with_own_usage(mut self) -> Self {
         self.cpu_seconds = Some(own_cpu_seconds());
         self.memory_bytes_max = own_status("VmHWM:").map(|kib| kib * 1_024);
@@ -62,7 +57,6 @@ pub(crate) fn own_cpu_seconds() -> f64 {
     cpu.tv_sec as f64 + cpu.tv_nsec as f64 / 1e9
 }
 
-/// Threads of this process now.
 pub(crate) fn own_threads() -> Option<u64> {
     own_status("Threads:")
 }

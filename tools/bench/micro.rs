@@ -12,10 +12,9 @@ pub(crate) const FILE: &str = "micro.csv";
 /// The maximum depth of criterion's directories: group, function, value, `new`.
 const DEPTH_MAX: usize = 5;
 
-/// Where they are.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct MicroArgs {
-    /// Criterion's folder
+    /// Criterion's output directory
     #[arg(long, value_name = "DIR", default_value = "target/criterion")]
     criterion: PathBuf,
     /// Results directory

@@ -1,4 +1,4 @@
-//! This project's producer, driven as `chaos` drives it with `rate = "max"`: one task, the engine's own recorder as its observer.
+//! Measures the native producer as `chaos` drives it with `rate = "max"`: one task, with the engine's recorder as its observer.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,16 +17,15 @@ use kafka_chaos::record::sink;
 use crate::load::{LoadArgs, RECORDS_PER_BURST, write_sequence};
 use crate::measured::{Latency, Measurement, own_threads};
 
-/// Longest wait for the first acknowledgement, and for the last.
+/// The timeout for the first acknowledgement, and for the last.
 const ACK_TIMEOUT: Duration = Duration::from_secs(60);
-/// Facts that may wait; nobody reads them here.
+/// Capacity of the event channel, which is never read.
 const EVENTS_MAX: usize = 1_024;
 
-/// Sends the load and measures it.
 pub(crate) fn run(load: &LoadArgs) -> anyhow::Result<Measurement> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let load = load.clone();
-    // In a task, as the engine's senders are: the main thread is not a worker.
+    // Like the engine's senders, this runs on a worker thread.
     let measured = runtime.block_on(async { tokio::spawn(measure(load)).await })??;
     drop(runtime);
     Ok(measured.with_own_usage())
@@ -65,7 +64,7 @@ async fn measure(load: LoadArgs) -> anyhow::Result<Measurement> {
     })
 }
 
-/// The group that the recorder speaks of. As a plan, because that is what makes groups.
+/// The recorder's producer group. Only a plan can create one.
 fn group_of(load: &LoadArgs) -> anyhow::Result<kafka_chaos::plan::model::ProducerGroup> {
     let text = format!(
         "name = 'bench'\n[[topic]]\nname = '{topic}'\npartitions = 1\nreplication = 1\n[[producers]]\nname = 'native'\ntopics = ['{topic}']\nrate = 'max'\n",
@@ -87,7 +86,7 @@ fn wall_ms(clock: &Clock) -> i64 {
     i64::try_from(clock.unix_time_of(clock.now()).as_millis()).unwrap_or(0)
 }
 
-/// Until then the client connects and learns of the topic: that is not what is measured.
+/// Connecting and the first metadata request are excluded from the measurement.
 async fn await_first_ack(group: &GroupRecorder, clock: &Clock) -> anyhow::Result<()> {
     let deadline = clock.now() + ACK_TIMEOUT;
     loop {
@@ -106,7 +105,7 @@ struct Sender<'a> {
     clock: &'a Clock,
     topic: &'a TopicName,
     value: Vec<u8>,
-    /// The system's time at `origin`.
+    /// The wall-clock time at `origin`.
     wall_ms: i64,
     origin: Moment,
 }

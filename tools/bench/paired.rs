@@ -1,5 +1,5 @@
-//! The paired runs: in each round every subject once, in turn, each round in another order, so that what drifts hits all of them; and each
-//! once more with fewer records, so that what a further record costs is known without the start of its process.
+//! Paired runs. Each round runs every client once, in a rotating order, so that drift affects all of them alike. A second, shorter run
+//! gives the marginal cost of a record without process startup.
 
 use std::fs;
 use std::io::Write;
@@ -14,15 +14,13 @@ use crate::measured::Measurement;
 use crate::stats::Spread;
 use crate::subject::{self, Destination, Job, Setting, Subject};
 
-/// The file of the runs.
 pub(crate) const FILE: &str = "producers.csv";
-/// A short run has so many times fewer records, if nothing else is asked for.
+/// By default, a short run has this fraction of the records.
 const SHORT_RUN_DIVISOR: u64 = 4;
 
-/// What to run.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct PairedArgs {
-    /// Rounds
+    /// Number of rounds
     #[arg(long, value_name = "N", default_value_t = 8)]
     pub(crate) rounds: u32,
     /// Records per run
@@ -41,7 +39,7 @@ pub(crate) struct PairedArgs {
     /// Property sets to use
     #[arg(long, value_delimiter = ',', default_values = ["same", "small", "paced", "defaults"])]
     pub(crate) settings: Vec<Setting>,
-    /// Kafka's version
+    /// Kafka version
     #[arg(long, value_name = "VERSION", default_value = "4.3.0")]
     pub(crate) kafka: String,
     /// Results directory
@@ -50,12 +48,11 @@ pub(crate) struct PairedArgs {
 }
 
 impl PairedArgs {
-    /// Records of the short runs; 0: there are none.
+    /// Records per short run; 0 disables short runs.
     fn short_records(&self) -> u64 {
         self.short_records.unwrap_or(self.records / SHORT_RUN_DIVISOR)
     }
 
-    /// Whether that can be done.
     pub(crate) fn check(&self) -> anyhow::Result<()> {
         ensure!(self.rounds > 0 && self.records > 0, "at least one round and one record are needed");
         ensure!(self.short_records() < self.records, "--short-records must be less than --records ({}), or 0", self.records);
@@ -66,12 +63,12 @@ impl PairedArgs {
     }
 }
 
-/// One run, as a row of the file. Empty cells are unknown.
+/// One run, as a CSV row. Empty cells are unknown.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Row {
     pub(crate) setting: String,
     pub(crate) round: u32,
-    /// Its place in the round.
+    /// Its position in the round.
     pub(crate) place: u32,
     pub(crate) subject: String,
     pub(crate) version: String,
@@ -79,9 +76,8 @@ pub(crate) struct Row {
     pub(crate) seconds: f64,
     pub(crate) records_per_second: f64,
     pub(crate) cpu_seconds_per_million: Option<f64>,
-    /// Records of the short run.
     pub(crate) short_records: Option<u64>,
-    /// What the run needed more than the short one, by a million records more.
+    /// Marginal CPU time: the difference from the short run, per million additional records.
     pub(crate) further_cpu_seconds_per_million: Option<f64>,
     pub(crate) memory_bytes_max: Option<u64>,
     pub(crate) threads: Option<u64>,
@@ -113,13 +109,13 @@ impl Row {
     }
 }
 
-/// CPU seconds per million records of what one run has more than another; `None`: unknown, or it has not more.
+/// CPU seconds per million additional records. `None` if a CPU time is unknown, or the run has no additional records.
 fn marginal_cpu(long: &Measurement, short: &Measurement) -> Option<f64> {
     let records = long.records.checked_sub(short.records).filter(|records| *records > 0)?;
     Some((long.cpu_seconds? - short.cpu_seconds?) * 1e6 / records as f64)
 }
 
-/// Runs everything. The file is complete after each run.
+/// Runs every round. The file is complete after each run.
 pub(crate) async fn run(args: &PairedArgs, out: &mut impl Write) -> anyhow::Result<()> {
     args.check()?;
     fs::create_dir_all(&args.out)?;
@@ -153,7 +149,7 @@ pub(crate) async fn run(args: &PairedArgs, out: &mut impl Write) -> anyhow::Resu
     Ok(())
 }
 
-/// One run on a topic of its own.
+/// One run on a new topic.
 async fn measure(
     cluster: &mut BenchCluster,
     args: &PairedArgs,
@@ -169,8 +165,8 @@ async fn measure(
     Ok(measured)
 }
 
-/// Each round begins with another subject, and every other cycle of rounds goes backwards, so that nobody always follows the same
-/// one.
+/// Each round starts with a different client, and every other cycle of rounds is reversed, so that no client always has the same
+/// predecessor.
 pub(crate) fn order<T: Clone>(subjects: &[T], round: u32) -> Vec<T> {
     let mut order = subjects.to_vec();
     let count = order.len().max(1);
@@ -215,7 +211,7 @@ fn show_ratios(rows: &[Row], setting: Setting, other: Subject, out: &mut impl Wr
     Ok(())
 }
 
-/// A figure of ours over another's, round by round.
+/// The ratio of the native producer's metric to another client's, in each round.
 pub(crate) fn ratios(rows: &[Row], setting: Setting, other: Subject, metric: impl Fn(&Row) -> Option<f64>) -> Option<Spread> {
     let find = |subject: Subject, round: u32| {
         let row = rows.iter().find(|row| row.setting == setting.name() && row.subject == subject.name() && row.round == round)?;

@@ -19,7 +19,6 @@ const EXIT_CODES_WITH_RESULTS: [i32; 3] = [0, 1, 4];
 /// A finished run. Dropping it removes its files.
 pub(crate) struct FinishedRun {
     folder: TempDir,
-    /// The contents of `run.json`.
     pub(crate) json: Value,
     pub(crate) usage: Usage,
 }

@@ -1,4 +1,4 @@
-//! Who is measured, with which properties, and how its process is started.
+//! The clients under measurement, their properties, and how their processes are started.
 
 use std::ffi::OsStr;
 use std::path::Path;
@@ -13,10 +13,8 @@ use crate::measured::Measurement;
 
 const FRANZ_GO: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/out/franz-go-bench");
 
-/// A client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(crate) enum Subject {
-    /// This project's own producer.
     Native,
     /// The C client, through the `rdkafka` crate.
     Librdkafka,
@@ -27,10 +25,10 @@ pub(crate) enum Subject {
 }
 
 impl Subject {
-    /// All, in the order of the page.
+    /// In the order of the results page.
     pub(crate) const ALL: [Self; 4] = [Self::Native, Self::Librdkafka, Self::FranzGo, Self::Java];
 
-    /// Its name in files.
+    /// Its name in result files.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Native => "native",
@@ -40,7 +38,7 @@ impl Subject {
         }
     }
 
-    /// Its name for people.
+    /// Its display name.
     pub(crate) fn title(self) -> &'static str {
         match self {
             Self::Native => "chaos",
@@ -54,20 +52,20 @@ impl Subject {
 /// Property sets to use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(crate) enum Setting {
-    /// The same for all: see [`Setting::properties`].
+    /// Equal properties for all clients: see [`Setting::properties`].
     Same,
-    /// The same with Java's default batch size.
+    /// Like `same`, with Java's default batch size.
     Small,
-    /// The same as `same`, at half the top rate of the round's slowest client.
+    /// Like `same`, at half the top rate of the round's slowest client.
     Paced,
-    /// Each one's own defaults.
+    /// Each client's defaults.
     Defaults,
 }
 
 impl Setting {
     pub(crate) const ALL: [Self; 4] = [Self::Same, Self::Small, Self::Paced, Self::Defaults];
 
-    /// Its name in files.
+    /// Its name in result files.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Same => "same",
@@ -77,7 +75,7 @@ impl Setting {
         }
     }
 
-    /// Properties of all clients, by names that they share. The large batch size is librdkafka's default.
+    /// Properties that have the same name in all clients. The large batch size is librdkafka's default.
     pub(crate) fn shared_properties(self) -> Vec<(&'static str, &'static str)> {
         let batch_size = match self {
             Self::Same | Self::Paced => "1000000",
@@ -88,8 +86,8 @@ impl Setting {
         vec![("acks", "all"), ("linger.ms", "5"), ("batch.size", batch_size), ("enable.idempotence", "false"), in_flight]
     }
 
-    /// Properties that say the same in each one's own words: 64 MiB for records that wait, and the operating system's own socket buffers, which
-    /// are librdkafka's default.
+    /// Equivalent properties under each client's own names: a 64 MiB buffer, and the system's socket buffers, which are librdkafka's
+    /// default.
     pub(crate) fn own_properties(self, subject: Subject) -> &'static [(&'static str, &'static str)] {
         match subject {
             _ if self == Self::Defaults => &[],
@@ -106,7 +104,6 @@ impl Setting {
         }
     }
 
-    /// All that a subject is given.
     pub(crate) fn properties(self, subject: Subject) -> impl Iterator<Item = String> {
         self.shared_properties()
             .into_iter()
@@ -127,7 +124,6 @@ pub(crate) struct Destination<'a> {
     pub(crate) core: Option<u32>,
 }
 
-/// One run to make.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Job<'a> {
     pub(crate) destination: Destination<'a>,

@@ -33,10 +33,8 @@ pub(crate) const P95_FACTOR_MAX: f64 = 2.0;
 /// Allowance for floating-point rounding when shares are compared.
 const SHARE_ROUNDING: f64 = 1e-9;
 
-/// The result for one metric.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Verdict {
-    /// Within the tolerance.
     Within,
     /// The median difference is below the tolerance, or fewer producers have `never`.
     Below,
@@ -50,14 +48,10 @@ pub(crate) enum Verdict {
     NotJudged,
 }
 
-/// The key of a comparison.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ComparisonKey {
-    /// The plan's name.
     pub(crate) plan: String,
-    /// Kafka's version.
     pub(crate) kafka: String,
-    /// The plan's group.
     pub(crate) group: String,
     pub(crate) metric: Metric,
     /// The step; empty: the whole run.
@@ -67,11 +61,9 @@ pub(crate) struct ComparisonKey {
 /// The number of one client's producers with each kind of value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ValueCounts {
-    /// Producers with a numeric value.
     pub(crate) numbers: usize,
     /// Producers for which the event never occurred.
     pub(crate) nevers: usize,
-    /// Producers whose value is unknown.
     pub(crate) unknown: usize,
 }
 
@@ -248,15 +240,11 @@ fn number(value: &MetricValue) -> Option<f64> {
 /// The brokers' and the client's count of one producer's Metadata requests in one run.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct RequestCounts {
-    /// The plan's name.
     pub(crate) plan: String,
-    /// Kafka's version.
     pub(crate) kafka: String,
     /// The repetition, from 1.
     pub(crate) repeat: u32,
-    /// The client's name.
     pub(crate) client: String,
-    /// The plan's group.
     pub(crate) group: String,
     /// The producer's index in its group.
     pub(crate) producer: usize,

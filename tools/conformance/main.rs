@@ -143,7 +143,6 @@ fn measure_missing(arguments: &Arguments, store: &mut Store) -> anyhow::Result<(
     Ok(())
 }
 
-/// Every run that the arguments request.
 fn requested(arguments: &Arguments) -> anyhow::Result<Vec<RunKey>> {
     let name = |plan: &PathBuf| -> anyhow::Result<String> {
         let text = fs::read_to_string(plan).with_context(|| format!("cannot read {}", plan.display()))?;

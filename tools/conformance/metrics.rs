@@ -119,7 +119,6 @@ pub(crate) fn run_file(folder: &Path) -> anyhow::Result<RunFile> {
     serde_json::from_slice(&text).with_context(|| format!("{} is damaged", path.display()))
 }
 
-/// The row of a run.
 pub(crate) fn run_row(run_key: &RunKey, run: &RunFile, variant: &Variant, (build, commit): (&str, &str), attempts: u32) -> RunRow {
     let of = |map: &BTreeMap<String, String>, key: &str| map.get(key).cloned().unwrap_or_else(|| "unknown".to_owned());
     let not_clients = ["chaos", "kafka", "image", "kernel", "docker"];

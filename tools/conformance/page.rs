@@ -33,7 +33,6 @@ const COLUMNS: [(&str, &[Metric]); 4] = [
 /// Maximum length of a list of exceptions. The rest are only counted.
 const LINES_MAX: usize = 30;
 
-/// The input of the pages.
 #[derive(Debug)]
 pub(crate) struct Report<'a> {
     pub(crate) store: &'a Store,

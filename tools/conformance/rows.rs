@@ -14,34 +14,26 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 /// Identifies a run by plan, Kafka version and repetition.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct RunKey {
-    /// The plan's name.
     pub(crate) plan: String,
-    /// Kafka's version.
     pub(crate) kafka: String,
     /// The repetition, from 1.
     pub(crate) repeat: u32,
 }
 
-/// A row of `runs.csv`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RunRow {
-    /// The plan's name.
     pub(crate) plan: String,
-    /// Kafka's version.
     pub(crate) kafka: String,
     /// The repetition, from 1.
     pub(crate) repeat: u32,
     /// Start of the load, RFC 3339.
     pub(crate) started_at: String,
-    /// The run's verdict.
     pub(crate) verdict: String,
-    /// The verdict's reasons.
     pub(crate) reasons: String,
     /// Why its metrics are unreliable, apart from lateness; empty if they are reliable.
     pub(crate) distrust: String,
     /// The load generator's p99 lateness in the baseline, in milliseconds. Empty if it is unknown or records have no due times.
     pub(crate) late_ms: Option<u64>,
-    /// The number of attempts.
     pub(crate) attempts: u32,
     /// The groups that a client could not run, with the reasons.
     pub(crate) left_out: String,
@@ -49,7 +41,6 @@ pub(crate) struct RunRow {
     pub(crate) takes_nodes_down: bool,
     /// Version, and digest of the sources of the program that ran it.
     pub(crate) build: String,
-    /// The commit of the checkout.
     pub(crate) commit: String,
     /// Versions of the other client libraries.
     pub(crate) clients: String,
@@ -77,15 +68,11 @@ impl RunRow {
 /// One metric of one group in one run: a value per producer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct MetricRow {
-    /// The plan's name.
     pub(crate) plan: String,
-    /// Kafka's version.
     pub(crate) kafka: String,
     /// The repetition, from 1.
     pub(crate) repeat: u32,
-    /// The client's name.
     pub(crate) client: String,
-    /// The plan's group.
     pub(crate) group: String,
     pub(crate) metric: Metric,
     /// The step, such as `1 kill 2`; empty: the whole run.
@@ -94,7 +81,6 @@ pub(crate) struct MetricRow {
     pub(crate) values: Values,
 }
 
-/// What is measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Metric {
@@ -104,7 +90,6 @@ pub(crate) enum Metric {
     MetadataRequestsOwn,
     /// The requests in the client's own count that got no response.
     MetadataRequestsCutOff,
-    /// Records that failed.
     Failed,
     /// Records with an unknown outcome.
     Indeterminate,
@@ -121,7 +106,6 @@ pub(crate) enum Metric {
 }
 
 impl Metric {
-    /// The metric's label in tables.
     pub(crate) fn label(self) -> &'static str {
         match self {
             Self::MetadataRequests => "Metadata requests",
@@ -144,7 +128,6 @@ pub(crate) enum MetricValue {
     Number(f64),
     /// The event did not occur before the run ended.
     Never,
-    /// The value is not available.
     Unknown,
 }
 
@@ -191,7 +174,6 @@ impl<'de> Deserialize<'de> for Values {
     }
 }
 
-/// Both tables.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Store {
     /// Runs are repeated or excluded if the generator's baseline p99 lateness exceeds this many milliseconds.
@@ -258,7 +240,6 @@ impl Store {
     }
 }
 
-/// The run that a row belongs to.
 pub(crate) fn run_key_of(row: &MetricRow) -> RunKey {
     RunKey { plan: row.plan.clone(), kafka: row.kafka.clone(), repeat: row.repeat }
 }

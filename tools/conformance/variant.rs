@@ -10,7 +10,6 @@ use kafka_chaos::plan::model::{Action, Load, Plan, ProducerGroup};
 use kafka_chaos::plan::timeline::Timeline;
 use toml::{Table, Value};
 
-/// One of the clients that are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Client {
     /// Its name in tables and in the names of its groups.
@@ -19,7 +18,6 @@ pub(crate) struct Client {
     pub(crate) engine: &'static str,
 }
 
-/// The native producer.
 pub(crate) const NATIVE: &str = "native";
 /// The client that it is compared with.
 pub(crate) const REFERENCE: &str = "java";
@@ -37,33 +35,27 @@ pub(crate) const CLIENTS: [Client; 4] = [
 /// Metrics that only the native producer reports. Expecting them of other clients would make every verdict UNKNOWN.
 const NATIVE_ONLY: [&str; 3] = ["metadata-requests.by-age.per-producer", "partitions.cached.min", "partitions.cached.max"];
 
-/// A group of a variant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct VariantGroup {
     /// Its name in the variant.
     pub(crate) name: String,
-    /// The client's name.
     pub(crate) client: &'static str,
     /// The original group that it is a clone of.
     pub(crate) of: String,
-    /// The number of producers.
     pub(crate) count: usize,
 }
 
 /// A derived plan.
 #[derive(Clone, Debug)]
 pub(crate) struct Variant {
-    /// The plan's name.
     pub(crate) plan: String,
     /// The derived plan.
     pub(crate) text: String,
-    /// Its groups.
     pub(crate) groups: Vec<VariantGroup>,
     /// The groups that a client cannot run, each with the reason.
     pub(crate) left_out: Vec<String>,
     /// Whether records have due times, so that the generator's lateness is measurable.
     pub(crate) has_due_times: bool,
-    /// Whether a step takes a node down.
     pub(crate) takes_nodes_down: bool,
     /// The topic of the first `add-partitions` step, and its original partition count.
     pub(crate) growth: Option<(String, u32)>,

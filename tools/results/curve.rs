@@ -29,7 +29,6 @@ pub(crate) struct Series {
     pub(crate) points: Vec<Point>,
 }
 
-/// The result for one setting.
 #[derive(Clone, Debug)]
 pub(crate) struct Point {
     /// Shown beside the point; may be empty.

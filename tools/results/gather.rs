@@ -15,10 +15,8 @@ use kafka_chaos::record::fact::{Fact, RunStarted};
 use kafka_chaos::record::read::FactReader;
 use kafka_chaos::run::compare::{Manifest, RUNS, Role, RunEntry, states};
 
-/// One run of a comparison.
 #[derive(Debug)]
 pub(crate) struct Run {
-    /// The name of its folder.
     pub(crate) name: String,
     /// Its first event.
     pub(crate) started: RunStarted,
@@ -32,11 +30,9 @@ pub(crate) struct Run {
 /// One producer's lifetime and Metadata requests.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Lifetime {
-    /// Its group.
     pub(crate) group: String,
     /// From its construction to its end.
     pub(crate) length: Duration,
-    /// Its Metadata requests.
     pub(crate) requests: u64,
     /// The periodic refreshes among them, caused by `metadata.max.age.ms`.
     pub(crate) by_age: u64,
@@ -86,7 +82,6 @@ pub(crate) fn runs(comparison: &Path) -> anyhow::Result<Vec<Run>> {
     without_controls(&manifest).map(of_entry).collect()
 }
 
-/// The runs without the controls.
 fn without_controls(manifest: &Manifest) -> impl Iterator<Item = &RunEntry> {
     manifest.runs.iter().filter(|run| run.role != Role::Control)
 }

@@ -81,7 +81,6 @@ pub(crate) struct RequestRow {
     pub(crate) astray: usize,
 }
 
-/// The input of the page.
 #[derive(Debug)]
 pub(crate) struct MaxAge {
     pub(crate) growth: Vec<GrowthRow>,

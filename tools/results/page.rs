@@ -20,7 +20,6 @@ pub(crate) struct Claim {
     pub(crate) text: String,
     pub(crate) holds: usize,
     pub(crate) of: usize,
-    /// A description of the worst case.
     pub(crate) worst: String,
 }
 
@@ -30,7 +29,6 @@ impl Claim {
     }
 }
 
-/// The claims as a table.
 pub(crate) fn claims_table(claims: &[Claim]) -> String {
     let mut text = "| claim | holds in | worst case |\n|---|---|---|\n".to_owned();
     for claim in claims {

@@ -21,7 +21,6 @@ const COMPARISON: &str = "compare.json";
 /// The comparison's tables, which are copied unchanged.
 const COPIED: [&str; 2] = ["compare.csv", "differences.csv"];
 
-/// One run.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub(crate) struct RollRow {
     pub(crate) run: String,
@@ -31,7 +30,6 @@ pub(crate) struct RollRow {
     pub(crate) stalled: u64,
     pub(crate) outage_median_ms: i64,
     pub(crate) outage_max_ms: i64,
-    /// Failed and indeterminate records.
     pub(crate) failed_or_unknown: u64,
     pub(crate) metadata_requests: u64,
     /// Kills after which a record waited.
@@ -59,7 +57,6 @@ pub(crate) struct Comparison {
     pub(crate) figures: Vec<ComparedMetric>,
 }
 
-/// A compared metric.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct ComparedMetric {
     pub(crate) name: MetricName,
@@ -81,13 +78,11 @@ pub(crate) struct MetricName {
     pub(crate) metric: String,
 }
 
-/// One variant's difference from the first.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct Difference {
     pub(crate) judgement: Judgement,
 }
 
-/// The statistical judgement of a difference.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct Judgement {
     pub(crate) is: String,
@@ -160,7 +155,6 @@ fn waits_after_kills(findings: &Findings) -> Vec<Wait> {
     segments.map(wait).collect()
 }
 
-/// Rows by age.
 pub(crate) fn by_age(rows: &[RollRow]) -> BTreeMap<u64, Vec<&RollRow>> {
     let mut by: BTreeMap<u64, Vec<&RollRow>> = BTreeMap::new();
     rows.iter().for_each(|row| by.entry(row.age_ms).or_default().push(row));

@@ -104,7 +104,10 @@ fn no_loss_in_an_incomplete_audit_is_unknown() {
         (whole().audit_ended(21_000, |ended| ended.refused = 4), "the audit is incomplete: 4 records were not audited"),
         (whole().audit_ended(21_000, |ended| ended.unidentified = vec!["steady".to_owned()]), "the audit is incomplete: records of group"),
         (whole(), "the topics were not read back: the run ended before that"),
-        (whole().at(21_000, Event::AuditSkipped { why: "the plan says so".to_owned() }), "the topics were not read back: the plan says so"),
+        (
+            whole().at(21_000, Event::AuditSkipped { why: "the plan disables it".to_owned() }),
+            "the topics were not read back: the plan disables it",
+        ),
     ];
     for (sample, why) in rows {
         let (verdict, unknown) = expected(sample, "records.lost");

@@ -264,7 +264,7 @@ mod tests {
     fn probes_of_a_deleted_topic_do_not_count_for_the_recreated_one() {
         let spec = Partition(0, 3, 0, &[1, 2, 3]);
         let again = |stream: Sample| {
-            let ControllerChange::PartitionMade(mut state) = spec.created() else { unreachable!("it is made") };
+            let ControllerChange::PartitionMade(mut state) = spec.created() else { unreachable!("the change creates a partition") };
             state.topic_id = TopicId(uuid::Uuid::from_u128(8));
             stream.record(501, ControllerChange::PartitionMade(state), 9_000)
         };

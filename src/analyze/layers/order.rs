@@ -105,12 +105,12 @@ mod tests {
                 &[(10, 30, true), (10, 30, false)],
             ),
             (
-                "looks that contradict each other: the earlier end counts",
+                "contradictory polls: the earlier end counts",
                 vec![stage(Some((40, 50)), &[]), stage(Some((5, 30)), &[0])],
                 &[(30, 30, true), (30, 30, false)],
             ),
             (
-                "the rule holds through a stage that nobody saw",
+                "the rule holds through an unobserved stage",
                 vec![stage(Some((10, 50)), &[]), stage(None, &[0]), stage(Some((-1, 30)), &[1])],
                 &[(10, 30, true), (10, -1, false), (10, 30, false)],
             ),

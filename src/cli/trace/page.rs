@@ -433,7 +433,7 @@ mod tests {
         assert!(names.len() > 50, "{names:?}");
         let page = include_str!("../../../docs/trace.md");
         let missing: Vec<_> = names.iter().filter(|name| !page.contains(&format!("`{name}`"))).collect();
-        assert!(missing.is_empty(), "docs/trace.md does not tell of {missing:?}");
+        assert!(missing.is_empty(), "docs/trace.md does not mention {missing:?}");
     }
 
     fn with_every_row_kind() -> Observation {

@@ -298,7 +298,7 @@ mod tests {
         existing.enqueue(Side::Client, "into nothing");
         assert_eq!(existing.out(Side::Broker), "");
         assert_eq!(existing.change(ClientFault::HalfOpen), Directive::Continue);
-        assert_eq!(existing.change(ClientFault::None), Directive::Reset, "healed, the client is told");
+        assert_eq!(existing.change(ClientFault::None), Directive::Reset, "the client sees the reset after the repair");
 
         let mut new = Harness::new(ClientFault::HalfOpen);
         new.enqueue(Side::Client, "passes");

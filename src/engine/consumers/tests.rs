@@ -36,7 +36,7 @@ fn each_partition_is_fetched_from_its_leader_at_its_position() {
     assert_eq!((led_by(&positions, 1), led_by(&positions, 2)), (vec![(0, 0), (2, 0)], vec![(1, 0)]));
     let (key, from) = positions.led_by(BrokerId(2)).remove(0);
     assert!(advance(&positions, &key, &from, 40, 50));
-    assert!(!advance(&positions, &key, &from, 60, 60), "what was asked for before does not count twice");
+    assert!(!advance(&positions, &key, &from, 60, 60), "an obsolete response is ignored");
     assert_eq!((led_by(&positions, 2), positions.lag()), (vec![(1, 40)], (Some(10), 0)));
 }
 
@@ -79,7 +79,7 @@ async fn consumer_metrics_are_reported_once() {
     metrics.code(ErrorCode::NOT_LEADER_OR_FOLLOWER);
     metrics.truncated();
     metrics.failed(&AdminError::NoBootstrap);
-    assert_eq!(metrics.last_arrival(), Moment(5), "an answer without records is no arrival");
+    assert_eq!(metrics.last_arrival(), Moment(5), "an empty response is not an arrival");
     let counts = metrics.take();
     assert_eq!((counts.records, counts.undated, counts.bytes, counts.end_to_end_max_us), (3, 1, 360, 9_000));
     assert_eq!(counts.errors, [("6".to_owned(), 1), ("LOG_TRUNCATION".to_owned(), 1), ("refused".to_owned(), 1)].into());

@@ -339,7 +339,7 @@ async fn the_service_time_of_a_stuck_record_starts_at_its_send_call() {
         reported.seconds.iter().filter_map(|second| second.histogram(series).unwrap()).map(|latency| latency.max_us()).max().unwrap()
     };
     let waited_us = max_us("response_bad") - max_us("service_bad");
-    assert!(waited_us.abs_diff(350_000) <= 2_000, "{waited_us} us from due to handed over");
+    assert!(waited_us.abs_diff(350_000) <= 2_000, "{waited_us} us from due time to send()");
 }
 
 #[tokio::test(start_paused = true)]

@@ -69,7 +69,11 @@ fn driver_output_becomes_the_groups_metrics() {
     assert_eq!(second.counts, Totals { due: 5, sent: 5, ok: 3, failed: 1, indeterminate: 1 });
     assert_eq!(second.metadata_requests.as_ref().unwrap()["unknown"], 2);
     assert_eq!((second.blocked_metadata, second.blocked_memory), (Some(1), Some(0)));
-    assert_eq!((second.buffer_free_bytes, second.metadata_request_bytes, second.stalled_pairs), (None, None, None), "not all tell");
+    assert_eq!(
+        (second.buffer_free_bytes, second.metadata_request_bytes, second.stalled_pairs),
+        (None, None, None),
+        "not every client reports them"
+    );
     let requests: Vec<(&str, u64, i32)> = events
         .iter()
         .filter_map(|event| match &event.fact {

@@ -368,7 +368,7 @@ mod tests {
         fixture.poll_round(&[&|| fixture.statistics(3)]);
         fixture.poll_round(&[&|| fixture.acknowledge(0, 100)]);
         fixture.poll_round(&[&|| fixture.partitions_change(3, 6), &|| fixture.acknowledge(4, 50)]);
-        assert_eq!(fixture.context.view().partition_counts, Some(vec![(TopicName::from("orders"), 6)]), "known before the next look");
+        assert_eq!(fixture.context.view().partition_counts, Some(vec![(TopicName::from("orders"), 6)]), "known before the next statistics");
         fixture.clock.advance(Duration::from_millis(550));
         fixture.poll_round(&[&|| fixture.statistics(6)]);
         let reported = [(0, "0 -> 3"), (100, "uses 0"), (100, "3 -> 6"), (150, "uses 4")];
@@ -416,7 +416,7 @@ mod tests {
         assert_eq!(context.view().buffer_free_bytes, None);
         assert_eq!(recorder.take_second(1).metadata_requests, None);
         feed(TEXT);
-        assert_eq!(context.view().buffer_free_bytes, Some(900), "it says so again");
+        assert_eq!(context.view().buffer_free_bytes, Some(900), "it is reported again");
         assert_eq!(recorder.take_second(2).metadata_requests, None, "what was missed stays unknown");
     }
 

@@ -340,7 +340,7 @@ mod tests {
                 vec![run(100, 100, 1), gap(Some(100), 150, None, Some(1_000)), run(1_000, 1_001, 3)],
             ),
             (
-                "the longest wait is not answered first",
+                "the oldest record is not acknowledged first",
                 &[Ok(5, &[0]), Ok(2_000, &[1_500]), Ok(2_001, &[50, 100]), Ok(2_050, &[2_045])],
                 3_000,
                 vec![run(5, 5, 1), gap(Some(5), 50, None, Some(2_000)), run(2_000, 2_050, 4)],

@@ -107,7 +107,7 @@ async fn a_requester_that_loses_its_broker_moves_to_the_next_and_skips_nothing()
     assert_eq!(storm.sent, storm.ok + storm.failed);
     assert!(storm.failed >= 1 && storm.errors.contains_key("disconnected"), "{storm:?}");
     assert!(storm.by_node["2"] > storm.by_node["1"]);
-    assert_eq!(storm.errors["3"], storm.ok, "each answer says that the topic is unknown");
+    assert_eq!(storm.errors["3"], storm.ok, "each response reports an unknown topic");
 }
 
 #[tokio::test(start_paused = true)]

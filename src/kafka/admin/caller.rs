@@ -158,7 +158,7 @@ mod tests {
         let partition = |index| TopicPartition { topic: "orders".into(), partition: PartitionIndex(index) };
         let ends = caller.ends(End::HighWatermark, &[(partition(0), None), (partition(1), None)]).await.unwrap();
         let expected = [(partition(0), Err(ErrorCode::NOT_LEADER_OR_FOLLOWER)), (partition(1), Ok(7))];
-        assert_eq!(ends, BTreeMap::from(expected), "a refusal is an answer");
+        assert_eq!(ends, BTreeMap::from(expected), "an error response keeps the connection");
         assert_eq!(connections(&state), 1);
     }
 
@@ -176,7 +176,7 @@ mod tests {
         let broker = broker.restart().await;
         // The closed connection may be noticed only on the next request.
         while caller.quorum().await.is_err() {}
-        assert_eq!(connections(&state), 3, "the broker that closed it is asked over a new one");
+        assert_eq!(connections(&state), 3, "a closed connection is replaced");
         broker.stop().await;
         let refused = loop {
             match caller.connect().await {

@@ -182,7 +182,7 @@ fn reply(id: i32, call: &Call, state: &mut FakeState) -> Reply {
         ApiKey::CreateAcls => call.respond(|request| acls::create(request, state)),
         ApiKey::DeleteAcls => call.respond(|request| acls::delete(&request, state)),
         ApiKey::DescribeAcls => call.respond(|request| acls::describe(&request, state)),
-        other => panic!("nobody answers {other:?}"),
+        other => panic!("the fake broker does not serve {other:?}"),
     };
     let is_lost =
         before != (state.topics.clone(), state.leaders.clone(), state.configs.clone()) && std::mem::take(&mut state.loses_response);
@@ -222,7 +222,7 @@ fn with_features(response: ApiVersionsResponse, id: i32, state: &FakeState) -> A
 }
 
 fn metadata(id: i32, request: &MetadataRequest, state: &FakeState) -> MetadataResponse {
-    assert!(!request.allow_auto_topic_creation, "asking must not create");
+    assert!(!request.allow_auto_topic_creation, "a Metadata request must not create topics");
     let brokers = state.brokers.iter().map(|(broker, port)| messages::broker(*broker, "127.0.0.1", *port));
     let names: Vec<String> = match &request.topics {
         Some(requested) => requested.iter().map(|topic| topic.name.as_ref().unwrap().to_string()).collect(),

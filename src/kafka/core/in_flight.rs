@@ -147,7 +147,7 @@ mod tests {
                 let sent = batches.take(&response(topic, partition)).unwrap();
                 assert_eq!(sent.topic_partition(), (&TopicName::from(topic), PartitionIndex(partition)));
                 assert_eq!(matches!(sent, InFlightBatch::Abandoned(_)), partition == 1);
-                assert!(batches.take(&response(topic, partition)).is_none(), "answered once");
+                assert!(batches.take(&response(topic, partition)).is_none(), "a result is taken once");
             }
             assert_eq!(batches.into_remaining().count(), 0);
         }

@@ -122,7 +122,7 @@ mod tests {
         assert!(!interest.retain(&one, at(5_109)), "last used at 109");
         assert!(interest.retain(&other, at(5_118)));
         assert!(!interest.add(&other, at(6_000)));
-        assert!(interest.retain(&other, at(10_999)), "the use after the last look counts too");
+        assert!(interest.retain(&other, at(10_999)), "the use after the last check counts too");
         assert!(!interest.retain(&other, at(11_000)));
         assert!(interest.add(&other, at(11_001)), "a forgotten topic is new again");
     }

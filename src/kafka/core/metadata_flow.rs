@@ -80,7 +80,7 @@ impl ProducerCore {
         self.send_request(node, correlation_id, frame.into(), RequestKind::Metadata { request, version, request_bytes }, now);
     }
 
-    #[allow(clippy::too_many_arguments, reason = "the parts of one in-flight request and its answer")]
+    #[allow(clippy::too_many_arguments, reason = "the parts of one in-flight request and its response")]
     pub(super) fn on_metadata(
         &mut self,
         node: BrokerId,
@@ -143,7 +143,7 @@ impl ProducerCore {
         self.emit_request_done(node, request, request_bytes, 0, sent_at, outcome, now);
     }
 
-    #[allow(clippy::too_many_arguments, reason = "the parts of one in-flight request and its answer")]
+    #[allow(clippy::too_many_arguments, reason = "the parts of one in-flight request and its response")]
     fn emit_request_done(
         &mut self,
         node: BrokerId,

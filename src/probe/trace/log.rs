@@ -160,8 +160,8 @@ mod tests {
         updater.event(at, &committed(10));
         let now = current().unwrap();
         assert_eq!((now.offset, now.controller, names(&state)), (9, BrokerId(3), vec!["orders".to_owned()]));
-        assert!(first.image.topics().is_empty(), "what was handed out stays as it was");
-        updater.event(at, &TailEvent::Followed { controller: None, epoch: None, detail: "nobody leads" });
+        assert!(first.image.topics().is_empty(), "an earlier snapshot does not change");
+        updater.event(at, &TailEvent::Followed { controller: None, epoch: None, detail: "no leader" });
         assert_eq!(current(), None);
         updater.event(at, &TailEvent::Followed { controller: Some(BrokerId(1)), epoch: None, detail: "" });
         assert_eq!(current().unwrap().controller, BrokerId(1));
@@ -197,7 +197,7 @@ mod tests {
         let reader = MetadataLogReader::start(vec![closed.clone()], &Security::plaintext(), clock.clone());
         let began = clock.now();
         let result = reader.current(&clock, began + Duration::from_millis(200)).await;
-        assert!(result.unwrap_err().detail.contains(&closed.to_string()), "whom it asked");
+        assert!(result.unwrap_err().detail.contains(&closed.to_string()), "the queried addresses");
         assert_eq!(clock.now().since(began), Duration::from_millis(200));
     }
 }

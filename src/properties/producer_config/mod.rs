@@ -398,7 +398,7 @@ mod tests {
         insta::assert_snapshot!(messages(&[("delivery.timeout.ms", "30004")]).join("\n"), @r#"
         Error: `delivery.timeout.ms` is less than `linger.ms` + `request.timeout.ms` = 5 + 30000 | raise it to at least 30005, or lower `request.timeout.ms`
         "#);
-        assert!(messages(&[("request.timeout.ms", "200000")]).is_empty(), "without delivery.timeout.ms Java stretches its default");
+        assert!(messages(&[("request.timeout.ms", "200000")]).is_empty(), "without delivery.timeout.ms Java raises its default");
         insta::assert_snapshot!(messages(&[("retry.backoff.ms", "5000"), ("retry.backoff.max.ms", "1000")]).join("\n"), @r#"
         Warning: `retry.backoff.ms` = 5000 exceeds `retry.backoff.max.ms` = 1000, so the maximum applies from the first attempt | raise `retry.backoff.max.ms`, or lower `retry.backoff.ms`
         "#);

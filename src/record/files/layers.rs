@@ -89,7 +89,7 @@ mod tests {
                 ",9001,,8996,detected,controller_log,,,,,,,,516,,,,,,cannot be taken in: record of kind 5 ends early",
             ),
             (empty().committed(512, 9_012), ",9012,9002,,committed,controller_log,,,,,,,,512,,,,,,committed up to here"),
-            (empty().followed(None, 9_013), ",9013,,,committed,controller_log,,,,,,,,,,,,,,no active controller: nobody answers"),
+            (empty().followed(None, 9_013), ",9013,,,committed,controller_log,,,,,,,,,,,,,,no active controller: no controller responds"),
             (
                 empty().at(9_013, Event::ControllerTruncated { end_offset: 510, records: 3 }),
                 ",9013,,,detected,controller_log,,,,,,,,510,,,,,,gone from here on: 3 records that were not committed",

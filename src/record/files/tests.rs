@@ -103,7 +103,7 @@ fn timeouts(count: u64, first_ms: i64, last_ms: i64) -> Event {
         outcome: "indeterminate".into(),
         kind: "TimeoutException".into(),
         code: None,
-        text: "no answer, sorry".into(),
+        text: "no response, sorry".into(),
         count,
         first_us: first_ms * 1000,
         last_us: last_ms * 1000 + 400,
@@ -206,7 +206,7 @@ fn rows_follow_their_columns() {
             ERRORS,
             &[
                 "steady,BatchRetried,6,2,10300,10301,retried; first occurred for orders/0 on node 2",
-                "steady,TimeoutException,,5,10300,10500,\"indeterminate: no answer, sorry\"",
+                "steady,TimeoutException,,5,10300,10500,\"indeterminate: no response, sorry\"",
             ],
         ),
     ];

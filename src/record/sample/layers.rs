@@ -107,7 +107,7 @@ impl Sample {
         let event = Event::ControllerFollowed {
             node: node.map(BrokerId),
             epoch: node.map(|_| LeaderEpoch(3)),
-            detail: if node.is_some() { "it says so".to_owned() } else { "nobody answers".to_owned() },
+            detail: if node.is_some() { "it claims leadership".to_owned() } else { "no controller responds".to_owned() },
         };
         self.at(at_ms, event)
     }

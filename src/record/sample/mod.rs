@@ -73,7 +73,7 @@ impl Sample {
     }
 
     pub(crate) fn started(mut self, change: impl FnOnce(&mut RunStarted)) -> Self {
-        let Event::RunStarted(run) = &mut self.events[0].fact else { panic!("the first fact is the run") };
+        let Event::RunStarted(run) = &mut self.events[0].fact else { panic!("the first event is RunStarted") };
         change(run);
         self
     }

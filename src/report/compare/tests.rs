@@ -102,7 +102,7 @@ fn a_metric_with_aliases_appears_once_and_lists_them() {
     assert!(page.contains("outage.max (steps) has the same values as outage.max (kill)"), "{page}");
     assert_eq!(csv::compare_csv(&findings).unwrap().lines().count(), 1 + 3 * 2);
     assert!(csv::differences_csv(&findings).unwrap().lines().nth(1).unwrap().ends_with(",outage.max (kill),"));
-    assert!(csv::runs_csv(&variants).unwrap().lines().next().unwrap().ends_with(",outage.max (kill)"), "every run has all its figures");
+    assert!(csv::runs_csv(&variants).unwrap().lines().next().unwrap().ends_with(",outage.max (kill)"), "every run has all its metrics");
     let file: serde_json::Value = serde_json::from_str(&json::compare_json(&findings).unwrap()).unwrap();
     assert_eq!((&file["figures"][0]["also"][0]["window"], &file["curve"][0]["outage_ms"]["median"]), (&"kill".into(), &11_010.0.into()));
 }

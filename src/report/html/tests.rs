@@ -68,7 +68,7 @@ fn the_page_is_readable_without_javascript() {
     ] {
         assert!(markup.contains(part), "{part} is not in {markup}");
     }
-    assert_eq!(page, page_of(&stream), "the same facts give another page");
+    assert_eq!(page, page_of(&stream), "the same events give another page");
     // A blocked script does not trigger `noscript`, so the note is ordinary markup that the script hides.
     let charts = markup.matches("<figure ").count();
     let notes = markup.matches("<p class=\"note without-script\">This chart requires JavaScript. Its data is in ").count();

@@ -13,7 +13,7 @@ fn probe(topics: Vec<WatchedTopic>, clock: &Clock) -> BrokerProbe {
 type Row = (i64, i32, Option<String>, Option<u64>, Option<u64>);
 
 async fn next(source: &mut EventSource) -> Row {
-    let Some(Event::Broker(sample)) = source.next().await.map(|timed| timed.fact) else { panic!("no look") };
+    let Some(Event::Broker(sample)) = source.next().await.map(|timed| timed.fact) else { panic!("no sample") };
     let memory = sample.usage.and_then(|usage| usage.memory_bytes);
     (sample.second, sample.node.0, sample.state, memory, sample.led.map(|led| led.leaders))
 }
@@ -44,7 +44,7 @@ async fn each_node_has_a_row_and_none_waits_for_another() {
     }
     drop(watch);
     let state = state.lock().unwrap();
-    assert_eq!((state.connections, state.requests.len()), (1, 2), "only the one that runs was connected to, and asked");
+    assert_eq!((state.connections, state.requests.len()), (1, 2), "only the one that runs was queried");
 }
 
 #[tokio::test(start_paused = true)]

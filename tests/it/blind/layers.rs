@@ -11,7 +11,6 @@ use kafka_chaos::record::fact::{Fact, Stamped};
 use kafka_chaos::record::layer::Layer;
 use kafka_chaos::record::read::FactReader;
 
-/// The layer that a round blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum BlockedLayer {
     /// Two of three controllers are paused.
@@ -22,7 +21,6 @@ enum BlockedLayer {
     ClientCache,
     /// Clients cannot reach the broker that becomes the leader.
     ClientLink(i32),
-    /// No fault.
     Nothing,
 }
 

@@ -162,7 +162,6 @@ impl Browser {
         result["result"]["value"].clone()
     }
 
-    /// Waits until an expression is true.
     pub(crate) fn wait_until(&mut self, expression: &str) {
         let polling = format!(
             "const end = performance.now() + {IN_PAGE_TIMEOUT_MS};

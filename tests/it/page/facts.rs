@@ -19,14 +19,10 @@ const TOPIC_ID: &str = "beb9731f-943b-46ea-bc87-75b9248c9f58";
 /// The size and the names of a synthetic run.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shape {
-    /// The plan's name.
     pub(crate) plan: &'static str,
-    /// Names of the producer groups.
     pub(crate) groups: &'static [&'static str],
-    /// Producers per group.
     pub(crate) producers: u32,
     pub(crate) topic: &'static str,
-    /// The topic's partition count.
     pub(crate) partitions: i64,
     /// Seconds of load, excluding the warm-up.
     pub(crate) seconds: i64,

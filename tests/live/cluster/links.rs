@@ -102,11 +102,11 @@ impl Client {
 }
 
 async fn clients_connect_through_the_proxy(cluster: &DockerCluster, relay: &Relay) {
-    let (faulted, other) = (Client::new(cluster, "hurt-0"), Client::new(cluster, "other-0"));
+    let (faulted, other) = (Client::new(cluster, "faulty-0"), Client::new(cluster, "other-0"));
     let timeout = support::TIMEOUT;
     assert!(faulted.send(timeout).await.is_some() && other.send(timeout).await.is_some(), "both are warm");
 
-    relay.set(&[LEADER], Some("hurt"), ClientFault::BlackHole);
+    relay.set(&[LEADER], Some("faulty"), ClientFault::BlackHole);
     assert_eq!(faulted.send(Duration::from_millis(500)).await, None);
     assert!(other.send(timeout).await.is_some());
     let before = faulted.acks.0.load(Ordering::Relaxed);
@@ -189,7 +189,6 @@ fn leader(view: &ClusterView) -> Option<BrokerId> {
     view.topics[0].partitions[0].leader
 }
 
-/// Polls one broker until its view satisfies `is_expected`.
 async fn view_until(admin: &Admin, broker: HostPort, topics: &[TopicName], is_expected: impl Fn(&ClusterView) -> bool) -> ClusterView {
     for _ in 0..1_200 {
         if let Ok(view) = admin.metadata_of(&broker, Some(topics)).await

@@ -134,7 +134,7 @@ async fn as_root_an_engine_that_restarts_under_a_run_is_survived_with_and_withou
     let folder = tempfile::tempdir().unwrap();
     let survived = restarted_under_a_run(&mut engine, OnShutdown::KeepRunning, &folder.path().join("lived-on")).await;
     let totals = &survived.run["totals"];
-    assert!(totals["due"].as_u64() > Some(0) && totals["ok"] == totals["due"], "nobody needs it under load: {totals}");
+    assert!(totals["due"].as_u64() > Some(0) && totals["ok"] == totals["due"], "it is not needed under load: {totals}");
     assert_eq!(survived.run["unplanned"], serde_json::json!([]));
     let states: Vec<String> = survived.rows("brokers.csv").into_iter().map(|mut row| row.remove("state").unwrap()).collect();
     assert!(states.iter().any(String::is_empty) && states.iter().any(|state| state == "running"), "unknown while it was away: {states:?}");

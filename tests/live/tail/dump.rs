@@ -40,15 +40,15 @@ pub(crate) fn dumped(container: &str) -> BTreeMap<i64, Dumped> {
 /// compared records by type.
 pub(crate) fn assert_equal(reported: &[TailRecord], dumped: &BTreeMap<i64, Dumped>) -> BTreeMap<String, usize> {
     let mut compared: BTreeMap<String, usize> = BTreeMap::new();
-    let (Some(first), Some(last)) = (reported.first(), reported.last()) else { panic!("nothing was told") };
-    assert_eq!(reported.len() as i64, last.offset - first.offset + 1, "told without gaps");
+    let (Some(first), Some(last)) = (reported.first(), reported.last()) else { panic!("nothing was reported") };
+    assert_eq!(reported.len() as i64, last.offset - first.offset + 1, "reported without gaps");
     for record in reported {
         let dump = dumped.get(&record.offset).unwrap_or_else(|| panic!("offset {} is not in the log: {record:?}", record.offset));
         assert_eq!((dump.epoch, dump.timestamp_ms), (record.controller_epoch.0, record.timestamp_ms), "{record:?}");
         match (&dump.entry, &record.entry) {
             (Some(entry), reported) => assert_eq!(entry, reported, "offset {}", record.offset),
             (None, LogEntry::Metadata(MetadataRecord::Other { .. }) | LogEntry::Control(_)) => {}
-            (None, reported) => panic!("offset {} is a {}, and told as {reported:?}", record.offset, dump.kind),
+            (None, reported) => panic!("offset {} is a {}, but was reported as {reported:?}", record.offset, dump.kind),
         }
         *compared.entry(dump.kind.clone()).or_default() += 1;
     }

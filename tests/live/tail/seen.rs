@@ -84,7 +84,6 @@ impl SeenState {
 }
 
 impl Seen {
-    /// Starts a tail of these controllers.
     pub(crate) fn start(controllers: Vec<HostPort>, clock: &Clock, traffic: &Traffic, tells_history: bool) -> (Arc<Self>, Tail) {
         let config = TailConfig { controllers, client: "chaos-tail".into(), tells_history };
         let seen = Arc::new(Self::default());

@@ -6,7 +6,6 @@ use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{ApiKey, ResponseHeader};
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes, decode_request_header_from_buffer};
 
-/// One request.
 #[derive(Clone, Debug)]
 pub(crate) struct Call {
     pub(crate) api: ApiKey,

@@ -23,10 +23,12 @@ pub(crate) enum Reaction {
     /// Writes this many bytes of the response, then closes the connection.
     CutAfter(usize),
     /// Writes the response in pieces, with a pause between them.
-    Drip { bytes: usize, every: Duration },
+    Drip {
+        bytes: usize,
+        every: Duration,
+    },
     /// Writes these bytes, which include the length prefix.
     Raw(Bytes),
-    /// Responds with this correlation ID.
     CorrelationId(i32),
     /// Sets this error on ApiVersions, on every topic of Metadata, or on every batch of Produce, which the handler does not see.
     Refuse(i16),

@@ -7,7 +7,6 @@ use crate::many::{FILE, Row};
 use crate::page::targets::{Limit, Target};
 use crate::page::{Section, rows, table, three_digits};
 
-/// The number of producers that the targets apply to.
 const PRODUCERS: u32 = 4_000;
 /// The number of threads allowed in addition to one per core.
 const EXTRA_THREADS: f64 = 4.0;

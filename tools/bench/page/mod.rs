@@ -1,4 +1,4 @@
-//! The page of results: `README.md` and its pictures, made from the files beside it and from nothing else.
+//! Generates `README.md` and its charts from the result files in the same directory.
 
 mod many;
 mod micro;
@@ -21,14 +21,13 @@ use crate::stats::Spread;
 
 use targets::Target;
 
-/// A section of the page, and what it has to say to the bars.
+/// A section of the page, and its rows in the table of targets.
 #[derive(Default)]
 struct Section {
     text: String,
     targets: Vec<Target>,
 }
 
-/// Makes it.
 pub(crate) fn write(folder: &Path) -> anyhow::Result<()> {
     let about = Environment::read(folder)?;
     let sections = [
@@ -58,7 +57,7 @@ fn head(about: &Environment) -> String {
     )
 }
 
-/// The rows of a file; `None` if there is none.
+/// `None` if the file does not exist.
 fn rows<T: DeserializeOwned>(folder: &Path, file: &str) -> anyhow::Result<Option<Vec<T>>> {
     let path = folder.join(file);
     if !path.exists() {
@@ -68,7 +67,7 @@ fn rows<T: DeserializeOwned>(folder: &Path, file: &str) -> anyhow::Result<Option
     Ok(Some(rows.with_context(|| format!("cannot read {}", path.display()))?))
 }
 
-/// A table in Markdown; the first column is text, the others are figures.
+/// A Markdown table. The first column is text, and the others are numbers.
 fn table(columns: &[&str], rows: &[Vec<String>]) -> String {
     let mut text = format!("| {} |\n|---|{}\n", columns.join(" | "), "--:|".repeat(columns.len().saturating_sub(1)));
     for row in rows {
@@ -79,12 +78,12 @@ fn table(columns: &[&str], rows: &[Vec<String>]) -> String {
     text
 }
 
-/// `median (min to max)`, each by `show`.
+/// `median (min to max)`, each formatted by `show`.
 fn ranged(spread: Option<Spread>, show: impl Fn(f64) -> String) -> String {
     spread.map_or_else(|| "unknown".to_owned(), |spread| format!("{} ({} to {})", show(spread.median), show(spread.min), show(spread.max)))
 }
 
-/// Three significant digits, thousands apart; whole numbers below a thousand as they are.
+/// Three significant digits with thousands separators. Integers below 1,000 are unchanged.
 fn three_digits(value: f64) -> String {
     if value.fract() == 0.0 && value.abs() < 1e3 {
         return format!("{value:.0}");

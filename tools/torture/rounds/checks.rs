@@ -22,11 +22,9 @@ pub(crate) struct RoundState<'a> {
     pub(crate) pid: u32,
     /// The contents of each run's `facts.jsonl` as read during the round, with the run's folder.
     pub(crate) seen: &'a [(Vec<u8>, PathBuf)],
-    /// Its standard error.
     pub(crate) stderr: &'a str,
 }
 
-/// The results of the checks.
 #[derive(Debug, Default)]
 pub(crate) struct CheckResults {
     pub(crate) verdict: String,
@@ -166,7 +164,7 @@ fn report(site: &Environment<'_>, path: &Path, folder: &Folder, problems: &mut V
     let reported = chaos(site, &["report", "--json", path])?;
     if folder.events == 0 {
         if reported.status.code() != Some(3) || !text(&reported.stderr).contains("error:") {
-            problems.push(format!("report of a folder without facts: {}, {}", reported.status, text(&reported.stderr)));
+            problems.push(format!("report of a folder without events: {}, {}", reported.status, text(&reported.stderr)));
         }
         return Ok(());
     }
@@ -253,7 +251,7 @@ mod tests {
     fn a_killed_run_must_not_look_complete() {
         let run = |moment, code, verdict| wrong(Command::OneNode, Fault::Kill, moment, code, verdict, &[]).is_none();
         assert!(run(Moment::Steady, None, "INTERRUPTED") && run(Moment::Topics, None, "none") && run(Moment::Removal, None, "PASS"));
-        assert!(run(Moment::Report, Some(0), "PASS"), "it was quicker than the blow");
+        assert!(run(Moment::Report, Some(0), "PASS"), "it was quicker than the fault");
         assert!(!run(Moment::Steady, None, "none") && !run(Moment::Steady, Some(0), "PASS") && !run(Moment::Report, Some(1), "PASS"));
         assert!(wrong(Command::Compare, Fault::Kill, Moment::Report, None, "none", &[]).is_none());
         assert!(wrong(Command::Compare, Fault::Kill, Moment::Report, Some(0), "PASS", &[]).is_some());

@@ -9,10 +9,8 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 
-/// The polling interval.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// A running `chaos`.
 #[derive(Debug)]
 pub(crate) struct Child {
     process: Process,

@@ -39,7 +39,6 @@ impl Fault {
         Self::CloseErrors,
     ];
 
-    /// The label in reports.
     pub(crate) fn label(self) -> &'static str {
         match self {
             Self::Kill => "SIGKILL",

@@ -17,13 +17,11 @@ pub(crate) struct Folder {
     pub(crate) run: Vec<u8>,
     /// Its verdict, or `none` if the file is missing.
     pub(crate) verdict: String,
-    /// The verdict's reasons.
     pub(crate) reasons: Vec<String>,
     /// Whether `run.json` was written after the last event.
     pub(crate) is_complete: bool,
     /// Leftover `.part` files of unfinished atomic writes.
     pub(crate) parts: Vec<String>,
-    /// Parse errors.
     pub(crate) problems: Vec<String>,
 }
 

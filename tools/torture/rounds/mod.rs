@@ -26,9 +26,7 @@ use self::round::Environment;
 pub(crate) struct Setting<'a> {
     /// The `chaos` executable.
     pub(crate) chaos: &'a Path,
-    /// Kafka's version.
     pub(crate) kafka: &'a str,
-    /// The number of rounds.
     pub(crate) rounds: u32,
     pub(crate) seed: u64,
     /// The directory for the rounds' results.

@@ -15,10 +15,8 @@ use super::tail::Tail;
 
 /// A generous timeout for reaching the moment, and for exiting after the fault.
 const TIMEOUT: Duration = Duration::from_secs(120);
-/// The interval between polls of the events.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// The environment that all rounds share.
 #[derive(Debug)]
 pub(crate) struct Environment<'a> {
     pub(crate) chaos: &'a Path,
@@ -28,7 +26,6 @@ pub(crate) struct Environment<'a> {
     pub(crate) foreign: &'a UnrelatedResources,
 }
 
-/// The result of a round.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Outcome {
     pub(crate) round: u32,
@@ -40,7 +37,6 @@ pub(crate) struct Outcome {
     pub(crate) ended: String,
     /// The verdict in `run.json`, or `none` if the file is missing.
     pub(crate) verdict: String,
-    /// The verdict's reasons.
     #[serde(serialize_with = "joined")]
     pub(crate) reasons: Vec<String>,
     /// The complete lines of `facts.jsonl`, summed over the runs of a comparison.
@@ -58,7 +54,7 @@ impl Outcome {
         let what = if self.problems.is_empty() { "survived".to_owned() } else { self.problems.join("; ") };
         let (ended, verdict, facts, cleaned) = (&self.ended, &self.verdict, self.facts, self.cleaned);
         let how = format!("{}, {}, {} ms after: {}", self.command, self.blow, self.after_ms, self.moment);
-        format!("round {}: {how}: ended with {ended}, {verdict}, {facts} facts, {cleaned} left to clean: {what}", self.round)
+        format!("round {}: {how}: ended with {ended}, {verdict}, {facts} events, {cleaned} left to clean: {what}", self.round)
     }
 }
 
@@ -142,7 +138,6 @@ fn comparison_has_event(text: &str, out: &Path) -> bool {
     facts.into_iter().any(|facts| facts.windows(text.len()).any(|window| window == text.as_bytes()))
 }
 
-/// The folders of a comparison's runs.
 pub(crate) fn runs_of(out: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(out.join("runs")).into_iter().flatten().flatten();
     let mut runs: Vec<PathBuf> = entries.map(|entry| entry.path()).filter(|path| path.is_dir()).collect();

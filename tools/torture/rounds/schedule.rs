@@ -45,7 +45,6 @@ impl Moment {
         Self::Removal,
     ];
 
-    /// The label in reports.
     pub(crate) fn label(self) -> &'static str {
         match self {
             Self::Containers => "containers start",
@@ -110,7 +109,6 @@ pub(crate) enum Command {
 }
 
 impl Command {
-    /// The label in reports.
     pub(crate) fn label(self) -> &'static str {
         match self {
             Self::OneNode => "run, 1 node",
@@ -120,7 +118,6 @@ impl Command {
     }
 }
 
-/// The parameters of one round.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Trial {
     pub(crate) number: u32,

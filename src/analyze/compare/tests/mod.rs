@@ -28,7 +28,7 @@ fn realistic_metrics() -> Vec<SimulatedMetric> {
 }
 
 fn only(noise: Noise, unit: Unit, effect: f64) -> Vec<SimulatedMetric> {
-    vec![SimulatedMetric { metric: "figure", unit, is_main: true, noise, effect }]
+    vec![SimulatedMetric { metric: "metric", unit, is_main: true, noise, effect }]
 }
 
 /// The number of comparisons that reported any difference.

@@ -88,7 +88,7 @@ fn a_restart_renumbers_in_flight_batches_from_0() {
     sequences.restart(SECOND);
     assert_eq!(bases(&sequences), [0, 3]);
     assert_eq!(sequences.next, 5);
-    assert!(!sequences.out_of_order_is_a_gap(second), "that answer is about the old number");
+    assert!(!sequences.out_of_order_is_a_gap(second), "that response refers to the old sequence");
     assert!(!sequences.unknown_producer_needs_restart(second, Some(0)));
     assert_eq!(sequences.stamp(second), Some(Stamp { producer: SECOND, base_sequence: 0 }));
     assert!(sequences.out_of_order_is_a_gap(second), "and this one about the new");
@@ -123,7 +123,7 @@ fn a_lost_batch_with_nothing_behind_it_leaves_a_gap() {
     let ticket = sequences.assign(4, FIRST);
     sequences.lost(ticket);
     assert_eq!(sequences.resolve(), Resolution::Gap);
-    assert_eq!(sequences.resolve(), Resolution::Resolved, "told once");
+    assert_eq!(sequences.resolve(), Resolution::Resolved, "reported once");
 }
 
 #[test]

@@ -64,9 +64,9 @@ fn a_newer_leader_is_accepted_and_the_retry_goes_there_without_backoff() {
         event,
         ClientEvent::LeaderChanged { from: Some(BrokerId(1)), to: Some(BrokerId(2)), node: Some(BrokerId(1)), .. }
     )));
-    assert_eq!(lab.take_written(3).len(), 1, "the refresh that the error asks for is made all the same");
+    assert_eq!(lab.take_written(3).len(), 1, "the error still triggers a refresh");
     let redirected = lab.take_written(0);
-    assert_eq!(redirected.len(), 1, "in the same pass, for that refresh is on its way");
+    assert_eq!(redirected.len(), 1, "in the same pass, because that refresh is in flight");
     assert_eq!(redirected[0].node, BrokerId(2));
 }
 
@@ -79,7 +79,7 @@ fn a_hint_is_not_a_metadata_update() {
     respond(&mut lab, &written, MOVED);
     let output = lab.core.take_output();
     assert_eq!(output.publications.len(), 1);
-    assert!(!output.publications[0].wake, "nobody is woken");
+    assert!(!output.publications[0].wake, "no sender is woken");
     assert_eq!(output.publications[0].snapshot.update_version, version);
     assert_eq!(lab.core.last_successful_refresh(), refreshed);
     assert!(output.events.iter().any(|(_, event)| matches!(
@@ -107,7 +107,7 @@ fn a_stale_or_incomplete_hint_is_dropped() {
         ("an older epoch", Hint { epoch: 4, ..MOVED }),
         ("no epoch", Hint { epoch: -1, ..MOVED }),
         ("no leader", Hint { leader: -1, ..MOVED }),
-        ("a leader that nobody can find", Hint { leader: 7, endpoints: &[], ..MOVED }),
+        ("a leader without an endpoint", Hint { leader: 7, endpoints: &[], ..MOVED }),
         ("a leader without an address", Hint { leader: 7, endpoints: &[(7, "", 9007)], ..MOVED }),
         ("an error that says nothing of leaders", Hint { code: 19, ..MOVED }),
         ("an unknown partition", Hint { code: 3, ..MOVED }),

@@ -109,7 +109,7 @@ fn a_leaderless_partition_counts_but_is_not_available() {
     assert!(raised.is_empty());
     let view = cache.0.machine.snapshot().topic(&topic("orders")).cloned().unwrap();
     assert_eq!(view.partition_count(), 3);
-    assert_eq!(view.available, [PartitionIndex(0)], "broker 9 is not in the answer's list");
+    assert_eq!(view.available, [PartitionIndex(0)], "broker 9 is not in the response's list");
     assert_eq!((cache.leader(1), cache.leader(2)), (None, None));
 }
 
@@ -131,8 +131,8 @@ fn a_topic_stays_rejected_until_a_response_includes_it_or_is_full() {
     assert!(cache.0.machine.is_invalid(&topic("orders")));
     cache.0.machine.add_topic(&topic("late"), START);
     cache.update_partial(cluster_metadata(2, vec![topic_error("late", 3)]));
-    assert!(cache.0.machine.is_invalid(&topic("orders")), "a partial answer about another topic");
-    assert_eq!(cache.0.machine.take_recoverable_error(&topic("orders")), Some(ErrorCode::INVALID_TOPIC_EXCEPTION), "and told again");
+    assert!(cache.0.machine.is_invalid(&topic("orders")), "a partial response about another topic");
+    assert_eq!(cache.0.machine.take_recoverable_error(&topic("orders")), Some(ErrorCode::INVALID_TOPIC_EXCEPTION), "and is reported again");
     cache.update(cluster_metadata(2, vec![topic_metadata("orders", 7, vec![partition(0, 1, 5)])]));
     assert!(!cache.0.machine.is_invalid(&topic("orders")));
 }

@@ -240,7 +240,7 @@ fn a_request_timeout_closes_the_connection_and_fails_its_batches() {
         event,
         ClientEvent::Disconnected { node: BrokerId(1), cause: DisconnectCause::RequestTimeout, in_flight: 2, .. }
     )));
-    assert_eq!(metadata_reasons(&lab), [UpdateReason::Disconnect], "7 asks for nothing, the disconnect does");
+    assert_eq!(metadata_reasons(&lab), [UpdateReason::Disconnect], "the disconnect triggers the refresh, not error 7");
 }
 
 #[test]
@@ -267,7 +267,7 @@ fn the_trigger_time_without_a_response_rebootstraps_and_closes_everything() {
     lab.run_silent(ms(20));
     assert!(lab.events.iter().any(|event| matches!(event, ClientEvent::Rebootstrapped { .. })));
     let timed_out = |event: &&ClientEvent| matches!(event, ClientEvent::MetadataRequestDone { outcome: MetadataOutcome::TimedOut, .. });
-    assert!(lab.events.iter().any(|event| timed_out(&event)), "a node that never answers is given up after request.timeout.ms");
+    assert!(lab.events.iter().any(|event| timed_out(&event)), "a silent node is disconnected after request.timeout.ms");
 }
 
 #[test]
@@ -354,7 +354,7 @@ fn batches_in_reverse_order_expire_without_a_deadline_in_the_past() {
     lab.run(ms(2_850));
     while lab.outcomes.len() < 5 {
         lab.step();
-        assert!(lab.next.is_none_or(|next| next > lab.now), "the core asks for a moment that is over");
+        assert!(lab.next.is_none_or(|next| next > lab.now), "the core's next deadline is in the past");
         lab.run(ms(1));
     }
 }

@@ -36,7 +36,7 @@ fn nothing_is_produced_before_there_is_an_id() {
     lab.run_silent(ms(200));
     assert!(lab.take_written(0).is_empty());
     let requests = lab.take_written(INIT);
-    assert_eq!(requests.len(), 1, "asked once");
+    assert_eq!(requests.len(), 1, "requested once");
     lab.respond_producer_id(&requests[0], 0, 3);
     lab.run(ms(30));
     assert!(matches!(&lab.take_outcomes()[..], [(1, Outcome::Ok { .. })]));

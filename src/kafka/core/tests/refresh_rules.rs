@@ -42,14 +42,14 @@ fn a_full_update_requested_while_a_partial_one_is_in_flight_survives() {
     lab.now = lab.now + ms(120);
     assert_eq!(lab.waits(), (ms(0), ms(0)));
     assert!(lab.machine.next_request(lab.now).full);
-    assert_eq!(lab.machine.snapshot().partition_count(&topic("orders")), Some(2), "a partial answer keeps what it does not name");
+    assert_eq!(lab.machine.snapshot().partition_count(&topic("orders")), Some(2), "a partial response keeps what it does not name");
 }
 
 #[test]
 fn a_new_topic_is_due_at_once_but_waits_one_backoff_if_a_request_was_in_flight() {
     let mut lab = MetadataLab::warmed_up(&[]);
     lab.machine.add_topic(&topic("more"), lab.now);
-    assert_eq!(lab.waits(), (ms(0), ms(0)), "in spite of the backoff after the last answer");
+    assert_eq!(lab.waits(), (ms(0), ms(0)), "in spite of the backoff after the last response");
     let request = lab.machine.next_request(lab.now);
     lab.machine.add_topic(&topic("third"), lab.now);
     lab.accept(&request, cluster_metadata(2, vec![topic_metadata("more", 8, vec![partition(0, 1, 0)])]));
@@ -102,7 +102,7 @@ fn an_idle_topic_expires_only_on_a_response_and_max_idle_is_inclusive() {
     lab.machine.add_topic(&topic("orders"), lab.now);
     lab.now = START + ms(60_000);
     lab.exchange(vec![orders(7, 2, 5)]);
-    assert!(lab.machine.snapshot().topic(&topic("orders")).is_some(), "never before its first answer");
+    assert!(lab.machine.snapshot().topic(&topic("orders")).is_some(), "never before its first response");
 }
 
 #[test]

@@ -23,7 +23,7 @@ const ROWS: [(u8, &str, &[&str]); 29] = [
     (3, "a full request during a partial one is kept", &["a_full_update_requested_while_a_partial_one_is_in_flight_survives"]),
     (4, "a new topic during a request: one backoff late", &["a_new_topic_is_due_at_once_but_waits_one_backoff_if_a_request_was_in_flight"]),
     (5, "a new topic otherwise: at once", &["a_new_topic_is_due_at_once_but_waits_one_backoff_if_a_request_was_in_flight"]),
-    (6, "a partial answer does not move the age", &["a_partial_response_keeps_the_age_and_max_age_is_inclusive"]),
+    (6, "a partial response does not move the age", &["a_partial_response_keeps_the_age_and_max_age_is_inclusive"]),
     (
         7,
         "at the exact age a full request",
@@ -46,7 +46,7 @@ const ROWS: [(u8, &str, &[&str]); 29] = [
     ),
     (11, "a topic error: vanishes, epoch kept", &["a_topic_with_an_error_vanishes_but_its_epochs_stay"]),
     (12, "partial merge", &["a_partial_response_replaces_the_node_list_for_old_topics_too"]),
-    (13, "idle topics expire on answers only", &["an_idle_topic_expires_only_on_a_response_and_max_idle_is_inclusive"]),
+    (13, "idle topics expire on responses only", &["an_idle_topic_expires_only_on_a_response_and_max_idle_is_inclusive"]),
     (
         14,
         "a leaderless partition counts",
@@ -64,7 +64,7 @@ const ROWS: [(u8, &str, &[&str]); 29] = [
     // Without authentication no error is fatal to a client. The topic errors 17 and 29 are reported once.
     (
         16,
-        "waiting: asks again, text and cause, handed out once, close",
+        "waiting: retry, message and cause, reported once, close",
         &[
             "an_update_without_the_topic_triggers_another_request",
             "a_topic_error_is_the_cause_of_the_timeout",
@@ -194,7 +194,7 @@ fn row_09_what_is_progress_and_what_is_not() {
         lab.full_update(vec![orders(7, 2, 5)]);
         lab.full_update(vec![orders(7, 2, 5)]);
         lab.machine.request_update(UpdateReason::Disconnect);
-        assert_eq!(lab.waits_ms(), (160, 239), "two answers without news");
+        assert_eq!(lab.waits_ms(), (160, 239), "two responses without changes");
         then(&mut lab);
         lab.machine.request_update(UpdateReason::Disconnect);
         assert_eq!(lab.waits_ms(), expected, "{what}");
@@ -296,5 +296,5 @@ fn row_29_no_node_takes_records_while_an_update_is_due() {
             .collect::<Vec<_>>()
     };
     assert_eq!(sent_in_pass(), ["metadata"]);
-    assert_eq!(sent_in_pass(), ["records"], "to the other node; the one that was asked has an unwritten frame");
+    assert_eq!(sent_in_pass(), ["records"], "to the other node; the one that got the Metadata request has an unwritten frame");
 }

@@ -103,7 +103,7 @@ fn a_blocked_partition_ends_the_drain_of_its_node_and_needs_no_timer() {
     lab.append(1, 4);
     lab.run_silent(ms(300));
     assert!(lab.take_written(PRODUCE).is_empty(), "2 waits for 1, and partition 1 with it");
-    assert!(lab.next.is_none_or(|next| next > lab.now + ms(100)), "only an answer lifts that");
+    assert!(lab.next.is_none_or(|next| next > lab.now + ms(100)), "only a response ends that");
     lab.respond_ok(&first);
     let mut numbers = next_numbers(&mut lab);
     numbers.sort_unstable();
@@ -180,7 +180,7 @@ fn a_gap_bumps_the_epoch_and_renumbers_in_flight_batches_from_0() {
     assert_eq!(bumps(&lab), [1], "1 follows what is acknowledged");
     lab.respond_produce(&requests[1], 45);
     lab.run_silent(ms(1));
-    assert_eq!(bumps(&lab), [1], "the second was numbered anew meanwhile");
+    assert_eq!(bumps(&lab), [1], "the second got a new sequence meanwhile");
     for other in lab.take_written(PRODUCE) {
         assert_eq!(other.numbers()[0].0, 1);
         lab.respond_ok(&other);
@@ -207,7 +207,7 @@ fn other_partitions_switch_to_the_new_epoch_when_their_older_batches_complete() 
     assert!(lab.take_written(PRODUCE).is_empty(), "3 waits for 1, which is older");
     lab.respond_ok(&older);
     assert_eq!(next_numbers(&mut lab), [(1, 1, 0, 1)]);
-    assert_eq!(send_record(&mut lab, 0, 4).numbers(), [(0, 1, 0, 1)], "and the partition that failed begins anew too");
+    assert_eq!(send_record(&mut lab, 0, 4).numbers(), [(0, 1, 0, 1)], "and the partition that failed restarts its sequence too");
 }
 
 #[test]
@@ -271,7 +271,7 @@ fn an_expired_retry_leaves_its_sequence_unresolved_until_later_batches_complete(
         lab.run_silent(ms(50));
         assert!(lab.take_written(PRODUCE).is_empty(), "nothing new goes out");
         lab.respond_produce(&later, code);
-        assert_eq!(next_numbers(&mut lab), expected, "the second was answered with {code}");
+        assert_eq!(next_numbers(&mut lab), expected, "the second got error {code}");
     }
 }
 
@@ -295,7 +295,7 @@ fn a_late_acknowledgement_of_an_expired_batch_reveals_a_gap_after_it() {
         lab.respond_produce(&lost, code);
         lab.respond_produce(&later, 45);
         lab.step();
-        assert_eq!(bumps(&lab), expected, "the first was answered with {code}");
+        assert_eq!(bumps(&lab), expected, "the first got error {code}");
     }
 }
 
@@ -320,7 +320,7 @@ fn an_idempotent_batch_rejected_after_a_disconnect_is_indeterminate() {
     lab.respond_produce(&again[0], 45);
     lab.step();
     assert!(matches!(&lab.take_outcomes()[..], [(1, Outcome::Indeterminate(failure))] if failure.kind == "OutOfOrderSequenceException"));
-    assert_eq!(bumps(&lab), [1], "and its partition begins anew");
+    assert_eq!(bumps(&lab), [1], "and its partition restarts its sequence");
 }
 
 #[test]

@@ -306,7 +306,7 @@ impl World {
             assert!(snapshot.update_version > self.last_version, "a waiter of version {:?} is woken for nothing", self.last_version);
             assert!(
                 self.waiters.iter().all(|version| *version < snapshot.update_version),
-                "somebody waits past {:?}",
+                "a sender waits past {:?}",
                 snapshot.update_version
             );
             self.waiters.clear();
@@ -339,7 +339,7 @@ impl World {
         let (total, free) = self.core.memory_bytes();
         let granted = self.core.accumulator.memory.granted_bytes();
         assert_eq!(free + reserved + granted + self.held_bytes, total, "buffer.memory does not add up");
-        assert!(self.next.is_none_or(|next| next > self.now), "the core asks for a moment that is over");
+        assert!(self.next.is_none_or(|next| next > self.now), "the core's next deadline is in the past");
     }
 
     fn describe_pending(&self) -> String {
@@ -396,7 +396,7 @@ impl World {
             assert!(self.now < deadline, "not at rest after 20 s in which all was well: {}", self.describe_pending());
             let is_quiet = self.connecting.is_empty() && self.links.iter().all(|link| link.unwritten.is_empty());
             if is_quiet && !self.is_idle() {
-                self.now = self.next.expect("something is left to do, and the core asks for no moment");
+                self.now = self.next.expect("work is pending, but the core has no deadline");
             }
         }
         // Memory freed by the last responses may have been granted to a waiter.

@@ -82,7 +82,7 @@ async fn a_broker_that_comes_back_is_reached_again() {
         let at = acknowledged(&client).await;
         assert!((720..=700 + 1_000 + 30).contains(&at), "at most one backoff later: {at} ms");
         let tried = disconnects(&client).iter().any(|(_, node, cause)| (*node, *cause) == (BrokerId(1), DisconnectCause::Refused));
-        assert_eq!(tried, is_still_listed, "a leader that no answer names is waited for, not tried");
+        assert_eq!(tried, is_still_listed, "the client does not connect to an unlisted leader");
     }
 }
 

@@ -57,7 +57,7 @@ async fn a_broker_that_rejects_every_api_versions_request_is_reconnected_with_ba
     assert_eq!(client.elapsed_ms(), 1_500);
     let versions: Vec<_> = cluster.requests(ApiKey::ApiVersions).iter().map(|received| received.version).collect();
     let attempts = cluster.state().attempts.len();
-    assert_eq!(versions, [4, 0].repeat(attempts), "asked twice on each connection");
+    assert_eq!(versions, [4, 0].repeat(attempts), "two requests on each connection");
     assert!((4..=7).contains(&attempts), "{attempts} attempts in 1500 ms, with 50, 100, 200, 400, 800 ms between them");
 }
 

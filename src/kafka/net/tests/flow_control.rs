@@ -64,7 +64,7 @@ async fn no_more_requests_are_in_flight_than_allowed() {
     }
     let reported = client.wait_for_outcomes(4, Duration::from_secs(1)).await;
     let sent: Vec<_> = client.cluster.requests(ApiKey::Produce).iter().map(|received| client.ms_of(received.at)).collect();
-    assert_eq!(sent, [0, 1, 40], "the first answer, 40 ms late, makes room; by then two records share a batch");
+    assert_eq!(sent, [0, 1, 40], "the first response, 40 ms late, makes room; by then two records share a batch");
     let marks: Vec<_> = reported.iter().map(|reported| reported.mark).collect();
     assert_eq!(marks, [0, 1, 2, 3]);
 }

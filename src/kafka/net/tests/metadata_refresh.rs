@@ -45,9 +45,9 @@ async fn a_send_to_a_missing_partition_waits_until_it_is_created() {
     sent.unwrap();
     assert!((650..=650 + 1_000 + 10).contains(&client.elapsed_ms()), "one backoff later at most: {} ms", client.elapsed_ms());
     let received: Vec<_> = client.cluster.requests(ApiKey::Metadata).iter().map(|received| client.ms_of(received.at)).collect();
-    assert_eq!(received[0], 0, "asked at once");
+    assert_eq!(received[0], 0, "requested at once");
     for (pair, (min_ms, max_ms)) in received.windows(2).zip([(90, 130), (170, 250), (330, 490), (650, 970)]) {
-        assert!((min_ms..=max_ms).contains(&(pair[1] - pair[0])), "nothing new is told, so it asks less and less often: {received:?}");
+        assert!((min_ms..=max_ms).contains(&(pair[1] - pair[0])), "unchanged responses increase the backoff: {received:?}");
     }
 }
 
@@ -95,7 +95,7 @@ async fn an_older_epoch_than_is_known_changes_nothing() {
     tokio::time::sleep(Duration::from_secs(5)).await;
     let since = client.events().split_off(before);
     let updates = since.iter().filter(|(_, event)| matches!(event, ClientEvent::MetadataRequestDone { .. })).count();
-    assert!(updates >= 2, "asked and answered {updates} times");
+    assert!(updates >= 2, "{updates} updates");
     assert!(!since.iter().any(|(_, event)| matches!(event, ClientEvent::LeaderChanged { .. })), "{since:?}");
     client.send(0, 2).await.unwrap();
     client.wait_for_outcomes(2, Duration::from_secs(1)).await;
@@ -139,7 +139,7 @@ async fn an_update_without_the_topic_triggers_another_request() {
     });
     sent.unwrap();
     let received: Vec<_> = client.cluster.requests(ApiKey::Metadata).iter().map(|received| client.ms_of(received.at)).collect();
-    assert_eq!(received[0], 0, "a new topic is asked for at once");
+    assert_eq!(received[0], 0, "a new topic is requested at once");
     // The response at 10 ms lacks the topic. The next requests follow after one backoff and then after a doubled one.
     assert!((10 + 80..=10 + 119 + 1).contains(&received[1]), "{received:?}");
     assert!((received[1] + 10 + 160..=received[1] + 10 + 239 + 1).contains(&received[2]), "{received:?}");

@@ -144,7 +144,7 @@ fn deleting_a_topic_removes_its_partitions_and_configs_and_frees_its_name() {
     assert_eq!(image, Image::default());
     image.replay(&topic("orders", 8)).unwrap();
     assert_eq!(image.topic(&"orders".into()).unwrap().0, topic_id(8));
-    assert!(image.replay(&leads(ORDERS, 0, 2)).is_err(), "the old id is nobody's");
+    assert!(image.replay(&leads(ORDERS, 0, 2)).is_err(), "the old ID is unknown");
     image.replay(&config(Some("3"))).unwrap();
     image.replay(&config(None)).unwrap();
     assert!(image.configs().is_empty());
@@ -210,7 +210,7 @@ fn an_inconsistent_record_is_rejected_and_changes_nothing() {
         (changed(|record| record.recovery = Some(2)), "invalid value 2 for leader recovery state"),
         (MetadataRecord::Partition(partition_record(9, 0)), "there is no topic"),
         (MetadataRecord::RemoveTopic { id: topic_id(9) }, "there is no topic"),
-        (MetadataRecord::ClearElr { topic: "nobody".to_owned() }, "there is no topic nobody"),
+        (MetadataRecord::ClearElr { topic: "missing".to_owned() }, "there is no topic missing"),
         (MetadataRecord::UnregisterBroker { broker: BrokerId(2), broker_epoch: 1 }, "broker 2 is not registered"),
         (of_broker(2, 100, 1, 0), "broker 2 is not registered"),
         (of_broker(1, 99, 1, 0), "broker 1 is registered with epoch 100, but the record has epoch 99"),

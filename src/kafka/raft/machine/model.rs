@@ -120,7 +120,7 @@ fn serve(quorum: &ModelQuorum, machine: &mut TailMachine, clock: &Clock, recorde
         TailAction::FindLeader if quorum.epoch > 0 => {
             machine.on_leader_claim(now, 0, BrokerId(quorum.epoch), LeaderEpoch(quorum.epoch), recorder);
         }
-        TailAction::FindLeader => machine.on_not_leader(now, 0, "nobody yet".to_owned(), recorder),
+        TailAction::FindLeader => machine.on_not_leader(now, 0, "no leader yet".to_owned(), recorder),
         TailAction::Pause(until) => clock.advance(until.since(now)),
         TailAction::Fetch(_, params) if params.leader_epoch != quorum.epoch => machine.on_leader_lost(now, "it leads no more", recorder),
         TailAction::Snapshot(_, params) if params.leader_epoch != quorum.epoch => machine.on_leader_lost(now, "it leads no more", recorder),

@@ -30,12 +30,12 @@ impl TailObserver for EventRecorder {
             }
             TailEvent::Record(record) => format!("record {} of epoch {}: {}", record.offset, record.controller_epoch.0, describe(record)),
             TailEvent::Committed { high_watermark, not_before } => {
-                format!("committed {high_watermark}{}", if not_before.is_some() { "" } else { " (first answer)" })
+                format!("committed {high_watermark}{}", if not_before.is_some() { "" } else { " (first response)" })
             }
             TailEvent::Truncated { to_offset, records } => format!("truncated {records} from {to_offset} on"),
             TailEvent::Followed { controller, epoch, detail } => match (controller, epoch) {
                 (Some(node), Some(epoch)) => format!("follows {node} in epoch {}", epoch.0),
-                _ => format!("follows nobody: {detail}"),
+                _ => format!("no leader: {detail}"),
             },
         };
         state.lines.push(line);
@@ -61,14 +61,14 @@ impl Recorded {
                     self.committed = self.committed.max(offset + 1);
                 }
                 if self.next == Some(offset + 1) {
-                    assert_eq!(&self.image, *image, "the image is that of the records that were told");
+                    assert_eq!(&self.image, *image, "the image is that of the reported records");
                 }
                 (self.image, self.next) = (Image::clone(image), Some(offset + 1));
             }
             // Only rejected records may precede an image.
             TailEvent::Record(record) if self.next.is_none() && matches!(record.change, Change::Refused { .. }) => {}
             TailEvent::Record(record) => {
-                assert_eq!(Some(record.offset), self.next, "records are told without gaps, after an image");
+                assert_eq!(Some(record.offset), self.next, "records are reported without gaps, after an image");
                 self.next = Some(record.offset + 1);
                 if let LogEntry::Metadata(metadata) = &record.entry {
                     let _ = self.image.replay(metadata);

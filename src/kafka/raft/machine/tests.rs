@@ -107,7 +107,7 @@ fn history_is_emitted_record_by_record() {
     test.sends(joined(&[elected(0, 1, 1), topics(1, 1, &["a"])]), 1);
     let expected =
         ["follows 1 in epoch 1", "image First to -1 from 1: 0 topics", "record 0 of epoch 1: 1 elected", "record 1 of epoch 1: topic a"];
-    assert_eq!(test.lines(), [&expected[..], &["committed 1 (first answer)"]].concat());
+    assert_eq!(test.lines(), [&expected[..], &["committed 1 (first response)"]].concat());
 }
 
 /// Otherwise their absence from the image would go unnoticed.
@@ -140,7 +140,7 @@ fn a_snapshot_is_fetched_in_chunks_and_then_the_log() {
         assert_eq!(test.fetches(), (0, 900, 6));
         test.sends(topics(900, 7, &["c"]), 901);
         let (image, last) = if emits_history {
-            ("image Snapshot to 899 from 1: 2 topics", ["record 900 of epoch 7: topic c", "committed 901 (first answer)"].as_slice())
+            ("image Snapshot to 899 from 1: 2 topics", ["record 900 of epoch 7: topic c", "committed 901 (first response)"].as_slice())
         } else {
             ("image Snapshot to 900 from 1: 3 topics", [].as_slice())
         };
@@ -167,7 +167,7 @@ fn an_invalid_snapshot_is_reported_and_restarts_the_search() {
         test.responds(FetchResult { snapshot: Some(at), ..FetchResult::default() });
         test.machine.on_snapshot_chunk(test.clock.now(), &response, &test.recorder);
         let lines = test.lines();
-        assert!(lines.len() == 1 && lines[0].starts_with("follows nobody: node 1") && lines[0].contains(text), "{text}: {lines:?}");
+        assert!(lines.len() == 1 && lines[0].starts_with("no leader: node 1") && lines[0].contains(text), "{text}: {lines:?}");
         assert_eq!(test.next(), TailAction::FindLeader);
         assert_eq!(test.machine.log.end(), OffsetAndEpoch::default(), "nothing of it is kept");
     }
@@ -191,7 +191,7 @@ fn a_failover_truncates_records_that_the_new_controller_lacks() {
     test.sends(Bytes::new(), 1);
     test.sends(Bytes::new(), 4);
     let expected = [
-        "follows nobody: it closed the connection",
+        "no leader: it closed the connection",
         "follows 2 in epoch 3",
         "truncated 1 from 3 on",
         "image Truncated to 2 from 2: 2 topics",
@@ -242,7 +242,7 @@ fn an_invalid_fetch_response_is_reported_and_restarts_the_search() {
         let mut test = TailFixture::following();
         test.responds(response);
         let lines = test.lines();
-        assert!(lines.len() == 1 && lines[0].starts_with("follows nobody:") && lines[0].contains(text), "{text}: {lines:?}");
+        assert!(lines.len() == 1 && lines[0].starts_with("no leader:") && lines[0].contains(text), "{text}: {lines:?}");
         assert_eq!(test.next(), TailAction::FindLeader);
     }
 }
@@ -316,13 +316,13 @@ fn a_leaderless_quorum_is_reported_after_all_controllers_are_queried() {
     assert_eq!((test.next(), test.lines().len()), (TailAction::FindLeader, 0));
     not_leader(&mut test, 2);
     not_leader(&mut test, 0);
-    assert_eq!(test.lines(), ["follows nobody: the quorum has no leader: 0 does not; 1 does not; 2 does not"]);
+    assert_eq!(test.lines(), ["no leader: the quorum has no leader: 0 does not; 1 does not; 2 does not"]);
     test.claims_leadership(1, 2, 4);
     test.machine.on_leader_lost(test.clock.now(), "gone", &test.recorder);
     test.claims_leadership(0, 1, 3);
     not_leader(&mut test, 1);
     not_leader(&mut test, 2);
-    assert_eq!(test.lines(), ["follows 2 in epoch 4", "follows nobody: gone"], "the loss is told already");
+    assert_eq!(test.lines(), ["follows 2 in epoch 4", "no leader: gone"], "the loss was already reported");
 }
 
 #[test]
@@ -352,11 +352,11 @@ fn the_number_of_uncommitted_records_is_limited() {
     for round in 0..21 {
         let names: Vec<String> = (0..10_000).map(|number| format!("topic-{round}-{number}")).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        assert!(!test.lines().iter().any(|line| line.starts_with("follows nobody")), "after {offset} records");
+        assert!(!test.lines().iter().any(|line| line.starts_with("no leader")), "after {offset} records");
         test.sends(topics(offset, 1, &names), -1);
         offset += 10_000;
     }
     let last = test.lines().pop().unwrap();
-    assert!(last.starts_with("follows nobody:") && last.contains("more than 200000 records without committing one"), "{last}");
+    assert!(last.starts_with("no leader:") && last.contains("more than 200000 records without committing one"), "{last}");
     assert_eq!(test.next(), TailAction::FindLeader);
 }

@@ -38,7 +38,7 @@ async fn until(mut condition: impl FnMut() -> bool) {
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(10), awaited).await.expect("it becomes so within 10 s");
+    tokio::time::timeout(Duration::from_secs(10), awaited).await.expect("the condition holds within 10 s");
 }
 
 /// Waits for at least `count` lines.
@@ -66,7 +66,7 @@ async fn the_active_controller_is_found_among_all_and_followed_to_the_next() {
     quorum.lock().unwrap().active = None;
     drop(controllers.remove(0));
     let lost = lines(&recorder, 1).await;
-    assert!(lost[0].starts_with("follows nobody: "), "{lost:?}");
+    assert!(lost[0].starts_with("no leader: "), "{lost:?}");
     {
         let mut quorum = quorum.lock().unwrap();
         quorum.log.push(control_batch(2, 2, &ControlRecord::LeaderChange { leader: BrokerId(3) }));
@@ -90,7 +90,7 @@ async fn the_tail_leaves_a_controller_that_resigns() {
     lines(&recorder, 3).await;
     quorum.lock().unwrap().active = Some((1, 2));
     let moved = lines(&recorder, 2).await;
-    assert!(moved[0].starts_with("follows nobody: node 1 responded to Fetch with NOT_LEADER"), "{moved:?}");
+    assert!(moved[0].starts_with("no leader: node 1 responded to Fetch with NOT_LEADER"), "{moved:?}");
     assert_eq!(moved[1], "follows 2 in epoch 2");
 }
 
@@ -121,10 +121,7 @@ async fn an_unsupported_fetch_version_is_reported() {
     let (_quorum, controllers) = three_controllers(11).await;
     let (recorder, _tail) = start(addresses(&controllers), &Traffic::default());
     let lines = lines(&recorder, 2).await;
-    assert_eq!(
-        lines[1],
-        "follows nobody: the controller and this client have no common version of API key 1 (version 12 or later is required)"
-    );
+    assert_eq!(lines[1], "no leader: the controller and this client have no common version of API key 1 (version 12 or later is required)");
 }
 
 #[tokio::test(start_paused = true)]
@@ -135,7 +132,7 @@ async fn unreachable_controllers_are_reported_once() {
     let (recorder, _tail) = start(dead, &Traffic::default());
     let lost = lines(&recorder, 1).await;
     assert!(
-        lost[0].starts_with("follows nobody: the quorum has no leader: 127.0.0.1:") && lost[0].matches("cannot connect").count() == 3,
+        lost[0].starts_with("no leader: the quorum has no leader: 127.0.0.1:") && lost[0].matches("cannot connect").count() == 3,
         "{lost:?}"
     );
     tokio::time::sleep(Duration::from_millis(200)).await;
@@ -185,5 +182,5 @@ async fn the_tail_leaves_an_isolated_controller_that_still_claims_leadership() {
 #[tokio::test(start_paused = true)]
 async fn a_missing_controller_address_is_reported() {
     let (recorder, _tail) = start(Vec::new(), &Traffic::default());
-    assert_eq!(lines(&recorder, 1).await, ["follows nobody: no controller address is known"]);
+    assert_eq!(lines(&recorder, 1).await, ["no leader: no controller address is known"]);
 }

@@ -63,7 +63,7 @@ fn down_isolated_and_undetected_nodes_are_diagnosed() {
             "Broker 3 is either down or running but fenced (no broker lists it); the cluster is operating without it.",
         ),
         (
-            "it answers, and its link to the controller is cut",
+            "it responds, and its link to the controller is cut",
             |s| {
                 last_fetch(s, 3, 12_000);
                 fence(s, &[1, 2], 3);
@@ -112,7 +112,7 @@ fn down_isolated_and_undetected_nodes_are_diagnosed() {
 fn unreachable_and_foreign_addresses_are_diagnosed() {
     check(&[
         (
-            "nobody",
+            "no broker responds",
             |s| time_out(s, &[1, 2, 3]),
             Cause::NobodyAnswers,
             &[],
@@ -151,7 +151,7 @@ fn unreachable_and_foreign_addresses_are_diagnosed() {
 fn a_failed_query_makes_the_outcome_unknown() {
     type Unknown = (&'static str, fn(&mut Observation), &'static str);
     let rows: [Unknown; 5] = [
-        ("may not be told", |s| no_quorum(s, &[1, 2, 3], FailureKind::Denied), "the metadata quorum (Denied)"),
+        ("is not authorized", |s| no_quorum(s, &[1, 2, 3], FailureKind::Denied), "the metadata quorum (Denied)"),
         (
             "a leader does not say",
             |s| drop(s.served.insert(BrokerId(2), Err(failure(FailureKind::Silent)))),

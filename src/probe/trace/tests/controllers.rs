@@ -90,7 +90,7 @@ fn one_broker_without_a_controller_does_not_prove_that_none_is_active() {
         });
         diagnosis.findings.first().map(|finding| finding.cause)
     };
-    assert_eq!(first(FailureKind::Malformed, FailureKind::Silent), Some(Cause::NoActiveController), "a controller says so, too");
+    assert_eq!(first(FailureKind::Malformed, FailureKind::Silent), Some(Cause::NoActiveController), "a controller confirms it");
     assert_eq!(
         first(FailureKind::Denied, FailureKind::Silent),
         Some(Cause::ControllerOutOfReach),

@@ -67,7 +67,7 @@ async fn frozen_stopped_and_half_open_nodes_do_not_delay_the_round() {
     assert!(matches!(why(&half_open), Some(FailureKind::Silent | FailureKind::Unreachable)), "{:?}", why(&half_open));
     assert!(
         matches!(&observation.served[&BrokerId(2)], Err(failure) if failure.why == FailureKind::Silent),
-        "known to be silent, not asked again"
+        "known to be silent, so not queried again"
     );
     let diagnosis = diagnose(&observation);
     assert_eq!((diagnosis.outcome, diagnosis.findings[0].cause), (Outcome::Stuck, Cause::Undetected));

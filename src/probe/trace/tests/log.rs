@@ -23,7 +23,7 @@ fn replicas_that_a_reassignment_adds_are_not_missing() {
         logged(s, |_| {});
         logged_before(s, |p| (p.isr, p.adding) = (ids(&[1, 2]), ids(&[3])));
     });
-    assert_eq!(ended.outcome, Outcome::Healthy, "it has ended since brokers answered: {ended:#?}");
+    assert_eq!(ended.outcome, Outcome::Healthy, "it has ended since the brokers responded: {ended:#?}");
 
     let unread = diagnosed(|s| edit(s, &[1, 2, 3], 0, |p| p.isr = ids(&[1, 2])));
     assert!(unread.next.contains("A reassignment may also be adding these replicas"), "{}", unread.next);
@@ -48,7 +48,7 @@ fn brokers_that_lag_behind_the_metadata_log_are_diagnosed() {
             "the log has ISR 1,2; brokers report ISR 1,2,3",
         ),
         (
-            "a topic that was made",
+            "a created topic",
             |s| {
                 logged(s, |_| {});
                 [1, 2, 3].into_iter().for_each(|id| view_of(s, id).topics.clear());
@@ -59,7 +59,7 @@ fn brokers_that_lag_behind_the_metadata_log_are_diagnosed() {
              in epoch 4; brokers report no such partition.",
         ),
         (
-            "the topic that was asked for",
+            "the requested topic",
             |s| {
                 logged(s, |_| {});
                 scope_to(s, "orders", Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION));
@@ -69,7 +69,7 @@ fn brokers_that_lag_behind_the_metadata_log_are_diagnosed() {
             "All brokers lag behind the metadata log for orders/0 and 2 other partitions",
         ),
         (
-            "the partition that was asked for",
+            "the requested partition",
             |s| {
                 logged(s, |_| {});
                 scope_to(s, "orders", None);
@@ -81,7 +81,7 @@ fn brokers_that_lag_behind_the_metadata_log_are_diagnosed() {
             "All brokers lag behind the metadata log for orders/2: the log has leader 3 in epoch 4; brokers report no such",
         ),
         (
-            "a topic that was made anew",
+            "a recreated topic",
             |s| {
                 logged(s, |_| {});
                 let old_id = crate::ids::TopicId(uuid::Uuid::from_u128(6));
@@ -140,7 +140,7 @@ fn brokers_are_not_behind_a_change_during_the_round() {
             inject(s);
             s.log_before = None;
         });
-        assert_eq!(diagnosis.outcome, Outcome::Healthy, "nobody knows how it was before: {diagnosis:#?}");
+        assert_eq!(diagnosis.outcome, Outcome::Healthy, "the earlier state is unknown: {diagnosis:#?}");
         assert_eq!(diagnosis.unknown, ["whether brokers lag behind the metadata log (it was read after they were queried)"]);
     }
 }
@@ -156,7 +156,7 @@ fn a_fenced_broker_without_replicas_is_known_from_the_metadata_log() {
             edit(s, &[1, 2], index, |p| (p.leader, p.replicas, p.isr) = (Some(BrokerId(1)), ids(&[1, 2]), ids(&[1, 2])));
         }
     };
-    assert!(!diagnosed(spare).findings.iter().any(|finding| finding.nodes.contains(&BrokerId(3))), "nobody knows it");
+    assert!(!diagnosed(spare).findings.iter().any(|finding| finding.nodes.contains(&BrokerId(3))), "no broker knows it");
     let diagnosis = diagnosed(|s| {
         spare(s);
         logged(s, |_| {});

@@ -31,7 +31,7 @@ fn leaderless_partitions_are_diagnosed() {
             "orders/0 has no leader: all replicas are down",
         ),
         (
-            "nobody is in sync",
+            "no replica is in sync",
             |s| {
                 edit(s, BY_ALL, 0, |p| (p.leader, p.isr, p.offline) = (None, vec![], ids(&[1])));
                 eligible(s, 0, &[]);
@@ -41,7 +41,7 @@ fn leaderless_partitions_are_diagnosed() {
             "the ISR is empty and there are no eligible leader replicas (replicas 1,2,3, offline 1, ISR none, eligible none)",
         ),
         (
-            "nobody is in sync, and the rest could not be asked",
+            "no replica is in sync, and the rest could not be queried",
             |s| edit(s, BY_ALL, 0, |p| (p.leader, p.isr, p.offline) = (None, vec![], ids(&[1]))),
             Cause::NoLeader(NoLeader::IsrEmptyElrUnknown),
             &[1, 2, 3],
@@ -65,7 +65,7 @@ fn leaderless_partitions_are_diagnosed() {
             "ISR 1, eligible unknown",
         ),
         (
-            "nobody elects",
+            "no election",
             |s| edit(s, BY_ALL, 0, |p| (p.leader, p.isr) = (None, ids(&[2, 3]))),
             Cause::NoLeader(NoLeader::NotElected),
             &[1, 2, 3],

@@ -198,7 +198,7 @@ fn a_comparison_page_at_all_limits_is_below_five_megabytes() {
     for omitted in
         ["50 more variants are", "3,000 more runs are", "388 more metrics are", "800 more sentences are", "801 more warnings are"]
     {
-        assert!(page.contains(omitted), "{omitted} is not told");
+        assert!(page.contains(omitted), "{omitted} is not mentioned");
     }
     assert!(embedded_data(&page)["latencies_left_out"].as_u64() > Some(0));
 }

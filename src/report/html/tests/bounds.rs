@@ -42,7 +42,7 @@ fn a_run_page_at_all_limits_is_below_five_megabytes() {
     assert!(page.len() < BYTES_MAX, "{} bytes", page.len());
     assert!(page.len() > BYTES_MAX / 2, "{} bytes: the bounds are not reached any more", page.len());
     assert_links_resolve(&markup(&page));
-    assert!(page.contains("1,700 more errors with lower counts are not shown"), "what is left out is told");
+    assert!(page.contains("1,700 more errors with lower counts are not shown"), "omissions are reported");
     assert!(page.contains("<td class=\"number\">1999</td><td class=\"number\">1,235</td>"), "the most frequent error has no row");
 }
 

@@ -11,7 +11,6 @@ use std::path::Path;
 
 use crate::results::{Results, run_json};
 
-/// The ID of a run in progress.
 fn run_id_in(out: &Path) -> String {
     run_json(out)["run_id"].as_str().unwrap().to_owned()
 }

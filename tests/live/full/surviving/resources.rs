@@ -49,13 +49,13 @@ async fn as_root_a_full_disk_ends_the_run_at_once_and_what_was_recorded_stays() 
     for expected in [&*message, "No space left on device", hint] {
         assert!(running.stderr.contains(expected), "{expected}");
     }
-    assert!(!running.stderr.contains("drain"), "figures with holes are none, so why wait for more?");
+    assert!(!running.stderr.contains("drain"), "a run that has lost events ends early");
 
     let run = run_json(&out);
     assert_eq!((leftovers(&run), run["verdict"].as_str()), (vec![], Some("INTERRUPTED")));
     let events = std::fs::read_to_string(out.join("facts.jsonl")).unwrap();
     let whole: Vec<&str> = events.split_inclusive('\n').filter(|line| line.ends_with('\n')).collect();
-    assert!(whole.len() > 50 && whole.iter().all(|line| serde_json::from_str::<Value>(line).is_ok()), "{} facts", whole.len());
+    assert!(whole.len() > 50 && whole.iter().all(|line| serde_json::from_str::<Value>(line).is_ok()), "{} events", whole.len());
     let output = report(&out, &["--json"]);
     let replayed: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!((output.status.code(), replayed["verdict"].as_str()), (Some(130), Some("INTERRUPTED")));

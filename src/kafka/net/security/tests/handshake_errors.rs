@@ -29,7 +29,7 @@ async fn an_invalid_broker_certificate_is_rejected() {
     let right = broker(authority.server(&["broker.example"], Validity::Current));
     assert!(secure(&any_host, right, "localhost").await.is_ok());
     let untrusted = handshake_error(&any_host, broker(other.server(&["localhost"], Validity::Current)), "localhost").await;
-    assert!(matches!(untrusted, HandshakeError::UnknownAuthority), "trust is asked for whatever the host: {untrusted}");
+    assert!(matches!(untrusted, HandshakeError::UnknownAuthority), "the chain is verified for any host: {untrusted}");
 }
 
 #[tokio::test]

@@ -31,7 +31,7 @@ pub(super) fn reply(state: &mut ClusterState, node: i32, call: &Call) -> Reply {
             state.next_producer_id += 1;
             call.reply(&InitProducerIdResponse::default().with_producer_id(state.next_producer_id.into()).with_producer_epoch(0))
         }
-        other => panic!("no fake broker answers {other:?}"),
+        other => panic!("the fake broker does not serve {other:?}"),
     }
 }
 
