@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! engine: outcomes --> ledger --+
-//!                               +--> check (one partition, pure) --> facts
+//!                               +--> check (one partition, pure) --> events
 //! kafka::fetch: batches --------+
 //! ```
 //!

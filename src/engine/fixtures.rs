@@ -20,7 +20,7 @@ pub(crate) fn group() -> ProducerGroup {
     }
 }
 
-/// A context without brokers or an audit. `steady` begins at the origin of `facts`.
+/// A context without brokers or an audit. `steady` begins at the origin of `events`.
 pub(crate) fn context(clock: &Clock, load_start: Moment, events: EventSink) -> EngineContext {
     let clock = clock.clone();
     let security = Security::plaintext();

@@ -33,10 +33,10 @@ const HARMLESS: [&str; 3] = ["generator_late", "generator_stalled", "not_audited
 /// If chaos itself got no CPU time for this long, the application may have got none either.
 const STARVED_US: u64 = 2_000_000;
 
-/// A broker answers these from its memory.
+/// A broker serves these from memory.
 const PROMPT_APIS: [&str; 6] = ["ApiVersions", "Metadata", "FindCoordinator", "OffsetFetch", "ListOffsets", "Heartbeat"];
 
-/// The brokers lack CPU time if most of at least so many such requests take this long. A few are slow because of the trial's faults.
+/// The brokers lack CPU time if most of at least this many such requests take this long. A few are slow because of the trial's faults.
 const PROMPT_REQUESTS_MIN: usize = 8;
 const PROMPT_US: i64 = 200_000;
 

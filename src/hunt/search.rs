@@ -23,10 +23,10 @@ const RANKS_PER_TRIAL: u32 = 4;
 /// Where trials run in parallel, one that needs the whole cluster costs more, and comes this many ranks later.
 const EXCLUSIVE_RANKS: u32 = 3;
 
-/// A fault is given up after so many trials in which it did not fire, or which proved nothing.
+/// A fault is abandoned after this many trials in which it did not fire, or which proved nothing.
 const MISSES_MAX: u32 = 2;
 
-/// A hunt is given up after so many trials in a row that proved nothing.
+/// A hunt is abandoned after this many trials in a row that proved nothing.
 const INCONCLUSIVE_MAX: u32 = 5;
 
 /// The time to keep for each suspect: the full wait, and two repeats.

@@ -1,4 +1,4 @@
-//! A symptom on its way to a finding: first the faults are reduced, and then the trial is repeated.
+//! A symptom that is not confirmed yet. Its faults are minimised first, and then its trial is repeated.
 
 use std::collections::VecDeque;
 use std::time::Duration;

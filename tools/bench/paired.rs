@@ -15,7 +15,7 @@ use crate::stats::Spread;
 use crate::subject::{self, Destination, Job, Setting, Subject};
 
 pub(crate) const FILE: &str = "producers.csv";
-/// By default, a short run has this fraction of the records.
+/// By default, a short run has the full number of records divided by this.
 const SHORT_RUN_DIVISOR: u64 = 4;
 
 #[derive(Args, Clone, Debug)]

@@ -7,7 +7,7 @@
 //! ```text
 //!            kill 4 s        start 8 s                    service 14 s
 //! ok ok ok ok |                |                            | ok ok ok
-//!             [================= stretch 10 s ==============]
+//!             [================= outage 10 s ===============]
 //!   kill:      outage 10 s (own)                 from request to ok 10 s
 //!   start:     outage 10 s (began before)        from request to ok  6 s
 //! ```

@@ -4,7 +4,7 @@
 //! tail (tokio task) -> machine (pure: what to ask next) -> ledger (committed, pending) -> image <- record
 //!        |                        \-> snapshot ------------------------------------------^
 //!        |-> search (who leads)
-//!        \-> fetch (requests and answers)
+//!        \-> fetch (requests and responses)
 //! ```
 //!
 //! The tail fetches as a Raft observer, so it neither votes nor delays commits. It reports to one [`TailObserver`]. Called by `probe`,
