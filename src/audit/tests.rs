@@ -6,7 +6,7 @@ use kafka_protocol::records::{Compression, Record, RecordBatchEncoder, RecordEnc
 use super::apps::{AppAuditor, AppClaims};
 use super::check::{EPOCHS_MAX, PartitionCheck, PartitionFindings};
 use super::ledger::{Index, Ledger, NO_PARTITION, Outcomes, PairOutcomes, ProducerEntry};
-use crate::ids::{LeaderEpoch, PartitionIndex, ProducerIndex, TopicId, TopicPartition};
+use crate::ids::{LeaderEpoch, PartitionIndex, ProducerIndex, TopicPartition};
 use crate::kafka::raft::sample::topic_id;
 use crate::kafka::wire::batch_header::BatchHeader;
 use crate::kafka::wire::log::next_unpacked;

@@ -2,7 +2,6 @@
 //!
 //! Nodes use the lower half of the subnet. The engine assigns the upper half to other containers.
 
-use std::fmt;
 use std::net::Ipv4Addr;
 use std::str::FromStr;
 

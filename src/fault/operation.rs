@@ -1,6 +1,6 @@
 //! A checked step, in the form that `plan` and `fault` use without knowing its kind.
 
-use std::fmt::{self, Debug, Display};
+use std::fmt::{Debug, Display};
 use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;

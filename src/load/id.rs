@@ -4,8 +4,6 @@
 //! name, K the low bits of the seed, P the producer and S the record's sequence number. The header is `ID.DUE.CRC`: the scheduled send time
 //! in microseconds as 48 bits, and the CRC-32C of the value followed by what precedes the checksum, both in hexadecimal.
 
-use std::fmt;
-
 use super::payload::Identity;
 use crate::ids::ProducerIndex;
 

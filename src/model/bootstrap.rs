@@ -1,7 +1,5 @@
 //! A group's own `bootstrap` list.
 
-use std::fmt;
-
 use crate::ids::{BrokerId, HostPort};
 
 #[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]

@@ -2,9 +2,9 @@
 //!
 //! The first request starts an orderly shutdown. A second one hurries it: the remaining waits are cut short.
 
+use std::io;
 use std::panic::PanicHookInfo;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-use std::{fmt, io};
 
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;

@@ -2,7 +2,7 @@
 
 use super::model::{ConsumerGroup, code, length_ms};
 use crate::analyze::Analysis;
-use crate::ids::{BrokerId, PartitionIndex, TopicPartition, orders};
+use crate::ids::{BrokerId, orders};
 use crate::record::groups::GroupEvent::{self, Assigned, Closing, Coordinator, Formed, Joined, PollTimeout, Revoked, SlowCommit};
 use crate::record::groups::ProcessState::{self, Killed, Running, Stopping};
 use crate::record::groups::{CoordinatorView, Pause};

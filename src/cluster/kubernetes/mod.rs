@@ -5,7 +5,7 @@
 pub(crate) mod brokers;
 mod proxy;
 
-use std::fmt::{self, Display};
+use std::fmt::Display;
 use std::path::PathBuf;
 use std::time::Duration;
 

@@ -181,7 +181,7 @@ impl KafkaProxy {
         let servers = ports.map(|port| (config.host(), port)).collect();
         let mut proxy = Self {
             servers,
-            bootstrap: Vec::new(),
+            bootstrap: Mutex::default(),
             commands,
             faults,
             links: config.links.clone(),

@@ -1,6 +1,5 @@
 //! A per-run certificate authority and the certificates that it signs.
 
-use std::fmt;
 use std::time::Duration;
 
 use rcgen::{BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose, date_time_ymd};

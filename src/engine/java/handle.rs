@@ -1,6 +1,5 @@
 //! The handle of a running Java group: reads the driver's output, sends it commands and shuts it down.
 
-use std::fmt;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 

@@ -87,7 +87,7 @@ impl GroupTracker {
             partitions,
             listed: BTreeMap::new(),
             view: None,
-            polled_at: Moment::default(),
+            polled_at: None,
             committed_at: Moment::default(),
             unstable_at: Moment::default(),
             second: ConsumerSecond::default(),

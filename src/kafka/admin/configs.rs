@@ -3,7 +3,6 @@
 //! A broker serves only its own broker configuration. Any broker serves a topic's configuration.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};

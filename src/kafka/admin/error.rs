@@ -1,7 +1,5 @@
 //! Errors of admin calls.
 
-use std::fmt;
-
 use crate::digits::joined;
 use crate::ids::{TopicName, TopicPartition};
 use crate::kafka::net::rpc::RpcError;

@@ -1,8 +1,6 @@
 //! Kafka error codes, and which of them are retriable or indicate stale metadata. Follows Kafka's `Errors` and its exception hierarchy
 //! (4.3.0).
 
-use std::fmt;
-
 use kafka_protocol::error::ResponseError;
 use serde::{Deserialize, Serialize};
 

@@ -17,8 +17,6 @@ mod status;
 #[cfg(test)]
 mod tests;
 
-use std::fmt;
-
 pub(crate) use changes::changes;
 pub(crate) use follow::{ZnodeScope, follow};
 pub(crate) use metadata::Metadata;

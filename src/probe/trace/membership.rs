@@ -2,7 +2,6 @@
 //! the metadata log. Pure.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
-use std::fmt;
 use std::sync::Arc;
 
 use serde::Serialize;

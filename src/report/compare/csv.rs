@@ -5,7 +5,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use csv::{Result, Writer};
-use serde::Serialize;
 
 use crate::analyze::compare::results::{ComparisonFindings, Interval, Judgement, MetricFinding, VariantFinding};
 use crate::analyze::compare::runs::{MetricName, VariantRuns};

@@ -9,12 +9,12 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join_all, select_all};
-use tokio::time::{sleep_until, timeout};
+use tokio::time::timeout;
 
 use super::RunError;
 use super::phases::{DRAIN_MAX, PhaseInput, PhaseMachine};
 use super::stop::Stop;
-use crate::clock::{Clock, Moment};
+use crate::clock::Moment;
 use crate::engine::workload::{Awaited, Workload};
 use crate::engine::{EngineContext, EngineError, GroupHandle};
 use crate::ids::{BrokerId, HostPort};

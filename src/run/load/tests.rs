@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use super::*;
+use crate::clock::Clock;
 use crate::engine::fixtures;
 use crate::engine::workload::Starting;
 use crate::model;

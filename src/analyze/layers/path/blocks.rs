@@ -33,7 +33,7 @@ pub(super) fn of(explainer: &OutageExplainer<'_>, partition: PartitionKey, needs
     let offline =
         layers.health.offline_replicas(partition).map(|(node, seen_us)| (node, seen_us - DIRECTORY_REPORTED_US..seen_us + offline_us));
     let states = log.state_at(partition, i64::MIN).into_iter().chain(log.changes_of(partition).map(|change| change.after));
-    let partition = PartitionHealth {
+    let health = PartitionHealth {
         explainer,
         partition,
         topic,
@@ -43,8 +43,8 @@ pub(super) fn of(explainer: &OutageExplainer<'_>, partition: PartitionKey, needs
         replicas: states.map(|state| layers.index.nodes(state.isr).len()).max().unwrap_or(0),
         configured_min_isr: settings.of_topic(topic, MIN_ISR),
     };
-    let intervals = (partition.failures.iter().map(|failure| &failure.during))
-        .chain(partition.offline.iter().map(|(_, during)| during))
+    let intervals = (health.failures.iter().map(|failure| &failure.during))
+        .chain(health.offline.iter().map(|(_, during)| during))
         .chain(explainer.controller_gaps.iter().map(|gap| &gap.during));
     let edges: BTreeSet<i64> = (intervals.flat_map(|during| [during.start, during.end]))
         .chain(log.changes_of(partition).map(|change| change.written.earliest_us()))
@@ -53,7 +53,7 @@ pub(super) fn of(explainer: &OutageExplainer<'_>, partition: PartitionKey, needs
         .collect();
     let mut blocks = Vec::new();
     for (&from_us, &until_us) in edges.iter().zip(edges.iter().skip(1)) {
-        if let Some((reason, origin)) = partition.at(from_us) {
+        if let Some((reason, origin)) = health.at(from_us) {
             push(&mut blocks, OutageSegment { reason, origin, from_us, until_us });
         }
     }

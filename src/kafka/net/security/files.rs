@@ -1,7 +1,7 @@
 //! Security settings in a form that another process can use: a client properties file, and the files that it names.
 
 use std::collections::BTreeMap;
-use std::{fmt, io};
+use std::io;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde::{Deserialize, Serialize};

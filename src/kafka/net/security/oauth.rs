@@ -1,6 +1,5 @@
 //! Obtains OAUTHBEARER tokens with the client credentials grant (RFC 6749, KIP-768), and shares them between connections.
 
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -10,7 +10,7 @@ use super::fake::{ConnectMode, FakeCluster, Reaction};
 use super::faults::disconnects;
 use crate::clock::{Clock, Moment};
 use crate::ids::{HostPort, TopicName};
-use crate::kafka::event::{ClientEvent, DisconnectCause};
+use crate::kafka::event::DisconnectCause;
 use crate::kafka::net::producer::{Producer, Record};
 
 /// Starts a client with unreachable bootstrap servers and waits for its first `send` to fail.

@@ -10,7 +10,6 @@ mod replay;
 mod tests;
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 pub use change::{Change, PartitionKey, PartitionStep};
 pub use partition::Partition;

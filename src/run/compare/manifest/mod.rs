@@ -101,9 +101,9 @@ impl Manifest {
             cells: variants
                 .iter()
                 .map(|variant| CellEntry {
-                    name: cell.name.clone(),
-                    settings: cell.settings.clone(),
-                    plan_sha256: cell.checked.plan.source.sha256.clone(),
+                    name: variant.name.clone(),
+                    settings: variant.settings.clone(),
+                    plan_sha256: variant.checked.plan.source.sha256.clone(),
                 })
                 .collect(),
             runs: order(variants.len(), repeats, seed).into_iter().map(run).collect(),
