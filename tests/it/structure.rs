@@ -265,7 +265,7 @@ fn only_the_clock_reads_time() {
 #[test]
 fn every_cause_has_its_own_colour() {
     let (_, variants) = include_str!("../../src/analyze/incident/model.rs").split_once("enum Cause {").unwrap();
-    let variants = code_of(variants.split_once('}').unwrap().0).to_lowercase();
+    let variants = code_of(variants.split_once('}').unwrap().0).replace("#[default]", "").to_lowercase();
     // `None` and `Unknown` keep the neutral grey of `.cause`.
     let causes: BTreeSet<String> =
         variants.split(',').map(str::trim).filter(|name| !["", "none", "unknown"].contains(name)).map(str::to_owned).collect();
