@@ -45,5 +45,6 @@ config = {{ {} }}
     for steps in scenario.get("steps").into_iter().flat_map(toml::Value::as_table) {
         plan.extend(steps.keys().flat_map(|at| list(steps, at).into_iter().map(move |step| format!("[[step]]\nat = '{at}'\n{step}\n"))));
     }
-    plan.replace("$MOVED", &assignment(format!("{}, {leader}", 3 - leader)))
+    let follower = 3 - leader;
+    plan.replace("$MOVED", &assignment(format!("{follower}, {leader}"))).replace("$ORIGINAL", &assignment(format!("{leader}, {follower}")))
 }
