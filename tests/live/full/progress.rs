@@ -68,7 +68,10 @@ async fn healthy_consumers_pass_when_they_are_restarted_killed_and_scaled() {
     let mut suite = chaos(&["suite", "--apps", "examples/consumers.toml", "--feed", "orders", "--allow-exec", "--json"]);
     let (status, stdout) = Running::of(suite.args(["--faults", "app", "--out"]).arg(folder.path())).end();
     let scorecard: Value = serde_json::from_str(&stdout).unwrap();
-    assert_eq!((status.code(), &scorecard["verdict"]), (Some(0), &json!("PASS")), "{stdout}");
+    // These faults skip a job, so nothing is known about it.
+    let others = scorecard["apps"].as_array().unwrap().iter().filter(|app| app["verdict"] != "PASS");
+    let others = Vec::from_iter(others.map(|app| [&app["name"], &app["verdict"]]));
+    assert_eq!((status.code(), others), (Some(4), vec![[&json!("job"), &json!("UNKNOWN")]]), "{stdout}");
     let faults = scorecard["faults"].as_array().unwrap().iter().map(|fault| fault["name"].as_str().unwrap());
     assert_eq!(Vec::from_iter(faults), ["app-restart", "app-kill", "app-scale"]);
 }
