@@ -95,7 +95,7 @@ test-kubernetes: live-setup test-build ## test workers and brokers in pods, on a
 	PATH='$(KUBERNETES)/bin':"$$PATH" scripts/kubernetes $(TARGET)/debug/chaos env $(LIVE) kubernetes::
 
 .PHONY: test-long
-test-long: live-setup ## test every shipped plan and older Kafka versions; run the torture and blind tests (over an hour)
+test-long: live-setup ## test every shipped plan and older Kafka versions; run the torture and blind tests (several hours)
 	scripts/setup image 4.0.2
 	scripts/setup image 4.4.0
 	scripts/setup clock

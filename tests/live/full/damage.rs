@@ -34,11 +34,17 @@ async fn advice_removes_the_damage() {
         (own("disk-replaced"), &[], "lost", "disk_replaced"),
         (own("in-flight"), &[], "reordered", "requests_in_flight"),
     ] {
-        let run = run_once(&plan, options).run.clone();
+        if std::env::var("CHAOS_TEST_PLANS").is_ok_and(|names| !names.split_whitespace().any(|name| plan.file_stem().unwrap() == name)) {
+            continue;
+        }
+        // The results stay on disk if an assertion fails while they exist.
+        let results = run_once(&plan, options);
+        let run = &results.run;
         let damage = &run["damage"][0];
         assert_eq!([&damage["kind"], &damage["cause"]], [kind, cause], "{}", run["summary"]);
         for advice in damage["advice"].as_array().unwrap() {
-            let changed = run_once(&plan, &Vec::from_iter(advised(advice).iter().map(String::as_str))).run.clone();
+            let results = run_once(&plan, &Vec::from_iter(advised(advice).iter().map(String::as_str)));
+            let changed = &results.run;
             let left = changed["damage"].as_array().into_iter().flatten().filter(|damage| damage["kind"] == kind);
             assert!(changed["audit"]["totals"]["found"].as_u64() > Some(0) && left.count() == 0, "{advice}: {}", changed["summary"]);
             support::progress(&format!("{cause}: {} {kind}; none after {}", damage["records"], advice["setting"]));
