@@ -10,8 +10,9 @@ use crate::stats::Spread;
 use crate::table;
 
 const PAGE: &str = "README.md";
-/// Allowance on a busy machine for the refresh that a disconnect triggers, until its response is applied.
-const CLIENT_CACHE_MAX_MS: i64 = 1_000;
+/// A refresh just before the election returns the old leader. The next one follows a reconnect backoff of up to 1 s, and a busy machine
+/// gets another second for the error that triggers it and for its response.
+const CLIENT_CACHE_MAX_MS: i64 = 2_000;
 
 const HEAD: &str = "\
 # Effect of `metadata.max.age.ms` on a rolling restart
@@ -212,6 +213,6 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let slow = RollRow { client_cache_max_ms: CLIENT_CACHE_MAX_MS + 1, ..row(5_000, 12_600, 0) };
         let error = write(&[slow], &comparison("no-difference-shown"), "chaos 1", folder.path()).unwrap_err().to_string();
-        assert!(error.contains("in the client cache (runs) (0 of 1; 1001 ms)"), "{error}");
+        assert!(error.contains("in the client cache (runs) (0 of 1; 2001 ms)"), "{error}");
     }
 }
