@@ -10,7 +10,7 @@ use futures_util::StreamExt;
 use futures_util::future::join_all;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::{sleep, sleep_until, timeout};
+use tokio::time::{sleep, timeout};
 
 use super::output::OutputLog;
 use super::process::{AppProcess, LaunchEnv};
@@ -154,11 +154,11 @@ impl App {
                     }
                     let applied = handle.apply(act).await;
                     if let Act::Stop(grace) = act {
-                        kill_at = Some(self.clock.instant_of(self.clock.now() + grace));
+                        kill_at = Some(self.clock.now() + grace);
                     }
                     if matches!(act, Act::Kill | Act::Stop(_)) { on_exit.push(reply) } else { _ = reply.send(applied) }
                 }
-                () = async { sleep_until(kill_at.unwrap_or_else(|| self.clock.instant_of(self.clock.now()))).await }, if kill_at.is_some() => {
+                () = self.clock.sleep_until(kill_at) => {
                     kill_at = None;
                     // It fails only if the process has just exited.
                     let _ = handle.apply(Act::Kill).await;
