@@ -148,13 +148,13 @@ impl<'a> Login<'a> {
             },
             LoginStage::ScramFirst(mut scram) => {
                 let (token, _) = self.decode_authenticate(frame)?;
-                let last = scram.client_final(text(&token)?)?;
+                let last = scram.client_final(text(&token, 'r')?)?;
                 self.stage = LoginStage::ScramLast(scram);
                 self.send_token(&last)
             }
             LoginStage::ScramLast(scram) => {
                 let (token, lifetime) = self.decode_authenticate(frame)?;
-                scram.verify(text(&token)?)?;
+                scram.verify(text(&token, 'v')?)?;
                 Ok(LoginStep::Done { lifetime })
             }
         }
@@ -244,6 +244,6 @@ impl<'a> Login<'a> {
     }
 }
 
-fn text(token: &[u8]) -> Result<&str, ScramError> {
-    std::str::from_utf8(token).map_err(|_| ScramError::Malformed('r'))
+fn text(token: &[u8], first_attribute: char) -> Result<&str, ScramError> {
+    std::str::from_utf8(token).map_err(|_| ScramError::Malformed(first_attribute))
 }
