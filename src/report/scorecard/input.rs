@@ -280,7 +280,7 @@ impl RunFile {
         self.includes(fault) && (steps.is_empty() || !steps.iter().all(|step| step.has_succeeded()))
     }
 
-    fn is_injected(&self, app: &App, fault: usize) -> bool {
+    pub(super) fn is_injected(&self, app: &App, fault: usize) -> bool {
         let has_stopped_it = || app.exits.iter().any(|exit| exit.is_planned && self.fault_at(exit.at_ms) == Some(fault));
         // The reference producer is the control of every fault.
         let applies = !APP_FAULTS.contains(&fault) || app.kind == "group" || has_stopped_it();

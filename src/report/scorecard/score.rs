@@ -171,7 +171,12 @@ fn unknown(entries: &[AppRun<'_>], included: &[usize], cells: &[FaultScore]) -> 
         reasons.push(format!("the {noun} {} could not be injected", failed.join(", ")));
     }
     if reasons.is_empty() && cells.iter().all(|cell| cell.verdict.is_none()) {
-        reasons.push("no fault was measured: the application must keep producing or consuming until it is stopped".to_owned());
+        let reason = if entries.iter().any(|entry| included.iter().any(|fault| entry.file.is_injected(entry.app, *fault))) {
+            "the application must keep producing or consuming until it is stopped"
+        } else {
+            "none of the selected faults applied to the application; select others with --faults"
+        };
+        reasons.push(format!("no fault was measured: {reason}"));
     }
     reasons
 }

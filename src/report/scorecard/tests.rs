@@ -131,7 +131,9 @@ fn a_fault_of_another_application_is_not_measured() {
     run["steps"] = json!([{"step": 1, "action": "restart", "outcome": "done", "requested_ms": 0}]);
     run["step_labels"] = json!({"app-kill": {"steps": [1], "is_conditional": false}});
     run["incidents"] = json!([{"incident": 1, "steps": [1], "start_ms": 0}]);
-    assert_eq!(row(&score(std::slice::from_ref(&run))), "UNKNOWN|-");
+    let scorecard = score(std::slice::from_ref(&run));
+    assert_eq!(row(&scorecard), "UNKNOWN|-");
+    assert!(scorecard.apps[0].unknown[0].contains("none of the selected faults applied"), "{:?}", scorecard.apps[0].unknown);
     let mut reference = run.clone();
     reference["apps"][0]["kind"] = json!("group");
     assert_eq!(row(&score(&[reference])), "PASS|0");
