@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use crate::program::{KeptCluster, Running, leftovers, run_command};
+use crate::program::{KeptCluster, Running, leftovers, run_command, run_text_once};
 use crate::results::{Results, has_written, requests_in_logs, run_json};
 use crate::support;
 
@@ -59,6 +59,15 @@ pub(crate) fn assert_counted(results: &Results) {
     assert!(requests["request_bytes"].is_null(), "nor how large they are");
     let process = &results.group("java")["process"];
     assert!(process["cpu_seconds"].as_f64().unwrap() > 0.5 && process["rss_bytes_max"].as_u64().unwrap() > 50 << 20, "{process}");
+}
+
+/// The driver is compiled against each version's `kafka-clients`, and reads log events that are not public API.
+pub(crate) fn assert_works_with(kafka: &str) {
+    let plan = plan("count = 2\nrate = \"20/s\"").replace("120s", "5s");
+    let results = run_text_once(&plan, &["--kafka", kafka, "--request-log"]);
+    results.assert_all_acknowledged("java");
+    assert_counted(&results);
+    assert_eq!(results.run["versions"]["java"], kafka, "{}", results.run["versions"]);
 }
 
 mod full {

@@ -9,7 +9,6 @@ import java.util.Properties;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.KafkaException;
-import org.apache.kafka.common.utils.AppInfoParser;
 import org.slf4j.LoggerFactory;
 import org.slf4j.impl.StaticLoggerBinder;
 
@@ -62,7 +61,7 @@ public final class Main {
         }
         String java = System.getProperty("java.vm.name") + " " + System.getProperty("java.version");
         long heapBytes = Runtime.getRuntime().maxMemory();
-        Json ready = new Json().name("ready").open().text(AppInfoParser.getVersion()).text(java).number(heapBytes);
+        Json ready = new Json().name("ready").open().text(KafkaVersion.read()).text(java).number(heapBytes);
         for (boolean tells : tellsWaits) {
             ready.number(tells ? 1 : 0);
         }

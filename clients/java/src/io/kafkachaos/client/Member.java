@@ -27,7 +27,6 @@ import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
-import org.apache.kafka.common.utils.AppInfoParser;
 
 /**
  * One consumer group member. It reads its settings as {@code NAME:BASE64} words from standard input, and runs until SIGTERM.
@@ -112,7 +111,7 @@ public final class Member implements ConsumerRebalanceListener {
     }
 
     private void run() {
-        report(event("startup_complete").name("version").text(AppInfoParser.getVersion()));
+        report(event("startup_complete").name("version").text(KafkaVersion.read()));
         long positionsAt = System.nanoTime();
         while (!isStopping) {
             List<ConsumerRecord<byte[], byte[]>> batch = new ArrayList<>();
