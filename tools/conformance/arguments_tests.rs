@@ -1,8 +1,10 @@
 //! Checks that the program accepts the documented command lines.
 
+use std::collections::BTreeSet;
+
 use clap::Parser;
 
-use crate::{Arguments, documented};
+use crate::{Arguments, PLANS, documented};
 
 #[test]
 fn every_documented_command_line_is_accepted() {
@@ -15,4 +17,11 @@ fn every_documented_command_line_is_accepted() {
         let arguments = arguments.unwrap_or_else(|error| panic!("{words:?}: {error}"));
         assert!(arguments.plans.iter().all(|plan| plan.exists()), "{words:?}: no such plan");
     }
+}
+
+#[test]
+fn the_default_plans_are_those_of_the_published_results() {
+    let runs = include_str!("../../results/conformance/runs.csv");
+    let published: BTreeSet<&str> = runs.lines().skip(1).filter_map(|line| line.split(',').next()).collect();
+    assert_eq!(published, BTreeSet::from(PLANS));
 }

@@ -1,4 +1,4 @@
-//! `make conformance`: compares the native producer with the Java client and librdkafka, using the shipped plans on real brokers.
+//! `make conformance`: compares the native producer with the Java client and librdkafka, using shipped plans on real brokers.
 //!
 //! ```text
 //! plan -> variant (all clients in one run) -> measure (chaos run) -> metrics -> rows (CSV) -> judge -> page (Markdown)
@@ -48,6 +48,17 @@ use crate::variant::{CLIENTS, Client, Variant};
 /// least half a second, so a tenth of that is harmless.
 const LATE_MS_MAX: u64 = 50;
 
+/// The default plans, which the published results cover. Any other plan can be named with `--plans`.
+const PLANS: [&str; 7] = [
+    "broker-kill",
+    "kill-and-stay-down",
+    "partition-expansion",
+    "refresh-rate",
+    "rolling-restart",
+    "rolling-restart-graceful",
+    "single-broker-kill",
+];
+
 /// Maximum attempts at a run whose metrics are unusable.
 const ATTEMPTS: u32 = 3;
 
@@ -56,7 +67,7 @@ const ATTEMPTS: u32 = 3;
 #[command(name = "conformance")]
 struct Arguments {
     /// Plans to run
-    #[arg(long, value_name = "FILE", num_args = 1.., default_values_os_t = shipped_plans())]
+    #[arg(long, value_name = "FILE", num_args = 1.., default_values_os_t = PLANS.map(|name| PathBuf::from(format!("plans/{name}.toml"))))]
     plans: Vec<PathBuf>,
     /// Versions of Kafka
     #[arg(long, value_name = "VERSION", num_args = 1.., value_delimiter = ',', default_values_t = ["3.9.2", "4.0.2", "4.3.0"].map(str::to_owned))]
@@ -85,13 +96,6 @@ struct Arguments {
     /// Directory for individual runs
     #[arg(long, value_name = "DIR", default_value = "target/conformance")]
     work: PathBuf,
-}
-
-fn shipped_plans() -> Vec<PathBuf> {
-    let mut plans: Vec<PathBuf> = fs::read_dir("plans").into_iter().flatten().filter_map(|entry| Some(entry.ok()?.path())).collect();
-    plans.retain(|plan| plan.extension().is_some_and(|extension| extension == "toml"));
-    plans.sort();
-    plans
 }
 
 fn main() -> anyhow::Result<()> {
