@@ -56,7 +56,15 @@ fn outages(gaps: impl Iterator<Item = Value>) -> BTreeMap<String, i64> {
 #[tokio::test]
 async fn protocol_faults_apply_on_a_secured_broker_and_failed_applications_are_named() {
     let _turn = support::turn(1).await;
-    let provoked = ["app_never_connected", "app_crashed", "records.duplicated", "app.duplicated"];
+    let provoked = [
+        "app_never_connected",
+        "app_crashed",
+        "records.duplicated",
+        "app.duplicated",
+        "records.out-of-order",
+        "app.out-of-order",
+        "group.reprocessed",
+    ];
     let run = |_| with_faults_checked(run_text_once(include_str!("../data/apps/faults.toml"), &["--allow-exec"]));
     let results = repeats::until_on_time(&provoked, run);
     results.assert_verdict("FAIL", 1);
@@ -82,6 +90,9 @@ fn with_faults_checked(results: Results) -> Results {
         idempotent["duplicated"] == 0 && plain["duplicated"].as_u64() > Some(0),
         "a lost acknowledgement duplicates only without idempotence"
     );
+    // Depending on timing, `plain` reorders records and `readers` repeats some. Nothing else is allowed.
+    let audited = run["audit"]["groups"].as_array().unwrap().iter().find(|group| group["name"] == "idempotent").unwrap();
+    assert_eq!([&idempotent["out_of_order"], &audited["out_of_order"], &run["consumer_groups"][0]["skipped"]], [0; 3]);
     assert!(plain["errors"]["Produce NOT_LEADER_OR_FOLLOWER"].is_number() && app(run, "readers")["failed_commits"].as_u64() > Some(0));
     assert!(results.events(&["rebootstrapped"]).iter().any(|event| event["group"] == "idempotent"));
     ["idempotent", "plain"]
