@@ -39,6 +39,19 @@ pub(crate) fn shipped(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("plans/{name}.toml"))
 }
 
+/// The entries that `CHAOS_TEST_PLANS` names, else all. A name that matches none fails the test, so that a typo cannot pass.
+pub(crate) fn selected<T>(mut all: Vec<T>, name_of: impl Fn(&T) -> &str) -> Vec<T> {
+    if let Ok(names) = std::env::var("CHAOS_TEST_PLANS") {
+        let names = Vec::from_iter(names.split_whitespace());
+        for name in &names {
+            assert!(all.iter().any(|entry| name_of(entry) == *name), "CHAOS_TEST_PLANS names `{name}`, which this test does not run");
+        }
+        all.retain(|entry| names.contains(&name_of(entry)));
+    }
+    assert!(!all.is_empty(), "no plan is selected");
+    all
+}
+
 /// `[[step]]` tables that run these actions one after the other.
 pub(crate) fn steps<'a>(actions: impl IntoIterator<Item = &'a str>) -> String {
     actions.into_iter().map(|action| format!("[[step]]\nat = \"0s\"\n{action}\n")).collect()

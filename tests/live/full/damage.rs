@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::plans::shipped;
+use crate::plans::{self, shipped};
 use crate::program::{KeptCluster, Running, chaos, run_once};
 use crate::{audit, support};
 
@@ -26,17 +26,15 @@ fn own(name: &str) -> PathBuf {
 #[tokio::test]
 async fn advice_removes_the_damage() {
     let _turn = support::alone().await;
-    for (plan, options, kind, cause) in [
+    let cases = vec![
         (shipped("acks-1-loss"), &[][..], "lost", "acks_before_replication"),
         (shipped("unclean-election"), &[], "lost", "unclean_election"),
         (shipped("duplicates-without-idempotence"), &[], "duplicated", "retry_without_idempotence"),
         (shipped("power-loss"), &["--set", "cluster.kafka=3.9.2"], "lost", "power_loss"),
         (own("disk-replaced"), &[], "lost", "disk_replaced"),
         (own("in-flight"), &[], "reordered", "requests_in_flight"),
-    ] {
-        if std::env::var("CHAOS_TEST_PLANS").is_ok_and(|names| !names.split_whitespace().any(|name| plan.file_stem().unwrap() == name)) {
-            continue;
-        }
+    ];
+    for (plan, options, kind, cause) in plans::selected(cases, |(plan, ..)| plan.file_stem().unwrap().to_str().unwrap()) {
         // The results stay on disk if an assertion fails while they exist.
         let results = run_once(&plan, options);
         let run = &results.run;

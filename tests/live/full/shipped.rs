@@ -3,16 +3,12 @@
 use std::panic::catch_unwind;
 use std::path::Path;
 
-use crate::plans::shipped;
+use crate::plans::{self, shipped};
 use crate::program::{leftovers, run_once};
 use crate::results::Results;
 use crate::{losses, refresh, repeats, support};
 
-/// The plans that `CHAOS_TEST_PLANS` names, else all.
 fn names() -> Vec<String> {
-    if let Ok(names) = std::env::var("CHAOS_TEST_PLANS") {
-        return names.split_whitespace().map(str::to_owned).collect();
-    }
     let files = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("plans")).unwrap();
     let mut names: Vec<_> = files.filter_map(|file| Some(file.unwrap().file_name().to_str()?.strip_suffix(".toml")?.to_owned())).collect();
     names.sort();
@@ -46,8 +42,7 @@ fn checked(name: &str, results: Results) -> Results {
 #[tokio::test]
 async fn every_shipped_plan_passes() {
     let _turn = support::alone().await;
-    let names = names();
-    assert!(!names.is_empty());
+    let names = plans::selected(names(), String::as_str);
     let mut failed = Vec::new();
     for (index, name) in names.iter().enumerate() {
         let passed = catch_unwind(|| check(name)).is_ok();
