@@ -2,7 +2,7 @@
 
 # The version of Kafka that "make demo" and "make setup" make ready, and those that "make conformance" runs against.
 KAFKA ?= 4.3.0
-KAFKA_TEST_VERSIONS ?= 3.9.2 4.0.2 4.3.0
+KAFKA_TEST_VERSIONS ?= 3.9.2 4.0.2 4.3.0 4.4.0
 # More for the comparison of clients, such as --plans plans/broker-kill.toml --kafka 4.3.0 --repeat 1.
 CONFORMANCE_FLAGS ?=
 PLAN ?= plans/rolling-restart.toml
@@ -222,7 +222,7 @@ scorecard: setup build ## run "chaos suite" three times on the example clients; 
 	cp $(TARGET)/scorecard/scorecard.json results/clients/
 
 .PHONY: conformance
-conformance: c-toolchain ## compare the native producer's behaviour with Java and librdkafka (2 hours)
+conformance: c-toolchain ## compare the native producer's behaviour with Java and librdkafka (40 minutes per version)
 	scripts/setup all $(KAFKA_TEST_VERSIONS)
 	scripts/setup java $(KAFKA_TEST_VERSIONS)
 	cargo build --release $(LOCKED) --all-features --bin chaos --example conformance

@@ -70,7 +70,7 @@ struct Arguments {
     #[arg(long, value_name = "FILE", num_args = 1.., default_values_os_t = PLANS.map(|name| PathBuf::from(format!("plans/{name}.toml"))))]
     plans: Vec<PathBuf>,
     /// Versions of Kafka
-    #[arg(long, value_name = "VERSION", num_args = 1.., value_delimiter = ',', default_values_t = ["3.9.2", "4.0.2", "4.3.0"].map(str::to_owned))]
+    #[arg(long, value_name = "VERSION", num_args = 1.., value_delimiter = ',', default_values_t = ["3.9.2", "4.0.2", "4.3.0", "4.4.0"].map(str::to_owned))]
     kafka: Vec<String>,
     /// Clients to compare
     #[arg(long, value_name = "NAME", num_args = 1.., value_delimiter = ',', default_values_t = CLIENTS.map(|client| client.name.to_owned()))]
