@@ -124,6 +124,15 @@ async fn a_listener_refuses_for_as_long_as_its_broker_does() {
 }
 
 #[tokio::test]
+async fn a_listener_refuses_while_a_published_port_closes_every_connection() {
+    let harness = Harness::new().await;
+    let port = harness.proxy.bootstrap(Some(0)).unwrap()[0].port;
+    let close_all = async { while harness.server.accept().await.is_ok() {} };
+    tokio::select! { () = close_all => panic!("the server cannot accept"), () = until_refused(port, true) => {} }
+    until_refused(port, false).await;
+}
+
+#[tokio::test]
 async fn the_first_connection_after_a_broker_dies_is_refused() {
     let Harness { proxy, server, .. } = Harness::new().await;
     let ports = [0, 1].map(|instance| proxy.bootstrap(Some(instance)).unwrap()[0].port);

@@ -17,6 +17,11 @@ use crate::ids::HostPort;
 /// A refused connection fails within one round trip, so a slower broker is unresponsive rather than refusing.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// Docker's published port accepts each connection to a dead broker and closes it. This many in a row, each within [`CLOSE_TIMEOUT`], count
+/// as a refusal.
+const CLOSES_MIN: u64 = 3;
+const CLOSE_TIMEOUT: Duration = Duration::from_millis(50);
+
 /// Keeps one idle connection to a broker, and reconnects whenever it ends.
 #[derive(Debug, Default)]
 pub(super) struct Sentinel {
@@ -42,11 +47,21 @@ impl Sentinel {
     }
 
     async fn monitor(self: Rc<Self>, broker: HostPort) {
+        let mut closes = 0;
+        let mut byte = [0];
         loop {
             let connected = timeout(CONNECT_TIMEOUT, TcpStream::connect((&*broker.host, broker.port))).await;
-            self.is_refusing.send_replace(matches!(&connected, Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused));
+            let is_refused = matches!(&connected, Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused);
+            let is_closed = match &connected {
+                Ok(Ok(idle)) => matches!(timeout(CLOSE_TIMEOUT, idle.peek(&mut byte)).await, Ok(Ok(0) | Err(_))),
+                _ => false,
+            };
+            closes = if is_closed { closes + 1 } else { 0 };
+            if is_closed && closes < CLOSES_MIN {
+                continue;
+            }
+            self.is_refusing.send_replace(is_refused || is_closed);
             if let Ok(Ok(idle)) = connected {
-                let mut byte = [0];
                 tokio::select! { _ = idle.peek(&mut byte) => {}, () = self.recheck.notified() => {} }
             }
             sleep(RETRY_BACKOFF).await;
