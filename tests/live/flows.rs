@@ -2,8 +2,9 @@
 
 use serde_json::json;
 
-use crate::program::run_text;
-use crate::support;
+use crate::program::run_text_once;
+use crate::results::Results;
+use crate::{repeats, support};
 
 const PLAN: &str = r#"
 name = "flows"
@@ -32,10 +33,14 @@ async fn every_engine_sends_a_template_and_the_flow_accounts_for_each_input() {
             "[[producers]]\nname = '{engine}'\nengine = '{engine}'\ntopics = ['orders']\nrate = '20/s'\nactive.until = '4s'\nrecord = {RECORD}\n"
         )
     };
-    let results = run_text(&(PLAN.to_owned() + &["native", "librdkafka", "java"].map(producers).concat()), &["--allow-exec"]);
-    results.assert_passed();
+    let plan = PLAN.to_owned() + &["native", "librdkafka", "java"].map(producers).concat();
+    repeats::until_on_time(&["records.foreign"], |_| checked(run_text_once(&plan, &["--allow-exec"]))).assert_passed();
+}
+
+fn checked(results: Results) -> Results {
     let (run, flow) = (&results.run, &results.run["flows"][0]);
     assert_eq!([&run["totals"]["ok"], &run["audit"]["totals"]["found"]], [240, 240]);
+    assert_eq!(run["audit"]["foreign"], 7, "the steps write six repeated records and one tombstone");
     let counts = ["inputs", "delivered", "missing", "duplicated", "repeated_inputs", "poison", "without_input"].map(|count| &flow[count]);
     assert_eq!(counts, [240, 240, 0, 6, 6, 1, 1], "{flow}");
     let commands =
@@ -44,4 +49,5 @@ async fn every_engine_sends_a_template_and_the_flow_accounts_for_each_input() {
     for reader in run["consumers"].as_array().unwrap() {
         assert!(reader["baseline"]["count"].as_u64() > Some(0), "the end-to-end latency needs the ID header: {reader}");
     }
+    results
 }
