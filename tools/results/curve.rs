@@ -31,7 +31,7 @@ pub(crate) struct Series {
 
 #[derive(Clone, Debug)]
 pub(crate) struct Point {
-    /// Shown beside the point; may be empty.
+    /// Shown above the whisker; may be empty.
     pub(crate) label: String,
     pub(crate) x: f64,
     pub(crate) median: f64,
@@ -145,7 +145,7 @@ fn draw_point(svg: &mut String, point: &Point, style: (&str, Shape), x: Axis, y:
     );
     mark(svg, style, at, median);
     if !point.label.is_empty() {
-        let _ = writeln!(svg, r#"<text x="{:.1}" y="{:.1}">{}</text>"#, at + 8.0, max + 4.5, escaped(&point.label));
+        let _ = writeln!(svg, r#"<text x="{at:.1}" y="{:.1}" text-anchor="middle">{}</text>"#, max - 7.0, escaped(&point.label));
     }
 }
 
