@@ -243,8 +243,8 @@ results: setup browser ## measure the effects of metadata.max.age.ms; rewrites r
 	$(CHAOS) compare plans/rolling-restart.toml --kafka $(KAFKA) --repeat $(RESULTS_REPEAT) --out $(RESULTS_WORK)/roll --vary '$(AGE)=5s,600s'
 # What the machine was too busy for, once more.
 	for comparison in growth pause roll; do $(CHAOS) compare --resume $(RESULTS_WORK)/$$comparison --again || exit; done
-	$(TARGET)/release/examples/results max-age --growth $(RESULTS_WORK)/growth --pause $(RESULTS_WORK)/pause
-	$(TARGET)/release/examples/results rolling-restart --compared $(RESULTS_WORK)/roll
+	$(TARGET)/release/examples/results max-age --chaos $(CHAOS) --growth $(RESULTS_WORK)/growth --pause $(RESULTS_WORK)/pause
+	$(TARGET)/release/examples/results rolling-restart --chaos $(CHAOS) --compared $(RESULTS_WORK)/roll
 	CHAOS_TEST_BROWSER='$(or $(filter-out 0,$(CHAOS_TEST_BROWSER)),1)' $(TARGET)/release/examples/results \
 	  picture results/rolling-restart/report.html results/rolling-restart/report.png
 

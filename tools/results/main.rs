@@ -28,6 +28,9 @@ use clap::{Parser, Subcommand};
 struct Args {
     #[command(subcommand)]
     command: Command,
+    /// The program that writes the pages of comparisons
+    #[arg(long, global = true, value_name = "FILE", default_value = "target/release/chaos")]
+    chaos: PathBuf,
 }
 
 #[derive(Debug, Subcommand)]
@@ -65,9 +68,10 @@ enum Command {
 }
 
 fn main() -> anyhow::Result<()> {
-    match Args::parse().command {
-        Command::MaxAge { growth, pause, out } => max_age::write(&growth, &pause, &out),
-        Command::RollingRestart { compared, out } => roll::write(&compared, &out),
+    let Args { command, chaos } = Args::parse();
+    match command {
+        Command::MaxAge { growth, pause, out } => max_age::write(&chaos, &growth, &pause, &out),
+        Command::RollingRestart { compared, out } => roll::write(&chaos, &compared, &out),
         Command::Picture { page, out } => screenshot::write(&page, &out),
     }
 }

@@ -94,7 +94,7 @@ pub(crate) struct MaxAge {
 ///
 /// # Errors
 /// A comparison cannot be read, the page cannot be written, or a claim does not hold.
-pub(crate) fn write(growth: &Path, pause: &Path, out: &Path) -> anyhow::Result<()> {
+pub(crate) fn write(chaos: &Path, growth: &Path, pause: &Path, out: &Path) -> anyhow::Result<()> {
     let [of_growth, of_pause] = [growth, pause];
     let (growth, pause) = (gather::runs(of_growth)?, gather::runs(of_pause)?);
     let about = page::about(growth.iter().chain(&pause))?;
@@ -109,8 +109,8 @@ pub(crate) fn write(growth: &Path, pause: &Path, out: &Path) -> anyhow::Result<(
         all.requests.extend(request_rows(run)?);
     }
     fs::create_dir_all(out).with_context(|| format!("cannot create {}", out.display()))?;
-    published::write(of_growth, &out.join(page::max_age::GROWTH_COMPARED))?;
-    published::write(of_pause, &out.join(page::max_age::PAUSE_COMPARED))?;
+    published::write(chaos, of_growth, &out.join(page::max_age::GROWTH_COMPARED))?;
+    published::write(chaos, of_pause, &out.join(page::max_age::PAUSE_COMPARED))?;
     table::write(&out.join("growth.csv"), &all.growth)?;
     table::write(&out.join("pause.csv"), &all.pause)?;
     table::write(&out.join("requests.csv"), &all.requests)?;

@@ -4,26 +4,24 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
-use anyhow::Context as _;
-use kafka_chaos::analyze::compare::{Options, compare};
-use kafka_chaos::report::compare::html::{ComparedPlan, Content, page};
+use anyhow::{Context as _, ensure};
+use kafka_chaos::report::compare::html::COMPARE;
 use kafka_chaos::report::replay::Replay;
-use kafka_chaos::run::compare::{RUNS, load};
+use kafka_chaos::run::compare::RUNS;
 
-use crate::{gather, table};
-
-/// Writes the page of a comparison.
+/// Writes the page of a comparison. It runs `chaos`, because the library's public `page` omits the long-run Metadata rate and its warnings.
 ///
 /// # Errors
 /// The comparison cannot be read, or the page cannot be written.
-pub(crate) fn write(comparison: &Path, path: &Path) -> anyhow::Result<()> {
-    let manifest = gather::manifest(comparison)?;
-    let loaded = load(comparison, &manifest).with_context(|| format!("cannot read the runs of {}", comparison.display()))?;
-    let findings = compare(&loaded.cells, Options::default());
-    let plan = ComparedPlan { name: &manifest.plan, path: &manifest.plan_path, seed: manifest.seed };
-    let text = page(Content { findings: &findings, plan: Some(plan), runs: None })?;
-    table::write_text(path, &text)
+pub(crate) fn write(chaos: &Path, comparison: &Path, path: &Path) -> anyhow::Result<()> {
+    let folder = tempfile::tempdir().context("cannot create a temporary directory")?;
+    let output = Command::new(chaos).arg("compare").arg(comparison).arg("--out").arg(folder.path()).output();
+    let output = output.with_context(|| format!("cannot run {}; name the program with --chaos", chaos.display()))?;
+    ensure!(output.status.success(), "cannot compare {}: {}", comparison.display(), String::from_utf8_lossy(&output.stderr).trim_end());
+    fs::copy(folder.path().join(COMPARE), path).with_context(|| format!("cannot write {}", path.display()))?;
+    Ok(())
 }
 
 /// Writes the report of one run of a comparison.

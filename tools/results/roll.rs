@@ -92,7 +92,7 @@ pub(crate) struct Judgement {
 ///
 /// # Errors
 /// The comparison cannot be read, the page cannot be written, or a claim does not hold.
-pub(crate) fn write(compared: &Path, out: &Path) -> anyhow::Result<()> {
+pub(crate) fn write(chaos: &Path, compared: &Path, out: &Path) -> anyhow::Result<()> {
     let runs = gather::runs(compared)?;
     let about = page::about(runs.iter())?;
     let rows: Vec<RollRow> = runs.iter().map(row).collect::<anyhow::Result<_>>()?;
@@ -104,7 +104,7 @@ pub(crate) fn write(compared: &Path, out: &Path) -> anyhow::Result<()> {
     for name in COPIED {
         fs::copy(compared.join(name), out.join(name)).with_context(|| format!("cannot copy {name} from {}", compared.display()))?;
     }
-    published::write(compared, &out.join(COMPARE))?;
+    published::write(chaos, compared, &out.join(COMPARE))?;
     if let Some(first) = rows.first() {
         published::report(compared, &first.run, &out.join(REPORT))?;
     }
