@@ -20,6 +20,12 @@ fn every_documented_command_line_is_accepted() {
 }
 
 #[test]
+fn the_default_versions_are_those_that_make_sets_up() {
+    let versions = Arguments::parse_from(["conformance"]).kafka.join(" ");
+    assert!(include_str!("../../Makefile").contains(&format!("\nKAFKA_TEST_VERSIONS ?= {versions}\n")), "{versions}");
+}
+
+#[test]
 fn the_default_plans_are_those_of_the_published_results() {
     let runs = include_str!("../../results/conformance/runs.csv");
     let published: BTreeSet<&str> = runs.lines().skip(1).filter_map(|line| line.split(',').next()).collect();
