@@ -7,11 +7,11 @@ use serde_json::{Value, json};
 
 use crate::program::{chaos, leftovers, run_text, run_text_once, text};
 use crate::repeats;
-use crate::results::Results;
+use crate::results::{Results, named};
 use crate::support::{self, KAFKA};
 
 pub(crate) fn app<'a>(run: &'a Value, name: &str) -> &'a Value {
-    run["apps"].as_array().unwrap().iter().find(|app| app["name"] == name).unwrap_or_else(|| panic!("no {name} in {run}"))
+    named(&run["apps"], name)
 }
 
 /// The app's impact in the incident whose name starts with `incident`.
@@ -91,7 +91,7 @@ fn with_faults_checked(results: Results) -> Results {
         "a lost acknowledgement duplicates only without idempotence"
     );
     // Depending on timing, `plain` reorders records and `readers` repeats some. Nothing else is allowed.
-    let audited = run["audit"]["groups"].as_array().unwrap().iter().find(|group| group["name"] == "idempotent").unwrap();
+    let audited = named(&run["audit"]["groups"], "idempotent");
     assert_eq!([&idempotent["out_of_order"], &audited["out_of_order"], &run["consumer_groups"][0]["skipped"]], [0; 3]);
     assert!(plain["errors"]["Produce NOT_LEADER_OR_FOLLOWER"].is_number() && app(run, "readers")["failed_commits"].as_u64() > Some(0));
     assert!(results.events(&["rebootstrapped"]).iter().any(|event| event["group"] == "idempotent"));
@@ -139,8 +139,12 @@ mod full {
                 results.rows_with("app-seconds.csv", "app", name).iter().map(|row| row["fetched"].parse::<u64>().unwrap()).sum::<u64>();
             assert_eq!(app(run, name)["fetched"], fetched);
         }
+        let log = results.text("apps/producer-0.log");
         // Kafka's verifiable producer does not retry.
-        assert_eq!(producer["failed"], results.text("apps/producer-0.log").matches("producer_send_error").count());
+        assert_eq!(producer["failed"], log.matches("producer_send_error").count());
+        // The Java client logs this for a refused connection, but not for one that is accepted and closed, as Docker's port does.
+        let is_refusal = |line: &str| line.contains("Connection to node 2 ") && line.contains("could not be established");
+        assert!(log.lines().any(is_refusal), "the proxy did not refuse connections to the killed broker");
         assert_eq!(leftovers(run), Vec::<String>::new());
     }
 }

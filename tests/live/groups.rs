@@ -5,15 +5,15 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use crate::plans::one_node;
-use crate::program::{KeptCluster, Running, leftovers, run_command, run_text, run_text_once, text};
+use crate::program::{KeptCluster, Running, leftovers, run_command, run_text_once, text};
 use crate::repeats;
-use crate::results::{Results, number};
+use crate::results::{Results, named, number};
 use crate::support;
 
 pub(crate) const PROTOCOLS: &str = include_str!("../data/groups/protocols.toml");
 
 pub(crate) fn group<'a>(run: &'a Value, name: &str) -> &'a Value {
-    run["consumer_groups"].as_array().unwrap().iter().find(|group| group["name"] == name).unwrap_or_else(|| panic!("no {name} in {run}"))
+    named(&run["consumer_groups"], name)
 }
 
 fn count(group: &Value, field: &str) -> u64 {
@@ -22,7 +22,7 @@ fn count(group: &Value, field: &str) -> u64 {
 
 /// The impact of the named incident on a group.
 fn impact<'a>(results: &'a Results, incident: &str, name: &str) -> &'a Value {
-    group(results.run["incidents"].as_array().unwrap().iter().find(|found| found["name"] == incident).unwrap(), name)
+    group(named(&results.run["incidents"], incident), name)
 }
 
 fn docker(arguments: &[&str]) -> String {
@@ -39,9 +39,12 @@ pub(crate) fn members(running: &Running, pattern: &str) -> Vec<String> {
 
 /// Runs [`PROTOCOLS`] or a variant of it.
 pub(crate) fn check_protocols(plan: &str) {
-    let results = run_text(plan, &["--keep"]);
+    repeats::until_on_time(&["group.reprocessed"], |_| with_protocols_checked(run_text_once(plan, &["--keep"]))).assert_passed();
+}
+
+/// Also removes the kept cluster.
+fn with_protocols_checked(results: Results) -> Results {
     let kept = KeptCluster(results.run["run_id"].as_str().unwrap().to_owned());
-    results.assert_passed();
     let broker = format!("chaos-{}-1", kept.0);
     let log = docker(&["logs", "--until", &closing_time(&results), &broker]);
     for (name, revoked) in [("eager", 12), ("cooperative", 4), ("static", 12), ("kip848", 4), ("sync", 12)] {
@@ -59,6 +62,7 @@ pub(crate) fn check_protocols(plan: &str) {
     assert_eq!(impact(&results, "stop member static/1", "static")["rebalances"], 0);
     assert!(count(impact(&results, "kill member eager/0", "eager"), "reprocessed") > 0, "auto commit repeats records");
     assert_lag_equals_kafkas(&results, &broker);
+    results
 }
 
 /// Stopping the members at the end causes rebalances that are not counted.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use crate::program::{chaos, leftovers, run_text};
-use crate::results::{Results, Row, number, requests_in_logs, time_ms};
+use crate::results::{Results, Row, named, number, requests_in_logs, time_ms};
 use crate::{audit, java, layers, librdkafka, support};
 
 /// A broker is killed under acks=all and started again once it is fenced. The controller is dedicated; `demo` kills active controllers.
@@ -192,7 +192,7 @@ fn assert_storm(results: &Results, ours: u64) {
     assert_eq!(sum("steady", "requests"), ours);
     let mut sizes = Vec::new();
     for (name, topics, partitions) in [("all-topics", 1, 3), ("no-topics", 0, 0), ("one-topic", 1, 3)] {
-        let group = results.run["requesters"].as_array().unwrap().iter().find(|group| group["name"] == name).unwrap();
+        let group = named(&results.run["requesters"], name);
         let count = |key: &str| group[key].as_u64().unwrap();
         let brokers = requests_in_logs(results, name).values().sum::<u64>();
         let sent = count("sent");

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::plans::steps;
 use crate::program::{Running, run_command, run_text, run_text_once, text};
-use crate::results::{Results, number, run_json};
+use crate::results::{Results, named, number, run_json};
 use crate::{audit, repeats, support};
 
 /// A topic with one partition, and a group of the same name that sends 40 records per second to it.
@@ -57,7 +57,6 @@ pub(crate) fn lose_records(kafka: &str) {
         results
     });
     results.assert_passed();
-    let named = |list: &Value, name: &str| list.as_array().unwrap().iter().find(|item| item["name"] == name).unwrap().clone();
     let found = |group| named(&results.run["audit"]["groups"], group)["found"].as_f64().unwrap();
     // The records that `hasty` lost were never committed, so no consumer saw them.
     let reader = named(&results.run["consumers"], "of-hasty");
@@ -105,9 +104,8 @@ phases = { warmup = "1s", steady = "2s", recovery = "0s" }
 /// The number of records that a group lost. Asserts that `lost.csv` agrees.
 fn lost(results: &Results, group: &str) -> f64 {
     audit::assert_complete(results);
-    let groups = results.run["audit"]["groups"].as_array().unwrap();
     let listed = results.rows_with("lost.csv", "group", group).iter().map(|row| number(row, "records")).sum();
-    assert_eq!(groups.iter().find(|audited| audited["name"] == group).unwrap()["lost"], listed);
+    assert_eq!(named(&results.run["audit"]["groups"], group)["lost"], listed);
     listed
 }
 

@@ -2,7 +2,7 @@
 
 use crate::plans::{one_node, steps};
 use crate::program::{leftovers, run_text, run_text_once};
-use crate::results::Results;
+use crate::results::{Results, named};
 use crate::{audit, repeats, support};
 
 /// The details of the steps with this action, all of which are done.
@@ -56,12 +56,7 @@ fn with_denial_checked(results: Results) -> Results {
     assert_eq!(details(&results, "acl").iter().filter(|detail| detail.ends_with("deny User:CN=chaos")).count(), 3);
     let errors = results.rows_with("errors.csv", "kind", "TopicAuthorizationException");
     assert!(!errors.is_empty() && errors.iter().all(|row| row["group"] == "denied"), "{errors:?}");
-    let incident = results.run["incidents"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .find(|incident| incident["name"] == "acl write on topic orders revoked")
-        .unwrap();
+    let incident = named(&results.run["incidents"], "acl write on topic orders revoked");
     assert_eq!((incident["cause"].as_str(), incident["group"].as_str()), (Some("not_authorized"), Some("denied")), "{incident}");
     results.assert_all_acknowledged("other");
     results.assert_all_acknowledged("java");

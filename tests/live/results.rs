@@ -14,6 +14,15 @@ pub(crate) fn number(row: &Row, column: &str) -> f64 {
     row[column].parse().unwrap_or_else(|_| panic!("{column} is not a number in {row:?}"))
 }
 
+/// The item with this name in a list of `run.json`.
+#[track_caller]
+pub(crate) fn named<'a>(list: &'a Value, name: &str) -> &'a Value {
+    let Some(item) = list.as_array().and_then(|items| items.iter().find(|item| item["name"] == name)) else {
+        panic!("no {name} in {list}");
+    };
+    item
+}
+
 /// An event's time in milliseconds, on the same axis as the CSV files.
 pub(crate) fn time_ms(event: &Value) -> f64 {
     event["time_us"].as_f64().unwrap() / 1e3
@@ -86,7 +95,7 @@ impl Results {
     }
 
     pub(crate) fn group(&self, name: &str) -> &Value {
-        self.run["groups"].as_array().unwrap().iter().find(|group| group["name"] == name).unwrap()
+        named(&self.run["groups"], name)
     }
 
     /// The layer analysis of a step in `run.json`.

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::apps::app;
 use crate::program::{run_once, run_text_once};
-use crate::results::Results;
+use crate::results::{Results, named};
 use crate::support;
 
 fn path(relative: &str) -> PathBuf {
@@ -62,7 +62,7 @@ fn planted_plan(directory: &Path) -> String {
 }
 
 fn flow<'a>(run: &'a Value, name: &str) -> &'a Value {
-    run["flows"].as_array().unwrap().iter().find(|flow| flow["name"] == name).unwrap()
+    named(&run["flows"], name)
 }
 
 /// The IDs after this word in an application's output.
