@@ -223,3 +223,22 @@ fn replace(path: &Path, text: &str) -> anyhow::Result<()> {
         .and_then(|()| std::fs::rename(&partial, path))
         .with_context(|| format!("cannot write {}", path.display()))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn released(file: &str) -> String {
+        let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/released/0cbd7b34/hunt.tar.xz");
+        String::from_utf8(std::process::Command::new("tar").args(["-xJOf", archive, &format!("hunt/{file}")]).output().unwrap().stdout)
+            .unwrap()
+    }
+
+    #[test]
+    fn the_state_of_a_released_hunt_gives_the_same_result() {
+        let state: State<Search> = serde_json::from_str(&released(STATE)).unwrap();
+        let summary = state.search.summary(false);
+        assert_eq!(serde_json::to_string_pretty(&summary).unwrap() + "\n", released("hunt.json"));
+        assert_eq!(report::junit(&summary), released("hunt.xml"));
+    }
+}
