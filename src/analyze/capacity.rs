@@ -6,12 +6,9 @@ use serde::Serialize;
 
 use super::findings::{ExpectationFinding, Findings, Verdict};
 use super::incident::model::Diagnosis;
+use super::verdict::Class;
 use crate::digits::grouped;
 use crate::record::apps::APP_ENGINE;
-
-/// The reason codes of a run in which chaos itself could not keep up.
-const GENERATOR_LIMITS: [&str; 6] =
-    ["generator_late", "generator_stalled", "client_file_limit", "proxy_file_limit", "events_lost", "tracking_limit"];
 
 /// The search goes down to this fraction of its first load.
 const LOWEST_DIVISOR: u64 = 16;
@@ -60,7 +57,7 @@ impl SearchRun {
     pub(crate) fn of(run: String, load: u64, findings: &Findings, diagnosis: &Diagnosis) -> Self {
         let own = findings.groups.iter().filter(|group| group.engine != APP_ENGINE);
         let unsent: u64 = own.map(|group| group.totals.due.saturating_sub(group.totals.sent)).sum();
-        let limit = diagnosis.reason_codes.iter().position(|code| GENERATOR_LIMITS.contains(code));
+        let limit = diagnosis.reason_codes.iter().position(|code| matches!(code.class, Class::GeneratorLimit | Class::GeneratorLate));
         let reason = |at: usize| findings.reasons.get(at).cloned();
         let (outcome, reason) = match findings.verdict {
             // The plan may have no expectation about unsent records, but the cluster did not sustain this load.

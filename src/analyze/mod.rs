@@ -74,6 +74,7 @@ use crate::analyze::parts::RunPart;
 use crate::analyze::window::StepWindow;
 use crate::ids::TopicName;
 use crate::record::apps::app_of_reader;
+use crate::record::course::RunEvent;
 use crate::record::error_sums::ErrorLedger;
 use crate::record::event::{Event, GroupInfo, Phase, RunStarted, TimedEvent, Totals};
 use crate::record::files::{RecoveryRow, millis};
@@ -170,6 +171,11 @@ impl Analysis {
             }
             Event::GroupStarted { group, warnings } => {
                 self.group_warnings.entry(group.clone()).or_default().extend(warnings.iter().cloned());
+            }
+            Event::Run(run) => {
+                if let RunEvent::Criteria(criteria) = &run.event {
+                    self.settings.criteria = Some(criteria.clone());
+                }
             }
             Event::FactsLost { count } => self.facts_lost += count,
             Event::RelayRefused { connections } => self.relay_refused += connections,

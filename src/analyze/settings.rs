@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::model::{EngineKind, ExistingSpec, GroupSpec, ProducerSpec, TopicSpec};
 use crate::plan::Scenario;
+use crate::record::course::Criteria;
 use crate::record::event::RunStarted;
 
 #[derive(Clone, Copy, Debug)]
@@ -34,24 +35,45 @@ pub(crate) struct Settings {
     pub(crate) plan: Option<Arc<Scenario>>,
     /// The plan as it was written, for advice that names its keys.
     pub(crate) written: toml::Table,
+    /// Why the plan cannot be read.
+    pub(super) error: Option<String>,
+    /// Used if the plan cannot be read. Runs before 0.3.0 did not record them.
+    pub(super) criteria: Option<Criteria>,
 }
 
 impl Settings {
     pub(crate) fn of(run: &RunStarted) -> Self {
-        let plan = crate::plan::read(&run.plan_path, &run.plan_text).ok().map(|parsed| Arc::new(parsed.plan));
-        Self { plan, written: run.plan_text.parse().unwrap_or_default() }
+        let (plan, error) = match crate::plan::read(&run.plan_path, &run.plan_text) {
+            Ok(parsed) => (Some(Arc::new(parsed.plan)), None),
+            Err(problems) => (None, Some(problems.first_error())),
+        };
+        // Text that is not TOML is among the problems.
+        Self { plan, written: run.plan_text.parse().unwrap_or_default(), error, criteria: None }
+    }
+
+    /// Why the plan cannot be read, unless it never had a text.
+    pub(crate) fn error(&self) -> Option<&str> {
+        let is_built_in_code = self.criteria.as_ref().is_some_and(|criteria| criteria.is_built_in_code);
+        if is_built_in_code { None } else { self.error.as_deref() }
     }
 
     pub(crate) fn consumer_groups(&self) -> &[GroupSpec] {
         self.plan.as_ref().map_or(&[], |plan| &plan.groups)
     }
 
-    pub(crate) fn is_job(&self, app: &str) -> bool {
-        self.plan.iter().flat_map(|plan| &plan.apps).any(|spec| spec.name == app && spec.is_job)
+    /// Also `true` if that is unknown, because an exit then proves nothing.
+    pub(crate) fn may_be_job(&self, app: &str) -> bool {
+        match &self.plan {
+            Some(plan) => plan.apps.iter().any(|spec| spec.name == app && spec.is_job),
+            None => self.criteria.as_ref().is_none_or(|criteria| criteria.jobs.iter().any(|job| job == app)),
+        }
     }
 
     pub(crate) fn is_strict(&self) -> bool {
-        self.plan.as_ref().is_some_and(|plan| plan.is_strict)
+        match &self.plan {
+            Some(plan) => plan.is_strict,
+            None => self.criteria.as_ref().is_some_and(|criteria| criteria.is_strict),
+        }
     }
 
     pub(crate) fn existing(&self) -> Option<&ExistingSpec> {

@@ -1,9 +1,11 @@
-//! The verdict: applies the [`CHECKS`] to each subject of a run. The reason of the highest rank decides.
+//! The verdict: applies the [`CHECKS`] to each subject of a run. The [`Class`] of each reason gives its precedence.
 
 mod apps;
 mod checks;
+mod class;
 
-use self::checks::{CHECKS, Rule};
+use self::checks::CHECKS;
+pub(crate) use self::class::{Class, Damage, ReasonCode, classes};
 use super::Analysis;
 use super::apps::model::App;
 use super::effects::{Command, Flow};
@@ -23,43 +25,6 @@ pub(super) const LATENESS_P99_MAX_US: u64 = 20_000;
 
 /// The lateness of a record after the warm-up, or a process stall, above which the run is invalid. It would look like an outage.
 const LATENESS_MAX_US: u64 = ABOVE_BASELINE_US.unsigned_abs();
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Rank {
-    /// Any other problem is a consequence of the early end.
-    Aborted,
-    Interrupted,
-    /// Ranks below `Invalid` if the run has such a reason, because a lost event or an unplanned broker exit can look like a hang.
-    Hang,
-    /// A crash, or lost, skipped or duplicated records. These hold even if the measurements are unreliable.
-    Damage,
-    /// The measurements are incomplete, or the experiment was not the planned one.
-    Invalid,
-    /// Times cannot be trusted, or a client was not tested.
-    Unreliable,
-    Fail,
-    /// One expectation or strict check could not be measured, but the rest of the run is sound.
-    Unmeasured,
-}
-
-impl Rank {
-    fn verdict(self) -> Verdict {
-        match self {
-            Self::Interrupted => Verdict::Interrupted,
-            Self::Invalid | Self::Unreliable | Self::Unmeasured => Verdict::Unknown,
-            Self::Hang => Verdict::Hang,
-            Self::Fail | Self::Damage | Self::Aborted => Verdict::Fail,
-        }
-    }
-}
-
-/// Whether a reason with this code blames the clients or an expectation rather than the experiment. Strict checks are excluded, because
-/// their findings are available in every run.
-pub(crate) fn is_failure_of_client(code: &str) -> bool {
-    let is_damage = |rank: Rank, rule| matches!(rank, Rank::Aborted | Rank::Hang | Rank::Damage) && !matches!(rule, Rule::Strict(_));
-    ["expectation_not_met", "helper_failed"].contains(&code)
-        || CHECKS.iter().any(|&(known, rank, rule)| known == code && is_damage(rank, rule))
-}
 
 pub(super) struct Evidence<'a> {
     pub(super) analysis: &'a Analysis,
@@ -184,11 +149,10 @@ impl Case<'_> {
     fn reasons(&self, evidence: &Evidence<'_>) -> Vec<VerdictReason> {
         let mut reasons = Vec::new();
         for subject in &self.subjects {
-            for &(code, rank, rule) in CHECKS {
-                let is_damage =
-                    rank == Rank::Fail && matches!(subject, CheckSubject::Expectation(_, expected) if expected.is_about_damage());
-                let rank = if is_damage { Rank::Damage } else { rank };
-                let reason = |text| VerdictReason { code, rank, text, clients: subject.clients(evidence) };
+            let is_about_damage = matches!(subject, CheckSubject::Expectation(_, expected) if expected.is_about_damage());
+            for &(name, class, rule) in CHECKS {
+                let class = if class == Class::NotMet && is_about_damage { Class::Damage(Damage::Expectation) } else { class };
+                let reason = |text| VerdictReason { code: ReasonCode { name, class }, text, clients: subject.clients(evidence) };
                 reasons.extend(rule.apply(evidence, *subject).into_iter().map(reason));
             }
         }
@@ -203,23 +167,22 @@ impl Case<'_> {
 
 #[derive(Clone)]
 struct VerdictReason {
-    code: &'static str,
-    rank: Rank,
+    code: ReasonCode,
     text: String,
     clients: Vec<String>,
 }
 
 /// Sorts the reasons by precedence, keeping the order within a rank, and returns the verdict of the first.
 fn apply_precedence(reasons: &mut [VerdictReason]) -> Verdict {
-    let is_invalid = reasons.iter().any(|reason| reason.rank == Rank::Invalid);
-    reasons.sort_by_key(|reason| if is_invalid && reason.rank == Rank::Hang { Rank::Unreliable } else { reason.rank });
-    reasons.first().map_or(Verdict::Pass, |reason| reason.rank.verdict())
+    let all: Vec<Class> = reasons.iter().map(|reason| reason.code.class).collect();
+    reasons.sort_by_key(|reason| reason.code.class.rank(&all));
+    reasons.first().map_or(Verdict::Pass, |reason| reason.code.class.verdict())
 }
 
 pub(super) struct Ruling {
     pub(super) verdict: Verdict,
     pub(super) reasons: Vec<String>,
-    pub(super) reason_codes: Vec<&'static str>,
+    pub(super) reason_codes: Vec<ReasonCode>,
 }
 
 impl Ruling {
@@ -254,7 +217,7 @@ pub(super) fn decide(evidence: &Evidence<'_>) -> Decision {
 /// An application is measured on the wire, so a late generator does not affect it. It cannot pass if a step failed or the run ended early,
 /// because it was not exposed to the whole plan.
 fn of_app(evidence: &Evidence<'_>, name: &str, all: &[VerdictReason]) -> Ruling {
-    let concerns = |reason: &&VerdictReason| reason.rank == Rank::Invalid || reason.clients.iter().any(|client| client == name);
+    let concerns = |reason: &&VerdictReason| reason.code.class.invalidates() || reason.clients.iter().any(|client| client == name);
     let mut own = Ruling::of(all.iter().filter(concerns).cloned().collect());
     let has_failed_step = evidence.analysis.steps.steps().any(|step| step.outcome != Some(StepOutcome::Done) && !evidence.allows(step));
     let is_cut_short = evidence.analysis.ending.early().is_some() || evidence.analysis.ending.time_us().is_none();

@@ -79,8 +79,9 @@ impl Plan {
     /// valid.
     #[allow(clippy::expect_used, reason = "a test reads it")]
     pub(super) fn scenario(&self) -> Scenario {
-        let parsed = plan::read(&self.source.path, &self.source.text).or_else(|_| plan::read("", EMPTY));
-        let rest = parsed.expect("the empty plan is valid").plan;
+        let parsed = plan::read(&self.source.path, &self.source.text);
+        let is_built_in_code = parsed.is_err();
+        let rest = parsed.or_else(|_| plan::read("", EMPTY)).expect("the empty plan is valid").plan;
         let Self { name, about, seed, cluster, topics, producers, requesters, consumers, phases, steps, expectations, audit, source } =
             self.clone();
         Scenario {
@@ -97,6 +98,7 @@ impl Plan {
             expectations: expectations.iter().map(Expectation::internal).collect(),
             audit,
             source,
+            is_built_in_code,
             ..rest
         }
     }

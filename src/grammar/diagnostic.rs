@@ -52,6 +52,11 @@ impl Problems {
         self.list.iter().filter(|problem| problem.severity == severity && !problem.is_note).count()
     }
 
+    /// The message of the first error.
+    pub(crate) fn first_error(&self) -> String {
+        self.list.iter().find(|problem| problem.severity == Severity::Error).map_or_else(String::new, |problem| problem.message.clone())
+    }
+
     /// Renders all problems, separated by blank lines and without a trailing newline. Notes come first, on one line each.
     #[must_use]
     pub fn render(&self, colour: bool) -> String {

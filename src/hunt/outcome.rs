@@ -6,29 +6,12 @@ use serde::{Deserialize, Serialize};
 
 use super::catalog::Profile;
 use super::evidence::Evidence;
-use super::fault::{Fault, Injection, Trial, TrialFault, rule_name};
+use super::fault::{Fault, Injection, Purpose, Trial, TrialFault, rule_name};
 use crate::analyze::apps::model::{App, AppHang, Bug, BugKind};
 use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::incident::model::Diagnosis;
+use crate::analyze::verdict::{Class, Damage, classes};
 use crate::record::apps::{Exchange, Point, Symptom as Stall};
-
-/// With one of these reasons, the trial was not the planned experiment.
-const INVALIDATING: [&str; 8] = [
-    "interrupted",
-    "incomplete_recording",
-    "events_lost",
-    "proxy_file_limit",
-    "tracking_limit",
-    "client_file_limit",
-    "unplanned_fault",
-    "rule_failed",
-];
-
-/// With one of these, the lack of a symptom proves nothing.
-const INCONCLUSIVE: [&str; 6] = ["flow_unknown", "check_unknown", "helper_unknown", "app_input_unknown", "step_failed", "step_no_op"];
-
-/// A hunt measures no latency, and says what it could not audit.
-const HARMLESS: [&str; 3] = ["generator_late", "generator_stalled", "not_audited"];
 
 /// If chaos itself got no CPU time for this long, the application may have got none either.
 const STARVED_US: u64 = 2_000_000;
@@ -118,9 +101,10 @@ impl Outcome {
     /// the plan writes to, without it.
     pub(crate) fn of(trial: &Trial, findings: &Findings, diagnosis: &Diagnosis, log: &str, namespace: &str, fed: &[&str]) -> Self {
         let texts = findings.reasons.iter().map(|text| text.replace(namespace, ""));
-        let reasons: Vec<(&str, String)> = diagnosis.reason_codes.iter().copied().zip(texts).collect();
-        let reason = |codes: &[&str]| reasons.iter().find(|(code, _)| codes.contains(code)).map(|(_, text)| text.clone());
-        let problems = reasons.iter().filter(|(code, _)| !HARMLESS.contains(code)).map(|(_, text)| text.clone()).collect();
+        let mut reasons: Vec<(Class, String)> = classes(&diagnosis.reason_codes).into_iter().zip(texts).collect();
+        // A hunt measures no latency, and says what it could not cover.
+        let relevant = reasons.iter().filter(|(class, _)| !matches!(class, Class::GeneratorLate | Class::NotCovered));
+        let problems = relevant.map(|(_, text)| text.clone()).collect();
         let is_failure = matches!(findings.verdict, Verdict::Fail | Verdict::Hang);
         let Some(app) = diagnosis.apps.iter().find(|app| app.is_process()) else {
             return Self { inconclusive: Some("the application did not start".to_owned()), problems, is_failure, ..Self::default() };
@@ -130,10 +114,10 @@ impl Outcome {
         let is_only_slow = !symptoms.is_empty() && symptoms.iter().all(|symptom| symptom.kind == SymptomKind::Hang);
         let exchanges = app.trace.exchanges.iter().map(|exchange| &exchange.what);
         let is_starved = findings.generator.standstill_max_us > STARVED_US || (is_only_slow && are_brokers_starved(exchanges));
-        let inconclusive = reason(&INVALIDATING)
-            .filter(|_| !app.has_crashed() || reason(&INVALIDATING[..INVALIDATING.len() - 1]).is_some())
-            .or_else(|| is_starved.then(|| "the machine was overloaded".to_owned()))
-            .or_else(|| reason(&INCONCLUSIVE).filter(|_| symptoms.is_empty()));
+        let has_failed_action = app.rules.iter().any(|rule| rule.failure.is_some());
+        // Without a fault, an application that does no work is a problem to report, and another attempt would not help.
+        reasons.retain(|(class, _)| trial.purpose != Purpose::Clean || *class != Class::NotTested);
+        let inconclusive = remove_unproven(&mut symptoms, &reasons, has_failed_action, is_starved);
         let last_firing = app.trace.firings.last().map(|firing| firing.at_ms);
         let part_of = |rule: &str| (0..trial.parts.len()).find(|part| rule_name(*part, 0) == rule);
         Self {
@@ -153,6 +137,28 @@ impl Outcome {
     pub(crate) fn is_worth_keeping(&self) -> bool {
         !self.symptoms.is_empty() || self.inconclusive.is_some()
     }
+}
+
+/// Removes the symptoms that the trial does not prove. If none remains, returns the reason to doubt that the application is healthy.
+fn remove_unproven(symptoms: &mut Vec<Symptom>, reasons: &[(Class, String)], has_failed_action: bool, is_starved: bool) -> Option<String> {
+    let first = |is_wanted: &dyn Fn(Class) -> bool| reasons.iter().find(|(class, _)| is_wanted(*class)).map(|(_, text)| text.clone());
+    if let Some(interrupted) = first(&|class| class == Class::Interrupted) {
+        return Some(interrupted);
+    }
+    // An action that failed may have left a broker down, as an unplanned fault does.
+    let invalid = first(&|class| class.invalidates() || (has_failed_action && class == Class::NotInjected));
+    if invalid.is_some() {
+        symptoms.retain(|symptom| symptom.kind != SymptomKind::Hang);
+    }
+    if is_starved {
+        symptoms.retain(|symptom| symptom.kind.is_damage());
+    }
+    if !symptoms.is_empty() {
+        return None;
+    }
+    invalid
+        .or_else(|| is_starved.then(|| "the machine was overloaded".to_owned()))
+        .or_else(|| first(&|class| matches!(class, Class::Unreliable | Class::NotTested | Class::NotInjected | Class::NotMeasured)))
 }
 
 pub(super) fn are_brokers_starved<'a>(exchanges: impl Iterator<Item = &'a Exchange>) -> bool {
@@ -185,18 +191,18 @@ fn fired(trial: &Trial, app: &App, has_symptoms: bool) -> Vec<Fired> {
     all
 }
 
-fn symptoms(app: &App, reasons: &[(&str, String)]) -> Vec<Symptom> {
+fn symptoms(app: &App, reasons: &[(Class, String)]) -> Vec<Symptom> {
     let symptom = |kind, title: &str, detail: String, at_ms| Symptom { kind, title: title.to_owned(), detail, at_ms };
     let mut all = Vec::new();
-    for (code, text) in reasons {
-        let (kind, title) = match *code {
-            "app_crashed" => (SymptomKind::Crash, "crashes"),
-            "app_exited" => (SymptomKind::Crash, "exits with code 0 and leaves its work undone"),
-            "not_recovered" | "nothing_acknowledged" if app.stalls().is_empty() => (SymptomKind::Hang, "does not recover"),
-            "records_lost" => (SymptomKind::Loss, "loses acknowledged records"),
-            "records_skipped" => (SymptomKind::Skipped, "skips records"),
-            "flow_broken" => (SymptomKind::BrokenGuarantee, "breaks the guarantee of a flow"),
-            "check_failed" => (SymptomKind::CheckFailed, "fails a check"),
+    for (class, text) in reasons {
+        let (kind, title) = match class {
+            Class::Damage(Damage::Crash) => (SymptomKind::Crash, "crashes"),
+            Class::Damage(Damage::Exit) => (SymptomKind::Crash, "exits with code 0 and leaves its work undone"),
+            Class::Hang if app.stalls().is_empty() => (SymptomKind::Hang, "does not recover"),
+            Class::Damage(Damage::Lost) => (SymptomKind::Loss, "loses acknowledged records"),
+            Class::Damage(Damage::Skipped) => (SymptomKind::Skipped, "skips records"),
+            Class::Damage(Damage::BrokenFlow) => (SymptomKind::BrokenGuarantee, "breaks the guarantee of a flow"),
+            Class::Damage(Damage::FailedCheck) => (SymptomKind::CheckFailed, "fails a check"),
             _ => continue,
         };
         let exit = app.exits.iter().find(|exit| !exit.what.exit.is_planned).filter(|_| kind == SymptomKind::Crash);
@@ -264,5 +270,45 @@ fn profile(app: &App, diagnosis: &Diagnosis, namespace: &str, fed: &[&str]) -> P
         partition: app.topics.iter().find_map(|topic| Some(format!("{}/0", topic.as_str().strip_prefix(namespace)?))),
         inputs: inputs.map(str::to_owned).collect(),
         blind_spots: blind_spots.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned()).collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::SymptomKind::{BrokenGuarantee, Hang, Loss};
+    use super::*;
+
+    /// The symptoms that remain of a trial with this reason, and whether the trial is inconclusive.
+    fn judged(kinds: &[SymptomKind], code: &str, is_starved: bool) -> (Vec<SymptomKind>, bool) {
+        let symptom = |kind: &SymptomKind| Symptom { kind: *kind, title: String::new(), detail: String::new(), at_ms: None };
+        let mut symptoms = kinds.iter().map(symptom).collect();
+        let inconclusive = remove_unproven(&mut symptoms, &[(Class::of(code), code.to_owned())], code == "rule_failed", is_starved);
+        (symptoms.iter().map(|symptom| symptom.kind).collect(), inconclusive.is_some())
+    }
+
+    #[test]
+    fn damage_counts_in_an_invalid_trial_and_a_hang_does_not() {
+        for code in ["events_lost", "outcomes_missing", "unplanned_fault", "plan_unreadable", "rule_failed"] {
+            assert_eq!(judged(&[Hang, Loss, BrokenGuarantee], code, false), (vec![Loss, BrokenGuarantee], false), "{code}");
+            assert_eq!(judged(&[Hang], code, false), (vec![], true), "{code}");
+        }
+        assert_eq!(judged(&[Hang, Loss, BrokenGuarantee], "generator_stalled", true), (vec![Loss], false));
+        assert_eq!(judged(&[Hang], "generator_stalled", true), (vec![], true));
+        assert!(judged(&[Loss], "interrupted", false).1);
+    }
+
+    #[test]
+    fn a_doubt_makes_only_a_trial_without_symptoms_inconclusive() {
+        for (code, is_doubt) in [
+            ("flow_unknown", true),
+            ("app_idle", true),
+            ("step_not_observed", true),
+            ("generator_late", false),
+            ("not_audited", false),
+            ("rule_not_fired", false),
+        ] {
+            assert_eq!(judged(&[], code, false), (vec![], is_doubt), "{code}");
+            assert_eq!(judged(&[Hang], code, false), (vec![Hang], false), "{code}");
+        }
     }
 }

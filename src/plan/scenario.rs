@@ -44,6 +44,8 @@ pub(crate) struct Scenario {
     pub(crate) outage_threshold: Option<Duration>,
     /// Lost or skipped records and client bugs fail the run without an expectation.
     pub(crate) is_strict: bool,
+    /// A program built it from the public `Plan`, whose `source` is not a valid plan.
+    pub(crate) is_built_in_code: bool,
     pub(crate) gzip_events: bool,
     pub(crate) existing: Option<ExistingSpec>,
     pub(crate) node_map: NodeMap,

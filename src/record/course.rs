@@ -21,6 +21,8 @@ pub struct RunEnvelope {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub(crate) enum RunEvent {
+    /// Follows `RunStarted`.
+    Criteria(Criteria),
     /// Precedes `StepRequested`.
     Step { step: StepNumber, effect: Effect, subject: Subject },
     /// The plan's `label` of a step.
@@ -45,6 +47,17 @@ impl RunEvent {
     pub(crate) fn of(event: &Event) -> Option<&Self> {
         if let Event::Run(event) = event { Some(&event.event) } else { None }
     }
+}
+
+/// What the verdict needs from the plan, besides its expectations. They hold even for a version that cannot read the plan's text.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Criteria {
+    pub(crate) is_strict: bool,
+    /// The applications that may exit.
+    pub(crate) jobs: Vec<String>,
+    /// The plan's text is not its source, and need not be readable.
+    pub(crate) is_built_in_code: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

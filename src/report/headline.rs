@@ -6,6 +6,7 @@ use crate::analyze::groups::model::ConsumerGroup;
 use crate::analyze::incident::damage::model::Harm;
 use crate::analyze::incident::model::Diagnosis;
 use crate::analyze::summary;
+use crate::analyze::verdict::{Class, Damage};
 use crate::analyze::workers::State;
 use crate::digits::{bytes, counted, grouped};
 use crate::record::apps::APP_ENGINE;
@@ -108,7 +109,8 @@ fn app(app: &App) -> Vec<HeadlineRow> {
     let (text, is_damaged) = apps::sentence(app);
     let has_failed = app.work.as_ref().is_some_and(|work| work.verdict != Verdict::Pass);
     let mut rows = vec![HeadlineRow { label: "Application", text, is_alarming: is_damaged || has_failed }];
-    let reasons = app.work.iter().flat_map(|work| work.reasons.iter().zip(&work.reason_codes)).filter(|(_, code)| **code != "client_bug");
+    let reasons = app.work.iter().flat_map(|work| work.reasons.iter().zip(&work.reason_codes));
+    let reasons = reasons.filter(|(_, code)| code.class != Class::Damage(Damage::ClientBug));
     rows.extend(reasons.clone().take(LINES_MAX).map(|(reason, _)| alarm("Reason", reason.clone())));
     rows.extend(
         reasons.count().checked_sub(LINES_MAX).filter(|more| *more > 0).map(|more| alarm("Reason", format!("{more} more in run.json"))),

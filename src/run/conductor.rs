@@ -26,7 +26,6 @@ use super::requests::REQUESTS;
 use super::stop::{Stop, StopCause};
 use super::supervisor::Supervisor;
 use super::{RunError, RunOptions, audit, broker_config, capabilities, contents, started, topics, workers};
-use crate::analyze::expected;
 use crate::audit::Ledger;
 use crate::audit::ledger::RECORDS_MAX;
 use crate::clock::{Clock, Moment};
@@ -347,9 +346,7 @@ impl Run<'_> {
         let now = self.clock.now();
         let run = started::event(&self.options.plan, &self.workloads, &self.id, cluster, warnings, self.clock.wall_time_of(steady));
         events.emit(now, Event::RunStarted(Box::new(run)));
-        for expectation in &self.options.plan.expectations {
-            events.emit(now, expected(expectation));
-        }
+        started::criteria(scenario).for_each(|event| events.emit(now, event));
         Ok((events, intake))
     }
 

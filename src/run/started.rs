@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use super::{RunError, machine, scope};
+use crate::analyze::expected;
 use crate::cluster::RunId;
 use crate::cluster::runtime::Deployment;
 use crate::engine::workload::{self, Workload};
 use crate::plan::Scenario;
-use crate::record::event::RunStarted;
+use crate::record::course::{Criteria, RunEvent};
+use crate::record::event::{Event, RunStarted};
 use crate::record::run::EXISTING_CLUSTER;
 
 /// The plan's workloads, checked. Appends the plan's [`warnings`].
@@ -59,6 +61,13 @@ pub(super) fn event(
     run
 }
 
+/// The events that follow the first one: what the run is judged by.
+pub(super) fn criteria(plan: &Scenario) -> impl Iterator<Item = Event> {
+    let jobs = plan.apps.iter().filter(|app| app.is_job).map(|app| app.name.clone()).collect();
+    let criteria = Criteria { is_strict: plan.is_strict, jobs, is_built_in_code: plan.is_built_in_code };
+    std::iter::once(RunEvent::Criteria(criteria).into_event()).chain(plan.expectations.iter().map(expected))
+}
+
 fn versions(plan: &Scenario, cluster: Option<&dyn Deployment>) -> BTreeMap<String, String> {
     let (key, value) =
         plan.existing.as_ref().map_or_else(|| ("kafka", plan.cluster.kafka.clone()), |of| (EXISTING_CLUSTER, of.cluster_id.clone()));
@@ -82,5 +91,25 @@ mod tests {
         let plan = crate::plan::read("p.toml", text).unwrap().plan;
         let run = event(&plan, &[], &RunId::new("run-1").unwrap(), None, &[], SystemTime::UNIX_EPOCH);
         assert_eq!(run.plan_text, text.replace("made-up", "*******"));
+    }
+
+    /// Otherwise the run would be UNKNOWN.
+    #[test]
+    fn the_stored_plan_text_can_be_read_with_its_secrets_masked() {
+        let text = r#"
+            name = "p"
+            topic = [{ name = "in", partitions = 1, replication = 1 }, { name = "out", partitions = 1, replication = 1 }]
+            apps = [{ name = "a", command = ["a", "--password", "made-up"], env = { API_KEY = "made-up", DB = "x://u:made-up@h" } }]
+            flow = [{ from = "in", to = "out" }]
+            [[producers]]
+            name = "feed"
+            topics = ["in"]
+            rate = "1/s"
+            record = { template = '{"token":"made-up","id":"{id}"}', key = "secret={counter}", headers = { token = "made-up" } }
+        "#;
+        let plan = crate::plan::read("p.toml", text).unwrap().plan;
+        let run = event(&plan, &[], &RunId::new("run-1").unwrap(), None, &[], SystemTime::UNIX_EPOCH);
+        assert!(!run.plan_text.contains("made-up"));
+        crate::plan::read("p.toml", &run.plan_text).unwrap();
     }
 }

@@ -311,7 +311,7 @@ impl Analysis {
             {
                 warnings.push(format!("`{name}` never committed, so its progress is what it fetched; prefetching can hide a stall"));
             }
-            let done = app.exits.iter().filter(|one| !one.what.is_crash && !one.what.exit.is_planned && !self.settings.is_job(name));
+            let done = app.exits.iter().filter(|one| !one.what.is_crash && !one.what.exit.is_planned && !self.settings.may_be_job(name));
             warnings.extend(done.map(|one| {
                 format!("`{name}/{}` exited by itself at {:.1} s, with code 0", one.what.exit.instance, one.at_ms as f64 / 1e3)
             }));

@@ -7,6 +7,7 @@ use serde::Serialize;
 use crate::analyze::findings::Verdict;
 use crate::analyze::incident::model::Cause;
 use crate::analyze::layers::text::seconds;
+use crate::analyze::verdict::ReasonCode;
 use crate::digits::counted;
 use crate::ids::{TopicName, TopicPartition};
 use crate::record::apps::{
@@ -103,7 +104,7 @@ pub(crate) struct AppWork {
     /// Based on its own checks and expectations, and on the checks that invalidate the whole run.
     pub(crate) verdict: Verdict,
     pub(crate) reasons: Vec<String>,
-    pub(crate) reason_codes: Vec<&'static str>,
+    pub(crate) reason_codes: Vec<ReasonCode>,
     /// This and `committed_lag` are measured at the end of the run: see [`Progress`].
     pub(crate) unread: Option<u64>,
     pub(crate) committed_lag: Option<u64>,

@@ -14,6 +14,7 @@ use crate::analyze::effects::{Command, Flow};
 use crate::analyze::groups::model::{ConsumerGroup, GroupTotals, code};
 use crate::analyze::labels::Labelled;
 use crate::analyze::load::Traffic;
+use crate::analyze::verdict::ReasonCode;
 use crate::analyze::workers::Worker;
 use crate::ids::TopicName;
 use crate::record::groups::TransactionCounts;
@@ -122,7 +123,7 @@ impl Cause {
 #[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct Diagnosis {
     /// One for each of the verdict's reasons, in their order.
-    pub(crate) reason_codes: Vec<&'static str>,
+    pub(crate) reason_codes: Vec<ReasonCode>,
     /// The worst first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) damage: Vec<Damage>,

@@ -46,7 +46,7 @@ fn a_stall_that_begins_after_later_steps_belongs_to_the_fault_that_caused_it() {
 fn a_stall_long_after_the_last_step_is_unexplained_and_still_fails_an_expectation() {
     let stream = || killed().expect("outage.max", "<", 10_000.0).gap(STEADY, 60_000, Some(72_000));
     assert_eq!(outline(stream()), [(vec![1], Cause::SessionTimeout, 9_280), (vec![], Cause::Unknown, 12_000)]);
-    assert_eq!(analysis(stream()).diagnosis().reason_codes, ["expectation_not_met"]);
+    assert_eq!(Vec::from_iter(analysis(stream()).diagnosis().reason_codes.iter().map(|code| code.name)), ["expectation_not_met"]);
 }
 
 #[test]

@@ -70,7 +70,7 @@ pub(super) fn crashed(_: &Evidence<'_>, app: &App) -> Vec<String> {
 
 /// A process exited by itself with code 0: a writer after an error, or the last reader with input still unread.
 pub(super) fn exited(run: &Evidence<'_>, app @ App { name, .. }: &App) -> Vec<String> {
-    if run.analysis.settings.is_job(name) || run.expects_hangs(name) {
+    if run.analysis.settings.may_be_job(name) || run.expects_hangs(name) {
         return Vec::new();
     }
     let writer = app.exits.iter().filter(is_done).rfind(|exit| app.given_up.contains(&exit.what.exit.instance));

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::Rank::{Aborted, Damage, Fail, Hang, Interrupted, Invalid, Unmeasured, Unreliable};
-use super::{CheckSubject, Evidence, LATENESS_MAX_US, LATENESS_P99_MAX_US, Rank, apps, step_name};
+use super::class::Class::{self, *};
+use super::class::Damage::{BrokenFlow, ClientBug, Crash, Exit, FailedCheck, Lost, Skipped};
+use super::{CheckSubject, Evidence, LATENESS_MAX_US, LATENESS_P99_MAX_US, apps, step_name};
 use crate::analyze::apps::model::App;
 use crate::analyze::effects::Flow;
 use crate::analyze::findings::{ExpectationFinding, GroupFinding, UnplannedFinding, Verdict};
@@ -19,19 +20,20 @@ use crate::record::event::StepOutcome;
 use crate::record::groups::FailureKind;
 use crate::record::step::StepRecord;
 
-/// The stable code, the rank and the rule of each check. Reasons of one rank and subject are listed in this order.
-pub(super) const CHECKS: &[(&str, Rank, Rule)] = &[
+/// The stable code, the class and the rule of each check. Reasons of equal precedence and subject are listed in this order.
+pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
     ("aborted", Aborted, Rule::End(aborted)),
     ("interrupted", Interrupted, Rule::End(interrupted)),
     ("incomplete_recording", Interrupted, Rule::End(incomplete_recording)),
     ("worker_lost", Invalid, Rule::Worker(worker_lost)),
-    ("events_lost", Invalid, Rule::Measurements(events_lost)),
-    ("proxy_file_limit", Invalid, Rule::Measurements(proxy_file_limit)),
-    ("tracking_limit", Invalid, Rule::Measurements(tracking_limit)),
-    ("client_file_limit", Invalid, Rule::Measurements(client_file_limit)),
+    ("plan_unreadable", Invalid, Rule::Measurements(plan_unreadable)),
+    ("events_lost", GeneratorLimit, Rule::Measurements(events_lost)),
+    ("proxy_file_limit", GeneratorLimit, Rule::Measurements(proxy_file_limit)),
+    ("tracking_limit", GeneratorLimit, Rule::Measurements(tracking_limit)),
+    ("client_file_limit", GeneratorLimit, Rule::Measurements(client_file_limit)),
     ("unreadable_histogram", Unreliable, Rule::Measurements(unreadable_histogram)),
-    ("generator_late", Unreliable, Rule::MeasurementsAndWorker(generator_late, worker_late)),
-    ("generator_stalled", Unreliable, Rule::Measurements(generator_stalled)),
+    ("generator_late", GeneratorLate, Rule::MeasurementsAndWorker(generator_late, worker_late)),
+    ("generator_stalled", GeneratorLate, Rule::Measurements(generator_stalled)),
     ("worker_clock", Unreliable, Rule::Worker(worker_clock)),
     ("unplanned_fault", Invalid, Rule::Measurements(|run| run.findings.unplanned.iter().map(UnplannedFinding::describe).collect())),
     ("nothing_sent", Unreliable, Rule::Measurements(nothing_sent)),
@@ -40,34 +42,34 @@ pub(super) const CHECKS: &[(&str, Rank, Rule)] = &[
     ("member_crashed", Invalid, Rule::Member(FailureKind::Crashed)),
     ("member_unresponsive", Invalid, Rule::Member(FailureKind::Unresponsive)),
     ("member_invalid_output", Invalid, Rule::Member(FailureKind::InvalidOutput)),
-    ("app_never_connected", Unreliable, Rule::AppSetup(apps::never_connected)),
-    ("app_unknown_topic", Unreliable, Rule::AppSetup(apps::unknown_topic)),
-    ("app_idle", Unreliable, Rule::AppSetup(apps::idle)),
-    ("app_input_unknown", Unreliable, Rule::AppSetup(apps::input_unknown)),
+    ("app_never_connected", NotTested, Rule::AppSetup(apps::never_connected)),
+    ("app_unknown_topic", NotTested, Rule::AppSetup(apps::unknown_topic)),
+    ("app_idle", NotTested, Rule::AppSetup(apps::idle)),
+    ("app_input_unknown", NotTested, Rule::AppSetup(apps::input_unknown)),
     ("not_recovered", Hang, Rule::Producers(not_recovered)),
     ("nothing_acknowledged", Hang, Rule::Producers(nothing_acknowledged)),
     ("group_not_resumed", Hang, Rule::ConsumerGroup(group_not_resumed)),
-    ("app_crashed", Damage, Rule::App(apps::crashed)),
-    ("app_exited", Damage, Rule::App(apps::exited)),
-    ("flow_broken", Damage, Rule::Flow(|flow| flow.broken.iter().map(|how| format!("flow `{}`: {how}", flow.name)).collect())),
-    ("check_failed", Damage, Rule::Command(CommandKind::Check, Verdict::Fail)),
-    ("helper_failed", Fail, Rule::Command(CommandKind::Helper, Verdict::Fail)),
-    ("records_lost", Damage, Rule::Strict(records_lost)),
-    ("records_skipped", Damage, Rule::Strict(records_skipped)),
-    ("client_bug", Damage, Rule::Strict(client_bug)),
-    ("rule_failed", Fail, Rule::Rules(apps::rule_failed)),
-    ("step_no_op", Fail, Rule::Step(Some(StepOutcome::NoOp), "changed nothing")),
-    ("step_failed", Fail, Rule::Step(Some(StepOutcome::Failed), "failed")),
-    ("step_not_observed", Fail, Rule::Step(Some(StepOutcome::NotObserved), "was not confirmed in time")),
-    ("step_cancelled", Fail, Rule::Step(Some(StepOutcome::Cancelled), "was cancelled: the run ended first")),
-    ("step_unfinished", Fail, Rule::Step(None, "did not end")),
-    ("expectation_not_met", Fail, Rule::Expectation(expectation_not_met)),
-    ("rule_not_fired", Unmeasured, Rule::Rules(apps::rule_not_fired)),
-    ("flow_unknown", Unmeasured, Rule::Flow(|flow| flow.unknown.iter().map(|why| format!("flow `{}`: {why}", flow.name)).collect())),
-    ("check_unknown", Unmeasured, Rule::Command(CommandKind::Check, Verdict::Unknown)),
-    ("helper_unknown", Unmeasured, Rule::Command(CommandKind::Helper, Verdict::Unknown)),
-    ("not_audited", Unmeasured, Rule::Strict(not_audited)),
-    ("expectation_not_measured", Unmeasured, Rule::Expectation(expectation_not_measured)),
+    ("app_crashed", Damage(Crash), Rule::App(apps::crashed)),
+    ("app_exited", Damage(Exit), Rule::App(apps::exited)),
+    ("flow_broken", Damage(BrokenFlow), Rule::Flow(|flow| flow.broken.iter().map(|how| format!("flow `{}`: {how}", flow.name)).collect())),
+    ("check_failed", Damage(FailedCheck), Rule::Command(CommandKind::Check, Verdict::Fail)),
+    ("helper_failed", NotMet, Rule::Command(CommandKind::Helper, Verdict::Fail)),
+    ("records_lost", Damage(Lost), Rule::Strict(records_lost)),
+    ("records_skipped", Damage(Skipped), Rule::Strict(records_skipped)),
+    ("client_bug", Damage(ClientBug), Rule::Strict(client_bug)),
+    ("rule_failed", NotInjected, Rule::Rules(apps::rule_failed)),
+    ("step_no_op", NotInjected, Rule::Step(Some(StepOutcome::NoOp), "changed nothing")),
+    ("step_failed", NotInjected, Rule::Step(Some(StepOutcome::Failed), "failed")),
+    ("step_not_observed", NotInjected, Rule::Step(Some(StepOutcome::NotObserved), "was not confirmed in time")),
+    ("step_cancelled", NotInjected, Rule::Step(Some(StepOutcome::Cancelled), "was cancelled: the run ended first")),
+    ("step_unfinished", NotInjected, Rule::Step(None, "did not end")),
+    ("expectation_not_met", NotMet, Rule::Expectation(expectation_not_met)),
+    ("rule_not_fired", NotCovered, Rule::Rules(apps::rule_not_fired)),
+    ("flow_unknown", NotMeasured, Rule::Flow(|flow| flow.unknown.iter().map(|why| format!("flow `{}`: {why}", flow.name)).collect())),
+    ("check_unknown", NotMeasured, Rule::Command(CommandKind::Check, Verdict::Unknown)),
+    ("helper_unknown", NotMeasured, Rule::Command(CommandKind::Helper, Verdict::Unknown)),
+    ("not_audited", NotCovered, Rule::Strict(not_audited)),
+    ("expectation_not_measured", NotMeasured, Rule::Expectation(expectation_not_measured)),
 ];
 
 /// How a check finds its reasons, by the kind of [`CheckSubject`] that it applies to.
@@ -144,6 +146,11 @@ fn incomplete_recording(run: &Evidence<'_>) -> Vec<String> {
 fn worker_lost(worker: &Worker) -> Vec<String> {
     let Some((at_ms, reason)) = worker.lost_at_ms.zip(worker.lost_reason.as_ref()) else { return Vec::new() };
     vec![format!("{} was lost at {:.1} s: {reason}; its records are not audited", worker.title(), at_ms as f64 / 1e3)]
+}
+
+fn plan_unreadable(run: &Evidence<'_>) -> Vec<String> {
+    let Some(why) = run.analysis.settings.error() else { return Vec::new() };
+    vec![format!("the run's plan cannot be read, so some checks are missing ({why}); use the version of chaos that recorded the run")]
 }
 
 fn events_lost(run: &Evidence<'_>) -> Vec<String> {
@@ -330,7 +337,7 @@ mod tests {
         let (_, section) = include_str!("../../../docs/reference/output.md").split_once("### Reason codes").unwrap();
         let rows = section.lines().take_while(|line| !line.starts_with('#')).filter_map(|line| line.strip_prefix("| ")?.split_once(" | "));
         let listed = rows.flat_map(|(verdict, codes)| codes.split('`').skip(1).step_by(2).map(move |code| (code, verdict)));
-        let table = CHECKS.iter().map(|(code, rank, _)| (*code, rank.verdict().word()));
+        let table = CHECKS.iter().map(|(code, class, _)| (*code, class.verdict().word()));
         assert_eq!(listed.collect::<BTreeSet<_>>(), table.collect());
         assert_eq!(CHECKS.iter().map(|(code, ..)| code).collect::<BTreeSet<_>>().len(), CHECKS.len());
     }

@@ -9,6 +9,7 @@ use std::sync::OnceLock;
 
 use crate::ids::{BrokerId, PartitionIndex, ProducerIndex, StepNumber, TopicName, UpdateVersion};
 use crate::record::broker_second::BrokerSecond;
+use crate::record::course::{Criteria, RunEvent};
 use crate::record::event::{
     ConsumerInfo, ConsumerSecond, Event, GeneratorSecond, GroupInfo, GroupSecond, Phase, RequesterInfo, RequesterSecond, RunStarted,
     StepOutcome, TimedEvent, Totals,
@@ -53,6 +54,7 @@ impl Sample {
         };
         Self { events: Vec::new() }
             .at(-2_000, Event::RunStarted(Box::new(run)))
+            .at(-2_000, RunEvent::Criteria(Criteria { is_built_in_code: true, ..Criteria::default() }).into_event())
             .at(-2_000, Event::PhaseStarted { phase: Phase::Warmup })
             .at(0, Event::PhaseStarted { phase: Phase::Steady })
     }

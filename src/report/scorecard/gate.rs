@@ -38,10 +38,10 @@ fn add(file: &RunFile, app: &App, subject: &mut GateSubject) {
             subject.values.entry((GATED_METRICS[0], when)).or_default().extend(sample.outage_ms.map(|ms| ms as f64));
         }
     }
+    problems.extend(app.lost.filter(|lost| *lost > 0).map(|lost| ("lost".to_owned(), format!("loses {} records", grouped(lost)))));
+    problems.extend(app.bugs.iter().map(|bug| (bug.bug.clone(), format!("{}: {}", bug.bug, bug.evidence))));
+    problems.extend(app.failures().into_iter().map(|(code, reason)| (code.to_owned(), reason.to_owned())));
     if is_trusted {
-        problems.extend(app.lost.filter(|lost| *lost > 0).map(|lost| ("lost".to_owned(), format!("loses {} records", grouped(lost)))));
-        problems.extend(app.bugs.iter().map(|bug| (bug.bug.clone(), format!("{}: {}", bug.bug, bug.evidence))));
-        problems.extend(app.coded_failures().map(|(reason, code)| (code.clone(), reason.clone())));
         for (metric, count) in GATED_METRICS[1..].iter().zip([app.lost, app.duplicated, app.failed, Some(app.metadata_requests)]) {
             subject.values.entry((metric, String::new())).or_default().extend(count.map(|count| count as f64));
         }

@@ -7,25 +7,8 @@ use serde::Deserialize;
 use super::FAULTS;
 use crate::analyze::findings::{CheckFinding, Verdict};
 use crate::analyze::labels::Labelled;
-use crate::analyze::verdict::app_setup_case;
+use crate::analyze::verdict::{Class, Damage, app_setup_case};
 use crate::model::suite::{APP_FAULTS, CLUSTER_FAULTS};
-
-/// Reason codes that void the run for every application.
-const INVALIDATING: [&str; 9] = [
-    "events_lost",
-    "proxy_file_limit",
-    "tracking_limit",
-    "client_file_limit",
-    "unreadable_histogram",
-    "unplanned_fault",
-    "nothing_sent",
-    "outcomes_missing",
-    "no_baseline",
-];
-
-/// Reason codes shown as warnings. Applications are measured on the wire, so a late load generator does not void their results.
-const WARNINGS: [&str; 7] =
-    ["generator_late", "generator_stalled", "step_no_op", "step_failed", "step_not_observed", "step_cancelled", "step_unfinished"];
 
 /// The steps of 0.1.0 had no labels. For each of its faults: the action, and which top-level step with that action it is, or `None` for all.
 const UNLABELLED: [(&str, Option<usize>); CLUSTER_FAULTS] = [
@@ -38,9 +21,6 @@ const UNLABELLED: [(&str, Option<usize>); CLUSTER_FAULTS] = [
     ("protocol", Some(1)),
     ("protocol", Some(2)),
 ];
-
-/// An application's own reasons that no other part of its score shows.
-const FAILURES: [&str; 6] = ["not_recovered", "app_exited", "records_skipped", "flow_broken", "check_failed", "helper_failed"];
 
 /// The period before an incident that `is_active` covers.
 const ACTIVITY_MS: i64 = 10_000;
@@ -71,10 +51,8 @@ impl Run {
 #[derive(Debug, Deserialize)]
 pub(super) struct RunFile {
     verdict: Verdict,
-    #[serde(default)]
-    reasons: Vec<String>,
-    #[serde(default)]
-    reason_codes: Vec<String>,
+    #[serde(flatten)]
+    reasons: Reasons,
     #[serde(default)]
     checks: Vec<CheckFinding>,
     #[serde(default)]
@@ -93,6 +71,26 @@ pub(super) struct RunFile {
     pub(super) apps: Vec<App>,
     #[serde(default)]
     pub(super) flows: Vec<Flow>,
+}
+
+/// The reasons for the verdict of a run or an application.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Reasons {
+    reasons: Vec<String>,
+    reason_codes: Vec<String>,
+}
+
+impl Reasons {
+    /// The code and the text of each reason whose class is wanted.
+    fn with(&self, is_wanted: impl Fn(Class) -> bool) -> Vec<(&str, &str)> {
+        let codes = self.reason_codes.iter().enumerate().filter(|(_, code)| is_wanted(Class::of(code)));
+        codes.map(|(at, code)| (code.as_str(), self.reasons.get(at).unwrap_or(code).as_str())).collect()
+    }
+
+    fn texts(&self, is_wanted: impl Fn(Class) -> bool) -> Vec<&str> {
+        self.with(is_wanted).into_iter().map(|(_, text)| text).collect()
+    }
 }
 
 #[derive(Debug, Deserialize)]
@@ -155,10 +153,8 @@ pub(super) struct App {
     pub(super) duplicated: Option<u64>,
     pub(super) written_without_ack: Option<u64>,
     pub(super) identical: Option<u64>,
-    #[serde(default)]
-    reasons: Vec<String>,
-    #[serde(default)]
-    reason_codes: Vec<String>,
+    #[serde(flatten)]
+    reasons: Reasons,
     #[serde(default)]
     pub(super) exits: Vec<Exit>,
     #[serde(default)]
@@ -210,21 +206,16 @@ pub(super) struct FaultSample {
 }
 
 impl App {
-    pub(super) fn failures(&self) -> impl Iterator<Item = &String> {
-        self.reasons_with(&FAILURES)
-    }
-
-    pub(super) fn coded_failures(&self) -> impl Iterator<Item = (&String, &String)> {
-        self.reasons.iter().zip(&self.reason_codes).filter(|(_, code)| FAILURES.contains(&code.as_str()))
+    /// The code and text of the proven failures that no other part of its score shows.
+    pub(super) fn failures(&self) -> Vec<(&str, &str)> {
+        let all: Vec<Class> = self.reasons.reason_codes.iter().map(|code| Class::of(code)).collect();
+        let is_shown = |class| matches!(class, Class::Damage(Damage::Crash | Damage::Lost | Damage::ClientBug));
+        self.reasons.with(|class| class.is_proven(&all) && !is_shown(class))
     }
 
     /// Reasons that prevent a PASS but leave the measured outages valid.
-    pub(super) fn unknown_reasons(&self) -> impl Iterator<Item = &String> {
-        self.reasons_with(&["not_audited", "flow_unknown", "check_unknown", "helper_unknown"])
-    }
-
-    fn reasons_with(&self, wanted: &[&str]) -> impl Iterator<Item = &String> {
-        self.reasons.iter().zip(&self.reason_codes).filter(|(_, code)| wanted.contains(&code.as_str())).map(|(reason, _)| reason)
+    pub(super) fn unknown_reasons(&self) -> Vec<&str> {
+        self.reasons.texts(|class| matches!(class, Class::NotMeasured | Class::NotCovered))
     }
 }
 
@@ -252,16 +243,13 @@ impl RunFile {
         if own.is_empty() && app.connections == 0 {
             own.push("the application never connected");
         }
-        self.reasons_with(&INVALIDATING).into_iter().chain(own).map(str::to_owned).collect()
+        let of_run = self.reasons.texts(|class| class.invalidates() || class == Class::Unreliable);
+        of_run.into_iter().chain(own).map(str::to_owned).collect()
     }
 
+    /// Reasons that leave the results of the applications valid.
     pub(super) fn warnings(&self) -> Vec<&str> {
-        self.reasons_with(&WARNINGS)
-    }
-
-    fn reasons_with(&self, wanted: &[&str]) -> Vec<&str> {
-        let codes = self.reason_codes.iter().enumerate().filter(|(_, code)| wanted.contains(&code.as_str()));
-        codes.map(|(at, code)| self.reasons.get(at).unwrap_or(code).as_str()).collect()
+        self.reasons.texts(|class| matches!(class, Class::GeneratorLate | Class::NotInjected))
     }
 
     /// The top-level steps that inject a fault.

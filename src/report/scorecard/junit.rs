@@ -18,13 +18,17 @@ impl Scorecard {
 fn cases(app: &AppScore) -> Vec<Case> {
     let untrusted = || Some((ERROR, app.unknown.join("\n")));
     let lost = match app.lost {
+        Some(lost @ 1..) => Some((FAILURE, format!("acknowledged records missing from the log: {}", grouped(lost)))),
         _ if app.trusted_runs == 0 => untrusted(),
         None => Some((SKIPPED, "loss could not be checked".to_owned())),
         Some(0) => None,
-        Some(lost) => Some((FAILURE, format!("acknowledged records missing from the log: {}", grouped(lost)))),
     };
-    let bugs: Vec<String> = app.bugs.iter().map(|bug| bug.describe(app.trusted_runs)).collect();
-    let bugs = if app.trusted_runs == 0 { untrusted() } else { (!bugs.is_empty()).then(|| (FAILURE, bugs.join("\n"))) };
+    let bugs: Vec<String> = app.bugs.iter().map(|bug| bug.describe(app.runs)).collect();
+    let bugs = match bugs[..] {
+        [] if app.trusted_runs == 0 => untrusted(),
+        [] => None,
+        _ => Some((FAILURE, bugs.join("\n"))),
+    };
     let measured = match app.early_failure() {
         Some(failure) => Some((FAILURE, [vec![failure], app.crashes.clone()].concat().join("\n"))),
         None if app.unknown.is_empty() => None,

@@ -46,7 +46,7 @@ pub(crate) struct Scorecard {
     warnings: Vec<String>,
 }
 
-/// One application over all runs that can be trusted for it.
+/// One application over all runs. Its outages and medians are from the runs that can be trusted for it.
 #[derive(Debug, Serialize)]
 struct AppScore {
     name: String,
@@ -54,6 +54,8 @@ struct AppScore {
     verdict: Verdict,
     /// Software names with versions.
     clients: Vec<String>,
+    #[serde(skip)]
+    runs: usize,
     trusted_runs: usize,
     /// In the order of [`Scorecard::faults`].
     faults: Vec<FaultScore>,
@@ -71,7 +73,7 @@ struct AppScore {
     bugs: Vec<BugScore>,
     /// The first crash of each run, trusted or not.
     crashes: Vec<String>,
-    /// From each trusted run: stalls that never ended, exits that left input unread, and skipped records.
+    /// From each run: stalls that never ended, exits that left input unread, and skipped records.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     failures: Vec<String>,
     /// Runs in which it crashed or hung before the first fault.

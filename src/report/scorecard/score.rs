@@ -1,6 +1,6 @@
 //! Combines runs into a scorecard and decides its verdicts.
 //!
-//! An untrusted run contributes no measurements. A failure in a trusted run counts regardless of the other runs.
+//! An untrusted run contributes no measurements, but the damage that it proves counts. So does a failure in any one run.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -102,26 +102,27 @@ fn score(entries: &[AppRun<'_>], included: &[usize]) -> AppScore {
         summary_stats(trusted.iter().map(|entry| i64::try_from(of(entry.app)).unwrap_or(i64::MAX)).collect()).map(|stats| stats.median)
     };
     // Zero is reported only if every trusted run measured the count.
+    let is_measured = |of: fn(&App) -> Option<u64>| !trusted.is_empty() && trusted.iter().all(|entry| of(entry.app).is_some());
     let worst = |of: fn(&App) -> Option<u64>| {
-        let max = trusted.iter().filter_map(|entry| of(entry.app)).max();
-        max.filter(|max| *max > 0 || trusted.iter().all(|entry| of(entry.app).is_some()))
+        let max = entries.iter().filter_map(|entry| of(entry.app)).max();
+        max.filter(|max| *max > 0 || is_measured(of))
     };
     let early = trusted.iter().map(|entry| entry.file.sample(entry.app, None));
     let early_failures = early.filter(|sample| sample.is_crash || sample.is_hang).count();
     let lost = worst(|app| app.lost);
-    let bugs = bugs(&trusted);
+    let bugs = bugs(entries);
     let unknown = unknown(entries, included, &faults);
     let failures: Vec<String> =
-        trusted.iter().flat_map(|entry| entry.app.failures().map(|text| with_run_prefix(entry.number, text))).collect();
+        entries.iter().flat_map(|entry| entry.app.failures().into_iter().map(|(_, text)| with_run_prefix(entry.number, text))).collect();
     let has_failed_fault = faults.iter().any(|cell| cell.verdict == Some(Verdict::Fail));
     let crashes: Vec<String> = entries.iter().copied().filter_map(crash).collect();
-    // A crash needs no trusted measurement.
     let has_failed = has_failed_fault || early_failures > 0 || !crashes.is_empty() || !failures.is_empty();
     AppScore {
         name: sanitize(&entries[0].app.name),
         kind: sanitize(&entries[0].app.kind),
         verdict: verdict(has_failed || lost > Some(0) || !bugs.is_empty(), !unknown.is_empty()),
         clients: clients(entries),
+        runs: entries.len(),
         trusted_runs: trusted.len(),
         faults,
         acknowledged: median(|app| app.acknowledged),
@@ -162,7 +163,9 @@ fn unknown(entries: &[AppRun<'_>], included: &[usize], cells: &[FaultScore]) -> 
     for entry in entries {
         reasons.extend(entry.file.invalid_reasons(entry.app).iter().map(|reason| with_run_prefix(entry.number, reason)));
     }
-    reasons.extend(entries.iter().flat_map(|entry| entry.app.unknown_reasons().map(|reason| with_run_prefix(entry.number, reason))));
+    for entry in entries {
+        reasons.extend(entry.app.unknown_reasons().into_iter().map(|reason| with_run_prefix(entry.number, reason)));
+    }
     let has_failed =
         |(fault, cell): &(&usize, &FaultScore)| cell.verdict.is_none() && entries.iter().any(|entry| entry.file.has_failed(**fault));
     let failed: Vec<String> = included.iter().zip(cells).filter(has_failed).map(|(_, cell)| format!("`{}`", cell.fault)).collect();
@@ -191,14 +194,14 @@ fn clients(entries: &[AppRun<'_>]) -> Vec<String> {
     names.into_iter().collect()
 }
 
-fn bugs(trusted: &[AppRun<'_>]) -> Vec<BugScore> {
+fn bugs(entries: &[AppRun<'_>]) -> Vec<BugScore> {
     let mut seen = BTreeSet::new();
     let mut bugs = Vec::new();
-    for entry in trusted {
+    for entry in entries {
         for found in entry.app.bugs.iter().filter(|found| seen.insert(found.bug.clone())) {
             bugs.push(BugScore {
                 bug: sanitize(&found.bug),
-                runs: trusted.iter().filter(|other| other.app.bugs.iter().any(|bug| bug.bug == found.bug)).count(),
+                runs: entries.iter().filter(|other| other.app.bugs.iter().any(|bug| bug.bug == found.bug)).count(),
                 run: Run::folder(entry.number),
                 at_ms: found.at_ms,
                 evidence: sanitize(&found.evidence),

@@ -67,7 +67,7 @@ impl Scorecard {
     pub(super) fn findings(&self) -> Vec<String> {
         let mut lines = self.flows.clone();
         for app in &self.apps {
-            let bugs = app.bugs.iter().map(|bug| bug.describe(app.trusted_runs));
+            let bugs = app.bugs.iter().map(|bug| bug.describe(app.runs));
             let all = bugs.chain(app.early_failure()).chain(app.crashes.iter().chain(&app.failures).chain(&app.unknown).cloned());
             lines.extend(all.map(|line| format!("{}: {line}", app.name)));
         }

@@ -113,6 +113,31 @@ fn loss_a_bug_or_an_early_crash_fails() {
 }
 
 #[test]
+fn damage_outranks_doubt_and_a_hang_does_not() {
+    use crate::analyze::compare::gate::Gate;
+    let subjects = |run: &Value| super::gate::subjects(&[Run::parse(1, &run.to_string()).unwrap()]);
+    let bug = json!([{"bug": "no_refresh", "at_ms": 5, "evidence": "no Metadata request"}]);
+    for (code, key, value, verdict) in [
+        ("records_lost", "lost", json!(3), Verdict::Fail),
+        ("client_bug", "bugs", bug, Verdict::Fail),
+        ("flow_broken", "lost", json!(0), Verdict::Fail),
+        ("records_skipped", "lost", json!(0), Verdict::Fail),
+        ("not_recovered", "lost", json!(0), Verdict::Unknown),
+    ] {
+        for doubt in ["events_lost", "outcomes_missing", "plan_unreadable", "a_code_of_a_later_version"] {
+            let mut doubted = with_reason(doubt, "why");
+            doubted["apps"][0][key] = value.clone();
+            doubted["apps"][0]["reason_codes"] = json!([code, doubt]);
+            let scorecard = score(std::slice::from_ref(&doubted));
+            let gate = Gate::of(&subjects(&run()), &subjects(&doubted), &[]);
+            let expected = (verdict, verdict, usize::from(verdict == Verdict::Fail));
+            assert_eq!((scorecard.verdict(), gate.verdict(), junit_counts(&scorecard)[1]), expected, "{code} with {doubt}");
+            assert_eq!(scorecard.apps[0].lost, (code == "records_lost").then_some(3), "{code} with {doubt}");
+        }
+    }
+}
+
+#[test]
 fn what_was_not_measured_is_never_zero() {
     let mut run = run();
     run["apps"][0]["incidents"][1]["is_active"] = json!(false);

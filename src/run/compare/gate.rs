@@ -8,7 +8,7 @@ use super::manifest::{Manifest, RUNS};
 use super::order::Role;
 use super::state::{State, states};
 use crate::analyze::compare::gate::GateSubject;
-use crate::analyze::verdict::is_failure_of_client;
+use crate::analyze::verdict::{Class, Damage, classes};
 use crate::digits::grouped;
 use crate::report::replay::Replay;
 
@@ -27,6 +27,7 @@ pub(crate) fn subjects(folder: &Path, manifest: &Manifest) -> Result<Vec<GateSub
             continue;
         }
         let replay = Replay::read(&folder.join(RUNS).join(&run.folder))?;
+        subject.caveats.extend(unproven(&replay).map(|reason| format!("{} is unreliable, but {reason}", run.folder)));
         for (key, problem) in problems(&replay) {
             subject.problems.entry(key).or_insert_with(|| format!("{problem}, in {}", run.folder));
         }
@@ -50,12 +51,25 @@ fn add_values(replay: &Replay, subject: &mut GateSubject) {
     }
 }
 
+/// Failures that a doubt about their run outranks. They are no regression, but the gate cannot pass either.
+fn unproven(replay: &Replay) -> impl Iterator<Item = &String> {
+    let all = classes(&replay.analysis().diagnosis().reason_codes);
+    let reasons = replay.findings().reasons.iter().zip(all.clone());
+    reasons.filter(move |(_, class)| class.blames_client() && !class.is_proven(&all)).map(|(reason, _)| reason)
+}
+
 fn problems(replay: &Replay) -> BTreeMap<String, String> {
     let (findings, diagnosis) = (replay.findings(), replay.analysis().diagnosis());
     let mut all = BTreeMap::new();
-    for (reason, code) in findings.reasons.iter().zip(&diagnosis.reason_codes).filter(|(_, code)| is_failure_of_client(code)) {
+    let classes = classes(&diagnosis.reason_codes);
+    for (reason, code) in findings.reasons.iter().zip(&diagnosis.reason_codes) {
+        // Only a strict run has these reasons, so they are read from the counts below.
+        let is_counted = matches!(code.class, Class::Damage(Damage::Lost | Damage::Skipped | Damage::ClientBug));
+        if is_counted || !code.class.is_proven(&classes) {
+            continue;
+        }
         let check = findings.checks.iter().find(|check| check.reasons.contains(reason)).map_or("", |check| &check.name);
-        all.insert(format!("{code} {check}"), reason.clone());
+        all.insert(format!("{} {check}", code.name), reason.clone());
     }
     for metric in replay.analysis().metrics(findings).iter().filter(|metric| LOSSES.contains(&metric.key.metric.name())) {
         if let (Some(group), Ok(count @ 1.0..)) = (&metric.key.group, &metric.value) {
