@@ -55,7 +55,7 @@ fn rate(record: &str) -> [f64; 2] {
         "phases = {{ warmup = '4s', steady = '5s', recovery = '0s' }}\naudit = {{ read = 'none' }}\n\
          [[producers]]\nname = 'p'\ntopics = ['orders']\nrate = 'max'\nconfig = {{ 'batch.size' = 1000000 }}\nrecord = {record}\n"
     ));
-    let rate = run["traffic"]["records_per_second"].as_f64().unwrap();
+    let rate = run["traffic"]["baseline"]["records_per_second"].as_f64().unwrap();
     [rate, rate / run["generator"]["baseline_cpu_percent"].as_f64().unwrap() * 100.0]
 }
 

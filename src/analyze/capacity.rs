@@ -4,7 +4,7 @@
 
 use serde::Serialize;
 
-use super::findings::{ExpectationFinding, Findings, Verdict};
+use super::findings::{ExpectationFinding, Findings, Quantiles, Verdict};
 use super::incident::model::Diagnosis;
 use super::verdict::Class;
 use crate::digits::grouped;
@@ -47,6 +47,7 @@ pub(crate) struct SearchRun {
     pub(crate) load: u64,
     pub(crate) outcome: Outcome,
     pub(crate) reason: Option<String>,
+    /// This and the latency are those of the baseline.
     pub(crate) records_per_second: Option<f64>,
     pub(crate) latency_p99_us: Option<u64>,
     pub(crate) longest_outage_ms: i64,
@@ -73,8 +74,8 @@ impl SearchRun {
             load,
             outcome,
             reason,
-            records_per_second: diagnosis.traffic.records_per_second,
-            latency_p99_us: diagnosis.traffic.baseline_latency.map(|latency| latency.p99_us),
+            records_per_second: diagnosis.traffic.baseline.records_per_second,
+            latency_p99_us: diagnosis.traffic.baseline.latency.and_then(Quantiles::reliable_p99_us),
             longest_outage_ms: diagnosis.incidents.iter().map(|incident| incident.longest_outage_ms).max().unwrap_or(0),
             expectations: findings.expectations.clone(),
         }

@@ -60,7 +60,8 @@ impl Measurement {
         }
         let per_second = |sum: u64| sum as f64 / seconds as f64;
         let requests = baseline.requests.ok_or_else(|| format!("`{group}` does not count its Metadata requests"))?;
-        let parts = analysis.storm.clients.parts().filter(|part| matches!(part, RunPart::Step(_) | RunPart::MoreSteps));
+        let parts = BTreeSet::from_iter(analysis.storm.clients.parts()).into_iter();
+        let parts = parts.filter(|part| matches!(part, RunPart::Step(_) | RunPart::MoreSteps));
         let steps = parts.flat_map(|part| analysis.storm.clients.findings(part));
         let steps: Vec<_> = steps.filter(|of| of.group == group && !of.is_requesters).collect();
         let response_bytes_per_second = steps.iter().filter_map(|of| of.response_bytes_per_second_max).max().map(|bytes| bytes as f64);

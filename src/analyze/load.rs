@@ -3,16 +3,19 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use crate::analyze::coverage::Coverage;
 use crate::analyze::findings::{LatencyFinding, Quantiles, WindowFinding};
 use crate::analyze::histograms::Histograms;
 use crate::analyze::known::Known;
 use crate::analyze::parts::{RunPart, RunParts};
 use crate::analyze::peak::PeakSecond;
-use crate::analyze::settings::Settings;
 use crate::analyze::window::SECOND_US;
 use crate::ids::ProducerIndex;
-use crate::record::event::{Event, GroupSecond, Phase, TimedEvent, Totals};
+use crate::record::event::{Event, GroupSecond, TimedEvent, Totals};
 use crate::record::histogram::{HistogramError, LatencyHistogram};
+
+/// The 99th percentile of fewer values is only their maximum.
+pub(crate) const P99_COUNT_MIN: u64 = 100;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GroupLoad {
@@ -33,31 +36,19 @@ pub(crate) struct GroupLoad {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PartLoad {
     pub(crate) counts: Totals,
+    /// Acknowledged in the seconds of [`Loads::under_load`].
+    pub(crate) ok_under_load: u64,
     pub(crate) response_ok: Option<LatencyHistogram>,
     response_bad: Option<LatencyHistogram>,
     pub(crate) service_ok: Option<LatencyHistogram>,
 }
 
-/// The load of all producer groups together. `None`: unknown.
-#[derive(Clone, Debug, Default, serde::Serialize)]
-pub(crate) struct Traffic {
-    /// Acknowledged after the warm-up.
-    pub(crate) records_per_second: Option<f64>,
-    /// Uncompressed bytes of record values.
-    pub(crate) bytes_per_second: Option<u64>,
-    /// Response time after the warm-up. The next two fields split it at the end of the baseline.
-    pub(crate) latency: Option<Quantiles>,
-    pub(crate) baseline_latency: Option<Quantiles>,
-    pub(crate) after_latency: Option<Quantiles>,
-    /// Over the whole run.
-    pub(crate) metadata_requests_per_second_max: Option<u64>,
-}
-
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Loads {
     groups: BTreeMap<String, GroupLoad>,
-    metadata_requests: PeakSecond,
-    drain_us: Option<i64>,
+    pub(crate) metadata_requests: PeakSecond,
+    /// The reported seconds in which the load ran to their end.
+    pub(crate) under_load: Coverage,
     /// Histograms that could not be decoded, because the file is damaged or from another program.
     pub(crate) unreadable: u64,
 }
@@ -69,14 +60,18 @@ impl Loads {
             Event::RunStarted(run) => {
                 self.groups.extend(run.groups.iter().map(|group| (group.name.clone(), GroupLoad::default())));
             }
-            Event::PhaseStarted { phase: Phase::Drain } => self.drain_us = Some(timed.time_us),
             Event::Second(second) => {
                 if let Some(requests) = &second.metadata_requests {
                     self.metadata_requests.add(second.second, requests.values().sum());
                 }
                 let group = self.groups.entry(second.group.clone()).or_default();
+                let part = parts.of(second.second);
+                if parts.is_under_load(second.second) {
+                    self.under_load.add(part, parts.covered_us(second.second, timed.time_us));
+                    group.parts.entry(part).or_default().ok_under_load += second.counts.ok;
+                }
                 let is_unreadable = histograms.is_unreadable;
-                if group.add(second, histograms, parts.of(second.second)).is_err() || is_unreadable {
+                if group.add(second, histograms, part).is_err() || is_unreadable {
                     self.unreadable += 1;
                 }
             }
@@ -98,27 +93,6 @@ impl Loads {
                     .add(cached_partitions.as_ref(), |bounds, counts| counts.values().for_each(|count| widen(bounds, *count)));
             }
             _ => {}
-        }
-    }
-
-    pub(crate) fn traffic(&self, settings: &Settings) -> Traffic {
-        let due_until_us = self.groups.values().map(|load| load.due_until_us).max().unwrap_or(0);
-        let seconds = Some(due_until_us.min(self.drain_us.unwrap_or(i64::MAX)) as f64 / 1e6).filter(|seconds| *seconds > 0.0);
-        let acknowledged = |load: &GroupLoad| (load.seconds.ok - load.counts(RunPart::Warmup).ok) as f64;
-        let bytes: Option<f64> =
-            self.iter().map(|(name, load)| Some(acknowledged(load) * settings.plan.as_ref()?.value_bytes(name)? as f64)).sum();
-        let latency = |is_in: fn(RunPart) -> bool| {
-            let loads = self.groups.values().flat_map(GroupLoad::parts).filter(|(part, _)| is_in(*part));
-            quantiles(merged(loads.map(|(_, load)| &load.response_ok)).as_deref())
-        };
-        Traffic {
-            records_per_second: seconds
-                .map(|seconds| (100.0 * self.groups.values().map(acknowledged).sum::<f64>() / seconds).round() / 100.0),
-            bytes_per_second: bytes.zip(seconds).map(|(bytes, seconds)| (bytes / seconds).round() as u64),
-            latency: latency(|part| part != RunPart::Warmup),
-            baseline_latency: latency(|part| part == RunPart::Baseline),
-            after_latency: latency(RunPart::is_after),
-            metadata_requests_per_second_max: self.metadata_requests.get(),
         }
     }
 
@@ -251,6 +225,13 @@ pub(crate) fn merged<'a>(histograms: impl IntoIterator<Item = &'a Option<Latency
         }
     }
     sum
+}
+
+impl Quantiles {
+    /// The 99th percentile, if there are enough values to show it in a summary.
+    pub(crate) fn reliable_p99_us(self) -> Option<u64> {
+        (self.count >= P99_COUNT_MIN).then_some(self.p99_us)
+    }
 }
 
 /// The quantiles of a histogram, or `None` if it is empty.

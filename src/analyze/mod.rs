@@ -17,6 +17,7 @@ pub mod audit;
 pub(crate) mod capacity;
 pub mod compare;
 pub(crate) mod consumers;
+mod coverage;
 pub(crate) mod effects;
 mod ending;
 mod expect;
@@ -57,6 +58,7 @@ pub(crate) mod workers;
 pub use crate::compat::metric::expectation_fact;
 pub use crate::compat::paths::figures;
 pub(crate) use expect::expected;
+pub(crate) use load::P99_COUNT_MIN;
 pub use outage::ABOVE_BASELINE_US;
 pub use spread::Spread;
 
@@ -264,6 +266,7 @@ impl Analysis {
             groups,
         };
         let measured = MetricSource::of(self, &findings);
+        let traffic = measured.traffic();
         findings.expectations = self.expected.iter().map(|expected| expected.check(&measured)).collect();
         if let Some(worker) = self.workers.incomplete() {
             findings
@@ -299,7 +302,7 @@ impl Analysis {
             flows,
             commands,
             incidents,
-            traffic: self.loads.traffic(&self.settings),
+            traffic,
             consumer_errors: self.consumers.errors(),
             consumer_groups: self.consumer_groups().to_vec(),
             transactions: self.groups.transactions.clone(),

@@ -3,10 +3,12 @@
 //! A step's part starts with the second in which the step was requested and ends where the next part starts, so it includes less than a
 //! second from before the request. Steps with child steps and `wait` steps have no part.
 
+use std::ops::Range;
+
 use crate::analyze::window::{SECOND_US, Window};
 use crate::ids::StepNumber;
 use crate::record::course::Effect;
-use crate::record::event::{Event, TimedEvent};
+use crate::record::event::{Event, Phase, TimedEvent};
 use crate::record::step::StepLedger;
 
 /// Later steps share one part, because each part holds histograms.
@@ -48,7 +50,10 @@ impl RunPart {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RunParts {
+    load_began_us: Option<i64>,
     steady_us: i64,
+    /// The start of the drain, or the moment at which the run was stopped.
+    load_ended_us: Option<i64>,
     /// Disruptive leaf steps with their request times, in firing order.
     steps: Vec<(i64, StepNumber)>,
 }
@@ -56,7 +61,8 @@ pub(crate) struct RunParts {
 impl RunParts {
     pub(crate) fn fold(&mut self, timed: &TimedEvent, steps: &StepLedger) {
         match &timed.fact {
-            Event::RunStarted(run) => self.steady_us = run.phases_us[1],
+            Event::RunStarted(run) => (self.load_began_us, self.steady_us) = (Some(-run.phases_us[0]), run.phases_us[1]),
+            Event::PhaseStarted { phase: Phase::Drain | Phase::End } => _ = self.load_ended_us.get_or_insert(timed.time_us),
             Event::StepRequested { step, parent, .. } => {
                 self.steps.retain(|(_, known)| Some(*known) != *parent);
                 if steps.find(*step).is_none_or(|step| step.effect != Effect::Wait) {
@@ -78,6 +84,18 @@ impl RunParts {
                 Window::After => RunPart::After,
             },
         }
+    }
+
+    /// What a report of `second` at `reported_us` covers. The first and the last second of a run can be partial.
+    pub(crate) fn covered_us(&self, second: i64, reported_us: i64) -> Range<i64> {
+        let end_us = (second + 1) * SECOND_US;
+        let from_us = self.load_began_us.unwrap_or(i64::MIN).clamp(end_us - SECOND_US, end_us);
+        from_us..reported_us.clamp(from_us, end_us)
+    }
+
+    /// Whether the load lasted to the end of this second. The count of the second in which it ends includes records of the drain.
+    pub(crate) fn is_under_load(&self, second: i64) -> bool {
+        self.load_ended_us.is_none_or(|ended_us| (second + 1) * SECOND_US <= ended_us)
     }
 
     pub(crate) fn steady_us(&self) -> i64 {

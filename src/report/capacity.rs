@@ -35,7 +35,7 @@ pub(crate) fn label(outcome: Outcome) -> &'static str {
 }
 
 fn runs(search: &Search) -> Titled {
-    let mut table = Table::new(&["run", search.raised.unit(), "<outcome", "acknowledged/s", "baseline p99", "longest outage"]);
+    let mut table = Table::new(&["run", search.raised.unit(), "<outcome", "baseline records/s", "baseline p99", "longest outage"]);
     let mut numbered: Vec<(usize, &SearchRun)> = search.runs.iter().enumerate().collect();
     numbered.sort_by_key(|(_, point)| point.load);
     for (index, point) in numbered {
@@ -91,7 +91,7 @@ fn page(search: &Search) -> String {
         @for (at, text) in texts.enumerate() {
             (chart(search, text, search.thresholds.get(at).copied(), &|point| point.expectations.get(at)?.value))
         }
-        (chart(search, "Acknowledged records/s", None, &|point| point.records_per_second))
+        (chart(search, "Acknowledged records/s in the baseline", None, &|point| point.records_per_second))
         (chart(search, "p99 latency in the baseline, ms", None, &|point| Some(point.latency_p99_us? as f64 / 1e3)))
     };
     let links = html! {

@@ -1,5 +1,7 @@
 //! The key numbers of a run, worded once for the terminal, Markdown and HTML.
 
+mod traffic;
+
 use crate::analyze::apps::model::{App, RuleResult};
 use crate::analyze::findings::{Findings, GroupFinding, Verdict};
 use crate::analyze::groups::model::ConsumerGroup;
@@ -60,11 +62,13 @@ impl Headline {
         let text = summary::records(findings) + if has_partial_counts { "; the audit covers only the workers that finished" } else { "" };
         let label = if diagnosis.has_feeder { "Feeder" } else { "Records" };
         let records = (!summary::has_only_apps(findings)).then_some(HeadlineRow { label, text, is_alarming });
+        let [throughput, next_to_throughput] = traffic::rows(findings, diagnosis);
         let rows = [
             groups(&diagnosis.consumer_groups),
             transactions(diagnosis),
             stuck(diagnosis).or_else(|| slowest(findings, diagnosis)),
-            throughput(findings, diagnosis),
+            throughput,
+            next_to_throughput,
             Some(metadata(findings, diagnosis)),
             consumers(findings, diagnosis),
             workers::sentence(&diagnosis.workers).map(|text| HeadlineRow { label: "Workers", text, is_alarming: has_partial_counts }),
@@ -168,23 +172,6 @@ fn slowest(findings: &Findings, diagnosis: &Diagnosis) -> Option<HeadlineRow> {
     })
 }
 
-fn throughput(findings: &Findings, diagnosis: &Diagnosis) -> Option<HeadlineRow> {
-    let traffic = &diagnosis.traffic;
-    let rate = traffic.records_per_second?;
-    let mut text = if rate < 10.0 { format!("{rate:.1} records/s") } else { format!("{} records/s", grouped(rate.round() as u64)) };
-    text.extend(traffic.bytes_per_second.map(|rate| format!(" ({}/s)", bytes(rate))));
-    let latency = match (traffic.baseline_latency, traffic.after_latency) {
-        (Some(before), Some(during)) if !findings.steps.is_empty() => {
-            Some(format!("; p99 latency {} before faults, {} during", span_us(before.p99_us), span_us(during.p99_us)))
-        }
-        _ => traffic
-            .latency
-            .map(|all| format!("; latency p50 {}, p99 {}, max {}", span_us(all.p50_us), span_us(all.p99_us), span_us(all.max_us))),
-    };
-    text.extend(latency);
-    Some(HeadlineRow { label: "Throughput", text, is_alarming: false })
-}
-
 fn metadata(findings: &Findings, diagnosis: &Diagnosis) -> HeadlineRow {
     let total: Option<u64> = findings.groups.iter().map(|group| group.metadata_requests.total).sum();
     let mut text = total.map_or_else(
@@ -203,8 +190,6 @@ fn consumers(findings: &Findings, diagnosis: &Diagnosis) -> Option<HeadlineRow> 
     let readers = findings.consumers.iter().filter(|reader| diagnosis.consumer_groups.iter().all(|group| group.name != reader.name));
     let all = Some(readers.collect::<Vec<_>>()).filter(|all| !all.is_empty())?;
     let mut text = format!("{} records read", grouped(all.iter().map(|consumer| consumer.records).sum()));
-    let worst_us = all.iter().filter_map(|consumer| consumer.after.or(consumer.baseline)).map(|times| times.p99_us).max();
-    text.extend(worst_us.map(|p99_us| format!(", end-to-end p99 {}", span_us(p99_us))));
     let truncations: u64 = all.iter().filter_map(|consumer| consumer.errors.get("LOG_TRUNCATION")).sum();
     text.extend((truncations > 0).then(|| format!("; log truncations after reading: {}", grouped(truncations))));
     Some(HeadlineRow { label: "Consumers", text, is_alarming: truncations > 0 })

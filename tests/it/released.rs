@@ -1,17 +1,21 @@
-//! The plans and results that the releases `d360d67` and `0c850cb` wrote (`tests/data/released`) keep their meaning. No cluster is needed.
+//! The plans and results that the releases wrote (`tests/data/released`) keep their meaning. No cluster is needed.
 
 mod collections;
 mod comparison;
 mod format;
+mod judge;
 mod plans;
 mod reports;
 mod runs;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
+use kafka_chaos::record::folder::RunFolder;
+use kafka_chaos::record::read::FactReader;
+use kafka_chaos::report::results::Results;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -41,8 +45,25 @@ fn read_json(path: &Path) -> Value {
     serde_json::from_slice(&fs::read(path).unwrap()).unwrap()
 }
 
+/// The directories of the runs below a folder, relative to it.
+pub(crate) fn runs_in(folder: &Path) -> BTreeSet<PathBuf> {
+    let events = files(folder).into_keys().filter(|path| path.ends_with("facts.jsonl") || path.ends_with("facts.jsonl.gz"));
+    events.map(|path| path.parent().unwrap().strip_prefix(folder).unwrap().to_owned()).collect()
+}
+
+/// Writes the events of a run into a new directory, as a live run does.
+pub(crate) fn rewritten(run: &Path) -> TempDir {
+    let new = tempfile::tempdir().unwrap();
+    let mut results = Results::create(RunFolder::exactly(new.path()).unwrap()).unwrap();
+    for event in FactReader::open(run).unwrap() {
+        results.write(&event.unwrap()).unwrap();
+    }
+    results.finish().unwrap();
+    new
+}
+
 /// Every file below a folder, with its content.
-fn files(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+pub(crate) fn files(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     if path.is_file() {
         return BTreeMap::from([(path.to_owned(), fs::read(path).unwrap())]);
     }
@@ -53,12 +74,39 @@ fn files(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 const REWORDED: [(&str, &str); 2] =
     [(" An idle application is not stalled.", ""), ("records that were written without an acknowledgement", "records that may be copies")];
 
+/// The fields of `run.json` that the releases got wrong. `figures` checks them against the CSV files.
+const CORRECTED: [&str; 2] = ["traffic/records_per_second", "traffic/bytes_per_second"];
+
+/// The metric that the releases got wrong in the same way.
+const THROUGHPUT: &str = "records.ok-per-second";
+
+/// Takes that metric out of a `compare.json`.
+fn remove_throughput(comparison: &mut Value) -> Vec<Value> {
+    comparison["figures"].as_array_mut().unwrap().extract_if(.., |figure| figure["name"]["metric"] == THROUGHPUT).collect()
+}
+
+/// A report without the rows that show those fields, and without the end-to-end latency that stood in the row of the consumers.
+fn without_corrected_rows(report: &str) -> String {
+    let mut is_corrected = false;
+    let mut kept = String::new();
+    for line in report.split_inclusive('\n') {
+        let has_label = |label| line.starts_with(&format!("{label:<12}")) || line.starts_with(&format!("- **{label}:**"));
+        is_corrected = ["Throughput", "Latency", "With faults"].into_iter().any(has_label) || (is_corrected && line.starts_with(' '));
+        match line.split_once(", end-to-end p99 ").filter(|_| has_label("Consumers")) {
+            Some((before, after)) => kept.extend([before, &after[after.find([';', '\n']).unwrap()..]]),
+            None if is_corrected => {}
+            None => kept.push_str(line),
+        }
+    }
+    kept
+}
+
 /// Asserts that `found` is the content of a stored file. A failure shows the first line that differs.
 #[track_caller]
 fn assert_stored(what: &str, stored: &Path, found: impl AsRef<[u8]>) {
     let stored = fs::read_to_string(stored).unwrap_or_else(|error| panic!("{what} is not stored: {error}"));
-    let stored = REWORDED.iter().fold(stored, |text, (old, new)| text.replace(old, new));
-    let found = str::from_utf8(found.as_ref()).unwrap();
+    let stored = without_corrected_rows(&REWORDED.iter().fold(stored, |text, (old, new)| text.replace(old, new)));
+    let found = without_corrected_rows(str::from_utf8(found.as_ref()).unwrap());
     let mut found_lines = found.split_inclusive('\n');
     for (index, line) in stored.split_inclusive('\n').enumerate() {
         assert_eq!(found_lines.next(), Some(line), "{what}, line {}: the left is new, the right is stored", index + 1);

@@ -13,7 +13,7 @@ use crate::analyze::consumers::ConsumerError;
 use crate::analyze::effects::{Command, Flow};
 use crate::analyze::groups::model::{ConsumerGroup, GroupTotals, code};
 use crate::analyze::labels::Labelled;
-use crate::analyze::load::Traffic;
+use crate::analyze::metrics::traffic::Traffic;
 use crate::analyze::verdict::ReasonCode;
 use crate::analyze::workers::Worker;
 use crate::ids::TopicName;

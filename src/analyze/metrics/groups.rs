@@ -40,7 +40,7 @@ impl Scope<'_> {
     }
 
     /// Without `group`, a metric covers the plan's own groups, and applications only if there are none.
-    fn covers(&self, is_app: bool, has_planned: bool) -> bool {
+    pub(super) fn covers(&self, is_app: bool, has_planned: bool) -> bool {
         self.group.is_some() || !(is_app && has_planned)
     }
 }

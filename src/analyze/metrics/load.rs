@@ -1,18 +1,33 @@
 //! Record counts by outcome, and their latencies.
 
 use super::Unknown;
-use super::scope::{Scope, count, ms};
+use super::scope::{Scope, count, ms, seconds};
 use crate::analyze::apps::model::App;
 use crate::analyze::findings::GroupFinding;
 use crate::analyze::load::{GroupLoad, merged};
 use crate::model::{Fate, Quantile, Since};
+use crate::record::apps::APP_ENGINE;
 use crate::record::event::Totals;
 use crate::record::histogram::LatencyHistogram;
 
 #[derive(Debug)]
 pub(super) struct Latencies {
-    response: Option<LatencyHistogram>,
+    pub(super) response: Option<LatencyHistogram>,
     service: Option<LatencyHistogram>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Throughput {
+    pub(super) records: u64,
+    /// Of their values, uncompressed. `None` unless every group has a fixed record size.
+    pub(super) bytes: Option<u64>,
+    pub(super) seconds: f64,
+}
+
+impl Throughput {
+    pub(super) fn records_per_second(self) -> f64 {
+        count(self.records) / self.seconds
+    }
 }
 
 impl Scope<'_> {
@@ -33,8 +48,26 @@ impl Scope<'_> {
         if known == 0 { Err(Unknown::NotSeen) } else { Ok(100.0 * count(totals.failed) / count(known)) }
     }
 
-    pub(super) fn ok_per_second(&self) -> Result<f64, Unknown> {
-        Ok(count(self.totals_of_seconds(Fate::Ok)?.ok) / self.seconds_of_load()?)
+    /// The definition of throughput: the records that were acknowledged in the window while the load ran, and the length of that time.
+    pub(super) fn throughput(&self) -> Result<Throughput, Unknown> {
+        let (analysis, is_in) = (self.measured.analysis, self.selection()?.parts()?);
+        let mut throughput = Throughput { records: 0, bytes: Some(0), seconds: seconds(analysis.loads.under_load.ranges_us(is_in))? };
+        let mut loads = self.writers().peekable();
+        loads.peek().ok_or(Unknown::NotSeen)?;
+        for (name, load) in loads {
+            let records: u64 = load.parts().filter(|(part, _)| is_in(*part)).map(|(_, load)| load.ok_under_load).sum();
+            let value_bytes = analysis.settings.plan.as_ref().and_then(|plan| plan.value_bytes(name));
+            throughput.records += records;
+            throughput.bytes = throughput.bytes.zip(value_bytes).map(|(sum, each)| sum + records * each as u64);
+        }
+        Ok(throughput)
+    }
+
+    /// The groups whose throughput is measured. An application's output is not added to the input that feeds it.
+    fn writers(&self) -> impl Iterator<Item = (&str, &GroupLoad)> {
+        let has_planned = self.groups().any(|group| group.engine != APP_ENGINE);
+        let groups = self.groups().filter(move |group| self.covers(group.engine == APP_ENGINE, has_planned));
+        groups.filter_map(|group| Some((group.name.as_str(), self.measured.analysis.loads.get(&group.name)?)))
     }
 
     pub(super) fn latency(&self, since: Since, quantile: Quantile) -> Result<f64, Unknown> {
@@ -72,7 +105,7 @@ impl Scope<'_> {
         Ok(sum)
     }
 
-    fn latencies(&self) -> Result<&Latencies, Unknown> {
+    pub(super) fn latencies(&self) -> Result<&Latencies, Unknown> {
         let is_in = self.selection()?.parts()?;
         Ok(self.latencies.get_or_init(|| {
             let loads = || {

@@ -15,6 +15,7 @@ mod selection;
 mod steps;
 #[cfg(test)]
 mod tests;
+pub(crate) mod traffic;
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
 //! Metadata request metrics of producers and requesters. The whole run uses the producers' own totals; a window uses per-second counts.
 
 use super::load::quantile_ms;
-use super::scope::{Scope, count, float};
+use super::scope::{Scope, count, float, seconds};
 use super::{Selection, Unknown};
 use crate::analyze::findings::{RequestFinding, RequesterFinding};
 use crate::analyze::load::merged;
@@ -16,12 +16,14 @@ impl Scope<'_> {
             RequestMeasure::Total => self.summed(client_kind, |finding| finding.total, |stats| stats.requests),
             RequestMeasure::RequestBytes => self.summed(client_kind, |finding| finding.request_bytes, |stats| stats.request_bytes),
             RequestMeasure::ResponseBytes => self.summed(client_kind, |finding| finding.response_bytes, |stats| stats.response_bytes),
-            RequestMeasure::PerSecond => Ok(self.sum(client_kind, |stats| stats.requests)? / self.reported_seconds()?),
-            RequestMeasure::ResponseBytesPerSecond => Ok(self.sum(client_kind, |stats| stats.response_bytes)? / self.reported_seconds()?),
+            RequestMeasure::PerSecond => Ok(self.sum(client_kind, |stats| stats.requests)? / self.seconds_of(client_kind)?),
+            RequestMeasure::ResponseBytesPerSecond => {
+                Ok(self.sum(client_kind, |stats| stats.response_bytes)? / self.seconds_of(client_kind)?)
+            }
             RequestMeasure::PerSecondMax => self.max_over_groups(client_kind, |stats| stats.per_second_max),
             RequestMeasure::PerSecondPer1000Clients => {
                 let clients = self.sum(client_kind, |stats| Some(u64::from(stats.clients)))?;
-                let per_second = self.sum(client_kind, |stats| stats.requests)? / self.reported_seconds()?;
+                let per_second = self.sum(client_kind, |stats| stats.requests)? / self.seconds_of(client_kind)?;
                 if clients > 0.0 { Ok(1000.0 * per_second / clients) } else { Err(Unknown::NotSeen) }
             }
             RequestMeasure::RoundTrip(quantile) => {
@@ -85,6 +87,11 @@ impl Scope<'_> {
     fn sum(&self, client_kind: RequestSource, of: impl Fn(&RequestStats) -> Option<u64>) -> Result<f64, Unknown> {
         let sum: Option<u64> = self.stats(client_kind)?.iter().map(of).sum();
         sum.map(count).ok_or(Unknown::NotTold)
+    }
+
+    /// How long these clients ran in the window. Other clients may have taken longer to drain.
+    fn seconds_of(&self, client_kind: RequestSource) -> Result<f64, Unknown> {
+        seconds(self.stats(client_kind)?.iter().flat_map(|stats| stats.ranges_us.iter().cloned()))
     }
 
     /// The statistics of each group that reported anything in the window.

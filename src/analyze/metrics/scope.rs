@@ -1,16 +1,17 @@
 //! Computes metrics for one window and one group. Expensive intermediate results are shared between the metrics.
 
 use std::cell::OnceCell;
+use std::ops::Range;
 
 use super::load::Latencies;
 use super::outages::Outages;
 use super::{MetricKey, Selection, Unknown};
 use crate::analyze::Analysis;
+use crate::analyze::coverage::length_us;
 use crate::analyze::findings::{Findings, GroupFinding};
 use crate::analyze::groups::model::GroupTotals;
 use crate::analyze::outage::StepOutage;
 use crate::analyze::storm::aggregate::RequestStats;
-use crate::analyze::storm::clients::Coverage;
 use crate::analyze::window::StepWindow;
 use crate::model::{MetricId, RequestSource, Window};
 
@@ -87,7 +88,7 @@ impl<'a> Scope<'a> {
             MetricId::Records(fate) => self.records(fate),
             MetricId::Audited(what) => self.audited(what),
             MetricId::RecordsFailedPercent => self.failed_percent(),
-            MetricId::RecordsOkPerSecond => self.ok_per_second(),
+            MetricId::RecordsOkPerSecond => Ok(self.throughput()?.records_per_second()),
             MetricId::Outage(point) => self.outage(point),
             MetricId::OutageStalled => Ok(count(self.outages()?.stalled)),
             MetricId::OutageHang => Ok(count(self.outages()?.hanging)),
@@ -130,21 +131,13 @@ impl<'a> Scope<'a> {
     pub(super) fn groups(&self) -> impl Iterator<Item = &'a GroupFinding> {
         self.measured.findings.groups.iter().filter(|finding| self.group.is_none_or(|name| finding.name == name))
     }
+}
 
-    /// The seconds for which clients reported metrics. The run's last second counts only in part.
-    pub(super) fn reported_seconds(&self) -> Result<f64, Unknown> {
-        self.seconds(|covered| covered.reported_us)
-    }
-
-    /// How many of those seconds were under load.
-    pub(super) fn seconds_of_load(&self) -> Result<f64, Unknown> {
-        self.seconds(|covered| covered.of_load_us)
-    }
-
-    fn seconds(&self, of: fn(Coverage) -> i64) -> Result<f64, Unknown> {
-        let is_in = self.selection()?.parts()?;
-        let us = of(self.measured.analysis.storm.clients.covered_in(is_in));
-        if us == 0 { Err(Unknown::NotSeen) } else { Ok(float(us) / 1e6) }
+/// The length of the time that the ranges cover, as the divisor of a rate.
+pub(super) fn seconds(ranges_us: impl Iterator<Item = Range<i64>>) -> Result<f64, Unknown> {
+    match length_us(ranges_us) {
+        0 => Err(Unknown::NotSeen),
+        us => Ok(float(us) / 1e6),
     }
 }
 

@@ -13,12 +13,35 @@ use crate::record::event::{GroupSecond, RequesterSecond, Totals};
 
 type ByReason = BTreeMap<String, u64>;
 
+/// The highest value of each worker.
+#[derive(Clone, Debug, Default)]
+struct Gauge(BTreeMap<u32, u64>);
+
+impl Gauge {
+    fn of(worker: u32, value: Option<u64>) -> Self {
+        Self(value.map(|value| (worker, value)).into_iter().collect())
+    }
+
+    fn total(&self) -> Option<u64> {
+        self.0.values().copied().reduce(|sum, value| sum + value)
+    }
+}
+
+impl Merge for Gauge {
+    fn merge(&mut self, later: Self) {
+        for (worker, value) in later.0 {
+            let max = self.0.entry(worker).or_default();
+            *max = value.max(*max);
+        }
+    }
+}
+
 #[derive(Clone, Debug, Default)]
 struct GroupBucket {
     samples: SampleCount,
     counts: Totals,
-    in_flight: u64,
-    stalled_pairs: Option<u64>,
+    in_flight: Gauge,
+    stalled_pairs: Gauge,
     requests: Known<ByReason>,
     response: Sketch,
     service: Sketch,
@@ -28,8 +51,8 @@ impl Merge for GroupBucket {
     fn merge(&mut self, later: Self) {
         self.samples.merge(later.samples);
         self.counts.add(&later.counts);
-        self.in_flight = self.in_flight.max(later.in_flight);
-        self.stalled_pairs = self.stalled_pairs.max(later.stalled_pairs);
+        self.in_flight.merge(later.in_flight);
+        self.stalled_pairs.merge(later.stalled_pairs);
         self.requests.add(later.requests.get(), |sum, more| {
             for (reason, count) in more {
                 *sum.entry(reason.clone()).or_default() += count;
@@ -52,8 +75,8 @@ impl GroupSeries {
         let load = GroupBucket {
             samples: SampleCount::once(worker),
             counts: second.counts,
-            in_flight: second.in_flight,
-            stalled_pairs: second.stalled_pairs,
+            in_flight: Gauge::of(worker, Some(second.in_flight)),
+            stalled_pairs: Gauge::of(worker, second.stalled_pairs),
             requests,
             response: Sketch::of(histograms.response_ok.as_ref()),
             service: Sketch::of(histograms.service_ok.as_ref()),
@@ -77,8 +100,8 @@ impl GroupSeries {
             ok: rate(|counts| counts.ok),
             failed: rate(|counts| counts.failed),
             indeterminate: rate(|counts| counts.indeterminate),
-            in_flight: self.line.values(scale, |load| Some(load.in_flight)),
-            stalled_pairs: self.line.values(scale, |load| load.stalled_pairs),
+            in_flight: self.line.values(scale, |load| load.in_flight.total()),
+            stalled_pairs: self.line.values(scale, |load| load.stalled_pairs.total()),
             requests: self.requests(scale),
             response_p50_us: quantile(response, 0),
             response_p99_us: quantile(response, 1),

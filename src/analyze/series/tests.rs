@@ -70,6 +70,17 @@ fn wider_buckets_keep_counts_and_maxima() {
 }
 
 #[test]
+fn the_gauges_of_workers_add_up() {
+    let mut stream = Sample::new(&[("steady", 2)]);
+    for (worker, in_flight, stalled) in [(1, 30, 1), (2, 40, 2)] {
+        stream = stream.second("steady", 0, |second| (second.in_flight, second.stalled_pairs) = (in_flight, Some(stalled)));
+        stream.events.last_mut().unwrap().worker = worker;
+    }
+    let group = series(&stream).timeline.groups.remove(0);
+    assert_eq!([group.in_flight.last(), group.stalled_pairs.last()], [Some(&Some(70)), Some(&Some(3))]);
+}
+
+#[test]
 fn phases_last_until_the_next_and_the_last_until_the_end() {
     let stream =
         Sample::new(&[("steady", 1)]).load("steady", -2, 12).at(10_000, crate::record::event::Event::PhaseStarted { phase: Phase::Steps });

@@ -1,6 +1,7 @@
 //! Aggregates one group's Metadata requests over several parts of the run, for per-window metrics.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use super::clients::{ClientTraffic, GroupTraffic, Sent, Sums};
 use crate::analyze::load::merged;
@@ -12,6 +13,8 @@ use crate::record::histogram::LatencyHistogram;
 #[derive(Clone, Debug)]
 pub(crate) struct RequestStats {
     pub(crate) clients: u32,
+    /// When the group ran.
+    pub(crate) ranges_us: Vec<Range<i64>>,
     pub(crate) requests: Option<u64>,
     pub(crate) per_second_max: Option<u64>,
     pub(crate) by_reason: Option<BTreeMap<String, u64>>,
@@ -31,7 +34,7 @@ impl ClientTraffic {
     pub(crate) fn aggregate(&self, name: &str, is_requesters: bool, is_in: impl Fn(RunPart) -> bool) -> Option<RequestStats> {
         let group = self.groups.iter().find(|group| group.name == name && group.is_requesters == is_requesters)?;
         let sums: Vec<&Sums> = group.parts.iter().filter(|(part, _)| is_in(**part)).map(|(_, sums)| sums).collect();
-        (!sums.is_empty()).then(|| group.aggregate(&sums))
+        (!sums.is_empty()).then(|| group.aggregate(&sums, group.coverage.ranges_us(&is_in).collect()))
     }
 
     /// Names of the requester groups or the producer groups, in plan order.
@@ -41,7 +44,7 @@ impl ClientTraffic {
 }
 
 impl GroupTraffic {
-    fn aggregate(&self, parts: &[&Sums]) -> RequestStats {
+    fn aggregate(&self, parts: &[&Sums], ranges_us: Vec<Range<i64>>) -> RequestStats {
         let sum = |of: fn(&Sums) -> Option<u64>| parts.iter().map(|sums| of(sums)).sum::<Option<u64>>();
         let reports_each = parts.iter().all(|sums| self.reports_each(sums));
         let by_reason = by_reason(parts);
@@ -50,8 +53,9 @@ impl GroupTraffic {
         let second_max = by_client.iter().map(|sent| sent.peak.max()).max().unwrap_or(0);
         RequestStats {
             clients: self.clients,
+            ranges_us,
             requests: sum(|sums| sums.requests.get().map(|(sum, _)| *sum)),
-            per_second_max: parts.iter().map(|sums| sums.requests.get().map(|(_, peak)| peak.max())).max().flatten(),
+            per_second_max: parts.iter().try_fold(0, |max, sums| Some(sums.requests.get()?.1.max().max(max))),
             by_age_per_client_max: (reports_each && by_reason.is_some()).then_some(age_max),
             by_reason,
             request_bytes: sum(|sums| sums.request_bytes.get().copied()),

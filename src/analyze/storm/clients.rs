@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use super::findings::ClientFinding;
 use super::peak::Peak;
+use crate::analyze::coverage::{Coverage, length_us};
 use crate::analyze::known::Known;
 use crate::analyze::load::{merge, quantiles};
 use crate::analyze::parts::{RunPart, RunParts};
 use crate::analyze::peak::PeakSecond;
 use crate::analyze::spread::Spread;
-use crate::analyze::window::OPEN_SECONDS;
+use crate::analyze::window::SECOND_US;
 use crate::ids::ProducerIndex;
 use crate::record::event::{GroupSecond, RequesterSecond, RunStarted, UNKNOWN_REASON};
 use crate::record::histogram::{HistogramError, LatencyHistogram};
@@ -18,30 +19,6 @@ use crate::record::histogram::{HistogramError, LatencyHistogram};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClientTraffic {
     pub(super) groups: Vec<GroupTraffic>,
-    /// Seconds that at least one group reported.
-    seconds: BTreeMap<RunPart, Seconds>,
-}
-
-/// The seconds of one part.
-#[derive(Clone, Debug, Default)]
-struct Seconds {
-    recent: BTreeMap<i64, Coverage>,
-    /// Count and total coverage of the seconds evicted from `recent`.
-    closed: (u64, Coverage),
-}
-
-/// How much of a second the reports cover. The last second of a run is partial.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Coverage {
-    pub(crate) reported_us: i64,
-    /// The share before the load ended. Records that complete in the drain phase were due earlier.
-    pub(crate) of_load_us: i64,
-}
-
-impl Coverage {
-    fn plus(self, more: &Self) -> Self {
-        Self { reported_us: self.reported_us + more.reported_us, of_load_us: self.of_load_us + more.of_load_us }
-    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -50,6 +27,7 @@ pub(super) struct GroupTraffic {
     pub(super) is_requesters: bool,
     pub(super) clients: u32,
     pub(super) parts: BTreeMap<RunPart, Sums>,
+    pub(super) coverage: Coverage,
     /// The last second that the group reported. The part of every second up to it is known.
     reported_until: Option<i64>,
     /// Requests in later seconds, in which a step may still start.
@@ -93,6 +71,7 @@ impl Sent {
 #[derive(Clone, Copy, Debug)]
 struct SecondCounts<'a> {
     second: i64,
+    reported_us: i64,
     requests: Option<u64>,
     by_reason: Option<&'a BTreeMap<String, u64>>,
     request_bytes: Option<u64>,
@@ -107,41 +86,45 @@ impl ClientTraffic {
         self.groups.extend(run.requesters.iter().map(|info| group(&info.name, true, info.requesters)));
     }
 
-    pub(super) fn producers(&mut self, parts: &RunParts, second: &GroupSecond) -> Result<(), HistogramError> {
+    pub(super) fn producers(&mut self, parts: &RunParts, reported_us: i64, second: &GroupSecond) -> Result<(), HistogramError> {
         let more = SecondCounts {
             second: second.second,
+            reported_us,
             requests: second.metadata_requests.as_ref().map(|by_reason| by_reason.values().sum()),
             by_reason: second.metadata_requests.as_ref().filter(|by_reason| !by_reason.contains_key(UNKNOWN_REASON)),
             request_bytes: second.metadata_request_bytes,
             response_bytes: second.metadata_response_bytes,
         };
         let round_trips = second.histogram("metadata_round_trip")?;
-        self.add(parts.of(second.second), (&second.group, false), more, round_trips)?;
+        self.add(parts, (&second.group, false), more, round_trips)?;
         if let Some(group) = self.group(&second.group, false) {
             group.assign_pending(second.second, parts);
         }
         Ok(())
     }
 
-    pub(super) fn requesters(&mut self, part: RunPart, second: &RequesterSecond) -> Result<(), HistogramError> {
+    pub(super) fn requesters(&mut self, parts: &RunParts, reported_us: i64, second: &RequesterSecond) -> Result<(), HistogramError> {
         let more = SecondCounts {
             second: second.second,
+            reported_us,
             requests: Some(second.sent),
             by_reason: None,
             request_bytes: Some(second.request_bytes),
             response_bytes: Some(second.response_bytes),
         };
-        self.add(part, (&second.group, true), more, second.round_trips()?)
+        self.add(parts, (&second.group, true), more, second.round_trips()?)
     }
 
     fn add(
         &mut self,
-        part: RunPart,
+        parts: &RunParts,
         (name, is_requesters): (&str, bool),
         more: SecondCounts<'_>,
         round_trips: Option<LatencyHistogram>,
     ) -> Result<(), HistogramError> {
         let Some(group) = self.group(name, is_requesters) else { return Ok(()) };
+        let part = parts.of(more.second);
+        group.coverage.add(part, parts.covered_us(more.second, more.reported_us));
         let sums = group.parts.entry(part).or_default();
         let count = |(sum, peak): &mut (u64, PeakSecond), count| {
             *sum += count;
@@ -153,18 +136,6 @@ impl ClientTraffic {
         sums.request_bytes.add(more.request_bytes, |sum, bytes| *sum += bytes);
         sums.response_bytes.add(more.response_bytes, count);
         merge(&mut sums.round_trips, round_trips)
-    }
-
-    pub(super) fn covered(&mut self, part: RunPart, second: i64, covered: Coverage) {
-        let Seconds { recent, closed } = self.seconds.entry(part).or_default();
-        let max = recent.entry(second).or_default();
-        max.reported_us = max.reported_us.max(covered.reported_us);
-        max.of_load_us = max.of_load_us.max(covered.of_load_us);
-        if recent.len() > OPEN_SECONDS
-            && let Some((_, oldest)) = recent.pop_first()
-        {
-            *closed = (closed.0 + 1, closed.1.plus(&oldest));
-        }
     }
 
     /// Counts a producer's request in the second in which it was sent.
@@ -183,19 +154,16 @@ impl ClientTraffic {
         self.groups.iter_mut().find(|known| known.name == name && known.is_requesters == is_requesters)
     }
 
+    /// The parts that a group has reported, with repeats.
     pub(crate) fn parts(&self) -> impl Iterator<Item = RunPart> {
-        self.seconds.keys().copied()
+        self.groups.iter().flat_map(|group| group.parts.keys().copied())
     }
 
-    /// Number of reported seconds in a part.
+    /// Number of reported seconds in a part, including partial ones.
     pub(crate) fn seconds(&self, part: RunPart) -> u64 {
-        self.seconds.get(&part).map_or(0, |seconds| seconds.closed.0 + seconds.recent.len() as u64)
-    }
-
-    /// Total coverage of the selected parts.
-    pub(crate) fn covered_in(&self, is_in: impl Fn(RunPart) -> bool) -> Coverage {
-        let of_parts = self.seconds.iter().filter(|(part, _)| is_in(**part));
-        of_parts.flat_map(|(_, seconds)| seconds.recent.values().chain([&seconds.closed.1])).fold(Coverage::default(), Coverage::plus)
+        let ranges_us = self.groups.iter().flat_map(|group| group.coverage.ranges_us(move |other| other == part));
+        let seconds = ranges_us.map(|range| range.start.div_euclid(SECOND_US)..(range.end + SECOND_US - 1).div_euclid(SECOND_US));
+        length_us(seconds).unsigned_abs()
     }
 
     /// Findings for the groups that reported in this part.

@@ -14,18 +14,15 @@ pub(crate) mod text;
 
 use std::collections::BTreeSet;
 
-use self::clients::Coverage;
 use self::findings::StormFinding;
 use super::parts::{RunPart, RunParts};
 use super::window::SECOND_US;
-use crate::record::event::{Event, Phase, TimedEvent};
+use crate::record::event::{Event, TimedEvent};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Storm {
     pub(crate) clients: clients::ClientTraffic,
     pub(crate) cpu: cpu::Cpus,
-    load_began_us: Option<i64>,
-    load_ended_us: Option<i64>,
     /// Number of histograms that could not be decoded, as in a corrupt or foreign file.
     pub(crate) unreadable: u64,
 }
@@ -34,19 +31,9 @@ impl Storm {
     /// `parts` must already have processed the event.
     pub(crate) fn fold(&mut self, timed: &TimedEvent, parts: &RunParts) {
         match &timed.fact {
-            Event::RunStarted(run) => {
-                self.clients.begin(run);
-                self.load_began_us = Some(-run.phases_us[0]);
-            }
-            Event::PhaseStarted { phase: Phase::Drain } => self.load_ended_us = Some(timed.time_us),
-            Event::Second(second) => {
-                self.covered(second.second, timed.time_us, parts);
-                self.unreadable += u64::from(self.clients.producers(parts, second).is_err());
-            }
-            Event::RequesterSecond(second) => {
-                self.covered(second.second, timed.time_us, parts);
-                self.unreadable += u64::from(self.clients.requesters(parts.of(second.second), second).is_err());
-            }
+            Event::RunStarted(run) => self.clients.begin(run),
+            Event::Second(second) => self.unreadable += u64::from(self.clients.producers(parts, timed.time_us, second).is_err()),
+            Event::RequesterSecond(second) => self.unreadable += u64::from(self.clients.requesters(parts, timed.time_us, second).is_err()),
             Event::MetadataRequest { group, producer, reason, round_trip_us, .. } => {
                 let sent_us = timed.time_us.saturating_sub(i64::try_from(*round_trip_us).unwrap_or(i64::MAX));
                 let second = sent_us.div_euclid(SECOND_US);
@@ -55,15 +42,6 @@ impl Storm {
             Event::Broker(seen) => self.cpu.fold(parts.of(seen.second), seen),
             _ => {}
         }
-    }
-
-    /// Records how much of `second` lies between the start of the load and the time of its report.
-    fn covered(&mut self, second: i64, reported_us: i64, parts: &RunParts) {
-        let began_us = self.load_began_us.map_or(second * SECOND_US, |began_us| began_us.max(second * SECOND_US));
-        let elapsed_us = |until_us: i64| (until_us.min((second + 1) * SECOND_US) - began_us).max(0);
-        let reported_us = elapsed_us(reported_us);
-        let of_load_us = self.load_ended_us.map_or(reported_us, |ended_us| reported_us.min(elapsed_us(ended_us)));
-        self.clients.covered(parts.of(second), second, Coverage { reported_us, of_load_us });
     }
 
     /// Metrics of each part that has data, in order.

@@ -193,7 +193,7 @@ fn growth() -> Vec<MetricRow> {
     let of = |metric: fn(Point) -> MetricId, family, about| times(metric, family, MEDIAN_P99_MAX, STEPS, about);
     [
         of(GrowthCached, "growth.cached", "time from adding partitions until a producer's metadata cache shows them"),
-        of(GrowthFirstUse, "growth.first-use", "time from adding partitions to the first acknowledgement on one of them"),
+        of(GrowthFirstUse, "growth.first-use", "time from that cache update to the producer's first acknowledgement on a new partition"),
         vec![row(GrowthNever, "growth.never", Count, STEPS, "producers that never discovered the new partitions")],
     ]
     .concat()

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use super::format::{moment_ms, span_ms};
 use super::table::{Table, Titled, fitted};
+use crate::analyze::P99_COUNT_MIN;
 use crate::analyze::effects::{AttributedFinding, Flow};
 use crate::analyze::incident::model::Diagnosis;
 use crate::digits::{grouped, joined};
@@ -17,7 +18,10 @@ const ID_WIDTH: usize = 36;
 
 pub(crate) fn sentence(flow: &Flow) -> String {
     let span = |ms: u64| span_ms(ms.cast_signed());
-    let latency = flow.latency.map(|of| format!("; latency p50 {}, p99 {}, max {}", span(of.p50_ms), span(of.p99_ms), span(of.max_ms)));
+    let latency = flow.latency.map(|of| {
+        let p99 = if flow.counts.delivered >= Some(P99_COUNT_MIN) { format!(", p99 {}", span(of.p99_ms)) } else { String::new() };
+        format!("; latency p50 {}{p99}, max {}", span(of.p50_ms), span(of.max_ms))
+    });
     flow.summary.clone() + &latency.unwrap_or_default()
 }
 

@@ -1,25 +1,27 @@
-//! The suite, the capacity search and the comparison that `0c850cb` wrote, each read as a whole. `reports` checks their runs.
+//! The stored suites, capacity search, comparisons and hunt, each read as a whole. `reports` checks their runs.
 
 use std::fs;
+use std::path::Path;
 
 use kafka_chaos::run::compare::Manifest;
 
-use super::{assert_stored, assert_superset, chaos_in, printed_json, read_json, unpack};
+use super::{THROUGHPUT, assert_stored, assert_superset, chaos_in, printed_json, read_json, remove_throughput, unpack};
 use crate::program::text;
 
 #[test]
 fn a_suite_gives_the_same_scorecard() {
     const FILES: [&str; 3] = ["scorecard.json", "scorecard.md", "scorecard.xml"];
-    let stored = unpack("0c850cb/suite");
-    let folder = unpack("0c850cb/suite");
-    for file in FILES {
-        fs::remove_file(folder.path().join(file)).unwrap();
-    }
-    let output = chaos_in(folder.path(), &["suite", "--report", "."]);
-    // The application has a client bug.
-    assert_eq!(output.status.code(), Some(1), "{}", text(&output));
-    for file in FILES {
-        assert_stored(file, &stored.path().join(file), fs::read(folder.path().join(file)).unwrap());
+    // The first application has a client bug, and the second breaks a flow.
+    for archive in ["0c850cb/suite", "0cbd7b34/suite"] {
+        let (stored, folder) = (unpack(archive), unpack(archive));
+        for file in FILES {
+            fs::remove_file(folder.path().join(file)).unwrap();
+        }
+        let output = chaos_in(folder.path(), &["suite", "--report", "."]);
+        assert_eq!(output.status.code(), Some(1), "{}", text(&output));
+        for file in FILES {
+            assert_stored(&format!("{archive}/{file}"), &stored.path().join(file), fs::read(folder.path().join(file)).unwrap());
+        }
     }
 }
 
@@ -46,12 +48,29 @@ fn a_finished_comparison_resumes_with_the_same_results() {
     for file in TABLES.iter().chain(&["compare.json"]) {
         fs::remove_file(folder.path().join(file)).unwrap();
     }
-    let found = printed_json(folder.path(), &["compare", "--resume", ".", "--json"]);
-    let expected = read_json(&stored.path().join("compare.json"));
+    let mut found = printed_json(folder.path(), &["compare", "--resume", ".", "--json"]);
+    let mut expected = read_json(&stored.path().join("compare.json"));
+    remove_throughput(&mut expected);
+    // By seconds.csv, the second variant's run has 5 acknowledgements in its 4 whole seconds of load after the baseline.
+    let after = remove_throughput(&mut found).into_iter().find(|figure| figure["name"]["window"] == "after").unwrap();
+    assert_eq!(after["cells"][1]["median"], 1.25);
     assert_superset("compare.json", &expected, &found, &[]);
-    for file in TABLES.iter().chain(&["comparison.json"]) {
-        assert_stored(file, &stored.path().join(file), fs::read(folder.path().join(file)).unwrap());
+    for file in TABLES {
+        assert_eq!(without_throughput(&folder.path().join(file)), without_throughput(&stored.path().join(file)), "{file}");
     }
+    assert_stored("comparison.json", &stored.path().join("comparison.json"), fs::read(folder.path().join("comparison.json")).unwrap());
+}
+
+/// The cells of a CSV file, except for the rows and columns of that metric.
+fn without_throughput(path: &Path) -> Vec<Vec<(String, String)>> {
+    let mut reader = csv::Reader::from_path(path).unwrap();
+    let header = reader.headers().unwrap().clone();
+    let rows = reader.records().map(Result::unwrap).filter(|row| !row.iter().any(|cell| cell.starts_with(THROUGHPUT)));
+    let cells = |row: csv::StringRecord| {
+        let kept = header.iter().zip(&row).filter(|(column, _)| !column.starts_with(THROUGHPUT));
+        kept.map(|(column, cell)| (column.to_owned(), cell.to_owned())).collect()
+    };
+    rows.map(cells).collect()
 }
 
 #[test]
@@ -73,7 +92,10 @@ fn an_unfinished_comparison_resumes_with_the_same_plans() {
 #[test]
 fn stored_results_are_baselines_that_accept_their_own_problems() {
     let (suite, comparison) = (unpack("0c850cb/suite"), unpack("0c850cb/comparison"));
-    let rows: [(_, &[&str], _, _); 7] = [
+    let (later_suite, repeated) = (unpack("0cbd7b34/suite"), unpack("0cbd7b34/baseline"));
+    let rows: [(_, &[&str], _, _); 9] = [
+        (&later_suite, &["suite", "--report", ".", "--baseline", "."], 0, "(known)"),
+        (&repeated, &["compare", ".", "--baseline", ".", "--tolerance", "outage.max=1%"], 0, "Against the baseline: PASS"),
         (&suite, &["suite", "--report", ".", "--baseline", "."], 0, "(known)"),
         (&suite, &["suite", "--report", ".", "--baseline", ".", "--markdown"], 0, "## Against the baseline: PASS"),
         (&suite, &["suite", "--baseline", ".", "--tolerance", "outage.max=1s", "--", "true"], 2, "record the baseline with --repeat"),
@@ -86,4 +108,20 @@ fn stored_results_are_baselines_that_accept_their_own_problems() {
         let output = chaos_in(folder.path(), arguments);
         assert!(output.status.code() == Some(code) && text(&output).contains(expected), "{arguments:?}: {}", text(&output));
     }
+}
+
+#[test]
+fn a_hunt_resumes_and_its_plans_are_valid() {
+    let folder = unpack("0cbd7b34/hunt");
+    let template = folder.path().canonicalize().unwrap().join("order.json");
+    fs::write(&template, r#"{"id":"{id}","amount":{int:1..500}}"#).unwrap();
+    for file in ["state.json", "finding-1.toml", "unconfirmed-1.toml"].map(|file| folder.path().join(file)) {
+        fs::write(&file, fs::read_to_string(&file).unwrap().replace("/srv/order.json", template.to_str().unwrap())).unwrap();
+    }
+    let output = chaos_in(folder.path(), &["plan", "check", "finding-1.toml", "unconfirmed-1.toml"]);
+    assert!(output.status.success(), "{}", text(&output));
+
+    let resume = "hunt --feed orders=order.json --flow orders:swallowing-bug --resume . -- python service.py swallowing bug";
+    let output = chaos_in(folder.path(), &Vec::from_iter(resume.split(' ')));
+    assert!(output.status.code() == Some(3) && text(&output).contains("cannot reach a container engine"), "{}", text(&output));
 }

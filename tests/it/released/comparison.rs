@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use super::{assert_superset, chaos_in, printed_json, read_json, unpack};
+use super::{assert_superset, chaos_in, printed_json, read_json, remove_throughput, unpack};
 
 #[test]
 fn a_stored_comparison_resumes_with_the_same_measurements_from_its_events_alone() {
@@ -24,8 +24,14 @@ fn a_stored_comparison_resumes_with_the_same_measurements_from_its_events_alone(
         assert_eq!(long_run["cells"][variant]["median"], rate);
         stored["curve"][variant]["metadata_requests_per_second_per_1000_clients"] = json!({"median": rate, "low": null, "high": null});
     }
+    // The release added the drain's records to the throughput. Five clients send 20 records/s each.
+    remove_throughput(&mut stored);
+    let after = remove_throughput(&mut found).into_iter().find(|figure| figure["name"]["window"] == "after").unwrap();
+    assert_eq!([&after["cells"][0]["median"], &after["cells"][1]["median"]], [100.0, 100.0]);
     raise_negative_bounds(&mut stored);
-    assert_superset("compare.json", &stored, &found, &["summary", "warnings", "about"]);
+    // A constant throughput needs no test, which moves the correction for the number of tests. No judgement changes.
+    let of_all_tests = ["tests", "p_adjusted", "p_permutation", "smallest_detectable"];
+    assert_superset("compare.json", &stored, &found, &[&["summary", "warnings", "about"], &of_all_tests[..]].concat());
 }
 
 /// Only a difference can have a negative bound.

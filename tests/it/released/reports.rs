@@ -1,23 +1,15 @@
-//! Every stored run gives exactly the reports that `chaos report` of `0c850cb` gives for it.
+//! Every stored run gives the reports that `chaos report` of `0c850cb` gives for it, or of `0cbd7b34` if that recorded it. Only the
+//! corrected throughput differs, and `run.json` has more fields.
 //!
-//! A run with applications or with damage keeps every value. Its `run.json` has more fields, and its text, which begins with the
-//! applications or the damage, has snapshots.
+//! A run before `0cbd7b34` with applications or with damage keeps every value. Its text, which begins with the applications or the damage,
+//! has snapshots.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use kafka_chaos::record::folder::RunFolder;
-use kafka_chaos::record::read::FactReader;
-use kafka_chaos::report::results::Results;
+use super::{CORRECTED, assert_stored, assert_superset, chaos_in, read_json, rewritten, runs_in, unpack};
 
-use super::{assert_stored, assert_superset, chaos_in, files, read_json, unpack};
-
-/// The directories of the runs below a folder, relative to it.
-fn runs_in(folder: &Path) -> BTreeSet<PathBuf> {
-    let events = files(folder).into_keys().filter(|path| path.ends_with("facts.jsonl") || path.ends_with("facts.jsonl.gz"));
-    events.map(|path| path.parent().unwrap().strip_prefix(folder).unwrap().to_owned()).collect()
-}
+const THIRD_RELEASE: &str = "0cbd7b34";
 
 fn has_applications(run_json: &Path) -> bool {
     read_json(run_json)["apps"].as_array().is_some_and(|apps| apps.iter().any(|app| app["kind"] == "process"))
@@ -41,8 +33,12 @@ fn assert_same(name: &str, stored: &Path, found: &[u8]) {
     const NO_PART: &str = " metadata.max.age.ms played no part.";
     let texts = || (fs::read_to_string(stored).unwrap(), str::from_utf8(found).unwrap());
     let run_json = stored.with_file_name("run.json");
-    match stored.extension().and_then(|end| end.to_str()).filter(|_| has_applications(&run_json) || has_damage(&run_json)) {
-        Some("json") => assert_superset(name, &read_json(stored), &serde_json::from_slice(found).unwrap(), &PROSE),
+    let is_reworded = !name.starts_with(THIRD_RELEASE) && (has_applications(&run_json) || has_damage(&run_json));
+    match stored.extension().and_then(|end| end.to_str()).filter(|end| is_reworded || *end == "json") {
+        Some("json") => {
+            let unpinned = [&CORRECTED[..], if is_reworded { &PROSE } else { &[] }].concat();
+            assert_superset(name, &read_json(stored), &serde_json::from_slice(found).unwrap(), &unpinned);
+        }
         Some("txt" | "md") => {
             let (stored, found) = texts();
             assert!(found.starts_with(stored.lines().next().unwrap().trim_end_matches(')')), "{name}");
@@ -62,10 +58,10 @@ fn assert_same(name: &str, stored: &Path, found: &[u8]) {
     }
 }
 
-/// Compares each report of each of an archive's `count` runs with the one in `0c850cb/reports`.
+/// Compares each report of each of an archive's `count` runs with the stored one.
 fn assert_reports(archive: &str, count: usize) {
     let folder = unpack(archive);
-    let reports = unpack("0c850cb/reports");
+    let reports = unpack(if archive.starts_with(THIRD_RELEASE) { "0cbd7b34/reports" } else { "0c850cb/reports" });
     let runs = runs_in(folder.path());
     assert_eq!(runs.len(), count, "runs in {archive}");
     for run in runs {
@@ -95,13 +91,7 @@ fn assert_files(archive: &str) {
     let folder = unpack(archive);
     for run in runs_in(folder.path()) {
         let stored = folder.path().join(&run);
-        let new = tempfile::tempdir().unwrap();
-        let mut results = Results::create(RunFolder::exactly(new.path()).unwrap()).unwrap();
-        for event in FactReader::open(&stored).unwrap() {
-            results.write(&event.unwrap()).unwrap();
-        }
-        results.finish().unwrap();
-
+        let new = rewritten(&stored);
         let paths = fs::read_dir(&stored).unwrap().map(|entry| entry.unwrap().path());
         let is_data = |path: &PathBuf| path.extension().is_some_and(|end| end == "csv" || end == "hlog" || end == "json");
         let paths: Vec<PathBuf> = paths.filter(is_data).collect();
@@ -208,4 +198,14 @@ fn the_runs_of_a_capacity_search() {
 #[test]
 fn the_runs_of_a_comparison() {
     assert_reports_and_files("comparison", 4);
+}
+
+#[test]
+fn runs_of_the_third_release() {
+    for (name, count) in [("flows", 1), ("suite", 1), ("baseline", 3), ("hunt", 3)] {
+        let archive = format!("{THIRD_RELEASE}/{name}");
+        assert_reports(&archive, count);
+        assert_files(&archive);
+    }
+    assert_reports("0cbd7b34/loads", 2);
 }

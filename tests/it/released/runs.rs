@@ -5,7 +5,7 @@
 use kafka_chaos::report::replay::Replay;
 use serde_json::{Value, json};
 
-use super::{assert_superset, chaos_in, read_json, unpack};
+use super::{CORRECTED, assert_superset, chaos_in, read_json, unpack};
 
 /// Fields that hold prose.
 const PROSE: [&str; 6] = ["summary", "warnings", "remarks", "in_words", "value_in_words", "what"];
@@ -26,7 +26,7 @@ fn replay(name: &str, wrong: &[&str]) -> Value {
     let summary = replay.text(false, false).replace(folder.path().to_str().unwrap(), "DIR");
     assert!(summary.lines().count() <= 30 && summary.lines().all(|line| line.len() <= 100), "{summary}");
     insta::assert_snapshot!(name, summary);
-    assert_superset(name, &stored, &found, &[&PROSE[..], &REDERIVED, wrong].concat());
+    assert_superset(name, &stored, &found, &[&PROSE[..], &REDERIVED, &CORRECTED, wrong].concat());
     found
 }
 

@@ -62,8 +62,8 @@ fn rates_are_over_the_reported_time() {
         &drained.end(18_500),
         &[
             ("records.ok-per-second", "", "baseline", Ok(100.0)),
-            // 900 in 8 s of load.
-            ("records.ok-per-second", "", "after", Ok(112.5)),
+            // 800 in 8 s of load. The 100 of the drain are left out with its time.
+            ("records.ok-per-second", "", "after", Ok(100.0)),
             ("metadata-requests.total", "", "after", Ok(17.0)),
             ("metadata-requests.per-second", "", "after", Ok(2.0)),
             ("metadata-requests.per-second-per-1000-clients", "", "after", Ok(1_000.0)),

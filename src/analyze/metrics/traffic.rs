@@ -1,0 +1,65 @@
+//! A run's throughput and latency for `run.json`, the summary and the capacity search. They come from the code that computes the metrics.
+
+use serde::Serialize;
+
+use super::scope::{MetricSource, Scope, count};
+use crate::analyze::findings::Quantiles;
+use crate::analyze::load::quantiles;
+use crate::model::Window;
+
+/// `None`: unknown.
+#[derive(Clone, Debug, Default, Serialize)]
+pub(crate) struct Traffic {
+    /// This and the next two cover everything after the warm-up.
+    records_per_second: Option<f64>,
+    bytes_per_second: Option<u64>,
+    latency: Option<Quantiles>,
+    baseline_latency: Option<Quantiles>,
+    after_latency: Option<Quantiles>,
+    /// Over the whole run.
+    pub(crate) metadata_requests_per_second_max: Option<u64>,
+    pub(crate) baseline: WindowTraffic,
+    pub(crate) after: WindowTraffic,
+}
+
+#[derive(Clone, Copy, Debug, Default, Serialize)]
+pub(crate) struct WindowTraffic {
+    /// The time that the rates cover, and the records that were acknowledged in it.
+    pub(crate) seconds: Option<f64>,
+    records: Option<u64>,
+    pub(crate) records_per_second: Option<f64>,
+    pub(crate) bytes_per_second: Option<u64>,
+    pub(crate) latency: Option<Quantiles>,
+    pub(crate) end_to_end: Option<Quantiles>,
+}
+
+impl MetricSource<'_> {
+    pub(crate) fn traffic(&self) -> Traffic {
+        let both = self.traffic_in(&Window::Run, &[Window::WarmUp]);
+        let [baseline, after] = [Window::Baseline, Window::After].map(|window| self.traffic_in(&window, &[]));
+        Traffic {
+            records_per_second: both.records_per_second,
+            bytes_per_second: both.bytes_per_second,
+            latency: both.latency,
+            baseline_latency: baseline.latency,
+            after_latency: after.latency,
+            metadata_requests_per_second_max: self.analysis.loads.metadata_requests.get(),
+            baseline,
+            after,
+        }
+    }
+
+    fn traffic_in(&self, window: &Window, except: &[Window]) -> WindowTraffic {
+        let selection = self.analysis.select(window, except);
+        let scope = Scope::new(self, window, &selection, None);
+        let throughput = scope.throughput().ok();
+        WindowTraffic {
+            seconds: throughput.map(|of| of.seconds),
+            records: throughput.map(|of| of.records),
+            records_per_second: throughput.map(|of| (100.0 * of.records_per_second()).round() / 100.0),
+            bytes_per_second: throughput.and_then(|of| Some((count(of.bytes?) / of.seconds).round() as u64)),
+            latency: scope.latencies().ok().and_then(|latencies| quantiles(latencies.response.as_ref())),
+            end_to_end: quantiles(scope.end_to_end_times().as_ref()),
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! The rows of the headline that show throughput and latency. Each row covers one window.
+
+use super::HeadlineRow;
+use crate::analyze::findings::{Findings, Quantiles};
+use crate::analyze::incident::model::Diagnosis;
+use crate::analyze::metrics::traffic::{Traffic, WindowTraffic};
+use crate::digits::{bytes, counted, grouped};
+use crate::report::text::format::span_us;
+
+pub(super) fn rows(findings: &Findings, diagnosis: &Diagnosis) -> [Option<HeadlineRow>; 2] {
+    // An application that only reads has no throughput.
+    if findings.totals.due == 0 {
+        return [None, None];
+    }
+    let Traffic { baseline, after, .. } = &diagnosis.traffic;
+    let source = if diagnosis.has_feeder { " from the feeder" } else { "" };
+    if !findings.steps.is_empty() {
+        // A rule can fire before the first step.
+        let name = if diagnosis.apps.iter().all(|app| app.rules.is_empty()) { "before faults" } else { "in the baseline" };
+        return [
+            row("Throughput", [rate(baseline, &format!("{source} {name}")), tails(baseline)]),
+            row("With faults", [rate(after, source), tails(after)]),
+        ];
+    }
+    let (window, name) = if baseline.seconds.is_some() { (baseline, "in the baseline") } else { (after, "after the warm-up") };
+    let latencies = [window.latency.map(distribution), window.end_to_end.map(|times| tail("end-to-end ", times))];
+    let latency = row("Latency", latencies).map(|row| HeadlineRow { text: format!("{} {name}", row.text), ..row });
+    [row("Throughput", [rate(window, &format!("{source} {name}")), None]), latency]
+}
+
+/// `None` if no clause is known.
+fn row(label: &'static str, clauses: [Option<String>; 2]) -> Option<HeadlineRow> {
+    let text = clauses.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))?;
+    Some(HeadlineRow { label, text, is_alarming: false })
+}
+
+fn rate(window: &WindowTraffic, suffix: &str) -> Option<String> {
+    let rate = window.records_per_second?;
+    let mut text = if rate < 10.0 { format!("{rate:.1} records/s") } else { format!("{} records/s", grouped(rate.round() as u64)) };
+    text.extend(window.bytes_per_second.map(|rate| format!(" ({}/s)", bytes(rate))));
+    Some(text + suffix)
+}
+
+fn distribution(times: Quantiles) -> String {
+    let (p50, max) = (span_us(times.p50_us), span_us(times.max_us));
+    match times.reliable_p99_us() {
+        Some(p99_us) => format!("p50 {p50}, p99 {}, max {max}", span_us(p99_us)),
+        None => format!("p50 {p50}, {}", tail("", times)),
+    }
+}
+
+fn tails(window: &WindowTraffic) -> Option<String> {
+    let tails = [("latency ", window.latency), ("end-to-end ", window.end_to_end)];
+    tails.into_iter().filter_map(|(name, times)| Some(tail(name, times?))).reduce(|first, second| format!("{first}, {second}"))
+}
+
+/// The 99th percentile, or the maximum of too few records for one.
+fn tail(name: &str, times: Quantiles) -> String {
+    match times.reliable_p99_us() {
+        Some(p99_us) => format!("{name}p99 {}", span_us(p99_us)),
+        None => format!("{name}max {} of {}", span_us(times.max_us), counted(times.count as usize, "record")),
+    }
+}
