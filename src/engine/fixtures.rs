@@ -1,7 +1,12 @@
 //! Values that the tests of engines and workloads start from.
 
 use super::*;
+use crate::engine::share::Share;
+use crate::engine::workload::{Starting, Workload};
+use crate::ids::BrokerId;
 use crate::model::{Active, EngineKind, Load, RecordSpec};
+use crate::plan::Scenario;
+use crate::record::event::RunStarted;
 
 /// One native producer, `g`, that sends 100-byte records without keys to `orders` as fast as it can.
 pub(crate) fn group() -> ProducerGroup {
@@ -27,4 +32,46 @@ pub(crate) fn context(clock: &Clock, load_start: Moment, events: EventSink) -> E
     let steady = events.origin();
     let (ledger, generator) = (Arc::new(Ledger::new(0)), Arc::new(Generator::new()));
     EngineContext { clock, bootstrap: Vec::new(), security, load_start, steady, seed: 7, facts: events, ledger, worker: 0, generator }
+}
+
+/// A plan's consumers and requesters, and its producers or each worker's share of them. All run on the caller's runtime, and so in its
+/// virtual time.
+pub(crate) fn on_this_runtime<'a>(plan: &'a Scenario, shares: &[Share]) -> Vec<Box<dyn Workload + 'a>> {
+    let producers = || producers::workloads(plan).into_iter().map(Result::unwrap);
+    let mut all: Vec<Box<dyn Workload + 'a>> = vec![Box::new(Local::Consumers(plan)), Box::new(Local::Requesters(plan))];
+    if shares.is_empty() {
+        all.extend(producers());
+    }
+    for (worker, share) in (1..).zip(shares) {
+        all.extend(producers().map(|group| Box::new(Local::Producers(group, worker, share.clone())) as _));
+    }
+    all
+}
+
+#[derive(Debug)]
+enum Local<'a> {
+    Consumers(&'a Scenario),
+    Requesters(&'a Scenario),
+    Producers(Box<dyn Workload + 'a>, u32, Share),
+}
+
+impl Workload for Local<'_> {
+    fn describe(&self, _: &mut RunStarted) {}
+
+    fn start<'a>(&'a self, brokers: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
+        Box::pin(async move {
+            let work = match self {
+                Self::Consumers(plan) => consumers::work(&plan.consumers, brokers, context),
+                Self::Requesters(plan) => requesters::work(&plan.requesters, brokers, context),
+                Self::Producers(group, worker, share) => {
+                    let generator = Arc::new(Generator::of(share.clone(), Default::default()));
+                    let context = EngineContext { facts: context.facts.of_worker(*worker), worker: *worker, generator, ..context.clone() };
+                    return group.start(brokers, &context).await;
+                }
+            };
+            let (handle, work) = work.split(context.clone());
+            tokio::spawn(work);
+            Ok(Box::new(handle) as _)
+        })
+    }
 }

@@ -1,5 +1,7 @@
 //! Runs steps from plan text against fake brokers.
 
+mod known_answers;
+
 use std::sync::Arc;
 
 use crate::clock::Clock;

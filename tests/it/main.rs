@@ -11,6 +11,7 @@ mod command_line;
 mod compare;
 mod damage;
 mod documents;
+mod figures;
 mod fleet;
 mod flows;
 mod groups;

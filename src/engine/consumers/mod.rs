@@ -69,7 +69,10 @@ pub fn start(
     brokers: &[(BrokerId, HostPort)],
     context: &EngineContext,
 ) -> Result<Box<dyn GroupHandle>, EngineError> {
-    let name = groups.first().map_or("", |group| &group.name);
+    work(groups, brokers, context).start("chaos-consumers", groups.first().map_or("", |group| &group.name), context)
+}
+
+pub(super) fn work(groups: &[ConsumerGroup], brokers: &[(BrokerId, HostPort)], context: &EngineContext) -> Work {
     let shared = |group: &ConsumerGroup| {
         Arc::new(ConsumerState {
             spec: group.clone(),
@@ -90,7 +93,7 @@ pub fn start(
     }
     // Consumers ignore the end of sending: records sent before it must still arrive.
     work.drained = Some(Box::pin(async move { all_quiet(&consumers).await }));
-    work.start("chaos-consumers", name, context)
+    work
 }
 
 /// Waits until no consumer has received a record for `QUIET`.

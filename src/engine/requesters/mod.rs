@@ -95,7 +95,7 @@ pub fn start(
     work(groups, brokers, context).start("chaos-requesters", groups.first().map_or("", |group| &group.name), context)
 }
 
-fn work(groups: &[RequesterGroup], brokers: &[(BrokerId, HostPort)], context: &EngineContext) -> Work {
+pub(super) fn work(groups: &[RequesterGroup], brokers: &[(BrokerId, HostPort)], context: &EngineContext) -> Work {
     let mut work = Work::new();
     for group in groups {
         let group = shared(group, brokers, context, &work.end.subscribe());

@@ -12,6 +12,8 @@ pub(crate) struct Call {
     pub(crate) version: i16,
     pub(crate) correlation_id: i32,
     pub(crate) client_id: StrBytes,
+    /// Without the length prefix.
+    pub(crate) frame_bytes: usize,
     body: Bytes,
 }
 
@@ -22,12 +24,14 @@ impl Call {
         if frame.len() < 4 {
             return Err(format!("a request of {} bytes", frame.len()));
         }
+        let frame_bytes = frame.len();
         let header = decode_request_header_from_buffer(&mut frame).map_err(|error| format!("a malformed request header: {error}"))?;
         Ok(Self {
             api: ApiKey::try_from(header.request_api_key).unwrap(),
             version: header.request_api_version,
             correlation_id: header.correlation_id,
             client_id: header.client_id.unwrap_or_default(),
+            frame_bytes,
             body: frame,
         })
     }

@@ -1,0 +1,119 @@
+//! Runs a plan's load and audit against the programmed broker, in virtual time.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::Recording;
+use super::broker::{Broker, Program};
+use crate::audit::ledger::RECORDS_MAX;
+use crate::audit::{Ledger, events, reader};
+use crate::clock::Clock;
+use crate::cluster::RunId;
+use crate::engine::share::{Division, Share};
+use crate::engine::{EngineContext, fixtures};
+use crate::ids::{BrokerId, StepNumber};
+use crate::plan::Scenario;
+use crate::record::channel::{self, EventSink};
+use crate::record::event::{Event, StepOutcome};
+use crate::record::workers::{WorkerEnvelope, WorkerEvent};
+use crate::run::load::Load;
+use crate::run::phases::PhaseMachine;
+use crate::run::started;
+use crate::run::stop::{Stop, StopCause};
+use crate::ui::{Screen, Style};
+
+const HEAD: &str = "name = 'p'\ncluster = { nodes = 1 }\ntopic = [{ name = 't', partitions = 1, replication = 1 }]\n";
+
+#[derive(Default)]
+pub(super) struct Experiment {
+    /// The plan's clients and phases.
+    pub(super) plan: String,
+    /// Its stall is recorded as a step.
+    pub(super) broker: Program,
+    pub(super) workers: u32,
+    /// Since the start of `steady`.
+    pub(super) interrupted_after: Option<Duration>,
+}
+
+impl Experiment {
+    pub(super) fn record(self) -> Recording {
+        let plan = crate::plan::read("p.toml", &format!("{HEAD}{}", self.plan)).unwrap_or_else(|problems| panic!("{problems}")).plan;
+        tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap().block_on(self.run(&plan))
+    }
+
+    async fn run(self, plan: &Scenario) -> Recording {
+        let (clock, stop) = (Clock::real(), Stop::without_panic_hook());
+        let load_start = clock.now() + Duration::from_millis(100);
+        let phases = PhaseMachine::start(plan.phases, !self.broker.stall_ms.is_empty(), load_start);
+        let steady = phases.steady_at();
+        let broker = Broker::start(self.broker.clone(), &clock, steady).await;
+        let (sink, mut source) = channel::channel(steady, 0, channel::CAPACITY);
+        let described = started::workloads(plan, &mut Vec::new()).unwrap();
+        let run = started::event(plan, &described, &RunId::new("run-1").unwrap(), None, &[], clock.wall_time_of(steady));
+        [Event::RunStarted(Box::new(run))].into_iter().chain(started::criteria(plan)).for_each(|event| sink.emit(clock.now(), event));
+        let shares = if self.workers > 0 { Division::of(plan, self.workers).unwrap().workers } else { Vec::new() };
+        emit_for_workers(&sink, &clock, &shares, |[producers, requesters, members]| WorkerEvent::Started {
+            name: "w".to_owned(),
+            producers,
+            requesters,
+            members,
+            system_clock_offset_us: 0,
+        });
+        let context = EngineContext {
+            bootstrap: vec![broker.address.clone()],
+            ledger: Arc::new(Ledger::new(RECORDS_MAX)),
+            ..fixtures::context(&clock, load_start, sink.clone())
+        };
+        let workloads = fixtures::on_this_runtime(plan, &shares);
+        let workloads = Vec::from_iter(workloads.iter().map(|workload| &**workload));
+        let screen = Screen::new(Style::Quiet, false, clock.clone());
+        let brokers = vec![(BrokerId(1), broker.address.clone())];
+        let load = Load { screen: &screen, stop: &stop, phases, workloads: &workloads, brokers, context: &context };
+        let interrupt = async {
+            if let Some(after) = self.interrupted_after {
+                clock.sleep_until(Some(steady + after)).await;
+                stop.request(StopCause::Signal("SIGINT"));
+            }
+        };
+        tokio::join!(load.run(self.stall_step(&context)), interrupt).0.unwrap();
+        emit_for_workers(&sink, &clock, &shares, |_| WorkerEvent::Finished);
+        if self.interrupted_after.is_none() {
+            audit(&context).await;
+        }
+        sink.emit(clock.now(), Event::RunEnded { interrupted: self.interrupted_after.map(|_| "SIGINT".to_owned()) });
+        Recording { events: std::iter::from_fn(|| source.try_next()).collect(), served: broker.served() }
+    }
+
+    async fn stall_step(&self, EngineContext { clock, steady, facts: sink, .. }: &EngineContext) {
+        let at = |ms: i64| Some(*steady + Duration::from_millis(ms as u64));
+        let (step, action, target) = (StepNumber(1), "pause".to_owned(), "1".to_owned());
+        clock.sleep_until(at(self.broker.stall_ms.start)).await;
+        let nodes = vec![BrokerId(1)];
+        sink.emit(clock.now(), Event::StepRequested { step, parent: None, round: None, action, target, nodes, was_controller: None });
+        sink.emit(clock.now(), Event::StepAcknowledged { step });
+        sink.emit(clock.now(), Event::StepFinished { step, outcome: StepOutcome::Done, detail: String::new() });
+        clock.sleep_until(at(self.broker.stall_ms.end)).await;
+    }
+}
+
+/// The clock of worker N is accurate to N tenths of a millisecond.
+fn emit_for_workers(sink: &EventSink, clock: &Clock, shares: &[Share], event: impl Fn([u32; 3]) -> WorkerEvent) {
+    for (worker, share) in (1..).zip(shares) {
+        let envelope = WorkerEnvelope { event: event(share.counts()), clock_error_us: 100 * u64::from(worker) };
+        sink.of_worker(worker).emit(clock.now(), Event::Worker(Box::new(envelope)));
+    }
+}
+
+async fn audit(EngineContext { clock, bootstrap, security, ledger, facts: sink, .. }: &EngineContext) {
+    let job = reader::Job {
+        clock: clock.clone(),
+        security: security.clone(),
+        brokers: [(BrokerId(1), bootstrap[0].clone())].into(),
+        topics: ["t".into()].into(),
+        within: Duration::from_secs(10),
+    };
+    let index = Arc::new(ledger.take());
+    let reading = reader::read(&job, &index, &Arc::default()).await;
+    let context = events::AuditContext { took: Duration::ZERO, refused: ledger.refused(), unidentified: Vec::new() };
+    events::events(reading, &index, context).for_each(|event| sink.emit(clock.now(), event));
+}
