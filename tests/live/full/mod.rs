@@ -18,6 +18,7 @@ mod security;
 mod services;
 mod shipped;
 mod surviving;
+mod throughput;
 mod torture;
 mod versions;
 mod zookeeper;
