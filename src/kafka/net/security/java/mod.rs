@@ -3,6 +3,7 @@
 //! An unknown property of a security layer in use is rejected, because ignoring it could weaken the connection. All others are ignored.
 
 mod jaas;
+mod librdkafka;
 mod sasl;
 mod ssl;
 
@@ -76,7 +77,7 @@ impl Security {
     /// Like `of_java_properties`, but supports stores of any format.
     pub(crate) fn of_client_properties(text: &str, read: ReadFile<'_>) -> Result<Self, PropertiesError> {
         // Kafka trims every value, including passwords.
-        let properties =
+        let mut properties =
             Properties(parse(text).into_iter().map(|entry| (entry.name, (entry.line, Secret::new(entry.value.trim())))).collect());
         let (has_tls, has_sasl) = match properties.get(PROTOCOL).unwrap_or("PLAINTEXT").to_ascii_uppercase().as_str() {
             "PLAINTEXT" => (false, false),
@@ -88,6 +89,12 @@ impl Security {
         properties.check_names("security.", &[PROTOCOL], &IRRELEVANT)?;
         let source = RefCell::new(ClientFiles::inline(text.to_owned()));
         let read = &|path: &str| read(path).inspect(|content| source.borrow_mut().add(path, content));
+        if has_sasl {
+            properties.translate_sasl(text)?;
+        }
+        if has_tls {
+            properties.translate_tls(read)?;
+        }
         let sasl = has_sasl.then(|| sasl::read(&properties, read)).transpose()?;
         let tls = has_tls.then(|| ssl::read(&properties, read)).transpose()?;
         let stores = tls.as_ref().map(|tls| Arc::new(tls.to_pem()));

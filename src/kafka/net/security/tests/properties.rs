@@ -23,6 +23,20 @@ async fn case_white_space_line_ends_and_unrelated_properties_do_not_matter() {
     }
 }
 
+#[tokio::test]
+async fn librdkafkas_names_are_understood_and_its_passwords_have_no_escapes() {
+    const UNESCAPED: &str = r#"a\b"c\\=d"#;
+    let file = format!(
+        "security.protocol=sasl_ssl\r\nsasl.mechanisms=PLAIN\r\nsasl.username = mallory\r\nsasl.password={UNESCAPED}\r\n\
+         ssl.ca.location=ca.pem\nssl.certificate.location=client.pem\nssl.key.location=client.key\nssl.endpoint.identification.algorithm=none"
+    );
+    let tls = Some(ServerTls::of((text("broker.pem"), text("broker.key"))));
+    secure(&configured(&file).unwrap(), Broker { tls, ..Broker::with_sasl(&[Mechanism::Plain], UNESCAPED) }, "other-name").await.unwrap();
+    let oauth = "sasl.oauthbearer.method=OIDC\nsasl.oauthbearer.client.id=a\nsasl.oauthbearer.client.secret=b\n\
+                 sasl.oauthbearer.extensions=c=d,e=f\nsasl.oauthbearer.token.endpoint.url=http://127.0.0.1:1/token";
+    assert!(configured(&format!("{OAUTH}{oauth}")).unwrap().uses_oauth());
+}
+
 #[test]
 fn settings_of_unused_layers_are_ignored() {
     for file in ["client.id=x", "ssl.truststore.location=none\nssl.other=x\nsasl.mechanism=GSSAPI"] {
@@ -39,7 +53,10 @@ fn errors_name_the_property_and_show_no_secret() {
     let rows = [
         ("\nsecurity.protocol=TLS".to_owned(), "`security.protocol` must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL (line 2)"),
         ("SECURITY.PROTOCOL=SSL".to_owned(), "unknown or unsupported security settings: `SECURITY.PROTOCOL`"),
-        (ssl("ssl.ca.location=a\nssl.keys=a"), "unknown or unsupported security settings: `ssl.ca.location`, `ssl.keys`"),
+        (ssl("ssl.crl.location=a\nssl.keys=a"), "unknown or unsupported security settings: `ssl.crl.location`, `ssl.keys`"),
+        (ssl("ssl.ca.location=a"), "`ssl.ca.location`: a: "),
+        (sasl("sasl.mechanism=PLAIN\nsasl.mechanisms=SCRAM-SHA-256"), "`sasl.mechanisms` conflicts with `sasl.mechanism`"),
+        (format!("{LOGIN}module required;\nsasl.password=pencil"), "`sasl.password` conflicts with `sasl.jaas.config`"),
         (ssl("ssl.truststore.location=a"), "`ssl.truststore.location`: a: "),
         (ssl("ssl.truststore.location=generate"), "`ssl.truststore.location`: generate: the file is not a JKS, PKCS12 or PEM store"),
         (ssl("ssl.truststore.location=truststore.p12"), "`ssl.truststore.password` is missing"),
