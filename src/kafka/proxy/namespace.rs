@@ -8,7 +8,9 @@ use kafka_protocol::messages::ApiKey;
 
 use crate::kafka::wire::validate::{NameSpan, request_names, response_names};
 
-const INTERNAL: &str = "__";
+/// Kafka's own topics. An application may begin the names of its topics with `__` too.
+const INTERNAL: [&str; 5] =
+    ["__cluster_metadata", "__consumer_offsets", "__remote_log_metadata", "__share_group_state", "__transaction_state"];
 
 /// The APIs that an application in a namespace is offered, and their highest versions. Any other could reach beyond the namespace.
 const OFFERED: [(ApiKey, i16); 38] = [
@@ -63,12 +65,12 @@ impl Namespace {
     }
 
     pub(super) fn contains(&self, topic: &str) -> bool {
-        topic.starts_with(&self.0) || topic.starts_with(INTERNAL)
+        topic.starts_with(&self.0) || INTERNAL.contains(&topic)
     }
 
     /// A topic's name on the brokers.
     pub(super) fn qualified(&self, topic: &str) -> String {
-        if topic.starts_with(INTERNAL) { topic.to_owned() } else { format!("{}{topic}", self.0) }
+        if INTERNAL.contains(&topic) { topic.to_owned() } else { format!("{}{topic}", self.0) }
     }
 
     pub(super) fn request(&self, frame: Bytes, api: i16, version: i16) -> Result<Bytes, String> {
@@ -82,7 +84,7 @@ impl Namespace {
         let prefix = self.0.as_bytes();
         replaced(frame, &names, |name, is_pattern| match is_pattern {
             true => [prefix, b"(?:", name, b")"].concat(),
-            false if name.starts_with(INTERNAL.as_bytes()) => name.to_vec(),
+            false if INTERNAL.iter().any(|internal| internal.as_bytes() == name) => name.to_vec(),
             false => [prefix, name].concat(),
         })
     }

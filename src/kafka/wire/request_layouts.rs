@@ -2,7 +2,7 @@
 
 use kafka_protocol::messages::ApiKey;
 
-use crate::kafka::wire::validate::FieldKind::{Array, Bytes, Fixed, Name, Optional, Pattern, Resource, Struct, Text};
+use crate::kafka::wire::validate::FieldKind::{Array, Bytes, ChangedResource, Fixed, Name, Optional, Pattern, Resource, Struct, Text};
 use crate::kafka::wire::validate::{Field, FieldKind, Layout, since, within};
 
 pub(super) fn layout_of(api: ApiKey) -> Option<Layout> {
@@ -233,7 +233,7 @@ const DESCRIBE_CONFIGS: &[Field] = &[
 const CONFIG_CHANGES: FieldKind = Array(&Struct(&[since(0, Text), since(0, Fixed(1)), since(0, Text)]));
 
 const INCREMENTAL_ALTER_CONFIGS: &[Field] =
-    &[since(0, Array(&Struct(&[since(0, Resource), since(0, CONFIG_CHANGES)]))), since(0, Fixed(1))];
+    &[since(0, Array(&Struct(&[since(0, ChangedResource), since(0, CONFIG_CHANGES)]))), since(0, Fixed(1))];
 
 const DESCRIBE_TOPIC_PARTITIONS: &[Field] = &[
     since(0, Array(&Struct(&[since(0, Name)]))),

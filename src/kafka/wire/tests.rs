@@ -55,7 +55,7 @@ impl Generator {
                 self.random.fill_bytes(&mut random);
                 self.bytes.put_slice(&random);
             }
-            FieldKind::Resource => {
+            FieldKind::Resource | FieldKind::ChangedResource => {
                 self.bytes.put_u8(2);
                 self.value(&FieldKind::Name);
             }

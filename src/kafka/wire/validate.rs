@@ -42,6 +42,8 @@ pub(super) enum FieldKind {
     Pattern,
     /// The type of a configuration resource, and its name.
     Resource,
+    /// The same in a request that changes it. A namespace allows only topics and groups.
+    ChangedResource,
     /// Nullable bytes or records.
     Bytes,
     /// A nullable array.
@@ -188,10 +190,13 @@ impl<'a> Validator<'a> {
             },
             FieldKind::Name => self.name(false),
             FieldKind::Pattern => self.name(true),
-            FieldKind::Resource => {
-                let [kind] = self.take()?;
-                self.value(if NAMED_RESOURCES.contains(&kind) { &FieldKind::Name } else { &FieldKind::Text })
-            }
+            FieldKind::Resource | FieldKind::ChangedResource => match self.take()? {
+                [resource] if NAMED_RESOURCES.contains(&resource) => self.name(false),
+                _ if self.names.is_some() && matches!(kind, FieldKind::ChangedResource) => {
+                    Err("the proxy does not offer changes to brokers in a namespace".to_owned())
+                }
+                _ => self.value(&FieldKind::Text),
+            },
             // Bytes have the same length prefix as an array.
             FieldKind::Bytes => self.array(&FieldKind::Fixed(1)),
             FieldKind::Array(element) => self.array(element),

@@ -67,9 +67,11 @@ fn the_broker_gets_topics_groups_and_transactional_ids_with_the_prefix() {
 #[test]
 fn null_and_internal_names_stay_and_a_pattern_keeps_its_alternatives_inside() {
     assert_eq!(forwarded(4, &InitProducerIdRequest::default().with_transactional_id(None)).transactional_id, None);
-    let internal = metadata_request::MetadataRequestTopic::default().with_name(Some(name("__consumer_offsets")));
-    let request = MetadataRequest::default().with_topics(Some(vec![internal]));
-    assert_eq!(forwarded(12, &request), request);
+    let request = |topics: [&str; 2]| {
+        let topics = topics.map(|topic| metadata_request::MetadataRequestTopic::default().with_name(Some(name(topic))));
+        MetadataRequest::default().with_topics(Some(topics.into()))
+    };
+    assert_eq!(forwarded(12, &request(["__consumer_offsets", "__own"])), request(["__consumer_offsets", "t7-__own"]));
     let request = ConsumerGroupHeartbeatRequest::default().with_subscribed_topic_regex(Some(name("a|b")));
     assert_eq!(forwarded(1, &request).subscribed_topic_regex, Some(name("t7-(?:a|b)")));
 }
@@ -95,6 +97,21 @@ fn a_subscription_reaches_the_tracker_with_the_prefix_and_the_other_members_with
     let mut connection = connection();
     assert!(!contains(&connection.send(&request_frame(7, 9, &request)).unwrap().unwrap(), "t7-orders"));
     assert!(matches!(&connection.calls[0].body, Body::Member(one) if one.group == "t7-g" && one.topics[0].as_str() == "t7-orders"));
+}
+
+#[test]
+fn only_topics_and_groups_can_be_reconfigured() {
+    let request = |kind, id| {
+        let resource = incremental_alter_configs_request::AlterConfigsResource::default().with_resource_type(kind);
+        IncrementalAlterConfigsRequest::default().with_resources(vec![resource.with_resource_name(name(id))])
+    };
+    assert_eq!([2, 32].map(|kind| forwarded(1, &request(kind, "a"))), [2, 32].map(|kind| request(kind, "t7-a")));
+    // A broker, all brokers, a broker's loggers, and client metrics.
+    for (kind, id) in [(4, "1"), (4, ""), (8, "1"), (16, "a")] {
+        let frame = request_frame(7, 1, &request(kind, id));
+        assert_violation(connection().send(&frame), "does not offer changes to brokers");
+        Connection::new().send(&frame).unwrap();
+    }
 }
 
 #[test]
