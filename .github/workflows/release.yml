@@ -40,7 +40,7 @@ jobs:
       - uses: actions/checkout@v5
       - run: sudo apt-get update && sudo apt-get install --yes musl-tools
       - run: make dist WORKER_IMAGE="$IMAGE"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: ${{ matrix.runner }}
           path: target/dist/*.tar.gz
@@ -50,7 +50,7 @@ jobs:
           tar --extract --gzip --file target/dist/*.tar.gz --directory packed/out/bin chaos
           docker build --build-context build=packed --tag "$IMAGE-$(uname -m)" .
           docker run --rm "$IMAGE-$(uname -m)" plan list
-      - uses: docker/login-action@v3
+      - uses: docker/login-action@v4
         with:
           registry: ghcr.io
           username: ${{ github.actor }}
@@ -67,13 +67,13 @@ jobs:
     env:
       IMAGE: ${{ needs.prepare.outputs.image }}
     steps:
-      - uses: docker/login-action@v3
+      - uses: docker/login-action@v4
         with:
           registry: ghcr.io
           username: ${{ github.actor }}
           password: ${{ github.token }}
       - run: docker buildx imagetools create --tag "$IMAGE" "$IMAGE-x86_64" "$IMAGE-aarch64"
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
         with:
           merge-multiple: true
       - run: sha256sum -- *.tar.gz > SHA256SUMS
