@@ -1,6 +1,6 @@
 //! Errors of admin calls.
 
-use crate::digits::joined;
+use crate::digits::{grouped, joined, listed};
 use crate::ids::{TopicName, TopicPartition};
 use crate::kafka::net::rpc::RpcError;
 use crate::kafka::net::security::ScramError;
@@ -24,13 +24,13 @@ pub enum AdminError {
         message: Option<String>,
     },
     /// The request failed for some topics and succeeded for the others.
-    #[error("{}", joined(failed, "; "))]
+    #[error("{}", summarised("topic", failed.iter().map(|one| (one.topic.to_string(), one.code, one.message.as_deref()))))]
     Topics {
         /// The topics that failed, with their errors.
         failed: Vec<TopicFailure>,
     },
     /// The request failed for some partitions and succeeded for the others.
-    #[error("{}", joined(failed, "; "))]
+    #[error("{}", summarised("partition", failed.iter().map(|one| (one.partition.to_string(), one.code, one.message.as_deref()))))]
     Partitions {
         /// The partitions that failed, with their errors.
         failed: Vec<PartitionFailure>,
@@ -98,6 +98,27 @@ pub struct TopicFailure {
     pub code: ErrorCode,
     /// The broker's error message, if any.
     pub message: Option<String>,
+}
+
+/// The names that a message lists for each error.
+const LISTED_MAX: usize = 3;
+
+/// Each error code once, with the first of its messages, which often differ only in the name.
+fn summarised<'a>(noun: &str, failures: impl Iterator<Item = (String, ErrorCode, Option<&'a str>)>) -> String {
+    let mut errors: Vec<(ErrorCode, Option<&str>, Vec<String>)> = Vec::new();
+    for (name, code, message) in failures {
+        match errors.iter_mut().find(|(known, ..)| *known == code) {
+            Some((.., names)) => names.push(name),
+            None => errors.push((code, message, vec![name])),
+        }
+    }
+    let describe = |(code, message, mut names): (ErrorCode, Option<&str>, Vec<String>)| {
+        let (plural, more) = (if names.len() > 1 { "s" } else { "" }, names.len().saturating_sub(LISTED_MAX));
+        names.truncate(LISTED_MAX);
+        names.extend((more > 0).then(|| format!("{} more", grouped(more as u64))));
+        format!("{noun}{plural} {}: {code}{}", listed(&names), reported(message))
+    };
+    joined(errors.into_iter().map(describe), "; ")
 }
 
 fn reported(message: Option<&str>) -> String {

@@ -35,6 +35,8 @@ use crate::kafka::wire::fake_broker::{Call, Handler, Listener, Reply};
 
 #[derive(Debug, Default)]
 pub(crate) struct FakeState {
+    /// `None`: "fake".
+    pub(crate) cluster_id: Option<&'static str>,
     pub(crate) brokers: BTreeMap<i32, u16>,
     /// Replicas per partition; the first leads unless `leaders` says otherwise. The ISR is all of them but `out_of_sync`.
     pub(crate) topics: BTreeMap<String, Vec<Vec<i32>>>,
@@ -240,7 +242,7 @@ fn metadata(id: i32, request: &MetadataRequest, state: &FakeState) -> MetadataRe
         }
     });
     MetadataResponse::default()
-        .with_cluster_id(Some(text("fake")))
+        .with_cluster_id(Some(text(state.cluster_id.unwrap_or("fake"))))
         .with_controller_id(BrokerId(id))
         .with_brokers(brokers.collect())
         .with_topics(topics.collect())

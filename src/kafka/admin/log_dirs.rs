@@ -12,6 +12,8 @@ pub(crate) struct LogDir {
     pub(crate) path: String,
     /// Listed regardless of the topics' ACLs.
     pub(crate) topics: BTreeSet<TopicName>,
+    /// The free space of its volume. Reported since Kafka 3.3.
+    pub(crate) usable_bytes: Option<u64>,
 }
 
 impl Admin {
@@ -25,6 +27,7 @@ impl Admin {
         let directories = response.results.iter().map(|result| LogDir {
             path: result.log_dir.to_string(),
             topics: result.topics.iter().map(|topic| topic.name.as_str().into()).collect(),
+            usable_bytes: result.usable_bytes.try_into().ok(),
         });
         Ok(directories.collect())
     }

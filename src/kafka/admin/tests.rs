@@ -295,3 +295,20 @@ async fn configs_are_described_and_altered_per_resource() {
     assert_eq!(admin.configs_of(&one.host_port(), &broker, None).await.unwrap_err().code(), Some(ErrorCode(42)));
     assert_eq!(admin.topic_configs(&"absent".into(), None).await.unwrap_err().code(), Some(ErrorCode(3)));
 }
+
+#[tokio::test(start_paused = true)]
+async fn many_topics_are_changed_in_batches_and_their_error_is_reported_once() {
+    let (state, broker) = one_broker().await;
+    let admin = admin(&[&broker]);
+    // Each writes five records, so 200 fit in a request.
+    let topics = Vec::from_iter((0..1_001).map(|index| topic(&format!("t-{index}"), 4)));
+    admin.create_topics(&topics).await.unwrap();
+    assert_eq!(request_versions(&state.lock().unwrap(), ApiKey::CreateTopics).len(), 6);
+
+    let error = admin.create_topics(&topics).await.unwrap_err();
+    assert_eq!(error.to_string(), "topics t-0, t-1, t-2 and 998 more: TOPIC_ALREADY_EXISTS (36): refused");
+
+    admin.delete_topics(&Vec::from_iter(topics.into_iter().map(|topic| topic.name))).await.unwrap();
+    let state = state.lock().unwrap();
+    assert_eq!((state.topics.len(), request_versions(&state, ApiKey::DeleteTopics).len()), (0, 2));
+}

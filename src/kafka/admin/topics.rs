@@ -24,6 +24,9 @@ use super::{Admin, AdminError, AttemptError, TopicFailure, is_transient};
 use crate::ids::{BrokerId, TopicId, TopicName};
 use crate::kafka::wire::error::ErrorCode;
 
+/// A controller rejects a request that would write over 10,000 metadata records. Far fewer keep its response within the call timeout.
+const RECORDS_PER_REQUEST: usize = 1_000;
+
 /// A topic to create.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewTopic {
@@ -53,6 +56,11 @@ trait TopicOperation: Sync {
     type Message: Request + Sync;
     const ALREADY_APPLIED: ErrorCode;
     const API: &'static str;
+
+    /// The metadata records that it writes.
+    fn records(&self) -> usize {
+        1
+    }
 
     fn topic(&self) -> &TopicName;
     fn request(changes: &[&Self], timeout_ms: i32, version: i16) -> Self::Message;
@@ -106,12 +114,32 @@ impl Admin {
         self.change(&[PartitionIncrease { topic: topic.clone(), to }]).await.map(|_| ())
     }
 
-    /// Retries until every change has a final result or the retry timeout expires. Returns the topic ids that were reported.
+    /// Returns the topic ids that were reported.
     async fn change<C: TopicOperation>(&self, changes: &[C]) -> Result<Vec<TopicId>, AdminError> {
+        let (mut ids, mut rejected, mut rest) = (Vec::new(), Vec::new(), changes);
+        while !rest.is_empty() {
+            let mut records = 0;
+            let fitting = rest.iter().take_while(|change| {
+                records += change.records();
+                records <= RECORDS_PER_REQUEST
+            });
+            let (batch, later) = rest.split_at(fitting.count().max(1));
+            self.change_batch(batch, &mut ids, &mut rejected).await?;
+            rest = later;
+        }
+        if rejected.is_empty() { Ok(ids) } else { Err(AdminError::Topics { failed: rejected }) }
+    }
+
+    /// Retries until every change has a final result or the retry timeout expires.
+    async fn change_batch<C: TopicOperation>(
+        &self,
+        changes: &[C],
+        ids: &mut Vec<TopicId>,
+        rejected: &mut Vec<TopicFailure>,
+    ) -> Result<(), AdminError> {
         let deadline = self.clock.now() + self.retry_timeout;
         let timeout_ms = to_wire_ms(self.call_timeout);
         let mut pending: Vec<&C> = changes.iter().collect();
-        let (mut ids, mut rejected) = (Vec::new(), Vec::new());
         // Whether an earlier attempt may have applied the pending changes.
         let mut sent_before = false;
         let mut turn = 0;
@@ -124,7 +152,7 @@ impl Admin {
                     turn = 0;
                     let results = C::results(response);
                     ids.extend(results.iter().filter(|result| !result.id.is_nil()).map(|result| TopicId(result.id)));
-                    let transient = apply_results(results, &mut pending, sent_before, &mut rejected);
+                    let transient = apply_results(results, &mut pending, sent_before, rejected);
                     // Topics that are missing from the response may also have been changed.
                     let is_omitted = pending.len() > transient.len();
                     sent_before |= is_omitted || transient.iter().any(|failure| failure.code == ErrorCode::REQUEST_TIMED_OUT);
@@ -142,7 +170,7 @@ impl Admin {
             self.pause_before_retry(failure, deadline).await?;
             turn += 1;
         }
-        if rejected.is_empty() { Ok(ids) } else { Err(AdminError::Topics { failed: rejected }) }
+        Ok(())
     }
 }
 
@@ -181,6 +209,14 @@ impl TopicOperation for NewTopic {
     type Message = CreateTopicsRequest;
     const ALREADY_APPLIED: ErrorCode = ErrorCode::TOPIC_ALREADY_EXISTS;
     const API: &'static str = "CreateTopics";
+
+    fn records(&self) -> usize {
+        let partitions = match &self.placement {
+            Placement::Counted { partitions, .. } => *partitions as usize,
+            Placement::Assigned(replicas) => replicas.len(),
+        };
+        1 + partitions + self.config.len()
+    }
 
     fn topic(&self) -> &TopicName {
         &self.name
