@@ -250,13 +250,14 @@ results: setup browser ## measure the effects of metadata.max.age.ms; rewrites r
 
 # As cargo-fuzz does it, with the stable compiler; --target keeps build scripts as they are.
 FUZZ_FLAGS := -Cpasses=sancov-module $(addprefix -Cllvm-args=-sanitizer-coverage-, level=4 inline-8bit-counters pc-table trace-compares) \
-  -Cdebug-assertions -Coverflow-checks -Ccodegen-units=1
+  -Cdebug-assertions -Coverflow-checks -Ccodegen-units=1 --cfg fuzzing
 
 .PHONY: fuzz
-fuzz: c-toolchain ## fuzz the response decoders and the proxy, each for FUZZ_SECONDS
-	for target in wire proxy; do \
+fuzz: c-toolchain ## fuzz the response decoders, the proxy and the readers of records, each for FUZZ_SECONDS
+	for target in wire proxy content; do \
 	  RUSTFLAGS='$(FUZZ_FLAGS)' cargo run --release $(LOCKED) --manifest-path fuzz/Cargo.toml --target-dir $(TARGET)/fuzz \
 	    --target $$(rustc -vV | sed -n 's/^host: //p') --bin $$target -- \
+	    $$([ $$target != content ] || echo -seed_inputs=$$(ls -m fuzz/seeds/* | tr -d ' \n')) \
 	    -max_total_time=$(FUZZ_SECONDS) -rss_limit_mb=1024 -malloc_limit_mb=256 || exit; \
 	done
 

@@ -10,3 +10,6 @@ pub(crate) mod id;
 pub mod keys;
 pub mod payload;
 pub mod seed;
+
+#[cfg(fuzzing)]
+pub use content::fuzz::fuzz as fuzz_content;

@@ -32,9 +32,25 @@ pub(crate) enum FileFormat {
     Base64,
 }
 
+impl FileFormat {
+    pub(crate) const ALL: [Self; 4] = [Self::Lines, Self::Json, Self::Kcat, Self::Base64];
+
+    /// As in a plan.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Lines => "lines",
+            Self::Json => "json",
+            Self::Kcat => "kcat",
+            Self::Base64 => "base64",
+        }
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct AvroSpec {
     pub(crate) schema_file: String,
+    /// The files that define the named types which the schema only uses.
+    pub(crate) imports: Vec<String>,
     pub(crate) id: SchemaId,
 }
 
@@ -55,7 +71,7 @@ pub(crate) struct RegistrySpec {
 impl ContentSpec {
     pub(crate) fn paths(&self) -> impl Iterator<Item = &str> {
         let value = if let ValueSpec::TemplateFile(path) | ValueSpec::File(path, _) = &self.value { Some(path) } else { None };
-        value.into_iter().chain(self.avro.iter().map(|avro| &avro.schema_file)).map(String::as_str)
+        value.into_iter().chain(self.avro.iter().flat_map(|avro| avro.imports.iter().chain([&avro.schema_file]))).map(String::as_str)
     }
 
     pub(crate) fn registry(&self) -> Option<&RegistrySpec> {

@@ -3,26 +3,78 @@
 use std::sync::Arc;
 
 use super::{RunError, registry};
+use crate::audit::flow::has_id;
 use crate::engine::{EngineError, contents};
 use crate::ids::ProducerIndex;
 use crate::load::content::{Content, Contents, PlanFiles, SAMPLE_UNIX_MS, Writer};
+use crate::load::payload;
 use crate::model::template::Template;
+use crate::model::{FileFormat, IdSource, ProducerSpec, ValueSpec};
 use crate::plan::Scenario;
 
 const SAMPLES: u64 = 3;
+const ID_SAMPLES: u64 = 100;
 const SAMPLE_CHARS_MAX: usize = 300;
 
-/// Loads the record contents and resolves their schema IDs in the registries.
-pub(super) async fn resolved(plan: &Scenario) -> Result<Contents, RunError> {
-    let mut resolved = Contents::new();
-    for (group, mut content) in contents::load(plan, &contents::files(plan))? {
-        if let Some((spec, schema)) = plan.contents[&group].registry().zip(content.schema()) {
-            let id = registry::schema_id(spec, schema).await;
-            content.schema_id = id.map_err(|reason| EngineError::Process { group: group.clone(), source: reason.into() })?;
+/// Loads the record contents, and checks that the flows can find their IDs in them.
+pub(super) fn load(plan: &Scenario) -> Result<Contents, RunError> {
+    let loaded = contents::load(plan, &contents::files(plan))?;
+    for (flow, group) in plan.effects.flows.iter().flat_map(|flow| plan.producers.iter().map(move |group| (flow, group))) {
+        let missing = group.topics.contains(&flow.from).then(|| missing_id(&flow.input_id, group, loaded.get(&group.name), plan.seed));
+        if let Some(hint) = missing.flatten() {
+            let reason = format!("the flow `{}` cannot find an ID in these records\n  {hint}", flow.name);
+            return Err(EngineError::Config { group: group.name.clone(), source: reason.into() }.into());
         }
-        resolved.insert(group, Arc::new(content));
     }
-    Ok(resolved)
+    Ok(loaded.into_iter().map(|(group, content)| (group, Arc::new(content))).collect())
+}
+
+/// What to do, if none of the group's first records has an ID at this place.
+fn missing_id(source: &IdSource, group: &ProducerSpec, content: Option<&Content>, seed: u64) -> Option<&'static str> {
+    let is_found = match content {
+        Some(content) => {
+            let mut writer = Writer::new(content, seed, ProducerIndex(0));
+            (0..ID_SAMPLES).any(|sequence| writer.write(sequence, SAMPLE_UNIX_MS, Some(0)).is_ok() && has_id(source, &writer.written()))
+        }
+        None => match source {
+            IdSource::Generated => group.record.size_bytes >= payload::IDENTITY,
+            IdSource::Key => group.record.keys.is_some(),
+            IdSource::Value | IdSource::Offset => true,
+            IdSource::Header(_) | IdSource::Pointer(_) => false,
+        },
+    };
+    let hint = match source {
+        IdSource::Pointer(_) if content.is_none_or(|content| content.schema().is_some()) => {
+            "a JSON pointer needs JSON values, and these are binary; remove `id`, or name the key or a header"
+        }
+        IdSource::Generated => "give them `{id}`, the header `chaos-id` or a `size` of at least 20 B, or set the flow's `id`",
+        _ => "compare the flow's `id` with the keys, headers and values of the records",
+    };
+    (!is_found).then_some(hint)
+}
+
+/// Whether a registry may be among the Compose services, which start after the cluster. Workers need the schema IDs before that.
+pub(super) fn awaits_services(plan: &Scenario, has_workers: bool) -> bool {
+    !has_workers && plan.apps.iter().filter_map(|app| app.compose.as_ref()).any(|compose| !compose.with.is_empty())
+}
+
+pub(super) async fn resolve_schema_ids(plan: &Scenario, loaded: &Contents) -> Result<(), RunError> {
+    for (group, content) in loaded {
+        if let Some((spec, schema)) = plan.contents[group].registry().zip(content.schema()) {
+            let id = registry::schema_id(spec, schema).await;
+            content.set_schema_id(id.map_err(|reason| EngineError::Process { group: group.clone(), source: reason.into() })?);
+        }
+    }
+    Ok(())
+}
+
+/// A line for each file whose format the plan does not state.
+pub(super) fn detected_formats(plan: &Scenario, loaded: &Contents) -> Vec<String> {
+    let line = |(group, content): (&String, &Arc<Content>)| {
+        let ValueSpec::File(path, None) = &plan.contents[group].value else { return None };
+        Some(format!("`{group}` reads {path:?} with format = {:?}", content.format()?.name()))
+    };
+    loaded.iter().filter_map(line).collect()
 }
 
 /// Whether the file has placeholders, and is short enough for a template.
@@ -35,6 +87,7 @@ pub(crate) fn is_template_file(path: &str) -> bool {
 pub(crate) struct Samples {
     pub(crate) group: String,
     pub(crate) records: Option<u64>,
+    pub(crate) format: Option<&'static str>,
     pub(crate) samples: Vec<Sample>,
 }
 
@@ -48,8 +101,17 @@ pub(crate) struct Sample {
 
 /// Checks the files without contacting a registry.
 pub(crate) fn samples(plan: &Scenario) -> Result<Vec<Samples>, RunError> {
-    let of_group = |(group, content): (String, Content)| Samples { group, records: content.records(), samples: first(&content, plan.seed) };
-    Ok(contents::load(plan, &contents::files(plan))?.into_iter().map(of_group).collect())
+    Ok(samples_of(&load(plan)?, plan.seed))
+}
+
+pub(super) fn samples_of(loaded: &Contents, seed: u64) -> Vec<Samples> {
+    let of_group = |(group, content): (&String, &Arc<Content>)| Samples {
+        group: group.clone(),
+        records: content.records(),
+        format: content.format().map(FileFormat::name),
+        samples: first(content, seed),
+    };
+    loaded.iter().map(of_group).collect()
 }
 
 fn first(content: &Content, seed: u64) -> Vec<Sample> {
@@ -74,4 +136,39 @@ fn printable(bytes: &[u8]) -> String {
     }
     let text = crate::model::secret::mask_text(&text);
     text.char_indices().nth(SAMPLE_CHARS_MAX).map_or_else(|| text.clone(), |(end, _)| format!("{}...", &text[..end]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_flow_whose_id_is_in_no_record_is_rejected() {
+        const JSON: &str = r#"template = '{"order":{counter}}'"#;
+        const AVRO: &str =
+            r#"template = '{"id":"{id}","price":1,"at":1,"tier":"GOLD","items":[]}', avro = { schema = 'order.avsc', id = 1 }"#;
+        for (record, id, expected) in [
+            (JSON, "/order", ""),
+            (JSON, "/id", "compare the flow's `id`"),
+            (JSON, "key", "compare the flow's `id`"),
+            (&format!("{JSON}, headers.h = 'x'"), "header:h", ""),
+            (JSON, "generated", ""),
+            (&format!("{JSON}, id-header = 'off'"), "generated", "give them `{id}`"),
+            (&format!("{AVRO}, id-header = 'off'"), "generated", ""),
+            (AVRO, "/id", "a JSON pointer needs JSON values"),
+            ("size = '20 B'", "/id", "a JSON pointer needs JSON values"),
+            ("size = '16 B'", "generated", "at least 20 B"),
+            ("keys = 9", "key", ""),
+        ] {
+            let text = format!(
+                "name = 'p'\ntopic = [{{ name = 't', partitions = 1, replication = 1 }}]\nflow = [{{ from = 't', to = 'u', id = '{id}' }}]\n\
+                 [[producers]]\nname = 'g'\ntopics = ['t']\nrate = '1/s'\nrecord = {{ {record} }}"
+            );
+            let error = load(&crate::plan::read("tests/data/flows/p.toml", &text).unwrap().plan).err().map(|error| error.to_string());
+            assert!(
+                error.as_ref().map_or(expected.is_empty(), |error| !expected.is_empty() && error.contains(expected)),
+                "{record}: {error:?}"
+            );
+        }
+    }
 }

@@ -10,10 +10,13 @@ use hyper::{Request, StatusCode, Uri};
 use serde_json::{Value, json};
 
 use crate::kafka::net::security::http::{exchange, system_tls};
-use crate::model::RegistrySpec;
+use crate::model::{RegistrySpec, secret};
 
 /// The environment variable with `USER:PASSWORD`. Its name is fixed, or a plan could send any variable to a server of its choice.
 const USER_INFO: &str = "CHAOS_REGISTRY_USER_INFO";
+
+/// A registry may quote the whole schema.
+const MESSAGE_CHARS_MAX: usize = 300;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -35,8 +38,15 @@ pub(super) async fn schema_id(registry: &RegistrySpec, schema: &str) -> Result<u
             format!("returned HTTP {status}; set {USER_INFO}=USER:PASSWORD")
         }
         (StatusCode::CONFLICT, _) => format!("rejects the schema as incompatible with the subject {subject:?}"),
-        (status, _) => format!("returned HTTP {status} without a schema ID; check the URL"),
+        (status, _) => match response.1["message"].as_str() {
+            Some(message) => format!("returned HTTP {status}: {}", one_line(message)),
+            None => format!("returned HTTP {status} without a schema ID; check the URL"),
+        },
     }))
+}
+
+fn one_line(message: &str) -> String {
+    secret::mask_text(&String::from_iter(message.chars().take(MESSAGE_CHARS_MAX))).replace(char::is_control, " ")
 }
 
 async fn post(registry: &RegistrySpec, ending: &str, schema: &str) -> Result<(StatusCode, Value), String> {

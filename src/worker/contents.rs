@@ -28,7 +28,7 @@ impl Delivery {
         for path in plan.contents.values().flat_map(ContentSpec::paths).filter(|_| is_remote) {
             copies.insert(path.to_owned(), BASE64.encode(files.copy(path).map_err(|error| error.to_string())?).into());
         }
-        let schema_ids = loaded.iter().map(|(group, content)| (group.clone(), content.schema_id)).collect();
+        let schema_ids = loaded.iter().map(|(group, content)| (group.clone(), content.schema_id())).collect();
         Ok(Self { directory: files.directory, copies, schema_ids })
     }
 
@@ -37,8 +37,8 @@ impl Delivery {
         let decoded = |(path, text): (String, Arc<str>)| Ok((path, BASE64.decode(&*text).map_err(|error| error.to_string())?.into()));
         let files = PlanFiles { directory: self.directory, copies: self.copies.into_iter().map(decoded).collect::<Result<_, String>>()? };
         let mut loaded = Contents::new();
-        for (group, mut content) in contents::load(plan, &files).map_err(|error| error.to_string())? {
-            content.schema_id = *self.schema_ids.get(&group).ok_or("a schema ID is missing")?;
+        for (group, content) in contents::load(plan, &files).map_err(|error| error.to_string())? {
+            content.set_schema_id(*self.schema_ids.get(&group).ok_or("a schema ID is missing")?);
             loaded.insert(group, Arc::new(content));
         }
         Ok(loaded)

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use crate::ids::TopicPartition;
 use crate::kafka::wire::log::RecordEntry;
+use crate::load::content::Written;
 use crate::load::id::{ID_HEADER, RecordId};
 use crate::load::payload;
 use crate::model::IdSource;
@@ -68,6 +69,21 @@ fn named<'a>(source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<
         IdSource::Header(name) => entry.headers.get(name).map(Cow::from),
         IdSource::Pointer(pointer) => pointed(pointer, entry.value()),
         IdSource::Offset => Some(format!("{}/{}", partition.partition, entry.record.offset).into_bytes().into()),
+    }
+}
+
+/// Whether [`of_input`] would find an ID in a record that has not been sent yet.
+pub(crate) fn has_id(source: &IdSource, record: &Written<'_>) -> bool {
+    let headers = record.extras.headers;
+    match source {
+        IdSource::Generated => {
+            let mut parts = headers.iter().filter_map(|(_, value)| value).chain(record.key).chain([record.value]);
+            parts.any(|part| RecordId::all_in(part).next().is_some()) || payload::parse(record.value).is_some()
+        }
+        IdSource::Key => record.key.is_some(),
+        IdSource::Value | IdSource::Offset => true,
+        IdSource::Header(name) => headers.get(name).is_some(),
+        IdSource::Pointer(pointer) => pointed(pointer, record.value).is_some(),
     }
 }
 

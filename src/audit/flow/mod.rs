@@ -16,7 +16,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use self::findings::FlowFindings;
 pub(crate) use self::findings::PendingExamples;
 use self::ids::Id;
-pub(crate) use self::ids::{generated_id, stale_ids};
+pub(crate) use self::ids::{generated_id, has_id, stale_ids};
 use self::inputs::{InputState, Inputs};
 pub(crate) use self::readers::{AppProgress, ReadPosition, Readers};
 use crate::digits::counted;

@@ -1,4 +1,4 @@
-//! Opens the files that a plan names for its records, whatever their byte order mark.
+//! Opens the files that a plan names for its records, whatever their compression and byte order mark.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -7,9 +7,9 @@ use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::ContentError;
+use super::{ContentError, compression};
 
-const TEXT_BYTES_MAX: u64 = 1 << 20;
+pub(super) const TEXT_BYTES_MAX: u64 = 1 << 20;
 
 /// The size limit of a file that is held in memory: one in UTF-16, or one that is copied to pods.
 const COPY_BYTES_MAX: u64 = 64 << 20;
@@ -59,9 +59,15 @@ impl FileSource {
     }
 }
 
+fn head_of(file: &Arc<File>) -> io::Result<Vec<u8>> {
+    let mut head = Vec::new();
+    Reader { source: FileSource::File(Arc::clone(file), 0), offset: 0 }.take(compression::HEAD_BYTES).read_to_end(&mut head)?;
+    Ok(head)
+}
+
 impl PlanFiles {
     pub(super) fn open(&self, name: &str) -> Result<FileSource, ContentError> {
-        let hint = "name a readable file in UTF-8; a relative path starts at the plan's directory";
+        let hint = "name a text file, plain or compressed with gzip, zstd or lz4; a relative path starts at the plan's directory";
         self.source(name).map_err(|error| ContentError::new(self.directory.join(name).display(), format!("cannot be read: {error}"), hint))
     }
 
@@ -74,15 +80,18 @@ impl PlanFiles {
         if !path.metadata()?.is_file() {
             return Err(io::Error::other("it is not a regular file"));
         }
-        let (file, mut mark) = (Arc::new(File::open(path)?), [0; 3]);
-        file.read_at(&mut mark, 0)?;
-        let unit = match mark {
-            [0xff, 0xfe, _] => u16::from_le_bytes,
-            [0xfe, 0xff, _] => u16::from_be_bytes,
-            _ => return Ok(FileSource::File(file, if mark == UTF8_BOM { 3 } else { 0 })),
+        let file = Arc::new(File::open(path)?);
+        let file = compression::decompressed(&head_of(&file)?, &*file)?.map_or(file, Arc::new);
+        let head = head_of(&file)?;
+        compression::reject_binary(&head)?;
+        let unit = match head[..] {
+            [0xff, 0xfe, ..] => u16::from_le_bytes,
+            [0xfe, 0xff, ..] => u16::from_be_bytes,
+            _ => return Ok(FileSource::File(file, if head.starts_with(UTF8_BOM) { 3 } else { 0 })),
         };
         let bytes = FileSource::File(file, 2).read_all(COPY_BYTES_MAX).map_err(|error| io::Error::other(format!("as UTF-16, {error}")))?;
-        let text = String::from_utf16(&Vec::from_iter(bytes.as_chunks().0.iter().map(|pair| unit(*pair)))).map_err(io::Error::other)?;
+        let (pairs, []) = bytes.as_chunks() else { return Err(io::Error::other("as UTF-16, it ends within a character")) };
+        let text = String::from_utf16(&Vec::from_iter(pairs.iter().map(|pair| unit(*pair)))).map_err(io::Error::other)?;
         Ok(FileSource::Memory(text.into_bytes().into()))
     }
 

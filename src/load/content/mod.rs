@@ -1,7 +1,11 @@
 //! Records from templates and files. [`Content::load`] reads and checks the files, and a [`Writer`] generates one producer's records.
 
 mod avro;
+mod compression;
 mod files;
+#[cfg(any(test, fuzzing))]
+pub(crate) mod fuzz;
+mod json;
 mod kcat;
 mod render;
 mod replay;
@@ -13,6 +17,7 @@ mod writer;
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use self::avro::Encoder;
 pub(crate) use self::files::PlanFiles;
@@ -20,10 +25,13 @@ use self::replay::Replay;
 pub(crate) use self::writer::{Writer, Written};
 use crate::ids::ProducerIndex;
 use crate::model::template::Template;
-use crate::model::{ContentSpec, ProducerGroup, SchemaId, ValueSpec};
+use crate::model::{ContentSpec, FileFormat, ProducerGroup, SchemaId, ValueSpec};
 
 /// The number of template records that are validated before a run. It almost certainly covers a choice of up to 100 values.
 const SAMPLES: u64 = 1_000;
+
+/// Fewer are validated if they exceed this size in all.
+const SAMPLE_BYTES_MAX: usize = 16 << 20;
 
 /// A time for samples: 2026-01-01.
 pub(crate) const SAMPLE_UNIX_MS: i64 = 1_767_225_600_000;
@@ -62,12 +70,12 @@ pub(crate) struct Content {
     values: ValueSource,
     avro: Option<Encoder>,
     /// Zero until it is fetched from a schema registry, unless the plan fixes it.
-    pub(crate) schema_id: u32,
+    schema_id: AtomicU32,
 }
 
 impl Content {
     pub(crate) fn load(group: &ProducerGroup, spec: &ContentSpec, files: &PlanFiles) -> Result<Self, ContentError> {
-        let avro = spec.avro.as_ref().map(|avro| Encoder::new(&avro.schema_file, &files.text(&avro.schema_file)?)).transpose()?;
+        let avro = spec.avro.as_ref().map(|avro| Encoder::load(avro, files)).transpose()?;
         let template = |location: &str, text: &str| {
             let template = Template::parse(text).map_err(|error| {
                 let before = &text[..error.span.start];
@@ -80,13 +88,30 @@ impl Content {
         let (values, json_location) = match &spec.value {
             ValueSpec::Template(text) => template("record.template", text)?,
             ValueSpec::TemplateFile(path) => template(path, files.text(path)?.trim_end_matches('\n'))?,
-            ValueSpec::File(path, format) => (ValueSource::Replay(Replay::open(path, *format, files.open(path)?, avro.as_ref())?), None),
+            ValueSpec::File(path, format) => (ValueSource::Replay(Replay::open(path, *format, files.open(path)?)?), Some(path.clone())),
         };
-        let schema_id = spec.avro.as_ref().map_or(0, |avro| if let SchemaId::Fixed(id) = avro.id { id } else { 0 });
+        let schema_id = spec.avro.as_ref().map_or(0, |avro| if let SchemaId::Fixed(id) = avro.id { id } else { 0 }).into();
         let (producers, topics, keys) = (group.count, group.topics.len().max(1) as u64, group.record.keys);
-        let content = Self { group: group.name.clone(), producers, topics, keys, spec: spec.clone(), values, avro, schema_id };
-        json_location.map_or(Ok(()), |location| content.check_samples(&location))?;
+        let mut content = Self { group: group.name.clone(), producers, topics, keys, spec: spec.clone(), values, avro: None, schema_id };
+        if let Some(location) = json_location {
+            content.check_template(&location)?;
+            content.avro = avro.map(|avro| content.checked_encoder(&location, avro)).transpose()?;
+        }
         Ok(content)
+    }
+
+    #[inline]
+    pub(crate) fn schema_id(&self) -> u32 {
+        self.schema_id.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_schema_id(&self, id: u32) {
+        self.schema_id.store(id, Ordering::Relaxed);
+    }
+
+    /// The format of its file, whether the plan states it or not.
+    pub(crate) fn format(&self) -> Option<FileFormat> {
+        if let ValueSource::Replay(replay) = &self.values { Some(replay.format) } else { None }
     }
 
     pub(crate) fn schema(&self) -> Option<&str> {
@@ -97,23 +122,54 @@ impl Content {
         if let ValueSource::Replay(replay) = &self.values { Some(replay.records) } else { None }
     }
 
-    fn check_samples(&self, location: &str) -> Result<(), ContentError> {
-        let mut writer = Writer::new(self, 1, ProducerIndex(0));
-        for sequence in 0..SAMPLES {
-            let text = writer.text(sequence, SAMPLE_UNIX_MS).map_err(|why| ContentError::new(location, why, "check the template"))?;
-            if let Err(error) = serde_json::from_slice::<serde::de::IgnoredAny>(text) {
-                let hint = "put quotes around a placeholder that is text, as in \"{id}\", and check the commas";
-                return Err(ContentError::new(
-                    format!("{location}:{}", error.line()),
-                    format!("invalid JSON: {}", json_problem(&error)),
-                    hint,
-                ));
+    /// Calls `check` with every value of a file, or with samples of a template.
+    fn check_values(&self, location: &str, mut check: impl FnMut(&[u8]) -> Result<usize, String>) -> Result<(), ContentError> {
+        match &self.values {
+            ValueSource::Replay(replay) => replay.check_values(location, avro::HINT, |value| check(value).map(drop)),
+            ValueSource::Template(_) => {
+                self.check_samples(location, |text| check(text).map_err(|why| ContentError::new(location, why, avro::HINT)))
             }
-            if let Some(avro) = &self.avro {
-                avro.encode(text, 0, &mut Vec::new()).map_err(|why| ContentError::new(location, why, avro::HINT))?;
+        }
+    }
+
+    /// `check` returns the size of the record.
+    fn check_samples(&self, location: &str, mut check: impl FnMut(&[u8]) -> Result<usize, ContentError>) -> Result<(), ContentError> {
+        let (mut writer, mut bytes) = (Writer::new(self, 1, ProducerIndex(0)), 0);
+        for sequence in 0..SAMPLES {
+            bytes += check(writer.text(sequence, SAMPLE_UNIX_MS).map_err(|why| ContentError::new(location, why, "check the template"))?)?;
+            if bytes > SAMPLE_BYTES_MAX {
+                break;
             }
         }
         Ok(())
+    }
+
+    fn check_template(&self, location: &str) -> Result<(), ContentError> {
+        let invalid = |error: serde_json::Error| {
+            let hint = "put quotes around a placeholder that is text, as in \"{id}\", and check the commas";
+            ContentError::new(format!("{location}:{}", error.line()), format!("invalid JSON: {}", json_problem(&error)), hint)
+        };
+        match self.values {
+            ValueSource::Replay(_) => Ok(()),
+            ValueSource::Template(_) => self
+                .check_samples(location, |text| serde_json::from_slice::<serde::de::IgnoredAny>(text).map(|_| text.len()).map_err(invalid)),
+        }
+    }
+
+    /// Finds out how the values write their decimals, and checks that they match the schema.
+    fn checked_encoder(&self, location: &str, mut avro: Encoder) -> Result<Encoder, ContentError> {
+        let mut are_bytes = false;
+        if avro.has_decimals() {
+            // An error ends this pass early. The next one reports it, unless it is only that of reading a number as bytes.
+            let _ = self.check_values(location, |value| {
+                are_bytes = are_bytes || avro.has_decimal_bytes(value)?;
+                Ok(value.len())
+            });
+        }
+        avro.decimal_strings_are_bytes = are_bytes;
+        let mut encoded = Vec::new();
+        self.check_values(location, |value| avro.encode(value, 0, &mut encoded).map(|()| encoded.len().max(value.len())))?;
+        Ok(avro)
     }
 }
 

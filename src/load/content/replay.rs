@@ -5,16 +5,19 @@ use std::ops::Range;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 
-use super::avro::{self, Encoder};
 use super::files::FileSource;
-use super::scan::{ScanPosition, Scanner, compact};
-use super::{ContentError, json_problem, kcat};
+use super::json::compact;
+use super::kcat::Dump;
+use super::scan::{ScanPosition, Scanner};
+use super::{ContentError, json_problem};
 use crate::kafka::wire::step_marker::STEP_HEADER;
 use crate::load::id::ID_HEADER;
 use crate::model::FileFormat;
 
 /// The index holds the position of every record whose number is a multiple of this.
 const INDEX_EVERY: u64 = 1_024;
+
+const NOT_FROM_KCAT: &str = "this is not a record of a kcat dump";
 
 #[derive(Debug, Default)]
 pub(super) struct FileRecord {
@@ -27,7 +30,7 @@ pub(super) struct FileRecord {
 #[derive(Debug)]
 pub(super) struct Replay {
     source: FileSource,
-    format: FileFormat,
+    pub(super) format: FileFormat,
     index: Vec<ScanPosition>,
     /// At least 1.
     pub(super) records: u64,
@@ -41,7 +44,7 @@ impl FileFormat {
     fn hint(self) -> &'static str {
         match self {
             Self::Json => "fix the record, or set `format = \"lines\"` to send each line as it is",
-            Self::Kcat => "every record needs `topic`, `offset` and `payload`, as `kcat -J` prints them",
+            Self::Kcat => "use the output of `kcat -J`, or set `format = \"json\"` to send each record whole",
             Self::Lines | Self::Base64 => "write one value on each line",
         }
     }
@@ -52,13 +55,15 @@ fn detect(path: &str, source: &FileSource) -> FileFormat {
         let mut record = Vec::new();
         Scanner::new(source.clone(), is_json, ScanPosition::default()).next(&mut record).map_or(Vec::new(), |_| record)
     };
-    let has_json_name = [".json", ".jsonl", ".ndjson"].iter().any(|ending| path.to_ascii_lowercase().ends_with(ending));
+    let name = path.to_ascii_lowercase();
+    let name = [".gz", ".zst", ".lz4"].iter().find_map(|ending| name.strip_suffix(ending)).unwrap_or(&name);
+    let has_json_name = [".json", ".jsonl", ".ndjson"].iter().any(|ending| name.ends_with(ending));
     // An array on one line can be longer than any record.
     let is_array = Scanner::new(source.clone(), true, ScanPosition::default()).peek() == Ok(Some(b'['));
     if !has_json_name && !is_array && !matches!(first(false).trim_ascii_start().first(), Some(b'{' | b'[')) {
         return FileFormat::Lines;
     }
-    if kcat::read(&first(true)).is_some() { FileFormat::Kcat } else { FileFormat::Json }
+    if Dump::parse(&first(true)).is_some_and(|dump| dump.is_from_kcat()) { FileFormat::Kcat } else { FileFormat::Json }
 }
 
 /// Turns `stored.value` from the file's text into the record.
@@ -68,7 +73,7 @@ fn decode(format: FileFormat, stored: &mut FileRecord) -> Result<(), String> {
         FileFormat::Json => compact(&mut stored.value),
         FileFormat::Base64 => stored.value = BASE64.decode(stored.value.trim_ascii()).map_err(|_| "the line is not Base64")?,
         FileFormat::Kcat => {
-            *stored = kcat::read(&stored.value).ok_or("this is not a record of a kcat dump")?;
+            *stored = Dump::parse(&stored.value).ok_or(NOT_FROM_KCAT)?.record()?;
             // The dump can be of an earlier run.
             stored.headers.retain(|(name, _)| ![ID_HEADER, STEP_HEADER].iter().any(|own| own.as_bytes() == name));
         }
@@ -86,27 +91,57 @@ fn check_json(text: &[u8]) -> Result<(), String> {
 
 impl Replay {
     /// Checks every record.
-    pub(super) fn open(path: &str, format: Option<FileFormat>, source: FileSource, avro: Option<&Encoder>) -> Result<Self, ContentError> {
-        let format = format.unwrap_or_else(|| detect(path, &source));
-        let mut scanner = Scanner::new(source.clone(), format.is_json(), ScanPosition::default());
-        let mut replay = Self { source, format, index: Vec::new(), records: 0 };
+    pub(super) fn open(path: &str, stated: Option<FileFormat>, source: FileSource) -> Result<Self, ContentError> {
+        let format = stated.unwrap_or_else(|| detect(path, &source));
+        let (mut index, mut records) = (Vec::new(), 0_u64);
+        let replay = Self { source, format, index: Vec::new(), records };
+        replay.scan(path, format.hint(), |position, stored| {
+            match format {
+                FileFormat::Json => check_json(&stored.value)?,
+                FileFormat::Kcat if stated.is_none() => _ = Dump::parse(&stored.value).filter(Dump::is_from_kcat).ok_or(NOT_FROM_KCAT)?,
+                _ => {}
+            }
+            index.extend(records.is_multiple_of(INDEX_EVERY).then_some(position));
+            records += 1;
+            decode(format, stored)
+        })?;
+        if records == 0 {
+            Err(ContentError::new(path, "the file has no records", "add at least one"))
+        } else {
+            Ok(Self { index, records, ..replay })
+        }
+    }
+
+    /// Calls `check` with each value that is not a tombstone.
+    pub(super) fn check_values(
+        &self,
+        path: &str,
+        hint: &'static str,
+        mut check: impl FnMut(&[u8]) -> Result<(), String>,
+    ) -> Result<(), ContentError> {
+        self.scan(path, hint, |_, stored| {
+            decode(self.format, stored).and_then(|()| if stored.is_tombstone { Ok(()) } else { check(&stored.value) })
+        })
+    }
+
+    /// Calls `visit` with the text of each record. An error gets the line of its record.
+    fn scan(
+        &self,
+        path: &str,
+        hint: &'static str,
+        mut visit: impl FnMut(ScanPosition, &mut FileRecord) -> Result<(), String>,
+    ) -> Result<(), ContentError> {
+        let mut scanner = Scanner::new(self.source.clone(), self.format.is_json(), ScanPosition::default());
         let mut stored = FileRecord::default();
         loop {
             let position = scanner.position;
             let found = scanner.next(&mut stored.value);
-            let invalid = |hint| move |problem| ContentError::new(format!("{path}:{}", scanner.line), problem, hint);
-            if !found.map_err(invalid(format.hint()))? {
-                break;
+            let invalid = |problem| ContentError::new(format!("{path}:{}", scanner.line), problem, hint);
+            if !found.map_err(invalid)? {
+                return Ok(());
             }
-            let checked = if format == FileFormat::Json { check_json(&stored.value) } else { Ok(()) };
-            checked.and_then(|()| decode(format, &mut stored)).map_err(invalid(format.hint()))?;
-            if let Some(avro) = avro.filter(|_| !stored.is_tombstone) {
-                avro.encode(&stored.value, 0, &mut Vec::new()).map_err(invalid(avro::HINT))?;
-            }
-            replay.index.extend(replay.records.is_multiple_of(INDEX_EVERY).then_some(position));
-            replay.records += 1;
+            visit(position, &mut stored).map_err(invalid)?;
         }
-        if replay.records == 0 { Err(ContentError::new(path, "the file has no records", "add at least one")) } else { Ok(replay) }
     }
 
     /// With more producers than records, some share one.

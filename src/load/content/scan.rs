@@ -3,8 +3,9 @@
 use std::io::{BufRead, BufReader, Read};
 
 use super::files::{FileSource, Reader};
+use super::json::Nesting;
 
-const RECORD_BYTES_MAX: usize = 16 << 20;
+pub(super) const RECORD_BYTES_MAX: usize = 16 << 20;
 
 /// Thousands of producers have one buffer each.
 const BUFFER_BYTES: usize = 8 << 10;
@@ -33,41 +34,6 @@ pub(super) struct Scanner {
     pub(super) position: ScanPosition,
     /// The line on which the last record begins, from 1.
     pub(super) line: u64,
-}
-
-#[derive(Default)]
-struct Nesting {
-    depth: usize,
-    is_in_string: bool,
-    is_escaped: bool,
-}
-
-impl Nesting {
-    fn take(&mut self, byte: u8) {
-        match (self.is_in_string, byte) {
-            (true, _) if self.is_escaped => self.is_escaped = false,
-            (true, b'\\') => self.is_escaped = true,
-            (_, b'"') => self.is_in_string = !self.is_in_string,
-            (false, b'{' | b'[') => self.depth += 1,
-            (false, b'}' | b']') => self.depth = self.depth.saturating_sub(1),
-            _ => {}
-        }
-    }
-
-    fn is_outside(&self) -> bool {
-        self.depth == 0 && !self.is_in_string
-    }
-}
-
-/// Puts a pretty-printed value on one line.
-pub(super) fn compact(json: &mut Vec<u8>) {
-    if json.contains(&b'\n') {
-        let mut nesting = Nesting::default();
-        json.retain(|byte| {
-            nesting.take(*byte);
-            nesting.is_in_string || !byte.is_ascii_whitespace()
-        });
-    }
 }
 
 impl Scanner {

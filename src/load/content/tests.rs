@@ -1,10 +1,11 @@
-use std::time::Duration;
+use std::io::Write;
 
+use proptest::prelude::*;
 use serde_json::Value;
 
 use super::*;
 use crate::kafka::wire::headers::Headers;
-use crate::model::{Active, AvroSpec, EngineKind, FileFormat, Load, RecordSpec};
+use crate::model::AvroSpec;
 
 fn spec(value: ValueSpec) -> ContentSpec {
     ContentSpec { value, key: None, headers: Vec::new(), avro: None, has_id_header: true }
@@ -13,20 +14,7 @@ fn spec(value: ValueSpec) -> ContentSpec {
 fn load(spec: &ContentSpec, producers: u32, files: &[(&str, &[u8])]) -> Result<Content, String> {
     let folder = tempfile::tempdir().unwrap();
     files.iter().for_each(|(name, bytes)| std::fs::write(folder.path().join(name), bytes).unwrap());
-    let group = ProducerGroup {
-        name: "g".to_owned(),
-        count: producers,
-        engine: EngineKind::Native,
-        share: None,
-        topics: vec!["orders".into()],
-        load: Load::Max,
-        record: RecordSpec { size_bytes: 100, keys: None },
-        active: Active { from: Duration::ZERO, until: None },
-        ramp: Duration::ZERO,
-        config: [].into(),
-        bootstrap: None,
-    };
-    Content::load(&group, spec, &PlanFiles { directory: folder.path().to_owned(), ..PlanFiles::default() })
+    Content::load(&fuzz::group(producers), spec, &PlanFiles { directory: folder.path().to_owned(), ..PlanFiles::default() })
         .map_err(|error| error.to_string())
 }
 
@@ -117,7 +105,7 @@ fn a_bad_file_is_named_with_its_line_and_without_its_content() {
         (b"{\"a\":\"secret\n{\"a\":3}\n", "f.jsonl:1: the record that begins here is invalid JSON: EOF while parsing a string"),
         (b"[{\"a\":1}]\n[{\"a\":2}]", "f.jsonl:2: there is more after the array that holds the records"),
         (b"[{\"a\":1},", "f.jsonl:1: the array has no closing `]`"),
-        (b"{\"topic\":\"t\",\"offset\":0,\"payload\":null}\n{}", "f.jsonl:2: this is not a record of a kcat dump"),
+        (b"{\"topic\":\"t\",\"offset\":0,\"key\":null,\"payload\":null}\n{}", "f.jsonl:2: this is not a record of a kcat dump"),
         (b"\xef\xbb\xbf\r\n", "f.jsonl: the file has no records"),
     ] {
         assert_eq!(replayed("f.jsonl", bytes).unwrap_err().lines().next(), Some(expected));
@@ -129,7 +117,7 @@ fn a_bad_file_is_named_with_its_line_and_without_its_content() {
 
 #[test]
 fn avro_has_confluents_framing_and_a_mismatch_names_its_field() {
-    let avro = Some(AvroSpec { schema_file: "s.avsc".to_owned(), id: SchemaId::Fixed(258) });
+    let avro = Some(AvroSpec { schema_file: "s.avsc".to_owned(), imports: Vec::new(), id: SchemaId::Fixed(258) });
     let schema = include_bytes!("../../../tests/data/flows/order.avsc");
     let with = |text: String| load(&ContentSpec { avro: avro.clone(), ..spec(ValueSpec::Template(text)) }, 1, &[("s.avsc", schema)]);
     let good = r#"{"id":"{id}","price":-1.28,"at":1,"tier":"BASIC","former":{"shop.Tier":"GOLD"},"items":[{"count":-2}]}"#;
@@ -146,5 +134,89 @@ fn avro_has_confluents_framing_and_a_mismatch_names_its_field() {
         ("1.28", "1.285", "/price does not match the Avro schema: expected a decimal with at most 6 digits, 2 after the point"),
     ] {
         assert_eq!(with(good.replace(from, to)).unwrap_err().lines().next().unwrap(), format!("record.template: {expected}"));
+    }
+}
+
+fn gzip(bytes: &[u8]) -> Vec<u8> {
+    let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+    encoder.write_all(bytes).unwrap();
+    encoder.finish().unwrap()
+}
+
+#[test]
+fn a_compressed_file_gives_its_records_and_another_binary_file_is_named() {
+    let lz4 = |bytes: &[u8]| {
+        let mut encoder = lz4_flex::frame::FrameEncoder::new(Vec::new());
+        encoder.write_all(bytes).unwrap();
+        encoder.finish().unwrap()
+    };
+    type Compress = fn(&[u8]) -> Vec<u8>;
+    let codecs: &[Compress] = &[
+        gzip,
+        lz4,
+        #[cfg(feature = "zstd")]
+        |bytes| zstd::encode_all(bytes, 1).unwrap(),
+    ];
+    for compress in codecs {
+        let two_frames = [compress(b"\xef\xbb\xbf{\"a\":1}\r\n"), compress(b"{\"a\":2}\n")].concat();
+        let content = replayed("records", &two_frames).unwrap();
+        assert_eq!(values(&content, 1, 0, 3), [r#"{"a":1}"#, r#"{"a":2}"#, r#"{"a":1}"#]);
+        assert!(replayed("records", &two_frames[..two_frames.len() - 9]).unwrap_err().contains("cannot be decompressed"));
+    }
+    let tar = [&[b'x'; 257][..], b"ustar\0"].concat();
+    for (bytes, kind) in [(&b"BZh91AY&SY"[..], "bzip2"), (b"PK\x03\x04", "ZIP"), (b"Obj\x01", "Avro"), (&gzip(&tar), "tar archive")] {
+        assert!(replayed("records", bytes).unwrap_err().contains(kind), "{kind}");
+    }
+}
+
+#[test]
+fn only_what_kcat_can_have_written_is_detected_as_its_dump() {
+    const DUMP: &str = r#"{"topic":"t","partition":0,"offset":5,"key":null,"payload":{"z":12345678901234567.890, "a":1}}"#;
+    let dead_letter = DUMP.replace("\"key\"", "\"error\":\"timeout\",\"key\"");
+    let first = |content: Content| (content.format().unwrap(), values(&content, 1, 0, 1).remove(0));
+    let payload = r#"{"z":12345678901234567.890, "a":1}"#.to_owned();
+    assert_eq!(first(replayed("f", DUMP.as_bytes()).unwrap()), (FileFormat::Kcat, payload.clone()));
+    for other in [&dead_letter, &DUMP.replace("\"key\":null,", "")] {
+        assert_eq!(first(replayed("f", other.as_bytes()).unwrap()), (FileFormat::Json, other.clone()));
+        let stated = spec(ValueSpec::File("f".to_owned(), Some(FileFormat::Kcat)));
+        assert_eq!(first(load(&stated, 1, &[("f", other.as_bytes())]).unwrap()).1, payload);
+    }
+    assert!(replayed("f", format!("{DUMP}\n{dead_letter}").as_bytes()).unwrap_err().starts_with("f:2: this is not a record of a kcat"));
+    let undecoded = br#"{"topic":"t","offset":5,"key":null,"payload":null,"payload_error":"Invalid CP1 magic byte"}"#;
+    assert!(replayed("f", undecoded).unwrap_err().starts_with("f:1: kcat could not deserialise this record"));
+}
+
+#[test]
+fn one_binary_decimal_shows_that_all_decimal_strings_of_a_file_are_bytes() {
+    let avro = Some(AvroSpec { schema_file: "s".to_owned(), imports: Vec::new(), id: SchemaId::Fixed(0) });
+    let spec = ContentSpec { avro, ..spec(ValueSpec::File("f.json".to_owned(), None)) };
+    let schema = br#"{"type": "bytes", "logicalType": "decimal", "precision": 4, "scale": 0}"#;
+    let first =
+        |file: &str| load(&spec, 1, &[("s", schema), ("f.json", file.as_bytes())]).map(|content| values(&content, 1, 0, 1)[0].clone());
+    assert_eq!(first(r#""1" "2""#).unwrap(), "\0\0\0\0\0\x02\x01");
+    assert_eq!(first(r#""1" "\u0004\u00d2""#).unwrap(), "\0\0\0\0\0\x021");
+    assert!(first(r#""1" "1,5""#).unwrap_err().contains("expected a decimal"));
+}
+
+const SEEDS: [&[u8]; 3] = [
+    include_bytes!("../../../fuzz/seeds/template"),
+    include_bytes!("../../../fuzz/seeds/json"),
+    include_bytes!("../../../fuzz/seeds/kcat"),
+];
+
+#[test]
+fn the_seeds_of_the_fuzzer_are_valid() {
+    assert_eq!(SEEDS.map(fuzz::fuzz), [4; 3]);
+}
+
+proptest! {
+    #[test]
+    fn a_changed_file_is_rejected_or_gives_records(
+        seed in prop::sample::select(&SEEDS[1..]),
+        changes in prop::collection::vec(any::<(prop::sample::Index, prop::sample::Index)>(), 1..4),
+    ) {
+        let mut data = seed.to_vec();
+        changes.iter().for_each(|(to, from)| data[1 + to.index(seed.len() - 1)] = *from.get(seed));
+        prop_assert!([0, 4].contains(&fuzz::fuzz(&data)));
     }
 }

@@ -23,13 +23,7 @@ pub(super) fn read(group: &ProducerGroup, producers: &Fields<'_>, prefix: &str, 
     if fields.has("format") && !fields.has("file") {
         reject("format", "`format` requires `file`".to_owned(), "remove it");
     }
-    let format = match fields.choice("format") {
-        Some("lines") => Some(FileFormat::Lines),
-        Some("json") => Some(FileFormat::Json),
-        Some("kcat") => Some(FileFormat::Kcat),
-        Some("base64") => Some(FileFormat::Base64),
-        _ => None,
-    };
+    let format = FileFormat::ALL.into_iter().find(|format| fields.choice("format") == Some(format.name()));
     let inline = fields.text("template").inspect(|inline| drop(template(inline.value, inline.span.clone())));
     let path = |key| fields.text(key).map(|path| path.value.to_owned());
     let value = inline.map(|inline| ValueSpec::Template(inline.value.to_owned()));
@@ -63,11 +57,12 @@ pub(super) fn read(group: &ProducerGroup, producers: &Fields<'_>, prefix: &str, 
 
 fn read_avro(fields: &Fields<'_>, topic: &str) -> Option<AvroSpec> {
     let schema_file = fields.text("schema")?.value.to_owned();
+    let imports = fields.texts("imports").iter().flatten().map(|path| path.value.to_owned()).collect();
     let Some(url) = fields.text("registry") else {
         for key in ["subject", "register"].into_iter().filter(|key| fields.has(key)) {
             fields.problems.push(Problem::error(fields.key_span(key), format!("`{key}` requires `registry`")).hint("remove it"));
         }
-        return Some(AvroSpec { schema_file, id: SchemaId::Fixed(fields.integer("id")? as u32) });
+        return Some(AvroSpec { schema_file, imports, id: SchemaId::Fixed(fields.integer("id")? as u32) });
     };
     let parsed = url.value.parse::<hyper::Uri>().ok().filter(|url| matches!(url.scheme_str(), Some("http" | "https")));
     if parsed.is_none_or(|parsed| parsed.query().is_some() || url.value.contains('@')) {
@@ -76,5 +71,5 @@ fn read_avro(fields: &Fields<'_>, topic: &str) -> Option<AvroSpec> {
     }
     let subject = fields.text("subject").map_or_else(|| format!("{topic}-value"), |subject| subject.value.to_owned());
     let may_register = fields.choice("register") == Some("if-missing");
-    Some(AvroSpec { schema_file, id: SchemaId::Registry(RegistrySpec { url: url.value.to_owned(), subject, may_register }) })
+    Some(AvroSpec { schema_file, imports, id: SchemaId::Registry(RegistrySpec { url: url.value.to_owned(), subject, may_register }) })
 }

@@ -55,6 +55,7 @@ static AVRO: Table = arguments(
     "Avro in Confluent's framing, with a fixed schema ID or one from a schema registry.",
     &[
         key("schema", PATH, Required, "schema = \"order.avsc\"", "File with the schema."),
+        key("imports", Kind::List(&PATH), Optional, "imports = [\"address.avsc\"]", "Files that define the other types that it names."),
         key("id", Kind::Integer { min: 0, max: i32::MAX as u64 }, Optional, "id = 1", "Schema ID."),
         key(
             "registry",

@@ -1,0 +1,8 @@
+//! Any bytes as a template or a file of records, with or without an Avro schema.
+#![no_main]
+
+use libfuzzer_sys::fuzz_target;
+
+fuzz_target!(|data: &[u8]| {
+    let _ = kafka_chaos::load::fuzz_content(data);
+});
