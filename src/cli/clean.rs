@@ -1,4 +1,4 @@
-//! `chaos clean`: removes the clusters of killed runs, or restores an existing cluster. It touches only resources with our label or prefix.
+//! `chaos clean`: removes the clusters of killed runs, or restores an existing cluster. It touches only what a run has created.
 
 use std::io::Write;
 
@@ -8,7 +8,7 @@ use super::Exit;
 use super::existing::BootstrapArgs;
 use crate::cluster::daemon::Daemon;
 use crate::cluster::existing::{self, CleanScope};
-use crate::cluster::{inventory, janitor, remove};
+use crate::cluster::{RunId, inventory, janitor, remove};
 
 #[derive(Args, Debug)]
 #[command(after_help = "\
@@ -16,6 +16,7 @@ Examples:
   chaos clean --dry-run
   chaos clean --all
   chaos clean --bootstrap 10.0.0.1:9093 --command-config client.properties
+  chaos clean --bootstrap 10.0.0.1:9092 --run 1a2b3c4d --dry-run
 
 By default, removes clusters whose `chaos` process has exited. --all also removes clusters kept by `--keep` or
 `chaos cluster up`, even if a run is using one with --reuse. Any other cluster of a running `chaos` is never removed.
@@ -24,6 +25,9 @@ pub(super) struct CleanArgs {
     /// Also remove kept clusters and whatever belongs to a process that cannot be checked
     #[arg(long)]
     all: bool,
+    /// Remove only this run, as with --all, even if nothing proves that it created its topics
+    #[arg(long, value_name = "ID", value_parser = RunId::new)]
+    run: Option<RunId>,
     /// List the resources without removing them
     #[arg(long)]
     dry_run: bool,
@@ -32,11 +36,17 @@ pub(super) struct CleanArgs {
 }
 
 pub(super) async fn run(args: &CleanArgs, out: &mut dyn Write) -> anyhow::Result<Exit> {
+    let selected = args.run.as_ref().map(RunId::as_str);
     if let Some(endpoint) = args.cluster.endpoint()? {
         // Ignore write errors: the cluster must be restored even if the output is closed.
         let mut report = |line| _ = writeln!(out, "{line}");
-        existing::clean(&endpoint, &existing::journal_directory()?, CleanScope { all: args.all, dry_run: args.dry_run }, &mut report)
-            .await?;
+        existing::clean(
+            &endpoint,
+            &existing::journal_directory()?,
+            CleanScope { all: args.all, run: selected, dry_run: args.dry_run },
+            &mut report,
+        )
+        .await?;
         return Ok(Exit::Success);
     }
     // Without a home directory, no run can have written a journal.
@@ -44,7 +54,9 @@ pub(super) async fn run(args: &CleanArgs, out: &mut dyn Write) -> anyhow::Result
         existing::unfinished(&journals, None)?.iter().try_for_each(|line| writeln!(out, "{line}"))?;
     }
     let daemon = Daemon::connect().await?;
-    let runs = inventory::all(&daemon).await?;
+    let mut runs = inventory::all(&daemon).await?;
+    // The Compose projects of a run's applications have labels of their own.
+    runs.retain(|run, _| selected.is_none_or(|selected| run == selected || run.starts_with(&format!("{selected}-app"))));
     if runs.is_empty() {
         writeln!(out, "nothing to clean")?;
     }
@@ -52,7 +64,7 @@ pub(super) async fn run(args: &CleanArgs, out: &mut dyn Write) -> anyhow::Result
     for (run, objects) in runs {
         let fate = janitor::fate_of(&objects);
         let status = fate.words();
-        if !fate.is_swept(args.all) {
+        if !fate.is_swept(args.all || selected.is_some()) {
             writeln!(out, "{run}: {status}; skipped")?;
         } else if args.dry_run {
             let found = remove::Removed { containers: objects.containers.len(), networks: objects.networks.len() };

@@ -12,7 +12,7 @@ use crate::cluster::runtime::Capability;
 use crate::compat::mirror::{Action, Primitive};
 use crate::fault::target::TargetError;
 use crate::ids::BrokerId;
-use crate::model::{StepDuration, Target, Usage};
+use crate::model::{PropertyChange, StepDuration, Target, Usage};
 use crate::record::course::{Effect, NodeEffect, Subject};
 
 /// The auto traits of the public `Schedule`, which holds operations.
@@ -54,8 +54,7 @@ pub(crate) struct Operation {
     pub(crate) needs: Option<Capability>,
     /// The partition count that it gives its topic.
     pub(crate) partitions: Option<u32>,
-    /// A broker property that it changes and that can permanently damage any topic.
-    pub(crate) irreversible: Option<String>,
+    pub(crate) broker_properties: Option<PropertyChange>,
     pub(crate) label: Option<String>,
     /// The schedule skips it unless this holds when it is due.
     pub(crate) only_if: Option<Usage>,
@@ -114,7 +113,7 @@ impl Operation {
             parts: Vec::new(),
             needs: None,
             partitions: None,
-            irreversible: None,
+            broker_properties: None,
             label: None,
             only_if: None,
             may_change_nothing: false,

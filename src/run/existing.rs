@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::conductor::{ClusterSource, run_on};
-use super::{Ended, Permissions, RunError, RunOptions, Stop, capabilities, scope};
+use super::{Ended, Permissions, RunError, RunOptions, Stop, capabilities, overlaps, scope};
 use crate::clock::Clock;
 use crate::cluster::existing::{self, ApiUse, ClusterEndpoint, ClusterNeeds, ExistingRuntime, Preflight, Survey};
 use crate::cluster::runtime::{self, Capability};
@@ -11,10 +11,11 @@ use crate::cluster::{ClusterError, RunId, kubernetes};
 use crate::engine::workload;
 use crate::fault::operation::{Operation, Work, flatten};
 use crate::ids::BrokerId;
-use crate::model::{EngineKind, GroupSpec, NodeAction, NodeControl, ProducerSpec, Target};
+use crate::model::{EngineKind, GroupSpec, NodeAction, NodeControl, ProducerSpec, PropertyChange, Target};
 use crate::plan::Scenario;
 use crate::plan::existing::{Additions, with_prefix};
 use crate::record::course::Effect;
+use crate::step::config::{Risk, risk_of};
 use crate::ui::Screen;
 
 /// The cluster of `--bootstrap`.
@@ -31,11 +32,11 @@ pub(crate) struct Existing {
 /// Runs a plan on the existing cluster, or else on one that it starts.
 pub(crate) async fn run_at(options: &RunOptions<'_>, screen: &Screen, clock: &Clock, stop: &Stop) -> Result<Ended, RunError> {
     check(options.site.existing, options.permissions, &options.plan)?;
-    let id = RunId::fresh(clock);
     let Some(existing) = options.site.existing else {
         let source = options.lent.clone().map_or(ClusterSource::Runtime(runtime::DEFAULT), ClusterSource::Lent);
-        return run_on(source, id, options, screen, clock, stop).await;
+        return run_on(source, RunId::fresh(clock), options, screen, clock, stop).await;
     };
+    let id = existing.run_id()?;
     let (plan, runtime) = existing.runtime(&options.plan, &id)?;
     let mut warnings = options.warnings.clone();
     let addresses = [existing.endpoint.bootstrap.clone(), existing.survey.listeners()].concat();
@@ -69,16 +70,27 @@ pub(crate) fn check(existing: Option<&Existing>, permissions: Permissions, plan:
 
 fn check_steps(plan: &Scenario) -> Result<(), ClusterError> {
     capabilities::check(plan, existing::supports)?;
-    let irreversible = flatten(&plan.steps).into_iter().find_map(|step| Some((step.line, step.operation.irreversible.as_ref()?)));
-    irreversible.map_or(Ok(()), |(line, name)| {
-        Err(ClusterError::misuse(format!(
-            "the step on line {line} changes `{name}` on a broker, which can damage the records of every topic for good\n  \
-             change the property of one of the run's topics instead: config = {{ topic = ... }}"
-        )))
-    })
+    for step in flatten(&plan.steps) {
+        let mut names = step.operation.broker_properties.iter().flat_map(|change| change.set.keys().chain(&change.unset));
+        let Some((name, risk)) = names.find_map(|name| Some((name, risk_of(name)?))) else { continue };
+        let why = match risk {
+            Risk::Irreversible => {
+                "can damage the records of every topic for good\n  change the property of one of the run's topics instead: config = { topic = ... }"
+            }
+            Risk::BlocksRepair => {
+                "may keep chaos from restoring it\n  omit --bootstrap to try it on a cluster that chaos starts, or use a `link` step"
+            }
+        };
+        return Err(ClusterError::misuse(format!("the step on line {} changes `{name}` on a broker, which {why}", step.line)));
+    }
+    Ok(())
 }
 
 impl Existing {
+    fn run_id(&self) -> Result<RunId, ClusterError> {
+        existing::with_checksum(&RunId::fresh(&self.endpoint.clock), &self.survey.cluster_id)
+    }
+
     /// The plan with the run's prefix, and the runtime for it.
     fn runtime(&self, plan: &Scenario, id: &RunId) -> Result<(Scenario, ExistingRuntime<'_>), ClusterError> {
         let prefix = existing::prefix_of(id.as_str());
@@ -90,6 +102,8 @@ impl Existing {
         let deletes_topic = flatten(&plan.steps).iter().any(|step| ["delete-topic", "recreate-topic"].contains(&step.operation.kind.name));
         let needs = ClusterNeeds {
             faults: self.faults(&plan),
+            overlaps: overlaps::of(&plan.steps, &self.survey.broker_ids()),
+            property_changes: flatten(&plan.steps).iter().filter_map(|step| self.property_change(&step.operation)).collect(),
             topics,
             keeps_topics: !plan.topics.is_empty() && !deletes_topic,
             has_groups: !plan.groups.is_empty() || !plan.apps.is_empty(),
@@ -107,7 +121,7 @@ impl Existing {
     /// The checks at the start of a run, for a dry run. It changes nothing.
     pub(crate) async fn preflight(&self, plan: &Scenario) -> Result<Preflight, ClusterError> {
         self.check(plan)?;
-        let id = RunId::fresh(&self.endpoint.clock);
+        let id = self.run_id()?;
         Ok(self.runtime(plan, &id)?.1.preflight(&id).await)
     }
 
@@ -154,23 +168,31 @@ impl Existing {
         flatten(&plan.steps).into_iter().flat_map(|step| self.faults_of(&step.operation)).collect()
     }
 
-    /// The node actions that an operation can perform. A role expands to every node that can have it.
+    /// The node actions that an operation can perform.
     fn faults_of(&self, operation: &Operation) -> Vec<(BrokerId, NodeAction)> {
-        let (brokers, voters) = (self.survey.broker_ids(), &self.survey.voters);
         let (kinds, targets) = match &operation.work {
-            Work::Parts(parts) => return parts(brokers).iter().flat_map(|part| self.faults_of(&part.operation)).collect(),
+            Work::Parts(parts) => return parts(self.survey.broker_ids()).iter().flat_map(|part| self.faults_of(&part.operation)).collect(),
             Work::EachNode(target, _) => (std::slice::from_ref(&operation.kind), std::slice::from_ref(target)),
             Work::Resolve { targets, .. } => (&operation.parts[..], &targets[..]),
             _ => return Vec::new(),
         };
-        let nodes = |target: &Target| match target {
-            Target::Node(node) => vec![*node],
-            Target::Controller if !voters.is_empty() => voters.clone(),
-            Target::Rack(rack) => rack.select(&brokers),
-            _ => brokers.clone(),
-        };
         let actions = || NodeAction::ALL.into_iter().filter(|action| kinds.iter().any(|kind| kind.name == action.name()));
-        targets.iter().flat_map(nodes).flat_map(|node| actions().map(move |action| (node, action))).collect()
+        targets.iter().flat_map(|target| self.nodes_of(target)).flat_map(|node| actions().map(move |action| (node, action))).collect()
+    }
+
+    fn property_change(&self, operation: &Operation) -> Option<(Vec<BrokerId>, PropertyChange)> {
+        let Work::EachNode(target, _) = &operation.work else { return None };
+        Some((self.nodes_of(target), operation.broker_properties.clone()?))
+    }
+
+    /// A role expands to every node that can have it.
+    fn nodes_of(&self, target: &Target) -> Vec<BrokerId> {
+        match target {
+            Target::Node(node) => vec![*node],
+            Target::Controller if !self.survey.voters.is_empty() => self.survey.voters.clone(),
+            Target::Rack(rack) => rack.select(&self.survey.broker_ids()),
+            _ => self.survey.broker_ids(),
+        }
     }
 }
 
@@ -208,6 +230,12 @@ mod tests {
             ("config = { broker = 0, set = { log.retention.ms = 9 } }", "", (true, true), "can damage the records of every topic"),
             ("config = { broker = 'all', unset = ['log.cleanup.policy'] }", "", (true, true), "can damage the records of every topic"),
             ("config = { broker = 0, set = { unclean.leader.election.enable = true } }", "", (false, false), "can damage the records"),
+            ("config = { broker = 0, set = { max.connections.per.ip = 1 } }", "", (true, true), "may keep chaos from restoring it"),
+            ("config = { broker = 0, unset = ['max.connections.per.ip.overrides'] }", "", (true, true), "from restoring it"),
+            ("config = { broker = 0, set = { listener.name.a.max.connection.creation.rate = 0 } }", "", (true, true), "from restoring it"),
+            ("config = { broker = 0, set = { ssl.cipher.suites = 'x' } }", "", (true, true), "from restoring it"),
+            ("config = { broker = 0, set = { log.cleaner.dedupe.buffer.size = 9000000000 } }", "", (true, true), "from restoring it"),
+            ("config = { broker = 0, set = { leader.replication.throttled.rate = 1 } }", "", (true, false), ""),
             ("power-loss = { broker = 0 }", COMPOSE, (true, true), "does not support"),
             ("restart = { broker = 0, how = 'power-loss' }", COMPOSE, (true, true), "does not support"),
             ("rolling = {}", COMPOSE, (false, true), "add --allow-faults"),

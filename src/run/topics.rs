@@ -23,6 +23,9 @@ use crate::step::new_topic;
 
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// A broker creates or deletes its logs one after the other.
+const TIMEOUT_PER_PARTITION: Duration = Duration::from_millis(20);
+
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Creates the plan's topics and waits until every broker shows them with leaders and full ISRs, and the leaders serve them.
@@ -37,7 +40,8 @@ pub(super) async fn create(admin: &Admin, nodes: &[Node], topics: &[TopicSpec]) 
     admin.create_topics(&new).await.map_err(RunError::Topics)?;
     let listeners = listeners(nodes);
     let names = Vec::from_iter(topics.iter().map(|topic| topic.name.clone()));
-    until_none(async || match in_views(admin, &listeners, &names, |view| missing(topics, view)).await {
+    let partitions = topics.iter().map(|topic| topic.partitions).fold(0, u32::saturating_add);
+    until_none(partitions, async || match in_views(admin, &listeners, &names, |view| missing(topics, view)).await {
         None => unserved(admin, &listeners, topics).await,
         missing => missing,
     })
@@ -81,11 +85,11 @@ async fn delete(admin: &Admin, nodes: &[Node], names: &[TopicName]) -> Result<()
     }
     admin.delete_topics(names).await.map_err(RunError::Topics)?;
     let left = |view: &ClusterView| {
-        let left = names.iter().find(|name| view.topic(name).is_some_and(|topic| topic.error.is_none()))?;
-        Some(format!("{left} still exists"))
+        let left = view.topics.iter().find(|topic| topic.error.is_none())?;
+        Some(format!("{} still exists", left.name))
     };
     let listeners = listeners(nodes);
-    until_none(async || in_views(admin, &listeners, names, left).await).await
+    until_none(names.len() as u32, async || in_views(admin, &listeners, names, left).await).await
 }
 
 fn created_by(steps: &[Timed]) -> Vec<TopicName> {
@@ -105,7 +109,8 @@ fn listeners(nodes: &[Node]) -> Vec<(BrokerId, &HostPort)> {
 }
 
 /// Polls until `problem` returns `None`.
-async fn until_none(problem: impl AsyncFn() -> Option<String>) -> Result<(), RunError> {
+async fn until_none(partitions: u32, problem: impl AsyncFn() -> Option<String>) -> Result<(), RunError> {
+    let within = PROPAGATION_TIMEOUT + TIMEOUT_PER_PARTITION * partitions;
     let mut last = "no broker has responded".to_owned();
     let polls = async {
         while let Some(problem) = problem().await {
@@ -113,9 +118,9 @@ async fn until_none(problem: impl AsyncFn() -> Option<String>) -> Result<(), Run
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
-    match tokio::time::timeout(PROPAGATION_TIMEOUT, polls).await {
+    match tokio::time::timeout(within, polls).await {
         Ok(()) => Ok(()),
-        Err(_) => Err(RunError::TopicsNotAgreed { within: PROPAGATION_TIMEOUT, problem: last }),
+        Err(_) => Err(RunError::TopicsNotAgreed { within, problem: last }),
     }
 }
 
@@ -135,8 +140,9 @@ async fn in_views(
 
 /// Describes what one broker's view of the topics lacks.
 fn missing(topics: &[TopicSpec], view: &ClusterView) -> Option<String> {
+    let known = BTreeMap::from_iter(view.topics.iter().filter(|topic| topic.error.is_none()).map(|topic| (&topic.name, topic)));
     topics.iter().find_map(|spec| {
-        let Some(topic) = view.topic(&spec.name) else { return Some(format!("{} is unknown", spec.name)) };
+        let Some(topic) = known.get(&spec.name) else { return Some(format!("{} is unknown", spec.name)) };
         if topic.partitions.len() < spec.partitions as usize {
             return Some(format!("{} has {} of {} partitions", spec.name, topic.partitions.len(), spec.partitions));
         }

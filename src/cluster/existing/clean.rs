@@ -1,31 +1,46 @@
 //! `chaos clean --bootstrap`: restores an existing cluster after runs that were killed.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::journal::Journal;
+use super::ownership::{has_checksum, run_of};
 use super::repair::repair_nodes;
 use super::restore::{Leftovers, Restorer};
-use super::run_of;
 use super::survey::ClusterEndpoint;
 use crate::cluster::ClusterError;
 use crate::cluster::owner::Liveness;
 use crate::ids::HostPort;
 use crate::kafka::admin::ClusterView;
 
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct CleanScope {
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct CleanScope<'a> {
     /// Also clean runs that may still be active elsewhere, or whose topics are gone.
     pub(crate) all: bool,
+    /// Clean only this run. The user vouches for it, so it needs neither `all` nor any proof.
+    pub(crate) run: Option<&'a str>,
     pub(crate) dry_run: bool,
 }
 
-impl CleanScope {
+impl CleanScope<'_> {
+    fn selects(self, run: &str) -> bool {
+        self.run.is_none_or(|selected| selected == run)
+    }
+
+    fn accepts_doubt(self) -> bool {
+        self.all || self.run.is_some()
+    }
+
     fn skips(self, liveness: Liveness) -> Option<&'static str> {
         match liveness {
             Liveness::Alive => Some("its process is running; skipped"),
-            Liveness::Unknown if !self.all => Some("it may be running on another machine; skipped (use --all to remove it)"),
+            Liveness::Unknown if !self.accepts_doubt() => Some("it may be running on another machine; skipped (use --all to remove it)"),
             Liveness::Dead | Liveness::Unknown => None,
         }
+    }
+
+    fn verb(self, doing: &'static str, would: &'static str) -> &'static str {
+        if self.dry_run { would } else { doing }
     }
 }
 
@@ -42,52 +57,37 @@ pub(crate) fn unfinished(journals: &Path, cluster: Option<(&str, &[HostPort])>) 
 }
 
 /// Clusters can share an ID, and one address can lead to different clusters over time. Only the run's own topics rule out both.
-fn is_of_cluster(journal: &Journal, view: &ClusterView, addresses: &[HostPort], scope: CleanScope) -> Result<bool, &'static str> {
+fn is_of_cluster(journal: &Journal, view: &ClusterView, addresses: &[HostPort], scope: CleanScope<'_>) -> Result<bool, &'static str> {
     if view.cluster_id.as_ref() != Some(&journal.cluster_id) {
         return Ok(false);
     }
     match (view.topics.iter().any(|topic| run_of(topic.name.as_str()) == Some(&journal.run)), journal.has_any(addresses)) {
         (true, _) => Ok(true),
-        (false, true) if journal.has_topics && !scope.all => {
+        (false, true) if journal.has_topics && !scope.accepts_doubt() => {
             Err("its topics are not here, so this may be another cluster with the same ID and address; skipped (use --all if it is not)")
         }
         (false, has_address) => Ok(has_address),
     }
 }
 
+type Report<'a> = &'a mut dyn FnMut(String);
+
 /// Reports each action before it starts.
 pub(crate) async fn clean(
     endpoint: &ClusterEndpoint,
     journals: &Path,
-    scope: CleanScope,
-    report: &mut dyn FnMut(String),
+    scope: CleanScope<'_>,
+    report: Report<'_>,
 ) -> Result<(), ClusterError> {
-    let mut journals = Journal::all(journals)?;
-    let listeners = match endpoint.first_response().await {
-        Ok((_, view)) => view.brokers.into_iter().map(|broker| broker.listener).collect(),
-        // A fault may have taken the bootstrap servers down. Starting the journal's own nodes cannot harm another cluster.
-        Err(error) => {
-            let is_down = |journal: &&mut Journal| journal.has_any(&endpoint.bootstrap) && !journal.faults.is_empty();
-            let down = Vec::from_iter(journals.iter_mut().filter(is_down).filter(|journal| scope.skips(journal.liveness()).is_none()));
-            let can_continue = !down.is_empty() && !scope.dry_run;
-            for journal in down {
-                undo_faults(endpoint, journal, scope, report).await?;
-            }
-            if !can_continue {
-                return Err(error);
-            }
-            Vec::new()
-        }
-    };
-    let endpoint = &endpoint.with_brokers(&listeners);
-    let restorer = Restorer::new(endpoint);
-    let view = restorer.view().await?;
+    let mut journals = Vec::from_iter(Journal::all(journals)?.into_iter().filter(|journal| scope.selects(&journal.run)));
+    let endpoint = &connect(endpoint, &mut journals, scope, report).await?;
+    let view = Restorer::new(endpoint).view().await?;
     let addresses = Vec::from_iter(endpoint.bootstrap.iter().chain(view.brokers.iter().map(|broker| &broker.listener)).cloned());
-    let mut has_skipped = false;
+    let mut doubted = Vec::new();
     journals.retain(|journal| {
         is_of_cluster(journal, &view, &addresses, scope).unwrap_or_else(|why| {
             report(format!("{}: {why}", journal.run));
-            has_skipped = true;
+            doubted.push(journal.run.clone());
             false
         })
     });
@@ -95,40 +95,106 @@ pub(crate) async fn clean(
     for journal in journals.iter_mut().filter(|journal| scope.skips(journal.liveness()).is_none()) {
         outcome = outcome.and(undo_faults(endpoint, journal, scope, report).await);
     }
-    let mut runs = restorer.leftovers().await?;
+    let (mut runs, unlisted) = Restorer::new(endpoint).leftovers().await?;
+    runs.retain(|run, _| scope.selects(run) && !doubted.contains(run));
     journals.iter().for_each(|journal| _ = runs.entry(journal.run.clone()).or_default());
-    if runs.is_empty() && !has_skipped {
+    unlisted.into_iter().for_each(&mut *report);
+    if runs.is_empty() && doubted.is_empty() {
         report("nothing to clean".to_owned());
     }
-    let verb = |doing: &'static str, would: &'static str| if scope.dry_run { would } else { doing };
-    for (run, Leftovers { topics, groups }) in runs {
+    for (run, leftovers) in runs {
         let journal = journals.iter_mut().find(|journal| journal.run == run);
-        if let Some(why) = scope.skips(journal.as_ref().map_or(Liveness::Unknown, |journal| journal.liveness())) {
+        if journal.is_none() && scope.run.is_none() && !has_checksum(&run, view.cluster_id.as_deref().unwrap_or_default()) {
+            report(format!(
+                "{run}: nothing proves that a run created these; skipped (if one of chaos 0.2.0 or older did, use --run {run})"
+            ));
+            report_names(&leftovers, report);
+        } else if let Some(why) = scope.skips(journal.as_ref().map_or(Liveness::Unknown, |journal| journal.liveness())) {
             report(format!("{run}: {why}"));
-            continue;
+            report_names(&leftovers, report);
+        } else {
+            outcome = outcome.and(remove(endpoint, (&run, journal), &leftovers, scope, report).await);
         }
-        for config in journal.iter().flat_map(|journal| &journal.configs) {
-            report(format!("{run}: {} the properties of broker {}", verb("restoring", "would restore"), config.broker));
-        }
-        report(format!("{run}: {} {} topics and {} groups", verb("deleting", "would delete"), topics.len(), groups.len()));
-        outcome = outcome.and(match journal {
-            _ if scope.dry_run => Ok(()),
-            Some(journal) => restorer.finish(journal).await,
-            None => restorer.delete(&run, true).await,
-        });
     }
-    outcome
+    outcome.map_err(|error| with_remains(error, journals.iter().filter(|journal| scope.skips(journal.liveness()).is_none())))
+}
+
+fn with_remains<'a>(error: ClusterError, journals: impl Iterator<Item = &'a Journal>) -> ClusterError {
+    let remains = String::from_iter(journals.map(Journal::by_hand));
+    if remains.is_empty() { error } else { ClusterError::unusable(format!("{error}\n  try again when that is resolved,{remains}")) }
+}
+
+/// The endpoint with every broker. A fault may have taken the bootstrap servers down.
+async fn connect(
+    endpoint: &ClusterEndpoint,
+    journals: &mut [Journal],
+    scope: CleanScope<'_>,
+    report: Report<'_>,
+) -> Result<ClusterEndpoint, ClusterError> {
+    let error = match with_all_brokers(endpoint).await {
+        Ok(connected) => return connected,
+        Err(error) => error,
+    };
+    let is_own = |journal: &&mut Journal| journal.has_any(&endpoint.bootstrap) && scope.skips(journal.liveness()).is_none();
+    let mut own = Vec::from_iter(journals.iter_mut().filter(is_own));
+    // Starting the journal's own nodes cannot harm another cluster.
+    for journal in own.iter_mut().filter(|_| !scope.dry_run) {
+        let endpoint = endpoint.with_brokers(&Vec::from_iter(journal.servers()));
+        undo_faults(&endpoint, journal, scope, report).await.map_err(|error| with_remains(error, [&**journal].into_iter()))?;
+    }
+    if !own.is_empty()
+        && let Ok(connected) = with_all_brokers(&endpoint.with_brokers(&Vec::from_iter(own.iter().flat_map(|one| one.servers())))).await
+    {
+        return connected;
+    }
+    Err(with_remains(error, own.iter().map(|journal| &**journal)))
+}
+
+/// The outer error means that no bootstrap server responds, and the inner one that they are not one cluster.
+async fn with_all_brokers(endpoint: &ClusterEndpoint) -> Result<Result<ClusterEndpoint, ClusterError>, ClusterError> {
+    let (server, view) = endpoint.first_response().await?;
+    let checked = endpoint.check_one_cluster(server, view.cluster_id.as_deref().unwrap_or_default(), &view.brokers).await;
+    Ok(checked.map(|()| endpoint.with_brokers(&Vec::from_iter(view.brokers.into_iter().map(|broker| broker.listener)))))
+}
+
+fn report_names(Leftovers { topics, groups }: &Leftovers, report: Report<'_>) {
+    BTreeSet::from_iter(topics).into_iter().for_each(|topic| report(format!("  topic {topic}")));
+    groups.iter().for_each(|(group, _)| report(format!("  group {}", group.escape_debug())));
+}
+
+/// Restores a run's properties, and deletes its topics and groups.
+async fn remove(
+    endpoint: &ClusterEndpoint,
+    (run, journal): (&str, Option<&mut Journal>),
+    leftovers: &Leftovers,
+    scope: CleanScope<'_>,
+    report: Report<'_>,
+) -> Result<(), ClusterError> {
+    let mut last_broker = None;
+    for ((broker, name), value) in journal.iter().flat_map(|journal| journal.original_properties()) {
+        if last_broker.replace(broker) != Some(broker) {
+            report(format!("{run}: {} the properties of broker {broker}", scope.verb("restoring", "would restore")));
+        }
+        report(format!("  property {name}: {}", value.map_or_else(|| "unset".to_owned(), |value| format!("set to {value}"))));
+    }
+    let (topics, groups) = (leftovers.topics.len(), leftovers.groups.len());
+    report(format!("{run}: {} {topics} topics and {groups} groups", scope.verb("deleting", "would delete")));
+    report_names(leftovers, report);
+    match journal {
+        _ if scope.dry_run => Ok(()),
+        Some(journal) => Restorer::new(endpoint).finish(journal).await,
+        None => Restorer::new(endpoint).delete(run, true).await,
+    }
 }
 
 async fn undo_faults(
     endpoint: &ClusterEndpoint,
     journal: &mut Journal,
-    scope: CleanScope,
-    report: &mut dyn FnMut(String),
+    scope: CleanScope<'_>,
+    report: Report<'_>,
 ) -> Result<(), ClusterError> {
-    let verb = if scope.dry_run { "would undo" } else { "undoing" };
     for fault in &journal.faults {
-        report(format!("{}: {verb} the {} of node {}", journal.run, fault.action.name(), fault.node));
+        report(format!("{}: {} the {} of node {}", journal.run, scope.verb("undoing", "would undo"), fault.action.name(), fault.node));
     }
     if scope.dry_run { Ok(()) } else { repair_nodes(endpoint, journal).await }
 }

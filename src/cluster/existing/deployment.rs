@@ -133,7 +133,7 @@ impl ExistingCluster {
             let down = state.journal.faults.iter().map(|fault| fault.node).chain(state.admitted.iter().copied()).collect();
             (down, state.journal.faults.iter().any(|fault| fault.stage == FaultStage::Repairing))
         };
-        let candidate = Candidate { node, loses_data: action != NodeAction::Pause && self.shared.mapping.volatile.contains(&node) };
+        let candidate = Candidate::new(node, action != NodeAction::Pause && self.shared.mapping.volatile.contains(&node));
         let guard = SafetyCheck { endpoint: &self.endpoint, survey: &self.survey, prefix: &prefix_of(self.run.as_str()) };
         // A container is identified by its ID, but the name of a pod or machine may now refer to another one.
         if !matches!(self.shared.mapping.controls.get(&node), Some(NodeControl::Container(_))) {
@@ -362,7 +362,10 @@ impl Deployment for ExistingCluster {
 
     fn teardown(&self) -> Operation<'_, ()> {
         let server = self.endpoint.bootstrap.first().map(ToString::to_string).unwrap_or_default();
-        let with_hint = move |error| ClusterError::unusable(format!("{error}\n  try again with: chaos clean --bootstrap {server}"));
+        let with_hint = move |error| {
+            let left = self.shared.state().journal.by_hand();
+            ClusterError::unusable(format!("{error}\n  try again with: chaos clean --bootstrap {server} --run {}{left}", self.run))
+        };
         self.restore().map(|restored| restored.map_err(with_hint)).boxed()
     }
 }

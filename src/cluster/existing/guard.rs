@@ -56,7 +56,7 @@ impl SafetyCheck<'_> {
     pub(super) async fn check(self, candidates: &[Candidate], down: &BTreeSet<BrokerId>) -> Result<(), Blocker> {
         let health = health(self, down).await.map_err(|obstacle| obstacle.with_context("node faults are refused"))?;
         let check =
-            |one: &Candidate| health.check(*one, down).map_err(|why| why.with_context(&format!("a fault on node {} is refused", one.node)));
+            |one: &Candidate| health.check(one, down).map_err(|why| why.with_context(&format!("a fault on node {} is refused", one.node)));
         candidates.iter().try_for_each(check)
     }
 

@@ -12,10 +12,12 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::prefix_of;
 use crate::cluster::owner::{Liveness, Owner};
 use crate::cluster::{ClusterError, RunId, labels};
+use crate::digits::shell_quote;
 use crate::ids::{BrokerId, HostPort};
-use crate::model::{NodeAction, NodeControl};
+use crate::model::{NodeAction, NodeControl, secret};
 
 const FORMAT: u32 = 1;
 
@@ -40,6 +42,9 @@ pub(super) struct Journal {
     /// Time since the file was last written.
     #[serde(skip)]
     pub(super) age: Duration,
+    /// This process has deleted the run's topics and groups.
+    #[serde(skip)]
+    pub(super) is_deleted: bool,
     #[serde(skip)]
     path: PathBuf,
 }
@@ -103,6 +108,7 @@ impl Journal {
             has_groups,
             has_topics: false,
             age: Duration::ZERO,
+            is_deleted: false,
             faults: Vec::new(),
             configs: Vec::new(),
             disturbed: BTreeSet::new(),
@@ -152,6 +158,37 @@ impl Journal {
 
     pub(super) fn has_any(&self, addresses: &[HostPort]) -> bool {
         addresses.iter().any(|address| self.addresses.contains(&address.to_string()))
+    }
+
+    pub(super) fn servers(&self) -> impl Iterator<Item = HostPort> {
+        let parsed = |(host, port): (&str, &str)| Some(HostPort::new(host.trim_matches(['[', ']']), port.parse().ok()?));
+        self.addresses.iter().filter_map(|address| address.rsplit_once(':')).filter_map(parsed)
+    }
+
+    /// Each changed property of each broker, with the value that it had before the run. `None`: the broker had no value of its own.
+    pub(super) fn original_properties(&self) -> BTreeMap<(BrokerId, &str), Option<String>> {
+        let mut originals = BTreeMap::new();
+        for ConfigRestore { broker, set, unset } in self.configs.iter().rev() {
+            originals.extend(secret::mask_properties(set).into_iter().map(|(name, value)| ((*broker, name), Some(value))));
+            originals.extend(unset.iter().map(|name| ((*broker, name.as_str()), None)));
+        }
+        originals
+    }
+
+    /// What is left to undo and how, as further lines of an error.
+    pub(super) fn by_hand(&self) -> String {
+        let server = shell_quote(self.addresses.first().map_or("HOST:PORT", String::as_str));
+        let nodes = self.faults.iter().filter_map(|fault| Some(format!("{} node {}", fault.action.repair()?.name(), fault.node)));
+        let properties = self.original_properties().into_iter().map(|((broker, name), value)| {
+            let change = match value {
+                Some(value) => format!("--add-config {}", shell_quote(&format!("{name}=[{value}]"))),
+                None => format!("--delete-config {}", shell_quote(name)),
+            };
+            format!("kafka-configs.sh --bootstrap-server {server} --alter --broker {broker} {change}")
+        });
+        let names = (!self.is_deleted).then(|| format!("delete the topics and groups that begin with {}", prefix_of(&self.run)));
+        let lines = String::from_iter(nodes.chain(properties).chain(names).map(|line| format!("\n    {line}")));
+        if lines.is_empty() { lines } else { format!("\n  or undo what run {} has left by hand:{lines}", self.run) }
     }
 
     /// The temporary file for atomic writes. Its name is fixed, so that one left by a killed run is removed too.

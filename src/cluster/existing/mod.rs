@@ -14,9 +14,11 @@ mod guard;
 mod identity;
 mod journal;
 mod mapping;
+mod ownership;
 mod repair;
 mod restore;
 mod survey;
+mod thread_pools;
 mod tolerance;
 mod versions;
 
@@ -32,6 +34,7 @@ use self::journal::Journal;
 pub(crate) use self::journal::directory as journal_directory;
 use self::mapping::Mapping;
 pub(crate) use self::mapping::Topology;
+pub(crate) use self::ownership::{prefix_of, with_checksum};
 pub(crate) use self::survey::{ClusterEndpoint, Survey};
 use self::tolerance::{Blocker, Candidate};
 pub(crate) use self::versions::ApiUse;
@@ -41,27 +44,16 @@ use super::runtime::{Capability, Deployment, Operation, Runtime};
 use super::{ClusterError, LinkProxy, Progress, RunId, UpOptions};
 use crate::ids::{BrokerId, TopicName};
 use crate::model::describe::join;
-use crate::model::{ClusterConfig, NodeAction, NodeControl, NodeMap};
-
-/// The start of every run's prefix, so that one prefixed ACL covers all runs.
-const PREFIX_START: &str = "chaos-";
-/// The length of the IDs that [`RunId::fresh`] generates.
-const RUN_ID_LENGTH: usize = 8;
-
-pub(crate) fn prefix_of(run: &str) -> String {
-    format!("{PREFIX_START}{run}-")
-}
-
-/// The run ID in a prefixed name.
-fn run_of(name: &str) -> Option<&str> {
-    let (run, _) = name.strip_prefix(PREFIX_START)?.split_once('-')?;
-    (run.len() == RUN_ID_LENGTH && run.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))).then_some(run)
-}
+use crate::model::{ClusterConfig, NodeAction, NodeControl, NodeMap, PropertyChange};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClusterNeeds {
     /// The faults that its steps can inject.
     pub(crate) faults: BTreeSet<(BrokerId, NodeAction)>,
+    /// Each fault that is certain to come while other nodes are down, with those nodes.
+    pub(crate) overlaps: BTreeSet<(BrokerId, BTreeSet<BrokerId>)>,
+    /// In the order of the steps, each with the brokers that it can reach.
+    pub(crate) property_changes: Vec<(Vec<BrokerId>, PropertyChange)>,
     pub(crate) topics: Vec<TopicName>,
     /// Whether one of its topics exists for the whole run.
     pub(crate) keeps_topics: bool,
@@ -77,7 +69,10 @@ impl ClusterNeeds {
 
     fn candidates(&self, mapping: &Mapping) -> Vec<Candidate> {
         let restarts = |node| [NodeAction::Kill, NodeAction::Stop].iter().any(|action| self.faults.contains(&(node, *action)));
-        self.targets().into_iter().map(|node| Candidate { node, loses_data: restarts(node) && mapping.volatile.contains(&node) }).collect()
+        let alone = self.targets().into_iter().map(|node| Candidate::new(node, restarts(node) && mapping.volatile.contains(&node)));
+        alone
+            .chain(self.overlaps.iter().map(|(node, down)| Candidate { also_down: down.clone(), ..Candidate::new(*node, false) }))
+            .collect()
     }
 }
 
@@ -171,7 +166,9 @@ impl ExistingRuntime<'_> {
                 "the cluster lacks what this plan needs:\n  {lines}\n  remove those parts of the plan"
             )));
         }
-        survey::check_acls(&self.endpoint.admin(survey.listeners()), &self.needs.topics).await
+        let admin = self.endpoint.admin(survey.listeners());
+        thread_pools::check(&admin, &survey.brokers, &self.needs.property_changes).await?;
+        survey::check_acls(&admin, &self.needs.topics).await
     }
 
     async fn map(&self, clients: RuntimeClients, survey: &Survey) -> Result<Mapping, ClusterError> {
@@ -226,20 +223,5 @@ impl ExistingRuntime<'_> {
         let addresses = [endpoint.bootstrap.clone(), survey.listeners()].concat();
         let journal = Journal::begin(journals, run, &survey.cluster_id, &addresses, needs.has_groups)?;
         Ok(ExistingCluster::new(((*endpoint).clone(), survey), needs.clone(), run.clone(), mapping, proxy, journal))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::clock::Clock;
-
-    #[test]
-    fn only_names_with_a_whole_prefix_belong_to_a_run() {
-        let run = RunId::fresh(&Clock::real());
-        assert_eq!(run_of(&format!("{}orders", prefix_of(run.as_str()))), Some(run.as_str()));
-        for name in ["chaos-orders", "chaos-1a2b3c4d", "chaos-1a2b3c4-t", "chaos-1A2B3C4D-t", "chaos-payments-t", "x-chaos-1a2b3c4d-t"] {
-            assert_eq!(run_of(name), None, "{name}");
-        }
     }
 }

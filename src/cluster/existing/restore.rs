@@ -4,14 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::journal::{ConfigRestore, Journal};
+use super::ownership::{prefix_of, run_of};
 use super::repair::{RESTORE_TIMEOUT, check_rejoined};
 use super::survey::ClusterEndpoint;
-use super::{prefix_of, run_of};
+use crate::clock::Moment;
 use crate::cluster::ClusterError;
-use crate::ids::{HostPort, TopicName};
+use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, ConfigChange, RpcError};
 
 const RETRY_BACKOFF: Duration = Duration::from_millis(500);
+
+/// The time for a task after an earlier one has used up [`RESTORE_TIMEOUT`].
+const LATE_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub(super) struct Leftovers {
@@ -34,16 +38,19 @@ impl From<AdminError> for Failure {
 pub(super) struct Restorer<'a> {
     endpoint: &'a ClusterEndpoint,
     admin: Admin,
+    /// All its tasks share it.
+    deadline: Moment,
 }
 
 impl<'a> Restorer<'a> {
     /// `endpoint` should have every broker as a bootstrap server.
     pub(super) fn new(endpoint: &'a ClusterEndpoint) -> Self {
-        Self { endpoint, admin: endpoint.admin(endpoint.bootstrap.clone()).with_patience(Duration::from_secs(10)) }
+        let admin = endpoint.admin(endpoint.bootstrap.clone()).with_patience(Duration::from_secs(10));
+        Self { endpoint, admin, deadline: endpoint.clock.now() + RESTORE_TIMEOUT }
     }
 
     async fn retry<T, F: Future<Output = Result<T, Failure>>>(&self, doing: &str, attempt: impl Fn() -> F) -> Result<T, ClusterError> {
-        let deadline = self.endpoint.clock.now() + RESTORE_TIMEOUT;
+        let deadline = self.deadline.max(self.endpoint.clock.now() + LATE_TIMEOUT);
         loop {
             match attempt().await {
                 Ok(value) => return Ok(value),
@@ -61,19 +68,24 @@ impl<'a> Restorer<'a> {
     /// fails. The journal is removed only if all succeed.
     pub(super) async fn finish(&self, journal: &mut Journal) -> Result<(), ClusterError> {
         let mut outcome = self.retry("confirm that the repaired brokers are back", || self.check_all_rejoined(journal)).await;
-        while let Some(restore) = journal.configs.last() {
-            let restored = self.retry("restore the broker properties", || self.restore_config(restore)).await;
-            if let Err(error) = restored.and_then(|()| journal.update(|journal| drop(journal.configs.pop()))) {
-                outcome = outcome.and(Err(error));
-                break;
-            }
+        for broker in BTreeSet::from_iter(journal.configs.iter().map(|restore| restore.broker)) {
+            outcome = outcome.and(self.restore_properties(journal, broker).await);
         }
         let deleted = async {
             journal.update(|journal| journal.has_topics = false)?;
-            self.delete(&journal.run, journal.has_groups).await
+            self.delete(&journal.run, journal.has_groups).await.inspect(|()| journal.is_deleted = true)
         };
         outcome.and(deleted.await)?;
         if journal.faults.is_empty() { journal.remove() } else { Ok(()) }
+    }
+
+    /// The latest change first.
+    async fn restore_properties(&self, journal: &mut Journal, broker: BrokerId) -> Result<(), ClusterError> {
+        while let Some(index) = journal.configs.iter().rposition(|restore| restore.broker == broker) {
+            self.retry(&format!("restore the properties of broker {broker}"), || self.restore_config(&journal.configs[index])).await?;
+            journal.update(|journal| drop(journal.configs.remove(index)))?;
+        }
+        Ok(())
     }
 
     async fn check_all_rejoined(&self, journal: &Journal) -> Result<(), Failure> {
@@ -90,34 +102,38 @@ impl<'a> Restorer<'a> {
         Ok(self.admin.restore_broker_configs(*broker, &found.listener, &change).await?)
     }
 
-    /// All topics and groups that have a run's prefix, by run ID.
-    pub(super) async fn leftovers(&self) -> Result<BTreeMap<String, Leftovers>, ClusterError> {
-        self.retry("list the topics and groups", || self.list(true)).await
+    /// All topics and groups that have the form of a run's prefix, by run ID, and why the groups of some brokers are missing.
+    pub(super) async fn leftovers(&self) -> Result<(BTreeMap<String, Leftovers>, Vec<String>), ClusterError> {
+        let (runs, errors) = self.retry("list the topics and groups", || self.list(true)).await?;
+        Ok((runs, errors.iter().map(|(broker, error)| format!("the groups of broker {broker} are unknown: {error}")).collect()))
     }
 
-    async fn list(&self, with_groups: bool) -> Result<BTreeMap<String, Leftovers>, Failure> {
-        let (view, mut runs) = (self.admin.metadata(None).await?, BTreeMap::<String, Leftovers>::new());
+    async fn list(&self, with_groups: bool) -> Result<(BTreeMap<String, Leftovers>, Vec<(BrokerId, AdminError)>), Failure> {
+        let (view, mut runs, mut errors) = (self.admin.metadata(None).await?, BTreeMap::<String, Leftovers>::new(), Vec::new());
         for topic in view.topics {
             run_of(topic.name.as_str()).into_iter().for_each(|run| runs.entry(run.to_owned()).or_default().topics.push(topic.name.clone()));
         }
         for broker in view.brokers.iter().filter(|_| with_groups) {
-            let groups = match self.admin.groups_of(&broker.listener).await {
-                // A run with groups would not have started on such a broker.
-                Err(AdminError::Rpc(RpcError::Unsupported { .. })) => Vec::new(),
-                groups => groups?,
-            };
+            let groups = self.admin.groups_of(&broker.listener).await.unwrap_or_else(|error| {
+                // A run with groups would not have started on a broker that cannot list them.
+                errors.extend((!matches!(error, AdminError::Rpc(RpcError::Unsupported { .. }))).then_some((broker.id, error)));
+                Vec::new()
+            });
             for group in groups.into_iter().collect::<BTreeSet<_>>() {
                 let entry = (group.clone(), broker.listener.clone());
                 run_of(&group).into_iter().for_each(|run| runs.entry(run.to_owned()).or_default().groups.push(entry.clone()));
             }
         }
-        Ok(runs)
+        Ok((runs, errors))
     }
 
     /// Deletes a run's topics and groups, until the cluster lists none.
     pub(super) async fn delete(&self, run: &str, with_groups: bool) -> Result<(), ClusterError> {
         let attempt = || async {
-            let Some(Leftovers { topics, groups }) = self.list(with_groups).await?.remove(run) else { return Ok(()) };
+            let (mut runs, mut errors) = self.list(with_groups).await?;
+            let Some(Leftovers { topics, groups }) = runs.remove(run) else {
+                return errors.pop().map_or(Ok(()), |(_, error)| Err(error.into()));
+            };
             self.admin.delete_topics(&topics).await?;
             for (group, coordinator) in &groups {
                 self.admin.delete_group(coordinator, group).await?;

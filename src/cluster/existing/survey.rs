@@ -18,6 +18,9 @@ use crate::model::ClusterConfig;
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
 
+/// A bootstrap server that is down must not hold up a command.
+const OTHER_SERVER_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// The broker properties that the plan's checks and the diagnosis use.
 const BROKER_PROPERTIES: [&str; 6] = [
     "min.insync.replicas",
@@ -89,10 +92,38 @@ impl ClusterEndpoint {
         }
         let is_insecure = |error: &AdminError| !matches!(error, AdminError::Rpc(RpcError::Connect { .. } | RpcError::TimedOut { .. }));
         let hint = match errors.iter().any(is_insecure) {
-            true => format!("check the TLS and SASL settings in --command-config; the protocol in use is {}", self.security.protocol()),
+            true => format!(
+                "check the TLS and SASL settings in --command-config, and the broker's connection limits; the protocol in use is {}",
+                self.security.protocol()
+            ),
             false => "check the address in --bootstrap, and that the broker is running".to_owned(),
         };
         Err(failures("no bootstrap server can be used", &errors, &hint))
+    }
+
+    /// Checks that every advertised broker and bootstrap server that responds is in the cluster of `server`.
+    pub(super) async fn check_one_cluster(&self, server: &HostPort, cluster_id: &str, brokers: &[BrokerView]) -> Result<(), ClusterError> {
+        let advertised = brokers.iter().map(|broker| {
+            let hint = format!("{server} advertises it for broker {}; check that broker's `advertised.listeners`", broker.id);
+            (&broker.listener, RESPONSE_TIMEOUT, hint)
+        });
+        let others = self.bootstrap.iter().filter(|other| *other != server && brokers.iter().all(|broker| broker.listener != **other));
+        let others = others.map(|other| (other, OTHER_SERVER_TIMEOUT, "give --bootstrap the brokers of one cluster".to_owned()));
+        let check = async |(address, timeout, hint): (&HostPort, Duration, String)| {
+            let view = self.admin(Vec::new()).with_call_timeout(timeout).metadata_of(address, Some(&[])).await;
+            let other = view.ok().map(|view| view.cluster_id.unwrap_or_default()).filter(|id| id != cluster_id)?;
+            let (other, own) = (other.escape_debug(), cluster_id.escape_debug());
+            Some(ClusterError::unusable(format!("{address} is in the cluster {other}, but {server} is in {own}\n  {hint}")))
+        };
+        let checks = Vec::from_iter(advertised.chain(others).map(check));
+        join_all(checks).await.into_iter().flatten().next().map_or(Ok(()), Err)
+    }
+
+    /// The free space of all brokers' log directories. `None` if one does not report it to this client.
+    pub(crate) async fn usable_bytes(&self, survey: &Survey) -> Option<u64> {
+        let admin = self.admin(Vec::new());
+        let responses = join_all(survey.brokers.iter().map(|broker| admin.log_dirs_of(&broker.listener, false))).await;
+        responses.into_iter().map(|directories| directories.ok()?.iter().map(|one| one.usable_bytes).sum::<Option<u64>>()).sum()
     }
 
     /// # Errors
@@ -120,6 +151,7 @@ impl ClusterEndpoint {
             let hint = "list every controller listener in --controller, or omit it; they must accept the settings of --command-config";
             return Err(failures("the active controller cannot be used", &errors, hint));
         }
+        self.check_one_cluster(server, &cluster_id, &view.brokers).await?;
         Ok(Survey { cluster_id, brokers: view.brokers, voters, config, versions, connect_time })
     }
 }
@@ -177,14 +209,14 @@ pub(super) async fn check_acls(admin: &Admin, topics: &[TopicName]) -> Result<()
 
 fn missing_acls(topic: &TopicName, bits: i32) -> Option<String> {
     let missing: Vec<&str> = OPERATIONS.iter().filter(|(_, bit)| bits & (1 << bit) == 0).map(|(name, _)| *name).collect();
-    let hint = format!("allow the user all operations on topics and groups with the prefix `{}`", super::PREFIX_START);
+    let hint = format!("allow the user all operations on topics and groups with the prefix `{}`", super::ownership::PREFIX_START);
     (!missing.is_empty()).then(|| format!("an ACL is missing: {} on the topic {topic}\n  {hint}", missing.join(", ")))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kafka::admin::fake::{FakeBroker, shared};
+    use crate::kafka::admin::fake::{FakeBroker, one_broker, shared};
 
     #[test]
     fn missing_acls_are_named() {
@@ -192,6 +224,23 @@ mod tests {
         assert_eq!(missing(0b1101_1111_1000), None);
         assert_eq!(missing(0b1_0001_1000).unwrap(), "an ACL is missing: Delete on the topic t");
         assert_eq!(missing(0).unwrap(), "an ACL is missing: Describe, Write, Read, Delete on the topic t");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_broker_or_bootstrap_server_of_another_cluster_is_refused() {
+        let ((state, own), (other_state, other)) = (one_broker().await, one_broker().await);
+        other_state.lock().unwrap().cluster_id = Some("other");
+        let survey = async |bootstrap| {
+            ClusterEndpoint { bootstrap, controllers: Vec::new(), security: Security::default(), clock: Clock::real() }.survey().await
+        };
+        survey(vec![own.host_port()]).await.unwrap();
+        let mixed = survey(vec![own.host_port(), other.host_port()]).await.unwrap_err();
+        assert!(mixed.to_string().ends_with("give --bootstrap the brokers of one cluster"), "{mixed}");
+
+        state.lock().unwrap().brokers.insert(1, other.host_port().port);
+        let error = survey(vec![own.host_port()]).await.unwrap_err();
+        let expected = format!("{} is in the cluster other, but {} is in fake", other.host_port(), own.host_port());
+        assert!(error.to_string().starts_with(&expected) && !error.is_request_fault(), "{error}");
     }
 
     /// Runs in virtual time.

@@ -35,16 +35,25 @@ pub(super) struct Health {
 }
 
 /// A node that is about to get a fault.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Candidate {
     pub(super) node: BrokerId,
     /// Whether the fault destroys its log directory.
     pub(super) loses_data: bool,
+    /// The nodes that the plan will have taken down by then.
+    pub(super) also_down: BTreeSet<BrokerId>,
+}
+
+impl Candidate {
+    pub(super) fn new(node: BrokerId, loses_data: bool) -> Self {
+        Self { node, loses_data, also_down: BTreeSet::new() }
+    }
 }
 
 impl Health {
     /// `down` are the nodes that have a fault of this run. The ISR can list them until their sessions expire.
-    pub(super) fn check(&self, candidate: Candidate, down: &BTreeSet<BrokerId>) -> Result<(), Blocker> {
+    pub(super) fn check(&self, candidate: &Candidate, down: &BTreeSet<BrokerId>) -> Result<(), Blocker> {
+        let down = &(down | &candidate.also_down);
         let partitions = || self.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |partition| (&topic.name, partition)));
         partitions().try_for_each(|(topic, partition)| self.check_replicas(topic, partition, candidate, down))?;
         if let Some((topic, error)) = self.topics.iter().find_map(|topic| Some((&topic.name, topic.error?))) {
@@ -64,7 +73,7 @@ impl Health {
         &self,
         topic: &TopicName,
         PartitionView { partition, replicas, .. }: &PartitionView,
-        Candidate { node, loses_data }: Candidate,
+        &Candidate { node, loses_data, .. }: &Candidate,
         down: &BTreeSet<BrokerId>,
     ) -> Result<(), Blocker> {
         if !replicas.contains(&node) {
@@ -123,7 +132,7 @@ mod tests {
     }
 
     fn outcome(health: &Health, node: i32, down: &[i32]) -> String {
-        let candidate = Candidate { node: BrokerId(node), loses_data: false };
+        let candidate = &Candidate::new(BrokerId(node), false);
         format!("{:?}", health.check(candidate, &down.iter().copied().map(BrokerId).collect()))
     }
 
@@ -150,8 +159,16 @@ mod tests {
     }
 
     #[test]
+    fn faults_that_the_plan_overlaps_are_refused_before_either_happens() {
+        let second = Candidate { also_down: [BrokerId(3)].into(), ..Candidate::new(BrokerId(1), false) };
+        let check = |min_isr| health(&[1, 2, 3], &[1, 2, 3], min_isr).check(&second, &BTreeSet::new());
+        assert!(matches!(check(2), Err(Blocker::Final(why)) if why.contains("while node 3 is down")));
+        assert_eq!(check(1), Ok(()));
+    }
+
+    #[test]
     fn a_node_without_persistent_storage_must_hold_no_replica() {
-        let check = |node| health(&[1, 2], &[1, 2], 1).check(Candidate { node: BrokerId(node), loses_data: true }, &BTreeSet::new());
+        let check = |node| health(&[1, 2], &[1, 2], 1).check(&Candidate::new(BrokerId(node), true), &BTreeSet::new());
         assert!(matches!(check(1), Err(Blocker::Final(why)) if why.contains("persistent volume")));
         assert_eq!(check(3), Ok(()));
     }

@@ -1,7 +1,7 @@
 //! The broker properties that can be changed at runtime.
 //!
 //! The list follows `DynamicBrokerConfig` in Kafka 3.9 to 4.3, without the properties of encrypted listeners. A name that is not listed is
-//! only a warning, because the broker has the final say.
+//! only a warning, because the broker has the final say, except on an existing cluster.
 
 use crate::properties;
 use crate::properties::Scope;
@@ -15,6 +15,8 @@ const DYNAMIC: &[&str] = &[
     "compression.lz4.level",
     "compression.type",
     "compression.zstd.level",
+    "follower.replication.throttled.rate",
+    "leader.replication.throttled.rate",
     "log.cleaner.backoff.ms",
     "log.cleaner.dedupe.buffer.size",
     "log.cleaner.delete.retention.ms",
@@ -61,6 +63,7 @@ const DYNAMIC: &[&str] = &[
     "remote.log.index.file.cache.total.size.bytes",
     "remote.log.manager.copy.max.bytes.per.second",
     "remote.log.manager.fetch.max.bytes.per.second",
+    "replica.alter.log.dirs.io.max.bytes.per.second",
     "transaction.partition.verification.enable",
     "unclean.leader.election.enable",
 ];
@@ -83,8 +86,25 @@ const IRREVERSIBLE: &[&str] = &[
     "unclean.leader.election.enable",
 ];
 
-pub(super) fn is_irreversible(name: &str) -> bool {
-    IRREVERSIBLE.iter().any(|start| name.trim().to_ascii_lowercase().starts_with(start))
+/// Prefixes of the dynamic properties that can keep clients from connecting, load code, or exhaust the heap at every start of the broker.
+const BLOCKING: &[&str] = &["log.cleaner.dedupe.buffer.size", "log.cleaner.io.buffer.size", "max.connection", "metric.reporters"];
+
+/// Why a broker property must not be changed on a cluster that others use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Risk {
+    Irreversible,
+    /// The broker may not accept the request that restores it. That includes every unknown property, such as those of listeners.
+    BlocksRepair,
+}
+
+pub(crate) fn risk_of(name: &str) -> Option<Risk> {
+    let name = name.trim().to_ascii_lowercase();
+    let is_in = |prefixes: &[&str]| prefixes.iter().any(|start| name.starts_with(start));
+    if is_in(IRREVERSIBLE) {
+        Some(Risk::Irreversible)
+    } else {
+        (is_in(BLOCKING) || !DYNAMIC.contains(&name.as_str())).then_some(Risk::BlocksRepair)
+    }
 }
 
 pub(super) fn warn_of_static(arguments: &Fields<'_>, scene: &Scene<'_>) {

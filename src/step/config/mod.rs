@@ -5,6 +5,7 @@
 
 mod dynamic;
 
+pub(crate) use self::dynamic::{Risk, risk_of};
 use super::node::{self, BROKER};
 use super::prelude::*;
 use crate::clock::Clock;
@@ -116,8 +117,7 @@ pub(crate) fn of_broker(target: &Target, change: PropertyChange) -> Operation {
     let operation = node::each(KIND.kind(), target, &format!(": {change}"), move |broker| {
         Call::new(configure_broker, (broker, each.clone())).public(Primitive::ConfigureBroker { broker, change: each.clone() })
     });
-    let irreversible = names(&change).into_iter().find(|name| dynamic::is_irreversible(name)).map(str::to_owned);
-    Operation { irreversible, ..operation }
+    Operation { broker_properties: Some(change.clone()), ..operation }
         .details(format!("({change})"))
         .takes(StepDuration::admin_change())
         .public(target.released().map(|target| Action::ConfigureBroker { target, change }))

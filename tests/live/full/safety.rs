@@ -122,6 +122,15 @@ async fn a_rolling_restart_is_rejected_unless_every_topic_can_spare_each_broker(
     assert!(results.rows("steps.csv").iter().all(|step| step["outcome"] == "done"), "{}", results.stdout);
 
     project.write("both.toml", &plan(&steps(&["kill = { broker = 0 }", "kill = { broker = 1 }"])));
+    let starts = project.starts();
+    project
+        .assert_rejected(&format!("run both.toml --allow-faults --compose {}", project.name), 3, "only 1 of 3 controllers would remain")
+        .await;
+    assert_eq!(project.starts(), starts);
+
+    // Which node has a role is known only at the step.
+    let roles = steps(&["kill = { broker = 'follower-of(orders/0)' }", "kill = { broker = 'leader-of(orders/0)' }"]);
+    project.write("both.toml", &plan(&roles).replace("replication = 1", "replication = 3"));
     let both = project.results(project.spawn(&format!("run both.toml --out both --allow-faults --compose {}", project.name)), "both");
     let kills = both.rows_with("steps.csv", "action", "kill");
     assert_eq!([&kills[0]["outcome"], &kills[1]["outcome"]], ["done", "failed"], "{}", both.stdout);
@@ -172,6 +181,21 @@ async fn a_rejected_broker_property_leaves_no_journal() {
     project.write("plan.toml", &plan(&steps(&["config = { broker = 0, set = { min.insync.replicas = 2 } }"])));
     let results = project.results(project.spawn("run plan.toml --out rejected --allow-faults"), "rejected");
     assert_eq!(results.step("config")["outcome"], "failed", "{}", results.stdout);
+    project.assert_state(&before).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_property_that_could_block_its_repair_is_rejected_and_a_dated_topic_stays() {
+    let _turn = support::turn(1).await;
+    let project = Project::start(1).await;
+    project.create_topic("chaos-20261229-notes", &[0], &[]).await;
+    let before = support::eventually(async || project.state().await, |state| state.len() == 3).await;
+    for name in ["max.connections.per.ip", "listener.name.client.max.connections", "max.connection.creation.rate"] {
+        project.write("plan.toml", &plan(&steps(&[&format!("config = {{ broker = 0, set = {{ '{name}' = 1 }} }}")])));
+        project.assert_rejected("run plan.toml --allow-faults", 2, name).await;
+    }
+    let cleaned = project.chaos("clean --all").output().unwrap();
+    assert!(cleaned.status.success() && text(&cleaned).contains("nothing proves that a run created these"), "{}", text(&cleaned));
     project.assert_state(&before).await;
 }
 

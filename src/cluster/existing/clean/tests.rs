@@ -8,10 +8,13 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::clock::Clock;
+use crate::cluster::RunId;
+use crate::cluster::existing::with_checksum;
 use crate::kafka::admin::Security;
 use crate::kafka::admin::fake::{FakeBroker, Shared, one_broker};
 
 const RUN: &str = "1a2b3c4d";
+const ALL: CleanScope<'_> = CleanScope { all: true, run: None, dry_run: false };
 const BROKER: (i8, &str) = (4, "1");
 
 struct Cluster {
@@ -45,10 +48,24 @@ impl Cluster {
     }
 
     async fn clean(&self, journals: &TempDir) -> Result<(), ClusterError> {
-        let bootstrap = vec![self.broker.host_port()];
-        let endpoint = ClusterEndpoint { bootstrap, controllers: Vec::new(), security: Security::default(), clock: Clock::real() };
-        clean(&endpoint, journals.path(), CleanScope { all: true, dry_run: false }, &mut |_| {}).await
+        clean_at(self.broker.host_port(), journals, ALL).await.map(drop)
     }
+
+    fn add_topics(&self, names: &[&str]) {
+        self.state.lock().unwrap().topics.extend(names.iter().map(|name| ((*name).to_owned(), vec![vec![1]])));
+    }
+
+    fn topics(&self) -> Vec<String> {
+        self.state.lock().unwrap().topics.keys().cloned().collect()
+    }
+}
+
+/// Returns the report.
+async fn clean_at(server: HostPort, journals: &TempDir, scope: CleanScope<'_>) -> Result<String, ClusterError> {
+    let endpoint =
+        ClusterEndpoint { bootstrap: vec![server], controllers: Vec::new(), security: Security::default(), clock: Clock::real() };
+    let mut lines = String::new();
+    clean(&endpoint, journals.path(), scope, &mut |line| lines.extend([&line, "\n"])).await.map(|()| lines)
 }
 
 fn exists(journals: &TempDir) -> bool {
@@ -83,7 +100,7 @@ async fn a_cluster_at_the_same_address_must_have_the_runs_topics() {
     let journal = Journal::all(cluster.journal(&json!({ "has_topics": true })).path()).unwrap().remove(0);
     let mut view = ClusterView { cluster_id: Some("fake".to_owned()), ..ClusterView::default() };
     let addresses = [cluster.broker.host_port()];
-    let scope = CleanScope { all: false, dry_run: false };
+    let scope = CleanScope::default();
     assert!(is_of_cluster(&journal, &view, &addresses, scope).is_err());
     assert_eq!(is_of_cluster(&journal, &view, &addresses, CleanScope { all: true, ..scope }), Ok(true));
     let name = format!("chaos-{RUN}-orders").as_str().into();
@@ -126,4 +143,68 @@ async fn a_change_that_kafka_rejected_needs_no_undo() {
         cluster.state.lock().unwrap().errors.push_back(CLUSTER_AUTHORIZATION_FAILED);
         assert_eq!((cluster.clean(&journals).await.is_ok(), !exists(&journals)), (is_done, is_done), "{property}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_name_is_deleted_only_with_a_checksum_a_journal_or_the_users_word() {
+    let cluster = Cluster::start().await;
+    let [first, second, copied] = [("0000000a", "fake"), ("0000000b", "fake"), ("0000000c", "source")]
+        .map(|(random, cluster_id)| with_checksum(&RunId::new(random).unwrap(), cluster_id).unwrap().to_string());
+    let topic = |run: &str| format!("chaos-{run}-t");
+    cluster.add_topics(&[&topic(&first), &topic(&second), &topic(&copied), &topic(RUN), &topic("20261229"), &topic("ffffffff")]);
+    let journals = cluster.journal(&json!({}));
+    let clean = async |scope| clean_at(cluster.broker.host_port(), &journals, scope).await.unwrap();
+
+    clean(CleanScope::default()).await;
+    assert_eq!(cluster.topics().len(), 6, "each may be running elsewhere");
+    clean(CleanScope { run: Some(&first), ..CleanScope::default() }).await;
+    assert!(cluster.topics().len() == 5 && cluster.topics()[0] == topic(&second) && !cluster.is_restored());
+    let report = clean(ALL).await;
+    assert_eq!(cluster.topics(), [&copied, "20261229", "ffffffff"].map(topic));
+    assert!(report.contains("use --run 20261229)\n  topic chaos-20261229-t\n"), "{report}");
+    clean(CleanScope { run: Some("ffffffff"), ..CleanScope::default() }).await;
+    assert_eq!(cluster.topics(), [&copied, "20261229"].map(topic));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dry_run_names_everything_while_the_bootstrap_server_is_down() {
+    let cluster = Cluster::start().await;
+    let down = FakeBroker::start(2, 0, &cluster.state).await;
+    let address = down.host_port();
+    down.stop().await;
+    cluster.add_topics(&["chaos-1a2b3c4d-a", "chaos-1a2b3c4d-b"]);
+    let mut changes = stop("done");
+    changes["addresses"] = json!([address.to_string(), cluster.broker.host_port().to_string()]);
+    changes["configs"] = json!([{ "broker": 1, "set": { "a": "1" }, "unset": ["b"] }, { "broker": 1, "set": { "b": "2" }, "unset": [] }]);
+    let journals = cluster.journal(&changes);
+    let report = clean_at(address, &journals, CleanScope { dry_run: true, ..ALL }).await.unwrap();
+    let lines = Vec::from_iter(report.lines().filter(|line| !line.starts_with("the groups of broker 2 are unknown: ")));
+    let expected = [
+        "1a2b3c4d: would undo the stop of node 1",
+        "1a2b3c4d: would restore the properties of broker 1",
+        "  property a: set to 1",
+        "  property b: unset",
+        "1a2b3c4d: would delete 2 topics and 0 groups",
+        "  topic chaos-1a2b3c4d-a",
+        "  topic chaos-1a2b3c4d-b",
+    ];
+    assert_eq!((lines, report.lines().count()), (expected.to_vec(), 8));
+    assert!(cluster.topics().len() == 2 && actions(&journals).is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_repair_that_cannot_proceed_ends_and_says_what_is_left() {
+    let cluster = Cluster::start().await;
+    let silent = FakeBroker::start(2, 0, &cluster.state).await;
+    silent.freeze(true);
+    cluster.add_topics(&["chaos-1a2b3c4d-a"]);
+    let unset = |broker: i32, name: &str| json!({ "broker": broker, "set": {}, "unset": [name] });
+    let journals = cluster.journal(&json!({ "configs": [unset(1, "num.io.threads"), unset(2, "max.connections.per.ip")] }));
+    let clock = Clock::real();
+    let began = clock.now();
+    let error = cluster.clean(&journals).await.unwrap_err().to_string();
+    let command = format!("--bootstrap-server '{}' --alter --broker 2 --delete-config max.connections.per.ip", cluster.broker.host_port());
+    assert!(error.starts_with("cannot restore the properties of broker 2") && error.ends_with(&command), "{error}");
+    assert!(cluster.is_restored() && cluster.topics().is_empty() && exists(&journals));
+    assert!(clock.now().since(began) < std::time::Duration::from_secs(180));
 }
