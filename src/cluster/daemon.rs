@@ -88,6 +88,15 @@ impl Daemon {
         &self.docker
     }
 
+    /// Unpacks a tar archive in a container's root directory.
+    pub(super) async fn upload(&self, container: &str, archive: Vec<u8>) -> Result<(), ClusterError> {
+        let into = bollard::query_parameters::UploadToContainerOptionsBuilder::new().path("/").build();
+        // Send it as a stream: bollard logs complete request bodies, and this one may contain secrets.
+        let archive = bollard::body_stream(futures_util::stream::iter([archive.into()]));
+        let uploaded = self.client().upload_to_container(container, Some(into), archive).await;
+        uploaded.map_err(engine_error(format!("copy files into the container {container}")))
+    }
+
     /// A client whose requests may take `extra` longer than usual.
     pub(crate) fn client_with_extra_timeout(&self, extra: Duration) -> Docker {
         self.docker.clone().with_timeout(REQUEST_TIMEOUT + extra)

@@ -88,7 +88,7 @@ impl GuestHost {
     /// # Errors
     /// An engine error, for example if another process runs a guest with that name.
     pub async fn start(&self, request: &GuestRequest) -> Result<Guest, ClusterError> {
-        self.create(request, self.body(request)).await
+        self.create(request, self.body(request), None).await
     }
 
     /// Starts an application as a guest. `command` replaces the image's entry point and arguments, unless it is empty. An init process
@@ -97,10 +97,16 @@ impl GuestHost {
         let mut body = self.body(request);
         body.entrypoint = Some(command.to_vec()).filter(|command| !command.is_empty());
         body.host_config.get_or_insert_default().init = Some(true);
-        self.create(request, body).await
+        self.create(request, body, None).await
     }
 
-    pub(super) async fn create(&self, request: &GuestRequest, body: ContainerCreateBody) -> Result<Guest, ClusterError> {
+    /// `files` is a tar archive for its root directory.
+    pub(super) async fn create(
+        &self,
+        request: &GuestRequest,
+        body: ContainerCreateBody,
+        files: Option<Vec<u8>>,
+    ) -> Result<Guest, ClusterError> {
         let name = self.run.clients_name(&request.group);
         self.remove_leftover(&name).await?;
         let client = self.daemon.client();
@@ -108,7 +114,7 @@ impl GuestHost {
         let created = client.create_container(Some(named), body).await;
         created.map_err(engine_error(format!("create the container {name}")))?;
         let remover = GuestRemover { host: self.clone(), name };
-        match self.start_created(&remover).await {
+        match self.start_created(&remover, files).await {
             Ok(guest) => Ok(guest),
             Err(error) => {
                 // Auto-removal applies only to containers that have run. If this fails too, the first error matters more.
@@ -118,9 +124,12 @@ impl GuestHost {
         }
     }
 
-    async fn start_created(&self, remover: &GuestRemover) -> Result<Guest, ClusterError> {
+    async fn start_created(&self, remover: &GuestRemover, files: Option<Vec<u8>>) -> Result<Guest, ClusterError> {
         let client = self.daemon.client();
         let name = &remover.name;
+        if let Some(files) = files {
+            self.daemon.upload(name, files).await?;
+        }
         let streams = AttachContainerOptionsBuilder::new().stream(true).stdin(true).stdout(true).stderr(true).build();
         let attached = client.attach_container(name, Some(streams)).await;
         let AttachContainerResults { output, input } = attached.map_err(engine_error(format!("attach to the container {name}")))?;

@@ -72,6 +72,10 @@ pub(crate) trait Runtime: Send + Sync {
     fn start<'a>(&'a self, spec: &'a ClusterConfig, run: &'a RunId, options: &'a UpOptions) -> Operation<'a, Arc<dyn Deployment>>;
     /// Attaches to a running cluster that matches `spec`, if there is one, and waits until it is ready.
     fn attach<'a>(&'a self, spec: &'a ClusterConfig, options: &'a UpOptions) -> Operation<'a, Option<Arc<dyn Deployment>>>;
+    /// The free space on the disk that the brokers of a new cluster would share, if it can be read.
+    fn free_bytes(&self) -> BoxFuture<'_, Option<u64>> {
+        Box::pin(async { None })
+    }
 }
 
 /// A running cluster, as its owner sees it. Dropping it must clean up whatever [`Self::teardown`] has not.

@@ -57,10 +57,22 @@ pub(crate) struct Awaited {
     pub(crate) until: Moment,
 }
 
+#[derive(Debug, Default)]
+pub(crate) struct Remarks {
+    /// Shown only at the start.
+    pub(crate) notes: Vec<String>,
+    pub(crate) warnings: Vec<String>,
+}
+
 pub(crate) trait Workload: Debug + Send + Sync {
     /// Validates the configuration without starting anything, and returns warnings.
     fn check(&self) -> Result<Vec<String>, EngineError> {
         Ok(Vec::new())
+    }
+
+    /// Checks what it needs from other programs on this machine, without starting or changing anything.
+    fn inspect(&self) -> BoxFuture<'_, Result<Remarks, EngineError>> {
+        Box::pin(async { Ok(Remarks::default()) })
     }
 
     /// Checks that the local ports it needs are free. Skipped in a dry run.

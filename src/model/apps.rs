@@ -14,15 +14,21 @@ pub(crate) struct Program {
     pub(crate) secrets: Vec<String>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ComposeService {
     /// Relative to the plan.
     pub(crate) file: String,
+    /// Files that are merged into it. `None`: the one that Compose would find by itself.
+    pub(crate) overrides: Option<Vec<String>>,
     pub(crate) service: String,
     /// The other services to start.
     pub(crate) with: Vec<String>,
     /// The host name that leads to `listen` in the container.
     pub(crate) kafka_host: String,
+    /// Bind mounts that are replaced with new volumes, each by its path on the host or in the container.
+    pub(crate) private_mounts: Vec<String>,
+    /// Bind mounts that the run may write to while another container uses them.
+    pub(crate) shared_mounts: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -7,7 +7,7 @@ use crate::clock::millis;
 use crate::model::describe::join;
 use crate::model::secret::{mask_command, mask_properties};
 use crate::model::units::show_duration;
-use crate::model::{AppSpec, BootstrapServer, GroupSpec, NodeControl, NodeMap, TransactionSpec};
+use crate::model::{AppSpec, BootstrapServer, ComposeService, GroupSpec, NodeControl, NodeMap, TransactionSpec};
 
 pub(crate) fn text(group: &GroupSpec) -> Vec<String> {
     let GroupSpec { name, count, engine, commit, .. } = group;
@@ -57,9 +57,16 @@ pub(crate) fn app_text(app: &AppSpec) -> Vec<String> {
     let mut lines = vec![format!("{}: {} instance{}", app.name, app.count, if app.count == 1 { "" } else { "s" })];
     lines.extend(app.image.as_ref().map(|image| format!("  image {image}")));
     lines.extend(app.compose.as_ref().map(|of| format!("  service {} of {:?}, with {:?}", of.service, of.file, of.with)));
+    lines.extend(app.compose.iter().flat_map(compose_paths).map(|(key, paths)| format!("  {} {paths:?}", key.replace('_', "-"))));
     lines.extend(super::show_effects::program("command", &app.program));
     lines.extend(app.listen.map(|port| format!("  bootstrap server on port {port}")));
     lines
+}
+
+/// The lists of paths that the plan gives.
+fn compose_paths(of: &ComposeService) -> impl Iterator<Item = (&'static str, &Vec<String>)> {
+    let mounts = [("private_mounts", &of.private_mounts), ("shared_mounts", &of.shared_mounts)];
+    of.overrides.iter().map(|paths| ("overrides", paths)).chain(mounts.into_iter().filter(|(_, paths)| !paths.is_empty()))
 }
 
 pub(crate) fn rule_text(rule: &crate::model::RuleSpec) -> String {
@@ -76,7 +83,11 @@ pub(super) fn app_json(app: &AppSpec) -> Value {
         "env": mask_properties(&app.program.env),
         "start_within_ms": millis(app.start_within),
     });
-    let compose = app.compose.as_ref().map(|of| json!({ "file": of.file, "service": of.service, "with": of.with }));
+    let compose = app.compose.as_ref().map(|of| {
+        let mut compose = json!({ "file": of.file, "service": of.service, "with": of.with });
+        compose_paths(of).for_each(|(key, paths)| compose[key] = json!(paths));
+        compose
+    });
     for (key, entry) in [("compose", json!(compose)), ("directory", json!(app.program.directory)), ("listen", json!(app.listen))] {
         if !entry.is_null() {
             value[key] = entry;

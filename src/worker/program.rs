@@ -174,7 +174,12 @@ impl Worker {
         let brokers = load_listeners(&nodes);
         let admin = admin.with_call_timeout(BROKER_TIMEOUT);
         let reach = brokers.iter().map(async |(id, listener)| {
-            admin.api_versions(listener).await.map_err(|error| format!("it cannot reach broker {id} at its advertised listener: {error}"))
+            let unreachable = |error| format!("it cannot reach broker {id} at its advertised listener: {error}");
+            let Some(existing) = &plan.existing else { return admin.api_versions(listener).await.map(drop).map_err(unreachable) };
+            // In a pod, the same name can lead to another cluster.
+            let view = admin.metadata_of(listener, Some(&[])).await.map_err(unreachable)?;
+            let is_same = view.cluster_id.as_ref() == Some(&existing.cluster_id);
+            if is_same { Ok(()) } else { Err(format!("from there, the advertised listener of broker {id} leads to another cluster")) }
         });
         try_join_all(reach).await?;
         drop(admin);

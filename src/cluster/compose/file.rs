@@ -12,8 +12,7 @@ use crate::model::ComposeService;
 const DROPPED: [&str; 11] =
     ["container_name", "restart", "deploy", "scale", "build", "develop", "profiles", "links", "external_links", "volumes_from", "extends"];
 
-/// The private model, and whether the application is on the host's network.
-pub(super) fn private_model(model: &Value, spec: &ComposeService, labels: &HashMap<String, String>) -> Result<(Value, bool), String> {
+pub(super) fn private_model(model: &Value, spec: &ComposeService, labels: &HashMap<String, String>) -> Result<Value, String> {
     let names: BTreeSet<&str> = spec.with.iter().chain([&spec.service]).map(String::as_str).collect();
     let (mut services, mut volumes) = (Map::new(), Map::new());
     for &name in &names {
@@ -35,7 +34,8 @@ pub(super) fn private_model(model: &Value, spec: &ComposeService, labels: &HashM
             Some(mode) => return Err(format!("the service `{name}` has `network_mode: {mode}`; remove it, or use `host`")),
             None => {
                 let networks = service.get("networks").and_then(Value::as_object).into_iter().flat_map(Map::values);
-                let aliases = Vec::from_iter(networks.filter_map(|network| network["aliases"].as_array()).flatten().cloned());
+                let aliases = networks.filter_map(|network| network["aliases"].as_array()).flatten().filter_map(Value::as_str);
+                let aliases = BTreeSet::from_iter(aliases.chain(other_host_names(model, name, &names)));
                 service.insert("networks".to_owned(), json!({ "default": { "aliases": aliases } }));
             }
         }
@@ -46,12 +46,77 @@ pub(super) fn private_model(model: &Value, spec: &ComposeService, labels: &HashM
         labels.iter().for_each(|(label, value)| own[label] = value.as_str().into());
         services.insert(name.to_owned(), service.into());
     }
-    let is_on_host = services[&spec.service].get("network_mode").is_some();
     let mut private_model = json!({ "services": services, "volumes": volumes, "networks": { "default": { "labels": labels } } });
     for kept in ["configs", "secrets"].into_iter().filter(|key| model[key].is_object()) {
         private_model[kept] = model[kept].clone();
     }
-    Ok((private_model, is_on_host))
+    Ok(private_model)
+}
+
+/// A service's container name and the names that `links` give it are host names too.
+fn other_host_names<'a>(model: &'a Value, name: &'a str, kept: &'a BTreeSet<&str>) -> impl Iterator<Item = &'a str> {
+    let links = kept.iter().filter_map(|other| model["services"][other]["links"].as_array()).flatten();
+    let linked = links.filter_map(move |link| link.as_str()?.strip_prefix(name)?.strip_prefix(':'));
+    model["services"][name]["container_name"].as_str().into_iter().chain(linked)
+}
+
+pub(super) fn services(model: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    model["services"].as_object().into_iter().flatten()
+}
+
+/// The services that the kept ones depend on, and that are neither kept nor the broker.
+pub(super) fn left_out<'a>(model: &'a Value, spec: &ComposeService) -> BTreeSet<&'a String> {
+    let is_kept = |name: &String| *name == spec.service || spec.with.contains(name);
+    let needed = services(model).filter(|(name, _)| is_kept(name)).filter_map(|(_, service)| service["depends_on"].as_object());
+    needed.flat_map(Map::keys).filter(|name| !is_kept(name) && **name != spec.kafka_host).collect()
+}
+
+/// Whether another service waits for this one to exit, as for a migration.
+pub(super) fn is_one_off(model: &Value, name: &str) -> bool {
+    services(model).any(|(_, service)| service["depends_on"][name]["condition"] == "service_completed_successfully")
+}
+
+/// Gives the other services the bootstrap servers: in a variable, for the placeholder, and in place of each `KAFKA_HOST:PORT`.
+pub(super) fn connect_to_kafka(model: &mut Value, spec: &ComposeService, servers: &[String]) {
+    let fill = |text: &str| {
+        let text = text.replace("{bootstrap}", &servers.join(",")).replace("{prefix}", "");
+        if spec.with.contains(&spec.kafka_host) { text } else { with_address(&text, &spec.kafka_host, &servers[0]) }
+    };
+    for name in &spec.with {
+        let service = &mut model["services"][name];
+        if service["environment"]["KAFKA_BOOTSTRAP_SERVERS"].is_null() {
+            service["environment"]["KAFKA_BOOTSTRAP_SERVERS"] = "{bootstrap}".into();
+        }
+        for key in ["environment", "command", "entrypoint", "healthcheck"] {
+            service.get_mut(key).into_iter().for_each(|value| change_strings(value, &fill));
+        }
+    }
+    let configs = model.get_mut("configs").and_then(Value::as_object_mut).into_iter().flat_map(Map::values_mut);
+    configs.filter_map(|config| config.get_mut("content")).for_each(|content| change_strings(content, &fill));
+}
+
+fn change_strings(value: &mut Value, change: &dyn Fn(&str) -> String) {
+    match value {
+        Value::String(text) => *text = change(text),
+        Value::Array(items) => items.iter_mut().for_each(|item| change_strings(item, change)),
+        Value::Object(fields) => fields.values_mut().for_each(|field| change_strings(field, change)),
+        _ => {}
+    }
+}
+
+/// Replaces `host` with any port, but not in another host name, or as a user with a password or an image with a version.
+fn with_address(text: &str, host: &str, address: &str) -> String {
+    let (mut replaced, mut copied) = (String::new(), 0);
+    for (start, found) in text.match_indices(&format!("{host}:")) {
+        let port = &text[start + found.len()..];
+        let after = port.trim_start_matches(|next: char| next.is_ascii_digit());
+        let joins = |next: char| next.is_alphanumeric() || "._-".contains(next);
+        if after.len() < port.len() && !text[..start].ends_with(joins) && !after.starts_with(|next| joins(next) || next == '@') {
+            replaced.extend([&text[copied..start], address]);
+            copied = text.len() - after.len();
+        }
+    }
+    replaced + &text[copied..]
 }
 
 #[cfg(test)]
@@ -60,7 +125,13 @@ mod tests {
 
     fn spec(service: &str, with: &[&str]) -> ComposeService {
         let with = with.iter().map(|name| (*name).to_owned()).collect();
-        ComposeService { file: "compose.yaml".to_owned(), service: service.to_owned(), with, kafka_host: "kafka".to_owned() }
+        ComposeService {
+            file: "compose.yaml".to_owned(),
+            service: service.to_owned(),
+            with,
+            kafka_host: "kafka".to_owned(),
+            ..Default::default()
+        }
     }
 
     fn model() -> Value {
@@ -68,10 +139,11 @@ mod tests {
             "name": "shop",
             "services": {
                 "kafka": { "image": "apache/kafka" },
-                "db": { "image": "postgres", "container_name": "db", "volumes": [{ "type": "volume", "source": "data", "target": "/data" }] },
+                "db": { "image": "postgres", "container_name": "pg", "volumes": [{ "type": "volume", "source": "data", "target": "/data" }] },
                 "billing": {
                     "build": { "context": "." },
                     "restart": "always",
+                    "links": ["db:database", "kafka"],
                     "depends_on": { "kafka": {}, "db": {} },
                     "networks": { "shared": { "aliases": ["api"] } },
                 },
@@ -92,7 +164,7 @@ mod tests {
                     "image": "postgres",
                     "pull_policy": "never",
                     "labels": own,
-                    "networks": { "default": { "aliases": [] } },
+                    "networks": { "default": { "aliases": ["database", "pg"] } },
                     "volumes": [{ "type": "volume", "source": "data", "target": "/data" }],
                 },
                 "billing": {
@@ -106,7 +178,27 @@ mod tests {
             "networks": { "default": { "labels": own } },
             "volumes": { "data": { "labels": own } },
         });
-        assert_eq!(private_model(&model(), &spec("billing", &["db"]), &labels), Ok((expected, false)));
+        assert_eq!(private_model(&model(), &spec("billing", &["db"]), &labels), Ok(expected));
+    }
+
+    #[test]
+    fn the_other_services_get_the_address_of_kafka() {
+        let mut model = json!({
+            "services": {
+                "app": { "command": ["kafka:9092"] },
+                "registry": {
+                    "environment": { "A": "PLAINTEXT://kafka:29092,kafka:9", "B": "{bootstrap} {prefix}t", "C": null },
+                    "command": ["my-kafka:9092", "pg://kafka:123@db", "kafka:4.3.0", "kafka:"],
+                },
+            },
+            "configs": { "c": { "content": "servers=kafka:9092" } },
+        });
+        let mut expected = model.clone();
+        expected["services"]["registry"]["environment"] =
+            json!({ "A": "PLAINTEXT://h:1,h:1", "B": "h:1,h:2 t", "C": null, "KAFKA_BOOTSTRAP_SERVERS": "h:1,h:2" });
+        expected["configs"]["c"]["content"] = "servers=h:1".into();
+        connect_to_kafka(&mut model, &spec("app", &["registry"]), &["h:1", "h:2"].map(str::to_owned));
+        assert_eq!(model, expected);
     }
 
     #[test]

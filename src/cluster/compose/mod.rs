@@ -3,29 +3,33 @@
 //! Compose creates the network, the volumes, the other services and one container that never starts. Each instance is a copy of that
 //! container with the instance's bootstrap servers. Everything carries the project's name as its run label, so the janitor removes it too.
 
+mod definition;
 mod file;
+mod inline;
+mod mounts;
+mod program;
 
 use std::collections::{BTreeMap, HashMap};
-use std::path::{Path, PathBuf};
-use std::process::Stdio;
 use std::time::Duration;
 
-use bollard::models::{ContainerCreateBody, EndpointSettings, HostConfig, NetworkingConfig};
+use bollard::models::{ContainerCreateBody, ContainerInspectResponse, EndpointSettings, HealthStatusEnum, HostConfig, NetworkingConfig};
 use bollard::query_parameters::{InspectContainerOptions, InspectNetworkOptions};
-use serde_json::Value;
-use tokio::io::AsyncWriteExt;
-use tokio::process::Command;
 
+pub(crate) use self::definition::{Definition, Unusable};
+use self::inline::InlineFile;
+use self::program::COMMAND_TIMEOUT;
+use super::daemon::{Daemon, engine_error};
 use super::guest::{Guest, GuestRequest};
-use super::owner::Owner;
-use super::proxy::AppSubnet;
+use super::proxy::{AppSubnet, KafkaProxy};
 use super::remove::LastResort;
-use super::{ClusterError, GuestHost, RunId, inventory, labels};
+use super::{ClusterError, GuestHost, RunId, inventory};
 use crate::model::{ComposeService, secret};
 
-/// Includes the health checks of the other services.
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
 const SERVICE_LABEL: &str = "com.docker.compose.service";
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Starts the proxy through which the other services reach Kafka, on the gateway of their network or on loopback.
+pub(crate) type StartProxy<'a> = &'a (dyn Fn(Option<AppSubnet>) -> std::io::Result<KafkaProxy> + Sync);
 
 #[derive(Debug)]
 struct Cleanup(LastResort);
@@ -43,106 +47,69 @@ impl Drop for Cleanup {
 pub(crate) struct Project {
     host: GuestHost,
     template: ContainerCreateBody,
+    inline_files: Vec<InlineFile>,
     /// `None`: the service is on the host's network.
     pub(crate) subnet: Option<AppSubnet>,
     _cleanup: Cleanup,
-}
-
-struct Compose {
-    program: &'static [&'static str],
-    engine: String,
-    directory: PathBuf,
-}
-
-impl Compose {
-    async fn find(engine: &str, directory: &Path) -> Result<Self, String> {
-        for program in [&["docker", "compose"][..], &["docker-compose"]] {
-            let compose = Self { program, engine: engine.to_owned(), directory: directory.to_owned() };
-            if compose.run(&["version", "--short"], "").await.is_ok_and(|version| !version.starts_with(b"1.")) {
-                return Ok(compose);
-            }
-        }
-        Err("Docker Compose 2 or later was not found; install `docker compose`, or put `docker-compose` on the path".to_owned())
-    }
-
-    /// Returns its standard output.
-    async fn run(&self, arguments: &[&str], input: &str) -> Result<Vec<u8>, String> {
-        let mut command = Command::new(self.program[0]);
-        command.args(&self.program[1..]).args(arguments).current_dir(&self.directory).env("DOCKER_HOST", &self.engine);
-        // Each instance fills these in when it starts.
-        command.envs([("KAFKA_BOOTSTRAP_SERVERS", "{bootstrap}"), ("CHAOS_INSTANCE", "{instance}"), ("CHAOS_PREFIX", "{prefix}")]);
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0).kill_on_drop(true);
-        let ran = async {
-            let mut child = command.spawn()?;
-            if let Some(mut stdin) = child.stdin.take() {
-                // If Compose has already exited, its own error is more useful.
-                let _ = stdin.write_all(input.as_bytes()).await;
-            }
-            child.wait_with_output().await
-        };
-        let timed_out = |_| format!("Compose did not finish within {} s", COMMAND_TIMEOUT.as_secs());
-        let output =
-            tokio::time::timeout(COMMAND_TIMEOUT, ran).await.map_err(timed_out)?.map_err(|error| format!("cannot run Compose: {error}"))?;
-        if output.status.success() {
-            return Ok(output.stdout);
-        }
-        let errors = String::from_utf8_lossy(&output.stderr);
-        let last = errors.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default().replace(char::is_control, " ");
-        Err(format!("Compose failed: {}", secret::mask_text(last.trim())))
-    }
+    _proxy: Option<KafkaProxy>,
 }
 
 impl Project {
-    /// The name of the project of a run's application.
+    /// The label of the project of a run's application.
+    pub(crate) fn run_id(run: &RunId, index: usize) -> Result<RunId, ClusterError> {
+        RunId::new(&format!("{run}-app{index}"))
+    }
+
+    /// The name of that project.
     pub(crate) fn name(run: &RunId, index: usize) -> String {
         format!("chaos-{run}-app{index}")
     }
 
-    /// Starts the other services and waits until they are healthy. With `listens`, the broker's host name resolves to the proxy.
-    pub(crate) async fn create(host: &GuestHost, name: &str, spec: &ComposeService, file: &Path, listens: bool) -> Result<Self, String> {
-        let daemon = host.daemon();
-        let file = std::path::absolute(file).map_err(|error| error.to_string())?;
-        let compose = Compose::find(daemon.address(), file.parent().unwrap_or(&file)).await?;
-        let model = compose.run(&["--file", &file.to_string_lossy(), "--profile", "*", "config", "--format", "json"], "").await?;
-        let model: Value = serde_json::from_slice(&model).map_err(|error| format!("Compose printed no valid model: {error}"))?;
-        let run = RunId::new(name.trim_start_matches("chaos-")).map_err(|error| error.to_string())?;
-        let (private, is_on_host) = file::private_model(&model, spec, &labels::of_run(&run, &Owner::current()))?;
-        for image in
-            private["services"].as_object().into_iter().flat_map(|services| services.values()).filter_map(|of| of["image"].as_str())
-        {
-            let missing = |_| format!("the image {image} is not available; run `docker compose build` or `docker compose pull` first");
-            daemon.client().inspect_image(image).await.map_err(missing)?;
+    /// Starts the other services and waits until they are ready. With `listens`, the broker's host name resolves to the proxy.
+    pub(crate) async fn create(
+        host: GuestHost,
+        run: &RunId,
+        (spec, definition): (&ComposeService, Definition),
+        listens: bool,
+        start_proxy: StartProxy<'_>,
+    ) -> Result<Self, String> {
+        let (daemon, name) = (host.daemon(), run.network_name());
+        let Definition { compose, original, mut private, inline_files, .. } = definition;
+        let cleanup = Cleanup(LastResort::armed(daemon.address(), run));
+        compose.apply(&name, &private, &["up", "--no-start"]).await?;
+        let has_network = |service: &serde_json::Value| service["network_mode"].is_null();
+        let subnet = match file::services(&private).any(|(_, service)| has_network(service)) {
+            true => Some(subnet_of(daemon, &format!("{name}_default")).await?),
+            false => None,
+        };
+        let no_proxy = |error| format!("cannot give the other services a bootstrap server: {error}");
+        let proxy = (!spec.with.is_empty()).then(|| start_proxy(subnet)).transpose().map_err(no_proxy)?;
+        if let Some(proxy) = &proxy {
+            let servers = Vec::from_iter(proxy.bootstrap(None).map_err(no_proxy)?.iter().map(ToString::to_string));
+            file::connect_to_kafka(&mut private, spec, &servers);
+            // Compose would replace their containers by itself, but the new ones would not own their anonymous volumes.
+            for command in [&["rm", "--force", "--volumes", "--"][..], &["up", "--detach", "--"]] {
+                let command = Vec::from_iter(command.iter().copied().chain(spec.with.iter().map(String::as_str)));
+                compose.apply(&name, &private, &command).await?;
+            }
         }
-        let cleanup = Cleanup(LastResort::armed(daemon.address(), &run));
-        let up = ["--project-name", name, "--project-directory", ".", "--file", "-", "up"];
-        let private = private.to_string();
-        compose.run(&[&up[..], &["--no-start"]].concat(), &private).await?;
-        if !spec.with.is_empty() {
-            let others = Vec::from_iter(spec.with.iter().map(String::as_str));
-            compose.run(&[&up[..], &["--wait", "--"], &others].concat(), &private).await?;
+        for other in &spec.with {
+            let ready = tokio::time::timeout(COMMAND_TIMEOUT, until_ready(daemon, run, other, file::is_one_off(&original, other))).await;
+            ready.map_err(|_| format!("the service `{other}` is not ready after {} s", COMMAND_TIMEOUT.as_secs()))??;
         }
-        let host = GuestHost::new(daemon.clone(), run.clone());
-        let mut project = Self { template: template(&host, &run, &spec.service).await?, host, subnet: None, _cleanup: cleanup };
-        if !is_on_host {
-            project.subnet = Some(project.subnet_of(&format!("{name}_default")).await?);
-        }
-        let address = project.subnet.map_or(std::net::Ipv4Addr::LOCALHOST, |subnet| subnet.gateway);
-        let hosts = project.template.host_config.get_or_insert_default().extra_hosts.get_or_insert_default();
+        let mut template = template(inspect(daemon, run, &spec.service).await?, &spec.service)?;
+        let subnet = subnet.filter(|_| has_network(&private["services"][&spec.service]));
+        let address = subnet.map_or(std::net::Ipv4Addr::LOCALHOST, |subnet| subnet.gateway);
+        let hosts = template.host_config.get_or_insert_default().extra_hosts.get_or_insert_default();
         hosts.extend(listens.then(|| format!("{}:{address}", spec.kafka_host)));
-        Ok(project)
-    }
-
-    async fn subnet_of(&self, network: &str) -> Result<AppSubnet, String> {
-        let found = self.host.daemon().client().inspect_network(network, None::<InspectNetworkOptions>).await;
-        let configs = found.map_err(|error| format!("cannot inspect the network {network}: {error}"))?.ipam.and_then(|ipam| ipam.config);
-        let subnet = configs.iter().flatten().find_map(|config| AppSubnet::parse(config.subnet.as_deref()?, config.gateway.as_deref()));
-        subnet.ok_or_else(|| format!("the network {network} has no IPv4 subnet"))
+        Ok(Self { host, template, inline_files, subnet, _cleanup: cleanup, _proxy: proxy })
     }
 
     pub(crate) fn secrets(&self) -> Vec<String> {
         let variables = self.template.env.iter().flatten().filter_map(|variable| variable.split_once('='));
         let env: BTreeMap<String, String> = variables.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-        secret::of_invocation(&self.template.cmd.clone().unwrap_or_default(), &env)
+        let inline = self.inline_files.iter().filter(|file| file.is_secret && !file.content.is_empty()).map(|file| file.content.clone());
+        secret::of_invocation(&self.template.cmd.clone().unwrap_or_default(), &env).into_iter().chain(inline).collect()
     }
 
     /// The request's environment overrides the service's. `command` replaces its entry point, and `fill` replaces the placeholders.
@@ -168,16 +135,45 @@ impl Project {
             HostConfig { auto_remove: own.auto_remove, log_config: own.log_config, ..body.host_config.take().unwrap_or_default() };
         let ContainerCreateBody { attach_stdin, attach_stdout, attach_stderr, open_stdin, stdin_once, .. } = guest;
         let body = ContainerCreateBody { attach_stdin, attach_stdout, attach_stderr, open_stdin, stdin_once, tty: Some(false), ..body };
-        self.host.create(request, ContainerCreateBody { host_config: Some(host_config), ..body }).await
+        let files = (!self.inline_files.is_empty()).then(|| inline::archive(&self.inline_files, fill)).transpose();
+        let files = files.map_err(|error| engine_error("pack the service's configs and secrets")(error.into()))?;
+        self.host.create(request, ContainerCreateBody { host_config: Some(host_config), ..body }, files).await
     }
 }
 
-/// The request that creates a container like the one that Compose has created for the service.
-async fn template(host: &GuestHost, run: &RunId, service: &str) -> Result<ContainerCreateBody, String> {
-    let all = inventory::of_run(host.daemon(), run.as_str()).await.map_err(|error| error.to_string())?.containers;
+async fn subnet_of(daemon: &Daemon, network: &str) -> Result<AppSubnet, String> {
+    let found = daemon.client().inspect_network(network, None::<InspectNetworkOptions>).await;
+    let configs = found.map_err(|error| format!("cannot inspect the network {network}: {error}"))?.ipam.and_then(|ipam| ipam.config);
+    let subnet = configs.iter().flatten().find_map(|config| AppSubnet::parse(config.subnet.as_deref()?, config.gateway.as_deref()));
+    subnet.ok_or_else(|| format!("the network {network} has no IPv4 subnet"))
+}
+
+/// The container that Compose has created for a service.
+async fn inspect(daemon: &Daemon, run: &RunId, service: &str) -> Result<ContainerInspectResponse, String> {
+    let all = inventory::of_run(daemon, run.as_str()).await.map_err(|error| error.to_string())?.containers;
     let own = all.iter().find(|container| container.labels.get(SERVICE_LABEL).is_some_and(|name| name == service));
     let id = &own.ok_or_else(|| format!("Compose created no container for `{service}`"))?.id;
-    let found = host.daemon().client().inspect_container(id, None::<InspectContainerOptions>).await.map_err(|error| error.to_string())?;
+    daemon.client().inspect_container(id, None::<InspectContainerOptions>).await.map_err(|error| error.to_string())
+}
+
+/// Waits until a service has exited with 0, or else runs and is healthy. `compose up --wait` would fail at any exit.
+async fn until_ready(daemon: &Daemon, run: &RunId, service: &str, is_one_off: bool) -> Result<(), String> {
+    loop {
+        let state = inspect(daemon, run, service).await?.state.unwrap_or_default();
+        let failed = |what: String| Err(format!("the service `{service}` {what}; `docker compose up {service}` may show why"));
+        match (state.running == Some(true), state.health.and_then(|health| health.status)) {
+            (false, _) if state.exit_code == Some(0) => return Ok(()),
+            (false, _) => return failed(format!("exited with code {}", state.exit_code.unwrap_or(-1))),
+            (true, Some(HealthStatusEnum::UNHEALTHY)) if !is_one_off => return failed("is unhealthy".to_owned()),
+            (true, health) if !is_one_off && health != Some(HealthStatusEnum::STARTING) => return Ok(()),
+            (true, _) => tokio::time::sleep(POLL_INTERVAL).await,
+        }
+    }
+}
+
+/// The request that creates a container like this one.
+fn template(found: ContainerInspectResponse, service: &str) -> Result<ContainerCreateBody, String> {
+    let id = found.id.unwrap_or_default();
     let config = serde_json::to_value(found.config).and_then(serde_json::from_value::<ContainerCreateBody>);
     let mut body = config.map_err(|error| format!("cannot copy the container of `{service}`: {error}"))?;
     body.hostname.take_if(|name| id.starts_with(name.as_str()));

@@ -4,7 +4,10 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
+
 use super::{DockerCluster, SavedLogs, UpOptions};
+use crate::cluster::daemon::Daemon;
 use crate::cluster::runtime::{Capability, Deployment, Operation, Runtime, Truncation};
 use crate::cluster::{GuestHost, RunId};
 use crate::ids::{BrokerId, TopicName};
@@ -34,6 +37,14 @@ impl Runtime for DockerRuntime {
 
     fn attach<'a>(&'a self, spec: &'a ClusterConfig, options: &'a UpOptions) -> Operation<'a, Option<Arc<dyn Deployment>>> {
         Box::pin(async { Ok(DockerCluster::find_kept(spec, options).await?.map(|cluster| Arc::new(cluster) as _)) })
+    }
+
+    fn free_bytes(&self) -> BoxFuture<'_, Option<u64>> {
+        Box::pin(async {
+            let root = Daemon::connect().await.ok()?.client().info().await.ok()?.docker_root_dir?;
+            let volume = rustix::fs::statvfs(root).ok()?;
+            Some(volume.f_bavail.saturating_mul(volume.f_frsize))
+        })
     }
 }
 

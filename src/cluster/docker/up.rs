@@ -6,12 +6,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bollard::body_stream;
 use bollard::models::{ContainerCreateBody, VolumeCreateRequest};
-use bollard::query_parameters::{CreateContainerOptionsBuilder, StartContainerOptions, UploadToContainerOptionsBuilder};
-use bytes::Bytes;
+use bollard::query_parameters::{CreateContainerOptionsBuilder, StartContainerOptions};
 use futures_util::future::try_join_all;
-use futures_util::stream;
 
 use super::DockerCluster;
 use super::container::{self, ContainerSettings};
@@ -207,13 +204,8 @@ impl DockerCluster {
 
     /// Copies a configuration file into a container that has not run yet. Unlike the environment, files are hidden from `docker inspect`.
     pub(super) async fn upload(&self, name: &str, file_name: &str, content: &str) -> Result<(), ClusterError> {
-        let into = UploadToContainerOptionsBuilder::new().path("/").build();
         let archive = tarball(&format!("{}/{file_name}", CONFIG_DIR.trim_start_matches('/')), content.as_bytes()).map_err(Into::into);
-        let archive = archive.map_err(engine_error(format!("pack files for the container {name}")))?;
-        // Send it as a stream: bollard logs complete request bodies, and this one may contain secrets.
-        let archive = body_stream(stream::iter([Bytes::from(archive)]));
-        let uploaded = self.daemon.client().upload_to_container(name, Some(into), archive).await;
-        uploaded.map_err(engine_error(format!("copy files into the container {name}")))
+        self.daemon.upload(name, archive.map_err(engine_error(format!("pack files for the container {name}")))?).await
     }
 
     pub(super) async fn start_container(&self, name: &str) -> Result<(), ClusterError> {

@@ -209,8 +209,8 @@ impl KafkaProxy {
     }
 
     /// For a program that is not measured.
-    pub(crate) fn unobserved(cluster: &dyn Cluster, name: &str, namespace: Option<String>, clock: &Clock) -> io::Result<Self> {
-        Self::start(ProxyConfig { namespace: namespace.map(Namespace), ..ProxyConfig::of(cluster, name, 0) }, Arc::new(Unobserved), clock)
+    pub(crate) fn unobserved(config: ProxyConfig, namespace: Option<String>, clock: &Clock) -> io::Result<Self> {
+        Self::start(ProxyConfig { namespace: namespace.map(Namespace), ..config }, Arc::new(Unobserved), clock)
     }
 
     /// Whether `localhost` would lead to a proxy on this port, and to nothing else.

@@ -27,13 +27,14 @@ use super::effects::Effects;
 use super::recorder::lock;
 use super::traffic::{self, Role, Wire};
 use super::witness::Witness;
-use super::workload::{Awaited, Ending, SetupContext, Starting, Workload, Workloads};
+use super::workload::{Awaited, Ending, Remarks, SetupContext, Starting, Workload, Workloads};
 use super::{EngineContext, EngineError, GroupHandle};
 use crate::clock::{Clock, Moment};
-use crate::cluster::bootstrap;
-use crate::cluster::compose::Project;
+use crate::cluster::compose::{Definition, Project, Unusable};
+use crate::cluster::daemon::Daemon;
 use crate::cluster::proxy::{KafkaProxy, ProxyConfig};
 use crate::cluster::runtime::Capability;
+use crate::cluster::{GuestHost, RunId, bootstrap};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::Admin;
 use crate::kafka::proxy::Namespace;
@@ -87,7 +88,29 @@ fn failed(spec: &AppSpec, reason: String, is_plan_fault: bool) -> EngineError {
     EngineError::App { app: spec.name.clone(), reason, is_plan_fault }
 }
 
+fn unusable(spec: &AppSpec, why: Unusable) -> EngineError {
+    match why {
+        Unusable::Definition(reason) => failed(spec, reason, true),
+        Unusable::Environment(reason) | Unusable::NoCompose(reason) => failed(spec, reason, false),
+    }
+}
+
 impl Apps<'_> {
+    async fn create_project(&self, index: usize, context: SetupContext<'_>) -> Result<Option<Project>, EngineError> {
+        let spec = &self.plan.apps[index];
+        let Some((compose, host)) = spec.compose.as_ref().zip(context.cluster.guests()) else { return Ok(None) };
+        let run = Project::run_id(context.run, index).map_err(|error| failed(spec, error.to_string(), false))?;
+        // Read it again: the project of an earlier application may now use its mounts.
+        let definition = Definition::read(Some(host.daemon()), &run, compose, &self.plan.directory()).await;
+        let definition = definition.map_err(|why| unusable(spec, why))?;
+        // On an existing cluster, a schema registry among the services must not reach the topic of the real one.
+        let (namespace, config) = (Some(self.plan.prefix()).filter(|prefix| !prefix.is_empty()), ProxyConfig::of(context.cluster, "", 0));
+        let start_proxy = |subnet| KafkaProxy::unobserved(ProxyConfig { subnet, ..config.clone() }, namespace.clone(), context.clock);
+        let host = GuestHost::new(host.daemon().clone(), run.clone());
+        let project = Project::create(host, &run, (compose, definition), spec.listen.is_some(), &start_proxy).await;
+        project.map(Some).map_err(|reason| failed(spec, reason, false))
+    }
+
     fn launched(&self) -> &[Arc<App>] {
         self.launched.get().map_or(&[], Vec::as_slice)
     }
@@ -153,6 +176,28 @@ impl Workload for Apps<'_> {
         Ok(Vec::new())
     }
 
+    fn inspect(&self) -> BoxFuture<'_, Result<Remarks, EngineError>> {
+        Box::pin(async move {
+            let mut remarks = Remarks::default();
+            for spec in &self.plan.apps {
+                let Some(compose) = &spec.compose else { continue };
+                let (daemon, of_app) = (Daemon::connect().await, |text: String| format!("`{}`: {text}", spec.name));
+                remarks
+                    .warnings
+                    .extend(daemon.as_ref().err().map(|_| of_app("its images and mounts were not checked: no container engine".into())));
+                match Definition::read(daemon.as_ref().ok(), &RunId::fresh(&Clock::real()), compose, &self.plan.directory()).await {
+                    Ok(Definition { notes, warnings, .. }) => {
+                        remarks.notes.extend(notes.into_iter().map(of_app));
+                        remarks.warnings.extend(warnings.into_iter().map(of_app));
+                    }
+                    Err(Unusable::NoCompose(why)) => remarks.warnings.push(of_app(format!("{} was not checked: {why}", compose.file))),
+                    Err(why) => return Err(unusable(spec, why)),
+                }
+            }
+            Ok(remarks)
+        })
+    }
+
     /// A Compose service's port is on its network's gateway, where it can also conflict with the user's own broker.
     fn check_ports(&self) -> Result<(), EngineError> {
         for (spec, port) in self.plan.apps.iter().filter(|spec| spec.compose.is_none()).filter_map(|spec| Some((spec, spec.listen?))) {
@@ -168,12 +213,9 @@ impl Workload for Apps<'_> {
 
     fn set_up<'a>(&'a self, context: SetupContext<'a>) -> BoxFuture<'a, Result<(), EngineError>> {
         Box::pin(async move {
-            for (index, spec) in self.plan.apps.iter().enumerate() {
-                let Some((compose, host)) = spec.compose.as_ref().zip(context.cluster.guests()) else { continue };
-                let name = Project::name(context.run, index);
-                let file = self.plan.directory().join(&compose.file);
-                let project = Project::create(&host, &name, compose, &file, spec.listen.is_some()).await;
-                lock(&self.projects).insert(index, Arc::new(project.map_err(|reason| failed(spec, reason, false))?));
+            for index in 0..self.plan.apps.len() {
+                let project = self.create_project(index, context).await?;
+                lock(&self.projects).extend(project.map(|project| (index, Arc::new(project))));
             }
             Ok(())
         })

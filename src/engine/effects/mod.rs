@@ -29,7 +29,7 @@ use super::{EngineContext, EngineError, GroupHandle};
 use crate::audit::committed::CommittedReader;
 use crate::audit::flow::{FlowSetup, Readers};
 use crate::clock::{Clock, Moment, millis};
-use crate::cluster::proxy::KafkaProxy;
+use crate::cluster::proxy::{KafkaProxy, ProxyConfig};
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::model::{CheckSpec, FlowSpec, HelperRole, Program, Readiness};
 use crate::plan::Scenario;
@@ -127,7 +127,7 @@ impl<'a> Effects<'a> {
         context: SetupContext<'_>,
         reader: &CommittedReader,
     ) -> CommandResult {
-        let proxy = KafkaProxy::unobserved(context.cluster, &spec.name, self.plan.namespace.clone(), context.clock);
+        let proxy = KafkaProxy::unobserved(ProxyConfig::of(context.cluster, &spec.name, 0), self.plan.namespace.clone(), context.clock);
         let proxy = proxy.and_then(|proxy| Ok((proxy.bootstrap(None)?, proxy)));
         let (bootstrap, _proxy) = match proxy {
             Ok(proxy) => proxy,

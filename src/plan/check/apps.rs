@@ -63,7 +63,11 @@ fn compose_service(fields: &Fields<'_>) -> Option<ComposeService> {
     let name = |text: &At<&str>, key| words::name(text, key, fields.problems).map(str::to_owned);
     let service = name(&fields.text("service")?, "service")?;
     let with = fields.texts("with").iter().flatten().filter_map(|other| name(other, "with")).filter(|other| *other != service).collect();
+    let paths = |key| fields.texts(key).map(|paths| paths.iter().map(|path| path.value.to_owned()).collect());
     Some(ComposeService {
+        overrides: paths("overrides"),
+        private_mounts: paths("private-mounts").unwrap_or_default(),
+        shared_mounts: paths("shared-mounts").unwrap_or_default(),
         file: fields.text("file")?.value.to_owned(),
         service,
         with,

@@ -74,9 +74,24 @@ static COMPOSE: Table = arguments(
     "A Compose service, run in a project of its own with a private network and new volumes. Its images must be present.",
     &[
         key("file", PATH, Default("compose.yaml"), "file = \"docker-compose.yml\"", "Compose file, relative to the plan."),
+        key(
+            "overrides",
+            Kind::List(&PATH),
+            Optional,
+            "overrides = [\"compose.test.yaml\"]",
+            "Files to merge into it. Default: `compose.override.yaml` or its like, if Compose would use it.",
+        ),
         key("service", NAME, Required, "service = \"billing\"", "The service to test."),
         key("with", Kind::List(&NAME), Optional, "with = [\"postgres\"]", "Other services to start first. By default, there are none."),
         key("kafka-host", NAME, Default("kafka"), "kafka-host = \"broker\"", "Host name that leads to `listen` in the container."),
+        key("private-mounts", Kind::List(&PATH), Optional, "private-mounts = [\"./pgdata\"]", "Bind mounts to replace with new volumes."),
+        key(
+            "shared-mounts",
+            Kind::List(&PATH),
+            Optional,
+            "shared-mounts = [\"./src\"]",
+            "Bind mounts that the run may write to while a running container uses them.",
+        ),
     ],
     &[],
 );

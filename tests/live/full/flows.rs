@@ -1,4 +1,4 @@
-//! Flows against the programs' own records. They need `examples/build confluent-kafka avro spring streams connect`, and Docker Compose.
+//! Flows against the programs' own records. They need `examples/build confluent-kafka spring streams connect`.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -12,7 +12,7 @@ use crate::program::{run_once, run_text_once};
 use crate::results::{Results, named};
 use crate::support;
 
-fn path(relative: &str) -> PathBuf {
+pub(super) fn path(relative: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(relative)
 }
 
@@ -138,87 +138,5 @@ async fn the_tutorial_finds_a_loss_and_fixes_it() {
         let rows: u64 = String::from_utf8(rows).unwrap().trim().parse().unwrap();
         let expected = json!([verdict, run["totals"]["ok"].as_u64().unwrap() - rows]);
         assert_eq!(json!([run["apps"][0]["verdict"], run["flows"][0]["missing"]]), expected, "{}", run["flows"]);
-    }
-}
-
-#[tokio::test]
-async fn the_deserializer_of_confluent_kafka_reads_avro_records() {
-    let _turn = support::turn(1).await;
-    let (python, directory) = (path("examples/out/avro/bin/python"), path("tests/data/flows"));
-    let template = r#"{"id":"{id}","price":-12.5,"at":{timestamp},"tier":"BASIC","former":"GOLD","items":[{"count":3}]}"#;
-    let plan = format!(
-        "name = 'avro'\ncluster = {{ nodes = 1 }}\nphases = {{ warmup = '4s', steady = '2s', recovery = '2s' }}\n\
-         topic = [{{ name = 'orders', partitions = 1, replication = 1 }}]\nflow = [{{ from = 'orders', to = 'decoded' }}]\n\
-         apps = [{{ name = 'app', command = [{python:?}, 'avro.py', 'mock://registry'], directory = {directory:?} }}]\n\
-         [[producers]]\nname = 'feed'\ntopics = ['orders']\nrate = '10/s'\n\
-         record = {{ template = '{template}', avro = {{ schema = {:?}, id = 1 }} }}\n",
-        directory.join("order.avsc")
-    );
-    let results = run_text_once(&plan, &["--allow-exec", "--auto-create-topics"]);
-    assert_eq!(
-        json!([results.run["flows"][0]["verdict"], results.run["flows"][0]["delivered"]]),
-        json!(["PASS", results.run["flows"][0]["inputs"]])
-    );
-    let order: Value = serde_json::from_str(results.text("apps/app-0.log").lines().find(|line| line.starts_with('{')).unwrap()).unwrap();
-    let fields = ["price", "tier", "former", "items", "note"].map(|name| &order[name]);
-    assert_eq!(json!(fields), json!(["-12.50", "BASIC", "GOLD", [{ "count": 3 }], null]));
-}
-
-/// Kafka's console tools copy one topic to another, through the address that the file gives them.
-const COMPOSE: &str = r#"
-name: chaos-test-shop
-services:
-  kafka: { image: "never-started" }
-  cache:
-    image: IMAGE
-    entrypoint: [sleep, "600"]
-  relay:
-    image: IMAGE
-    container_name: chaos-test-relay
-    restart: always
-    init: true
-    depends_on: [kafka, cache]
-    volumes: ["data:/data"]
-    entrypoint:
-      - sh
-      - -c
-      - >-
-        nslookup -type=a cache. && tool="java -XX:TieredStopAtLevel=1 -cp /opt/kafka/libs/*" && set -f &&
-        $$tool org.apache.kafka.tools.consumer.ConsoleConsumer --bootstrap-server kafka:9092 --topic orders --from-beginning |
-        $$tool org.apache.kafka.tools.ConsoleProducer --bootstrap-server ${KAFKA_BOOTSTRAP_SERVERS} --topic copies --sync --timeout 0
-volumes:
-  data: { name: chaos-test-precious }
-"#;
-
-fn docker(arguments: &[&str]) -> String {
-    String::from_utf8(Command::new("docker").args(arguments).output().unwrap().stdout).unwrap()
-}
-
-#[tokio::test]
-async fn a_compose_service_is_killed_and_removed_and_the_users_volume_stays() {
-    let _turn = support::turn(3).await;
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("compose.yaml");
-    fs::write(&file, COMPOSE.replace("IMAGE", "chaos-java-client:4.3.0")).unwrap();
-    let plan = format!(
-        "name = 'compose'\ncluster = {{ nodes = 1 }}\nphases = {{ warmup = '8s', steady = '2s', recovery = '12s' }}\n\
-         topic = [{{ name = 'orders', partitions = 1, replication = 1 }}, {{ name = 'copies', partitions = 1, replication = 1 }}]\n\
-         producers = [{{ name = 'feed', topics = ['orders'], rate = '10/s', record = {{ template = '{{id}}' }} }}]\n\
-         apps = [{{ name = 'app', compose = {{ file = {file:?}, service = 'relay', with = ['cache'] }}, listen = 9092 }}]\n\
-         flow = [{{ from = 'orders', to = 'copies' }}]\nstep = [{{ at = '0s', restart = {{ member = 'app/0', how = 'kill' }} }}]\n"
-    );
-    docker(&["volume", "create", "chaos-test-precious"]);
-    let results = run_text_once(&plan, &["--allow-exec"]);
-    assert_eq!(docker(&["volume", "rm", "chaos-test-precious"]).trim(), "chaos-test-precious");
-    let (run, flow) = (&results.run, &results.run["flows"][0]);
-    assert!(run["steps"].as_array().unwrap().iter().all(|step| step["outcome"] == "done"), "{}", results.stdout);
-    assert_eq!(
-        json!([app(run, "app")["exits"][0]["code"], flow["verdict"], flow["delivered"]]),
-        json!([137, "PASS", flow["inputs"]]),
-        "{flow}"
-    );
-    let own = format!("name={}", run["run_id"].as_str().unwrap());
-    for kind in [&["ps", "--all"][..], &["network", "ls"], &["volume", "ls"]] {
-        assert_eq!(docker(&[kind, &["--quiet", "--filter", &own]].concat()), "", "{kind:?}");
     }
 }

@@ -1,6 +1,8 @@
 //! The long tests, which `make test-full` adds.
 
+mod avro;
 mod blind;
+mod compose;
 mod damage;
 mod engine;
 mod existing;
