@@ -13,7 +13,7 @@ use crate::plan::scaling::Scaling;
 use crate::report::capacity as report;
 use crate::report::text::style::Style as TextStyle;
 use crate::run::compare::RUNS;
-use crate::run::{self, Stop, results_folder, run_at};
+use crate::run::{self, DryRun, Stop, results_folder, run_at};
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
 use crate::worker::Workers;
@@ -34,6 +34,7 @@ enum Raise {
 Examples:
   chaos capacity broker-kill
   chaos capacity my-plan.toml --raise clients --from 500 --to 20000 --workers 4
+  chaos capacity my-plan.toml --bootstrap kafka:9092 --dry-run
 
 Each load is a whole run of the plan, with its steps. The load is doubled until a run does not pass, and then bisected.
 Exit codes: 0 a load passed, and the limit is the cluster's or --to; 1 no load passed; 2 invalid arguments; 3 environment error;
@@ -60,6 +61,9 @@ pub(super) struct Arguments {
     /// Print capacity.json on standard output instead of the summary
     #[arg(long)]
     json: bool,
+    /// Print the range of the search and its first run without starting anything
+    #[arg(long)]
+    dry_run: bool,
     /// Show no progress
     #[arg(long, short)]
     quiet: bool,
@@ -90,10 +94,13 @@ impl Arguments {
 
 /// If a run fails, the runs so far are reported first.
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
-    let workers = arguments.plan.workers(false)?;
+    let workers = arguments.plan.workers(arguments.dry_run)?;
     let Prepared { checked, existing, permissions } = arguments.plan.load(&[]).await?;
     let scaling = Scaling::of(&checked.plan, arguments.raise == Raise::Rate, &arguments.groups).map_err(UsageError)?;
     let mut search = arguments.search(&checked.plan, &scaling)?;
+    if arguments.dry_run {
+        return dry_run(&arguments, &search, &scaling, globals).await;
+    }
     permissions.check_programs(&checked.plan)?;
     run::check_cluster(existing.as_ref(), permissions, &checked.plan)?;
     let clock = Clock::real();
@@ -120,6 +127,21 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         _ if passed.is_none() => Exit::Failed,
         _ => Exit::Success,
     })
+}
+
+async fn dry_run(arguments: &Arguments, search: &Search, scaling: &Scaling, globals: Globals) -> anyhow::Result<Exit> {
+    let prepared = arguments.plan.load(&scaling.assignments(search.from)).await?;
+    let mut found = DryRun::of(&prepared.checked.plan, prepared.existing.as_ref()).await?;
+    let (from, to) = (search.raised.describe(search.from), search.raised.describe(search.to));
+    found.notes.push(format!("This is the first run of the search, at {from}."));
+    found.notes.push(format!("The load doubles until a run does not pass, up to {to}. --to lowers that limit."));
+    if prepared.existing.is_some() {
+        found.warnings.push("the search overloads the cluster on purpose, which affects all its users".to_owned());
+    }
+    let fitting = found.disk.free_bytes.map(|free| (search.from as f64 * free as f64 / found.disk.needed_bytes as f64) as u64);
+    let filling = fitting.filter(|load| (search.from..search.to).contains(load)).map(|load| search.raised.describe(load));
+    found.warnings.extend(filling.map(|load| format!("above about {load}, a run would fill the brokers' disks")));
+    super::run::print_dry_run(&arguments.plan, &prepared, found, arguments.json, globals)
 }
 
 struct SearchRunner<'a> {

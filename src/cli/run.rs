@@ -12,8 +12,9 @@ use super::plan_args::{PlanArgs, Prepared};
 use super::view::ViewArgs;
 use super::{Exit, Globals, Output, UsageError, junit};
 use crate::clock::Clock;
+use crate::plan::Parsed;
 use crate::report::junit::{document, unfinished};
-use crate::run::{Ended, RunOptions, Stop, run_at};
+use crate::run::{DryRun, Ended, RunOptions, Stop, run_at};
 use crate::ui::colour::Tone;
 use crate::worker::Workers;
 
@@ -84,20 +85,22 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         };
         return execute(&plan.plan.display().to_string(), plan.load(&[]), output, workers.as_ref(), adjust, globals).await;
     }
-    let Prepared { checked, existing, .. } = plan.load(&[]).await?;
+    let prepared = plan.load(&[]).await?;
     if !output.quiet {
-        super::plan::print_notes(&checked.warnings);
+        super::plan::print_notes(&prepared.checked.warnings);
     }
-    let mut warnings = [checked.warnings.lines(), crate::run::warnings(&checked.plan)?].concat();
-    let mut fleet = dry_fleet::Preview::of(&checked.plan, workers.as_ref(), &plan.cluster.kubernetes.target())?;
-    let mut rejection = None;
-    if let Some(existing) = existing {
-        let found = existing.preflight(&checked.plan).await?;
-        warnings.extend(found.warnings);
-        (fleet.topology, rejection) = (Some(found.topology), found.rejection);
-    }
-    let exit = dry_run::run(&checked.plan, &warnings, &fleet, output.json, &mut Output::stdout(), globals.colours_on(&std::io::stdout()))?;
-    rejection.map_or(Ok(exit), |error| Err(error.into()))
+    let found = DryRun::of(&prepared.checked.plan, prepared.existing.as_ref()).await?;
+    print_dry_run(plan, &prepared, found, output.json, globals)
+}
+
+/// Prints the page, and then returns the reason for which the run would not start.
+pub(super) fn print_dry_run(plan: &PlanArgs, prepared: &Prepared, mut found: DryRun, json: bool, globals: Globals) -> anyhow::Result<Exit> {
+    let Parsed { plan: scenario, warnings } = &prepared.checked;
+    found.warnings.splice(..0, warnings.lines());
+    let mut fleet = dry_fleet::Preview::of(scenario, plan.workers(true)?.as_ref(), &plan.cluster.kubernetes.target())?;
+    fleet.topology = found.topology.take();
+    dry_run::print(scenario, &found, &fleet, json, &mut Output::stdout(), globals.colours_on(&std::io::stdout()))?;
+    found.rejection.map_or(Ok(Exit::Success), |error| Err(error.into()))
 }
 
 /// Runs the plan that `prepare` returns, on its existing cluster if it has one, and prints the result.

@@ -17,7 +17,7 @@ use crate::plan::suite::{AppsFile, Options, build};
 use crate::plan::{Parsed, PlanError};
 use crate::report::scorecard::gate::{GATED_METRICS, subjects};
 use crate::report::scorecard::{Run, Scorecard};
-use crate::run::{Existing, Permissions, RunError, RunOptions, Site, Stop, results_folder, run_at};
+use crate::run::{DryRun, Existing, Permissions, RunError, RunOptions, Site, Stop, results_folder, run_at};
 use crate::ui::colour::Tone;
 
 const NAME: &str = "suite";
@@ -167,13 +167,16 @@ async fn measure(arguments: &Arguments, baseline: Option<&Baseline>, globals: Gl
     // Invalid options must not leave a directory behind.
     let plan = build(PLAN, options).map_err(PlanError::from)?.plan;
     let text = mask_plan(&plan.source.text);
-    let samples = crate::run::samples(&plan)?;
     if arguments.dry_run {
+        let found = DryRun::of(&plan, existing.as_ref()).await?;
         let mut out = Output::stdout();
         write!(out, "{text}")?;
-        super::run::sample_lines(&samples).iter().try_for_each(|line| writeln!(out, "# {line}"))?;
-        return Ok(Exit::Success);
+        let warnings = found.warnings.iter().map(|warning| format!("warning: {warning}"));
+        let comments = super::run::sample_lines(&found.samples).into_iter().chain(found.notes).chain(warnings);
+        comments.flat_map(|comment| Vec::from_iter(comment.lines().map(str::to_owned))).try_for_each(|line| writeln!(out, "# {line}"))?;
+        return found.rejection.map_or(Ok(Exit::Success), |error| Err(error.into()));
     }
+    crate::run::samples(&plan)?;
     let clock = Clock::real();
     let out = arguments.out.as_deref();
     let results = results_folder(out, NAME, &clock).map_err(|error| folder_error(error, out))?;

@@ -18,6 +18,7 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::try_join_all;
 
+use super::disk::DiskUse;
 use super::intake::{Intake, RunResults};
 use super::logs::{LOGS, LogCollector, REUSED_CLUSTER_NOTE};
 use super::metrics::MetricsEndpoint;
@@ -94,7 +95,20 @@ pub(super) async fn run_on(
     if !options.plan.contents.is_empty() {
         screen.stage("checking the records");
     }
-    let contents = contents::resolved(&options.plan).await?;
+    let contents = contents::load(&options.plan)?;
+    let mut notes = contents::detected_formats(&options.plan, &contents);
+    for workload in &workloads {
+        let remarks = workload.inspect().await?;
+        notes.extend(remarks.notes);
+        warnings.extend(remarks.warnings);
+    }
+    notes.iter().for_each(|note| screen.note(Tone::Plain, note));
+    if options.site.existing.is_some() {
+        DiskUse::of(&options.plan, &contents, options.site.existing).await.refuse_shortage()?;
+    }
+    if !contents::awaits_services(&options.plan, options.site.workers.is_some()) {
+        contents::resolve_schema_ids(&options.plan, &contents).await?;
+    }
     let fleet = options.site.workers.map(|workers| Fleet::new(workers, &options.plan, &contents, &id, clock)).transpose()?;
     warnings.extend(fleet.as_ref().and_then(Fleet::warning));
     for warning in &warnings {
@@ -302,6 +316,9 @@ impl Run<'_> {
         let setting = SetupContext { workers: members.as_ref(), ..self.setting(cluster) };
         for workload in &self.workloads {
             workload.set_up(setting).await?;
+        }
+        if contents::awaits_services(plan, self.fleet.is_some()) {
+            contents::resolve_schema_ids(plan, &self.contents).await?;
         }
         try_join_all(self.workloads.iter().map(|workload| workload.prepare(setting))).await?;
         Ok([&self.warnings[..], &found].concat())

@@ -184,7 +184,8 @@ async fn run_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyho
     variants.iter().try_for_each(|variant| crate::run::samples(&variant.checked.plan).map(drop))?;
     if arguments.dry_run {
         let started = arguments.out.as_deref().map(|out| compare::begun(out, &manifest)).transpose()?;
-        return dry_run(&manifest, &variants, &started.unwrap_or_default(), false);
+        let finished = dry_run(&manifest, &variants, &started.unwrap_or_default(), false)?;
+        return check_variants(&variants, existing.as_ref()).await.map(|()| finished);
     }
     variants.iter().try_for_each(|variant| permissions.check_programs(&variant.checked.plan))?;
     variants.iter().try_for_each(|variant| crate::run::check_cluster(existing.as_ref(), permissions, &variant.checked.plan))?;
@@ -205,6 +206,18 @@ async fn resume(folder: &Path, arguments: &Arguments, globals: Globals) -> anyho
     variants.iter().try_for_each(|variant| permissions.check_programs(&variant.checked.plan))?;
     let existing = arguments.cluster.connect().await?;
     execute(opened, &variants, existing, permissions, &Clock::real(), arguments, globals).await
+}
+
+/// Prints each remark of the variants' dry runs once.
+async fn check_variants(variants: &[Variant], existing: Option<&Existing>) -> anyhow::Result<()> {
+    let mut printed = std::collections::BTreeSet::new();
+    for variant in variants {
+        let found = crate::run::DryRun::of(&variant.checked.plan, existing).await?;
+        let lines = found.notes.into_iter().chain(found.warnings.iter().map(|warning| format!("warning: {warning}")));
+        lines.filter(|line| printed.insert(line.clone())).try_for_each(|line| writeln!(Output::stdout(), "{line}"))?;
+        found.rejection.map_or(Ok(()), Err)?;
+    }
+    Ok(())
 }
 
 fn dry_run(manifest: &Manifest, variants: &[Variant], states: &[State], again: bool) -> anyhow::Result<Finished> {

@@ -8,7 +8,6 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::dry_fleet::Preview;
-use crate::cli::Exit;
 use crate::cluster::ports_needed;
 use crate::digits::{bytes, grouped};
 use crate::fault::operation::{Timed, Work};
@@ -19,42 +18,44 @@ use crate::plan::{Scenario, show, show_effects, show_groups};
 use crate::report::text::format::wrapped;
 use crate::report::text::style::Style;
 use crate::report::text::table::{Table, WIDTH, push_section};
-use crate::run::{Sample, Samples};
+use crate::run::{DryRun, Sample, Samples};
 
 /// A caveat for estimates that come from the plan alone.
 const STEADY_STATE_NOTE: &str = "Metadata requests are steady-state estimates: one per topic and client, plus periodic refreshes. Steps and \
      missing topics cause additional requests.";
 
-/// Prints the dry run.
-pub(super) fn run(
+pub(super) fn print(
     plan: &Scenario,
-    warnings: &[String],
+    found: &DryRun,
     fleet: &Preview,
     json: bool,
     out: &mut dyn Write,
     colour: bool,
-) -> anyhow::Result<Exit> {
-    let samples = crate::run::samples(plan)?;
+) -> std::io::Result<()> {
+    let DryRun { samples, notes, warnings, disk, .. } = found;
     if json {
         let mut value = fleet.added_to(value(plan, warnings));
         if !samples.is_empty() {
             value["samples"] = json!(samples);
         }
-        writeln!(out, "{value:#}")?;
-    } else {
-        write!(out, "{}{}", text(plan, warnings, Style { colour }), fleet.text(Style { colour }))?;
-        let mut lines = Vec::new();
-        push_section(&mut lines, "Records", sample_lines(&samples).iter().map(|line| format!("  {line}")).collect(), Style { colour });
-        lines.iter().try_for_each(|line| writeln!(out, "{line}"))?;
+        value["notes"] = json!(notes);
+        value["disk"] = json!({ "needed_bytes_min": disk.needed_bytes, "free_bytes": disk.free_bytes });
+        return writeln!(out, "{value:#}");
     }
-    Ok(Exit::Success)
+    write!(out, "{}{}", text(plan, warnings, Style { colour }), fleet.text(Style { colour }))?;
+    let mut lines = Vec::new();
+    for (title, section) in [("Records", &sample_lines(samples)), ("Notes", notes)] {
+        push_section(&mut lines, title, section.iter().map(|line| format!("  {line}")).collect(), Style { colour });
+    }
+    lines.iter().try_for_each(|line| writeln!(out, "{line}"))
 }
 
 pub(in crate::cli) fn sample_lines(all: &[Samples]) -> Vec<String> {
     let mut lines = Vec::new();
-    for Samples { group, records, samples } in all {
+    for Samples { group, records, format, samples } in all {
         let of_file = records.map(|records| format!(", of {} in the file", grouped(records))).unwrap_or_default();
-        lines.push(format!("The first records of `{group}`{of_file}:"));
+        let format = format.map(|format| format!(" (format = \"{format}\")")).unwrap_or_default();
+        lines.push(format!("The first records of `{group}`{of_file}{format}:"));
         for Sample { key, headers, value } in samples {
             let headers = headers.iter().map(|(name, value)| format!("{name}: {}  ", value.as_deref().unwrap_or("null")));
             let before = String::from_iter(key.iter().map(|key| format!("key {key}  ")).chain(headers));
