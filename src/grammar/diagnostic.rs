@@ -11,6 +11,9 @@ use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
 use super::problem::{Origin, Problem, Severity};
 use crate::model::secret;
 
+/// A problem on a longer line is shown without an excerpt.
+const LINE_BYTES_MAX: usize = 10_000;
+
 /// The problems of one plan, in source order, with the source text.
 #[derive(Clone, Debug)]
 pub struct Problems {
@@ -89,15 +92,25 @@ impl Problems {
             Severity::Error => Level::ERROR,
             Severity::Warning => Level::WARNING,
         };
+        let help = problem.hints.iter().map(|hint| Level::HELP.message(hint.as_str()));
         let (snippet, span) = match &problem.origin {
             Some(Origin { path, line, text, .. }) => {
                 (Snippet::source(text.as_str()).path(path.as_str()).line_start(*line), first_line(text, &(0..text.len())))
             }
-            None => (Snippet::source(&*self.text).path(&*self.path), first_line(&self.text, &problem.span)),
+            None => {
+                let span = first_line(&self.text, &problem.span);
+                let line = whole_line(&self.text, &span);
+                if line.len() > LINE_BYTES_MAX {
+                    return Group::with_title(level.primary_title(self.line(problem))).elements(help);
+                }
+                let (number, _) = position(&self.text, line.start);
+                let snippet = Snippet::source(&self.text[line.clone()]).path(&*self.path).line_start(number);
+                (snippet, span.start - line.start..span.end - line.start)
+            }
         };
         let snippet = snippet.annotation(AnnotationKind::Primary.span(span).label(problem.label.as_str()));
         let group = level.primary_title(problem.message.as_str()).element(snippet);
-        group.elements(problem.hints.iter().map(|hint| Level::HELP.message(hint.as_str())))
+        group.elements(help)
     }
 }
 
@@ -122,6 +135,13 @@ fn first_line(text: &str, span: &Range<usize>) -> Range<usize> {
     let end = span.end.clamp(start, text.len());
     let line = text.get(start..end).and_then(|part| part.find('\n')).map_or(end, |newline| start + newline);
     start..line
+}
+
+/// The line that contains a span, with its line feed. The end of the text belongs to the last line.
+fn whole_line(text: &str, span: &Range<usize>) -> Range<usize> {
+    let (bytes, is_end) = (text.as_bytes(), |byte: &u8| *byte == b'\n');
+    let start = bytes[..span.start.min(text.len().saturating_sub(1))].iter().rposition(is_end).map_or(0, |newline| newline + 1);
+    start..bytes[span.end..].iter().position(is_end).map_or(text.len(), |newline| span.end + newline + 1)
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 //!
 //! `raw` and `check` collect all problems instead of stopping at the first; `diagnostic` renders them.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -88,6 +88,10 @@ impl Problem {
 }
 
 const KNOWN_SHOWN_MAX: usize = 24;
+const CANDIDATES_MAX: usize = 1_000;
+
+/// The most errors that a check reports, and the most warnings and notes.
+pub(crate) const PROBLEMS_MAX: usize = 100;
 
 pub(crate) fn list(words: &[&str]) -> String {
     words.iter().map(|word| format!("`{word}`")).collect::<Vec<_>>().join(", ")
@@ -102,6 +106,7 @@ pub(crate) fn nearest<'k>(word: &str, known: &[&'k str]) -> Option<&'k str> {
         .copied()
         // The length difference is a cheap lower bound on the edit distance.
         .filter(|candidate| candidate.len().abs_diff(folded.chars().count()) <= 1 + candidate.len() / 4)
+        .take(CANDIDATES_MAX)
         .filter(|candidate| edits(candidate) <= 1 + candidate.len() / 4 && score(candidate) > 0.6)
         .max_by(|a, b| edits(b).cmp(&edits(a)).then(score(a).total_cmp(&score(b))))
 }
@@ -110,6 +115,8 @@ pub(crate) fn nearest<'k>(word: &str, known: &[&'k str]) -> Option<&'k str> {
 #[derive(Debug, Default)]
 pub(crate) struct Collector {
     problems: RefCell<Vec<Problem>>,
+    errors: Cell<usize>,
+    warnings: Cell<usize>,
     /// Keyed by the start of the span.
     origins: RefCell<BTreeMap<usize, Origin>>,
 }
@@ -118,9 +125,21 @@ impl Collector {
     /// Adds a problem unless it is a duplicate; steps inside `repeat` are checked more than once.
     pub(crate) fn push(&self, problem: Problem) {
         let mut problems = self.problems.borrow_mut();
-        if !problems.contains(&problem) {
-            problems.push(problem);
+        let count = if problem.severity == Severity::Error { &self.errors } else { &self.warnings };
+        if count.get() < PROBLEMS_MAX && !problems.contains(&problem) {
+            count.set(count.get() + 1);
+            let last = (count.get() == PROBLEMS_MAX).then(|| format!("only the first {PROBLEMS_MAX} problems of this kind are reported"));
+            problems.push(last.into_iter().fold(problem, Problem::hint));
         }
+    }
+
+    /// Whether it takes no more errors. Readers then skip the rest of the plan.
+    pub(crate) fn is_full(&self) -> bool {
+        self.errors.get() >= PROBLEMS_MAX
+    }
+
+    pub(crate) fn takes_warnings(&self) -> bool {
+        self.warnings.get() < PROBLEMS_MAX
     }
 
     /// Problems at this span are reported at the line of another file.

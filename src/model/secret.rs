@@ -33,6 +33,9 @@ const ENDINGS: [&str; 16] = [
 
 const SECRETS: [&str; 6] = ["jaas.config", "password", "passphrase", "keystore.key", "client.secret", ".key.pem"];
 
+/// The values under a longer key count as secrets, because examining it for each of them would take quadratic time.
+const PATH_BYTES_MAX: usize = 1_000;
+
 /// Whether a property of this name holds a secret, which must never appear in a plan.
 pub(crate) fn holds_secret(property: &str) -> bool {
     let name = property.to_ascii_lowercase();
@@ -42,7 +45,11 @@ pub(crate) fn holds_secret(property: &str) -> bool {
 /// Whether the name ends like that of a secret. Long endings may have a typo, because a misspelt key is what a diagnostic quotes.
 pub(crate) fn has_secret_ending(name: &str) -> bool {
     let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "").to_ascii_lowercase();
-    let is_near = |ending: &str, length: usize| strsim::osa_distance(&name[name.len().saturating_sub(length)..], ending) <= 1;
+    let is_near = |ending: &str, length: usize| {
+        let tail = &name[name.len().saturating_sub(length)..];
+        // One typo leaves either end as it is, and that is much quicker to check.
+        (tail.starts_with(&ending[..3]) || tail.ends_with(&ending[ending.len() - 3..])) && strsim::osa_distance(tail, ending) <= 1
+    };
     ENDINGS.iter().any(|end| name.ends_with(end) || end.len() >= 8 && (end.len() - 1..=end.len() + 1).any(|length| is_near(end, length)))
 }
 
@@ -109,6 +116,7 @@ fn mask_toml(text: &str, with_values: bool) -> Option<String> {
 }
 
 fn collect_scalars(path: &str, value: &Spanned<DeValue<'_>>, scalars: &mut Vec<(Range<usize>, bool)>) {
+    let path = if path.len() > PATH_BYTES_MAX { SECRETS[0] } else { path };
     match value.get_ref() {
         DeValue::Table(table) => {
             table.iter().for_each(|(key, value)| collect_scalars(&format!("{path}.{}", key.get_ref()), value, scalars));

@@ -8,7 +8,7 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, Error};
 
-use crate::grammar::problem::Problem;
+use crate::grammar::problem::{PROBLEMS_MAX, Problem};
 
 /// Prefixes of the parser's messages for errors that affect only one value.
 const LOCAL: [&str; 3] = ["duplicate key", "string values must be quoted", "invalid basic string"];
@@ -25,7 +25,7 @@ pub(super) struct Syntax<'p> {
 pub(super) fn parse(text: &str) -> Syntax<'_> {
     let (tree, mut errors) = DeTable::parse_recoverable(text);
     errors.sort_by_key(|error| error_span(error, text).start);
-    let broken = errors.iter().position(|error| !is_local(error));
+    let broken = errors.iter().zip(1..).position(|(error, count)| !is_local(error) || count == PROBLEMS_MAX);
     errors.truncate(broken.map_or(errors.len(), |first| first + 1));
     let problems = errors.iter().map(|error| problem(error, text)).collect();
     Syntax { tree, problems, is_reliable: broken.is_none() }
@@ -61,6 +61,7 @@ fn error_span(error: &Error, text: &str) -> Range<usize> {
 
 /// Whether a problem is probably caused by a syntax error: it reports a missing key, or is on the same line as one.
 pub(super) fn is_consequence(problem: &Problem, syntax_errors: &[Problem], text: &str) -> bool {
-    let line = |offset: usize| text.get(..offset).unwrap_or(text).matches('\n').count();
-    problem.absent || syntax_errors.iter().any(|error| line(error.span.start) == line(problem.span.start))
+    let (before, after) = text.split_at_checked(problem.span.start).unwrap_or((text, ""));
+    let line = before.rfind('\n').map_or(0, |newline| newline + 1)..=before.len() + after.find('\n').unwrap_or(after.len());
+    problem.absent || syntax_errors.iter().any(|error| line.contains(&error.span.start))
 }

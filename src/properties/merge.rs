@@ -184,7 +184,9 @@ pub(crate) fn validated(fields: &Fields<'_>, mut properties: Vec<Property>, scop
         return properties;
     }
     properties.retain(|Property { key, key_span, value, value_span }| {
-        if let Some((message, hint)) = scope.unavailable(key, kafka) {
+        if fields.problems.takes_warnings()
+            && let Some((message, hint)) = scope.unavailable(key, kafka)
+        {
             fields.problems.push(Problem::warning(key_span.clone(), message).hint(hint));
         }
         let Some((severity, message, hint)) = server_config::invalid(scope, key, value, kafka) else { return true };

@@ -54,9 +54,18 @@ fn check_exits_with_2_if_any_plan_has_an_error() {
 fn oversized_plans_are_rejected_with_a_message() {
     let folder = tempfile::tempdir().unwrap();
     let many = |name: &str| format!("\n[[topic]]\nname = \"{name}\"\ncount = 10000\npartitions = 1\nreplication = 1\n");
+    let group = |index: u32| format!("[[producers]]\nname = 'p{index}'\ntopics = ['a']\nrate = '1/s'\n");
     let rows = [
         (format!("{VALID}# {}", "x".repeat(1 << 20)), "the limit is 1048576"),
         (format!("{VALID}{}{}", many("a"), many("b")), "a plan can create at most 20000 topics"),
+        (format!("{VALID}{}", String::from_iter((0..9_000).map(|index| many(&format!("t{index}"))))), "at most 20000 topics"),
+        (format!("{VALID}{}{}", many("a"), String::from_iter((0..9_000).map(group))), "at most 2000000 topics in all"),
+        (format!("{}{VALID}", String::from_iter((0..90_000).map(|index| format!("k{index}=1\n")))), "only the first 100 problems"),
+        (format!("{VALID}{}", "[[step]]\nat='0s'\nwaet={}\n".repeat(30_000)), "only the first 100 problems"),
+        (format!("{VALID}{}config = {{ 'compression.type' = 'lz4', x = '{}' }}", many("a"), "x".repeat(10_000)), "at most 64 MiB"),
+        (format!("{}=1\n{VALID}", "a".repeat(20_000)), ":1:1: "),
+        (format!("{}{VALID}", "a=1\n".repeat(200_000)), "duplicate key"),
+        (format!("a={}", "{a=".repeat(300_000)), "max recursion depth"),
         (VALID.replace("[[topic]]", "[cluster]\nnodes = 101\n[[topic]]"), "nodes"),
     ];
     for (text, expected) in rows {

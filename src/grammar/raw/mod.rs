@@ -43,7 +43,7 @@ impl<'p> Fields<'p> {
     /// Wraps a table and reports its unknown, missing and mutually exclusive keys.
     pub(crate) fn new(grammar: &'static Table, entries: &'p DeTable<'p>, span: Range<usize>, problems: &'p Collector) -> Self {
         let mut fields = Self { grammar, entries, span, problems, misspelt: Vec::new() };
-        for (key, _) in entries {
+        for (key, _) in entries.iter().take_while(|_| !problems.is_full()) {
             if grammar.key(key.get_ref()).is_none() {
                 fields.misspelt.extend(fields.intended_keys(key.get_ref()));
                 problems.push(fields.unknown_key(key.get_ref(), key.span()));
@@ -129,7 +129,7 @@ impl<'p> Fields<'p> {
     fn lookup(&self, key: &str) -> Option<(&'static Key, Option<&'p Value<'p>>)> {
         let rule = self.grammar.key(key);
         debug_assert!(rule.is_some(), "the grammar of {} has no `{key}`", self.grammar.name);
-        Some((rule?, self.entries.get(key)))
+        Some((rule?, self.entries.get(key).filter(|_| !self.problems.is_full())))
     }
 
     fn example_hint(&self, key: &str) -> String {

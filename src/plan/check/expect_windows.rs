@@ -1,5 +1,7 @@
 //! `window` and `except` of `[[expect]]`: checks that the plan has the window and that the metric supports it.
 
+use std::collections::BTreeSet;
+
 use crate::fault::operation::Timed;
 use crate::grammar::problem::{Problem, list};
 use crate::grammar::raw::{At, Fields};
@@ -13,11 +15,13 @@ pub(super) struct PlanWindows<'a> {
     /// `None` if a step is invalid, in which case windows are not checked against the steps.
     steps: Option<&'a [Timed]>,
     parts: StepParts,
+    actions: BTreeSet<&'static str>,
 }
 
 impl<'a> PlanWindows<'a> {
     pub(super) fn of(steps: Option<&'a [Timed]>) -> Self {
-        Self { steps, parts: StepParts::of(steps.unwrap_or_default()) }
+        let parts = StepParts::of(steps.unwrap_or_default());
+        Self { steps, actions: parts.actions(), parts }
     }
 
     /// The window of an expectation, or the metric's default window if none is given.
@@ -62,6 +66,7 @@ impl<'a> PlanWindows<'a> {
         let windows: Vec<Window> = texts.iter().filter_map(exception).collect();
         if let (Some(metric), Some(from)) = (metric, from)
             && self.steps.is_some()
+            && !windows.is_empty()
             && windows.len() == texts.len()
         {
             self.check_exceptions(&texts, &windows, (metric, from), scene);
@@ -110,8 +115,8 @@ impl<'a> PlanWindows<'a> {
             Window::Steps if self.parts.is_empty() => {
                 Err(problem("the plan has no step that changes the cluster".to_owned()).hint("add a `[[step]]`, or choose another window"))
             }
-            Window::Action(action) if !self.parts.actions().contains(action.as_str()) => {
-                let known = Window::NAMES.into_iter().chain(["step 1"]).chain(self.parts.actions());
+            Window::Action(action) if !self.actions.contains(action.as_str()) => {
+                let known = Window::NAMES.into_iter().chain(["step 1"]).chain(self.actions.iter().copied());
                 Err(problem(format!("unknown window `{action}`")).did_you_mean(action, known))
             }
             _ => Ok(()),

@@ -1,5 +1,7 @@
 //! Checks that group names are unique across all kinds of group.
 
+use std::collections::BTreeSet;
+
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::Fields;
 
@@ -9,12 +11,13 @@ use crate::step::scene::Scene;
 #[derive(Clone, Debug)]
 pub(super) struct GroupNames {
     known: Vec<String>,
+    distinct: BTreeSet<String>,
     is_complete: bool,
 }
 
 impl GroupNames {
     pub(super) fn new() -> Self {
-        Self { known: Vec::new(), is_complete: true }
+        Self { known: Vec::new(), distinct: BTreeSet::new(), is_complete: true }
     }
 
     /// Reads a group's name and reports a duplicate. Returns an empty string if the name is missing or invalid.
@@ -24,7 +27,7 @@ impl GroupNames {
             self.is_complete = false;
             return String::new();
         };
-        if self.known.iter().any(|other| other == name) {
+        if !self.distinct.insert(name.to_owned()) {
             let problem = Problem::error(fields.span_of("name"), format!("group `{name}` already exists"));
             scene.report(problem.label("duplicate name").hint("give each group a unique name, because client IDs are derived from it"));
         }

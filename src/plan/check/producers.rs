@@ -1,6 +1,6 @@
 //! `[[producers]]`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::time::Duration;
 
@@ -60,11 +60,12 @@ fn topics(fields: &Fields<'_>, scene: &Scene<'_>) -> Vec<TopicName> {
         let problem = Problem::error(fields.span_of("topics"), "`topics` must not be empty");
         scene.report(problem.hint("for example `topics = [\"orders\"]`"));
     }
+    let mut seen = BTreeSet::new();
     for name in names {
         let known = if missing.contains(&name.value) { vec![name.value.to_owned()] } else { scene.topics_named(&name) };
         for topic in known {
             let topic = TopicName::from(topic.as_str());
-            if topics.contains(&topic) {
+            if !seen.insert(topic.clone()) {
                 scene.report(Problem::error(name.span.clone(), format!("topic `{topic}` is listed twice")).hint("remove the duplicate"));
                 break;
             }

@@ -8,10 +8,10 @@ pub(crate) mod release;
 pub(crate) mod targets;
 pub(crate) mod topics;
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use crate::grammar::diagnostic::position;
 use crate::grammar::problem::{Collector, Problem};
 use crate::grammar::raw::At;
 use crate::ids::BrokerId;
@@ -22,10 +22,14 @@ use crate::step::link::{clients::ClientLinkState, nodes::NodeLinkState};
 use self::members::MemberStates;
 use self::nodes::NodeStates;
 
+/// As many as the pairs of producer and partition that a run can track.
+const EXPANDED_MAX: usize = 2_000_000;
+
 #[derive(Debug)]
 pub(crate) struct Scene<'p> {
     pub(crate) problems: &'p Collector,
-    text: &'p str,
+    /// The offset of each line feed in the plan.
+    line_ends: Vec<usize>,
     /// `None` if `[cluster]` is invalid, in which case nodes are not checked.
     pub(crate) layout: Option<Layout>,
     pub(crate) network: NetworkMode,
@@ -65,19 +69,21 @@ pub(crate) struct TopicStates {
     deleted: BTreeMap<String, usize>,
     /// All topics that exist at any point.
     ever: BTreeSet<String>,
+    /// The topics that family names in the lists of clients have expanded to so far.
+    expanded: Cell<usize>,
     /// Whether all topic names were valid. If not, no topic is reported as unknown.
     pub(crate) complete: bool,
 }
 
 impl<'p> Scene<'p> {
-    pub(crate) fn new(problems: &'p Collector, text: &'p str, layout: Option<Layout>, cluster: &ClusterConfig) -> Self {
+    pub(crate) fn new(problems: &'p Collector, text: &str, layout: Option<Layout>, cluster: &ClusterConfig) -> Self {
         let topics = TopicStates { complete: true, ..TopicStates::default() };
         let nodes = NodeStates::new(layout).with_zookeeper(cluster.uses_zookeeper);
         let links = NodeLinkState::new(layout);
         let client_links = ClientLinkState::default();
         Self {
             problems,
-            text,
+            line_ends: text.match_indices('\n').map(|(offset, _)| offset).collect(),
             layout,
             network: cluster.network,
             kafka: cluster.kafka.clone(),
@@ -113,7 +119,7 @@ impl<'p> Scene<'p> {
 
     /// The line on which a span starts, from 1.
     pub(crate) fn line(&self, span: &Range<usize>) -> usize {
-        position(self.text, span.start).0
+        self.line_ends.partition_point(|end| *end < span.start) + 1
     }
 
     /// Checks that a node exists at this point. Any ID is accepted if the layout is unknown.
@@ -157,7 +163,7 @@ impl<'p> Scene<'p> {
         if let Some(partitions) = self.topics.existing.get(name.value) {
             return Some(*partitions);
         }
-        if !self.topics.complete {
+        if !self.topics.complete || self.problems.is_full() {
             return None;
         }
         let problem = Problem::error(name.span.clone(), format!("topic `{}` does not exist at this step", name.value));
@@ -171,11 +177,16 @@ impl<'p> Scene<'p> {
 
     /// Expands a name in a producer group's `topics` to that topic, or to its whole family. Topics that a later step creates are accepted.
     pub(crate) fn topics_named(&self, name: &At<&str>) -> Vec<String> {
-        if self.topics.ever.contains(name.value) || !self.topics.complete {
+        if self.topics.ever.contains(name.value) || !self.topics.complete || self.problems.is_full() {
             return vec![name.value.to_owned()];
         }
         if let Some(members) = self.topics.families.get(name.value) {
-            return members.clone();
+            let before = self.topics.expanded.replace(self.topics.expanded.get() + members.len());
+            if (before..before + members.len()).contains(&EXPANDED_MAX) {
+                let message = format!("the groups of a plan can list at most {EXPANDED_MAX} topics in all");
+                self.report(Problem::error(name.span.clone(), message).hint("use fewer groups with a higher `count`"));
+            }
+            return if before < EXPANDED_MAX { members.clone() } else { Vec::new() };
         }
         let known = self.topics.ever.iter().chain(self.topics.families.keys()).map(String::as_str);
         let problem = Problem::error(name.span.clone(), format!("unknown topic `{}`", name.value));

@@ -16,12 +16,16 @@ use crate::properties;
 /// Maximum number of topics per plan, so that a typo in `count` cannot overload the machine.
 const TOPICS_MAX: usize = 20_000;
 
+/// Each topic of a `count` has its own copy of the assignment and the properties.
+const COPIES_BYTES_MAX: usize = 64 << 20;
+
 /// The hint for an invalid replica list.
 const ROWS: &str = "list the replicas of each partition, preferred leader first, as in [1, 2]";
 
 /// Reads all sections; families are expanded.
 pub(crate) fn read(sections: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<TopicSpec> {
     let mut specs = Vec::new();
+    let mut copied_bytes = 0;
     for fields in sections {
         let spec = shape(fields, Severity::Error, scene);
         let Some(name) = fields.text("name").and_then(|name| words::name(&name, "name", scene.problems)) else {
@@ -43,11 +47,18 @@ pub(crate) fn read(sections: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<TopicS
         } else {
             scene.topics.create(name, partitions);
         }
-        if specs.len() + members.len() > TOPICS_MAX {
-            scene.report(
-                Problem::error(fields.span_of("count"), format!("a plan can create at most {TOPICS_MAX} topics")).hint("lower `count`"),
-            );
-            continue;
+        copied_bytes += spec.as_ref().map_or(0, size_in_memory) * members.len();
+        let exceeded = if specs.len() + members.len() > TOPICS_MAX {
+            Some(format!("a plan can create at most {TOPICS_MAX} topics"))
+        } else if copied_bytes > COPIES_BYTES_MAX {
+            Some(format!("the assignments and properties of all topics can take at most {} MiB", COPIES_BYTES_MAX >> 20))
+        } else {
+            None
+        };
+        if let Some(message) = exceeded {
+            scene.report(Problem::error(fields.span_of("count"), message).hint("lower `count`"));
+            scene.topics.complete = false;
+            break;
         }
         let spec = spec.unwrap_or_else(|| TopicSpec {
             name: TopicName::from(name),
@@ -58,6 +69,15 @@ pub(crate) fn read(sections: &[Fields<'_>], scene: &mut Scene<'_>) -> Vec<TopicS
         specs.extend(members.iter().map(|member| TopicSpec { name: TopicName::from(member.as_str()), ..spec.clone() }));
     }
     specs
+}
+
+fn size_in_memory(spec: &TopicSpec) -> usize {
+    const ENTRY_BYTES: usize = 64;
+    let properties: usize = spec.config.iter().map(|(key, value)| ENTRY_BYTES + key.len() + value.len()).sum();
+    match &spec.replication {
+        Replication::Assignment(rows) => properties + rows.iter().map(|row| ENTRY_BYTES + size_of_val(row.as_slice())).sum::<usize>(),
+        Replication::Factor(_) => properties,
+    }
 }
 
 fn members(name: &str, fields: &Fields<'_>) -> Vec<String> {
