@@ -3,6 +3,7 @@
 //! Pure code takes a [`Moment`], and I/O code a [`Clock`]. Callers sleep through [`Clock::instant_of`]. The real clock reads tokio's, so
 //! that tokio's paused time drives it in tests.
 
+pub(crate) mod as_micros;
 #[cfg(test)]
 pub(crate) mod loopback;
 

@@ -245,6 +245,13 @@ impl GuestRemover {
         self.host.daemon.client().kill_container(&self.name, Some(options)).await.map_err(engine_error(format!("signal {}", self.name)))
     }
 
+    /// The ID of its first process. `None` if it does not run, or the engine's process IDs are not those of this machine.
+    pub(crate) async fn pid(&self) -> Option<i32> {
+        let container = self.host.daemon.client().inspect_container(&self.name, None).await.ok()?;
+        let pid = i32::try_from(container.state?.pid?).ok()?;
+        tokio::fs::read_to_string(format!("/proc/{pid}/cgroup")).await.ok()?.contains(&container.id?).then_some(pid)
+    }
+
     /// Freezes or thaws all its processes.
     pub(crate) async fn set_paused(&self, is_paused: bool) -> Result<(), ClusterError> {
         let (client, name) = (self.host.daemon.client(), &self.name);

@@ -8,9 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use serde::{Deserialize, Serialize};
 
 use super::{EngineContext, EngineError, GroupHandle, apps, consumers, members, producers, requesters};
-use crate::clock::{Clock, Moment};
+use crate::clock::{Clock, Moment, as_micros};
 use crate::cluster::RunId;
 use crate::cluster::runtime::{Capability, Deployment};
 use crate::ids::{BrokerId, HostPort};
@@ -43,10 +44,12 @@ pub(crate) struct SetupContext<'a> {
     pub(crate) workers: Option<&'a Arc<dyn Remote>>,
 }
 
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Ending {
+    #[serde(with = "as_micros")]
     pub(crate) steps_ended: Moment,
     /// The end of the plan's recovery phase.
+    #[serde(with = "as_micros")]
     pub(crate) planned: Moment,
 }
 

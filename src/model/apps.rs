@@ -45,6 +45,8 @@ pub(crate) struct AppSpec {
     pub(crate) is_job: bool,
     /// Periods without writes do not count as stalls.
     pub(crate) writes_irregularly: bool,
+    /// Topics on which no work is expected of it.
+    pub(crate) ignored_topics: Vec<String>,
     /// The longest extension of the run while it has not recovered.
     pub(crate) grace: Duration,
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::units::show_duration;
+use crate::clock::as_micros;
 use crate::ids::ClientPhase;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -69,13 +70,14 @@ pub(crate) struct RequestFault {
     pub(crate) delay_ms: Option<u64>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RuleSpec {
     pub(crate) name: String,
     pub(crate) app: String,
     /// An earlier rule of the same application.
     pub(crate) after: Option<String>,
     /// How long the run waits for it to fire.
+    #[serde(with = "as_micros")]
     pub(crate) within: Duration,
     pub(crate) fault: RequestFault,
 }

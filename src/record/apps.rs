@@ -190,6 +190,21 @@ pub(crate) enum AppEvent {
     Recovered,
     Point(Point),
     Exchange(Exchange),
+    /// The following events were derived from the first inputs of its history, up to this number.
+    History {
+        inputs: u64,
+    },
+}
+
+/// What the processes of one instance use together.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Resources {
+    /// Since their start.
+    pub(crate) cpu_us: u64,
+    pub(crate) rss_bytes: u64,
+    pub(crate) threads: u64,
+    /// `None`: they belong to another user.
+    pub(crate) open_files: Option<u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

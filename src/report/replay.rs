@@ -1,12 +1,16 @@
 //! A finished, interrupted or killed run, read back from its events.
 
+use std::collections::BTreeMap;
+use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use crate::analyze::Analysis;
 use crate::analyze::findings::Findings;
 use crate::analyze::metrics::Figure;
+use crate::engine::traffic::history::{self, Rejudged};
+use crate::record::apps::AppEvent;
 use crate::record::error::RecordError;
-use crate::record::event::Event;
+use crate::record::event::{Event, TimedEvent};
 use crate::record::event_reader::EventReader;
 use crate::record::files::{FACTS, LayerRows, RowBudget, replace};
 use crate::record::run::RunStarted;
@@ -56,8 +60,40 @@ pub struct Replay {
     left_out: LeftOut,
 }
 
+/// The histories of a run's applications.
+#[derive(Default)]
+struct Histories {
+    /// `None`: the stored events of that application apply.
+    all: BTreeMap<String, Option<Rejudged>>,
+    warnings: Vec<String>,
+}
+
+impl Histories {
+    /// See [`Rejudged::replace`].
+    fn replace(&mut self, folder: &Path, stored: &Event) -> Option<Vec<TimedEvent>> {
+        if let Event::App(of) = stored
+            && matches!(of.event, AppEvent::History { .. })
+            && !self.all.contains_key(&of.app)
+        {
+            let read = self.read(folder, &of.app);
+            self.all.insert(of.app.clone(), read);
+        }
+        self.all.values_mut().flatten().find_map(|history| history.replace(stored))
+    }
+
+    fn read(&mut self, folder: &Path, app: &str) -> Option<Rejudged> {
+        let why = match File::open(history::path_of(folder, app)).and_then(Rejudged::read) {
+            Ok(Some(rejudged)) => return Some(rejudged),
+            Ok(None) => "ends before the run does".to_owned(),
+            Err(error) => format!("cannot be read ({error})"),
+        };
+        self.warnings.push(format!("the history of `{app}` {why}, so the report has the conclusions that were drawn during the run"));
+        None
+    }
+}
+
 impl Replay {
-    /// Reads all events in a run's directory. A truncated last line is skipped with a warning.
+    /// Reads all events in a run's directory, and judges its applications again from their histories. A truncated last line is skipped with a warning.
     ///
     /// # Errors
     /// If there are none, their format is newer, or a line before the last is damaged.
@@ -70,15 +106,23 @@ impl Replay {
         let mut analysis = Analysis::new();
         let mut budget = RowBudget::default();
         let mut layers = LayerRows::default();
-        for timed in events.by_ref() {
-            let timed = timed.map_err(no_events)?;
+        let mut fold = |timed: TimedEvent| {
             if let Event::MetadataRequest { group, .. } = &timed.fact {
                 budget.admits(group, timed.time_us);
             }
             layers.of(&timed);
             analysis.fold(&timed);
+        };
+        let mut histories = Histories::default();
+        for timed in events.by_ref() {
+            let timed = timed.map_err(no_events)?;
+            match histories.replace(folder, &timed.fact) {
+                Some(derived) => derived.into_iter().for_each(&mut fold),
+                None => fold(timed),
+            }
         }
         let mut findings = analysis.finish();
+        findings.warnings.append(&mut histories.warnings);
         if events.was_cut() {
             findings.warnings.push(format!("the last line of {FACTS} is cut off: chaos was killed or the disk was full"));
         }

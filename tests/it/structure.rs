@@ -72,7 +72,7 @@ const ALLOWED: [(&str, &[&str]); 30] = [
         &["record", "model", "plan::command", "plan::read", "plan::Scenario", "kafka::wire::error", "kafka::wire::names", "compat::stored"],
     ),
     ("hunt", &["analyze", "record", "model", "kafka::proxy::errors", "plan::suite"]),
-    ("report", &["analyze", "hunt", "record", "model::suite"]),
+    ("report", &["analyze", "hunt", "record", "model::suite", "engine::traffic::history"]),
     ("ui", &["analyze"]),
     (
         "run",

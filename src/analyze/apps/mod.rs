@@ -50,7 +50,7 @@ impl Apps {
         let Event::App(event) = event else { return };
         let app = self.all.entry(event.app.clone()).or_default();
         let at_ms = millis(*time_us);
-        self.entries += u64::from(!matches!(event.event, AppEvent::Observed { .. }));
+        self.entries += u64::from(!matches!(event.event, AppEvent::Observed { .. } | AppEvent::History { .. }));
         let waits = self.waits.entry(event.app.clone()).or_default();
         self.event_bugs.entry(event.app.clone()).or_default().extend(bugs::of_event(&event.app, *time_us, &event.event));
         match (&event.event, self.drain_us) {

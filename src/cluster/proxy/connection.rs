@@ -31,7 +31,8 @@ use super::pace::Lane;
 use super::pipe::{Due, StreamEnd};
 use crate::clock::{Clock, Moment};
 use crate::ids::{BrokerId, HostPort};
-use crate::kafka::net::security::{Security, Stream};
+use crate::kafka::net::security::{HandshakeError, Security, Stream};
+use crate::kafka::proxy::ProxyEvent;
 use crate::model::{ClientFault, ClientLinks};
 
 const READ_BYTES: usize = 64 * 1024;
@@ -182,12 +183,23 @@ impl Session {
                 connected = &mut connecting, if may_pass => {
                     return connected.inspect_err(|error| {
                         self.connection.thread.count_fd_error(error);
+                        self.report_tls_failure(error);
                         reset(client);
                     }).ok();
                 }
                 () = poll_fn(|context| progress(self.read(context, client, Side::Client))) => {}
                 open = links.changed() => open.ok()?,
             }
+        }
+    }
+
+    /// A broker that is stopping also closes connections during the handshake, which says nothing about TLS.
+    fn report_tls_failure(&self, error: &io::Error) {
+        let failure = error.get_ref().and_then(|error| error.downcast_ref::<HandshakeError>());
+        if let Some((decoder, failure)) = self.connection.decoder.as_ref().zip(failure)
+            && !matches!(failure, HandshakeError::TlsClosed(_))
+        {
+            decoder.observe(ProxyEvent::TlsFailed(&failure.to_string()));
         }
     }
 

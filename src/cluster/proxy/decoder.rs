@@ -132,7 +132,7 @@ impl Decoder {
         }
     }
 
-    fn observe(&self, observation: ProxyEvent<'_>) {
+    pub(super) fn observe(&self, observation: ProxyEvent<'_>) {
         if !self.is_closed {
             self.shared().observer.observe(self.shared().thread.clock.now(), self.source, observation);
         }
@@ -175,6 +175,7 @@ impl Drop for Decoder {
     fn drop(&mut self) {
         if self.retired.is_cancelled() {
             self.observe(ProxyEvent::Injected(Duration::ZERO));
+            self.observe(ProxyEvent::AddressChanged);
         }
         self.closed(Side::Broker);
     }

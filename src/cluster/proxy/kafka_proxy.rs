@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 
+use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, watch};
 use tokio::task::LocalSet;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -28,7 +29,7 @@ use crate::model::ClientLinks;
 /// Larger than any application's instance count.
 const COMMANDS_MAX: usize = 1_024;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ConnectionSource {
     /// `None`: the clients of a group share their listeners.
     pub(crate) instance: Option<u32>,

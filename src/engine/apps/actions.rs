@@ -9,7 +9,7 @@ use tokio::time::{sleep, timeout};
 
 use super::app::App;
 use crate::cluster::proxy::Trigger;
-use crate::engine::traffic::Tracker;
+use crate::engine::traffic::{Input, Tracker};
 use crate::engine::witness::Witness;
 use crate::ids::{GroupProtocol, TopicName};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, Election, KeyType, Replicas};
@@ -46,7 +46,7 @@ impl RuleExecutor {
             tokio::spawn(async move {
                 let rule = trigger.rule;
                 let outcome = this.perform(trigger).await;
-                this.app.wire.tracker().acted(this.witness.clock.now(), rule, outcome);
+                this.app.wire.apply(Input::Acted(rule, outcome));
             });
         }
     }

@@ -18,7 +18,7 @@ use super::verifiable;
 use crate::clock::{Clock, Moment};
 use crate::cluster::guest::GuestOutput;
 use crate::engine::recorder::lock;
-use crate::engine::traffic::Wire;
+use crate::engine::traffic::{Input, Wire};
 use crate::member::control::{Act, ActError, Confirmation, Members};
 use crate::model::{AppSpec, Feature};
 use crate::record::apps::{Exit, ProcessState};
@@ -45,6 +45,8 @@ pub(super) struct App {
     clock: Clock,
     runtime: Handle,
     supervisors: Mutex<BTreeMap<u32, mpsc::Sender<(Act, Reply)>>>,
+    /// By instance.
+    pids: Mutex<BTreeMap<u32, i32>>,
     size: AtomicU32,
     launches: AtomicU32,
 }
@@ -54,7 +56,19 @@ impl App {
         let size = spec.count.into();
         let supervisors = Mutex::default();
         let launches = AtomicU32::new(0);
-        Self { spec, wire, env, output: output.to_owned(), clock: clock.clone(), runtime: runtime.clone(), supervisors, size, launches }
+        let pids = Mutex::default();
+        Self {
+            spec,
+            wire,
+            env,
+            output: output.to_owned(),
+            clock: clock.clone(),
+            runtime: runtime.clone(),
+            supervisors,
+            pids,
+            size,
+            launches,
+        }
     }
 
     /// Returns when each instance has connected or exited. One that does neither is left to the verdict.
@@ -77,6 +91,10 @@ impl App {
 
     pub(super) fn size(&self) -> u32 {
         self.size.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn pids(&self) -> BTreeMap<u32, i32> {
+        lock(&self.pids).clone()
     }
 
     fn live_instances(&self) -> Vec<u32> {
@@ -105,7 +123,7 @@ impl App {
             }
         };
         let is_planned = self.wire.tracker().state(instance) == ProcessState::Stopping;
-        self.wire.tracker().exited(self.clock.now(), Exit { instance, code, is_planned, last_output: output.finish() });
+        self.wire.apply(Input::Exited(Exit { instance, code, is_planned, last_output: output.finish() }));
         let ending = code.map_or_else(|| "the process has ended".to_owned(), |code| format!("exited with code {code}"));
         let confirmed = if is_planned { self.await_disconnect(instance, ending).await } else { Ok(ending) };
         on_exit.into_iter().for_each(|reply: Reply| _ = reply.send(confirmed.clone()));
@@ -141,30 +159,39 @@ impl App {
         on_exit: &mut Vec<Reply>,
     ) -> Option<i64> {
         let read = |output: &mut OutputLog, chunk: GuestOutput| {
-            output.write(self.clock.now(), &chunk, |line| verifiable::read(line, &self.env.namespace, instance, &self.wire));
+            output.write(self.clock.now(), &chunk, |line| {
+                verifiable::read(line, &self.env.namespace, (self.clock.now(), instance), &self.wire);
+            });
         };
+        let pid = handle.pid().await;
+        lock(&self.pids).extend(pid.map(|pid| (instance, pid)));
         let mut kill_at = None;
+        let mut grace_period = Duration::ZERO;
         let code = loop {
             tokio::select! {
                 Some(chunk) = chunks.next() => read(output, chunk),
                 code = handle.exit_code() => break code,
                 Some((act, reply)) = acts.recv() => {
                     if matches!(act, Act::Kill | Act::Stop(_)) {
-                        self.wire.tracker().note_output(self.clock.now(), instance, output.last_lines(), output.logged_error());
+                        let (error, error_at) = output.logged_error().unzip();
+                        self.wire.apply(Input::Output { instance, lines: output.last_lines(), error, error_at });
                     }
                     let applied = handle.apply(act).await;
                     if let Act::Stop(grace) = act {
                         kill_at = Some(self.clock.now() + grace);
+                        grace_period = grace;
                     }
                     if matches!(act, Act::Kill | Act::Stop(_)) { on_exit.push(reply) } else { _ = reply.send(applied) }
                 }
                 () = self.clock.sleep_until(kill_at) => {
                     kill_at = None;
+                    self.wire.apply(Input::GraceExpired(instance, grace_period));
                     // It fails only if the process has just exited.
                     let _ = handle.apply(Act::Kill).await;
                 }
             }
         };
+        lock(&self.pids).remove(&instance);
         drop(handle);
         let _ = timeout(LAST_OUTPUT_TIMEOUT, chunks.map(|chunk| read(output, chunk)).count()).await;
         code
@@ -205,12 +232,12 @@ impl Members for App {
             let busy = |_| ActError::Failed("the process is exiting or has not reacted to earlier steps".to_owned());
             supervisors[&instance].try_send((act, reply)).map_err(busy)?;
         }
-        tracker.set_state(self.clock.now(), instance, next);
+        tracker.apply(self.clock.now(), Input::Process(instance, next));
         Ok(Box::pin(async { replied.await.unwrap_or_else(|_| Err("the process exited first".to_owned())).map_err(ActError::Failed) }))
     }
 
     fn resize(&self, size: u32) -> (u32, Vec<u32>) {
-        self.wire.tracker().resized(self.clock.now(), size);
+        self.wire.apply(Input::Resized(size));
         (self.size.swap(size, Ordering::Relaxed), self.live_instances())
     }
 

@@ -6,6 +6,7 @@ mod actions;
 mod app;
 pub(super) mod output;
 pub(super) mod process;
+mod resources;
 pub(super) mod settle;
 mod verifiable;
 mod witness;
@@ -25,7 +26,7 @@ use self::settle::SharedState;
 use super::dedicated::TaskThread;
 use super::effects::Effects;
 use super::recorder::lock;
-use super::traffic::{self, Role, Wire};
+use super::traffic::{self, Input, Settings, Wire};
 use super::witness::Witness;
 use super::workload::{Awaited, Ending, Remarks, SetupContext, Starting, Workload, Workloads};
 use super::{EngineContext, EngineError, GroupHandle};
@@ -136,11 +137,16 @@ impl Apps<'_> {
             hashes_records: follows_rules,
             ..ProxyConfig::of(cluster, &spec.name, self.plan.seed)
         };
-        let wire = Wire::start_with(config, Role::App, clock)?;
-        wire.tracker().configure(spec);
-        if follows_rules {
-            wire.tracker().follow_rules(clock.now(), rules.clone());
-        }
+        let namespace = self.plan.namespace.as_deref().unwrap_or_default();
+        let settings = Settings {
+            is_job: spec.is_job,
+            writes_irregularly: spec.writes_irregularly,
+            grace: spec.grace,
+            ignored_topics: spec.ignored_topics.iter().map(|topic| format!("{namespace}{topic}").as_str().into()).collect(),
+            rules: follows_rules.then(|| rules.clone()),
+            ..Settings::default()
+        };
+        let wire = Wire::of_app(config, settings, context.folder, clock)?;
         // Failing to bind an address is an error of the run, not a crash of the application.
         wire.bootstrap(Some(0))?;
         let env = LaunchEnv { guests, project, ..LaunchEnv::of(self.plan, context) };
@@ -227,12 +233,12 @@ impl Workload for Apps<'_> {
             let output = context.folder.join(OUTPUT);
             let thread =
                 TaskThread::start("chaos-apps").map_err(|error| failed(first, format!("cannot start a thread: {error}"), false))?;
+            std::fs::create_dir_all(&output)
+                .map_err(|error| failed(first, format!("cannot create {}: {error}", output.display()), false))?;
             let mut apps = Vec::new();
             for index in 0..self.plan.apps.len() {
                 apps.push(self.create(index, context, &output, &thread).await?);
             }
-            std::fs::create_dir_all(&output)
-                .map_err(|error| failed(first, format!("cannot create {}: {error}", output.display()), false))?;
             let witness = || Witness::new(context.cluster, context.clock);
             let brokers = || context.cluster.nodes().iter().filter(|node| node.client_listener.is_some());
             let members: Vec<HostPort> =
@@ -244,6 +250,12 @@ impl Workload for Apps<'_> {
             }
             brokers().for_each(|broker| drop(thread.runtime.spawn(witness().follow_inputs(broker.id, apps.clone()))));
             apps.iter().for_each(|app| drop(thread.runtime.spawn(witness().follow_groups(Arc::clone(app)))));
+            thread.runtime.spawn(resources::sample(apps.clone()));
+            let (finished, driven) = (self.shared.drivers_finished.clone(), apps.clone());
+            thread.runtime.spawn(async move {
+                finished.cancelled().await;
+                driven.iter().for_each(|app| app.wire.apply(Input::DriversFinished));
+            });
             join_all(apps.iter().map(App::start_all)).await;
             self.launched.get_or_init(|| apps);
             *lock(&self.thread) = Some(thread);
@@ -281,12 +293,16 @@ impl Workload for Apps<'_> {
     }
 
     fn awaited(&self, now: Moment, ending: Ending) -> Vec<Awaited> {
-        let awaited = |app: &Arc<App>| Some(Awaited { name: app.spec.name.clone(), until: app.wire.tracker().awaited_until(now, ending)? });
+        let awaited = |app: &Arc<App>| {
+            let mut tracker = app.wire.tracker();
+            tracker.apply(now, Input::Awaiting(ending));
+            Some(Awaited { name: app.spec.name.clone(), until: tracker.awaited? })
+        };
         self.launched().iter().filter_map(awaited).collect()
     }
 
     fn conclude(&self, now: Moment, ending: Ending) {
-        self.launched().iter().for_each(|app| app.wire.tracker().conclude(now, ending));
+        self.launched().iter().for_each(|app| app.wire.tracker().apply(now, Input::Concluded(ending)));
     }
 }
 

@@ -200,6 +200,14 @@ fn until_error<E: Send + 'static>(
 }
 
 impl AppHandle {
+    /// The ID of its first process on this machine.
+    pub(in crate::engine) async fn pid(&mut self) -> Option<i32> {
+        match self {
+            Self::Local { child, .. } => pid_of(child).map(|pid| pid.as_raw_nonzero().get()),
+            Self::Container { end, .. } => end.remover().pid().await,
+        }
+    }
+
     /// For a pause or its end, returns the evidence.
     pub(in crate::engine) async fn apply(&mut self, act: Act) -> Result<String, String> {
         let state = if act == Act::Pause { "paused" } else { "running" };

@@ -24,6 +24,8 @@ const BUSY_FOR: Duration = Duration::from_secs(12);
 pub(in crate::engine) struct SharedState {
     /// The helpers that drive the applications have ended.
     pub(in crate::engine) drivers_stopped: CancellationToken,
+    /// They have all exited, which can be before the end of the load.
+    pub(in crate::engine) drivers_finished: CancellationToken,
     /// By application, once all have ended.
     pub(in crate::engine) readings: Mutex<BTreeMap<String, AppProgress>>,
 }

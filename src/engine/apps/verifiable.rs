@@ -2,6 +2,7 @@
 
 use serde::Deserialize;
 
+use crate::clock::Moment;
 use crate::engine::traffic::Wire;
 use crate::ids::{PartitionIndex, TopicName, TopicPartition};
 
@@ -41,10 +42,10 @@ pub(super) fn is_event(line: &str) -> bool {
     line.starts_with('{') && ["\"producer_send_success\"", "\"records_consumed\""].iter().any(|name| line.contains(name))
 }
 
-pub(super) fn read(line: &str, namespace: &str, instance: u32, wire: &Wire) {
+pub(super) fn read(line: &str, namespace: &str, (at, instance): (Moment, u32), wire: &Wire) {
     match parse(line, namespace) {
-        Some(VerifiableEvent::ProducerSendSuccess { topic, value }) => wire.tracker().reported(instance, topic, value.as_deref(), true),
-        Some(VerifiableEvent::ProducerSendError { topic, value }) => wire.tracker().reported(instance, topic, value.as_deref(), false),
+        Some(VerifiableEvent::ProducerSendSuccess { topic, value }) => wire.tracker().report(at, instance, (topic, value.as_deref()), true),
+        Some(VerifiableEvent::ProducerSendError { topic, value }) => wire.tracker().report(at, instance, (topic, value.as_deref()), false),
         Some(VerifiableEvent::RecordsConsumed { partitions }) => {
             let is_plausible = |one: &Consumed| one.max_offset.checked_sub(one.min_offset).is_some_and(|span| span < RANGE_MAX);
             for Consumed { topic, partition, min_offset, max_offset } in partitions.into_iter().filter(is_plausible) {

@@ -10,9 +10,10 @@ use kafka_protocol::protocol::StrBytes;
 use tokio::time::sleep;
 
 use super::app::App;
-use crate::engine::witness::{POLL_INTERVAL, Witness};
-use crate::ids::{BrokerId, GroupProtocol, HostPort};
-use crate::kafka::admin::{AdminError, GroupView, KeyType};
+use crate::engine::traffic::{Input, LeaderPoll, LogOffsets};
+use crate::engine::witness::{Ends, POLL_INTERVAL, Witness};
+use crate::ids::{BrokerId, GroupProtocol, HostPort, TopicName};
+use crate::kafka::admin::{AdminError, End, GroupView, KeyType, TopicView};
 use crate::kafka::wire::error::ErrorCode;
 
 /// A new cluster must first create and load `__consumer_offsets` and `__transaction_state`.
@@ -65,16 +66,35 @@ impl Witness {
     }
 
     pub(super) async fn follow_inputs(self, broker: BrokerId, apps: Vec<Arc<App>>) {
+        let mut has_versions = false;
         loop {
+            if !has_versions && let Ok(versions) = self.admin.versions_of(&self.brokers[&broker]).await {
+                apps.iter().for_each(|app| app.wire.apply(Input::Versions(broker, versions.clone())));
+                has_versions = true;
+            }
             let (topics, are_committed): (Vec<_>, Vec<bool>) = apps.iter().map(|app| app.wire.tracker().polled_topics()).unzip();
             let all = Vec::from_iter(BTreeSet::from_iter(topics.iter().flatten().cloned()));
-            if !all.is_empty()
-                && let Ok((view, ends)) = self.poll_leader(broker, &all, are_committed.contains(&true)).await
-            {
-                apps.iter().for_each(|app| app.wire.tracker().observe_leader(self.clock.now(), &view, &ends));
+            if !all.is_empty() {
+                match self.poll_logs(broker, &all, are_committed.contains(&true)).await {
+                    Ok(poll) => apps.iter().for_each(|app| app.wire.apply(Input::Leader(poll.clone()))),
+                    // It may return as another version.
+                    Err(_) => has_versions = false,
+                }
             }
             sleep(POLL_INTERVAL).await;
         }
+    }
+
+    async fn poll_logs(&self, broker: BrokerId, topics: &[TopicName], has_transactions: bool) -> Result<LeaderPoll, AdminError> {
+        let (view, ends) = self.poll_leader(broker, topics, has_transactions).await?;
+        let led = Vec::from_iter(ends.keys().map(|name| (name.clone(), None)));
+        let starts = self.admin.ends_of(&self.brokers[&broker], End::Start, &led).await?;
+        let offsets = |(name, Ends { high_watermark, last_stable })| {
+            let start = starts.get(&name).copied();
+            (name, LogOffsets { start, last_stable, high_watermark })
+        };
+        let topic = |topic: TopicView| (topic.name, topic.id, if topic.error.is_none() { topic.partitions.len() } else { 0 });
+        Ok(LeaderPoll { topics: view.topics.into_iter().map(topic).collect(), offsets: ends.into_iter().map(offsets).collect() })
     }
 
     /// A failed poll is an observation: the coordinator is unavailable.
@@ -96,7 +116,7 @@ impl Witness {
                     coordinators.extend(is_confirmed.then(|| (group.id.clone(), (node, listener))));
                 }
                 if at == 0 && group.protocol.is_some() {
-                    app.wire.tracker().observe_group((requested_at, self.clock.now()), found);
+                    app.wire.apply(Input::Group { requested_at, found });
                 }
             }
             sleep(POLL_INTERVAL).await;
@@ -118,7 +138,7 @@ impl Witness {
         };
         let requested_at = self.clock.now();
         let offsets = self.admin.committed(at, id).await?;
-        app.wire.tracker().observe_committed(requested_at, self.clock.now(), id, offsets);
+        app.wire.apply(Input::Committed { requested_at, group: id.to_owned(), offsets: offsets.into_iter().collect() });
         Ok(view)
     }
 }

@@ -20,6 +20,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub(super) struct Helper {
     name: String,
     stop: CancellationToken,
+    /// It has exited, or could not start.
+    pub(super) ended: CancellationToken,
     /// The error says why it never started.
     task: AbortOnDropHandle<Result<CommandExit, String>>,
 }
@@ -52,7 +54,10 @@ impl Helper {
         let (HelperSpec { role, within, .. }, stopped) = (spec.clone(), stop.clone());
         let text = if let HelperRole::Service(Readiness::Output(text)) = &role { Some(text.clone()) } else { None };
         let mut read = watch_for(text, has_printed.clone());
+        let ended = CancellationToken::new();
+        let running = ended.clone().drop_guard();
         let task = runtime.spawn(async move {
+            let _running = running;
             if let HelperRole::Driver(Some(port)) = role {
                 let is_open =
                     stopped.run_until_cancelled(timeout(within, until_listening(port))).await.is_some_and(|waited| waited.is_ok());
@@ -62,7 +67,7 @@ impl Helper {
             }
             Ok(command.run(Until::Stop(stopped.cancelled()), &mut read).await)
         });
-        let mut helper = Self { name: spec.name.clone(), stop, task: AbortOnDropHandle::new(task) };
+        let mut helper = Self { name: spec.name.clone(), stop, ended, task: AbortOnDropHandle::new(task) };
         let HelperRole::Service(readiness) = &spec.role else { return Ok(helper) };
         let ready =
             async { if let Readiness::Port(port) = readiness { until_listening(*port).await } else { has_printed.cancelled().await } };

@@ -209,6 +209,14 @@ impl Workload for Effects<'_> {
             }
             self.start_helpers(|role| *role == HelperRole::Driver(None), &self.drivers).await?;
             let drivers = std::mem::take(&mut *lock(&self.drivers));
+            if let Some(commands) = self.commands.get().filter(|_| !drivers.is_empty()) {
+                let ended = join_all(drivers.iter().map(|driver| driver.ended.clone().cancelled_owned()));
+                let finished = self.shared.drivers_finished.clone();
+                commands.thread.runtime.spawn(async move {
+                    ended.await;
+                    finished.cancel();
+                });
+            }
             Ok(Box::new(RunningDrivers { drivers, shared: Arc::clone(&self.shared), events: events.clone(), clock: clock.clone() }) as _)
         })
     }

@@ -1,6 +1,6 @@
 //! The tracker's handling of groups: membership, commits, and the witness's polls.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use kafka_protocol::messages::ApiKey;
@@ -9,9 +9,7 @@ use super::membership::Group;
 use super::reads::Committer;
 use super::tracker::{Tracker, instance_of};
 use crate::clock::Moment;
-use crate::engine::witness::Ends;
-use crate::ids::{BrokerId, GroupProtocol, TopicName, TopicPartition};
-use crate::kafka::admin::{ClusterView, GroupView};
+use crate::ids::{GroupProtocol, TopicName, TopicPartition};
 use crate::kafka::proxy::{Body, Call, Commit, Content, Reply};
 use crate::model::Feature;
 use crate::record::apps::AppEvent;
@@ -129,24 +127,6 @@ impl Tracker {
     /// The main group first.
     pub(in crate::engine) fn polled_groups(&self) -> Vec<Group> {
         self.groups.all.clone()
-    }
-
-    pub(in crate::engine) fn observe_leader(&mut self, at: Moment, view: &ClusterView, ends: &BTreeMap<TopicPartition, Ends>) {
-        self.reads.observe_leader(at, view, ends, &mut self.outbox);
-    }
-
-    pub(in crate::engine) fn observe_committed(
-        &mut self,
-        requested_at: Moment,
-        at: Moment,
-        group: &str,
-        offsets: BTreeMap<TopicPartition, i64>,
-    ) {
-        self.reads.observe_committed(requested_at..at, group, offsets, &mut self.outbox);
-    }
-
-    pub(in crate::engine) fn observe_group(&mut self, times: (Moment, Moment), found: Option<(BrokerId, Option<GroupView>)>) {
-        self.groups.observe(times, found, &mut self.outbox);
     }
 
     pub(in crate::engine) fn has_used(&self, feature: Feature) -> bool {

@@ -6,10 +6,11 @@ use futures_util::future::{BoxFuture, join_all};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Role, Wire};
+use super::{Input, Role, Wire};
 use crate::audit::service::GroupService;
 use crate::clock::Moment;
 use crate::engine::{EngineContext, EngineError, GroupHandle};
+use crate::record::apps::AppEvent;
 use crate::record::event::Event;
 use crate::record::second::each_second;
 
@@ -23,7 +24,6 @@ const LAST_EVENTS: Duration = Duration::from_millis(100);
 struct Observed {
     clients: Box<dyn GroupHandle>,
     wires: Vec<Wire>,
-    context: EngineContext,
     closed: CancellationToken,
     reporting: Vec<AbortOnDropHandle<()>>,
 }
@@ -35,33 +35,41 @@ pub(in crate::engine) fn observed(clients: Box<dyn GroupHandle>, wires: Vec<Wire
     }
     let closed = CancellationToken::new();
     let start = |wire: &Wire| AbortOnDropHandle::new(tokio::spawn(report(wire.clone(), context.clone(), closed.clone())));
-    Box::new(Observed { clients, reporting: wires.iter().map(start).collect(), wires, context: context.clone(), closed })
+    Box::new(Observed { clients, reporting: wires.iter().map(start).collect(), wires, closed })
 }
 
 async fn report(wire: Wire, EngineContext { clock, facts, load_start, steady, ledger, .. }: EngineContext, closed: CancellationToken) {
     let is_app = wire.tracker().outbox.role == Role::App;
     let report_service = |service| is_app.then(|| ledger.service.report(&wire.name, service));
     report_service(GroupService::default());
+    wire.apply(Input::LoadStarted { start: load_start, steady });
     let flush = || {
-        let events = wire.tracker().outbox.take(load_start, steady);
-        events.into_iter().for_each(|(at, event)| facts.emit(at, event));
+        let mut tracker = wire.tracker();
+        let (events, inputs) = (tracker.outbox.take(), tracker.history.inputs);
+        drop(tracker);
+        if let Some((first_us, _)) = events.first().filter(|_| is_app) {
+            facts.emit_us(*first_us, AppEvent::History { inputs }.of(&wire.name));
+        }
+        events.into_iter().for_each(|(time_us, event)| facts.emit_us(time_us, event));
     };
     let ticks = closed.run_until_cancelled(async {
         loop {
             tokio::time::sleep(TICK).await;
-            wire.tracker().tick(clock.now());
+            wire.apply(Input::Tick);
             flush();
         }
     });
     let seconds = each_second(&clock, clock.now().max(load_start), steady, &closed, |second, at, is_last| {
         let mut tracker = wire.tracker();
         if is_last {
-            tracker.finish(at);
+            tracker.apply(at, Input::Finished);
         }
-        report_service(tracker.take_second(second, at, wire.proxy.is_refusing()));
+        tracker.apply(at, Input::Second { second, is_refusing: wire.proxy.is_refusing() });
+        report_service(tracker.service);
     });
     tokio::join!(ticks, seconds);
     flush();
+    wire.end_history();
     if let Some(connections) = Some(wire.proxy.refused()).filter(|refused| *refused > 0) {
         facts.emit(clock.now(), Event::RelayRefused { connections });
     }
@@ -74,8 +82,8 @@ impl GroupHandle for Observed {
     }
 
     fn finish(self: Box<Self>, drain: Duration) -> BoxFuture<'static, ()> {
-        let Self { clients, wires, context, closed, reporting } = *self;
-        wires.iter().for_each(|wire| wire.tracker().close(context.clock.now()));
+        let Self { clients, wires, closed, reporting } = *self;
+        wires.iter().for_each(|wire| wire.apply(Input::Closed));
         Box::pin(async move {
             clients.finish(drain).await;
             tokio::time::sleep(LAST_EVENTS).await;

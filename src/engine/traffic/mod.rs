@@ -10,7 +10,9 @@
 mod backlog;
 mod coordinators;
 mod handle;
+pub(crate) mod history;
 mod in_flight;
+mod input;
 mod instance;
 mod membership;
 mod outbox;
@@ -33,9 +35,12 @@ mod wait;
 mod writes;
 
 use std::io;
+use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 pub(super) use self::handle::observed;
+use self::history::HistoryWriter;
+pub(super) use self::input::{Input, LeaderPoll, LogOffsets, Settings};
 pub(super) use self::outbox::Role;
 pub(super) use self::rules::proxy_rules;
 pub(super) use self::tracker::Tracker;
@@ -54,11 +59,14 @@ pub(super) struct Wire {
     name: String,
     proxy: Arc<KafkaProxy>,
     tracker: Arc<Mutex<Tracker>>,
+    history: Arc<Mutex<Option<HistoryWriter>>>,
+    clock: Clock,
 }
 
 impl Observer for Mutex<Tracker> {
     fn observe(&self, at: Moment, source: ConnectionSource, observation: ProxyEvent<'_>) {
-        lock(self).observe(at, source, observation);
+        let input = Input::of(source, observation);
+        lock(self).apply(at, input);
     }
 
     fn phase(&self, at: Moment, source: ConnectionSource) -> ClientPhase {
@@ -68,20 +76,31 @@ impl Observer for Mutex<Tracker> {
 
 impl Wire {
     pub(super) fn start(cluster: &dyn Cluster, name: &str, role: Role, seed: u64, clock: &Clock) -> Result<Self, EngineError> {
-        Self::start_with(ProxyConfig::of(cluster, name, seed), role, clock)
+        Self::with(ProxyConfig::of(cluster, name, seed), role, Settings::default(), None, clock).map_err(|error| no_proxy(name, &error))
     }
 
-    pub(super) fn start_with(config: ProxyConfig, role: Role, clock: &Clock) -> Result<Self, EngineError> {
+    /// Its history is written to the run's directory.
+    pub(super) fn of_app(config: ProxyConfig, settings: Settings, folder: &Path, clock: &Clock) -> Result<Self, EngineError> {
         let name = config.group.clone();
-        let seed = config.seed ^ u64::from(crate::load::seed::group_hash(&name));
-        Self::with(ProxyConfig { seed, ..config }, role, clock).map_err(|error| no_proxy(&name, &error))
+        Self::with(config, Role::App, settings, Some(&history::path_of(folder, &name)), clock).map_err(|error| no_proxy(&name, &error))
     }
 
-    fn with(config: ProxyConfig, role: Role, clock: &Clock) -> io::Result<Self> {
-        let name = config.group.clone();
-        let now = clock.now();
-        let tracker = Arc::new(Mutex::new(Tracker::new(&name, role, now, clock.wall_time_of(now))));
-        Ok(Self { name, proxy: Arc::new(KafkaProxy::start(config, Arc::clone(&tracker) as _, clock)?), tracker })
+    fn with(config: ProxyConfig, role: Role, settings: Settings, history: Option<&Path>, clock: &Clock) -> io::Result<Self> {
+        let (name, now) = (config.group.clone(), clock.now());
+        let config = ProxyConfig { seed: config.seed ^ u64::from(crate::load::seed::group_hash(&name)), ..config };
+        let settings = Settings { name: name.clone(), unix_us: clock.unix_us_of(now), ..settings };
+        let tracker = Arc::new(Mutex::new(Tracker::new(settings, role, now, history.is_some())));
+        let history = history.map(|path| HistoryWriter::start(path, Arc::clone(&tracker))).transpose()?;
+        let proxy = Arc::new(KafkaProxy::start(config, Arc::clone(&tracker) as _, clock)?);
+        Ok(Self { name, proxy, tracker, history: Arc::new(Mutex::new(history)), clock: clock.clone() })
+    }
+
+    pub(super) fn apply(&self, input: Input) {
+        self.tracker().apply(self.clock.now(), input);
+    }
+
+    fn end_history(&self) {
+        lock(&self.history).take();
     }
 
     /// The bootstrap servers of one instance, or of all clients of a group.
@@ -117,8 +136,18 @@ pub struct BenchProxy {
 
 impl BenchProxy {
     pub fn start(brokers: &[HostPort], clock: &Clock) -> io::Result<Self> {
+        Self::start_with_history(brokers, None, clock)
+    }
+
+    pub fn start_with_history(brokers: &[HostPort], history: Option<&Path>, clock: &Clock) -> io::Result<Self> {
         let bootstrap = (1..).map(BrokerId).zip(brokers.iter().cloned()).collect();
-        let wire = Wire::with(ProxyConfig { group: "bench".to_owned(), bootstrap, ..ProxyConfig::default() }, Role::App, clock)?;
+        let wire = Wire::with(
+            ProxyConfig { group: "bench".to_owned(), bootstrap, ..ProxyConfig::default() },
+            Role::App,
+            Settings::default(),
+            history,
+            clock,
+        )?;
         Ok(Self { bootstrap: wire.proxy.bootstrap(Some(0))?, wire })
     }
 

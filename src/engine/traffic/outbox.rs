@@ -41,6 +41,8 @@ pub(in crate::engine) struct Outbox {
     pub(super) role: Role,
     waiting: Vec<(Moment, Event)>,
     lost: u64,
+    /// The start of the load and of the `steady` phase.
+    pub(super) times: Option<(Moment, Moment)>,
     /// The stalls of reads have been concluded.
     pub(super) ignores_read_stalls: bool,
 }
@@ -51,7 +53,7 @@ pub(super) fn absolute_us(at: Moment) -> i64 {
 
 impl Outbox {
     pub(super) fn new(name: &str, role: Role, at: Moment) -> Self {
-        let mut this = Self { name: name.to_owned(), role, waiting: Vec::new(), lost: 0, ignores_read_stalls: false };
+        let mut this = Self { name: name.to_owned(), role, waiting: Vec::new(), lost: 0, times: None, ignores_read_stalls: false };
         this.event(
             at,
             AppEvent::Started {
@@ -108,16 +110,18 @@ impl Outbox {
         }
     }
 
-    /// Events from before the load's start get that start as their time.
-    pub(super) fn take(&mut self, load_start: Moment, steady: Moment) -> Vec<(Moment, Event)> {
-        let mut events = std::mem::take(&mut self.waiting);
-        for (at, event) in &mut events {
-            *at = load_start.max(*at);
-            rebase(event, &|time_us| *time_us = absolute_us(load_start).max(*time_us) - absolute_us(steady));
+    /// The events with their times in the run, once the load has started. Those from before that get its start as their time.
+    pub(super) fn take(&mut self) -> Vec<(i64, Event)> {
+        let Some((load_start, steady)) = self.times else { return Vec::new() };
+        let in_run = |time_us: i64| absolute_us(load_start).max(time_us) - absolute_us(steady);
+        let mut events = Vec::new();
+        for (at, mut event) in self.waiting.drain(..) {
+            rebase(&mut event, &|time_us| *time_us = in_run(*time_us));
+            events.push((in_run(absolute_us(at)), event));
         }
-        let last = events.last().map_or(load_start, |(at, _)| *at);
+        let last_us = events.last().map_or(in_run(0), |(at_us, _)| *at_us);
         let count = std::mem::take(&mut self.lost);
-        events.extend((count > 0).then_some((last, Event::FactsLost { count })));
+        events.extend((count > 0).then_some((last_us, Event::FactsLost { count })));
         events
     }
 }

@@ -4,13 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
+use super::input::{LeaderPoll, LogOffsets};
 use super::instance::{Instance, KnownLeader, leader_seen};
 use super::outbox::{Outbox, absolute_us};
 use super::read::{PartitionRead, ReadProfile};
 use crate::clock::Moment;
-use crate::engine::witness::Ends;
 use crate::ids::{BrokerId, PartitionIndex, TopicName, TopicPartition};
-use crate::kafka::admin::ClusterView;
 use crate::kafka::proxy::{Commit, PartitionReply};
 use crate::kafka::wire::error::ErrorCode;
 use crate::record::apps::{AppEvent, Resumed};
@@ -321,42 +320,37 @@ impl Reads {
     }
 
     /// The coordinator also knows commits whose response was lost, and those of members outside the application. It can lag behind the wire.
-    pub(super) fn observe_committed(
-        &mut self,
-        poll: Range<Moment>,
-        group: &str,
-        offsets: BTreeMap<TopicPartition, i64>,
-        outbox: &mut Outbox,
-    ) {
-        let is_newer = |(name, offset): &(TopicPartition, i64)| {
+    pub(super) fn observe_committed(&mut self, poll: Range<Moment>, group: &str, offsets: &[(TopicPartition, i64)], outbox: &mut Outbox) {
+        let is_newer = |(name, offset): &&(TopicPartition, i64)| {
             let read = self.all.get(name).filter(|read| poll.start.since(read.commit_sent_at) > COMMIT_SETTLES);
             read.is_some_and(|read| read.backlog.committed_by(group) < Some(*offset))
         };
-        let commit = Commit { group: group.to_owned(), offsets: offsets.into_iter().filter(is_newer).collect(), transaction: None };
+        let commit = Commit { group: group.to_owned(), offsets: offsets.iter().filter(is_newer).cloned().collect(), transaction: None };
         self.committed(poll.end, &commit, Committer::default(), outbox);
     }
 
     /// One broker's view of the topics, and the ends of the partitions that it leads.
-    pub(super) fn observe_leader(&mut self, at: Moment, view: &ClusterView, ends: &BTreeMap<TopicPartition, Ends>, outbox: &mut Outbox) {
-        for topic in &view.topics {
-            let first = TopicPartition { topic: topic.name.clone(), partition: PartitionIndex(0) };
-            let is_fetched = self.all.range(first..).next().is_some_and(|(name, _)| name.topic == topic.name);
-            if (is_fetched || self.is_subscribed(&topic.name)) && !topic.partitions.is_empty() && self.inputs.insert(topic.name.clone()) {
-                outbox.event(at, AppEvent::Input { topic: topic.name.clone() });
+    pub(super) fn observe_leader(&mut self, at: Moment, poll: &LeaderPoll, outbox: &mut Outbox) {
+        for (topic, _, partitions) in &poll.topics {
+            let first = TopicPartition { topic: topic.clone(), partition: PartitionIndex(0) };
+            let is_fetched = self.all.range(first..).next().is_some_and(|(name, _)| name.topic == *topic);
+            if (is_fetched || self.is_subscribed(topic)) && *partitions > 0 && self.inputs.insert(topic.clone()) {
+                outbox.event(at, AppEvent::Input { topic: topic.clone() });
             }
-            let Some(count) = self.subscribed.get_mut(&topic.name) else { continue };
-            let known = count.replace(topic.partitions.len().max(count.unwrap_or(0)));
-            for one in topic.partitions.iter().skip(known.unwrap_or(0)) {
-                let partition = TopicPartition { topic: topic.name.clone(), partition: one.partition };
+            let Some(count) = self.subscribed.get_mut(topic) else { continue };
+            let known = count.replace(count.unwrap_or(0).max(*partitions));
+            for index in known.unwrap_or(0)..*partitions {
+                let partition = TopicPartition { topic: topic.clone(), partition: PartitionIndex(index as i32) };
                 self.read(&partition).backlog.is_new = known.is_some();
                 known.into_iter().for_each(|_| outbox.group(at, GroupEvent::PartitionAdded { partition: partition.clone() }));
             }
         }
+        let ends: BTreeMap<_, _> = poll.offsets.iter().map(|(name, offsets)| (name, *offsets)).collect();
         for (name, read) in &mut self.all {
-            let Some(&Ends { high_watermark, last_stable }) = ends.get(name) else {
+            let Some(&LogOffsets { high_watermark, last_stable, .. }) = ends.get(name) else {
                 // A broker that does not know a partition yet does not overrule its leader.
-                let is_requested = view.topics.iter().any(|topic| topic.name == name.topic);
-                read.is_deleted = is_requested && read.backlog.end(at).is_none() && view.partition(name).is_none();
+                let is_missing = poll.topics.iter().any(|(topic, _, count)| *topic == name.topic && *count <= name.partition.0 as usize);
+                read.is_deleted = is_missing && read.backlog.end(at).is_none();
                 continue;
             };
             let end = if self.reads_committed { last_stable } else { high_watermark };

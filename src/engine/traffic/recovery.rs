@@ -15,7 +15,6 @@ use crate::ids::BrokerId;
 use crate::kafka::proxy::Call;
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::api_name;
-use crate::model::AppSpec;
 use crate::record::apps::{AppEvent, ProcessState, Response, Stall, Symptom};
 
 /// The request timeout of most clients. Only Produce requests show theirs.
@@ -56,9 +55,12 @@ impl Recovery {
 }
 
 impl Tracker {
-    pub(in crate::engine) fn configure(&mut self, spec: &AppSpec) {
+    pub(super) fn configure(&mut self, at: Moment, spec: &super::input::Settings) {
         self.recovery =
             Recovery { is_job: spec.is_job, writes_irregularly: spec.writes_irregularly, grace: spec.grace, ..Recovery::default() };
+        if let Some(rules) = &spec.rules {
+            self.follow_rules(at, rules.clone());
+        }
     }
 
     pub(super) fn note_response(&mut self, at: Moment, index: u32, api: i16, errors: &BTreeSet<i16>) {
@@ -129,7 +131,7 @@ impl Tracker {
     }
 
     /// Until when the run should continue for this application. `None`: it works, has no process, or its time has run out.
-    pub(in crate::engine) fn awaited_until(&mut self, now: Moment, ending: Ending) -> Option<Moment> {
+    pub(super) fn awaited_until(&mut self, now: Moment, ending: Ending) -> Option<Moment> {
         if self.rules.is_acting() {
             return Some(now + RESUME_MARGIN);
         }
@@ -153,7 +155,7 @@ impl Tracker {
     }
 
     /// Decides which stalls never ended. One that began in the grace period counts only if it has lasted a full recovery time.
-    pub(in crate::engine) fn conclude(&mut self, now: Moment, ending: Ending) {
+    pub(super) fn conclude(&mut self, now: Moment, ending: Ending) {
         let ending = self.rules.ending(ending, now);
         if self.recovery.extended_until > ending.planned {
             self.outbox.event(now, AppEvent::Grace { for_us: self.recovery.extended_until.micros_from(ending.planned) });
@@ -265,7 +267,7 @@ impl Tracker {
     }
 
     /// An instance is about to be stopped. What it prints after that says nothing about its stall.
-    pub(in crate::engine) fn note_output(&mut self, at: Moment, instance: u32, lines: Vec<String>, error: Option<(String, Moment)>) {
+    pub(super) fn note_output(&mut self, at: Moment, instance: u32, lines: Vec<String>, error: Option<(String, Moment)>) {
         if let Some(from) = self.recovery.stalled_from {
             let error = error.filter(|(_, logged_at)| *logged_at >= from).map(|(line, _)| line);
             self.outbox.event(at, AppEvent::LastOutput { instance, lines, error });

@@ -6,12 +6,9 @@
 use rustc_hash::FxHashMap;
 
 use crate::clock::Moment;
-use crate::kafka::proxy::errors::{Effect, Reaction, broker_error};
 use crate::kafka::proxy::{Body, Call, Content, Reply};
 use crate::kafka::wire::error::ErrorCode;
 use crate::record::apps::AppEvent;
-
-const RECORDS_MAX: usize = 100_000;
 
 #[derive(Clone, Copy, Debug)]
 struct Rejection {
@@ -25,24 +22,17 @@ pub(super) struct Resends {
     pending: FxHashMap<u64, Rejection>,
 }
 
-fn must_be_retried(code: ErrorCode) -> bool {
-    broker_error("Produce", &code.name()).is_some_and(|known| known.effect == Effect::NotApplied && known.reaction != Reaction::MayStop)
-}
-
 impl Resends {
     pub(super) fn request(&mut self, call: &Call) {
         if let Body::Produce(produce) = &call.body {
-            produce.records.iter().flatten().for_each(|record| _ = self.pending.remove(record));
+            produce.resent.iter().for_each(|record| _ = self.pending.remove(record));
         }
     }
 
-    pub(super) fn response(&mut self, at: Moment, instance: u32, call: &Call, reply: &Reply) {
-        let (Body::Produce(produce), Content::Partitions(replies)) = (&call.body, &reply.content) else { return };
-        for (partition, error) in replies.iter().filter_map(|one| Some((&one.partition, one.error.filter(|code| must_be_retried(*code))?)))
-        {
-            let records = produce.batches.iter().zip(&produce.records).filter(|((name, _), _)| name == partition).flat_map(|(_, all)| all);
-            let room = RECORDS_MAX.saturating_sub(self.pending.len());
-            self.pending.extend(records.take(room).map(|record| (*record, Rejection { at, instance, error })));
+    pub(super) fn response(&mut self, at: Moment, instance: u32, _: &Call, reply: &Reply) {
+        let Content::Partitions(replies) = &reply.content else { return };
+        for (records, error) in replies.iter().filter_map(|one| Some((&one.rejected, one.error?))) {
+            self.pending.extend(records.iter().map(|record| (*record, Rejection { at, instance, error })));
         }
     }
 

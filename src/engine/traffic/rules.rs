@@ -131,7 +131,7 @@ pub(in crate::engine) fn proxy_rules(specs: &[RuleSpec]) -> Option<Vec<Rule>> {
 }
 
 impl Tracker {
-    pub(in crate::engine) fn follow_rules(&mut self, at: Moment, specs: Vec<RuleSpec>) {
+    pub(super) fn follow_rules(&mut self, at: Moment, specs: Vec<RuleSpec>) {
         self.rules = Rules { fired: vec![0; specs.len()], specs, is_on: true, ..Rules::default() };
         self.report_rules(at);
     }
@@ -230,17 +230,18 @@ impl Tracker {
         }
     }
 
-    pub(super) fn fired(&mut self, at: Moment, (instance, node): (u32, BrokerId), rule: usize, fault: Fault) {
+    pub(super) fn fired(&mut self, at: Moment, (instance, node): (u32, BrokerId), rule: usize) {
         let rules = &mut self.rules;
+        let Some(spec) = rules.specs.get(rule).map(|spec| &spec.fault) else { return };
         rules.fired[rule] += 1;
-        rules.running_actions += u32::from(fault == Fault::Action);
+        rules.running_actions += u32::from(spec.action.is_outside_proxy());
         if rules.fired[rule] > FIRINGS_MAX {
             return;
         }
-        let ends = match fault {
-            Fault::Hold(time) | Fault::Delay { delay: time, .. } => at + time,
-            Fault::LoseRequest(silence) | Fault::LoseResponse(silence) if silence <= UNNOTICED => at + silence,
-            _ => at + rules.specs[rule].fault.error_delay(),
+        let ends = match (spec.action, spec.delay()) {
+            (RuleAction::Hold | RuleAction::Delay, Some(time)) => at + time,
+            (RuleAction::LoseRequest | RuleAction::LoseResponse, Some(silence)) if silence <= UNNOTICED => at + silence,
+            _ => at + spec.error_delay(),
         };
         rules.last = Some((rule, rules.last.map_or(ends, |(_, ended)| ended.max(ends))));
         rules.is_interrupted = self.closed_at.is_none();
@@ -252,7 +253,7 @@ impl Tracker {
     }
 
     /// An action on a process or on the cluster is over.
-    pub(in crate::engine) fn acted(&mut self, at: Moment, rule: usize, outcome: Result<(), String>) {
+    pub(super) fn acted(&mut self, at: Moment, rule: usize, outcome: Result<(), String>) {
         self.rules.running_actions -= 1;
         if let Some((_, ended)) = self.rules.last.as_mut().filter(|_| self.rules.fired[rule] <= FIRINGS_MAX) {
             *ended = at.max(*ended);

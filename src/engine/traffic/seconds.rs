@@ -86,13 +86,19 @@ impl Tracker {
     }
 
     /// A verifiable-client line has reported the outcome of a record.
-    pub(in crate::engine) fn reported(&mut self, index: u32, topic: TopicName, value: Option<&str>, is_acknowledged: bool) {
+    pub(super) fn reported(&mut self, index: u32, is_acknowledged: bool) {
         let instance = instance_of(&mut self.instances, index);
         *(if is_acknowledged { &mut instance.counts.reported_acknowledged } else { &mut instance.counts.reported_failed }) += 1;
         self.metrics.totals.failed += u64::from(!is_acknowledged);
         self.metrics.totals.sent += u64::from(!is_acknowledged);
+    }
+
+    /// The value is a payload, so only the audit gets it, and the history does not.
+    pub(in crate::engine) fn report(&mut self, at: Moment, index: u32, (topic, value): (TopicName, Option<&str>), is_acknowledged: bool) {
+        self.apply(at, super::Input::Reported(index, is_acknowledged));
+        let generation = self.instance(index).generation;
         if let Some((claims, value)) = self.claims.as_mut().zip(value) {
-            claims.reported(index << 16 | instance.generation & 0xffff, topic, value, is_acknowledged);
+            claims.reported(index << 16 | generation & 0xffff, topic, value, is_acknowledged);
         }
     }
 
@@ -108,7 +114,7 @@ impl Tracker {
         self.instances.get(&index).is_some_and(|instance| instance.has_connected)
     }
 
-    pub(in crate::engine) fn set_state(&mut self, at: Moment, index: u32, state: ProcessState) {
+    pub(super) fn set_state(&mut self, at: Moment, index: u32, state: ProcessState) {
         let is_new = self.state(index) == ProcessState::Exited;
         let instance = instance_of(&mut self.instances, index);
         instance.state = Some(state);
@@ -141,7 +147,7 @@ impl Tracker {
     }
 
     /// A `scale` step has set the number of instances.
-    pub(in crate::engine) fn resized(&mut self, at: Moment, size: u32) {
+    pub(super) fn resized(&mut self, at: Moment, size: u32) {
         for (_, instance) in self.instances.range_mut(size..) {
             instance.is_removed = true;
             instance.end_downtime(at, Some(at), &mut self.outbox);
@@ -149,7 +155,7 @@ impl Tracker {
     }
 
     /// A process that exits with 0 may have had nothing more to send, unless a batch is unacknowledged.
-    pub(in crate::engine) fn exited(&mut self, at: Moment, exit: Exit) {
+    pub(super) fn exited(&mut self, at: Moment, exit: Exit) {
         let index = exit.instance;
         let is_done = !exit.is_planned && exit.code == Some(0);
         let is_open = exit.is_planned && self.closed_at.is_some();

@@ -1,12 +1,15 @@
 //! Follows the connections of one application or group, and passes each request and response to the partitions that it is about. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::sync::Arc;
+use std::time::Duration;
 
 use kafka_protocol::messages::ApiKey;
 use rustc_hash::FxHashMap;
 
+use super::history::History;
 use super::in_flight::InFlight;
+use super::input::{Input, OnWire, Settings};
 use super::instance::{Instance, KnownLeader};
 use super::membership::Groups;
 use super::outbox::{Outbox, Role, absolute_us};
@@ -18,10 +21,11 @@ use super::rules::Rules;
 use super::seconds::WireMetrics;
 use super::transactions::{Transactions, is_for_transaction_coordinator};
 use crate::audit::apps::AppClaims;
+use crate::audit::service::GroupService;
 use crate::clock::Moment;
 use crate::cluster::proxy::ConnectionSource;
 use crate::ids::{BrokerId, ProducerIndex, TopicPartition};
-use crate::kafka::proxy::{Body, Call, Content, Fetch, PartitionReply, Produce, ProxyEvent, Reply, TopicMetadata};
+use crate::kafka::proxy::{Body, Call, Content, Fetch, PartitionReply, Produce, Reply, TopicMetadata};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::api_name;
 use crate::record::apps::{AppEvent, Capped, Client, reader_of};
@@ -46,6 +50,8 @@ pub(super) struct Connection {
     is_of_transactions: bool,
     client_id: String,
     pub(super) in_flight: InFlight,
+    calls: Vec<Arc<Call>>,
+    is_bootstrap: bool,
     unanswered: u32,
     /// A Produce or Fetch request was overdue when it ended.
     was_overdue: bool,
@@ -74,6 +80,9 @@ pub(in crate::engine) struct Tracker {
     pub(super) closed_at: Option<Moment>,
     /// Offset that converts a `Moment` to microseconds since the Unix epoch.
     epoch_us: i64,
+    pub(super) history: History,
+    pub(super) service: GroupService,
+    pub(in crate::engine) awaited: Option<Moment>,
 }
 
 pub(super) fn instance_of(instances: &mut BTreeMap<u32, Instance>, index: u32) -> &mut Instance {
@@ -81,10 +90,10 @@ pub(super) fn instance_of(instances: &mut BTreeMap<u32, Instance>, index: u32) -
 }
 
 impl Tracker {
-    pub(super) fn new(name: &str, role: Role, now: Moment, wall: SystemTime) -> Self {
-        let epoch_us = wall.duration_since(UNIX_EPOCH).unwrap_or_default().as_micros() as i64 - absolute_us(now);
-        Self {
-            outbox: Outbox::new(name, role, now),
+    pub(super) fn new(settings: Settings, role: Role, now: Moment, is_recorded: bool) -> Self {
+        let epoch_us = settings.unix_us - absolute_us(now);
+        let mut this = Self {
+            outbox: Outbox::new(&settings.name, role, now),
             claims: (role == Role::App).then(AppClaims::default),
             instances: BTreeMap::new(),
             connections: FxHashMap::default(),
@@ -98,35 +107,79 @@ impl Tracker {
             metrics: WireMetrics::default(),
             closed_at: None,
             epoch_us,
-        }
+            history: History::new(is_recorded),
+            service: GroupService::default(),
+            awaited: None,
+        };
+        this.apply(now, Input::Created(Box::new(settings)));
+        this
     }
 
     pub(super) fn instance(&mut self, index: u32) -> &mut Instance {
         instance_of(&mut self.instances, index)
     }
 
-    pub(super) fn observe(&mut self, at: Moment, source: ConnectionSource, observation: ProxyEvent<'_>) {
-        if matches!(observation, ProxyEvent::Opened) {
-            return self.opened(at, source);
+    /// The only way to change the tracker, so that its history is complete.
+    pub(in crate::engine) fn apply(&mut self, at: Moment, input: Input) {
+        match &input {
+            Input::Created(settings) => self.configure(at, settings),
+            Input::LoadStarted { start, steady } => self.outbox.times = Some((*start, *steady)),
+            Input::Opened(source) => self.opened(at, *source),
+            Input::Wire(connection, observed) => self.observe(at, *connection, observed),
+            Input::Leader(poll) => self.reads.observe_leader(at, poll, &mut self.outbox),
+            Input::Committed { requested_at, group, offsets } => {
+                self.reads.observe_committed(*requested_at..at, group, offsets, &mut self.outbox);
+            }
+            Input::Group { requested_at, found } => self.groups.observe((*requested_at, at), found.clone(), &mut self.outbox),
+            Input::Process(instance, state) => self.set_state(at, *instance, *state),
+            Input::Reported(instance, is_acknowledged) => self.reported(*instance, *is_acknowledged),
+            Input::Output { instance, lines, error, error_at } => {
+                self.note_output(at, *instance, lines.clone(), error.clone().zip(*error_at));
+            }
+            Input::Exited(exit) => self.exited(at, exit.clone()),
+            Input::Resized(size) => self.resized(at, *size),
+            Input::Acted(rule, outcome) => self.acted(at, *rule, outcome.clone()),
+            Input::Tick => self.tick(at),
+            Input::Second { second, is_refusing } => self.service = self.take_second(*second, at, *is_refusing),
+            Input::Awaiting(ending) => self.awaited = self.awaited_until(at, *ending),
+            Input::Concluded(ending) => self.conclude(at, *ending),
+            Input::Closed => self.close(at),
+            Input::Finished => self.finish(at),
+            Input::Versions(..) | Input::GraceExpired(..) | Input::Resources(..) | Input::DriversFinished => {}
         }
-        let Some(mut connection) = self.connections.remove(&source.connection) else { return };
-        if let ProxyEvent::Request(Call { client_id: Some(id), body, .. }) = observation {
-            self.identify(at, &mut connection, id, source.is_bootstrap, matches!(body, Body::ApiVersions(_)));
+        self.history.push(at, input);
+    }
+
+    fn observe(&mut self, at: Moment, id: u64, observed: &OnWire) {
+        let Some(mut connection) = self.connections.remove(&id) else { return };
+        let mut call = None;
+        match observed {
+            OnWire::Request(call) => {
+                if let Some(id) = &call.client_id {
+                    let is_bootstrap = connection.is_bootstrap;
+                    self.identify(at, &mut connection, id, is_bootstrap, matches!(call.body, Body::ApiVersions(_)));
+                }
+                connection.calls.extend(call.expects_response.then(|| Arc::clone(call)));
+            }
+            OnWire::Response(id, ..) | OnWire::Unanswered(id) => {
+                call = connection.calls.iter().position(|call| call.correlation_id == *id).map(|at| connection.calls.remove(at));
+            }
+            _ => {}
         }
         if let Some(index) = connection.instance {
-            match observation {
-                ProxyEvent::Opened => {}
-                ProxyEvent::Request(call) => self.request(index, &mut connection, call),
-                ProxyEvent::Response { call, reply, bytes } => self.response(at, index, &mut connection, (call, reply), bytes),
-                ProxyEvent::Unanswered(call) => self.unanswered(at, index, &mut connection, call),
-                ProxyEvent::Closed { by_client } => self.closed(at, index, &connection, by_client),
-                ProxyEvent::Injected(lasts) => self.injected(at, index, lasts),
-                ProxyEvent::Fired { rule, fault } => self.fired(at, (index, connection.node), rule, fault),
-                ProxyEvent::Violation(detail) => self.emit_once(at, AppEvent::Violation { instance: index, detail: detail.to_owned() }),
+            match (observed, call) {
+                (OnWire::Request(call), _) => self.request(index, &mut connection, call),
+                (OnWire::Response(_, bytes, reply), Some(call)) => self.response(at, index, &mut connection, (&call, reply), *bytes),
+                (OnWire::Unanswered(_), Some(call)) => self.unanswered(at, index, &mut connection, &call),
+                (OnWire::Closed { by_client }, _) => self.closed(at, index, &connection, *by_client),
+                (OnWire::Injected(lasts), _) => self.injected(at, index, *lasts),
+                (OnWire::Fired(rule), _) => self.fired(at, (index, connection.node), *rule),
+                (OnWire::Violation(detail), _) => self.emit_once(at, AppEvent::Violation { instance: index, detail: detail.clone() }),
+                _ => {}
             }
         }
-        if !matches!(observation, ProxyEvent::Closed { .. }) {
-            self.connections.insert(source.connection, connection);
+        if !matches!(observed, OnWire::Closed { .. }) {
+            self.connections.insert(id, connection);
         }
     }
 
@@ -143,6 +196,8 @@ impl Tracker {
             is_of_transactions: false,
             client_id: String::new(),
             in_flight: InFlight::default(),
+            calls: Vec::new(),
+            is_bootstrap,
             unanswered: 0,
             was_overdue: false,
             had_metadata_in_flight: false,

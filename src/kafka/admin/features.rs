@@ -53,6 +53,12 @@ impl Admin {
         read(&self.send(listener, &request()).await?).map_err(AttemptError::into_error)
     }
 
+    /// The lowest and the highest version of each API that a node supports.
+    pub(crate) async fn versions_of(&self, listener: &HostPort) -> Result<Vec<(i16, i16, i16)>, AdminError> {
+        let response = self.send(listener, &request()).await?;
+        Ok(response.api_keys.iter().map(|api| (api.api_key, api.min_version, api.max_version)).collect())
+    }
+
     /// Finalizes a level. The controller rejects one that a registered node does not support.
     pub(crate) async fn update_feature(&self, feature: &str, level: i16, is_downgrade: bool) -> Result<(), AdminError> {
         const API: &str = "UpdateFeatures";

@@ -10,6 +10,7 @@ use kafka_protocol::messages::{
     GroupId, LeaveGroupRequest, ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
 };
 use kafka_protocol::protocol::StrBytes;
+use serde::{Deserialize, Serialize};
 
 use super::describe::wire_name;
 use super::{Admin, AdminError, AttemptError, ErrorCode, RpcError};
@@ -28,7 +29,7 @@ pub(crate) enum KeyType {
     Transaction = 1,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GroupView {
     pub(crate) state: String,
     /// Only the consumer protocol reports one.

@@ -1,15 +1,19 @@
 //! What the proxy observes of a connection. It holds no record contents.
+//!
+//! An application's history stores these types, so their field names are an interface.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
+use rustc_hash::FxHashSet;
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::fault::Fault;
 use super::namespace::Namespace;
-use crate::clock::Moment;
+use crate::clock::{Moment, as_micros};
 use crate::ids::{BrokerId, GroupProtocol, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition};
 pub(crate) use crate::kafka::wire::batch_header::BatchHeader;
 use crate::kafka::wire::error::ErrorCode;
@@ -38,23 +42,30 @@ pub(crate) enum ProxyEvent<'a> {
     },
     /// Why the proxy closes the connection.
     Violation(&'a str),
+    /// The proxy's TLS handshake with the broker has failed for this reason.
+    TlsFailed(&'a str),
+    /// The connection is about to end because the broker has moved to another address.
+    AddressChanged,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Call {
     pub(crate) api: i16,
     pub(crate) version: i16,
     pub(crate) correlation_id: i32,
     /// Only on the first request of a connection.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) client_id: Option<String>,
     pub(crate) bytes: usize,
+    #[serde(with = "as_micros")]
     pub(crate) sent_at: Moment,
     /// Produce with `acks=0` has none.
     pub(crate) expects_response: bool,
     pub(crate) body: Body,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub(crate) enum Body {
     /// An API or version that the proxy does not decode.
     Other,
@@ -70,6 +81,7 @@ pub(crate) enum Body {
     /// InitProducerId with a transactional ID.
     InitTransactions {
         id: String,
+        #[serde(with = "as_micros")]
         timeout: Duration,
     },
     EndTransaction {
@@ -78,18 +90,23 @@ pub(crate) enum Body {
     },
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Produce {
     pub(crate) acks: i16,
+    #[serde(with = "as_micros")]
     pub(crate) timeout: Duration,
     pub(crate) transaction: Option<String>,
     pub(crate) batches: Vec<(TopicPartition, BatchHeader)>,
-    /// For each batch, a hash of each record's key and value. Empty unless the [`ProxyView`] enables hashing.
+    /// For each batch, a hash of each record's key and value. Empty unless the [`ProxyView`] needs them.
+    #[serde(skip)]
     pub(crate) records: Vec<Vec<u64>>,
+    /// The hashes of its records that a broker had rejected: see [`PartitionReply::rejected`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) resent: Vec<u64>,
 }
 
 /// OffsetCommit, or TxnOffsetCommit with its transactional ID.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Commit {
     pub(crate) group: String,
     pub(crate) offsets: Vec<(TopicPartition, i64)>,
@@ -97,7 +114,7 @@ pub(crate) struct Commit {
 }
 
 /// The group member fields of a request. Each API fills in those that it has.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Membership {
     pub(crate) protocol: GroupProtocol,
     pub(crate) group: String,
@@ -106,7 +123,9 @@ pub(crate) struct Membership {
     pub(crate) epoch: Option<i32>,
     pub(crate) is_leaving: bool,
     pub(crate) is_static: bool,
+    #[serde(with = "as_micros")]
     pub(crate) session_timeout: Option<Duration>,
+    #[serde(with = "as_micros")]
     pub(crate) rebalance_timeout: Option<Duration>,
     /// The subscription, if the request repeats it.
     pub(crate) topics: Vec<TopicName>,
@@ -130,8 +149,9 @@ impl Membership {
     }
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Fetch {
+    #[serde(with = "as_micros")]
     pub(crate) max_wait: Duration,
     /// It changes the partitions of a fetch session instead of replacing them.
     pub(crate) is_incremental: bool,
@@ -142,13 +162,15 @@ pub(crate) struct Fetch {
 }
 
 /// A response, as the client receives it.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Reply {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) error: Option<ErrorCode>,
     pub(crate) content: Content,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub(crate) enum Content {
     #[default]
     Other,
@@ -164,9 +186,13 @@ pub(crate) enum Content {
     },
     /// The member has received its assignment. Only SyncGroup names the partitions.
     Assigned(Option<Vec<TopicPartition>>),
+    /// From SaslAuthenticate. 0 if the broker does not limit the session.
+    Authenticated {
+        lifetime_ms: i64,
+    },
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct TopicMetadata {
     pub(crate) name: TopicName,
     pub(crate) id: Option<TopicId>,
@@ -174,7 +200,7 @@ pub(crate) struct TopicMetadata {
     pub(crate) leaders: Vec<(PartitionIndex, PartitionLeader)>,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PartitionLeader {
     pub(crate) node: Option<BrokerId>,
     pub(crate) epoch: Option<LeaderEpoch>,
@@ -190,16 +216,22 @@ impl PartitionLeader {
     }
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct PartitionReply {
     pub(crate) partition: TopicPartition,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) error: Option<ErrorCode>,
     /// The base offset of a produced batch, the offset after the fetched batches, or the committed offset.
     pub(crate) offset: Option<i64>,
     pub(crate) records: u64,
     /// The offset after the last fetched record that the consumer must process: neither a marker nor aborted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) data_end: Option<i64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) hint: Option<PartitionLeader>,
+    /// A hash of the key and value of each record of a batch that was not written, and that the client must send again.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) rejected: Vec<u64>,
 }
 
 /// The metadata that the proxy has forwarded to the clients of one application.
@@ -213,6 +245,8 @@ pub(crate) struct ProxyView {
     pub(super) host: Option<Ipv4Addr>,
     pub(super) namespace: Option<Namespace>,
     pub(super) hashes_records: bool,
+    /// Rejected records that have not been sent again.
+    pub(super) rejected: FxHashSet<u64>,
 }
 
 impl ProxyView {

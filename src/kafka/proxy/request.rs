@@ -1,5 +1,6 @@
 //! Decodes requests. The client is not trusted: every count is checked against the frame before anything is allocated.
 
+use std::collections::BTreeMap;
 use std::hash::BuildHasher;
 
 use bytes::{Buf, Bytes};
@@ -13,6 +14,7 @@ use rustc_hash::FxBuildHasher;
 use super::coordination;
 use super::model::{Body, Commit, Fetch, Produce, ProxyView, partition};
 use super::reader::millis;
+use crate::ids::TopicPartition;
 use crate::kafka::wire::batch_header::produced_batch;
 use crate::kafka::wire::frame::request_body;
 use crate::kafka::wire::log::next_unpacked;
@@ -97,12 +99,24 @@ fn produce(request: ProduceRequest, view: &ProxyView) -> (Body, Decoded) {
         for (index, log) in topic.partition_data.iter().filter_map(|data| Some((data.index, data.records.as_ref()?))) {
             let Some(header) = produced_batch(log) else { continue };
             batches.push((partition(&name, index), header));
-            records.extend(view.hashes_records.then(|| record_hashes(log.clone())));
+            records.extend((view.hashes_records || !view.rejected.is_empty()).then(|| record_hashes(log.clone())));
         }
     }
     let transaction = request.transactional_id.as_ref().map(|id| id.to_string()).filter(|id| !id.is_empty());
-    let produce = Produce { acks: request.acks, timeout: millis(request.timeout_ms), transaction, batches, records };
+    let produce = Produce { acks: request.acks, timeout: millis(request.timeout_ms), transaction, batches, records, resent: Vec::new() };
     (Body::Produce(produce), Decoded::Produce(request))
+}
+
+/// The hashes of a Produce request's records, by partition.
+pub(super) fn produced_records(frame: &Bytes, version: i16, view: &ProxyView) -> BTreeMap<TopicPartition, Vec<u64>> {
+    let mut records = BTreeMap::new();
+    for topic in decode::<ProduceRequest>(frame, ApiKey::Produce, version).into_iter().flat_map(|request| request.topic_data) {
+        let name = view.topic(&topic.name, topic.topic_id);
+        for data in topic.partition_data {
+            records.insert(partition(&name, data.index), record_hashes(data.records.unwrap_or_default()));
+        }
+    }
+    records
 }
 
 /// Empty for a batch that cannot be decoded, which the broker will reject.

@@ -63,7 +63,15 @@ fn reply(error_code: i16, content: Content) -> EditResult {
 
 fn of_partition(partition: TopicPartition, error_code: i16, offset: i64) -> PartitionReply {
     let offset = (offset >= 0).then_some(offset);
-    PartitionReply { partition, error: ErrorCode::from_wire(error_code), offset, records: 0, data_end: None, hint: None }
+    PartitionReply {
+        partition,
+        error: ErrorCode::from_wire(error_code),
+        offset,
+        records: 0,
+        data_end: None,
+        hint: None,
+        rejected: Vec::new(),
+    }
 }
 
 /// See [`PartitionReply::data_end`]. An aborted transaction lasts from its first offset to its producer's next marker.
@@ -132,6 +140,10 @@ impl Rewrite<'_, '_> {
             Ok(ApiKey::InitProducerId) => {
                 self.edit::<InitProducerIdRequest>(frame, |_, response| reply(response.error_code, Content::Other))
             }
+            Ok(ApiKey::SaslHandshake) => self.edit::<SaslHandshakeRequest>(frame, |_, response| reply(response.error_code, Content::Other)),
+            Ok(ApiKey::SaslAuthenticate) => self.edit::<SaslAuthenticateRequest>(frame, |_, response| {
+                reply(response.error_code, Content::Authenticated { lifetime_ms: response.session_lifetime_ms })
+            }),
             Ok(ApiKey::EndTxn) => self.edit::<EndTxnRequest>(frame, |_, response| reply(response.error_code, Content::Other)),
             Ok(ApiKey::ConsumerGroupHeartbeat) => self.edit::<ConsumerGroupHeartbeatRequest>(frame, |_, response| {
                 reply(response.error_code, if response.assignment.is_some() { Content::Assigned(None) } else { Content::Other })

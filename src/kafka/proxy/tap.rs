@@ -10,8 +10,9 @@ use kafka_protocol::messages::{ApiKey, ApiVersionsResponse};
 use kafka_protocol::protocol::Message;
 use rand_chacha::ChaCha12Rng;
 
+use super::errors::{Effect, Reaction, broker_error};
 use super::fault::Fault;
-use super::model::{Body, Call, Produce, ProxyEvent, ProxyView};
+use super::model::{Body, Call, Content, PartitionReply, Produce, ProxyEvent, ProxyView};
 use super::request::{self, Header};
 use super::response::{REWRITTEN, Rewrite};
 use super::rules::{Rule, Rules};
@@ -23,6 +24,8 @@ use crate::kafka::wire::names::api_name;
 
 /// With this many requests in flight, the client has to wait.
 const IN_FLIGHT_MAX: usize = 4_096;
+
+const REJECTED_MAX: usize = 100_000;
 
 pub(crate) struct TapContext<'a> {
     pub(crate) now: Moment,
@@ -51,6 +54,8 @@ struct PendingRequest {
     response: Option<Bytes>,
     /// Sent instead of the broker's response.
     replacement: Option<Bytes>,
+    /// The request, if it is a Produce request. Its records are decoded only if the broker rejects them.
+    produced: Option<Bytes>,
 }
 
 #[derive(Debug, Default)]
@@ -87,7 +92,7 @@ impl Tap {
     pub(crate) fn request(&mut self, mut frame: Bytes, context: &mut TapContext<'_>) -> Result<Option<Bytes>, CloseReason> {
         if self.tokens > 0 {
             self.tokens -= 1;
-            self.pending.push_back(PendingRequest { call: None, fault: None, response: None, replacement: None });
+            self.pending.push_back(PendingRequest { call: None, fault: None, response: None, replacement: None, produced: None });
             return Ok(Some(frame));
         }
         let mut header = request::header(frame.slice(4..)).map_err(CloseReason::Violation)?;
@@ -100,7 +105,10 @@ impl Tap {
             frame = namespace.request(frame, api, version).map_err(invalid)?;
             header = request::header(frame.slice(4..)).map_err(invalid)?;
         }
-        let (body, decoded) = request::body(&frame.slice(4..), &header, context.view).map_err(invalid)?;
+        let (mut body, decoded) = request::body(&frame.slice(4..), &header, context.view).map_err(invalid)?;
+        if let Body::Produce(produce) = &mut body {
+            produce.resent = produce.records.iter().flatten().copied().filter(|record| context.view.rejected.remove(record)).collect();
+        }
         self.tokens = sasl_tokens(&header).map_err(invalid)?;
         let is_first = !std::mem::replace(&mut self.has_begun, true);
         let client_id = is_first.then(|| String::from_utf8_lossy(&header.client_id).into_owned());
@@ -109,7 +117,8 @@ impl Tap {
         (context.observe)(ProxyEvent::Request(&call));
         let fault = self.choose(&call, &frame, context);
         let own = fault.and_then(|fault| fault.respond(&call, decoded, context.view)).transpose().map_err(CloseReason::Violation)?;
-        let mut pending = PendingRequest { call: None, fault, response: None, replacement: None };
+        let produced = matches!(call.body, Body::Produce(_)).then(|| frame.slice(4..));
+        let mut pending = PendingRequest { call: None, fault, response: None, replacement: None, produced };
         match (fault, own) {
             (Some(Fault::ErrorAfter { .. }), own @ Some(_)) => pending.replacement = own,
             // The request changes nothing, so it makes no difference that the broker gets it.
@@ -203,12 +212,15 @@ impl Tap {
         let bytes = frame.len();
         let fault = first.fault;
         let mut rewrite = Rewrite { call, context, fault, is_changed: false, is_injected: false };
-        let (mut frame, reply) = rewrite.response(frame).map_err(CloseReason::Violation)?;
+        let (mut frame, mut reply) = rewrite.response(frame).map_err(CloseReason::Violation)?;
         if rewrite.is_injected {
             // A broker that throttles a client reads nothing from it for that time (KIP-219).
             let muted = if let Some(Fault::Throttle(time)) = fault { time } else { Duration::ZERO };
             self.not_before = context.now + muted;
             (context.observe)(ProxyEvent::Injected(muted));
+        }
+        if let (Some(request), Content::Partitions(replies)) = (&first.produced, &mut reply.content) {
+            note_rejected(request, call.version, replies, context.view);
         }
         (context.observe)(ProxyEvent::Response { call, reply: &reply, bytes });
         if let Some(namespace) = &context.view.namespace {
@@ -220,6 +232,20 @@ impl Tap {
 
     pub(crate) fn in_flight(&self) -> impl Iterator<Item = &Call> {
         self.pending.iter().filter_map(|pending| pending.call.as_ref())
+    }
+}
+
+/// Errors after which the records may be in the log do not count: a producer that is not idempotent has a reason not to retry those.
+fn note_rejected(request: &Bytes, version: i16, replies: &mut [PartitionReply], view: &mut ProxyView) {
+    let must_be_retried = |code: ErrorCode| {
+        broker_error("Produce", &code.name()).is_some_and(|known| known.effect == Effect::NotApplied && known.reaction != Reaction::MayStop)
+    };
+    let mut records = None;
+    for reply in replies.iter_mut().filter(|reply| reply.error.is_some_and(must_be_retried)) {
+        let records = records.get_or_insert_with(|| request::produced_records(request, version, view));
+        reply.rejected = records.remove(&reply.partition).unwrap_or_default();
+        reply.rejected.truncate(REJECTED_MAX.saturating_sub(view.rejected.len()));
+        view.rejected.extend(&reply.rejected);
     }
 }
 

@@ -4,6 +4,7 @@ use std::hash::BuildHasher;
 
 use bytes::Buf;
 use rustc_hash::FxBuildHasher;
+use serde::{Deserialize, Serialize};
 
 use super::batch::{HEADER_BYTES, at};
 
@@ -15,7 +16,7 @@ pub(super) const MAGIC: u8 = 2;
 pub(super) const TRANSACTIONAL_BIT: i16 = 1 << 4;
 pub(super) const CONTROL_BIT: i16 = 1 << 5;
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct BatchHeader {
     pub(crate) bytes: usize,
     pub(crate) next_offset: i64,
@@ -24,6 +25,7 @@ pub(crate) struct BatchHeader {
     pub(crate) timestamp_ms: i64,
     pub(crate) fingerprint: u64,
     /// The producer ID, if the batch is part of a transaction or ends one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) txn_producer_id: Option<i64>,
     /// A checksum of the records of an idempotent batch in a Produce request, whose fingerprint covers only their sequence numbers.
     pub(crate) records_crc: u32,

@@ -45,6 +45,8 @@ pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, scene: &Scene<'_
         let problem = Problem::error(fields.span_of("listen"), "`listen` serves one instance");
         scene.report(problem.hint("remove `count`, or make the application read KAFKA_BOOTSTRAP_SERVERS"));
     }
+    let ignored_topics = fields.texts("ignore-topics").unwrap_or_default();
+    let ignored_topics = ignored_topics.iter();
     AppSpec {
         name: names.read(fields, scene),
         count,
@@ -55,6 +57,10 @@ pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, scene: &Scene<'_
         start_within: fields.duration("start-within").unwrap_or_default(),
         is_job: fields.choice("kind") == Some("job"),
         writes_irregularly: fields.choice("writes") == Some("irregular"),
+        ignored_topics: ignored_topics
+            .filter_map(|topic| words::name(topic, "ignore-topics", fields.problems))
+            .map(str::to_owned)
+            .collect(),
         grace: fields.duration("grace").unwrap_or_default(),
     }
 }

@@ -58,6 +58,13 @@ pub(super) static APPS: Table = arguments(
             "An `irregular` writer may fall silent after it has written regularly.",
         ),
         key(
+            "ignore-topics",
+            Kind::List(&NAME),
+            Optional,
+            "ignore-topics = [\"lookups\"]",
+            "Topics that it may leave unread, or stop writing to, without a stall.",
+        ),
+        key(
             "grace",
             Kind::Duration,
             Default("2m"),

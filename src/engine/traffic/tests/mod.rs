@@ -4,11 +4,11 @@ mod reading;
 mod rules;
 mod writing;
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use kafka_protocol::messages::ApiKey;
 
-use super::{Role, Tracker};
+use super::{Input, Role, Settings, Tracker};
 use crate::clock::Moment;
 use crate::cluster::proxy::ConnectionSource;
 use crate::engine::workload::Ending;
@@ -17,7 +17,6 @@ use crate::kafka::proxy::{
     BatchHeader, Body, Call, Commit, Content, Fetch, PartitionLeader, PartitionReply, Produce, ProxyEvent, Reply, TopicMetadata,
 };
 use crate::kafka::wire::error::ErrorCode;
-use crate::model::AppSpec;
 use crate::record::apps::{AppEvent, Exit, ProcessState, Stall};
 use crate::record::event::Event;
 
@@ -26,6 +25,7 @@ const MAX_WAIT: Duration = Duration::from_secs(5);
 /// Times are in milliseconds. Connection N goes to broker N.
 struct Script {
     tracker: Tracker,
+    requests: i32,
 }
 
 fn at(ms: u64) -> Moment {
@@ -41,7 +41,7 @@ fn call(ms: u64, api: i16, body: Body) -> Call {
 }
 
 fn of_partition(partition: TopicPartition, error: Option<ErrorCode>) -> PartitionReply {
-    PartitionReply { partition, error, offset: Some(0), records: 0, data_end: None, hint: None }
+    PartitionReply { partition, error, offset: Some(0), records: 0, data_end: None, hint: None, rejected: Vec::new() }
 }
 
 fn result(error: Option<ErrorCode>) -> Reply {
@@ -52,8 +52,8 @@ fn commit(offset: i64) -> Body {
     Body::Commit(Commit { group: "billing".to_owned(), offsets: vec![(partition(), offset)], transaction: None })
 }
 
-fn service() -> AppSpec {
-    AppSpec { grace: Duration::from_secs(120), ..AppSpec::default() }
+fn service() -> Settings {
+    Settings { name: "app".to_owned(), grace: Duration::from_secs(120), ..Settings::default() }
 }
 
 /// The tracker's output for a whole run. Times are in milliseconds.
@@ -90,9 +90,9 @@ impl Script {
         Self::of(role, &service())
     }
 
-    fn of(role: Role, spec: &AppSpec) -> Self {
-        let mut script = Self { tracker: Tracker::new("app", role, at(0), UNIX_EPOCH) };
-        script.tracker.configure(spec);
+    fn of(role: Role, settings: &Settings) -> Self {
+        let mut script = Self { tracker: Tracker::new(settings.clone(), role, at(0), false), requests: 0 };
+        script.apply(0, Input::LoadStarted { start: at(0), steady: at(0) });
         script.start(0);
         script
     }
@@ -104,13 +104,19 @@ impl Script {
         script
     }
 
+    fn apply(&mut self, ms: u64, input: Input) {
+        self.tracker.apply(at(ms), input);
+    }
+
     fn observe(&mut self, ms: u64, node: i32, observation: ProxyEvent<'_>) {
         let source =
             ConnectionSource { instance: Some(0), connection: node.unsigned_abs().into(), node: BrokerId(node), is_bootstrap: false };
-        self.tracker.observe(at(ms), source, observation);
+        self.apply(ms, Input::of(source, observation));
     }
 
     fn request(&mut self, node: i32, call: Call) -> Call {
+        self.requests += 1;
+        let call = Call { correlation_id: self.requests, ..call };
         self.observe(call.sent_at.0 / 1_000, node, ProxyEvent::Request(&call));
         call
     }
@@ -136,16 +142,16 @@ impl Script {
     }
 
     fn exit(&mut self, ms: u64, code: i64) {
-        self.tracker.exited(at(ms), Exit { instance: 0, code: Some(code), is_planned: false, last_output: Vec::new() });
+        self.apply(ms, Input::Exited(Exit { instance: 0, code: Some(code), is_planned: false, last_output: Vec::new() }));
     }
 
     fn kill(&mut self, ms: u64) {
-        self.tracker.set_state(at(ms), 0, ProcessState::Stopping);
-        self.tracker.exited(at(ms), Exit { instance: 0, code: Some(137), is_planned: true, last_output: Vec::new() });
+        self.apply(ms, Input::Process(0, ProcessState::Stopping));
+        self.apply(ms, Input::Exited(Exit { instance: 0, code: Some(137), is_planned: true, last_output: Vec::new() }));
     }
 
     fn start(&mut self, ms: u64) {
-        self.tracker.set_state(at(ms), 0, ProcessState::Running);
+        self.apply(ms, Input::Process(0, ProcessState::Running));
         [1, 2].into_iter().for_each(|node| self.observe(ms, node, ProxyEvent::Opened));
     }
 
@@ -153,13 +159,18 @@ impl Script {
     fn run(mut self, steps_ms: u64, mut turn: impl FnMut(&mut Self, u64)) -> Outcome {
         let ending = Ending { steps_ended: at(steps_ms), planned: at(steps_ms + 5_000) };
         let mut ms = 0;
-        while at(ms) <= ending.planned || self.tracker.awaited_until(at(ms), ending).is_some() {
+        while at(ms) <= ending.planned || self.is_awaited(ms, ending) {
             ms += 250;
             turn(&mut self, ms);
-            self.tracker.tick(at(ms));
+            self.apply(ms, Input::Tick);
         }
-        self.tracker.conclude(at(ms), ending);
+        self.apply(ms, Input::Concluded(ending));
         Outcome::of(self, ms)
+    }
+
+    fn is_awaited(&mut self, ms: u64, ending: Ending) -> bool {
+        self.apply(ms, Input::Awaiting(ending));
+        self.tracker.awaited.is_some()
     }
 
     fn write(&mut self, ms: u64, node: i32, timestamp_ms: i64) {
@@ -184,10 +195,10 @@ impl Script {
     }
 
     fn all_events(mut self, end_ms: u64) -> Vec<Event> {
-        self.tracker.close(at(end_ms));
-        self.tracker.finish(at(end_ms));
-        self.tracker.take_second(0, at(end_ms), false);
-        self.tracker.outbox.take(at(0), at(0)).into_iter().map(|(_, event)| event).collect()
+        self.apply(end_ms, Input::Closed);
+        self.apply(end_ms, Input::Finished);
+        self.apply(end_ms, Input::Second { second: 0, is_refusing: false });
+        self.tracker.outbox.take().into_iter().map(|(_, event)| event).collect()
     }
 
     fn gaps(self, end_ms: u64) -> Vec<(i64, Option<i64>)> {
@@ -299,10 +310,10 @@ fn requests_to_a_former_leader_are_recorded_but_older_metadata_is_ignored() {
 fn a_long_poll_is_no_stall_but_an_overdue_or_lost_fetch_is() {
     let mut script = Script::new(Role::App);
     let call = script.fetch(0, 1, 0);
-    script.tracker.tick(at(4_900));
+    script.apply(4_900, Input::Tick);
     script.respond(5_000, 1, &call, &result(None));
     let call = script.fetch(5_000, 1, 0);
-    script.tracker.tick(at(11_000));
+    script.apply(11_000, Input::Tick);
     script.respond(20_000, 1, &call, &result(None));
     script.fetch(20_000, 1, 0);
     script.lose(22_000, 1);
@@ -317,8 +328,8 @@ fn a_new_process_reports_where_it_resumes() {
     script.fetch(0, 1, 900);
     let commit = script.request(2, call(10, 8, commit(880)));
     script.respond(20, 2, &commit, &result(None));
-    script.tracker.exited(at(100), Exit { instance: 0, code: Some(137), is_planned: true, last_output: Vec::new() });
-    script.tracker.set_state(at(200), 0, ProcessState::Running);
+    script.apply(100, Input::Exited(Exit { instance: 0, code: Some(137), is_planned: true, last_output: Vec::new() }));
+    script.apply(200, Input::Process(0, ProcessState::Running));
     script.fetch(300, 2, 500);
     let resumed = script.events(400).into_iter().filter_map(|event| if let AppEvent::Resumed(one) = event { Some(one) } else { None });
     assert_eq!(resumed.map(|one| (one.offset, one.previous_position, one.committed)).collect::<Vec<_>>(), [(500, 900, Some(880))]);

@@ -1,9 +1,8 @@
 //! Whole runs that compare broken consumers with healthy ones. The steps end at 60 s.
 
 use super::*;
-use crate::engine::witness::Ends;
+use crate::engine::traffic::{LeaderPoll, LogOffsets};
 use crate::ids::GroupProtocol;
-use crate::kafka::admin::{ClusterView, PartitionView, TopicView};
 use crate::kafka::proxy::Membership;
 use crate::record::apps::Symptom;
 
@@ -37,21 +36,9 @@ const HEALTHY: Consumer = Consumer {
 
 impl Script {
     fn poll_leader(&mut self, ms: u64, partitions: i32, end: i64) {
-        let view = |index| PartitionView {
-            partition: PartitionIndex(index),
-            error: None,
-            leader: Some(BrokerId(1)),
-            leader_epoch: None,
-            replicas: Vec::new(),
-            isr: Vec::new(),
-            offline: Vec::new(),
-        };
-        let topic =
-            TopicView { name: "orders".into(), id: None, is_internal: false, error: None, partitions: (0..partitions).map(view).collect() };
-        let ends =
-            |index| (TopicPartition { partition: PartitionIndex(index), ..partition() }, Ends { high_watermark: end, last_stable: end });
-        let view = ClusterView { cluster_id: None, controller: None, brokers: Vec::new(), topics: vec![topic] };
-        self.tracker.observe_leader(at(ms), &view, &(0..partitions).map(ends).collect());
+        let offsets = LogOffsets { start: Some(0), last_stable: end, high_watermark: end };
+        let offsets = (0..partitions).map(|index| (crate::ids::orders(index), offsets)).collect();
+        self.apply(ms, Input::Leader(LeaderPoll { topics: vec![("orders".into(), None, partitions as usize)], offsets }));
     }
 
     fn read(&mut self, ms: u64, offsets: std::ops::Range<i64>) {

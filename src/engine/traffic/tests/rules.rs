@@ -1,34 +1,34 @@
 //! Tests of client phases, recovery and the detectors that rules enable. Each compares a broken client with a healthy one.
 
 use super::*;
+use crate::engine::traffic::input::OnWire;
 use crate::ids::ClientPhase;
-use crate::kafka::proxy::Fault;
 use crate::model::{RequestFault, RuleAction, RuleSpec};
 use crate::record::apps::Symptom;
 
 const REBALANCE_IN_PROGRESS: ErrorCode = ErrorCode(27);
 
-fn with_rule(spec: &AppSpec) -> Script {
+fn with_rule(spec: &Settings) -> Script {
     let fault =
         RequestFault { api: "Produce".to_owned(), phase: None, nth: 1, times: 1, action: RuleAction::Reset, error: None, delay_ms: None };
     let rule = RuleSpec { name: "first".to_owned(), app: "app".to_owned(), after: None, within: Duration::from_secs(15), fault };
-    let mut script = Script::of(Role::App, spec);
-    script.tracker.follow_rules(at(0), vec![rule]);
-    script
+    Script::of(Role::App, &Settings { rules: Some(vec![rule]), ..spec.clone() })
 }
 
 impl Script {
     fn fire(&mut self, ms: u64) {
-        self.observe(ms, 1, ProxyEvent::Fired { rule: 0, fault: Fault::LoseRequest(Duration::ZERO) });
+        self.apply(ms, Input::Wire(1, OnWire::Fired(0)));
     }
 
     /// Produces a batch whose records have these hashes.
     fn produce(&mut self, ms: u64, records: &[u64], error: Option<ErrorCode>) {
         let batch =
             BatchHeader { records: records.len() as u32, timestamp_ms: ms.cast_signed(), fingerprint: ms, ..BatchHeader::default() };
-        let produce = Produce { acks: -1, batches: vec![(partition(), batch)], records: vec![records.to_vec()], ..Produce::default() };
+        let produce = Produce { acks: -1, batches: vec![(partition(), batch)], resent: records.to_vec(), ..Produce::default() };
         let call = self.request(1, call(ms, 0, Body::Produce(produce)));
-        self.respond(ms, 1, &call, &result(error));
+        let rejected = if error.is_some() { records.to_vec() } else { Vec::new() };
+        let content = Content::Partitions(vec![PartitionReply { rejected, ..of_partition(partition(), error) }]);
+        self.respond(ms, 1, &call, &Reply { error: None, content });
     }
 }
 
@@ -43,7 +43,7 @@ fn a_writer_passes_through_the_phases() {
     for ms in (250..5_000).step_by(250) {
         match ms {
             3_000 => script.fire(ms),
-            4_500 => script.tracker.set_state(at(ms), 0, ProcessState::Stopping),
+            4_500 => script.apply(ms, Input::Process(0, ProcessState::Stopping)),
             _ => script.produce(ms, &[ms], None),
         }
         phases.push((ms, script.tracker.phase(at(ms), 0)));
@@ -66,7 +66,7 @@ fn the_run_waits_for_a_rule_and_then_for_a_whole_recovery_phase() {
 
 #[test]
 fn a_process_that_never_works_after_a_rule_hangs_unless_it_may_be_silent() {
-    let run = |spec: AppSpec, resumes_ms| {
+    let run = |spec: Settings, resumes_ms| {
         let outcome = with_rule(&spec).run(1_000, |script, ms| match ms {
             250 => script.fire(ms),
             _ if ms >= resumes_ms => script.produce(ms, &[ms], None),
@@ -76,7 +76,7 @@ fn a_process_that_never_works_after_a_rule_hangs_unless_it_may_be_silent() {
     };
     assert_eq!(run(service(), u64::MAX), [Symptom::NotResumed]);
     assert_eq!(run(service(), 31_000), []);
-    assert_eq!(run(AppSpec { writes_irregularly: true, ..service() }, u64::MAX), []);
+    assert_eq!(run(Settings { writes_irregularly: true, ..service() }, u64::MAX), []);
 }
 
 #[test]
@@ -93,8 +93,6 @@ fn rejected_records_must_be_sent_again_in_any_batch() {
     assert_eq!(dropped(ErrorCode::KAFKA_STORAGE_ERROR, 3_250, &[2]), Some(1));
     assert_eq!(dropped(ErrorCode::KAFKA_STORAGE_ERROR, 3_250, &[7, 2, 1]), None);
     assert_eq!(dropped(ErrorCode::KAFKA_STORAGE_ERROR, 25_000, &[1, 2]), None, "after a long backoff");
-    assert_eq!(dropped(ErrorCode::REQUEST_TIMED_OUT, 3_250, &[7]), None, "they may be in the log");
-    assert_eq!(dropped(ErrorCode::MESSAGE_TOO_LARGE, 3_250, &[7]), None, "a retry cannot help");
 }
 
 #[test]

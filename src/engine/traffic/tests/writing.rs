@@ -5,7 +5,7 @@ use crate::record::apps::Symptom;
 
 const COORDINATOR_NOT_AVAILABLE: ErrorCode = ErrorCode(15);
 
-fn writer(spec: &AppSpec, writes_at: impl Fn(u64) -> bool) -> Outcome {
+fn writer(spec: &Settings, writes_at: impl Fn(u64) -> bool) -> Outcome {
     Script::of(Role::App, spec).run(20_000, |script, ms| {
         if writes_at(ms) {
             script.write(ms - 5, 1, ms.cast_signed() - 5);
@@ -34,16 +34,16 @@ fn a_regular_writer_that_falls_silent_hangs_after_the_grace_period() {
     let silent = writer(&service(), |ms| ms <= 10_000);
     assert_eq!((silent.gaps, silent.stalls[0].symptom, silent.ended_ms), (vec![(10_000, None)], Symptom::Silent, 55_250));
 
-    let declared = writer(&AppSpec { writes_irregularly: true, ..service() }, |ms| ms <= 10_000);
+    let declared = writer(&Settings { writes_irregularly: true, ..service() }, |ms| ms <= 10_000);
     assert_eq!((declared.gaps, declared.stalls, declared.ended_ms), (vec![], vec![], 25_250));
 }
 
 /// Writes every 250 ms. A step kills it at each of `kills_ms`; a new process starts 1 s later, and writes 3 s after the kill.
-fn killed(spec: &AppSpec, kills_ms: &[u64], is_removed: bool) -> Outcome {
+fn killed(spec: &Settings, kills_ms: &[u64], is_removed: bool) -> Outcome {
     Script::of(Role::App, spec).run(20_000, |script, ms| match kills_ms.iter().rfind(|kill_ms| **kill_ms <= ms).map(|kill| ms - kill) {
         Some(0) => {
             if is_removed {
-                script.tracker.resized(at(ms), 0);
+                script.apply(ms, Input::Resized(0));
             }
             script.kill(ms);
         }
@@ -60,7 +60,7 @@ fn the_downtime_of_a_writer_lasts_until_its_next_process_writes() {
     assert_eq!(killed(&service(), &[10_000, 12_000], false).gaps, [(10_000, Some(15_000))], "killed again while it starts");
 
     assert_eq!(killed(&service(), &[10_000], true).gaps, []);
-    assert_eq!(killed(&AppSpec { writes_irregularly: true, ..service() }, &[10_000], false).gaps, []);
+    assert_eq!(killed(&Settings { writes_irregularly: true, ..service() }, &[10_000], false).gaps, []);
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn the_grace_period_ends_with_the_recovery_or_at_its_limit() {
     let late = writer(&service(), |ms| !(10_001..40_000).contains(&ms));
     assert_eq!((late.gaps, late.stalls, late.ended_ms), (vec![(10_000, Some(40_000))], vec![], 40_000));
 
-    let limited = writer(&AppSpec { grace: Duration::from_secs(3), ..service() }, |ms| ms <= 10_000);
+    let limited = writer(&Settings { grace: Duration::from_secs(3), ..service() }, |ms| ms <= 10_000);
     assert_eq!((limited.stalls.len(), limited.ended_ms), (1, 28_000));
 }
 
@@ -178,7 +178,7 @@ fn a_producer_that_keeps_looking_for_a_broker_hangs_although_it_has_no_rhythm() 
                 script.learn(ms, 1, 0);
             }
             if ms % 1_000 == 0 {
-                script.tracker.take_second(0, at(ms), false);
+                script.apply(ms, Input::Second { second: 0, is_refusing: false });
             }
         });
         assert_eq!(Vec::from_iter(outcome.stalls.iter().map(|stall| stall.symptom)), expected);

@@ -261,3 +261,21 @@ fn apis_and_errors_are_found_by_name() {
     assert!(api_names().len() > 70 && api_names().iter().all(|name| api_key(name).is_some()));
     assert_eq!(error_names()[..2], ["UNKNOWN_SERVER_ERROR", "OFFSET_OUT_OF_RANGE"]);
 }
+
+#[test]
+fn rejected_records_are_recognised_when_they_are_sent_again() {
+    // After a timeout they may be in the log, and a retry does not help a record that is too large.
+    for (code, expected) in
+        [(ErrorCode::KAFKA_STORAGE_ERROR, true), (ErrorCode::REQUEST_TIMED_OUT, false), (ErrorCode::MESSAGE_TOO_LARGE, false)]
+    {
+        let mut connection = Connection::with(error(ApiKey::Produce, code));
+        connection.sample::<ProduceRequest>(9);
+        let rejected = connection.partitions()[0].rejected.clone();
+        assert_eq!(!rejected.is_empty(), expected, "{code}");
+        connection.rules.replace_step_rule(None);
+        for expected in [rejected, Vec::new()] {
+            connection.sample::<ProduceRequest>(9);
+            assert!(matches!(&connection.calls.last().unwrap().body, Body::Produce(produce) if produce.resent == expected), "{code}");
+        }
+    }
+}
