@@ -176,9 +176,16 @@ fn ignored(property: &Property, source: Source, scope: Scope, context: Context<'
     warning("its value was not read, because it may be a secret", "set it in `config` if it is needed").filter(|_| !has_value)
 }
 
+/// Kafka has about 300.
+const PROPERTIES_MAX: usize = 1_000;
+
 /// Reports the broker or topic properties that this Kafka version lacks or rejects, with at most the given severity. Returns those
 /// without an error.
 pub(crate) fn validated(fields: &Fields<'_>, mut properties: Vec<Property>, scope: Scope, kafka: &str, worst: Severity) -> Vec<Property> {
+    if let Some(surplus) = properties.get(PROPERTIES_MAX) {
+        fields.problems.push(Problem::error(surplus.key_span.clone(), format!("a table can have at most {PROPERTIES_MAX} properties")));
+        return Vec::new();
+    }
     // An invalid version is empty, and has been reported.
     if kafka.is_empty() {
         return properties;

@@ -63,6 +63,10 @@ fn oversized_plans_are_rejected_with_a_message() {
         (format!("{}{VALID}", String::from_iter((0..90_000).map(|index| format!("k{index}=1\n")))), "only the first 100 problems"),
         (format!("{VALID}{}", "[[step]]\nat='0s'\nwaet={}\n".repeat(30_000)), "only the first 100 problems"),
         (format!("{VALID}{}config = {{ 'compression.type' = 'lz4', x = '{}' }}", many("a"), "x".repeat(10_000)), "at most 64 MiB"),
+        (
+            format!("{VALID}{}[topic.config]\n{}", many("a"), String::from_iter((0..50_000).map(|index| format!("k{index}=1\n")))),
+            "at most 1000 properties",
+        ),
         (format!("{}=1\n{VALID}", "a".repeat(20_000)), ":1:1: "),
         (format!("{}{VALID}", "a=1\n".repeat(200_000)), "duplicate key"),
         (format!("a={}", "{a=".repeat(300_000)), "max recursion depth"),
