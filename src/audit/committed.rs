@@ -1,10 +1,10 @@
 //! Reads a topic as a `read_committed` consumer does, one partition after the other, holding one response at a time.
 
 use std::collections::BTreeMap;
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 use std::time::Duration;
 
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::reader::CLIENT_ID;
 use crate::clock::Clock;
@@ -12,7 +12,7 @@ use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
 use crate::kafka::admin::{
     Admin, Caller, End, ErrorCode, FetchBounds, FetchFrom, FetchPosition, FetchedBatches, NO_TOPIC_ID, Security, TopicView, Traffic,
 };
-use crate::kafka::wire::log::{LogError, RecordEntry, next_unpacked};
+use crate::kafka::wire::log::{LogBatch, LogError, RecordEntry, next_unpacked};
 
 const FETCH_LIMITS: FetchBounds = FetchBounds { partition_bytes: 4 << 20, bytes: 4 << 20, wait: Duration::from_millis(100) };
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -45,11 +45,44 @@ struct ReadCursor {
     next_offset: Option<i64>,
     is_trimmed: bool,
     is_cancelled: bool,
+    /// The offsets behind an open transaction. `None`: those are an error.
+    hidden: Option<Range<i64>>,
+}
+
+/// The base offsets of transactional batches.
+#[derive(Default)]
+struct Transactions {
+    /// By producer ID.
+    open: FxHashMap<i64, Vec<i64>>,
+    aborted: FxHashSet<i64>,
+}
+
+impl Transactions {
+    fn note(&mut self, batch: &LogBatch) {
+        let Some(producer) = batch.txn_producer_id else { return };
+        if !batch.is_control {
+            return self.open.entry(producer).or_default().push(batch.base_offset);
+        }
+        let ended = self.open.remove(&producer).unwrap_or_default();
+        if batch.records().flatten().any(|marker| marker.commits() == Some(false)) {
+            self.aborted.extend(ended);
+        }
+    }
 }
 
 impl CommittedReader {
     /// Returns the reason as an error if the topic cannot be read to its end.
     pub(crate) async fn read(&self, topic: &TopicName, visit: &mut Visit<'_>) -> Result<Extent, String> {
+        self.read_with_hidden(topic, visit, None).await
+    }
+
+    /// `hidden` receives the records behind an open transaction, except aborted ones. Without it, the read waits for the transaction.
+    pub(crate) async fn read_with_hidden(
+        &self,
+        topic: &TopicName,
+        visit: &mut Visit<'_>,
+        mut hidden: Option<&mut Visit<'_>>,
+    ) -> Result<Extent, String> {
         let admin = Admin::new(self.brokers.values().cloned().collect(), self.security.named(CLIENT_ID), self.clock.clone());
         let admin = admin.with_patience(self.stall_timeout);
         let Some(view) = describe(&admin, topic).await.map_err(|why| format!("{topic} could not be read: {why}"))? else {
@@ -58,7 +91,13 @@ impl CommittedReader {
         let mut extent = Extent::Complete;
         for index in 0..view.partitions.len() as i32 {
             let partition = TopicPartition { topic: topic.clone(), partition: PartitionIndex(index) };
-            let mut cursor = ReadCursor { partition, next_offset: None, is_trimmed: false, is_cancelled: false };
+            let mut cursor = ReadCursor {
+                partition,
+                next_offset: None,
+                is_trimmed: false,
+                is_cancelled: false,
+                hidden: hidden.is_some().then_some(0..0),
+            };
             let (mut reached, mut advanced_at) = (None, self.clock.now());
             while let Err(why) = self.read_from_leader(&admin, &mut cursor, visit).await {
                 if std::mem::replace(&mut reached, cursor.next_offset) != cursor.next_offset {
@@ -67,6 +106,11 @@ impl CommittedReader {
                     return Err(format!("{} could not be read: {why}", cursor.partition));
                 }
                 tokio::time::sleep(RETRY_BACKOFF).await;
+            }
+            if let Some((offsets, visit)) = cursor.hidden.take().filter(|offsets| !offsets.is_empty()).zip(hidden.as_mut()) {
+                self.read_hidden(&admin, &cursor.partition, offsets, visit)
+                    .await
+                    .map_err(|why| format!("{} could not be read: {why}", cursor.partition))?;
             }
             if cursor.is_trimmed {
                 extent = Extent::Trimmed;
@@ -78,13 +122,44 @@ impl CommittedReader {
         Ok(extent)
     }
 
-    async fn read_from_leader(&self, admin: &Admin, cursor: &mut ReadCursor, visit: &mut Visit<'_>) -> Result<(), String> {
-        let TopicPartition { topic: name, partition } = cursor.partition.clone();
+    /// A connection to the leader, and a position at offset 0.
+    async fn leader_of(&self, admin: &Admin, of: &TopicPartition) -> Result<(Caller, FetchPosition), String> {
+        let TopicPartition { topic: name, partition } = of.clone();
         let view = describe(admin, &name).await?.ok_or("its topic was deleted")?;
         let led = view.partition(partition).and_then(|of| Some((self.brokers.get(&of.leader?)?, of.leader_epoch)));
         let (leader, leader_epoch) = led.ok_or("it has no leader")?;
-        let mut caller =
-            Caller::new(leader.clone(), self.security.named(CLIENT_ID), REQUEST_TIMEOUT, self.clock.clone(), Traffic::default());
+        let caller = Caller::new(leader.clone(), self.security.named(CLIENT_ID), REQUEST_TIMEOUT, self.clock.clone(), Traffic::default());
+        let from = FetchFrom { topic: view.id.unwrap_or(NO_TOPIC_ID), partition, leader_epoch, offset: 0 };
+        Ok((caller, FetchPosition { name, from, last_epoch: None }))
+    }
+
+    /// A broker lists aborted transactions only up to the last stable offset, so a first pass finds them from their markers.
+    async fn read_hidden(&self, admin: &Admin, of: &TopicPartition, offsets: Range<i64>, visit: &mut Visit<'_>) -> Result<(), String> {
+        let (mut caller, mut position) = self.leader_of(admin, of).await?;
+        let mut transactions = Transactions::default();
+        for is_first_pass in [true, false] {
+            position.from.offset = offsets.start;
+            while position.from.offset < offsets.end {
+                let before = position.from.offset;
+                let mut log = caller.fetch_one(&position, FETCH_LIMITS, false).await.map_err(|error| error.to_string())?.log;
+                while let Some(batch) = next_unpacked(&mut log).map_err(|error| error.to_string())? {
+                    position.from.offset = batch.next_offset;
+                    if is_first_pass {
+                        transactions.note(&batch);
+                    } else if !batch.is_control && !transactions.aborted.contains(&batch.base_offset) {
+                        batch.entries().flatten().for_each(|entry| _ = visit(of, &entry));
+                    }
+                }
+                if position.from.offset <= before {
+                    return Err(format!("its leader returned no records from offset {before} on"));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn read_from_leader(&self, admin: &Admin, cursor: &mut ReadCursor, visit: &mut Visit<'_>) -> Result<(), String> {
+        let (mut caller, mut position) = self.leader_of(admin, &cursor.partition).await?;
         let start = caller.end_of(End::Start, &cursor.partition).await.map_err(|error| error.to_string())?;
         cursor.is_trimmed |= start > cursor.next_offset.unwrap_or(0);
         let mut offset = start.max(cursor.next_offset.unwrap_or(0));
@@ -92,13 +167,14 @@ impl CommittedReader {
         // watermark is current.
         let end = caller.end_of(End::HighWatermark, &cursor.partition).await.map_err(|error| error.to_string())?;
         while offset < end && !cursor.is_cancelled {
-            let from = FetchFrom { topic: view.id.unwrap_or(NO_TOPIC_ID), partition, leader_epoch, offset };
-            let fetched = caller.fetch_one(&FetchPosition { name: name.clone(), from, last_epoch: None }, FETCH_LIMITS, true).await;
+            position.from.offset = offset;
+            let fetched = caller.fetch_one(&position, FETCH_LIMITS, true).await;
             let taken = cursor.take(fetched.map_err(|error| error.to_string())?, &mut offset, visit);
             cursor.next_offset = Some(offset);
             taken.map_err(|error| error.to_string())?;
-            if offset == from.offset && !cursor.is_cancelled {
-                return Err(format!("an open transaction hides the offsets from {offset} on"));
+            if offset == position.from.offset && !cursor.is_cancelled {
+                *cursor.hidden.as_mut().ok_or_else(|| format!("an open transaction hides the offsets from {offset} on"))? = offset..end;
+                break;
             }
         }
         Ok(())

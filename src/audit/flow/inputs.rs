@@ -167,8 +167,8 @@ impl Inputs {
         (*input, input.outputs == 1)
     }
 
-    pub(super) fn set_dead_lettered(&mut self, slot: u32) {
-        self.list[slot as usize].state = InputState::DeadLettered;
+    pub(super) fn set_state(&mut self, slot: u32, state: InputState) {
+        self.list[slot as usize].state = state;
     }
 
     /// Without committed offsets, an output shows that the reader has got past the earlier inputs of the partition.

@@ -60,6 +60,7 @@ struct FlowTally {
     without_id: u64,
     stale: u64,
     outputs: u64,
+    hidden: u64,
     without_input: u64,
     out_of_order: u64,
     /// Outputs that have their input's timestamp, as in Kafka Streams.
@@ -149,6 +150,13 @@ impl FlowCheck {
         }
     }
 
+    /// An output behind an open transaction. Its input is lag, unless it has another output.
+    pub(crate) fn hidden_output(&mut self, source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'_>) {
+        self.tally.hidden += 1;
+        self.look_up_record(source, partition, entry);
+        self.named.iter().for_each(|slot| self.inputs.set_state(*slot, InputState::Unread));
+    }
+
     /// Processes one line of a command's output. It may contain a payload, so it is never quoted as an example.
     pub(crate) fn line(&mut self, source: &IdSource, number: u64, line: &[u8]) {
         if line.trim_ascii().is_empty() {
@@ -166,7 +174,7 @@ impl FlowCheck {
     /// A dead letter is usually the input record itself, so its ID is in the same location.
     pub(crate) fn dead_letter(&mut self, source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'_>) {
         self.look_up_record(source, partition, entry);
-        self.named.iter().for_each(|slot| self.inputs.set_dead_lettered(*slot));
+        self.named.iter().for_each(|slot| self.inputs.set_state(*slot, InputState::DeadLettered));
     }
 
     /// Some outputs may not have been seen, so an input without one is not known to be missing.
@@ -246,6 +254,7 @@ impl FlowCheck {
         let when = |holds: bool, text: String| holds.then_some(text);
         let is_explained = !self.gaps.is_empty() || counts.missing > Some(0) || self.tally.without_id > 0;
         let unconfirmed = counts.unconfirmed.filter(|_| self.gaps.is_empty()).unwrap_or(0);
+        let hint = if self.tally.hidden > 0 { " outside an open transaction; raise `phases.settle`" } else { "" };
         let unknown_reasons = [
             of(self.tally.without_id, "record", &format!("of {from} had no ID; use a template with {{id}}, or set `id`")),
             of(self.tally.stale, "input", "had an ID that the command printed before the run; empty the sink with `before`"),
@@ -257,7 +266,7 @@ impl FlowCheck {
             of(unconfirmed, "input", "had been fetched and had no output; the application commits no offsets, so that can be lag or loss"),
             when(self.inputs.is_full(), format!("{from} exceeds the limit of {} inputs", inputs::INPUTS_MAX)),
             when(self.inputs.len() == 0 && !is_explained, format!("{from} has no input; feed it with a producer or --feed")),
-            when(self.inputs.len() > 0 && counts.delivered == Some(0) && !is_explained, "no input had an output".to_owned()),
+            when(self.inputs.len() > 0 && counts.delivered == Some(0) && !is_explained, format!("no input had an output{hint}")),
             when(*keeps_order && !self.inputs.has_all_keys(), format!("the order was checked for only {} keys", u16::MAX)),
         ];
         self.gaps.iter().cloned().chain(unknown_reasons.into_iter().flatten()).collect()

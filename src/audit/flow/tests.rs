@@ -107,6 +107,16 @@ fn each_outcome_of_an_input_is_counted_once() {
 }
 
 #[test]
+fn an_input_whose_output_is_behind_an_open_transaction_is_lag() {
+    let mut check = FlowCheck::new(setup("generated", committed(4)));
+    let source = IdSource::parse("generated").unwrap();
+    Log::of(FOUR).visit(0, |entry| _ = check.input(&partition("in"), entry));
+    Log::of("x #0").visit(0, |entry| check.output(&source, &partition("out"), entry));
+    Log::of("x #0; x #2; x #3").visit(0, |entry| check.hidden_output(&source, &partition("out"), entry));
+    assert_eq!(counts(&check.finish().0), "delivered=1 missing=1 unread=2");
+}
+
+#[test]
 fn only_inputs_of_one_key_have_an_order() {
     let order = |outputs| check(setup("generated", committed(4)), FOUR, outputs, "").counts.out_of_order;
     assert_eq!([order("x #2; x #0; x #1; x #3; x #0"), order("x #3; x #0; x #1; x #2")], [Some(0), Some(2)]);

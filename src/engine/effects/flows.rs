@@ -1,6 +1,7 @@
 //! Reads the input and the outputs of a flow into its check.
 
 use std::ops::ControlFlow;
+use std::sync::Mutex;
 
 use rustc_hash::FxHashSet;
 
@@ -8,6 +9,7 @@ use super::command::{Command, limit};
 use crate::audit::committed::{CommittedReader, Extent};
 use crate::audit::flow::{FlowCheck, FlowSetup, stale_ids};
 use crate::digits::{counted, grouped};
+use crate::engine::recorder::lock;
 use crate::engine::workload::Progress;
 use crate::ids::{TopicName, TopicPartition};
 use crate::kafka::wire::log::RecordEntry;
@@ -102,12 +104,17 @@ pub(super) async fn check(setup: FlowSetup, reader: &CommittedReader, sink: Opti
     };
     if let Some(topic) = spec.output_topic() {
         let mut counter = Counter::new(spec, topic, progress);
+        let shared = Mutex::new(&mut check);
         let mut take = |partition: &TopicPartition, entry: &RecordEntry<'_>| {
             counter.count();
-            check.output(&spec.output_id, partition, entry);
+            lock(&shared).output(&spec.output_id, partition, entry);
             ControlFlow::Continue(())
         };
-        let read = reader.read(topic, &mut take).await;
+        let mut take_hidden = |partition: &TopicPartition, entry: &RecordEntry<'_>| {
+            lock(&shared).hidden_output(&spec.output_id, partition, entry);
+            ControlFlow::Continue(())
+        };
+        let read = reader.read_with_hidden(topic, &mut take, Some(&mut take_hidden)).await;
         gap(topic, read).into_iter().for_each(|reason| check.note_gap(reason));
     }
     if let Some(command) = sink {
