@@ -69,7 +69,7 @@ public final class CheckpointedJob {
     }
 
     /** Flink writes JOB_ID/chk-N/_metadata last, so that file marks a complete checkpoint. Each start has a new job ID. */
-    private static Optional<Path> newestCheckpoint(Path directory) throws IOException {
+    static Optional<Path> newestCheckpoint(Path directory) throws IOException {
         try (var files = Files.find(directory, 3, (path, attributes) -> path.endsWith("_metadata"))) {
             return files.max(Comparator.comparingLong(path -> path.toFile().lastModified())).map(Path::getParent);
         }
