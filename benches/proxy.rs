@@ -113,7 +113,8 @@ async fn on_real_broker() {
 }
 
 fn compare(broker: &HostPort, scale: Scale) {
-    let proxy = BenchProxy::start(std::slice::from_ref(broker), &Clock::real()).unwrap();
+    let history = tempfile::NamedTempFile::new().unwrap();
+    let proxy = BenchProxy::start_with_history(std::slice::from_ref(broker), Some(history.path()), &Clock::real()).unwrap();
     let toxiproxy = env::var_os("CHAOS_BENCH_TOXIPROXY").map(|program| Toxiproxy::start(Path::new(&program), broker));
     let mut routes = vec![Route::new(broker.clone(), Vec::new()), Route::new(proxy.bootstrap().remove(0), Vec::new())];
     routes.extend(toxiproxy.iter().map(|server| Route::new(server.address.clone(), vec![format!("/proc/{}", server.child.id()).into()])));
@@ -123,7 +124,7 @@ fn compare(broker: &HostPort, scale: Scale) {
     }
     // A thread's name is set only after it starts running.
     round_trips_us(&routes[PROXY], 1);
-    routes[PROXY].tasks = threads_named("chaos-proxy");
+    routes[PROXY].tasks = [threads_named("chaos-proxy"), threads_named("chaos-history")].concat();
 
     println!("{:<38}{:>10}{:>10}{:>11}   target for the proxy", "", "direct", "proxy", "Toxiproxy");
     for (name, batch_bytes) in BATCHES {
@@ -136,10 +137,27 @@ fn compare(broker: &HostPort, scale: Scale) {
         println!("Toxiproxy was not measured: CHAOS_BENCH_TOXIPROXY is not set");
     }
 
+    cost_of_history(broker, scale);
+
     let sent = routes[PROXY].records.load(Ordering::Relaxed);
     wait_until("the proxy has counted every record", || proxy.acknowledged() >= sent);
     assert_eq!(proxy.acknowledged(), sent);
     println!("records sent through the proxy, and counted by it as acknowledged: {sent}");
+}
+
+/// Compares two new proxies, of which one records a history.
+fn cost_of_history(broker: &HostPort, scale: Scale) {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let start = |history| BenchProxy::start_with_history(std::slice::from_ref(broker), history, &Clock::real()).unwrap();
+    let proxies = [start(None), start(Some(file.path()))];
+    let routes = Vec::from_iter(proxies.iter().map(|proxy| Route::new(proxy.bootstrap().remove(0), Vec::new())));
+    for (name, batch_bytes) in BATCHES {
+        let requests: Vec<_> = (0..PRODUCERS).map(|partition| Produce::new(partition, batch_bytes)).collect();
+        let count = scale.bytes_per_round.div_ceil(requests.len() * batch_bytes);
+        let seconds = interleaved(&routes, 3 * scale.rounds, |route| stream_seconds(route, &requests, count));
+        let ratio = percentile(seconds[0].iter().zip(&seconds[1]).map(|(without, with)| without / with).collect(), 50);
+        row(&format!("{name} batches, with history / without"), &[None, Some(ratio)], 2, Some(("at least 0.95", Some(ratio >= 0.95))));
+    }
 }
 
 fn row(what: &str, values: &[Option<f64>], decimals: usize, target: Option<(&str, Option<bool>)>) {

@@ -33,6 +33,8 @@ pub(crate) struct Flow {
     pub(crate) to: Option<TopicName>,
     dead_letter: Option<TopicName>,
     pub(crate) guarantee: &'static str,
+    #[serde(skip)]
+    pub(crate) is_exactly_once: bool,
     pub(crate) verdict: Verdict,
     pub(crate) apps: Vec<String>,
     #[serde(flatten)]
@@ -144,7 +146,23 @@ fn flow(result: FlowResult, incidents: &[Incident]) -> Flow {
     };
     let guarantee = if is_exactly_once { "exactly-once" } else { "at-least-once" };
     let summary = format!("{name} ({guarantee}): {}{}", verdict.word(), counts_text(&counts));
-    Flow { name, from, to, dead_letter, guarantee, verdict, apps, counts, latency, findings, broken, unknown, summary, took_ms }
+    Flow {
+        name,
+        from,
+        to,
+        dead_letter,
+        guarantee,
+        is_exactly_once,
+        verdict,
+        apps,
+        counts,
+        latency,
+        findings,
+        broken,
+        unknown,
+        summary,
+        took_ms,
+    }
 }
 
 /// Missing and duplicated inputs always appear; the other counts only when there are some.

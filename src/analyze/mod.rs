@@ -297,7 +297,7 @@ impl Analysis {
         findings.checks = decision.checks;
         let diagnosis = Diagnosis {
             reason_codes: decision.of_run.reason_codes,
-            damage: incident::damage::of(self, &incidents, &apps),
+            damage: incident::damage::of(self, &incidents, &apps, &flows),
             apps,
             flows,
             commands,

@@ -221,6 +221,10 @@ fn symptoms(app: &App, reasons: &[(Class, String)]) -> Vec<Symptom> {
             BugKind::MetadataStorm | BugKind::EndlessRefresh => (SymptomKind::RequestLoop, "floods the brokers with Metadata requests"),
             BugKind::NoReconnectBackoff => (SymptomKind::RequestLoop, "reconnects without a backoff"),
             BugKind::WrongLeader | BugKind::NoRefresh | BugKind::NoRebootstrap => (SymptomKind::ClientBug, "does not follow the cluster"),
+            BugKind::RebalanceLoop => (SymptomKind::ClientBug, "keeps its group rebalancing"),
+            BugKind::NoExit => (SymptomKind::ClientBug, "does not exit after SIGTERM"),
+            BugKind::Leak => (SymptomKind::ClientBug, "leaks"),
+            BugKind::Spin => (SymptomKind::ClientBug, "keeps a CPU busy without progress"),
             BugKind::EvictionLoop => (SymptomKind::ClientBug, "keeps losing its place in the group"),
         };
         // These times are rounded down to a second.

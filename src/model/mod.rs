@@ -26,6 +26,7 @@ mod step;
 pub(crate) mod suite;
 mod target;
 pub(crate) mod template;
+pub(crate) mod thresholds;
 mod topic_change;
 pub mod units;
 mod window;

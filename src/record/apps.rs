@@ -2,10 +2,11 @@
 //!
 //! An application also writes the events of a producer group, under its own name. Its reads are a second group, named by [`reader_of`].
 
-use std::collections::BTreeMap;
+mod counts;
 
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::counts::{AppAudit, AppSecond, WireCounts};
 use super::event::Event;
 use crate::ids::{BrokerId, ClientPhase, GroupProtocol, TopicName, TopicPartition};
 
@@ -47,6 +48,9 @@ pub(crate) enum AppEvent {
         /// Whether the events from `Input` on are recorded. They are not in runs of 0.1.0.
         #[serde(default)]
         tracks_progress: bool,
+        /// Whether the events from `History` on are recorded. They are not in runs before 0.3.0.
+        #[serde(default)]
+        has_history: bool,
     },
     Process {
         instance: u32,
@@ -194,6 +198,63 @@ pub(crate) enum AppEvent {
     History {
         inputs: u64,
     },
+    Resources {
+        instance: u32,
+        used: Resources,
+    },
+    /// The process got SIGTERM this long ago, and now gets SIGKILL.
+    GraceExpired {
+        instance: u32,
+        grace_us: i64,
+        /// The end of the run stopped it, and not a step or a rule.
+        is_at_end: bool,
+    },
+    /// The problem has lasted this long and is over, or with 0, has just failed a request or a connection.
+    Problem {
+        instance: u32,
+        node: BrokerId,
+        problem: ConnectionProblem,
+        for_us: i64,
+    },
+    /// The application never fetched these offsets.
+    Skipped {
+        partition: TopicPartition,
+        from: i64,
+        to: i64,
+        reason: SkipReason,
+    },
+    /// An instance has committed offsets although one of its writes had been unacknowledged for this long.
+    CommittedUnacknowledged {
+        instance: u32,
+        for_us: i64,
+    },
+    /// The run ended while work was pending and its allowance had not run out.
+    Undecided,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum ConnectionProblem {
+    /// The broker supports the versions from `lowest` to `highest`.
+    UnsupportedVersion { api: i16, version: i16, lowest: i16, highest: i16 },
+    /// Between the proxy and the broker.
+    Tls(String),
+    /// With the error code.
+    Sasl(i16),
+    /// It has sent no Produce or Fetch request since a busy connection began to authenticate again.
+    Reauthentication,
+    /// The brokers have moved, and it has not connected to a new address.
+    NewAddress,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum SkipReason {
+    /// Retention or DeleteRecords had removed them.
+    Deleted,
+    Jump,
+    /// It began to read a topic that was created again after its start.
+    TopicRecreated,
 }
 
 /// What the processes of one instance use together.
@@ -337,6 +398,12 @@ pub(crate) struct Stall {
     pub(crate) responses: Vec<Response>,
 }
 
+impl Stall {
+    pub(crate) fn new(symptom: Symptom, instance: Option<u32>, for_us: i64) -> Self {
+        Self { symptom, instance, for_us, partitions: Vec::new(), unread: Some(0), responses: Vec::new() }
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Symptom {
@@ -367,88 +434,4 @@ pub(crate) struct Response {
     pub(crate) api: String,
     pub(crate) error: Option<String>,
     pub(crate) ago_us: i64,
-}
-
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct AppSecond {
-    pub(crate) instance: u32,
-    pub(crate) second: i64,
-    #[serde(flatten)]
-    pub(crate) counts: WireCounts,
-    /// Open connections that have had a response, at the end of the second.
-    pub(crate) established: u64,
-    /// The most connections to one broker that ended without any response.
-    pub(crate) failed_connections_max: u64,
-    /// A listener refused connections, so the instance may have made attempts that are not counted.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) is_refusing: bool,
-}
-
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct WireCounts {
-    pub(crate) connections: u64,
-    pub(crate) bootstrap_connections: u64,
-    /// Ended by the broker's side, or with requests in flight.
-    pub(crate) lost_connections: u64,
-    /// By API.
-    pub(crate) requests: BTreeMap<String, u64>,
-    pub(crate) responses: u64,
-    /// Produce and Fetch responses without any error.
-    pub(crate) served: u64,
-    /// By API and error, such as `Produce NOT_LEADER_OR_FOLLOWER`.
-    pub(crate) errors: BTreeMap<String, u64>,
-    pub(crate) metadata_requests: u64,
-    pub(crate) metadata_request_bytes: u64,
-    pub(crate) metadata_response_bytes: u64,
-    /// This and the next two fields count records.
-    pub(crate) acknowledged: u64,
-    pub(crate) sent_without_acks: u64,
-    pub(crate) fetched: u64,
-    pub(crate) rejected_batches: u64,
-    pub(crate) unanswered_batches: u64,
-    /// Sent again unchanged. A client that rebuilds its batches has none.
-    pub(crate) retried_batches: u64,
-    pub(crate) commits: u64,
-    pub(crate) failed_commits: u64,
-    pub(crate) injected_faults: u64,
-    /// Records, by the application's own verifiable-client output.
-    pub(crate) reported_acknowledged: u64,
-    pub(crate) reported_failed: u64,
-}
-
-impl WireCounts {
-    pub(crate) fn add(&mut self, other: &Self) {
-        macro_rules! add {
-            ($($field:ident)*) => { $(self.$field += other.$field;)* };
-        }
-        add!(connections bootstrap_connections lost_connections responses served metadata_requests metadata_request_bytes);
-        add!(metadata_response_bytes acknowledged sent_without_acks fetched rejected_batches unanswered_batches retried_batches);
-        add!(commits failed_commits injected_faults reported_acknowledged reported_failed);
-        for (sums, more) in [(&mut self.requests, &other.requests), (&mut self.errors, &other.errors)] {
-            more.iter().for_each(|(name, count)| *sums.entry(name.clone()).or_default() += count);
-        }
-    }
-}
-
-/// Counts of records. `None`: unknown.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct AppAudit {
-    /// Acknowledged, and in the log or deleted from its start.
-    pub(crate) found: Option<u64>,
-    pub(crate) lost: Option<u64>,
-    /// In the log although their response never reached the client, or was an error. Sending them again made duplicates.
-    pub(crate) written_without_ack: Option<u64>,
-    pub(crate) duplicated: Option<u64>,
-    /// Committed records with the key and value of an earlier one. The wire does not show whether they are meant as copies.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) identical: Option<u64>,
-    pub(crate) out_of_order: Option<u64>,
-    /// Reported as failed, and in the log.
-    pub(crate) failed_found: Option<u64>,
-    /// Of a consumer that reports what it read.
-    pub(crate) skipped: Option<u64>,
-    pub(crate) reprocessed: Option<u64>,
-    pub(crate) not_audited: Option<String>,
 }

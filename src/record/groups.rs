@@ -51,6 +51,10 @@ pub(crate) enum GroupEvent {
     PollTimeout {
         process: usize,
     },
+    /// A member of an application has told the coordinator that it leaves.
+    Left {
+        process: usize,
+    },
     SlowCommit {
         process: usize,
         for_us: i64,

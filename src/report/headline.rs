@@ -3,6 +3,7 @@
 mod traffic;
 
 use crate::analyze::apps::model::{App, RuleResult};
+use crate::analyze::effects::Flow;
 use crate::analyze::findings::{Findings, GroupFinding, Verdict};
 use crate::analyze::groups::model::ConsumerGroup;
 use crate::analyze::incident::damage::model::Harm;
@@ -27,6 +28,8 @@ const LINES_MAX: usize = 3;
 pub(crate) struct Headline {
     /// The basis of the verdict, such as `3 of 3 expectations`.
     pub(crate) qualifier: String,
+    /// The result of a flow is the application's real result, so it comes first.
+    pub(crate) flows: Vec<HeadlineRow>,
     /// The rows of each application. They come before the other rows.
     pub(crate) apps: Vec<Vec<HeadlineRow>>,
     pub(crate) rows: Vec<HeadlineRow>,
@@ -78,7 +81,8 @@ impl Headline {
         Self {
             qualifier,
             reasons: findings.reasons.iter().filter(|reason| !is_given(reason)).cloned().collect(),
-            rows: effects(diagnosis).chain(records).chain(observed.into_iter().flat_map(bugs)).chain(rows.into_iter().flatten()).collect(),
+            flows: diagnosis.flows.iter().map(flow).collect(),
+            rows: commands(diagnosis).chain(records).chain(observed.into_iter().flat_map(bugs)).chain(rows.into_iter().flatten()).collect(),
             apps: processes.into_iter().map(app).collect(),
         }
     }
@@ -89,15 +93,14 @@ fn share_passed(verdicts: Vec<Verdict>, noun: &str) -> Option<String> {
     (all > 0).then(|| format!("{} of {}", verdicts.into_iter().filter(|verdict| *verdict == Verdict::Pass).count(), counted(all, noun)))
 }
 
+fn flow(flow: &Flow) -> HeadlineRow {
+    HeadlineRow { label: "Flow", text: flows::sentence(flow), is_alarming: flow.verdict != Verdict::Pass }
+}
+
 /// A check or helper that did not pass appears among the reasons instead.
-fn effects(diagnosis: &Diagnosis) -> impl Iterator<Item = HeadlineRow> {
-    let flows = diagnosis.flows.iter().map(|flow| HeadlineRow {
-        label: "Flow",
-        text: flows::sentence(flow),
-        is_alarming: flow.verdict != Verdict::Pass,
-    });
+fn commands(diagnosis: &Diagnosis) -> impl Iterator<Item = HeadlineRow> {
     let passed = diagnosis.commands.iter().filter(|command| command.verdict == Verdict::Pass);
-    flows.chain(passed.map(|command| HeadlineRow { label: "Command", text: command.summary.clone(), is_alarming: false }))
+    passed.map(|command| HeadlineRow { label: "Command", text: command.summary.clone(), is_alarming: false })
 }
 
 /// A loss that no expectation covers leaves the verdict at PASS, so it is shown next to the verdict.

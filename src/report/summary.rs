@@ -145,7 +145,7 @@ pub(super) fn opening_text(summary: Summary<'_>, style: Style) -> Paragraphs {
     let findings = summary.findings;
     let headline = Headline::of(summary.findings, summary.diagnosis);
     let mut top = vec![format!("{}  {} ({})", style.heading(summary.name()), style.verdict(findings.verdict), headline.qualifier)];
-    for row in headline.apps.iter().flatten().chain(&headline.rows) {
+    for row in headline.flows.iter().chain(headline.apps.iter().flatten()).chain(&headline.rows) {
         top.extend(labelled(row.label, &row.text).map(|line| if row.is_alarming { style.bad(&line) } else { line }));
     }
     top.extend(summary.limited(headline.reasons).iter().flat_map(|reason| labelled("Reason", reason)).map(|line| style.bad(&line)));
@@ -179,7 +179,8 @@ pub(super) fn opening_markdown(summary: Summary<'_>) -> Paragraphs {
     let headline = Headline::of(summary.findings, summary.diagnosis);
     let item = |label: &str, text: &str| format!("- **{label}:** {}", escape(text));
     let items = |label: &str, texts: Vec<String>| texts.iter().map(|text| item(label, text)).collect::<Vec<_>>();
-    let mut top: Vec<String> = headline.apps.iter().flatten().chain(&headline.rows).map(|row| item(row.label, &row.text)).collect();
+    let mut top: Vec<String> =
+        headline.flows.iter().chain(headline.apps.iter().flatten()).chain(&headline.rows).map(|row| item(row.label, &row.text)).collect();
     top.extend(items("Reason", headline.reasons.clone()));
     top.extend(items("Note", summary.notes()));
     top.extend(items("Warning", text::head::all_warnings(findings)));

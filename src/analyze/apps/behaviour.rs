@@ -7,26 +7,18 @@ use super::model::{App, AppHang};
 use crate::analyze::groups::model::ConsumerGroup;
 use crate::analyze::incident::model::Cause;
 use crate::analyze::layers::path::behaviour::{AppBehaviour, Periods};
-use crate::analyze::layers::path::{Why, reason};
+use crate::analyze::layers::path::{Reason, Why, reason};
 use crate::analyze::layers::text::seconds;
 use crate::analyze::window::SECOND_US;
 use crate::digits::grouped;
 use crate::ids::BrokerId;
 use crate::kafka::wire::names::{api_key, error_named};
-use crate::record::apps::{AppSecond, Response, Stall};
+use crate::model::thresholds::{
+    FAILOVER_TIME, LOOP_PER_SECOND, REPEATS_MIN, REQUEST_TIMEOUT, RESUME_TIME, RETRIES_PER_SECOND, STALE_AFTER, SUSTAINED,
+};
+use crate::record::apps::{AppSecond, ConnectionProblem, Response, Stall};
 use crate::record::files::millis;
 use crate::record::layer_events::Layer;
-
-/// A loop is this many requests of one API per second, for `LOOP_SECONDS` in a row. With the usual 100 ms backoff, a client sends 10.
-const LOOP_PER_SECOND: u64 = 100;
-const LOOP_SECONDS: usize = 3;
-
-/// A stalled application that sends this many requests of one API per second, for `REPEAT_SECONDS`, is retrying with a backoff.
-const REPEATS_PER_SECOND: u64 = 3;
-const REPEAT_SECONDS: usize = 10;
-
-/// A broker that is down is fenced, and its coordinators have moved, within this time by default.
-const COORDINATOR_MOVES_US: i64 = 15 * SECOND_US;
 
 /// The APIs that a working application can send at any rate.
 const DATA_APIS: [&str; 10] = [
@@ -47,6 +39,7 @@ const DATA_APIS: [&str; 10] = [
 pub(super) struct StallEvidence {
     pub(super) unanswered: Vec<(Range<i64>, String, BrokerId)>,
     pub(super) lost_coordinators: Vec<(Range<i64>, BrokerId)>,
+    pub(super) problems: Vec<(Range<i64>, BrokerId, ConnectionProblem)>,
     pub(super) transactions: Vec<Range<i64>>,
     /// When an instance was stopped, paused or exited, and when it ran again.
     pub(super) down: Vec<(u32, Range<i64>)>,
@@ -95,7 +88,7 @@ pub(super) fn loops(app: &App) -> Vec<RequestLoop> {
                 DATA_APIS.contains(&api.as_str()) && one.counts.acknowledged + one.counts.fetched + one.counts.commits > 0
             };
             let can_repeat = !DATA_APIS.contains(&api.as_str()) && !api.ends_with("Heartbeat") && api != "ApiVersions";
-            let limits = [Some((LOOP_PER_SECOND, LOOP_SECONDS)), can_repeat.then_some((REPEATS_PER_SECOND, REPEAT_SECONDS))];
+            let limits = [Some((LOOP_PER_SECOND, REPEATS_MIN)), can_repeat.then_some((RETRIES_PER_SECOND, SUSTAINED.as_secs() as usize))];
             for (per_second, length) in limits.into_iter().flatten() {
                 let is_looping = |one: &&AppSecond| requests(one) >= per_second && !is_working(one) && one.counts.sent_without_acks == 0;
                 all.extend(seconds.split(|one| !is_looping(one)).filter(|run| run.len() >= length).map(|run| RequestLoop {
@@ -145,7 +138,34 @@ fn lost_contact(app: &App) -> Vec<Range<i64>> {
 
 pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>) -> AppBehaviour {
     const COORDINATOR_ERRORS: [&str; 3] = ["COORDINATOR_NOT_AVAILABLE", "NOT_COORDINATOR", "COORDINATOR_LOAD_IN_PROGRESS"];
-    let mut behaviour = AppBehaviour { topics: &app.topics | &app.inputs, lost_contact: lost_contact(app), ..AppBehaviour::default() };
+    let mut behaviour = AppBehaviour {
+        topics: &app.topics | &app.inputs,
+        lost_contact: lost_contact(app),
+        has_history: app.has_history(),
+        ..AppBehaviour::default()
+    };
+    for (during, node, problem) in &waits.problems {
+        let (cause, why) = match *problem {
+            ConnectionProblem::UnsupportedVersion { api, version, lowest, highest } => {
+                (Cause::UnsupportedVersion, Why::UnsupportedVersion { api, version, lowest, highest })
+            }
+            ConnectionProblem::Tls(_) => (Cause::TlsFailed, Why::TlsFailed),
+            ConnectionProblem::Sasl(code) => (Cause::SaslFailed, Why::NotAuthenticated(code)),
+            ConnectionProblem::Reauthentication => (Cause::SaslFailed, Why::Reauthenticating),
+            ConnectionProblem::NewAddress => (Cause::StaleAddress, Why::OldAddress),
+        };
+        // A failure explains the backoff until the next attempt.
+        let backoff_us = if during.is_empty() { SUSTAINED.as_micros() as i64 } else { 0 };
+        let during = during.start - STALE_AFTER.as_micros() as i64..during.end + backoff_us;
+        let reason = reason(cause, Layer::Route, Some(*node), why);
+        match behaviour.common.last_mut().filter(|(last, known)| *known == reason && last.end >= during.start) {
+            Some((last, _)) => last.end = during.end,
+            None => behaviour.common.push((during, reason)),
+        }
+    }
+    if app.has_history() {
+        behaviour.common.extend(repeated_errors(app, &["MESSAGE_TOO_LARGE"], Cause::BatchTooLarge, REPEATS_MIN));
+    }
     let looping = |one: RequestLoop| Some((one.during, reason(Cause::RequestLoop, Layer::Delivery, None, Why::Loop(api_key(&one.api)?))));
     let (slow, fast): (Vec<RequestLoop>, Vec<RequestLoop>) = loops(app).into_iter().partition(|one| one.has_backoff);
     behaviour.common.extend(fast.into_iter().filter_map(looping));
@@ -161,9 +181,12 @@ pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>
         }
     }
     behaviour.common.extend(repeated_errors(app, &COORDINATOR_ERRORS, Cause::CoordinatorUnavailable, 2));
-    behaviour.of_writes.extend(repeated_errors(app, &["OUT_OF_ORDER_SEQUENCE_NUMBER"], Cause::SequenceStuck, 3));
+    if app.has_history() {
+        behaviour.common.extend(waits.stalls.iter().filter_map(|(at_us, stall)| after_fatal_error(*at_us, stall)));
+    }
+    behaviour.of_writes.extend(repeated_errors(app, &["OUT_OF_ORDER_SEQUENCE_NUMBER"], Cause::SequenceStuck, REPEATS_MIN));
     for (during, node) in &waits.lost_coordinators {
-        let moved_us = during.end.min(during.start + COORDINATOR_MOVES_US);
+        let moved_us = during.end.min(during.start + FAILOVER_TIME.as_micros() as i64);
         let lost = reason(Cause::CoordinatorUnavailable, Layer::Route, Some(*node), Why::NoCoordinator);
         let stale = reason(Cause::ApplicationStalled, Layer::Route, Some(*node), Why::FormerCoordinator);
         behaviour.of_writes.extend([(during.start..moved_us, lost), (moved_us..during.end, stale)]);
@@ -174,6 +197,11 @@ pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>
         let resumed_us = app.seconds.iter().find(has_resumed).map_or(i64::MAX, |one| (one.second + 1) * SECOND_US);
         let down = reason(Cause::MemberDown, Layer::Delivery, None, Why::WriterDown);
         behaviour.of_instances.entry(*instance).or_default().push((during.start..resumed_us, down));
+        // A framework connects long before it has started its tasks.
+        let has_written = |one: &&AppSecond| has_resumed(one) && one.counts.acknowledged > 0;
+        let written_us = app.seconds.iter().find(has_written).filter(|_| app.has_history()).map(|one| (one.second + 1) * SECOND_US);
+        let starting = written_us.map(|until_us| resumed_us..until_us.min(resumed_us.saturating_add(REQUEST_TIMEOUT.as_micros() as i64)));
+        behaviour.while_idle.extend(starting.map(|during| (during, down)));
     }
     let in_transaction = reason(Cause::OpenTransaction, Layer::Delivery, None, Why::InTransaction);
     behaviour.of_writes.extend(waits.transactions.iter().map(|during| (during.clone(), in_transaction)));
@@ -187,6 +215,15 @@ pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>
         }
     }
     behaviour
+}
+
+/// The time since the last error, if no retry can fix that one and the application stopped for good with it.
+fn after_fatal_error(now_us: i64, stall: &Stall) -> Option<(Range<i64>, Reason)> {
+    let Response { api, error, ago_us } = stall.responses.iter().rfind(|response| response.error.is_some())?;
+    let code = error_named(error.as_ref()?).filter(|code| !code.is_retriable())?;
+    let why = Why::StoppedAfter(api_key(api)?, code.0);
+    let is_at_start = ago_us.abs_diff(stall.for_us) <= RESUME_TIME.as_micros() as u64;
+    is_at_start.then(|| (now_us - ago_us..i64::MAX, reason(Cause::ApplicationStalled, Layer::Delivery, None, why)))
 }
 
 pub(super) fn hangs(app: &App, waits: &StallEvidence) -> Vec<AppHang> {
@@ -226,7 +263,7 @@ fn repeats(app: &App, stall: &Stall, during: &Range<i64>) -> Option<String> {
     let is_idle = counts.fetched + counts.acknowledged == 0;
     let is_repeated = |(api, count): &(&String, &u64)| match api.as_str() {
         "Fetch" | "ShareFetch" => is_idle && **count >= LOOP_PER_SECOND * length / 2,
-        api => (is_idle || !DATA_APIS.contains(&api)) && !api.ends_with("Heartbeat") && **count >= REPEATS_PER_SECOND * length,
+        api => (is_idle || !DATA_APIS.contains(&api)) && !api.ends_with("Heartbeat") && **count >= RETRIES_PER_SECOND * length,
     };
     let (api, count) = counts.requests.iter().filter(is_repeated).max_by_key(|(_, count)| **count)?;
     Some(format!("it sent {} {api} requests in that time", grouped(*count)))

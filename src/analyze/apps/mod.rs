@@ -3,31 +3,32 @@
 //! Their outages are analysed with all others, because they emit the same events as producer groups.
 
 mod behaviour;
-mod bugs;
+mod checkers;
 pub(crate) mod model;
+pub(crate) mod processes;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use self::behaviour::StallEvidence;
-use self::bugs::{BugEvidence, Misrouted, StallSegment};
-use self::model::{App, AppExit, AppImpact, AppWork, Bug, OffsetSample, RuleResult, Timed};
+use self::checkers::{BugEvidence, Misrouted, StallSegment};
+use self::model::{App, AppExit, AppImpact, AppWork, Bug, OffsetSample, RuleResult, Skip, Timed};
+use self::processes::ProcessFacts;
 use super::Analysis;
 use super::findings::Findings;
 use super::incident::model::{Cause, Incident};
 use super::layers::path::OutageExplainer;
 use super::layers::path::behaviour::AppBehaviour;
+use super::layers::text::seconds;
 use super::window::SECOND_US;
 use crate::digits::grouped;
 use crate::ids::{GroupProtocol, TopicName};
-use crate::record::apps::{AppAudit, AppEvent, AppKind, ProcessState, app_of_reader, owner_of};
+use crate::model::thresholds::SUSTAINED;
+use crate::record::apps::{AppAudit, AppEvent, AppKind, ConnectionProblem, ProcessState, app_of_reader, owner_of};
 use crate::record::event::{Event, Phase, TimedEvent};
 use crate::record::files::millis;
 
 /// Seconds, offsets and other entries of all applications together: about 400 MB.
 const KEPT_MAX: u64 = 1_000_000;
-
-/// An application is active if it was served within this many seconds.
-const ACTIVE_WITHIN: i64 = 10;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Apps {
@@ -52,7 +53,7 @@ impl Apps {
         let at_ms = millis(*time_us);
         self.entries += u64::from(!matches!(event.event, AppEvent::Observed { .. } | AppEvent::History { .. }));
         let waits = self.waits.entry(event.app.clone()).or_default();
-        self.event_bugs.entry(event.app.clone()).or_default().extend(bugs::of_event(&event.app, *time_us, &event.event));
+        self.event_bugs.entry(event.app.clone()).or_default().extend(checkers::of_event(&event.app, *time_us, &event.event));
         match (&event.event, self.drain_us) {
             (AppEvent::Process { instance, state }, None) => {
                 app.running.insert(*instance);
@@ -63,6 +64,9 @@ impl Apps {
                 waits.record_state(*time_us, exit.instance, false);
             }
             _ => {}
+        }
+        if let Some(processes) = app.processes.as_mut().filter(|_| self.entries <= KEPT_MAX) {
+            processes.fold(*time_us, &event.event, self.drain_us);
         }
         if let Some(work) = &mut app.work {
             match &event.event {
@@ -77,9 +81,10 @@ impl Apps {
             }
         }
         match event.event.clone() {
-            AppEvent::Started { kind, tracks_progress } => {
+            AppEvent::Started { kind, tracks_progress, has_history } => {
+                let processes = has_history.then(ProcessFacts::default);
                 let work = (kind == AppKind::Process).then(AppWork::default);
-                *app = App { name: event.app.clone(), kind, work, tracks_progress, ..std::mem::take(app) };
+                *app = App { name: event.app.clone(), kind, work, tracks_progress, processes, ..std::mem::take(app) };
             }
             AppEvent::Audit(audit) if !app.tracks_progress || app.is_verifiable() => app.audit = audit,
             // The log cannot show the loss of unacknowledged batches, so it cannot prove that nothing was lost.
@@ -115,7 +120,18 @@ impl Apps {
             AppEvent::RuleFailed { rule, why } => {
                 app.rules.iter_mut().filter(|one| one.name == rule).for_each(|one| _ = one.failure.get_or_insert_with(|| why.clone()));
             }
+            AppEvent::Undecided => app.is_undecided = true,
             _ if self.entries > KEPT_MAX => {}
+            AppEvent::Skipped { partition, from, to, reason } => {
+                app.skips.push(Timed { at_ms, what: Skip { partition, offsets: to.abs_diff(from), reason } });
+            }
+            AppEvent::CommittedUnacknowledged { for_us, .. } => app.early_commits.push(millis(time_us - for_us)..at_ms),
+            AppEvent::Problem { node, problem, for_us, .. } => {
+                if let ConnectionProblem::Tls(why) = &problem {
+                    app.tls_failure = Some(Timed { at_ms, what: (node, why.clone()) });
+                }
+                waits.problems.push((time_us - for_us..*time_us, node, problem));
+            }
             AppEvent::Fired(what) => {
                 // A run that is cut short has no final count.
                 app.rules.iter_mut().filter(|one| one.name == what.rule).for_each(|one| one.fired += 1);
@@ -211,7 +227,9 @@ impl Analysis {
                     app.audit = AppAudit { found, lost, duplicated, out_of_order, ..AppAudit::default() };
                 }
             }
-            let faults = self.steps.steps().next().zip(self.apps.drain_us).map(|(first, drain_us)| first.requested_us..drain_us);
+            let fired_us = known.trace.firings.first().filter(|_| known.has_history()).map(|firing| firing.at_ms * 1_000);
+            let first_us = self.steps.steps().next().map(|step| step.requested_us).into_iter().chain(fired_us).min();
+            let faults = first_us.zip(self.apps.drain_us).map(|(first_us, drain_us)| first_us..drain_us);
             let misrouted = self.apps.misrouted.get(&app.name).map_or(&[][..], Vec::as_slice);
             let steps_us: Vec<i64> = self.steps.steps().map(|step| step.requested_us).collect();
             let loops = behaviour::loops(&app);
@@ -225,8 +243,9 @@ impl Analysis {
                 loops: &loops,
                 steps_us: &steps_us,
                 faults,
+                processes: known.processes.as_ref(),
             };
-            app.bugs = bugs::of(&evidence);
+            app.bugs = checkers::of(&evidence);
             for event_bug in self.apps.event_bugs.get(&app.name).into_iter().flatten() {
                 app.bugs.extend(app.bugs.iter().all(|known| known.bug != event_bug.bug).then(|| event_bug.clone()));
             }
@@ -311,6 +330,11 @@ impl Analysis {
             {
                 warnings.push(format!("`{name}` never committed, so its progress is what it fetched; prefetching can hide a stall"));
             }
+            let killed = app.processes.iter().flat_map(|facts| &facts.kills).find(|kill| kill.is_at_end && kill.grace_us > 0);
+            warnings.extend(killed.map(|kill| {
+                let grace = seconds(kill.grace_us);
+                format!("`{name}/{}` did not exit within {grace} s of SIGTERM at the end of the run, and was killed", kill.instance)
+            }));
             let done = app.exits.iter().filter(|one| !one.what.is_crash && !one.what.exit.is_planned && !self.settings.may_be_job(name));
             warnings.extend(done.map(|one| {
                 format!("`{name}/{}` exited by itself at {:.1} s, with code 0", one.what.exit.instance, one.at_ms as f64 / 1e3)
@@ -348,6 +372,6 @@ fn impact(app: &App, incident: &Incident, next: Option<&Incident>) -> AppImpact 
         stalled_pairs: own.map_or(0, |own| own.stalled_pairs),
         never_recovered: own.map_or(0, |own| own.never_recovered),
         failed: app.is_verifiable().then(|| seconds(start..end).map(|one| one.counts.reported_failed).sum()),
-        is_active: seconds(start - ACTIVE_WITHIN..start).any(|one| one.counts.served > 0),
+        is_active: seconds(start - SUSTAINED.as_secs().cast_signed()..start).any(|one| one.counts.served > 0),
     }
 }

@@ -1,25 +1,24 @@
 //! Applications as plain values. Field names and codes are an interface: `run.json` holds them in `apps`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use serde::Serialize;
 
+use super::processes::ProcessFacts;
 use crate::analyze::findings::Verdict;
 use crate::analyze::incident::model::Cause;
 use crate::analyze::layers::text::seconds;
 use crate::analyze::verdict::ReasonCode;
 use crate::digits::counted;
-use crate::ids::{TopicName, TopicPartition};
+use crate::ids::{BrokerId, TopicName, TopicPartition};
+use crate::model::thresholds::{COMMIT_INTERVAL, RESUME_TIME};
 use crate::record::apps::{
-    AppAudit, AppKind, AppSecond, Capped, Client, Exchange, Exit, Firing, GroupUse, Point, Progress, Resumed, Symptom, WireCounts,
+    AppAudit, AppKind, AppSecond, Capped, Client, Exchange, Exit, Firing, GroupUse, Point, Progress, Resumed, SkipReason, Symptom,
+    WireCounts,
 };
 
-const MISSING_TOPIC_SECONDS: usize = 5;
-
-const PARTITIONS_NAMED: usize = 4;
-
-/// The final lag is the minimum over this many seconds, because lag rises and falls with each commit.
-const LAG_SECONDS: usize = 6;
+const PARTITIONS_NAMED_MAX: usize = 4;
 
 /// An application, or a group as observed on the wire.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -57,6 +56,21 @@ pub(crate) struct App {
     /// Whether the recording has the events that [`AppWork`] is derived from.
     #[serde(skip)]
     pub(crate) tracks_progress: bool,
+    /// `None` for a group, and in a run without a history.
+    #[serde(skip)]
+    pub(crate) processes: Option<ProcessFacts>,
+    /// Offsets that it never fetched.
+    #[serde(skip)]
+    pub(crate) skips: Vec<Timed<Skip>>,
+    /// From a write that was not acknowledged to a commit of offsets in spite of it, in milliseconds.
+    #[serde(skip)]
+    pub(crate) early_commits: Vec<Range<i64>>,
+    /// The last reason why the proxy could not connect to a broker for it.
+    #[serde(skip)]
+    pub(crate) tls_failure: Option<Timed<(BrokerId, String)>>,
+    /// The run ended before it was known whether the application hangs.
+    #[serde(skip)]
+    pub(crate) is_undecided: bool,
     #[serde(skip)]
     pub(super) is_audited: bool,
     /// The `acks` values in its Produce requests.
@@ -78,6 +92,13 @@ pub(crate) struct App {
     pub(crate) seconds: Vec<AppSecond>,
     #[serde(skip)]
     pub(crate) offsets: BTreeMap<TopicPartition, Vec<OffsetSample>>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Skip {
+    pub(crate) partition: TopicPartition,
+    pub(crate) offsets: u64,
+    pub(crate) reason: SkipReason,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -186,6 +207,10 @@ pub(crate) enum BugKind {
     OffsetJump,
     NoRetry,
     FetchAfterCommit,
+    RebalanceLoop,
+    NoExit,
+    Leak,
+    Spin,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -214,6 +239,25 @@ impl App {
         self.kind == AppKind::Process
     }
 
+    /// Runs without one keep the reports that they had.
+    pub(crate) fn has_history(&self) -> bool {
+        self.processes.is_some()
+    }
+
+    /// The failure of the proxy's TLS handshakes, if it has continued during a stall.
+    pub(crate) fn tls_failure_in(&self, stall: &AppHang) -> Option<&(BrokerId, String)> {
+        self.tls_failure.as_ref().filter(|failure| failure.at_ms >= stall.start_ms).map(|failure| &failure.what)
+    }
+
+    /// `committed at 3 s`: its last work up to a time.
+    pub(crate) fn last_work(&self, until_ms: i64) -> Option<String> {
+        self.seconds.iter().rev().skip_while(|one| one.second * 1_000 > until_ms).find_map(|AppSecond { second, counts, .. }| {
+            let kinds = [(counts.fetched, "fetched records"), (counts.acknowledged, "wrote records"), (counts.commits, "committed")];
+            let done: Vec<&str> = kinds.into_iter().filter(|(count, _)| *count > 0).map(|(_, kind)| kind).collect();
+            (!done.is_empty()).then(|| format!("{} at {second} s", done.join(" and ")))
+        })
+    }
+
     pub(crate) fn writes(&self) -> bool {
         self.counts.requests.contains_key("Produce") || self.is_verifiable()
     }
@@ -231,7 +275,7 @@ impl App {
     pub(crate) fn lacks_topic(&self) -> bool {
         let requesting = self.seconds.iter().filter(|one| one.counts.errors.contains_key("Metadata UNKNOWN_TOPIC_OR_PARTITION"));
         let is_unused = self.topics.is_empty() && self.inputs.is_empty();
-        self.missing_topics().next().is_some() && (is_unused || requesting.count() >= MISSING_TOPIC_SECONDS)
+        self.missing_topics().next().is_some() && (is_unused || requesting.count() >= RESUME_TIME.as_secs() as usize)
     }
 
     pub(crate) fn has_crashed(&self) -> bool {
@@ -251,7 +295,8 @@ impl App {
     pub(crate) fn is_falling_behind(&self) -> bool {
         let lag = |one: &Timed<Progress>| Some(one.what.input?.saturating_sub(one.what.done));
         let (earlier, later) = self.progress.split_at(self.progress.len() / 2);
-        let min_lag = later.iter().rev().take(LAG_SECONDS).filter_map(lag).min().unwrap_or(0);
+        // Lag rises and falls with each commit.
+        let min_lag = later.iter().rev().take(COMMIT_INTERVAL.as_secs() as usize + 1).filter_map(lag).min().unwrap_or(0);
         let per_second = later.last().and_then(|last| last.what.input).unwrap_or(0) / self.progress.len().max(1) as u64;
         self.stalls().is_empty() && min_lag > 2 * per_second.max(1) && Some(min_lag) > earlier.iter().filter_map(lag).max()
     }
@@ -316,7 +361,7 @@ impl AppHang {
         let [start, duration] = [self.start_ms, self.duration_ms].map(|ms| seconds(ms * 1_000));
         let mut text = format!("`{app}` {what} {start} s, and had not resumed {duration} s later");
         if self.symptom.is_of_reads() {
-            let more = self.partitions.len().saturating_sub(PARTITIONS_NAMED);
+            let more = self.partitions.len().saturating_sub(PARTITIONS_NAMED_MAX);
             let rest = if more > 0 { format!(" and {more} more") } else { String::new() };
             let named = self.partitions[..self.partitions.len() - more].join(", ");
             let unread = self.unread.map_or_else(|| "an unknown number of records".to_owned(), |count| counted(count as usize, "record"));

@@ -99,6 +99,8 @@ impl<'a> PauseExplainer<'a> {
             _ if at_us < during.start + pause.blocked_us => Cause::OpenTransaction,
             Some(Departure::SessionTimeout) => Cause::MemberSessionTimeout,
             _ if 2 * pause.busy_us >= during.end - during.start.max(ownership.from_us) => Cause::SlowProcessing,
+            // An application that assigns partitions to itself is still starting.
+            _ if at_us < self.fetched_by(ownership) && self.is_app && self.timeline.generations.is_empty() => Cause::MemberDown,
             _ if at_us < self.fetched_by(ownership) => {
                 return (Cause::Rebalance, self.rebalance_origin(ownership.from_us).unwrap_or(began));
             }

@@ -21,6 +21,7 @@ pub(super) struct Process {
     pub(super) loads: Vec<Range<i64>>,
     pub(super) slow_commits: Vec<Range<i64>>,
     poll_timeouts: Vec<i64>,
+    leaves: Vec<i64>,
 }
 
 /// How a process stopped being a member.
@@ -130,6 +131,7 @@ impl Timeline {
                 commits.push(from_us..at_us);
             }
             GroupEvent::PollTimeout { process } => self.process(process).poll_timeouts.push(at_us),
+            GroupEvent::Left { process } => self.process(process).leaves.push(at_us),
             GroupEvent::Coordinator { .. } if self.closing_us.is_some() => {}
             GroupEvent::Coordinator { for_us, view } => self.add_view_change(ViewChange { within: at_us - for_us..at_us, view }),
             GroupEvent::Sample(sample) => self.samples.push((at_us, sample)),
@@ -194,7 +196,9 @@ impl Timeline {
         let exit_us = process.entered_us(ProcessState::Exited).map_or(i64::MAX, |at_us| at_us + LEAVES_WITHIN_US);
         if is_static && self.processes.values().any(is_successor) {
             Departure::Replaced
-        } else if process.entered_us(ProcessState::Stopping).is_some_and(|at_us| (at_us..exit_us).contains(&listed.end)) {
+        } else if process.entered_us(ProcessState::Stopping).is_some_and(|at_us| (at_us..exit_us).contains(&listed.end))
+            || process.leaves.iter().any(|at_us| (listed.start..=listed.end).contains(at_us))
+        {
             Departure::Left
         } else if process.down_since(listed.end).is_none()
             && process.poll_timeouts.iter().any(|at_us| (listed.start..=returned_us).contains(at_us))

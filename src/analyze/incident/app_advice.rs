@@ -1,6 +1,6 @@
 //! Advice for applications, with the property names of their client library. chaos cannot change their settings, so it has no command.
 
-use super::model::{Advice, Cause};
+use super::model::{Advice, Cause, Incident};
 use crate::analyze::apps::model::App;
 use crate::analyze::layers::path::Why;
 use crate::ids::GroupProtocol;
@@ -12,7 +12,7 @@ struct Library {
     heartbeat_interval: &'static str,
     request_timeout: &'static str,
     metadata_age: &'static str,
-    /// The properties that prevent damage, where their names differ from Java's.
+    /// Further properties, where their names differ from Java's.
     others: &'static [(&'static str, &'static str)],
 }
 
@@ -20,6 +20,8 @@ const ACKS: &str = "acks";
 const IDEMPOTENCE: &str = "enable.idempotence";
 const IN_FLIGHT: &str = "max.in.flight.requests.per.connection";
 const RESET: &str = "auto.offset.reset";
+const BATCH: &str = "batch.size";
+const IDLE: &str = "connections.max.idle.ms";
 
 const JAVA: Library = Library {
     marks: &["apache-kafka-java"],
@@ -44,7 +46,14 @@ const LIBRARIES: [Library; 7] = [
         heartbeat_interval: "heartbeatInterval",
         request_timeout: "requestTimeout (with enforceRequestTimeout)",
         metadata_age: "metadataMaxAge",
-        others: &[(ACKS, "acks"), (IDEMPOTENCE, "idempotent"), (IN_FLIGHT, "maxInFlightRequests"), (RESET, "fromBeginning")],
+        others: &[
+            (ACKS, "acks"),
+            (IDEMPOTENCE, "idempotent"),
+            (IN_FLIGHT, "maxInFlightRequests"),
+            (RESET, "fromBeginning"),
+            (BATCH, "the records per send()"),
+            (IDLE, "TCP keep-alive (in socketFactory)"),
+        ],
     },
     Library {
         marks: &["sarama"],
@@ -57,6 +66,8 @@ const LIBRARIES: [Library; 7] = [
             (IDEMPOTENCE, "Producer.Idempotent"),
             (IN_FLIGHT, "Net.MaxOpenRequests"),
             (RESET, "Consumer.Offsets.Initial"),
+            (BATCH, "Producer.MaxMessageBytes"),
+            (IDLE, "Net.KeepAlive"),
         ],
     },
     Library {
@@ -70,6 +81,8 @@ const LIBRARIES: [Library; 7] = [
             (IDEMPOTENCE, "idempotence (remove DisableIdempotentWrite)"),
             (IN_FLIGHT, "MaxProduceRequestsInflightPerBroker"),
             (RESET, "ConsumeResetOffset"),
+            (BATCH, "ProducerBatchMaxBytes"),
+            (IDLE, "ConnIdleTimeout"),
         ],
     },
     Library {
@@ -78,7 +91,13 @@ const LIBRARIES: [Library; 7] = [
         heartbeat_interval: "HeartbeatInterval",
         request_timeout: "ReadBatchTimeout or ReadTimeout",
         metadata_age: "PartitionWatchInterval (with WatchPartitionChanges)",
-        others: &[(ACKS, "RequiredAcks"), (IDEMPOTENCE, "idempotence (it needs another library)"), (RESET, "StartOffset")],
+        others: &[
+            (ACKS, "RequiredAcks"),
+            (IDEMPOTENCE, "idempotence (it needs another library)"),
+            (RESET, "StartOffset"),
+            (BATCH, "BatchBytes"),
+            (IDLE, "IdleTimeout"),
+        ],
     },
     Library {
         marks: &["kafka-python", "aiokafka"],
@@ -86,7 +105,13 @@ const LIBRARIES: [Library; 7] = [
         heartbeat_interval: "heartbeat_interval_ms",
         request_timeout: "request_timeout_ms",
         metadata_age: "metadata_max_age_ms",
-        others: &[(IDEMPOTENCE, "enable_idempotence"), (IN_FLIGHT, "max_in_flight_requests_per_connection"), (RESET, "auto_offset_reset")],
+        others: &[
+            (IDEMPOTENCE, "enable_idempotence"),
+            (IN_FLIGHT, "max_in_flight_requests_per_connection"),
+            (RESET, "auto_offset_reset"),
+            (BATCH, "batch_size or max_batch_size"),
+            (IDLE, "connections_max_idle_ms"),
+        ],
     },
 ];
 
@@ -109,11 +134,35 @@ pub(super) fn translated(app: &App, advice: Advice) -> Advice {
 pub(super) fn is_of_cluster(cause: Cause) -> bool {
     !matches!(cause, Cause::StaleBroker | Cause::StaleClientMetadata | Cause::UnreachableLeader | Cause::SequenceStuck)
         && cause.of_group().is_none()
-        && cause != Cause::UnansweredRequest
+        && !matches!(cause, Cause::UnansweredRequest | Cause::BatchTooLarge)
 }
 
-/// `None`: no setting addresses the cause.
-pub(super) fn of(app: &App, cause: Cause, why: Why) -> Option<Advice> {
+/// Empty if no setting addresses the cause.
+pub(super) fn of(app: &App, incident: &Incident, why: Why) -> Vec<Advice> {
+    let advice = |setting: &str, change: &str, trade_off: &str| {
+        let (setting, change, trade_off) = (setting.to_owned(), change.to_owned(), trade_off.to_owned());
+        translated(app, Advice { setting, value: None, change, trade_off, command: None })
+    };
+    let timer = timer(app, incident.cause, why);
+    match (incident.cause, why) {
+        _ if !app.has_history() => Vec::from_iter(timer),
+        (Cause::BatchTooLarge, _) => vec![advice(
+            BATCH,
+            "Set it below the topic's max.message.bytes, so that no batch has to be split.",
+            "Smaller batches compress less, and need more requests.",
+        )],
+        // Only a client that has resumed shows that a refresh cures it.
+        (Cause::StaleClientMetadata, Why::NotRefreshed) if incident.never_recovered > 0 => Vec::new(),
+        (_, Why::TimedOut) => {
+            let change = "If a firewall or load balancer drops idle connections, set it below their timeout.";
+            timer.into_iter().chain([advice(IDLE, change, "A client that writes rarely connects more often.")]).collect()
+        }
+        _ => Vec::from_iter(timer),
+    }
+}
+
+/// `None`: no timer addresses the cause.
+pub(super) fn timer(app: &App, cause: Cause, why: Why) -> Option<Advice> {
     let name = |of: fn(&Library) -> &'static str| {
         library(app).map_or_else(|| format!("{} or its equivalent", of(&JAVA)), |known| of(known).to_owned())
     };

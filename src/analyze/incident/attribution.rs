@@ -88,8 +88,16 @@ impl Attribution {
         for segment in segments {
             let OutageSegment { from_us, until_us, origin, .. } = segment;
             let episode = self.fault_behind(&segment, group).or_else(|| self.step_on_app(&segment, group)).or_else(|| {
-                let is_own =
-                    matches!(segment.reason.why, Why::Idle | Why::Loop(_) | Why::Repeats(..) | Why::InTransaction | Why::FormerCoordinator);
+                let is_own = matches!(
+                    segment.reason.why,
+                    Why::Idle
+                        | Why::Loop(_)
+                        | Why::Repeats(..)
+                        | Why::StoppedAfter(..)
+                        | Why::InTransaction
+                        | Why::FormerCoordinator
+                        | Why::OldAddress
+                );
                 let continues = is_own || segment.reason.cause == Cause::Rebalance;
                 let previous = shares.last().and_then(|share| share.episode).filter(|at| continues || self.can_cause(*at, origin));
                 // A slow link explains its own delay, but not the effects of a later change to the application's topic.

@@ -60,7 +60,7 @@ fn impact(analysis: &Analysis, group: &ConsumerGroup, keep: &dyn Fn(Source) -> b
             GroupContext { settings: &analysis.settings, spec, totals: &totals, triggers: &triggers, cause_ms }
                 .advice(longest.map(|pause| pause.cause))
         }
-        None => Vec::from_iter(longest.and_then(|pause| app_advice::of(analysis.apps.process(&group.name)?, pause.cause, Why::OfGroup))),
+        None => Vec::from_iter(longest.and_then(|pause| app_advice::timer(analysis.apps.process(&group.name)?, pause.cause, Why::OfGroup))),
     };
     GroupImpact {
         name: group.name.clone(),

@@ -224,6 +224,10 @@ impl IncidentBuilder<'_> {
         };
         incident.explanation =
             format!("{subject} {partition} waited {} s because {}.", seconds(cause_ms * 1_000), because(main.reason, group));
+        if let Some(app) = self.analysis.apps.process(owner_of(group)).filter(|app| app.has_history() && main.reason.why == Why::Idle) {
+            incident.explanation = format!("{subject} {partition} waited {} s, and the wire shows no reason.", seconds(cause_ms * 1_000));
+            incident.explanation.extend(app.last_work(millis(main.from_us)).map(|work| format!(" Before that, it last {work}.")));
+        }
         let blocked = self.blocked_partition(shares, longest, main);
         incident.explanation.extend(blocked.iter().map(|blocked| format!(" It was waiting for {blocked}.")));
         let could_be_age = |(part, sum_ms): &(Cause, i64)| {
@@ -249,7 +253,7 @@ impl IncidentBuilder<'_> {
             Some(app) if is_own_topic => vec![app_advice::more_replicas(app)],
             // No timeout helps against connections that are refused or reset.
             Some(app) if reason.cause == Cause::UnreachableLeader && !self.analysis.apps.may_have_waited(app, &during) => Vec::new(),
-            Some(app) if !app_advice::is_of_cluster(reason.cause) => Vec::from_iter(app_advice::of(app, reason.cause, reason.why)),
+            Some(app) if !app_advice::is_of_cluster(reason.cause) => app_advice::of(app, incident, reason.why),
             _ => advice::of(&context),
         };
     }

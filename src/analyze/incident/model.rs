@@ -52,6 +52,11 @@ pub(crate) enum Cause {
     RequestLoop,
     UnansweredRequest,
     ApplicationStalled,
+    UnsupportedVersion,
+    TlsFailed,
+    SaslFailed,
+    StaleAddress,
+    BatchTooLarge,
     #[default]
     None,
     Unknown,
@@ -90,6 +95,11 @@ impl Cause {
             Self::RequestLoop => "request loop",
             Self::UnansweredRequest => "unanswered request",
             Self::ApplicationStalled => "application stalled",
+            Self::UnsupportedVersion => "unsupported version",
+            Self::TlsFailed => "TLS failed",
+            Self::SaslFailed => "SASL exchange",
+            Self::StaleAddress => "stale address",
+            Self::BatchTooLarge => "batch too large",
             Self::None => "none",
             Self::Unknown => "unknown",
         }

@@ -6,10 +6,8 @@ use std::ops::Range;
 use super::index::Quota;
 use super::path::Why;
 use crate::analyze::window::SECOND_US;
+use crate::model::thresholds::RETRY_TIME;
 use crate::record::apps::{AppEnvelope, AppEvent, ProcessState, app_of_reader, owner_of};
-
-/// A client that was interrupted retries, or fetches its offsets, within this time.
-const RESUMES_WITHIN_US: i64 = 1_300_000;
 
 #[derive(Clone, Debug, Default)]
 struct AppInterruptions {
@@ -31,14 +29,16 @@ impl Interruptions {
         match event {
             AppEvent::Acks { acks } => _ = app.acks.insert(*acks),
             AppEvent::Injected { for_us } if self.quota.take() => {
-                let until_us = time_us + for_us + RESUMES_WITHIN_US;
+                let until_us = time_us + for_us + RETRY_TIME.as_micros() as i64;
                 match app.injected.last_mut().filter(|last| last.end >= time_us) {
                     Some(last) => last.end = until_us.max(last.end),
                     // The request that it hit was sent a moment earlier.
                     None => app.injected.push(time_us - SECOND_US / 4..until_us),
                 }
             }
-            AppEvent::Rebalance { took_us, .. } if self.quota.take() => app.rebalances.push(time_us - took_us..time_us + RESUMES_WITHIN_US),
+            AppEvent::Rebalance { took_us, .. } if self.quota.take() => {
+                app.rebalances.push(time_us - took_us..time_us + RETRY_TIME.as_micros() as i64);
+            }
             AppEvent::Exit(_) | AppEvent::Process { state: ProcessState::Paused, .. } if self.quota.take() => {
                 app.went_down_us.push(time_us);
             }

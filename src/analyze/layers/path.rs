@@ -82,6 +82,8 @@ pub(crate) enum Why {
     NoResponse(i16),
     /// Its requests of this API kept failing with this code.
     Repeats(i16, i16),
+    /// It did nothing more after a request of this API had failed with this code.
+    StoppedAfter(i16, i16),
     InTransaction,
     /// It had lost its transaction coordinator.
     NoCoordinator,
@@ -89,6 +91,17 @@ pub(crate) enum Why {
     FormerCoordinator,
     /// The writing process had ended, or was paused or starting.
     WriterDown,
+    UnsupportedVersion {
+        api: i16,
+        version: i16,
+        lowest: i16,
+        highest: i16,
+    },
+    TlsFailed,
+    /// With the error code.
+    NotAuthenticated(i16),
+    Reauthenticating,
+    OldAddress,
     /// The analysis of its consumer group gives the cause.
     OfGroup,
     /// It could reach the cluster, but made no progress.

@@ -142,10 +142,23 @@ pub(crate) fn because(reason: Reason, group: &str) -> String {
         Why::Loop(api) => format!("`{group}` sent {} requests in a loop, although the cluster could serve it", api_name(api)),
         Why::NoResponse(api) => format!("`{group}` waited for the response to its {} request to {broker}", api_name(api)),
         Why::Repeats(api, code) => format!("the {} requests of `{group}` kept failing with {}", api_name(api), ErrorCode(code).name()),
+        Why::StoppedAfter(api, code) => {
+            format!("`{group}` stopped when its {} request failed with {}", api_name(api), ErrorCode(code).name())
+        }
         Why::InTransaction => format!("`{group}` did not end its transaction"),
         Why::NoCoordinator => format!("`{group}` had lost its transaction coordinator, {broker}"),
         Why::FormerCoordinator => format!("`{group}` did not find its new transaction coordinator after it had lost {broker}"),
         Why::WriterDown => format!("the process of `{group}` was down or starting"),
+        Why::UnsupportedVersion { api, version, lowest, highest } => format!(
+            "{broker} closed the connection at each {} request of version {version}; it supports versions {lowest} to {highest}",
+            api_name(api)
+        ),
+        Why::TlsFailed => format!("the TLS handshake with {broker} failed"),
+        Why::NotAuthenticated(code) => format!("{broker} rejected the SASL exchange with {}", ErrorCode(code).name()),
+        Why::Reauthenticating => {
+            format!("`{group}` sent no Produce or Fetch request after it had begun to authenticate again with {broker}")
+        }
+        Why::OldAddress => format!("{broker} had a new address, and `{group}` did not connect to it"),
         Why::OfGroup => reason.cause.of_group().unwrap_or(reason.cause.label()).to_owned(),
         Why::Idle => format!("`{group}` did not continue, although the cluster was healthy"),
         Why::Unobserved => "of an unknown cause: the probes and the client reported no failure".to_owned(),

@@ -44,6 +44,17 @@ pub(super) fn input_unknown(app @ App { name, progress, .. }: &App) -> Vec<Strin
     reason_if(is_unknown, format!("`{name}` exited, and whether it left input unread is unknown, because a leader did not respond"))
 }
 
+/// The proxy makes the TLS connections, so their failure says nothing about the application.
+pub(super) fn tls_failed(app @ App { name, .. }: &App) -> Vec<String> {
+    let failure = app.stalls().iter().find_map(|stall| app.tls_failure_in(stall));
+    Vec::from_iter(failure.map(|(node, why)| format!("`{name}` could not be served: broker {node} {why}")))
+}
+
+pub(super) fn undecided(app @ App { name, .. }: &App) -> Vec<String> {
+    let text = format!("the run ended while `{name}` still had time to recover, so it is unknown whether it hangs; run it again");
+    reason_if(app.is_undecided && app.stalls().is_empty(), text)
+}
+
 fn is_done(exit: &&Timed<AppExit>) -> bool {
     !exit.what.is_crash && !exit.what.exit.is_planned
 }

@@ -9,6 +9,7 @@ use crate::analyze::apps::model::App;
 use crate::analyze::effects::Flow;
 use crate::analyze::findings::{ExpectationFinding, GroupFinding, UnplannedFinding, Verdict};
 use crate::analyze::groups::model::{ConsumerGroup, TimedFailure};
+use crate::analyze::incident::damage;
 use crate::analyze::parts::RunPart;
 use crate::analyze::summary::pairs;
 use crate::analyze::workers::Worker;
@@ -46,6 +47,8 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
     ("app_unknown_topic", NotTested, Rule::AppSetup(apps::unknown_topic)),
     ("app_idle", NotTested, Rule::AppSetup(apps::idle)),
     ("app_input_unknown", NotTested, Rule::AppSetup(apps::input_unknown)),
+    ("app_tls_failed", Invalid, Rule::AppSetup(apps::tls_failed)),
+    ("app_undecided", NotMeasured, Rule::AppSetup(apps::undecided)),
     ("not_recovered", Hang, Rule::Producers(not_recovered)),
     ("nothing_acknowledged", Hang, Rule::Producers(nothing_acknowledged)),
     ("group_not_resumed", Hang, Rule::ConsumerGroup(group_not_resumed)),
@@ -269,9 +272,12 @@ fn not_recovered(run: &Evidence<'_>, group @ GroupFinding { name, .. }: &GroupFi
     match run.app(name) {
         _ if is_expected => Vec::new(),
         // A crash has its own check.
-        Some(app) if app.has_crashed() || !app.stalls().is_empty() => {
-            app.stalls().iter().filter(|stall| !app.crash_explains(stall)).map(|stall| stall.describe(name)).collect()
-        }
+        Some(app) if app.has_crashed() || !app.stalls().is_empty() => app
+            .stalls()
+            .iter()
+            .filter(|stall| !app.crash_explains(stall) && app.tls_failure_in(stall).is_none())
+            .map(|stall| stall.describe(name))
+            .collect(),
         _ => reason_if(count > 0, format!("{} of group `{name}` had not recovered by the end", pairs(count as u64))),
     }
 }
@@ -292,7 +298,10 @@ fn group_not_resumed(run: &Evidence<'_>, ConsumerGroup { name, history, .. }: &C
 }
 
 fn records_lost(run: &Evidence<'_>, name: &str) -> Vec<String> {
-    let of_producers = run.findings.audit.as_ref().map(|audit| audit.counts(Some(name)).lost);
+    // If the plan deletes an application's input, the feeder's loss is no finding.
+    let is_feeder = run.analysis.has_feeder() && run.apps.iter().any(App::has_history);
+    let deleted = if is_feeder { damage::deleted_with_topic(run.analysis, name) } else { 0 };
+    let of_producers = run.findings.audit.as_ref().map(|audit| audit.counts(Some(name)).lost.saturating_sub(deleted));
     let of_app = run.app(name).filter(|app| app.is_process()).and_then(|app| app.audit.lost);
     let of_output = run.consumer_group(name).and_then(|group| group.output_lost);
     let lost: u64 = [of_producers, of_app, of_output].into_iter().flatten().sum();

@@ -296,7 +296,7 @@ impl Workload for Apps<'_> {
         let awaited = |app: &Arc<App>| {
             let mut tracker = app.wire.tracker();
             tracker.apply(now, Input::Awaiting(ending));
-            Some(Awaited { name: app.spec.name.clone(), until: tracker.awaited? })
+            Some(Awaited { name: app.spec.name.clone(), until: tracker.awaited_until()? })
         };
         self.launched().iter().filter_map(awaited).collect()
     }

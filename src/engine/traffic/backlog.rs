@@ -1,21 +1,13 @@
 //! The readable, fetched and committed offsets of one partition that an application reads.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::ops::Range;
 use std::time::Duration;
 
 use crate::clock::Moment;
-
-/// An end that the leader has not confirmed for this long is unknown.
-const END_KNOWN_FOR: Duration = Duration::from_secs(2);
-
-/// A reader that is this late for its next retry has moved on.
-const RETRY_MARGIN: Duration = Duration::from_secs(2);
+use crate::model::thresholds::STALE_AFTER;
 
 /// Number of log end offsets kept, one per second.
 const HISTORY_MAX: usize = 128;
-
-const JUMPS_MAX: usize = 16;
 
 /// The number of offsets from one to a later one.
 pub(super) fn distance(from: i64, to: i64) -> u64 {
@@ -29,13 +21,6 @@ struct Committed {
     decides: bool,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct OffsetJump {
-    pub(super) at: Moment,
-    pub(super) instance: u32,
-    pub(super) offsets: Range<i64>,
-}
-
 /// The offset that a reader last went back to.
 #[derive(Clone, Copy, Debug)]
 struct Retry {
@@ -47,6 +32,7 @@ struct Retry {
 
 #[derive(Debug, Default)]
 pub(super) struct Backlog {
+    log_start: i64,
     /// The high watermark, or the last stable offset for a `read_committed` consumer, and when the leader reported it.
     end: Option<(i64, Moment)>,
     history: VecDeque<(Moment, i64)>,
@@ -60,30 +46,28 @@ pub(super) struct Backlog {
     start: Option<i64>,
     pub(super) position: Option<i64>,
     /// The offset after the last batch that it received, and after the last record in them that it must process.
-    delivered: Option<i64>,
+    pub(super) delivered: Option<i64>,
     data_end: i64,
     /// The latest committed offset of any group.
     pub(super) committed: Option<i64>,
     commits: BTreeMap<String, Committed>,
     /// Some applications commit the offset of the last processed record instead of the next one.
     commits_exactly: bool,
-    /// The lowest fetch offset since the last commit that advanced.
-    lowest_fetch: Option<i64>,
     retry: Option<Retry>,
-    rewind: Option<OffsetJump>,
-    is_rewind_read: bool,
-    pub(super) jumps: Vec<OffsetJump>,
+    /// When a Fetch request last went back.
+    went_back_at: Moment,
 }
 
 impl Backlog {
     pub(super) fn end(&self, now: Moment) -> Option<i64> {
-        self.end.filter(|(_, at)| now.since(*at) <= END_KNOWN_FOR).map(|(end, _)| end)
+        self.end.filter(|(_, at)| now.since(*at) <= STALE_AFTER).map(|(end, _)| end)
     }
 
-    pub(super) fn observe_end(&mut self, at: Moment, end: i64) {
+    pub(super) fn observe_end(&mut self, at: Moment, log_start: Option<i64>, end: i64) {
+        self.log_start = log_start.unwrap_or(self.log_start);
         let before = self.end.replace((end, at));
         if before.is_some_and(|(before, _)| end < before) {
-            // The log was truncated, or the topic was created again.
+            // The log was truncated.
             self.delivered = self.delivered.min(Some(end));
             self.data_end = self.data_end.min(end);
         }
@@ -115,7 +99,7 @@ impl Backlog {
             let every = self.retry.filter(|retry| retry.offset == offset).map(|retry| at.since(retry.at));
             self.retry = Some(Retry { offset, at, every });
         }
-        self.retry.take_if(|retry| retry.every.is_some_and(|every| at.since(retry.at) > 2 * every + RETRY_MARGIN));
+        self.retry.take_if(|retry| retry.every.is_some_and(|every| at.since(retry.at) > 2 * every + STALE_AFTER));
     }
 
     /// The offset up to which it may have processed records. Its last Fetch request does not cover the last response.
@@ -129,7 +113,7 @@ impl Backlog {
 
     /// Whether the leader has offsets that the application has not received.
     pub(super) fn has_undelivered(&self) -> bool {
-        self.end.is_some_and(|(end, _)| end > self.fetched().max(self.progress()).max(self.delivered.unwrap_or(0)))
+        self.end.is_some_and(|(end, _)| end > self.fetched().max(self.progress()).max(self.delivered.unwrap_or(0)).max(self.log_start))
     }
 
     /// Records that it has received and not finished. Markers and aborted records at the end need no commit.
@@ -169,30 +153,25 @@ impl Backlog {
         self.position = self.position.max(Some(end));
     }
 
-    pub(super) fn requested(&mut self, at: Moment, instance: u32, offset: i64, is_new_reader: bool) {
-        // The batches of old message formats are not decoded, so there only a new reader's offset can be judged.
-        let expected_from = self.committed.or(self.is_new.then_some(0)).filter(|_| is_new_reader || self.delivered.is_some());
-        // Before its first commit, a member must continue after the records that it has received.
-        let expected_from = expected_from.or(self.delivered.filter(|_| self.is_subscribed && self.has_position && !is_new_reader));
-        let reached = expected_from.map(|from| from.max(self.position.max(self.delivered).unwrap_or(from)));
-        if let Some(reached) = reached.filter(|reached| offset > *reached && self.jumps.len() < JUMPS_MAX) {
-            self.jumps.push(OffsetJump { at, instance, offsets: reached..offset });
+    pub(super) fn requested(&mut self, at: Moment, offset: i64, is_new_reader: bool) {
+        if Some(offset) < self.position {
+            self.went_back_at = at;
         }
         self.retry.take_if(|_| is_new_reader);
-        self.is_rewind_read |= self.rewind.as_ref().is_some_and(|rewind| offset < rewind.offsets.end);
-        self.lowest_fetch = Some(self.lowest_fetch.map_or(offset, |lowest| lowest.min(offset)));
         self.start.get_or_insert(offset);
         self.position = Some(offset);
     }
 
-    pub(super) fn received(&mut self, end: i64, records: u64, data_end: Option<i64>) {
-        let from = self.position.unwrap_or(end).min(end.saturating_sub_unsigned(records));
-        self.jumps.retain_mut(|jump| {
-            if from <= jump.offsets.start {
-                jump.offsets.start = jump.offsets.start.max(end);
-            }
-            !jump.offsets.is_empty()
-        });
+    /// Forgets the offsets of a topic that was deleted. Returns whether the reader has already gone back, and so reads the new one.
+    pub(super) fn recreated(&mut self) -> bool {
+        let has_followed = self.end.is_some_and(|(_, polled_at)| self.went_back_at >= polled_at);
+        let commits = std::mem::take(&mut self.commits).into_iter().map(|(group, old)| (group, Committed { offset: None, ..old }));
+        let position = self.position.filter(|_| has_followed);
+        *self = Self { is_new: true, start: Some(0), position, commits: commits.collect(), ..Self::default() };
+        has_followed
+    }
+
+    pub(super) fn received(&mut self, end: i64, data_end: Option<i64>) {
         self.has_position = true;
         self.delivered = self.delivered.max(Some(end));
         self.data_end = self.data_end.max(data_end.unwrap_or(0));
@@ -202,31 +181,14 @@ impl Backlog {
         self.commits.get(group)?.offset
     }
 
-    pub(super) fn let_decide(&mut self, group: &str) {
+    pub(super) fn follow_commits(&mut self, group: &str) {
         self.commits.entry(group.to_owned()).or_default().decides = true;
     }
 
-    /// `member` is the instance, if it commits as a member of the group. Instances that assign partitions to themselves can share one.
-    pub(super) fn commit(&mut self, at: Moment, group: &str, offset: i64, member: Option<u32>) {
-        let before = self.commits.entry(group.to_owned()).or_default().offset.replace(offset);
+    /// Returns the group's previous offset.
+    pub(super) fn commit(&mut self, group: &str, offset: i64) -> Option<i64> {
         self.committed = Some(offset);
         self.commits_exactly |= offset == self.data_end;
-        // An application that has rewound, for example to a checkpoint, legitimately commits its new position.
-        let has_gone_back = self.lowest_fetch.is_some_and(|lowest| lowest <= offset);
-        match before.zip(member) {
-            Some((before, instance)) if offset < before && !has_gone_back && self.rewind.is_none() => {
-                self.rewind = Some(OffsetJump { at, instance, offsets: offset..before });
-            }
-            _ if before < Some(offset) => {
-                self.lowest_fetch = None;
-                self.rewind.take_if(|rewind| offset >= rewind.offsets.end && !self.is_rewind_read);
-            }
-            _ => {}
-        }
-    }
-
-    /// The first commit that went backwards and was not corrected before it had an effect.
-    pub(super) fn take_rewind(&mut self) -> Option<OffsetJump> {
-        self.rewind.take()
+        self.commits.entry(group.to_owned()).or_default().offset.replace(offset)
     }
 }

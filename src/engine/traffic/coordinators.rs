@@ -9,16 +9,14 @@ use super::membership::Group;
 use super::reads::Committer;
 use super::tracker::{Tracker, instance_of};
 use crate::clock::Moment;
-use crate::ids::{GroupProtocol, TopicName, TopicPartition};
+use crate::ids::{GroupProtocol, TopicName};
 use crate::kafka::proxy::{Body, Call, Commit, Content, Reply};
 use crate::model::Feature;
+use crate::model::thresholds::{MARGIN, RESUME_TIME};
 use crate::record::apps::AppEvent;
 use crate::record::groups::{GroupEvent, ProcessState};
 
 const REBALANCE_IN_PROGRESS: i16 = 27;
-
-/// A member that learns of a rebalance commits its offsets within this time.
-const REVOKE_WINDOW: Duration = Duration::from_secs(5);
 
 impl Tracker {
     pub(super) fn begin_reading(&mut self, at: Moment, index: u32) {
@@ -44,6 +42,9 @@ impl Tracker {
         if member.owned.is_some() {
             instance.rebalancing_until = at;
         }
+        if self.groups.has_new_epoch(member) {
+            self.outbox.event(at, AppEvent::Rebalance { instance: index, took_us: 0 });
+        }
         if self.groups.request(at, instance.process, member, &mut self.outbox) && member.protocol == GroupProtocol::Consumer {
             instance.reassigned(at, &mut self.outbox);
         }
@@ -54,8 +55,10 @@ impl Tracker {
 
     pub(super) fn coordinator_response(&mut self, at: Moment, index: u32, call: &Call, reply: &Reply, errors: &BTreeSet<i16>) {
         let instance = instance_of(&mut self.instances, index);
-        if errors.contains(&REBALANCE_IN_PROGRESS) || matches!(reply.content, Content::Assigned(None)) {
-            instance.rebalancing_until = at + REVOKE_WINDOW;
+        // The response to a heartbeat that repeats the subscription repeats the assignment.
+        let is_repeated = matches!(&call.body, Body::Member(member) if member.epoch > Some(0) && !member.topics.is_empty());
+        if errors.contains(&REBALANCE_IN_PROGRESS) || (matches!(reply.content, Content::Assigned(None)) && !is_repeated) {
+            instance.rebalancing_until = at + RESUME_TIME;
         }
         match (&call.body, &reply.content) {
             (Body::Commit(commit), _) => self.commit_response(at, index, commit, errors.is_empty()),
@@ -68,7 +71,7 @@ impl Tracker {
             (_, Content::Partitions(all)) if call.api == ApiKey::OffsetFetch as i16 => {
                 all.iter().for_each(|one| self.reads.looked_up(&one.partition, one.offset));
             }
-            (request, Content::Assigned(partitions)) if errors.is_empty() => {
+            (request, Content::Assigned(partitions)) if errors.is_empty() && call.api == ApiKey::SyncGroup as i16 => {
                 let took = instance.joining_since.take().map_or(Duration::ZERO, |since| at.since(since));
                 self.outbox.event(at, AppEvent::Rebalance { instance: index, took_us: took.as_micros() as i64 });
                 if let (Body::Member(request), Some(partitions)) = (request, partitions)
@@ -104,18 +107,20 @@ impl Tracker {
         commit.offsets.iter().filter(|_| protocol.is_some()).for_each(|(partition, _)| self.reads.subscribe(&partition.topic));
         let by = Committer { member: protocol.map(|_| index), is_routine: self.instance(index).commits_routinely(at) };
         self.reads.commit_sent(at, commit, by.is_routine);
-        self.reads.committed(at, commit, by, &mut self.outbox);
+        let has_advanced = self.reads.committed(at, commit, by, &mut self.outbox);
+        let instance = instance_of(&mut self.instances, index);
+        let waiting_since = instance.stalls(at).filter(|(.., is_sent)| *is_sent).map(|(_, since, _)| since).min();
+        if let Some(since) = waiting_since.filter(|since| has_advanced && at.since(*since) >= MARGIN && commit.transaction.is_none())
+            && instance.committed_in_stall.replace(since) != Some(since)
+        {
+            self.outbox.event(at, AppEvent::CommittedUnacknowledged { instance: index, for_us: at.micros_from(since) });
+        }
     }
 
-    /// A member that reads its own output outside its subscription restores state, as Kafka Streams does, and stops when it has caught up.
     pub(super) fn update_reads(&mut self, now: Moment) {
-        let Self { groups, metrics, .. } = self;
-        let is_member = groups.protocol().is_some();
-        let is_exempt = |reads: &super::reads::Reads, name: &TopicPartition| {
-            if reads.is_subscribed(&name.topic) { groups.is_of_others(name) } else { is_member && metrics.outputs.contains(&name.topic) }
-        };
-        self.reads.tick(now, is_exempt, &mut self.outbox);
-        self.recovery.has_backlog = self.reads.has_work();
+        let exempt = self.reads.all.keys().map(|name| !self.is_input(name)).collect();
+        self.reads.tick(now, exempt, &mut self.outbox);
+        self.has_backlog = self.reads.has_work();
         self.reads.sample_group(now, &mut self.outbox);
     }
 

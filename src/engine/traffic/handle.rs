@@ -15,10 +15,10 @@ use crate::record::event::Event;
 use crate::record::second::each_second;
 
 /// How often overdue requests are checked and events are emitted.
-const TICK: Duration = Duration::from_millis(250);
+const TICK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Time for the proxy to see the connections of exited clients close.
-const LAST_EVENTS: Duration = Duration::from_millis(100);
+const CLOSE_TIME_MAX: Duration = Duration::from_millis(100);
 
 #[derive(Debug)]
 struct Observed {
@@ -54,7 +54,7 @@ async fn report(wire: Wire, EngineContext { clock, facts, load_start, steady, le
     };
     let ticks = closed.run_until_cancelled(async {
         loop {
-            tokio::time::sleep(TICK).await;
+            tokio::time::sleep(TICK_INTERVAL).await;
             wire.apply(Input::Tick);
             flush();
         }
@@ -86,7 +86,7 @@ impl GroupHandle for Observed {
         wires.iter().for_each(|wire| wire.apply(Input::Closed));
         Box::pin(async move {
             clients.finish(drain).await;
-            tokio::time::sleep(LAST_EVENTS).await;
+            tokio::time::sleep(CLOSE_TIME_MAX).await;
             closed.cancel();
             join_all(reporting).await;
         })

@@ -9,20 +9,15 @@ use super::rules::Lifetime;
 use super::writes::{Sent, Writes};
 use crate::clock::Moment;
 use crate::engine::recorder::pair::GAP_MIN;
-use crate::ids::{BrokerId, ProducerIndex, TopicId, TopicName, TopicPartition, UpdateVersion};
+use crate::ids::{BrokerId, PartitionIndex, ProducerIndex, TopicId, TopicName, TopicPartition, UpdateVersion};
 use crate::kafka::proxy::{BatchHeader, PartitionLeader, TopicMetadata};
 use crate::kafka::wire::error::ErrorCode;
-use crate::record::apps::{AppEvent, ProcessState, WireCounts};
+use crate::model::thresholds::MARGIN;
+use crate::record::apps::{AppEvent, ConnectionProblem, ProcessState, WireCounts};
 use crate::record::event::Event;
-
-/// A client has this long to act on a new leader before a request to the old one is recorded.
-const REROUTE_GRACE: Duration = Duration::from_secs(1);
 
 /// A client that retries without a pause would flood the event stream. Of each kind, one partition writes an event at most this often.
 const EVENT_INTERVAL: Duration = Duration::from_millis(50);
-
-/// A stall that is shorter than this when the process ends is an ordinary request in flight.
-pub(super) const OPEN_STALL_MIN: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct KnownLeader {
@@ -73,6 +68,13 @@ pub(super) struct Instance {
     pub(super) leaders: BTreeMap<TopicPartition, KnownLeader>,
     topics: BTreeMap<TopicName, (Option<TopicId>, u32)>,
     pairs: BTreeMap<TopicPartition, Pair>,
+    last_written: BTreeMap<TopicName, PartitionIndex>,
+    /// It last gave up on a request without a response, or lost its connection.
+    pub(super) timed_out_at: Moment,
+    pub(super) problem_reported_at: Moment,
+    pub(super) lasting_problem: Option<(Moment, BrokerId, ConnectionProblem)>,
+    /// The stall of its writes during which it has last committed offsets.
+    pub(super) committed_in_stall: Option<Moment>,
     troubled: Option<Moment>,
 }
 
@@ -119,6 +121,16 @@ impl Instance {
         self.is_up() && self.state != Some(ProcessState::Paused)
     }
 
+    pub(super) fn is_rebalancing(&self, now: Moment) -> bool {
+        self.is_up() && (self.joining_since.is_some() || now < self.rebalancing_until)
+    }
+
+    /// From now on, its silence is not a stall.
+    pub(super) fn allow_silence(&mut self) {
+        self.pace.is_irregular = true;
+        self.pairs.values_mut().for_each(|pair| pair.writes.is_irregular = true);
+    }
+
     /// Whether a commit at this time is part of its work, and not of stopping or of giving up its partitions.
     pub(super) fn commits_routinely(&self, at: Moment) -> bool {
         self.is_up() && at >= self.rebalancing_until
@@ -134,7 +146,7 @@ impl Instance {
     }
 
     fn writes_to(&self, topic: &TopicName) -> bool {
-        let first = TopicPartition { topic: topic.clone(), partition: crate::ids::PartitionIndex(i32::MIN) };
+        let first = TopicPartition { topic: topic.clone(), partition: PartitionIndex(i32::MIN) };
         self.pairs.range(first..).next().is_some_and(|(partition, _)| partition.topic == *topic)
     }
 
@@ -183,7 +195,7 @@ impl Instance {
         &mut self,
         at: Moment,
         node: BrokerId,
-        of: &TopicPartition,
+        (of, is_ignored): (&TopicPartition, bool),
         (batch, age_us): (&BatchHeader, i64),
         outbox: &mut Outbox,
     ) -> Sent {
@@ -197,7 +209,7 @@ impl Instance {
             }
         }
         let (instance, pair) = (self.index, self.pairs.entry(of.clone()).or_default());
-        pair.writes.is_irregular = self.pace.is_irregular;
+        pair.writes.is_irregular = self.pace.is_irregular || is_ignored;
         let from = pair.writes.route.replace(node);
         if from != Some(node) {
             pair.writes.is_changed = true;
@@ -207,7 +219,7 @@ impl Instance {
             outbox.client_event(at, Event::RouteChanged { group, producer, topic, partition: of.partition, from, to: node });
         }
         let known = given.and_then(|given| Some((given.leader.node?, at.since(given.at))));
-        if let Some((leader, known_for)) = known.filter(|(leader, known_for)| *leader != node && *known_for > REROUTE_GRACE)
+        if let Some((leader, known_for)) = known.filter(|(leader, known_for)| *leader != node && *known_for > MARGIN)
             && at.since(pair.misrouted_at) >= EVENT_INTERVAL
         {
             pair.misrouted_at = at;
@@ -228,6 +240,10 @@ impl Instance {
         let producer = ProducerIndex(self.index);
         let partition = of.partition;
         let due_us = absolute_us(sent_at);
+        let left = self.last_written.get(&of.topic).filter(|last| **last != partition);
+        if let Some(left) = left.and_then(|last| self.pairs.get_mut(&TopicPartition { partition: *last, ..of.clone() })) {
+            left.writes.is_left = true;
+        }
         let Some(Pair { writes, .. }) = self.pairs.get_mut(of) else { return };
         let is_first = writes.last_ok.is_none();
         let is_changed = std::mem::take(&mut writes.is_changed);
@@ -241,7 +257,8 @@ impl Instance {
             let topic = of.topic.clone();
             outbox.client_event(at, Event::DeliveredAfterChange { group, producer, topic, partition, node: writes.route, due_us });
         }
-        self.pace.partition = Some(of.clone());
+        let is_return = self.last_written.insert(of.topic.clone(), partition).is_some_and(|last| last != partition);
+        writes.returns += u32::from(is_return);
         if let Some(mut gap) = writes.acknowledged(at) {
             // One blocked partition can silence the whole instance. That is one stall.
             if let Some(silent_since) = self.pace.stalled_since(at).filter(|_| outbox.role == Role::App) {
@@ -250,7 +267,7 @@ impl Instance {
             }
             let gap = self.after_downtime(gap);
             outbox.gap(at, (outbox.name.clone(), producer), of, gap);
-            self.troubled = self.troubled.max((at.since(gap.from) >= OPEN_STALL_MIN).then_some(at));
+            self.troubled = self.troubled.max((at.since(gap.from) >= MARGIN).then_some(at));
         }
     }
 
@@ -364,7 +381,7 @@ impl Instance {
     fn take_stalls(&mut self, at: Moment, until: impl Fn(Moment, bool) -> Option<Option<Moment>>) -> Vec<(TopicPartition, Gap)> {
         let silent_since = self.silent_since(at);
         let mut stalls: Vec<_> = self.stalls(at).map(|(name, from, is_waiting)| (name.clone(), from, is_waiting)).collect();
-        stalls.retain(|(_, from, _)| at.since(*from) >= OPEN_STALL_MIN);
+        stalls.retain(|(_, from, _)| at.since(*from) >= MARGIN);
         stalls.sort_by_key(|(_, from, _)| *from);
         match stalls.first_mut() {
             Some((_, from, _)) => *from = silent_since.map_or(*from, |since| self.pace.expected_at(since).min(*from)),
@@ -389,6 +406,7 @@ impl Instance {
         self.topics.clear();
         self.joining_since = None;
         self.lost_coordinator = None;
+        self.lasting_problem = None;
         std::mem::take(&mut self.pairs).values().map(|pair| pair.writes.unresolved).sum()
     }
 }

@@ -10,11 +10,9 @@ use crate::clock::Moment;
 use crate::ids::{BrokerId, GroupProtocol, TopicPartition};
 use crate::kafka::admin::GroupView;
 use crate::kafka::proxy::Membership;
+use crate::model::thresholds::SESSION_TIMEOUT;
 use crate::record::apps::GroupUse;
 use crate::record::groups::{CoordinatorView, GroupEvent};
-
-/// The brokers' default for the protocols in which the client does not choose it.
-const SESSION_TIMEOUT: Duration = Duration::from_secs(45);
 
 const GROUPS_MAX: usize = 20;
 const MEMBERS_MAX: usize = 10_000;
@@ -31,6 +29,7 @@ struct Member {
     process: usize,
     /// `None`: it has left.
     seen_at: Option<Moment>,
+    epoch: i32,
 }
 
 #[derive(Debug, Default)]
@@ -87,6 +86,11 @@ impl Groups {
         self.has_other_members && !self.owners.contains_key(partition)
     }
 
+    /// In the protocols without JoinGroup, a member has been through a rebalance when its heartbeat has a new epoch.
+    pub(super) fn has_new_epoch(&self, request: &Membership) -> bool {
+        request.epoch > Some(self.members.get(&request.member).map_or(0, |member| member.epoch))
+    }
+
     /// Returns whether the member has given up a partition.
     pub(super) fn request(&mut self, at: Moment, process: usize, request: &Membership, outbox: &mut Outbox) -> bool {
         // The SyncGroup and LeaveGroup requests of other kinds of groups look the same.
@@ -99,7 +103,11 @@ impl Groups {
         self.rebalance_timeout = self.rebalance_timeout.max(request.rebalance_timeout.unwrap_or_default());
         self.note_member(&request.member, process, (!request.is_leaving).then_some(at));
         if let Some(epoch) = request.epoch.filter(|epoch| *epoch > 0) {
+            self.members.get_mut(&request.member).into_iter().for_each(|member| member.epoch = epoch);
             self.generation(at, process, &request.group, epoch, outbox);
+        }
+        if request.is_leaving {
+            outbox.group(at, GroupEvent::Left { process });
         }
         let owned = if request.is_leaving { Some(&[][..]) } else { request.owned.as_deref() };
         owned.is_some_and(|owned| self.assign(at, process, &request.member, owned, outbox))
@@ -117,7 +125,8 @@ impl Groups {
             self.members.retain(|_, member| member.seen_at.is_some());
         }
         if !id.is_empty() && self.members.len() < MEMBERS_MAX {
-            self.members.insert(id.to_owned(), Member { process, seen_at });
+            let epoch = self.members.get(id).map_or(0, |member| member.epoch);
+            self.members.insert(id.to_owned(), Member { process, seen_at, epoch });
         }
     }
 

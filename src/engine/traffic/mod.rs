@@ -1,14 +1,18 @@
 //! Measures clients from the wire: puts them behind a protocol-aware proxy, and turns its observations into events.
 //!
 //! ```text
-//! cluster::proxy::Proxy -> tracker -> writes (per partition), pace (per instance) -> outbox -> events
-//! engine::witness       -/         -> reads (per partition), membership           -/
+//! proxy, polls, processes -> Input -> history (a file)
+//!                                  -> tracker -> facts: connection, reads, writes, pace, membership, transactions -> events
+//!                                                       -> pending -> checkers                                     -> events
 //! ```
 //!
 //! Applications are measured only like this. Producer and consumer groups opt in with `observe = "wire"`.
 
 mod backlog;
+mod checkers;
+mod connection;
 mod coordinators;
+mod evidence;
 mod handle;
 pub(crate) mod history;
 mod in_flight;
@@ -17,12 +21,10 @@ mod instance;
 mod membership;
 mod outbox;
 mod pace;
+mod pending;
 mod positions;
 mod read;
 mod reads;
-mod recovery;
-mod refetches;
-mod resends;
 mod rhythm;
 mod rules;
 mod seconds;

@@ -59,6 +59,7 @@ impl Outbox {
             AppEvent::Started {
                 kind: if role == Role::App { AppKind::Process } else { AppKind::Group },
                 tracks_progress: role == Role::App,
+                has_history: role == Role::App,
             },
         );
         this

@@ -12,23 +12,8 @@ use super::rhythm::Rhythm;
 use crate::clock::Moment;
 use crate::ids::TopicPartition;
 use crate::kafka::proxy::Commit;
+use crate::model::thresholds::{MARGIN, REPEATS_MIN, RESUME_TIME, RETRIES_PER_SECOND, SAMPLES_MIN};
 use crate::record::apps::Symptom;
-
-/// A write this long after the last input was not caused by it.
-const UNPROMPTED_AFTER: Duration = Duration::from_secs(1);
-
-/// After this many such writes in a row, the writer is considered independent of its input.
-const UNPROMPTED_MIN: u32 = 10;
-
-/// An application that reads can write for a moment at its start, as when it registers itself, and never again.
-const START_UP_WINDOW: Duration = Duration::from_secs(5);
-
-/// A transaction whose end takes longer is stalled.
-const END_TXN_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// An idle producer does not send this many Metadata and FindCoordinator requests per second for this long.
-const LOOKUPS_PER_SECOND: u64 = 3;
-const SEARCHES_FOR: Duration = Duration::from_secs(3);
 
 const TRANSACTIONS_MAX: usize = 1_000;
 
@@ -47,7 +32,7 @@ pub(super) struct Transaction {
 
 impl Transaction {
     pub(super) fn is_held(&self, now: Moment) -> bool {
-        self.held_since.is_some_and(|since| now.since(since) > END_TXN_TIMEOUT)
+        self.held_since.is_some_and(|since| now.since(since) > MARGIN)
     }
 }
 
@@ -107,7 +92,7 @@ impl Pace {
         self.rejected_since.get_or_insert(at);
     }
 
-    /// Such a request has succeeded. Returns the start of a stall that only the failures showed, and that therefore ends here.
+    /// A request that prepares a write has succeeded. If its failures were the only sign of a stall, returns the start of that stall.
     pub(super) fn prepared(&mut self, at: Moment) -> Option<Moment> {
         let stalled = self.stalled_since(at);
         self.rejected_since = None;
@@ -120,13 +105,15 @@ impl Pace {
     /// Records the number of lookup requests in the second that has just ended.
     pub(super) fn looked_up(&mut self, at: Moment, requests: u64) {
         let start = self.searching.as_ref().map_or(at - Duration::from_secs(1), |during| during.start);
-        self.searching = (requests >= LOOKUPS_PER_SECOND).then(|| self.since.map_or(start, |since| since.max(start))..at);
+        self.searching = (requests >= RETRIES_PER_SECOND).then(|| self.since.map_or(start, |since| since.max(start))..at);
     }
 
     /// Since when its requests have shown that it wants to write, which needs no rhythm.
     pub(super) fn trying_since(&self) -> Option<Moment> {
-        let searching =
-            self.searching.as_ref().filter(|during| during.end.since(during.start) >= SEARCHES_FOR && self.last_input.is_none());
+        let searching = self
+            .searching
+            .as_ref()
+            .filter(|during| during.end.since(during.start).as_secs() >= REPEATS_MIN as u64 && self.last_input.is_none());
         self.rejected_since.into_iter().chain(searching.filter(|_| self.since.is_some()).map(|during| during.start)).min()
     }
 
@@ -143,11 +130,11 @@ impl Pace {
     }
 
     fn depends_on_input(&self) -> bool {
-        self.last_input.is_some() && self.unprompted < UNPROMPTED_MIN
+        self.last_input.is_some() && self.unprompted < SAMPLES_MIN
     }
 
     fn wrote_only_at_start(&self) -> bool {
-        let is_brief = self.first.zip(self.since).is_some_and(|(first, last)| last.since(first) < START_UP_WINDOW);
+        let is_brief = self.first.zip(self.since).is_some_and(|(first, last)| last.since(first) < RESUME_TIME);
         is_brief && self.last_input.is_some() && !self.is_interrupted
     }
 
@@ -168,6 +155,11 @@ impl Pace {
         self.transactions.values().filter(|open| open.has_stalled).map(|open| open.since).min()
     }
 
+    /// Whether an EndTxn request should have succeeded by now.
+    pub(super) fn is_ending_transaction(&self, now: Moment) -> bool {
+        self.held_since(now).is_some()
+    }
+
     fn held_since(&self, now: Moment) -> Option<Moment> {
         self.transactions
             .values()
@@ -179,7 +171,7 @@ impl Pace {
     /// A transaction that cannot begin or end is a stall whatever the rhythm.
     pub(super) fn stalled_since(&self, now: Moment) -> Option<Moment> {
         let late = self.due_since().map(|(from, _)| from).filter(|from| self.rhythm.has_begun() && now.since(*from) > self.allowed());
-        let trying = self.trying_since().filter(|from| !self.is_irregular && now.since(*from) > END_TXN_TIMEOUT);
+        let trying = self.trying_since().filter(|from| !self.is_irregular && now.since(*from) > MARGIN);
         late.or(self.held_since(now)).or(trying)
     }
 
@@ -217,8 +209,8 @@ impl Pace {
             let until = self.held_since(at).or(self.trying_since()).unwrap_or(at);
             self.rhythm.learn(until.since(from.min(open.unwrap_or(from))), disturbed_at < Some(from));
         }
-        let is_unprompted = !has_backlog && self.last_input.is_none_or(|input| at.since(input) > UNPROMPTED_AFTER);
-        if self.unprompted < UNPROMPTED_MIN && self.last_input.is_some() {
+        let is_unprompted = !has_backlog && self.last_input.is_none_or(|input| at.since(input) > MARGIN);
+        if self.unprompted < SAMPLES_MIN && self.last_input.is_some() {
             self.unprompted = if is_unprompted { self.unprompted + 1 } else { 0 };
         }
         self.transactions.values_mut().for_each(|open| open.has_stalled = false);

@@ -14,11 +14,13 @@ impl Tracker {
         self.reads.all.iter().filter(|(_, read)| !read.is_exempt && !read.is_deleted)
     }
 
-    /// Whether it still works on records: on any, or on those that were readable this long ago. One that hangs or has ended does not.
+    /// Whether it still works on records, or has yet to commit their transaction: on any, or on those that were readable this long ago. One that hangs or has ended does not.
     pub(in crate::engine) fn is_busy(&self, now: Moment, age: Option<Duration>) -> bool {
         let has_work = |read: &PartitionRead| age.map_or_else(|| read.backlog.has_work(), |age| read.backlog.is_behind(now, age));
-        self.instances.values().any(super::instance::Instance::is_running)
-            && self.inputs().any(|(_, read)| !read.is_abandoned && has_work(read))
+        let mut transactions = self.running().flat_map(|instance| instance.pace.transactions.values());
+        let will_commit = transactions.any(|open| open.records > 0 && now.since(open.since) >= age.unwrap_or_default());
+        (will_commit && self.stalled_from.is_none())
+            || (self.has_process() && self.inputs().any(|(_, read)| !read.is_abandoned && has_work(read)))
     }
 
     /// The topics in which records wait that were readable this long ago.

@@ -4,17 +4,17 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::backlog::{Backlog, distance};
+use super::checkers::commit_rewind::Rewinds;
+use super::checkers::offset_jump::Jumps;
 use super::outbox::{Gap, Outbox, Role};
 use super::rhythm::Rhythm;
 use super::wait::{Stalls, Wait};
 use crate::clock::Moment;
 use crate::engine::workload::Ending;
 use crate::ids::{BrokerId, TopicPartition};
+use crate::model::thresholds::COMMIT_INTERVAL;
 use crate::record::apps::Symptom;
 use crate::record::groups::{GroupEvent, Pause};
-
-/// The default of `auto.commit.interval.ms`.
-const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The application's observed behaviour across all its partitions.
 #[derive(Debug, Default)]
@@ -47,7 +47,7 @@ pub(super) struct PartitionRead {
     pub(super) commit_sent_at: Moment,
     /// Its last advance left old records waiting.
     pub(super) is_behind: bool,
-    /// It is not the application's input: see [`Reads::tick`](super::reads::Reads::tick).
+    /// It is not the application's input: see `Tracker::is_input`.
     pub(super) is_exempt: bool,
     pub(super) is_deleted: bool,
     /// It had not resumed by the end.
@@ -61,6 +61,8 @@ pub(super) struct PartitionRead {
     pub(super) sampled: (Option<i64>, Option<i64>),
     pub(super) backlog: Backlog,
     pub(super) wait: Wait,
+    pub(super) jumps: Jumps,
+    pub(super) rewinds: Rewinds,
 }
 
 impl PartitionRead {
@@ -76,10 +78,10 @@ impl PartitionRead {
         }
     }
 
-    /// Since when there is doubt that it is still being read. An earlier advance proves little if the reader is behind or does not fetch.
-    pub(super) fn unproven_since(&self, now: Moment, profile: &ReadProfile, ending: Ending) -> Option<Moment> {
+    /// Since when records have waited without an advance that shows recovery. An earlier advance proves little if the reader is behind or does not fetch.
+    pub(super) fn pending_since(&self, now: Moment, profile: &ReadProfile, ending: Ending) -> Option<Moment> {
         let after = if self.is_behind || now > self.active_until { ending.planned } else { ending.steps_ended };
-        self.wait.unproven_since(now, self.allowed(profile), after)
+        self.wait.pending_since(now, self.allowed(profile), after)
     }
 
     /// An application that commits every N records leaves the last ones uncommitted when its input ends.

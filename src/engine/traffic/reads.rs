@@ -4,29 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
+use super::checkers::commit_rewind::Rewinds;
 use super::input::{LeaderPoll, LogOffsets};
 use super::instance::{Instance, KnownLeader, leader_seen};
 use super::outbox::{Outbox, absolute_us};
 use super::read::{PartitionRead, ReadProfile};
 use crate::clock::Moment;
-use crate::ids::{BrokerId, PartitionIndex, TopicName, TopicPartition};
+use crate::ids::{BrokerId, PartitionIndex, TopicId, TopicName, TopicPartition};
 use crate::kafka::proxy::{Commit, PartitionReply};
 use crate::kafka::wire::error::ErrorCode;
+use crate::model::thresholds::{SOCKET_TIMEOUT, STALE_AFTER};
 use crate::record::apps::{AppEvent, Resumed};
 use crate::record::event::Event;
 use crate::record::groups::{GroupEvent, Sample};
-
-/// A partition that was not requested for this long after its last response is not being read, so errors do not affect it.
-const IDLE_AFTER: Duration = Duration::from_secs(2);
-
-/// For this long after a commit request, the offset seen by the proxy is more current than a poll.
-const COMMIT_SETTLES: Duration = Duration::from_secs(2);
-
-/// Without evidence, no longer commit interval is assumed.
-const COMMIT_TIMER_MAX: Duration = Duration::from_secs(60);
-
-/// Shorter waits behind a transaction are usual, and only their maximum is kept.
-const BLOCKED_MIN_US: i64 = 2_000_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Reads {
@@ -38,6 +28,8 @@ pub(super) struct Reads {
     inputs: BTreeSet<TopicName>,
     /// The groups that commit each topic as they work.
     committers: BTreeMap<TopicName, BTreeSet<String>>,
+    /// Every ID that each topic has had, the latest last.
+    topic_ids: BTreeMap<TopicName, Vec<TopicId>>,
     /// From OffsetFetch, of partitions that it has not fetched.
     looked_up: BTreeMap<TopicPartition, i64>,
     pub(super) reads_committed: bool,
@@ -69,7 +61,7 @@ impl Reads {
         self.all.entry(name.clone()).or_insert_with(|| {
             let mut read = PartitionRead::default();
             read.backlog.committed = self.looked_up.remove(name);
-            self.committers.get(&name.topic).into_iter().flatten().for_each(|group| read.backlog.let_decide(group));
+            self.committers.get(&name.topic).into_iter().flatten().for_each(|group| read.backlog.follow_commits(group));
             read
         })
     }
@@ -80,6 +72,15 @@ impl Reads {
 
     pub(super) fn is_subscribed(&self, topic: &TopicName) -> bool {
         self.subscribed.contains_key(topic)
+    }
+
+    pub(super) fn includes(&self, topic: &TopicName) -> bool {
+        let first = TopicPartition { topic: topic.clone(), partition: PartitionIndex(0) };
+        self.is_subscribed(topic) || self.all.range(first..).next().is_some_and(|(name, _)| name.topic == *topic)
+    }
+
+    pub(super) fn is_committed(&self, topic: &TopicName) -> bool {
+        self.committers.contains_key(topic)
     }
 
     /// The topics whose leaders are polled.
@@ -123,7 +124,7 @@ impl Reads {
                 Event::RouteChanged { group, producer, topic: of.topic.clone(), partition: of.partition, from, to: node },
             );
         }
-        read.active_until = at + max_wait + IDLE_AFTER;
+        read.active_until = at + max_wait + STALE_AFTER;
         let Some(offset) = offset else { return };
         let before = read.backlog.position;
         read.backlog.is_subscribed = is_member;
@@ -131,7 +132,9 @@ impl Reads {
         if is_member {
             read.backlog.note_retry(at, offset);
         }
-        read.backlog.requested(at, by.index, offset, former != Some(reader));
+        read.jumps.requested(at, by.index, offset, former != Some(reader), &read.backlog);
+        read.rewinds.requested(offset);
+        read.backlog.requested(at, offset, former != Some(reader));
         let is_progress = !read.backlog.is_decided_by_commits() && read.backlog.retried_offset().is_none();
         if before.is_none() || (before < Some(offset) && is_progress) {
             self.sample.processed += before.map_or(0, |before| offset.abs_diff(before));
@@ -157,7 +160,7 @@ impl Reads {
                 .client_event(at, Event::PartitionFirstUsed { group, producer, topic: of.topic.clone(), partition: of.partition, due_us });
         }
         read.is_failing = false;
-        read.active_until = at + max_wait + IDLE_AFTER;
+        read.active_until = at + max_wait + STALE_AFTER;
         let batches = reply.and_then(|reply| Some((reply, reply.offset?)));
         if batches.is_some_and(|(reply, _)| reply.records > 0) {
             read.received_at = at;
@@ -172,7 +175,10 @@ impl Reads {
                 self.sample.processed += reply.records;
                 return self.advance(at, &[of], true, outbox);
             }
-            Some((reply, end)) => read.backlog.received(end, reply.records, reply.data_end),
+            Some((reply, end)) => {
+                read.jumps.received(read.backlog.position.unwrap_or(end).min(end.saturating_sub_unsigned(reply.records))..end);
+                read.backlog.received(end, reply.data_end);
+            }
             None if is_share => read.backlog.begin_sharing(),
             None => {}
         }
@@ -259,13 +265,14 @@ impl Reads {
         }
     }
 
-    pub(super) fn committed(&mut self, at: Moment, Commit { group, offsets, .. }: &Commit, by: Committer, outbox: &mut Outbox) {
+    /// Returns whether it has advanced.
+    pub(super) fn committed(&mut self, at: Moment, Commit { group, offsets, .. }: &Commit, by: Committer, outbox: &mut Outbox) -> bool {
         let mut advanced = Vec::new();
         let mut records = 0;
         for (name, offset) in offsets {
-            let Some(PartitionRead { backlog, .. }) = self.all.get_mut(name) else { continue };
+            let Some(PartitionRead { backlog, rewinds, .. }) = self.all.get_mut(name) else { continue };
             let before = backlog.progress();
-            backlog.commit(at, group, *offset, by.member);
+            rewinds.committed(at, backlog.commit(group, *offset), *offset, by.member);
             if backlog.is_decided_by_commits() && backlog.progress() > before {
                 records += backlog.progress().abs_diff(before);
                 advanced.push(name);
@@ -276,10 +283,11 @@ impl Reads {
         }
         self.sample.processed += records;
         self.advance(at, &advanced, by.is_routine, outbox);
+        records > 0
     }
 
     /// From now on, a group's commits show the progress on this partition's topic.
-    fn let_decide(&mut self, at: Moment, group: &str, name: &TopicPartition) {
+    fn follow_commits(&mut self, at: Moment, group: &str, name: &TopicPartition) {
         if !self.committers.entry(name.topic.clone()).or_default().insert(group.to_owned()) {
             return;
         }
@@ -287,12 +295,12 @@ impl Reads {
         if !self.profile.commits.has_begun() {
             self.profile.commits.learn(first.map_or(Duration::ZERO, |first| at.since(first)), true);
             // Its commit timer may have run since before there was input.
-            self.profile.commits.learn_possible(self.first_fetch.map_or(Duration::ZERO, |first| at.since(first).min(COMMIT_TIMER_MAX)));
+            self.profile.commits.learn_possible(self.first_fetch.map_or(Duration::ZERO, |first| at.since(first).min(SOCKET_TIMEOUT)));
         }
         for (_, read) in self.all.iter_mut().filter(|(other, _)| other.topic == name.topic) {
             // The fetched records are counted again as they are committed.
             let counted = read.backlog.done();
-            read.backlog.let_decide(group);
+            read.backlog.follow_commits(group);
             self.recounted += counted.saturating_sub(read.backlog.done());
         }
     }
@@ -305,7 +313,7 @@ impl Reads {
             let has_worked =
                 read.first_received_at.is_some() && *offset > read.backlog.committed_by(group).unwrap_or(read.backlog.origin());
             if is_routine && has_worked {
-                self.let_decide(at, group, name);
+                self.follow_commits(at, group, name);
             }
         }
     }
@@ -314,7 +322,7 @@ impl Reads {
         for (name, offset) in &commit.offsets {
             let Some(read) = self.all.get_mut(name) else { continue };
             if *offset > read.backlog.progress() && read.attempted.replace(*offset) < Some(*offset) {
-                read.wait.excuse(at, read.allowed(&self.profile));
+                read.wait.note_failed_commit(at, read.allowed(&self.profile));
             }
         }
     }
@@ -322,19 +330,38 @@ impl Reads {
     /// The coordinator also knows commits whose response was lost, and those of members outside the application. It can lag behind the wire.
     pub(super) fn observe_committed(&mut self, poll: Range<Moment>, group: &str, offsets: &[(TopicPartition, i64)], outbox: &mut Outbox) {
         let is_newer = |(name, offset): &&(TopicPartition, i64)| {
-            let read = self.all.get(name).filter(|read| poll.start.since(read.commit_sent_at) > COMMIT_SETTLES);
+            let read = self.all.get(name).filter(|read| poll.start.since(read.commit_sent_at) > STALE_AFTER);
             read.is_some_and(|read| read.backlog.committed_by(group) < Some(*offset))
         };
         let commit = Commit { group: group.to_owned(), offsets: offsets.iter().filter(is_newer).cloned().collect(), transaction: None };
         self.committed(poll.end, &commit, Committer::default(), outbox);
     }
 
+    /// Positions belong to a topic ID. Returns whether this one is the latest; a broker can still report that of a deleted topic.
+    fn follow_topic(&mut self, topic: &TopicName, id: TopicId) -> bool {
+        let ids = self.topic_ids.entry(topic.clone()).or_default();
+        if !ids.contains(&id) {
+            for (_, read) in self.all.iter_mut().filter(|(name, _)| name.topic == *topic && !ids.is_empty()) {
+                read.rewinds = Rewinds::default();
+                read.attempted = None;
+                if !read.backlog.recreated() {
+                    read.jumps.recreated();
+                }
+            }
+            ids.push(id);
+        }
+        ids.last() == Some(&id)
+    }
+
     /// One broker's view of the topics, and the ends of the partitions that it leads.
     pub(super) fn observe_leader(&mut self, at: Moment, poll: &LeaderPoll, outbox: &mut Outbox) {
-        for (topic, _, partitions) in &poll.topics {
-            let first = TopicPartition { topic: topic.clone(), partition: PartitionIndex(0) };
-            let is_fetched = self.all.range(first..).next().is_some_and(|(name, _)| name.topic == *topic);
-            if (is_fetched || self.is_subscribed(topic)) && *partitions > 0 && self.inputs.insert(topic.clone()) {
+        let mut outdated = BTreeSet::new();
+        for (topic, id, partitions) in &poll.topics {
+            if id.is_some_and(|id| !self.follow_topic(topic, id)) {
+                outdated.insert(topic);
+                continue;
+            }
+            if self.includes(topic) && *partitions > 0 && self.inputs.insert(topic.clone()) {
                 outbox.event(at, AppEvent::Input { topic: topic.clone() });
             }
             let Some(count) = self.subscribed.get_mut(topic) else { continue };
@@ -346,8 +373,8 @@ impl Reads {
             }
         }
         let ends: BTreeMap<_, _> = poll.offsets.iter().map(|(name, offsets)| (name, *offsets)).collect();
-        for (name, read) in &mut self.all {
-            let Some(&LogOffsets { high_watermark, last_stable, .. }) = ends.get(name) else {
+        for (name, read) in self.all.iter_mut().filter(|(name, _)| !outdated.contains(&name.topic)) {
+            let Some(&LogOffsets { start, high_watermark, last_stable }) = ends.get(name) else {
                 // A broker that does not know a partition yet does not overrule its leader.
                 let is_missing = poll.topics.iter().any(|(topic, _, count)| *topic == name.topic && *count <= name.partition.0 as usize);
                 read.is_deleted = is_missing && read.backlog.end(at).is_none();
@@ -355,7 +382,8 @@ impl Reads {
             };
             let end = if self.reads_committed { last_stable } else { high_watermark };
             let was_unavailable = read.backlog.end(at).is_none();
-            read.backlog.observe_end(at, end);
+            read.backlog.observe_end(at, start, end);
+            read.jumps.observe_log_start(at, start.unwrap_or(0));
             read.high_watermark = Some(high_watermark);
             read.is_deleted = false;
             if was_unavailable || (end == high_watermark && !read.backlog.has_work()) {
@@ -364,9 +392,12 @@ impl Reads {
                 read.blocked_until = at;
             }
             if let Some((_, since)) = read.blocked.take_if(|(stable, _)| *stable != end || end == high_watermark) {
-                match at.micros_from(since) {
-                    for_us @ BLOCKED_MIN_US.. => outbox.group(at, GroupEvent::Blocked { partition: name.clone(), for_us }),
-                    for_us => self.sample.blocked_us = self.sample.blocked_us.max(for_us),
+                // Short waits behind a transaction are usual, and only their maximum is kept.
+                let for_us = at.micros_from(since);
+                if at.since(since) >= STALE_AFTER {
+                    outbox.group(at, GroupEvent::Blocked { partition: name.clone(), for_us });
+                } else {
+                    self.sample.blocked_us = self.sample.blocked_us.max(for_us);
                 }
             }
             if end < high_watermark {
@@ -376,9 +407,8 @@ impl Reads {
         }
     }
 
-    /// A partition is exempt if a member outside the application owns it, or if the application only restores its own state from it.
-    pub(super) fn tick(&mut self, now: Moment, is_exempt: impl Fn(&Self, &TopicPartition) -> bool, outbox: &mut Outbox) {
-        let exempt: Vec<bool> = self.all.keys().map(|name| is_exempt(self, name)).collect();
+    /// `exempt` has an entry for each partition: see [`PartitionRead::is_exempt`].
+    pub(super) fn tick(&mut self, now: Moment, exempt: Vec<bool>, outbox: &mut Outbox) {
         for ((name, read), is_exempt) in self.all.iter_mut().zip(exempt) {
             read.is_exempt = is_exempt;
             if read.backlog.end(now).is_none() {
@@ -389,6 +419,10 @@ impl Reads {
             let stalls = read.wait.take_settled(now);
             read.report(now, name, stalls, outbox);
         }
+    }
+
+    pub(super) fn has_inputs(&self) -> bool {
+        self.all.values().any(|read| !read.is_exempt)
     }
 
     pub(super) fn has_work(&self) -> bool {

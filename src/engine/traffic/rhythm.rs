@@ -2,11 +2,7 @@
 
 use std::time::Duration;
 
-/// With fewer samples, the longest one may still be well below the application's interval.
-const SETTLED_AFTER: u32 = 8;
-
-/// For scheduling delays, and the time between two polls of the leaders.
-const MARGIN: Duration = Duration::from_secs(1);
+use crate::model::thresholds::{MARGIN, SAMPLES_MIN, SLACK};
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Rhythm {
@@ -40,7 +36,7 @@ impl Rhythm {
     }
 
     pub(super) fn is_settled(&self) -> bool {
-        self.samples >= SETTLED_AFTER
+        self.samples >= SAMPLES_MIN
     }
 
     /// Whether the waits are regular. A single burst is not, even with one long wait.
@@ -54,10 +50,10 @@ impl Rhythm {
         let usual = match self.samples {
             // The waits for the first commit can be the rest of an interval that began before there was input.
             0..2 => self.longest().max(assumed),
-            2..SETTLED_AFTER => self.first.unwrap_or_default().max(self.top[0]).max(assumed),
+            2..SAMPLES_MIN => self.first.unwrap_or_default().max(self.top[0]).max(assumed),
             _ => self.top[1],
         };
-        usual * 3 / 2 + MARGIN
+        usual.mul_f64(SLACK) + MARGIN
     }
 
     /// The mean of the undisturbed waits, or the first wait if there is no other.

@@ -11,32 +11,19 @@ use crate::ids::{BrokerId, ClientPhase, GroupProtocol};
 use crate::kafka::proxy::{Body, Call, Content, Fault, Membership, Reply, Rule};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::{api_key, api_name, error_named};
+use crate::model::thresholds::{CATCH_UP_TIME, REACTION_TIME, REPEATS_MIN, RESUME_TIME, STALE_AFTER, START_UP_TIME};
 use crate::model::{RuleAction, RuleSpec};
 use crate::record::apps::{AppEvent, Exchange, Firing, Point};
 
-/// Start-up lasts this long after the first progress, so that the application's rhythm is known before a later rule fires.
-const FIRST_START_UP: Duration = Duration::from_millis(1_500);
-const LATER_START_UP: Duration = Duration::from_millis(300);
-
-/// Requests from this time after a fault show whether the application works again. Earlier ones were decided before it.
-const REACTION_TIME: Duration = Duration::from_millis(300);
-
-/// An application must write again after a fault if it had made this many writes, the last one within this time.
-const WRITES_MIN: u32 = 3;
-const RECENT_WRITE: Duration = Duration::from_secs(3);
-
 /// The exchanges that are recorded before and after a firing.
-const TRACED_BEFORE: usize = 8;
-const TRACED_AFTER: usize = 60;
+const TRACED_BEFORE_MAX: usize = 8;
+const TRACED_AFTER_MAX: usize = 60;
 
 /// Later firings of a rule are only counted. One that fires on every request would otherwise never let the run end.
 const FIRINGS_MAX: u64 = 100;
 
 /// The default of the brokers' `connections.max.idle.ms`.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
-
-/// No client notices a shorter silence by itself, so such a fault lasts until its reset.
-const UNNOTICED: Duration = Duration::from_secs(2);
+const SILENCE_MAX: Duration = Duration::from_secs(600);
 
 /// The first and the second request of an API in a phase are reported as points where a rule can fire.
 const OCCURRENCES_MAX: u8 = 2;
@@ -61,7 +48,7 @@ pub(super) struct Rules {
     is_interrupted: bool,
     must_write: bool,
     recovered_at: Moment,
-    writes: u32,
+    writes: usize,
     wrote_at: Moment,
     occurrences: BTreeMap<(ClientPhase, i16), u8>,
     recent: VecDeque<(Moment, Exchange)>,
@@ -88,8 +75,14 @@ impl Rules {
         self.running_actions > 0
     }
 
-    /// Until when the run waits for the rules that can still fire before the end of the load.
-    pub(super) fn awaited_until(&self, steps_ended: Moment) -> Option<Moment> {
+    /// Until when the run waits for an action, for the recovery phase after a firing, or for the rules that can still fire.
+    pub(super) fn awaited_until(&self, now: Moment, steps: Ending, has_process: bool) -> Option<Moment> {
+        let planned = self.ending(steps, now).planned;
+        let for_firing = self.may_fire_until(steps.steps_ended).filter(|until| *until > now && has_process && !self.is_interrupted);
+        if self.is_acting() { Some(now + RESUME_TIME) } else { for_firing.or(Some(planned).filter(|_| now < planned && self.has_fired())) }
+    }
+
+    fn may_fire_until(&self, steps_ended: Moment) -> Option<Moment> {
         let has_fired = |name: &String| self.specs.iter().zip(&self.fired).any(|(spec, fired)| spec.name == *name && *fired > 0);
         let is_pending = |(spec, fired): &(&RuleSpec, &u64)| {
             let is_past = spec.fault.phase.is_some_and(|phase| phase < ClientPhase::Transaction && phase != ClientPhase::Rebalance);
@@ -109,8 +102,8 @@ pub(in crate::engine) fn proxy_rules(specs: &[RuleSpec]) -> Option<Vec<Rule>> {
             RuleAction::Error => Fault::Error { api, code: code()? },
             RuleAction::ErrorAfter => Fault::ErrorAfter { api, code: code()? },
             RuleAction::Reset => Fault::LoseRequest(Duration::ZERO),
-            RuleAction::LoseRequest => Fault::LoseRequest(spec.delay().unwrap_or(IDLE_TIMEOUT)),
-            RuleAction::LoseResponse => Fault::LoseResponse(spec.delay().unwrap_or(IDLE_TIMEOUT)),
+            RuleAction::LoseRequest => Fault::LoseRequest(spec.delay().unwrap_or(SILENCE_MAX)),
+            RuleAction::LoseResponse => Fault::LoseResponse(spec.delay().unwrap_or(SILENCE_MAX)),
             RuleAction::Delay => Fault::Delay { api, delay: spec.delay()? },
             RuleAction::Hold => Fault::Hold(spec.delay()?),
             _ => Fault::Action,
@@ -131,7 +124,8 @@ pub(in crate::engine) fn proxy_rules(specs: &[RuleSpec]) -> Option<Vec<Rule>> {
 }
 
 impl Tracker {
-    pub(super) fn follow_rules(&mut self, at: Moment, specs: Vec<RuleSpec>) {
+    pub(super) fn follow_rules(&mut self, at: Moment) {
+        let Some(specs) = self.settings.rules.clone() else { return };
         self.rules = Rules { fired: vec![0; specs.len()], specs, is_on: true, ..Rules::default() };
         self.report_rules(at);
     }
@@ -144,12 +138,12 @@ impl Tracker {
 
     pub(super) fn phase(&self, now: Moment, index: u32) -> ClientPhase {
         let Some(instance) = self.instances.get(&index) else { return ClientPhase::StartUp };
-        let start_up = if instance.process == 0 { FIRST_START_UP } else { LATER_START_UP };
-        if !instance.is_up() || self.recovery.is_concluded {
+        let start_up = if instance.process == 0 { START_UP_TIME } else { REACTION_TIME };
+        if !instance.is_up() || self.liveness.is_concluded {
             ClientPhase::Shutdown
         } else if instance.lifetime.first_progress.is_none_or(|first| now.since(first) < start_up) {
             ClientPhase::StartUp
-        } else if instance.joining_since.is_some() || now < instance.rebalancing_until {
+        } else if instance.is_rebalancing(now) {
             ClientPhase::Rebalance
         } else if self.rules.is_interrupted || self.resends.pending_since().is_some() {
             ClientPhase::Recovery
@@ -169,12 +163,8 @@ impl Tracker {
             let is_static = member.is_static || known.as_ref().is_some_and(|known| known.is_static);
             *known = (!member.member.is_empty()).then(|| Membership { is_static, ..member.clone() });
         }
-        self.resends.request(call);
         if !call.expects_response {
             self.progressed(call.sent_at, index, call.sent_at, true);
-        }
-        if let Some(event) = self.refetches.request(index, call, phase) {
-            self.emit_once(call.sent_at, event);
         }
         let rules = &mut self.rules;
         let nth = rules.occurrences.entry((phase, call.api)).or_default();
@@ -193,8 +183,6 @@ impl Tracker {
         error: Option<ErrorCode>,
     ) {
         self.trace(at, (index, node), call, Some(error));
-        self.resends.response(at, index, call, reply);
-        self.refetches.response(call, error.is_none());
         if error.is_none() && matches!(&call.body, Body::Member(member) if member.is_leaving) {
             self.instance(index).lifetime.member = None;
         }
@@ -231,6 +219,7 @@ impl Tracker {
     }
 
     pub(super) fn fired(&mut self, at: Moment, (instance, node): (u32, BrokerId), rule: usize) {
+        let may_be_silent = self.may_be_silent();
         let rules = &mut self.rules;
         let Some(spec) = rules.specs.get(rule).map(|spec| &spec.fault) else { return };
         rules.fired[rule] += 1;
@@ -240,15 +229,15 @@ impl Tracker {
         }
         let ends = match (spec.action, spec.delay()) {
             (RuleAction::Hold | RuleAction::Delay, Some(time)) => at + time,
-            (RuleAction::LoseRequest | RuleAction::LoseResponse, Some(silence)) if silence <= UNNOTICED => at + silence,
+            (RuleAction::LoseRequest | RuleAction::LoseResponse, Some(silence)) if silence <= STALE_AFTER => at + silence,
             _ => at + spec.error_delay(),
         };
         rules.last = Some((rule, rules.last.map_or(ends, |(_, ended)| ended.max(ends))));
         rules.is_interrupted = self.closed_at.is_none();
-        rules.must_write |= rules.writes >= WRITES_MIN && at.since(rules.wrote_at) <= RECENT_WRITE && !self.recovery.writes_irregularly;
+        rules.must_write |= rules.writes >= REPEATS_MIN && at.since(rules.wrote_at) <= CATCH_UP_TIME && !may_be_silent;
         rules.occurrences.retain(|(phase, _), _| *phase >= ClientPhase::Transaction);
         rules.recent.drain(..).for_each(|(at, exchange)| self.outbox.event(at, AppEvent::Exchange(exchange)));
-        rules.to_trace = TRACED_AFTER;
+        rules.to_trace = TRACED_AFTER_MAX;
         self.outbox.event(at, AppEvent::Fired(Firing { rule: rules.specs[rule].name.clone(), instance, node }));
     }
 
@@ -279,7 +268,7 @@ impl Tracker {
             rules.to_trace -= 1;
             return self.outbox.event(at, AppEvent::Exchange(exchange));
         }
-        if rules.recent.len() == TRACED_BEFORE {
+        if rules.recent.len() == TRACED_BEFORE_MAX {
             rules.recent.pop_front();
         }
         rules.recent.push_back((at, exchange));

@@ -8,15 +8,13 @@ use super::instance::Instance;
 use super::tracker::{Tracker, instance_of};
 use crate::audit::service::GroupService;
 use crate::clock::Moment;
-use crate::engine::workload::Ending;
 use crate::ids::{PartitionIndex, TopicName};
 use crate::kafka::wire::names::api_name;
+use crate::model::thresholds::RESPONSE_TIME;
 use crate::record::apps::{AppEvent, AppSecond, Exit, GroupUse, ProcessState};
 use crate::record::event::{Event, GroupSecond, Totals, UNKNOWN_REASON};
 use crate::record::groups::{self, GroupEvent};
 use crate::record::histogram::LatencyHistogram;
-
-const STALLED_AFTER: Duration = Duration::from_millis(500);
 
 /// Injections that end within this time of a recorded one are not recorded again.
 const INJECTION_INTERVAL: Duration = Duration::from_millis(250);
@@ -38,7 +36,7 @@ pub(super) struct WireMetrics {
     served_after: Option<Moment>,
     injected_until: Moment,
     written: Vec<AppEvent>,
-    topics: BTreeSet<TopicName>,
+    pub(super) topics: BTreeSet<TopicName>,
     /// The topics that it has written to.
     pub(super) outputs: BTreeSet<TopicName>,
     processes: usize,
@@ -116,6 +114,7 @@ impl Tracker {
 
     pub(super) fn set_state(&mut self, at: Moment, index: u32, state: ProcessState) {
         let is_new = self.state(index) == ProcessState::Exited;
+        let may_be_silent = self.may_be_silent();
         let instance = instance_of(&mut self.instances, index);
         instance.state = Some(state);
         instance.interrupt(at);
@@ -125,7 +124,7 @@ impl Tracker {
             instance.is_reading = false;
             instance.lifetime = Default::default();
             instance.is_removed = false;
-            instance.pace.is_irregular = self.recovery.writes_irregularly;
+            instance.pace.is_irregular = may_be_silent;
             instance.pace.restart(at, true);
             self.metrics.processes += 1;
         }
@@ -146,6 +145,11 @@ impl Tracker {
         self.outbox.event(at, AppEvent::Process { instance: index, state });
     }
 
+    pub(super) fn drivers_finished(&mut self) {
+        self.have_drivers_finished = true;
+        self.instances.values_mut().for_each(Instance::allow_silence);
+    }
+
     /// A `scale` step has set the number of instances.
     pub(super) fn resized(&mut self, at: Moment, size: u32) {
         for (_, instance) in self.instances.range_mut(size..) {
@@ -160,7 +164,7 @@ impl Tracker {
         let is_done = !exit.is_planned && exit.code == Some(0);
         let is_open = exit.is_planned && self.closed_at.is_some();
         let instance = instance_of(&mut self.instances, index);
-        if !self.recovery.is_concluded {
+        if !self.liveness.is_concluded {
             if is_done || is_open {
                 instance.end_stalls(at, |_, is_waiting| (is_open || is_waiting).then_some(None), &mut self.outbox);
             } else {
@@ -186,8 +190,7 @@ impl Tracker {
     /// period. A group still has the drain to recover in.
     pub(super) fn close(&mut self, at: Moment) {
         if self.outbox.role == Role::App {
-            let has_process = self.instances.values().any(Instance::is_running);
-            self.conclude_reads(at, Ending::default(), &|from, allowed| has_process && at.since(from) > allowed);
+            self.conclude_early(at, self.has_process());
             self.outbox.group(at, GroupEvent::Closing);
             self.end_trace();
         }
@@ -198,14 +201,14 @@ impl Tracker {
     pub(super) fn finish(&mut self, at: Moment) {
         for index in Vec::from_iter(self.instances.keys().copied()) {
             let instance = instance_of(&mut self.instances, index);
-            if !self.recovery.is_concluded && instance.state != Some(ProcessState::Exited) {
+            if !self.liveness.is_concluded && instance.state != Some(ProcessState::Exited) {
                 instance.end_stalls(at, |_, _| Some(None), &mut self.outbox);
             }
             instance.end_downtime(at, None, &mut self.outbox);
             self.metrics.totals.indeterminate += instance.end();
             self.abandon_transactions(at, index);
         }
-        self.conclude_reads(self.closed_at.unwrap_or(at), Ending::default(), &|_, _| true);
+        self.conclude_early(self.closed_at.unwrap_or(at), true);
         self.reads.sample_group(at, &mut self.outbox);
         self.reads.report_final(at, &mut self.outbox);
         self.report_transactions(at);
@@ -252,7 +255,7 @@ impl Tracker {
             of_partitions.into_iter().chain(silence).map(|from| at.since(from))
         });
         let stalls = stalls.chain(self.reads.stalls(at).filter(|_| has_readers));
-        let stalls: Vec<Duration> = stalls.filter(|stall| *stall > STALLED_AFTER).collect();
+        let stalls: Vec<Duration> = stalls.filter(|stall| *stall > RESPONSE_TIME).collect();
         let group = self.group_second(second, metadata, &stalls);
         self.outbox.client_event(at, Event::Second(Box::new(group)));
         let metrics = &mut self.metrics;

@@ -60,15 +60,8 @@ impl Reads {
     pub(super) fn report_final(&mut self, now: Moment, outbox: &mut Outbox) {
         let mut partitions = Vec::new();
         for (name, read) in self.all.iter_mut().filter(|(_, read)| !read.is_exempt) {
-            let backlog = &mut read.backlog;
-            if let Some(jump) = backlog.take_rewind() {
-                let (to, from) = (jump.offsets.start, jump.offsets.end);
-                outbox.event(jump.at, AppEvent::CommitRewound { instance: jump.instance, partition: name.clone(), from, to });
-            }
-            for jump in backlog.jumps.drain(..) {
-                let (from, to) = (jump.offsets.start, jump.offsets.end);
-                outbox.event(jump.at, AppEvent::Jumped { instance: jump.instance, partition: name.clone(), from, to });
-            }
+            let backlog = &read.backlog;
+            read.rewinds.finish(name).into_iter().chain(read.jumps.finish(name)).for_each(|(at, event)| outbox.event(at, event));
             if let Some((_, since)) = read.blocked.take() {
                 outbox.group(now, GroupEvent::Blocked { partition: name.clone(), for_us: now.micros_from(since) });
             }

@@ -1,64 +1,37 @@
-//! Follows the connections of one application or group, and passes each request and response to the partitions that it is about. Pure.
+//! Applies each input to the facts about one application or group. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 use kafka_protocol::messages::ApiKey;
 use rustc_hash::FxHashMap;
 
+use super::checkers::fetch_after_commit::Refetches;
+use super::checkers::liveness::Liveness;
+use super::checkers::no_retry::Resends;
+use super::connection::Connection;
 use super::history::History;
-use super::in_flight::InFlight;
-use super::input::{Input, OnWire, Settings};
+use super::input::{Input, Settings};
 use super::instance::{Instance, KnownLeader};
 use super::membership::Groups;
 use super::outbox::{Outbox, Role, absolute_us};
 use super::reads::{FetchedPartition, Reads};
-use super::recovery::Recovery;
-use super::refetches::Refetches;
-use super::resends::Resends;
 use super::rules::Rules;
 use super::seconds::WireMetrics;
 use super::transactions::{Transactions, is_for_transaction_coordinator};
 use crate::audit::apps::AppClaims;
 use crate::audit::service::GroupService;
 use crate::clock::Moment;
-use crate::cluster::proxy::ConnectionSource;
 use crate::ids::{BrokerId, ProducerIndex, TopicPartition};
 use crate::kafka::proxy::{Body, Call, Content, Fetch, PartitionReply, Produce, Reply, TopicMetadata};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::api_name;
-use crate::record::apps::{AppEvent, Capped, Client, reader_of};
+use crate::model::thresholds::RESPONSE_TIME;
+use crate::record::apps::{AppEvent, Capped, ConnectionProblem};
 use crate::record::event::{Event, UNKNOWN_REASON};
 
-/// A Produce or Fetch request is overdue after this time, on top of any wait that it allows.
-const OVERDUE_AFTER: Duration = Duration::from_millis(500);
-
-/// Maximum number of failed connections per broker and second that get their own event. All are counted.
-const FAILURES_RECORDED_MAX: u64 = 20;
-
-#[derive(Debug)]
-pub(super) struct Connection {
-    /// Unknown for a group's client until its first request.
-    pub(super) instance: Option<u32>,
-    pub(super) node: BrokerId,
-    /// The process of the instance that opened it.
-    pub(super) generation: u32,
-    opened_at: Moment,
-    pub(super) is_established: bool,
-    has_produced: bool,
-    is_of_transactions: bool,
-    client_id: String,
-    pub(super) in_flight: InFlight,
-    calls: Vec<Arc<Call>>,
-    is_bootstrap: bool,
-    unanswered: u32,
-    /// A Produce or Fetch request was overdue when it ended.
-    was_overdue: bool,
-    had_metadata_in_flight: bool,
-    /// The partitions of its fetch session.
-    session: BTreeSet<TopicPartition>,
-}
+/// A routine error for a transaction that closely follows another.
+const CONCURRENT_TRANSACTIONS: i16 = 51;
 
 #[derive(Debug)]
 pub(in crate::engine) struct Tracker {
@@ -70,9 +43,19 @@ pub(in crate::engine) struct Tracker {
     pub(super) reads: Reads,
     pub(super) groups: Groups,
     pub(super) transactions: Transactions,
-    pub(super) recovery: Recovery,
+    pub(super) settings: Settings,
+    /// See [`Input::Versions`].
+    pub(super) versions: BTreeMap<BrokerId, Vec<(i16, i16, i16)>>,
+    /// The longest ones in its requests.
+    pub(super) request_timeout: Duration,
+    pub(super) transaction_timeout: Duration,
+    pub(super) have_drivers_finished: bool,
+    /// Records waited for it at the last tick.
+    pub(super) has_backlog: bool,
+    /// Shortly before the start of its first stall that never ended.
+    pub(super) stalled_from: Option<Moment>,
+    pub(super) liveness: Liveness,
     pub(super) rules: Rules,
-    /// `resends` and `refetches` are tracked only if rules are enabled.
     pub(super) resends: Resends,
     pub(super) refetches: Refetches,
     pub(super) metrics: WireMetrics,
@@ -82,7 +65,6 @@ pub(in crate::engine) struct Tracker {
     epoch_us: i64,
     pub(super) history: History,
     pub(super) service: GroupService,
-    pub(in crate::engine) awaited: Option<Moment>,
 }
 
 pub(super) fn instance_of(instances: &mut BTreeMap<u32, Instance>, index: u32) -> &mut Instance {
@@ -100,7 +82,14 @@ impl Tracker {
             reads: Reads::default(),
             groups: Groups::default(),
             transactions: Transactions::default(),
-            recovery: Recovery::default(),
+            settings: Settings::default(),
+            versions: BTreeMap::new(),
+            request_timeout: Duration::ZERO,
+            transaction_timeout: Duration::ZERO,
+            have_drivers_finished: false,
+            has_backlog: false,
+            stalled_from: None,
+            liveness: Liveness::default(),
             rules: Rules::default(),
             resends: Resends::default(),
             refetches: Refetches::default(),
@@ -109,7 +98,6 @@ impl Tracker {
             epoch_us,
             history: History::new(is_recorded),
             service: GroupService::default(),
-            awaited: None,
         };
         this.apply(now, Input::Created(Box::new(settings)));
         this
@@ -119,10 +107,25 @@ impl Tracker {
         instance_of(&mut self.instances, index)
     }
 
+    pub(super) fn running(&self) -> impl Iterator<Item = &Instance> {
+        self.instances.values().filter(|instance| instance.is_running())
+    }
+
+    pub(super) fn has_process(&self) -> bool {
+        self.running().next().is_some()
+    }
+
+    pub(in crate::engine) fn awaited_until(&self) -> Option<Moment> {
+        self.liveness.awaited_until
+    }
+
     /// The only way to change the tracker, so that its history is complete.
     pub(in crate::engine) fn apply(&mut self, at: Moment, input: Input) {
         match &input {
-            Input::Created(settings) => self.configure(at, settings),
+            Input::Created(settings) => {
+                self.settings = Settings::clone(settings);
+                self.follow_rules(at);
+            }
             Input::LoadStarted { start, steady } => self.outbox.times = Some((*start, *steady)),
             Input::Opened(source) => self.opened(at, *source),
             Input::Wire(connection, observed) => self.observe(at, *connection, observed),
@@ -141,97 +144,22 @@ impl Tracker {
             Input::Acted(rule, outcome) => self.acted(at, *rule, outcome.clone()),
             Input::Tick => self.tick(at),
             Input::Second { second, is_refusing } => self.service = self.take_second(*second, at, *is_refusing),
-            Input::Awaiting(ending) => self.awaited = self.awaited_until(at, *ending),
+            Input::Awaiting(ending) => self.await_recovery(at, *ending),
             Input::Concluded(ending) => self.conclude(at, *ending),
             Input::Closed => self.close(at),
             Input::Finished => self.finish(at),
-            Input::Versions(..) | Input::GraceExpired(..) | Input::Resources(..) | Input::DriversFinished => {}
+            Input::Versions(node, versions) => _ = self.versions.insert(*node, versions.clone()),
+            Input::GraceExpired(instance, grace) => {
+                let (grace_us, is_at_end) = (grace.as_micros() as i64, self.closed_at.is_some());
+                self.outbox.event(at, AppEvent::GraceExpired { instance: *instance, grace_us, is_at_end });
+            }
+            Input::Resources(instance, used) => self.outbox.event(at, AppEvent::Resources { instance: *instance, used: *used }),
+            Input::DriversFinished => self.drivers_finished(),
         }
         self.history.push(at, input);
     }
 
-    fn observe(&mut self, at: Moment, id: u64, observed: &OnWire) {
-        let Some(mut connection) = self.connections.remove(&id) else { return };
-        let mut call = None;
-        match observed {
-            OnWire::Request(call) => {
-                if let Some(id) = &call.client_id {
-                    let is_bootstrap = connection.is_bootstrap;
-                    self.identify(at, &mut connection, id, is_bootstrap, matches!(call.body, Body::ApiVersions(_)));
-                }
-                connection.calls.extend(call.expects_response.then(|| Arc::clone(call)));
-            }
-            OnWire::Response(id, ..) | OnWire::Unanswered(id) => {
-                call = connection.calls.iter().position(|call| call.correlation_id == *id).map(|at| connection.calls.remove(at));
-            }
-            _ => {}
-        }
-        if let Some(index) = connection.instance {
-            match (observed, call) {
-                (OnWire::Request(call), _) => self.request(index, &mut connection, call),
-                (OnWire::Response(_, bytes, reply), Some(call)) => self.response(at, index, &mut connection, (&call, reply), *bytes),
-                (OnWire::Unanswered(_), Some(call)) => self.unanswered(at, index, &mut connection, &call),
-                (OnWire::Closed { by_client }, _) => self.closed(at, index, &connection, *by_client),
-                (OnWire::Injected(lasts), _) => self.injected(at, index, *lasts),
-                (OnWire::Fired(rule), _) => self.fired(at, (index, connection.node), *rule),
-                (OnWire::Violation(detail), _) => self.emit_once(at, AppEvent::Violation { instance: index, detail: detail.clone() }),
-                _ => {}
-            }
-        }
-        if !matches!(observed, OnWire::Closed { .. }) {
-            self.connections.insert(id, connection);
-        }
-    }
-
-    fn opened(&mut self, at: Moment, ConnectionSource { instance, connection, node, is_bootstrap }: ConnectionSource) {
-        instance.into_iter().for_each(|index| self.count_connection(index, is_bootstrap));
-        let generation = instance.map_or(0, |index| self.instance(index).generation);
-        let opened = Connection {
-            instance,
-            node,
-            generation,
-            opened_at: at,
-            is_established: false,
-            has_produced: false,
-            is_of_transactions: false,
-            client_id: String::new(),
-            in_flight: InFlight::default(),
-            calls: Vec::new(),
-            is_bootstrap,
-            unanswered: 0,
-            was_overdue: false,
-            had_metadata_in_flight: false,
-            session: BTreeSet::new(),
-        };
-        self.connections.insert(connection, opened);
-    }
-
-    fn count_connection(&mut self, index: u32, is_bootstrap: bool) {
-        let instance = self.instance(index);
-        instance.counts.connections += 1;
-        instance.counts.bootstrap_connections += u64::from(is_bootstrap);
-        instance.has_connected = true;
-    }
-
-    /// The clients of a group are called `GROUP-0`, `GROUP-1` and so on.
-    fn identify(&mut self, at: Moment, connection: &mut Connection, id: &str, is_bootstrap: bool, names_software: bool) {
-        id.chars().take(200).for_each(|character| connection.client_id.push(character));
-        if connection.instance.is_none() {
-            connection.instance = id.rsplit_once('-').and_then(|(_, index)| index.parse().ok());
-            connection.instance.into_iter().for_each(|index| self.count_connection(index, is_bootstrap));
-        }
-        if !names_software {
-            self.client(at, connection, None);
-        }
-    }
-
-    fn client(&mut self, at: Moment, connection: &Connection, software: Option<&(String, String)>) {
-        let (software, version) = software.cloned().unzip();
-        let client_id = if self.outbox.role == Role::App { connection.client_id.clone() } else { self.outbox.name.clone() };
-        self.emit_once(at, AppEvent::Client(Client { software, version, client_id }));
-    }
-
-    fn request(&mut self, index: u32, connection: &mut Connection, call: &Call) {
+    pub(super) fn request(&mut self, index: u32, connection: &mut Connection, call: &Call) {
         let at = call.sent_at;
         self.metrics.count_request(index, call.api);
         connection.in_flight.sent(call, self.groups.rebalance_timeout);
@@ -246,6 +174,12 @@ impl Tracker {
             Body::Fetch(fetch) => self.fetch(at, index, connection, fetch),
             _ => self.coordinator_request(index, call),
         }
+        self.follow_authentication(index, connection, call);
+        self.resends.request(index, call);
+        let is_rebalancing = self.instance(index).is_rebalancing(at);
+        if let Some(event) = self.refetches.request(index, call, is_rebalancing) {
+            self.emit_once(at, event);
+        }
         if self.rules.is_on {
             self.rules_request(index, call);
         }
@@ -254,7 +188,7 @@ impl Tracker {
     fn produce(&mut self, at: Moment, index: u32, connection: &mut Connection, produce: &Produce) {
         let Produce { acks, batches, .. } = produce;
         let acks = *acks;
-        self.recovery.note_timer(produce.timeout);
+        self.request_timeout = self.request_timeout.max(produce.timeout);
         if !std::mem::replace(&mut connection.has_produced, true) {
             self.emit_once(at, AppEvent::Acks { acks });
         }
@@ -268,14 +202,15 @@ impl Tracker {
         if acks == 0 {
             instance.counts.sent_without_acks += batches.iter().map(|(_, batch)| u64::from(batch.records)).sum::<u64>();
             instance.pace.partition = batches.last().map(|(partition, _)| partition.clone());
-            return instance.advanced(at, self.recovery.has_backlog, &mut self.outbox);
+            return instance.advanced(at, self.has_backlog, &mut self.outbox);
         }
         if let Some(id) = &produce.transaction {
             instance.pace.transaction(at, id);
         }
         for (partition, batch) in batches {
             let age_us = (absolute_us(at) + self.epoch_us).saturating_sub(batch.timestamp_ms.saturating_mul(1_000));
-            let sent = instance.sent(at, connection.node, partition, (batch, age_us), &mut self.outbox);
+            let is_ignored = self.settings.ignored_topics.contains(&partition.topic);
+            let sent = instance.sent(at, connection.node, (partition, is_ignored), (batch, age_us), &mut self.outbox);
             instance.counts.retried_batches += u64::from(sent.is_retry);
             self.metrics.totals.sent += sent.new_records;
         }
@@ -297,7 +232,7 @@ impl Tracker {
         }
     }
 
-    fn response(&mut self, at: Moment, index: u32, connection: &mut Connection, (call, reply): (&Call, &Reply), bytes: usize) {
+    pub(super) fn response(&mut self, at: Moment, index: u32, connection: &mut Connection, (call, reply): (&Call, &Reply), bytes: usize) {
         connection.is_established = true;
         let partitions = if let Content::Partitions(partitions) = &reply.content { partitions.as_slice() } else { &[] };
         let topics = if let Content::Metadata(topics) = &reply.content { topics.as_slice() } else { &[] };
@@ -305,7 +240,16 @@ impl Tracker {
             reply.error.into_iter().chain(partitions.iter().filter_map(|one| one.error)).chain(topics.iter().filter_map(|one| one.error));
         let errors: BTreeSet<i16> = errors.map(|code| code.0).collect();
         self.note_response(at, index, call.api, &errors);
-        self.note_unanswered(at, index, connection, call);
+        if let Some(request) = connection.in_flight.ended(at, call) {
+            self.report_unanswered(at, index, connection.node, request);
+        }
+        if let Some(code) =
+            reply.error.filter(|_| matches!(ApiKey::try_from(call.api), Ok(ApiKey::SaslHandshake | ApiKey::SaslAuthenticate)))
+        {
+            self.report_problem(at, (index, connection.node), ConnectionProblem::Sasl(code.0));
+        }
+        self.resends.response(at, index, call, reply);
+        self.refetches.response(call, errors.is_empty());
         if is_for_transaction_coordinator(call) {
             connection.is_of_transactions = true;
             self.report_lost_coordinator(at, index);
@@ -330,6 +274,23 @@ impl Tracker {
         }
         if self.rules.is_on {
             self.rules_response(at, (index, connection.node), (call, reply), errors.first().copied().map(ErrorCode));
+        }
+    }
+
+    fn note_response(&mut self, at: Moment, index: u32, api: i16, errors: &BTreeSet<i16>) {
+        let instance = instance_of(&mut self.instances, index);
+        instance.responses.insert((api, errors.first().copied()), at);
+        if matches!(ApiKey::try_from(api), Ok(ApiKey::InitProducerId | ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn)) {
+            if !errors.is_empty() {
+                instance.pace.rejected(at);
+            } else if let Some(from) = instance.pace.prepared(at) {
+                instance.report_silence(at, from, Some(at), &mut self.outbox);
+            }
+        }
+        // A client can keep requesting a missing topic and still work.
+        if errors.iter().any(|code| *code != CONCURRENT_TRANSACTIONS) && api != ApiKey::Metadata as i16 {
+            instance.interrupt(at);
+            self.reads.profile.disturbed_at = at;
         }
     }
 
@@ -360,7 +321,7 @@ impl Tracker {
         }
     }
 
-    fn metadata_ended(&mut self, at: Moment, index: u32, node: BrokerId, call: &Call, (response_bytes, outcome): (usize, &str)) {
+    pub(super) fn metadata_ended(&mut self, at: Moment, index: u32, node: BrokerId, call: &Call, (response_bytes, outcome): (usize, &str)) {
         let Body::Metadata(topics) = call.body else { return };
         let event = Event::MetadataRequest {
             group: self.outbox.name.clone(),
@@ -394,9 +355,10 @@ impl Tracker {
         Produce { batches, transaction, .. }: &Produce,
         replies: &[PartitionReply],
     ) {
-        let mut records = 0;
+        let (mut records, mut is_progress) = (0, false);
         let replies: FxHashMap<_, _> = replies.iter().map(|reply| (&reply.partition, reply)).collect();
         for sent @ (partition, batch) in batches {
+            let is_own_state = self.is_own_state(&partition.topic);
             let (error, offset) =
                 replies.get(partition).map_or((Some(ErrorCode::UNKNOWN_SERVER_ERROR), None), |one| (one.error, one.offset));
             let instance = instance_of(&mut self.instances, index);
@@ -406,6 +368,10 @@ impl Tracker {
                 instance.failed(at, node, sent, code, &mut self.outbox);
                 self.claims.iter_mut().for_each(|claims| claims.indeterminate(partition, batch));
                 continue;
+            }
+            // A stall of the whole instance is reported on a data topic.
+            if !is_own_state || instance.pace.partition.is_none() {
+                instance.pace.partition = Some(partition.clone());
             }
             instance.acknowledged(at, sent_at, partition, &mut self.outbox);
             if !instance.is_new(partition, offset, batch) {
@@ -418,11 +384,12 @@ impl Tracker {
                 claims.acknowledged(partition, offset, batch);
             }
             records += u64::from(batch.records);
+            is_progress |= !self.settings.ignored_topics.contains(&partition.topic);
         }
         let instance = instance_of(&mut self.instances, index);
         match transaction {
             Some(id) => instance.pace.transaction(sent_at, id).records += records,
-            None if records > 0 => instance.advanced(at, self.recovery.has_backlog, &mut self.outbox),
+            None if is_progress => instance.advanced(at, self.has_backlog, &mut self.outbox),
             None => {}
         }
     }
@@ -436,11 +403,13 @@ impl Tracker {
         error: Option<ErrorCode>,
         replies: &[PartitionReply],
     ) {
-        let since = if at.since(call.sent_at) <= max_wait + OVERDUE_AFTER { call.sent_at } else { at };
+        let since = if at.since(call.sent_at) <= max_wait + RESPONSE_TIME { call.sent_at } else { at };
+        let has_input =
+            replies.iter().any(|reply| reply.records > 0 && self.reads.all.get(&reply.partition).is_none_or(|read| !read.is_exempt));
         let instance = self.instance(index);
         let records = replies.iter().map(|reply| reply.records).fold(0, u64::saturating_add);
         instance.counts.fetched += records;
-        if records > 0 {
+        if has_input {
             instance.pace.received(at);
         }
         let is_share = call.api == ApiKey::ShareFetch as i16;
@@ -456,74 +425,10 @@ impl Tracker {
         }
     }
 
-    fn unanswered(&mut self, at: Moment, index: u32, connection: &mut Connection, call: &Call) {
-        connection.unanswered += 1;
-        if self.rules.is_on {
-            self.trace(at, (index, connection.node), call, None);
-        }
-        connection.was_overdue |= connection.in_flight.deadline().is_some_and(|deadline| at.since(deadline) > OVERDUE_AFTER);
-        self.note_unanswered(at, index, connection, call);
-        connection.had_metadata_in_flight |= matches!(call.body, Body::Metadata(_));
-        self.metadata_ended(at, index, connection.node, call, (0, "disconnected"));
-        let Body::Produce(Produce { batches, .. }) = &call.body else { return };
-        let instance = instance_of(&mut self.instances, index);
-        for sent @ (partition, batch) in batches {
-            instance.counts.unanswered_batches += 1;
-            instance.failed(at, connection.node, sent, ErrorCode::NETWORK_EXCEPTION, &mut self.outbox);
-            self.claims.iter_mut().for_each(|claims| claims.indeterminate(partition, batch));
-        }
-    }
-
-    fn closed(&mut self, at: Moment, index: u32, connection: &Connection, by_client: bool) {
-        let Connection { node, unanswered, is_established, .. } = *connection;
-        let instance = instance_of(&mut self.instances, index);
-        let is_overdue =
-            connection.was_overdue || connection.in_flight.deadline().is_some_and(|deadline| at.since(deadline) > OVERDUE_AFTER);
-        // A client may close a connection that it no longer needs, even during a long poll.
-        if !instance.is_up() || self.closed_at.is_some() || (by_client && !is_overdue && (is_established || unanswered == 0)) {
-            return;
-        }
-        instance.counts.lost_connections += 1;
-        self.reads.profile.disturbed_at = at;
-        if connection.is_of_transactions {
-            instance.lost_coordinator.get_or_insert((node, at));
-            instance.interrupt(at);
-        }
-        if !is_established {
-            let failures = instance.failed_connections.entry(node).or_default();
-            *failures += 1;
-            if *failures > FAILURES_RECORDED_MAX {
-                return;
-            }
-        }
-        if connection.has_produced || !is_established {
-            instance.trouble(node, at, at);
-        }
-        let is_read = !connection.session.is_empty() && self.reads.trouble(index, Some(node), at);
-        let cause = if by_client {
-            "request_timeout"
-        } else if is_established {
-            "lost"
-        } else {
-            "refused"
-        };
-        let not_ready_us = (!is_established).then(|| at.since(connection.opened_at).as_micros() as u64);
-        let groups = [Some((self.outbox.name.clone(), index)), is_read.then(|| (reader_of(&self.outbox.name), 0))];
-        for (group, producer) in groups.into_iter().flatten() {
-            let producer = ProducerIndex(producer);
-            let cause = cause.to_owned();
-            let metadata_in_flight = connection.had_metadata_in_flight;
-            self.outbox.client_event(
-                at,
-                Event::Disconnected { group, producer, node, cause, in_flight: unanswered, metadata_in_flight, not_ready_us },
-            );
-        }
-    }
-
     /// Finds the brokers that have stopped responding, and the records that have waited for too long.
     pub(super) fn tick(&mut self, now: Moment) {
         for connection in self.connections.values().filter(|_| self.closed_at.is_none()) {
-            let overdue = connection.in_flight.deadline().filter(|deadline| now.since(*deadline) > OVERDUE_AFTER);
+            let overdue = connection.in_flight.deadline().filter(|deadline| now.since(*deadline) > RESPONSE_TIME);
             let Some((deadline, index)) = overdue.zip(connection.instance) else { continue };
             if connection.has_produced {
                 instance_of(&mut self.instances, index).trouble(connection.node, deadline, now);

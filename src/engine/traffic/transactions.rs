@@ -8,11 +8,9 @@ use super::pace::Transaction;
 use super::tracker::{Tracker, instance_of};
 use crate::clock::Moment;
 use crate::kafka::proxy::{Body, Call, Commit};
+use crate::model::thresholds::ABORT_INTERVAL;
 use crate::record::apps::AppEvent;
 use crate::record::groups::{GroupEvent, TransactionCounts, TransactionOutcome};
-
-/// The default interval at which brokers check for timed-out transactions.
-const ABORT_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub(super) struct Transactions {
@@ -38,7 +36,7 @@ impl Tracker {
         match &call.body {
             Body::InitTransactions { id, timeout } => {
                 instance.transactional_id = Some(id.clone());
-                self.recovery.note_timer(*timeout + ABORT_CHECK_INTERVAL);
+                self.transaction_timeout = self.transaction_timeout.max(*timeout + ABORT_INTERVAL);
             }
             Body::Commit(Commit { transaction: Some(id), .. }) => _ = instance.pace.transaction(call.sent_at, id),
             Body::EndTransaction { id, commits } => {
@@ -62,7 +60,7 @@ impl Tracker {
         let instance = instance_of(&mut self.instances, index);
         let allowed = instance.pace.allowed();
         if outcome == Some(TransactionOutcome::Committed) && instance.pace.transactions.contains_key(id) {
-            instance.advanced(at, self.recovery.has_backlog, &mut self.outbox);
+            instance.advanced(at, self.has_backlog, &mut self.outbox);
         }
         if let Some(open) = instance.pace.transactions.remove(id) {
             self.end_transaction(at, index, &open, outcome, allowed);

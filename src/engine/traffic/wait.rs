@@ -10,9 +10,7 @@ use std::time::Duration;
 
 use crate::clock::Moment;
 use crate::engine::recorder::pair::GAP_MIN;
-
-/// Stalls this close together are merged if there is no progress between them.
-const MERGE_GAP: Duration = Duration::from_secs(1);
+use crate::model::thresholds::MARGIN;
 
 pub(super) type Stalls = Vec<Range<Moment>>;
 
@@ -26,8 +24,8 @@ pub(super) struct Wait {
     /// Trouble that has ended. It becomes a stall of its own unless the application then fails to advance.
     ended: Option<Range<Moment>>,
     /// The allowed time counts from here: the end of trouble, or the last activity that was not yet progress.
-    excused_until: Moment,
-    troubled_at: Moment,
+    allowed_from: Moment,
+    interrupted_at: Moment,
     /// The first disturbance of the application during this wait, on any partition or connection.
     disturbed_at: Option<Moment>,
     served_at: Moment,
@@ -41,12 +39,12 @@ impl Wait {
     /// request is not a recovery.
     fn ended_before(&self, next: Moment) -> Option<Moment> {
         let worked_until = if self.since.is_some() { self.served_at.min(next) } else { next };
-        self.ended.as_ref().filter(|ended| worked_until.since(ended.end) <= MERGE_GAP).map(|ended| ended.start)
+        self.ended.as_ref().filter(|ended| worked_until.since(ended.end) <= MARGIN).map(|ended| ended.start)
     }
 
     fn late_since(&self, now: Moment, allowed: Duration) -> Option<Moment> {
         self.late.or_else(|| {
-            let from = self.since?.max(self.excused_until);
+            let from = self.since?.max(self.allowed_from);
             // The application was not late until its next commit was due.
             let disturbed_at = self.disturbed_at.filter(|at| *at > from && at.since(from) <= allowed * 2 / 3);
             (self.trouble.unwrap_or(now).since(from) > allowed).then(|| self.ended_before(from).or(disturbed_at).unwrap_or(from))
@@ -58,8 +56,8 @@ impl Wait {
     }
 
     /// The time since which recovery is unconfirmed: the partition is stalled, or has not advanced since its last trouble or since `after`.
-    pub(super) fn unproven_since(&self, now: Moment, allowed: Duration, after: Moment) -> Option<Moment> {
-        self.stalled_since(now, allowed).or(self.since.filter(|_| self.advanced_at < after.max(self.troubled_at)))
+    pub(super) fn pending_since(&self, now: Moment, allowed: Duration, after: Moment) -> Option<Moment> {
+        self.stalled_since(now, allowed).or(self.since.filter(|_| self.advanced_at < after.max(self.interrupted_at)))
     }
 
     pub(super) fn disturbed(&mut self, at: Moment) {
@@ -70,7 +68,7 @@ impl Wait {
 
     pub(super) fn troubled(&mut self, since: Moment) {
         self.trouble.get_or_insert(since.max(self.busy_until));
-        self.troubled_at = self.troubled_at.max(since);
+        self.interrupted_at = self.interrupted_at.max(since);
     }
 
     pub(super) fn busy(&mut self, at: Moment) {
@@ -79,10 +77,10 @@ impl Wait {
     }
 
     /// Notes a failed commit of a higher offset. It shows activity, but only a successful commit confirms recovery.
-    pub(super) fn excuse(&mut self, at: Moment, allowed: Duration) {
+    pub(super) fn note_failed_commit(&mut self, at: Moment, allowed: Duration) {
         self.late = self.late_since(at, allowed);
-        self.excused_until = at;
-        self.troubled_at = at;
+        self.allowed_from = at;
+        self.interrupted_at = at;
     }
 
     pub(super) fn served(&mut self, at: Moment, allowed: Duration) -> Stalls {
@@ -94,7 +92,7 @@ impl Wait {
         let Some(from) = stalled else { return Vec::new() };
         let earlier = self.take_ended(from);
         self.trouble = None;
-        self.excused_until = at;
+        self.allowed_from = at;
         self.ended = (at.since(from) >= GAP_MIN).then_some(from..at);
         earlier
     }
@@ -122,7 +120,7 @@ impl Wait {
     /// Takes the ended trouble once no later stall can extend it.
     pub(super) fn take_settled(&mut self, now: Moment) -> Stalls {
         let next = self.trouble.into_iter().chain(self.since).min().unwrap_or(now);
-        Vec::from_iter(self.ended.take_if(|ended| next.since(ended.end) > MERGE_GAP))
+        Vec::from_iter(self.ended.take_if(|ended| next.since(ended.end) > MARGIN))
     }
 
     /// Resets the state. Returns the ended trouble that precedes a stall open since `from`.

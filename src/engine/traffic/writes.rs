@@ -17,15 +17,10 @@ use crate::clock::Moment;
 use crate::engine::recorder::pair::GAP_MIN;
 use crate::ids::BrokerId;
 use crate::kafka::proxy::BatchHeader;
-
-/// Number of intervals between batches after which a client counts as sending regularly.
-const REGULAR_AFTER: u32 = 10;
-
-/// A client that sends nothing for this long after a non-retriable error has dropped the records and is idle.
-const GIVEN_UP_AFTER: Duration = Duration::from_secs(5);
+use crate::model::thresholds::{RESUME_TIME, SAMPLES_MIN};
 
 /// Exceeds the number of batches that clients keep in flight on one partition.
-const BATCHES_KEPT: usize = 16;
+const BATCHES_MAX: usize = 16;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Writes {
@@ -35,6 +30,10 @@ pub(super) struct Writes {
     pub(super) last_ok: Option<Moment>,
     /// The plan declares irregular writes, so silence is not a stall.
     pub(super) is_irregular: bool,
+    /// The client has written to another partition of the topic since it last wrote to this one.
+    pub(super) is_left: bool,
+    /// How often it has come back from another partition.
+    pub(super) returns: u32,
     in_flight: u32,
     waiting_since: Option<Moment>,
     created: Option<Moment>,
@@ -84,6 +83,7 @@ impl Writes {
         let gap = self.stalled_since(at).filter(|from| at.since(*from) >= GAP_MIN).map(|from| self.gap(from, Some(at)));
         self.in_flight = self.in_flight.saturating_sub(1);
         self.forget();
+        self.is_left = false;
         (self.last_ok, self.waiting_since) = (Some(at), (self.in_flight > 0).then_some(at));
         gap
     }
@@ -93,7 +93,7 @@ impl Writes {
         let is_new = !self.written.contains(&(offset, batch.fingerprint, batch.records_crc));
         self.unresolved += if is_new { 0 } else { u64::from(batch.records) };
         self.written.push_front((offset, batch.fingerprint, batch.records_crc));
-        self.written.truncate(BATCHES_KEPT);
+        self.written.truncate(BATCHES_MAX);
         is_new
     }
 
@@ -101,7 +101,7 @@ impl Writes {
         self.in_flight = self.in_flight.saturating_sub(1);
         self.unresolved += u64::from(batch.records);
         self.failed.push_front(batch.fingerprint);
-        self.failed.truncate(BATCHES_KEPT);
+        self.failed.truncate(BATCHES_MAX);
         self.first_error.get_or_insert(at);
         self.fatal_error = (!is_retriable && self.in_flight == 0).then_some(at);
         self.troubled(at);
@@ -118,7 +118,8 @@ impl Writes {
         }
         let Some((trouble, last_ok)) = self.trouble.zip(self.last_ok) else { return self.waiting_since };
         let expected = last_ok + self.longest_interval;
-        let is_known = self.intervals >= REGULAR_AFTER && !self.is_irregular;
+        // A sticky partitioner writes to one partition regularly, and then leaves it for an unknown time.
+        let is_known = self.intervals >= SAMPLES_MIN && (!self.is_left || self.returns >= SAMPLES_MIN) && !self.is_irregular;
         let was_regular = is_known && trouble <= expected && now > expected + self.longest_interval;
         [self.waiting_since, self.created.map(|created| created.max(trouble)), was_regular.then_some(expected)].into_iter().flatten().min()
     }
@@ -132,7 +133,7 @@ impl Writes {
     }
 
     fn has_given_up(&self, now: Moment) -> bool {
-        self.fatal_error.is_some_and(|at| now.since(at) > GIVEN_UP_AFTER)
+        self.fatal_error.is_some_and(|at| now.since(at) > RESUME_TIME)
     }
 
     /// After a rebalance, another instance may write to the partition.

@@ -200,6 +200,12 @@ pub(crate) struct TopicMetadata {
     pub(crate) leaders: Vec<(PartitionIndex, PartitionLeader)>,
 }
 
+impl TopicMetadata {
+    pub(crate) fn lacks_leader(&self) -> bool {
+        self.leaders.iter().any(|(_, leader)| leader.node.is_none())
+    }
+}
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PartitionLeader {
     pub(crate) node: Option<BrokerId>,

@@ -7,10 +7,11 @@ use maud::{Markup, html};
 use super::inline_code::with_code;
 use super::table::{more, truncated};
 use crate::analyze::apps::model::{App, OffsetSample};
+use crate::analyze::apps::processes::Sample;
 use crate::analyze::incident::model::Diagnosis;
-use crate::digits::grouped;
+use crate::digits::{bytes, grouped};
 use crate::record::apps::Progress;
-use crate::report::headline::Headline;
+use crate::report::headline::{Headline, HeadlineRow};
 
 const APPS_MAX: usize = 10;
 const POINTS_MAX: usize = 1_000;
@@ -26,14 +27,22 @@ type Line = (&'static str, &'static str, Vec<(i64, i64)>);
 pub(crate) fn overview(diagnosis: &Diagnosis, headline: Option<&Headline>) -> Markup {
     let apps: Vec<_> =
         diagnosis.apps.iter().filter(|app| app.is_process()).zip(headline.iter().flat_map(|headline| &headline.apps)).collect();
+    let flows = headline.map_or(&[][..], |headline| &headline.flows);
     html! {
+        @if !flows.is_empty() { (list(flows)) }
         @for (app, rows) in apps.iter().take(APPS_MAX) {
-            dl class="application" {
-                @for row in *rows { dt { (row.label) } dd class=[row.is_alarming.then_some("alarming")] { (with_code(&row.text)) } }
-            }
+            (list(rows))
             (progress(app))
         }
         (more(apps.len().saturating_sub(APPS_MAX), "applications"))
+    }
+}
+
+fn list(rows: &[HeadlineRow]) -> Markup {
+    html! {
+        dl class="application" {
+            @for row in rows { dt { (row.label) } dd class=[row.is_alarming.then_some("alarming")] { (with_code(&row.text)) } }
+        }
     }
 }
 
@@ -57,6 +66,10 @@ fn progress(app: &App) -> Markup {
 
 pub(crate) fn section(diagnosis: &Diagnosis) -> Markup {
     let readers: Vec<&App> = diagnosis.apps.iter().filter(|app| app.is_process() && !app.offsets.is_empty()).collect();
+    let instances = diagnosis.apps.iter().flat_map(|app| {
+        let all = app.processes.iter().flat_map(|facts| &facts.samples);
+        all.map(|(instance, samples)| (format!("{}/{instance}", truncated(&app.name)), samples))
+    });
     html! {
         @for app in readers.iter().take(APPS_MAX) {
             // The partition on which a restart moved the position furthest, or else the first.
@@ -68,6 +81,23 @@ pub(crate) fn section(diagnosis: &Diagnosis) -> Markup {
             }
         }
         (more(readers.len().saturating_sub(APPS_MAX), "applications"))
+        @for (name, samples) in instances.take(APPS_MAX) { (resources(&name, samples)) }
+    }
+}
+
+fn resources(name: &str, samples: &[Sample]) -> Markup {
+    let values =
+        |of: fn(&Sample) -> Option<u64>| samples.iter().filter_map(|one| Some((one.at_us / 1_000, of(one)?.cast_signed()))).collect();
+    let counts = [
+        ("lag", "threads", values(|one| Some(one.used.threads))),
+        ("committed", "open files", values(|one| one.used.open_files)),
+        ("written", "connections to brokers", values(|one| Some(one.connections))),
+    ];
+    let (cpu, memory) = (values(|one| one.cpu_percent), values(|one| Some(one.used.rss_bytes)));
+    html! {
+        (chart(&format!("{name}: CPU"), &[("lag", "share of one core", cpu)], |percent| format!("{percent} %")))
+        (chart(&format!("{name}: memory"), &[("lag", "resident memory", memory)], |size| bytes(size.unsigned_abs())))
+        (chart(&format!("{name}: threads, files and connections"), &counts, |count| grouped(count.unsigned_abs())))
     }
 }
 

@@ -24,9 +24,10 @@ pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, 
         if let Some((unsent, lost)) = app.lost_without_ack().filter(|unsent| *unsent > 0).zip(parts.last_mut()) {
             *lost += &format!(" ({} reported as sent, but acknowledged by no broker)", grouped(unsent));
         }
-        parts.push(match (audit.duplicated, audit.identical.or(audit.written_without_ack)) {
-            (None, Some(written)) => format!("up to {} duplicated", grouped(written)),
-            (duplicated, _) => count(duplicated, "duplicated"),
+        parts.push(match (audit.duplicated, audit.identical, audit.written_without_ack) {
+            (None, Some(identical), _) => format!("duplicated unknown ({})", counted(identical as usize, "identical record")),
+            (None, None, Some(written)) => format!("duplicated unknown ({} written without an acknowledgement)", grouped(written)),
+            (duplicated, ..) => count(duplicated, "duplicated"),
         });
         parts.extend(work.and_then(|work| work.uncommitted).map(|count| format!("{} uncommitted", grouped(count))));
         let commit_unknown = work.and_then(|work| work.commit_unknown).filter(|count| *count > 0);

@@ -83,6 +83,21 @@ pub(super) fn of(analysis: &Analysis, finding: &DamageFinding) -> Vec<Advice> {
             "Check the result of every send. If the application does, this is a bug of its library: upgrade or report it.",
             "The application must handle sends that fail.",
         )],
+        DamageCause::TopicRecreated => vec![procedure("recreating a topic").advice(
+            settings,
+            "Stop its consumers first, so that none keeps or commits an offset of the former topic.",
+            "The consumers are down while the topic is replaced.",
+        )],
+        DamageCause::CommittedBeforeAcknowledgement => vec![procedure("delivery guarantee").advice(
+            settings,
+            "Flush the producer and check its results before each commit. In Flink, choose AT_LEAST_ONCE or EXACTLY_ONCE for the sink.",
+            "Commits wait for the writes, and a crash repeats records unless they are in a transaction.",
+        )],
+        DamageCause::ReplayAfterCrash => vec![procedure("transactions").advice(
+            settings,
+            "Write the outputs and commit the offsets in one transaction, or make the sink ignore repeated IDs.",
+            "Readers see the outputs only when their transaction commits.",
+        )],
         DamageCause::Unknown => Vec::new(),
     }
 }

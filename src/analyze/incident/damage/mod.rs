@@ -4,6 +4,7 @@
 //! date duplicates, so they are attributed to the incidents in which their producers retried.
 
 mod advice;
+mod flows;
 mod loss;
 pub(crate) mod model;
 
@@ -15,11 +16,12 @@ use self::model::{Damage, DamageCause, Harm};
 use super::model::Incident;
 use crate::analyze::Analysis;
 use crate::analyze::apps::model::{App, BugKind};
+use crate::analyze::effects::Flow;
 use crate::analyze::settings::MAX_IN_FLIGHT;
 use crate::digits::counted;
 use crate::ids::TopicPartition;
 use crate::model::Commit;
-use crate::record::apps::owner_of;
+use crate::record::apps::{SkipReason, owner_of};
 use crate::record::audit::AuditCounts;
 
 /// A request that a step interrupts was sent this long before it, at most.
@@ -44,7 +46,7 @@ struct DamageFinding {
 }
 
 /// All damage, the worst first.
-pub(in crate::analyze) fn of(analysis: &Analysis, incidents: &[Incident], apps: &[App]) -> Vec<Damage> {
+pub(in crate::analyze) fn of(analysis: &Analysis, incidents: &[Incident], apps: &[App], flows: &[Flow]) -> Vec<Damage> {
     let builder = DamageBuilder { analysis, incidents };
     let mut findings = builder.losses();
     for (group, by_partition) in analysis.audit.damaged() {
@@ -53,10 +55,22 @@ pub(in crate::analyze) fn of(analysis: &Analysis, incidents: &[Incident], apps: 
     findings.extend(builder.skips());
     for app in apps.iter().filter(|app| app.is_process()) {
         findings.extend(builder.of_app(app));
+        findings.extend(builder.not_fetched(app));
     }
+    findings.extend(flows.iter().flat_map(|flow| flows::findings(flow, apps)));
     findings.retain(|finding| finding.records > 0);
     findings.sort_by_key(|finding| (finding.kind, Reverse(finding.records)));
     findings.into_iter().map(|finding| builder.complete(finding)).collect()
+}
+
+/// The acknowledged records of a group that went with their topic.
+pub(in crate::analyze) fn deleted_with_topic(analysis: &Analysis, group: &str) -> u64 {
+    let losses = DamageBuilder { analysis, incidents: &[] }.losses();
+    losses
+        .iter()
+        .filter(|loss| loss.cause == DamageCause::TopicDeleted && loss.group.as_deref() == Some(group))
+        .map(|loss| loss.records)
+        .sum()
 }
 
 fn retry_finding(kind: Harm, may_retry_unsafely: bool) -> (DamageCause, &'static str) {
@@ -210,6 +224,34 @@ impl DamageBuilder<'_> {
             finding(Harm::Reordered, audit.out_of_order, retry_finding(Harm::Reordered, is_non_idempotent)),
             skips,
         ]
+    }
+
+    /// The offsets that an application passed over on the wire. If it reports what it reads, its audit has the skipped records.
+    fn not_fetched(&self, app: &App) -> Vec<DamageFinding> {
+        let mut findings = Vec::new();
+        for (reason, cause, why) in [
+            (SkipReason::Deleted, DamageCause::Retention, "retention or DeleteRecords had removed them before it got there"),
+            (SkipReason::Jump, DamageCause::OffsetReset, "it went on from a later offset, although the log still had them"),
+            (
+                SkipReason::TopicRecreated,
+                DamageCause::TopicRecreated,
+                "their topic was created again, and it did not read that from its start",
+            ),
+        ] {
+            let skips = || {
+                app.skips.iter().filter(|skip| skip.what.reason == reason && (reason == SkipReason::Deleted || app.audit.skipped.is_none()))
+            };
+            findings.push(DamageFinding {
+                kind: Harm::Skipped,
+                cause,
+                records: skips().map(|skip| skip.what.offsets).sum(),
+                group: Some(app.name.clone()),
+                partition: skips().max_by_key(|skip| skip.what.offsets).map(|skip| skip.what.partition.clone()),
+                incidents: Vec::new(),
+                why: why.to_owned(),
+            });
+        }
+        findings
     }
 
     fn complete(&self, finding: DamageFinding) -> Damage {

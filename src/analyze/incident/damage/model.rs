@@ -43,6 +43,10 @@ pub(crate) enum DamageCause {
     RequestsInFlight,
     CommittedBeforeProcessing,
     OffsetReset,
+    TopicRecreated,
+    /// A flow's application committed inputs whose outputs no broker had acknowledged.
+    CommittedBeforeAcknowledgement,
+    ReplayAfterCrash,
     Unknown,
 }
 

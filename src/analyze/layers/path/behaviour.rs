@@ -7,12 +7,10 @@ use super::{Origin, OutageExplainer, OutageSegment, Reason, Why, push, reason};
 use crate::analyze::incident::model::Cause;
 use crate::analyze::outage::OutageInterval;
 use crate::ids::TopicName;
+use crate::model::thresholds::CATCH_UP_TIME;
 use crate::record::apps::{app_of_reader, owner_of};
 use crate::record::course::Subject;
 use crate::record::layer_events::Layer;
-
-/// A client can take this long to retry or to reach its next commit, so a shorter remainder of an outage keeps its reason.
-const IDLE_MIN_US: i64 = 2_500_000;
 
 const IDLE: Reason = reason(Cause::ApplicationStalled, Layer::Delivery, None, Why::Idle);
 
@@ -22,6 +20,7 @@ pub(crate) type Periods = Vec<(Range<i64>, Reason)>;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AppBehaviour {
     pub(crate) topics: BTreeSet<TopicName>,
+    pub(crate) has_history: bool,
     /// Periods that explain both reads and writes.
     pub(crate) common: Periods,
     pub(crate) of_writes: Periods,
@@ -88,7 +87,10 @@ impl OutageExplainer<'_> {
             let mut pieces = Vec::new();
             for cut in inner.windows(2) {
                 let at_us = cut[0];
-                let is_fallback = is_fallback(segment.reason.why, interval.first_ok_us.is_some());
+                // A client that had already stopped does not wait for metadata.
+                let was_idle = behaviour.has_history && explained.last().is_some_and(|last: &OutageSegment| last.reason == IDLE);
+                let is_fallback = is_fallback(segment.reason.why, interval.first_ok_us.is_some())
+                    || (was_idle && segment.reason.why == Why::NotRefreshed);
                 let own = own.iter().find(|(during, _)| during.contains(&at_us));
                 let is_consequence = own.map_or(is_fallback, |(_, reason)| reason.why == Why::InTransaction);
                 let block = borrowed.iter().find(|block| is_consequence && (block.from_us..block.until_us).contains(&at_us));
@@ -104,7 +106,7 @@ impl OutageExplainer<'_> {
                 push(&mut pieces, OutageSegment { reason, origin, from_us: at_us, until_us: cut[1] });
             }
             for piece in pieces {
-                let is_brief = piece.reason == IDLE && piece.for_us() < IDLE_MIN_US;
+                let is_brief = piece.reason == IDLE && piece.for_us() < (CATCH_UP_TIME.as_micros() as i64);
                 let before = explained.last().copied().filter(|_| is_fallback(segment.reason.why, true)).unwrap_or(*segment);
                 push(
                     &mut explained,

@@ -1,9 +1,8 @@
-//! The records that a broker has rejected with a retriable error, until the client sends them again. Pure.
+//! A producer sends a record again at least once after a broker has rejected it with a retriable error.
 //!
-//! Clients may rebuild their batches, so a record is identified by its key and value. Errors after which the records may be in the log do
-//! not count: a producer that is not idempotent has a reason not to retry those.
+//! Clients may rebuild their batches, so a record is identified by its key and value.
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::clock::Moment;
 use crate::kafka::proxy::{Body, Call, Content, Reply};
@@ -18,37 +17,51 @@ struct Rejection {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Resends {
+pub(in crate::engine::traffic) struct Resends {
     pending: FxHashMap<u64, Rejection>,
 }
 
 impl Resends {
-    pub(super) fn request(&mut self, call: &Call) {
-        if let Body::Produce(produce) = &call.body {
-            produce.resent.iter().for_each(|record| _ = self.pending.remove(record));
+    pub(in crate::engine::traffic) fn request(&mut self, instance: u32, call: &Call) {
+        match &call.body {
+            Body::Produce(produce) => {
+                for record in &produce.resent {
+                    self.pending.remove(record);
+                }
+            }
+            Body::EndTransaction { commits: false, .. } => self.forget(instance),
+            _ => {}
         }
     }
 
-    pub(super) fn response(&mut self, at: Moment, instance: u32, _: &Call, reply: &Reply) {
-        let Content::Partitions(replies) = &reply.content else { return };
-        for (records, error) in replies.iter().filter_map(|one| Some((&one.rejected, one.error?))) {
-            self.pending.extend(records.iter().map(|record| (*record, Rejection { at, instance, error })));
+    pub(in crate::engine::traffic) fn response(&mut self, at: Moment, instance: u32, call: &Call, reply: &Reply) {
+        match (&call.body, &reply.content) {
+            (Body::Produce(produce), Content::Partitions(replies)) => {
+                let retried: FxHashSet<u64> = produce.resent.iter().copied().collect();
+                for (records, error) in replies.iter().filter_map(|one| Some((&one.rejected, one.error?))) {
+                    let first = records.iter().filter(|record| !retried.contains(record));
+                    self.pending.extend(first.map(|record| (*record, Rejection { at, instance, error })));
+                }
+            }
+            (_, Content::Metadata(topics)) if topics.iter().any(|topic| topic.error.is_some() || topic.lacks_leader()) => {
+                self.forget(instance);
+            }
+            _ => {}
         }
     }
 
-    /// A process that has ended cannot send them.
-    pub(super) fn forget(&mut self, instance: u32) {
+    /// The instance has a reason not to send them: it has ended or aborted, or may have used its retries on a broker that is down.
+    pub(in crate::engine::traffic) fn forget(&mut self, instance: u32) {
         self.pending.retain(|_, rejection| rejection.instance != instance);
     }
 
-    pub(super) fn pending_since(&self) -> Option<Moment> {
+    pub(in crate::engine::traffic) fn pending_since(&self) -> Option<Moment> {
         self.pending.values().map(|rejection| rejection.at).min()
     }
 
-    /// The records whose time has run out, dated to the first rejection.
-    pub(super) fn take_dropped(&mut self, is_overdue: impl Fn(Moment) -> bool) -> Option<(Moment, AppEvent)> {
-        let dropped: Vec<Rejection> = self.pending.drain().map(|(_, rejection)| rejection).filter(|one| is_overdue(one.at)).collect();
-        let Rejection { at, instance, error } = *dropped.iter().min_by_key(|one| one.at)?;
-        Some((at, AppEvent::NotResent { instance, records: dropped.len() as u64, error: error.name() }))
+    /// The records that were never sent again, dated to the first rejection.
+    pub(in crate::engine::traffic) fn take_dropped(&mut self) -> Option<(Moment, AppEvent)> {
+        let Rejection { at, instance, error } = *self.pending.values().min_by_key(|one| one.at)?;
+        Some((at, AppEvent::NotResent { instance, records: self.pending.drain().count() as u64, error: error.name() }))
     }
 }

@@ -1,5 +1,7 @@
 //! Feeds scripted observations to the tracker and checks the events that it emits.
 
+mod pending;
+mod properties;
 mod reading;
 mod rules;
 mod writing;
@@ -170,7 +172,7 @@ impl Script {
 
     fn is_awaited(&mut self, ms: u64, ending: Ending) -> bool {
         self.apply(ms, Input::Awaiting(ending));
-        self.tracker.awaited.is_some()
+        self.tracker.awaited_until().is_some()
     }
 
     fn write(&mut self, ms: u64, node: i32, timestamp_ms: i64) {

@@ -21,7 +21,7 @@ struct Consumer {
 }
 
 /// 20 records per second.
-fn input(ms: u64) -> i64 {
+pub(super) fn input(ms: u64) -> i64 {
     ms.cast_signed() / 50
 }
 
@@ -35,17 +35,17 @@ const HEALTHY: Consumer = Consumer {
 };
 
 impl Script {
-    fn poll_leader(&mut self, ms: u64, partitions: i32, end: i64) {
+    pub(super) fn poll_leader(&mut self, ms: u64, partitions: i32, end: i64) {
         let offsets = LogOffsets { start: Some(0), last_stable: end, high_watermark: end };
         let offsets = (0..partitions).map(|index| (crate::ids::orders(index), offsets)).collect();
         self.apply(ms, Input::Leader(LeaderPoll { topics: vec![("orders".into(), None, partitions as usize)], offsets }));
     }
 
-    fn read(&mut self, ms: u64, offsets: std::ops::Range<i64>) {
+    pub(super) fn read(&mut self, ms: u64, offsets: std::ops::Range<i64>) {
         self.read_from(ms, partition(), offsets);
     }
 
-    fn read_from(&mut self, ms: u64, of: TopicPartition, offsets: std::ops::Range<i64>) {
+    pub(super) fn read_from(&mut self, ms: u64, of: TopicPartition, offsets: std::ops::Range<i64>) {
         let fetch = Fetch { max_wait: Duration::from_millis(500), offsets: vec![(of.clone(), Some(offsets.start))], ..Fetch::default() };
         let call = self.request(1, call(ms, ApiKey::Fetch as i16, Body::Fetch(fetch)));
         let end = (!offsets.is_empty()).then_some(offsets.end);

@@ -20,13 +20,12 @@ impl Script {
         self.apply(ms, Input::Wire(1, OnWire::Fired(0)));
     }
 
-    /// Produces a batch whose records have these hashes.
-    fn produce(&mut self, ms: u64, records: &[u64], error: Option<ErrorCode>) {
-        let batch =
-            BatchHeader { records: records.len() as u32, timestamp_ms: ms.cast_signed(), fingerprint: ms, ..BatchHeader::default() };
-        let produce = Produce { acks: -1, batches: vec![(partition(), batch)], resent: records.to_vec(), ..Produce::default() };
+    /// Produces a batch. The hashes are those of the records that it sends again, and of those that the broker rejects.
+    fn produce(&mut self, ms: u64, resent: &[u64], rejected: &[u64], error: Option<ErrorCode>) {
+        let batch = BatchHeader { records: 2, timestamp_ms: ms.cast_signed(), fingerprint: ms, ..BatchHeader::default() };
+        let produce = Produce { acks: -1, batches: vec![(partition(), batch)], resent: resent.to_vec(), ..Produce::default() };
         let call = self.request(1, call(ms, 0, Body::Produce(produce)));
-        let rejected = if error.is_some() { records.to_vec() } else { Vec::new() };
+        let rejected = rejected.to_vec();
         let content = Content::Partitions(vec![PartitionReply { rejected, ..of_partition(partition(), error) }]);
         self.respond(ms, 1, &call, &Reply { error: None, content });
     }
@@ -44,7 +43,7 @@ fn a_writer_passes_through_the_phases() {
         match ms {
             3_000 => script.fire(ms),
             4_500 => script.apply(ms, Input::Process(0, ProcessState::Stopping)),
-            _ => script.produce(ms, &[ms], None),
+            _ => script.produce(ms, &[], &[], None),
         }
         phases.push((ms, script.tracker.phase(at(ms), 0)));
     }
@@ -56,7 +55,7 @@ fn a_writer_passes_through_the_phases() {
 #[test]
 fn the_run_waits_for_a_rule_and_then_for_a_whole_recovery_phase() {
     let run = |fires_ms| {
-        with_rule(&service()).run(1_000, |script, ms| if ms == fires_ms { script.fire(ms) } else { script.produce(ms, &[ms], None) })
+        with_rule(&service()).run(1_000, |script, ms| if ms == fires_ms { script.fire(ms) } else { script.produce(ms, &[], &[], None) })
     };
     assert_eq!(
         [2_000, 12_000, 99_000].map(run).map(|outcome| (outcome.ended_ms, fired(&outcome))),
@@ -69,7 +68,7 @@ fn a_process_that_never_works_after_a_rule_hangs_unless_it_may_be_silent() {
     let run = |spec: Settings, resumes_ms| {
         let outcome = with_rule(&spec).run(1_000, |script, ms| match ms {
             250 => script.fire(ms),
-            _ if ms >= resumes_ms => script.produce(ms, &[ms], None),
+            _ if ms >= resumes_ms => script.produce(ms, &[], &[], None),
             _ => {}
         });
         Vec::from_iter(outcome.stalls.iter().map(|stall| stall.symptom))
@@ -83,9 +82,9 @@ fn a_process_that_never_works_after_a_rule_hangs_unless_it_may_be_silent() {
 fn rejected_records_must_be_sent_again_in_any_batch() {
     let dropped = |error, resent_ms, resent: &'static [u64]| {
         let outcome = with_rule(&service()).run(1_000, |script, ms| match ms {
-            3_000 => script.produce(ms, &[1, 2], Some(error)),
-            _ if ms == resent_ms => script.produce(ms, resent, None),
-            _ => script.produce(ms, &[ms], None),
+            3_000 => script.produce(ms, &[], &[1, 2], Some(error)),
+            _ if ms == resent_ms => script.produce(ms, resent, &[], None),
+            _ => script.produce(ms, &[], &[], None),
         });
         outcome.events.iter().find_map(|event| if let AppEvent::NotResent { records, .. } = event { Some(*records) } else { None })
     };
@@ -93,6 +92,19 @@ fn rejected_records_must_be_sent_again_in_any_batch() {
     assert_eq!(dropped(ErrorCode::KAFKA_STORAGE_ERROR, 3_250, &[2]), Some(1));
     assert_eq!(dropped(ErrorCode::KAFKA_STORAGE_ERROR, 3_250, &[7, 2, 1]), None);
     assert_eq!(dropped(ErrorCode::KAFKA_STORAGE_ERROR, 25_000, &[1, 2]), None, "after a long backoff");
+}
+
+#[test]
+fn a_producer_may_give_up_after_a_retry_or_on_a_broker_that_is_down() {
+    for (is_retried, is_down, expected) in [(false, false, true), (true, false, false), (false, true, false)] {
+        let outcome = Script::new(Role::App).run(1_000, |script, ms| match ms {
+            3_000 => script.produce(ms, &[], &[1], Some(ErrorCode::NOT_LEADER_OR_FOLLOWER)),
+            3_250 if is_retried => script.produce(ms, &[1], &[1], Some(ErrorCode::NOT_LEADER_OR_FOLLOWER)),
+            3_250 if is_down => script.lose(ms, 2),
+            _ => script.produce(ms, &[], &[], None),
+        });
+        assert_eq!(outcome.events.iter().any(|event| matches!(event, AppEvent::NotResent { .. })), expected);
+    }
 }
 
 #[test]

@@ -275,7 +275,10 @@ fn rejected_records_are_recognised_when_they_are_sent_again() {
         connection.rules.replace_step_rule(None);
         for expected in [rejected, Vec::new()] {
             connection.sample::<ProduceRequest>(9);
-            assert!(matches!(&connection.calls.last().unwrap().body, Body::Produce(produce) if produce.resent == expected), "{code}");
+            assert!(
+                matches!(&connection.calls.last().unwrap().body, crate::kafka::proxy::Body::Produce(produce) if produce.resent == expected),
+                "{code}"
+            );
         }
     }
 }

@@ -337,7 +337,7 @@ pub(super) fn an_application_with_a_feeder() -> Case {
                 run.plan_text = format!("{PLAN}[[apps]]\nname = 'app'\ncommand = ['true']\n");
                 APP_ENGINE.clone_into(&mut run.groups[1].engine);
             });
-            sample = of_app(sample, -2_000, AppEvent::Started { kind: AppKind::Process, tracks_progress: true });
+            sample = of_app(sample, -2_000, AppEvent::Started { kind: AppKind::Process, tracks_progress: true, has_history: false });
             sample = of_app(sample, -2_000, AppEvent::Process { instance: 0, state: crate::record::apps::ProcessState::Running });
             sample = of_app(sample, -2_000, AppEvent::Input { topic: "orders".into() });
             for (second, elapsed) in (-2..20).zip(1..) {

@@ -1,0 +1,29 @@
+//! A member commits between the times that it loses its place in the group, unless a fault explains them.
+
+use super::Instance;
+use crate::analyze::window::SECOND_US;
+use crate::model::thresholds::REPEATS_MIN;
+use crate::record::apps::AppSecond;
+
+pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
+    let is_evicted = |one: &AppSecond| {
+        let is_rejected = |key: &String| key.ends_with(" UNKNOWN_MEMBER_ID") || key.ends_with(" FENCED_MEMBER_EPOCH");
+        one.counts.requests.contains_key("LeaveGroup") || one.counts.errors.keys().any(is_rejected)
+    };
+    let is_explained = |one: &&AppSecond| {
+        let has_step = instance.evidence.steps_us.iter().any(|step_us| step_us.div_euclid(SECOND_US) == one.second);
+        has_step || one.counts.commits + one.counts.lost_connections + one.counts.injected_faults > 0
+    };
+    instance.seconds.split(is_explained).find_map(|period| {
+        let mut evictions: Vec<i64> = period.iter().filter(|one| is_evicted(one)).map(|one| one.second).collect();
+        evictions.dedup_by(|next, first| *next - *first < 2);
+        let (first, last) = evictions.first().zip(evictions.last()).filter(|_| evictions.len() >= REPEATS_MIN)?;
+        let text = format!(
+            "{} lost its place in the group {} times between {first} s and {last} s without a commit; a batch may take longer than its \
+             poll interval or session.",
+            instance.name,
+            evictions.len()
+        );
+        Some((*first, text))
+    })
+}

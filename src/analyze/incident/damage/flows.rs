@@ -1,0 +1,56 @@
+//! Why a flow's guarantee is broken, where the history of its application shows that.
+
+use super::DamageFinding;
+use super::model::{DamageCause, Harm};
+use crate::analyze::apps::model::App;
+use crate::analyze::effects::{AttributedFinding, Flow};
+use crate::model::thresholds::RESUME_TIME;
+use crate::record::effects::FindingKind;
+
+/// One finding for each cause. Records whose cause the history does not show are left out.
+pub(super) fn findings(flow: &Flow, apps: &[App]) -> Vec<DamageFinding> {
+    let mut all: Vec<DamageFinding> = Vec::new();
+    for finding in flow.findings.iter().filter(|finding| finding.records.kind != FindingKind::Duplicated || flow.is_exactly_once) {
+        let mut own = apps.iter().filter(|app| app.has_history() && flow.apps.contains(&app.name));
+        let Some((app, (kind, cause, why))) = own.find_map(|app| Some((app, explain(finding, app)?))) else { continue };
+        match all.iter_mut().find(|known| known.cause == cause && known.group.as_ref() == Some(&app.name)) {
+            Some(known) => known.records += finding.records.count,
+            None => all.push(DamageFinding {
+                kind,
+                cause,
+                records: finding.records.count,
+                group: Some(app.name.clone()),
+                partition: None,
+                incidents: Vec::from_iter(finding.incident),
+                why,
+            }),
+        }
+    }
+    all
+}
+
+fn explain(AttributedFinding { records, incident }: &AttributedFinding, app: &App) -> Option<(Harm, DamageCause, String)> {
+    let (first_ms, last_ms) = records.first_ms.zip(records.last_ms).filter(|_| incident.is_some())?;
+    let margin_ms = RESUME_TIME.as_millis() as i64;
+    // Only the end of a process after the last of these inputs was sent can have lost or repeated all of them.
+    let exit = app.exits.iter().find(|exit| exit.at_ms + margin_ms >= last_ms);
+    let early = app.early_commits.iter().find(|waited| waited.start <= last_ms + margin_ms && first_ms <= waited.end);
+    match (records.kind, early, exit) {
+        (FindingKind::Missing, Some(waited), _) => {
+            let [since, at] = [waited.start, waited.end].map(|ms| ms as f64 / 1e3);
+            let why = format!("it committed offsets at {at:.1} s, although its writes had been unacknowledged since {since:.1} s");
+            Some((Harm::Lost, DamageCause::CommittedBeforeAcknowledgement, why))
+        }
+        (FindingKind::Missing, None, Some(exit)) if app.skips.is_empty() && app.counts.commits > 0 && app.audit.lost < Some(1) => {
+            let why = format!("it had committed their offsets, but not processed them, when it ended at {:.1} s", exit.at_ms as f64 / 1e3);
+            Some((Harm::Lost, DamageCause::CommittedBeforeProcessing, why))
+        }
+        (FindingKind::Duplicated, _, Some(exit)) => {
+            let replay = app.resumed.iter().find(|one| one.at_ms >= exit.at_ms && one.what.offset < one.what.previous_position)?;
+            let [ended, resumed] = [exit.at_ms, replay.at_ms].map(|ms| ms as f64 / 1e3);
+            let why = format!("it ended at {ended:.1} s before it had committed their offsets, and read them again at {resumed:.1} s");
+            Some((Harm::Duplicated, DamageCause::ReplayAfterCrash, why))
+        }
+        _ => None,
+    }
+}

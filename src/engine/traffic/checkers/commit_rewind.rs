@@ -1,0 +1,45 @@
+//! A member does not move its committed offset back, unless it has gone back to read from there, as after restoring a checkpoint.
+
+use std::ops::Range;
+
+use crate::clock::Moment;
+use crate::ids::TopicPartition;
+use crate::record::apps::AppEvent;
+
+/// Of one partition.
+#[derive(Debug, Default)]
+pub(in crate::engine::traffic) struct Rewinds {
+    /// The lowest fetch offset since the last commit that advanced.
+    lowest_fetch: Option<i64>,
+    /// The first rewind, with its instance.
+    rewind: Option<(Moment, u32, Range<i64>)>,
+    is_read_again: bool,
+}
+
+impl Rewinds {
+    pub(in crate::engine::traffic) fn requested(&mut self, offset: i64) {
+        self.is_read_again |= self.rewind.as_ref().is_some_and(|(.., offsets)| offset < offsets.end);
+        self.lowest_fetch = Some(self.lowest_fetch.map_or(offset, |lowest| lowest.min(offset)));
+    }
+
+    /// `member` is the instance, if it commits as a member of the group. Instances that assign partitions to themselves can share one.
+    pub(in crate::engine::traffic) fn committed(&mut self, at: Moment, before: Option<i64>, offset: i64, member: Option<u32>) {
+        let has_gone_back = self.lowest_fetch.is_some_and(|lowest| lowest <= offset);
+        match before.zip(member) {
+            Some((before, instance)) if offset < before && !has_gone_back && self.rewind.is_none() => {
+                self.rewind = Some((at, instance, offset..before));
+            }
+            _ if before < Some(offset) => {
+                self.lowest_fetch = None;
+                self.rewind.take_if(|(.., offsets)| offset >= offsets.end && !self.is_read_again);
+            }
+            _ => {}
+        }
+    }
+
+    /// The first rewind that was not corrected before it had an effect.
+    pub(in crate::engine::traffic) fn finish(&mut self, partition: &TopicPartition) -> Option<(Moment, AppEvent)> {
+        let (at, instance, offsets) = self.rewind.take()?;
+        Some((at, AppEvent::CommitRewound { instance, partition: partition.clone(), from: offsets.end, to: offsets.start }))
+    }
+}
