@@ -99,7 +99,8 @@ mod tests {
     }
 
     fn constants_under(folder: &Path) -> Vec<String> {
-        let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).filter(|path| !path.ends_with("tests"));
+        let paths =
+            fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).filter(|path| path.file_stem() != Some("tests".as_ref()));
         paths.flat_map(|path| if path.is_dir() { constants_under(&path) } else { constants(&fs::read_to_string(path).unwrap()) }).collect()
     }
 

@@ -8,19 +8,24 @@ use super::tracker::Tracker;
 use crate::audit::flow::ReadPosition;
 use crate::clock::Moment;
 use crate::ids::{TopicName, TopicPartition};
+use crate::record::apps::ProcessState;
 
 impl Tracker {
     fn inputs(&self) -> impl Iterator<Item = (&TopicPartition, &PartitionRead)> {
         self.reads.all.iter().filter(|(_, read)| !read.is_exempt && !read.is_deleted)
     }
 
-    /// Whether it still works on records, or has yet to commit their transaction: on any, or on those that were readable this long ago. One that hangs or has ended does not.
+    /// Whether it still works on records, or has yet to commit their transaction: on any, or on those that are this old. One that hangs
+    /// or has ended does not.
     pub(in crate::engine) fn is_busy(&self, now: Moment, age: Option<Duration>) -> bool {
-        let has_work = |read: &PartitionRead| age.map_or_else(|| read.backlog.has_work(), |age| read.backlog.is_behind(now, age));
-        let mut transactions = self.running().flat_map(|instance| instance.pace.transactions.values());
+        // The end of the load has marked all instances as stopping, so only their state shows which still run.
+        let running = || self.instances.values().filter(|instance| instance.state == Some(ProcessState::Running));
+        let mut transactions = running().flat_map(|instance| instance.pace.transactions.values());
         let will_commit = transactions.any(|open| open.records > 0 && now.since(open.since) >= age.unwrap_or_default());
-        (will_commit && self.stalled_from.is_none())
-            || (self.has_process() && self.inputs().any(|(_, read)| !read.is_abandoned && has_work(read)))
+        let has_work = |read: &PartitionRead| {
+            !read.is_abandoned && read.may_advance(now, &self.reads.profile) && age.is_none_or(|age| read.backlog.is_behind(now, age))
+        };
+        (will_commit && self.stalled_from.is_none()) || (running().next().is_some() && self.inputs().any(|(_, read)| has_work(read)))
     }
 
     /// The topics in which records wait that were readable this long ago.

@@ -84,6 +84,12 @@ impl PartitionRead {
         self.wait.pending_since(now, self.allowed(profile), after)
     }
 
+    /// Whether it has records to fetch, or may still commit. One that commits every N records never commits the last ones.
+    pub(super) fn may_advance(&self, now: Moment, profile: &ReadProfile) -> bool {
+        let is_due = now.since(self.received_at.max(self.wait.advanced_at)) <= self.allowed(profile);
+        self.backlog.has_undelivered() || (self.backlog.has_work() && is_due)
+    }
+
     /// An application that commits every N records leaves the last ones uncommitted when its input ends.
     fn has_only_remainder(&self, now: Moment, profile: &ReadProfile) -> bool {
         let is_quiet = !self.backlog.has_undelivered() && now.since(self.received_at) > self.allowed(profile) / 2;

@@ -192,7 +192,7 @@ impl Reads {
         for name in names {
             let Some(read) = self.all.get_mut(*name) else { continue };
             let waited = read.advanced(at, name, &self.profile, outbox);
-            longest = longest.max(waited.map(|waited| (waited, read.is_behind, read.backlog.is_decided_by_commits())));
+            longest = longest.max(waited.map(|waited| (waited, read.backlog.is_decided_by_commits())));
             read.is_behind = read.backlog.is_behind(at, read.allowed(&self.profile));
             busy.extend(read.reader.filter(|_| read.is_behind));
         }
@@ -211,12 +211,9 @@ impl Reads {
                 read.is_behind = true;
             }
         }
-        if let Some(((wait, is_undisturbed), was_behind, is_commit)) = longest.filter(|_| is_routine) {
+        if let Some(((wait, is_undisturbed), is_commit)) = longest.filter(|_| is_routine) {
             let rhythm = if is_commit { &mut self.profile.commits } else { &mut self.profile.fetches };
             rhythm.learn(wait, is_undisturbed);
-            if was_behind {
-                rhythm.learn_possible(wait);
-            }
         }
     }
 

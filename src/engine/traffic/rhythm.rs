@@ -12,7 +12,7 @@ pub(super) struct Rhythm {
     total: Duration,
     /// The longest undisturbed wait and the second longest.
     top: [Duration; 2],
-    /// The longest wait that was unusual but not a stall, for example while working off a backlog.
+    /// The longest interval that its timer may have, if that began before there was input.
     longest_possible: Duration,
 }
 

@@ -29,7 +29,7 @@ pub(super) struct Wait {
     /// The first disturbance of the application during this wait, on any partition or connection.
     disturbed_at: Option<Moment>,
     served_at: Moment,
-    advanced_at: Moment,
+    pub(super) advanced_at: Moment,
     /// Until this time the application was processing prefetched records, so trouble had not stopped it.
     busy_until: Moment,
 }

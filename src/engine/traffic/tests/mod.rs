@@ -1,5 +1,6 @@
 //! Feeds scripted observations to the tracker and checks the events that it emits.
 
+mod exceptions;
 mod pending;
 mod properties;
 mod reading;

@@ -6,12 +6,12 @@ use crate::engine::traffic::{LeaderPoll, LogOffsets};
 use crate::ids::{TopicId, orders};
 use crate::record::apps::{SkipReason, Symptom};
 
-fn symptoms(outcome: &Outcome) -> Vec<Symptom> {
+pub(super) fn symptoms(outcome: &Outcome) -> Vec<Symptom> {
     outcome.stalls.iter().map(|stall| stall.symptom).collect()
 }
 
 impl Script {
-    fn write_to(&mut self, ms: u64, of: TopicPartition) {
+    pub(super) fn write_to(&mut self, ms: u64, of: TopicPartition) {
         let batch = BatchHeader { records: 1, timestamp_ms: ms.cast_signed(), fingerprint: ms, ..BatchHeader::default() };
         let call =
             self.request(1, call(ms, 0, Body::Produce(Produce { acks: -1, batches: vec![(of.clone(), batch)], ..Produce::default() })));

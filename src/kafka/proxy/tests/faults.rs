@@ -270,7 +270,8 @@ fn rejected_records_are_recognised_when_they_are_sent_again() {
     {
         let mut connection = Connection::with(error(ApiKey::Produce, code));
         connection.sample::<ProduceRequest>(9);
-        let rejected = connection.partitions()[0].rejected.clone();
+        let mut rejected: Vec<u64> = connection.partitions().iter().flat_map(|reply| reply.rejected.clone()).collect();
+        rejected.dedup();
         assert_eq!(!rejected.is_empty(), expected, "{code}");
         connection.rules.replace_step_rule(None);
         for expected in [rejected, Vec::new()] {

@@ -1,0 +1,163 @@
+//! Healthy applications that a simpler rule would call stalled, and broken ones that it would miss.
+
+use super::pending::symptoms;
+use super::reading::input;
+use super::*;
+use crate::ids::GroupProtocol;
+use crate::kafka::admin::GroupView;
+use crate::kafka::proxy::Membership;
+use crate::record::apps::Symptom;
+
+const REBALANCE_IN_PROGRESS: ErrorCode = ErrorCode(27);
+
+fn output() -> TopicPartition {
+    TopicPartition { topic: "invoices".into(), ..partition() }
+}
+
+fn heartbeat(owned: Option<Vec<TopicPartition>>) -> Body {
+    let member = Membership::new(GroupProtocol::Consumer, "billing".to_owned(), "member".to_owned());
+    Body::Member(Membership { topics: vec!["orders".into()], owned, ..member })
+}
+
+fn member() -> Script {
+    let mut script = Script::new(Role::App);
+    script.exchange(0, ApiKey::ConsumerGroupHeartbeat, heartbeat(Some(vec![partition()])), None);
+    script
+}
+
+/// It fetches whatever its input has, and commits and writes as these functions of the time say.
+fn pipeline(end: fn(u64) -> i64, commits: impl Fn(u64) -> Option<i64>, writes: impl Fn(u64) -> bool) -> Outcome {
+    member().run(60_000, |script, ms| {
+        script.poll_leader(ms, 1, end(ms));
+        script.read(ms, if ms == 250 { 0 } else { end(ms - 250) }..end(ms));
+        if writes(ms) {
+            script.write_to(ms, output());
+        }
+        commits(ms).into_iter().for_each(|offset| script.exchange(ms, ApiKey::OffsetCommit, commit(offset), None));
+    })
+}
+
+#[test]
+fn a_reader_that_writes_only_at_its_start_may_then_be_silent() {
+    for (until_ms, expected) in [(4_000, vec![]), (20_000, vec![Symptom::Silent])] {
+        assert_eq!(symptoms(&pipeline(input, |ms| Some(input(ms)), |ms| ms <= until_ms)), expected);
+    }
+}
+
+#[test]
+fn a_filter_may_drop_its_last_inputs() {
+    let end = |ms: u64| input(ms.min(20_500));
+    assert_eq!(pipeline(end, |ms| Some(end(ms)), |ms| ms <= 20_000).stalls, []);
+}
+
+#[test]
+fn writes_that_work_off_a_backlog_end_with_it() {
+    assert_eq!(pipeline(|_| 400, |ms| Some(input(ms).min(400)), |ms| ms <= 20_000).stalls, []);
+}
+
+#[test]
+fn a_long_batch_of_a_backlog_is_lag_and_no_outage() {
+    let commits = |ms| (ms % 1_000 == 0 && !(30_001..40_000).contains(&ms)).then(|| input(ms) / 3);
+    assert_eq!(pipeline(input, commits, |_| false).gaps, []);
+}
+
+#[test]
+fn a_consumer_may_commit_the_offset_of_its_last_record() {
+    let end = |ms: u64| (ms / 1_000).min(20).cast_signed();
+    assert_eq!(pipeline(end, |ms| (ms % 1_000 == 0).then(|| end(ms) - 1), |_| false).stalls, []);
+}
+
+#[test]
+fn records_that_were_truncated_do_not_wait() {
+    let outcome = member().run(60_000, |script, ms| {
+        script.poll_leader(ms, 1, if ms < 5_000 { 100 } else { 50 });
+        script.read(ms, if ms == 250 { 0..100 } else { 50..50 });
+        if [500, 750].contains(&ms) {
+            script.exchange(ms, ApiKey::OffsetCommit, commit(ms.cast_signed() / 15), None);
+        }
+    });
+    assert_eq!(outcome.stalls, []);
+}
+
+#[test]
+fn a_commit_on_giving_up_partitions_does_not_show_that_it_commits_as_it_works() {
+    let outcome = member().run(60_000, |script, ms| {
+        script.poll_leader(ms, 1, input(ms));
+        script.read(ms, input(ms - 250)..input(ms));
+        if ms == 10_000 {
+            script.exchange(ms, ApiKey::Heartbeat, Body::Other, Some(REBALANCE_IN_PROGRESS));
+            script.exchange(ms, ApiKey::OffsetCommit, commit(input(ms)), None);
+        }
+    });
+    assert_eq!(outcome.stalls, []);
+}
+
+#[test]
+fn a_partition_may_belong_to_a_member_outside_the_application() {
+    for (members, expected) in [(&["member", "other"][..], vec![]), (&["member"], vec![Symptom::NeverFetched])] {
+        let members = members.iter().map(|id| ((*id).to_owned(), String::new())).collect();
+        let view = GroupView { state: "Stable".to_owned(), epoch: None, members };
+        let outcome = member().run(60_000, |script, ms| {
+            script.apply(ms, Input::Group { requested_at: at(ms), found: Some((BrokerId(1), Some(view.clone()))) });
+            script.poll_leader(ms, 2, input(ms));
+            script.read(ms, input(ms - 250)..input(ms));
+        });
+        assert_eq!(symptoms(&outcome), expected);
+    }
+}
+
+#[test]
+fn a_member_need_not_write_to_a_partition_after_a_rebalance() {
+    let outcome = member().run(20_000, |script, ms| {
+        if ms == 5_000 {
+            let call = script.send(ms, 1, 5_000);
+            script.respond(ms, 1, &call, &result(Some(ErrorCode::NOT_LEADER_OR_FOLLOWER)));
+            script.exchange(ms, ApiKey::ConsumerGroupHeartbeat, heartbeat(Some(Vec::new())), None);
+        }
+        script.write_to(ms, output());
+    });
+    assert_eq!(outcome.stalls, []);
+}
+
+#[test]
+fn a_poll_of_the_coordinator_does_not_undo_a_later_commit() {
+    let mut script = member();
+    script.read(100, 0..100);
+    script.exchange(5_000, ApiKey::OffsetCommit, commit(100), None);
+    script.exchange(6_000, ApiKey::OffsetCommit, commit(20), None);
+    script.apply(6_100, Input::Committed { requested_at: at(5_900), group: "billing".to_owned(), offsets: vec![(partition(), 100)] });
+    assert!(script.events(7_000).iter().any(|event| matches!(event, AppEvent::CommitRewound { from: 100, to: 20, .. })));
+}
+
+#[test]
+fn a_writer_hangs_on_a_request_that_never_gets_its_response() {
+    let mut script = Script::new(Role::App);
+    script.request(2, call(100, ApiKey::InitProducerId as i16, Body::Other));
+    assert_eq!(symptoms(&script.run(20_000, |_, _| {})), [Symptom::Unacknowledged]);
+}
+
+#[test]
+fn a_writer_may_fall_silent_when_its_drivers_have_finished() {
+    let outcome = Script::new(Role::App).run(20_000, |script, ms| match ms {
+        ..10_000 => script.write_to(ms, output()),
+        10_000 => script.apply(ms, Input::DriversFinished),
+        _ => {}
+    });
+    assert_eq!((outcome.stalls, outcome.gaps), (vec![], vec![]));
+}
+
+#[test]
+fn after_the_load_it_is_busy_until_it_has_committed() {
+    let mut script = member();
+    script.poll_leader(100, 1, 100);
+    script.read(100, 0..100);
+    script.exchange(1_000, ApiKey::OffsetCommit, commit(50), None);
+    script.apply(1_500, Input::Closed);
+    assert_eq!([2_000, 60_000].map(|ms| script.tracker.is_busy(at(ms), None)), [true, false]);
+
+    let batch = script.send_in(60_000, 1, 60_000, Some("job".to_owned()));
+    script.respond(60_000, 1, &batch, &result(None));
+    assert!(script.tracker.is_busy(at(100_000), None));
+    script.exchange(100_000, ApiKey::EndTxn, Body::EndTransaction { id: "job".to_owned(), commits: true }, None);
+    assert!(!script.tracker.is_busy(at(100_000), None));
+}
