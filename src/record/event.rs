@@ -1,7 +1,7 @@
 //! Events ("facts" in the API and file names): the append-only stream from which every file, metric and chart of a run is derived.
 //!
-//! An event is an observation with its time and source, never a conclusion. `record::files` and `analyze` get the same result whether they
-//! read the stream live or from `facts.jsonl`.
+//! An event is an observation with its time and source; the conclusions about an application can be derived again from its history.
+//! `record::files` and `analyze` get the same result whether they read the stream live or from `facts.jsonl`.
 
 use std::collections::BTreeMap;
 

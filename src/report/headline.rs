@@ -28,7 +28,7 @@ const LINES_MAX: usize = 3;
 pub(crate) struct Headline {
     /// The basis of the verdict, such as `3 of 3 expectations`.
     pub(crate) qualifier: String,
-    /// The result of a flow is the application's real result, so it comes first.
+    /// The result of a flow is the application's real result, so it comes first. Runs without a history have it among the other rows.
     pub(crate) flows: Vec<HeadlineRow>,
     /// The rows of each application. They come before the other rows.
     pub(crate) apps: Vec<Vec<HeadlineRow>>,
@@ -77,12 +77,20 @@ impl Headline {
             workers::sentence(&diagnosis.workers).map(|text| HeadlineRow { label: "Workers", text, is_alarming: has_partial_counts }),
         ];
         let (processes, observed): (Vec<&App>, Vec<&App>) = diagnosis.apps.iter().partition(|app| app.is_process());
+        let flows: Vec<HeadlineRow> = diagnosis.flows.iter().map(flow).collect();
+        let (flows, later_flows) = if processes.iter().any(|app| app.has_history()) { (flows, Vec::new()) } else { (Vec::new(), flows) };
         let is_given = |reason: &&String| processes.iter().flat_map(|app| &app.work).any(|work| work.reasons.contains(reason));
         Self {
             qualifier,
             reasons: findings.reasons.iter().filter(|reason| !is_given(reason)).cloned().collect(),
-            flows: diagnosis.flows.iter().map(flow).collect(),
-            rows: commands(diagnosis).chain(records).chain(observed.into_iter().flat_map(bugs)).chain(rows.into_iter().flatten()).collect(),
+            flows,
+            rows: later_flows
+                .into_iter()
+                .chain(commands(diagnosis))
+                .chain(records)
+                .chain(observed.into_iter().flat_map(bugs))
+                .chain(rows.into_iter().flatten())
+                .collect(),
             apps: processes.into_iter().map(app).collect(),
         }
     }

@@ -15,6 +15,7 @@ mod figures;
 mod fleet;
 mod flows;
 mod groups;
+mod histories;
 mod installed;
 mod lateness;
 mod licences;

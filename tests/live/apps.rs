@@ -75,6 +75,8 @@ const FAULT_CODES: [&str; 3] = ["app_crashed", "app_never_connected", "app_never
 
 fn with_faults_checked(results: Results) -> Results {
     crate::descriptions::assert_ignored(&results);
+    let judged_again = chaos(&["report", "--json", results.folder.to_str().unwrap()]).output().unwrap().stdout;
+    assert_eq!(String::from_utf8(judged_again).unwrap(), results.text("run.json"));
     let run = &results.run;
     let codes = run["reason_codes"].as_array().unwrap().iter().map(|code| code.as_str().unwrap());
     assert!(codes.filter(|code| !repeats::is_lateness(code)).eq(FAULT_CODES), "{}", run["reasons"]);

@@ -49,7 +49,7 @@ impl Apps {
             self.drain_us.get_or_insert(*time_us);
         }
         let Event::App(event) = event else { return };
-        let app = self.all.entry(event.app.clone()).or_default();
+        let app = self.all.entry(event.app.clone()).or_insert_with(|| App { name: event.app.clone(), ..App::default() });
         let at_ms = millis(*time_us);
         self.entries += u64::from(!matches!(event.event, AppEvent::Observed { .. } | AppEvent::History { .. }));
         let waits = self.waits.entry(event.app.clone()).or_default();
@@ -84,7 +84,7 @@ impl Apps {
             AppEvent::Started { kind, tracks_progress, has_history } => {
                 let processes = has_history.then(ProcessFacts::default);
                 let work = (kind == AppKind::Process).then(AppWork::default);
-                *app = App { name: event.app.clone(), kind, work, tracks_progress, processes, ..std::mem::take(app) };
+                *app = App { kind, work, tracks_progress, processes, ..std::mem::take(app) };
             }
             AppEvent::Audit(audit) if !app.tracks_progress || app.is_verifiable() => app.audit = audit,
             // The log cannot show the loss of unacknowledged batches, so it cannot prove that nothing was lost.

@@ -25,6 +25,9 @@ pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, 
             *lost += &format!(" ({} reported as sent, but acknowledged by no broker)", grouped(unsent));
         }
         parts.push(match (audit.duplicated, audit.identical, audit.written_without_ack) {
+            (None, Some(records), _) | (None, None, Some(records)) if !app.has_history() => {
+                format!("up to {} duplicated", grouped(records))
+            }
             (None, Some(identical), _) => format!("duplicated unknown ({})", counted(identical as usize, "identical record")),
             (None, None, Some(written)) => format!("duplicated unknown ({} written without an acknowledgement)", grouped(written)),
             (duplicated, ..) => count(duplicated, "duplicated"),

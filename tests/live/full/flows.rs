@@ -71,6 +71,28 @@ fn logged(results: &Results, name: &str, word: &str) -> Vec<String> {
 }
 
 #[tokio::test]
+async fn outputs_behind_an_open_transaction_are_lag_unless_they_were_aborted() {
+    let _turn = support::turn(1).await;
+    let command = [path("examples/out/confluent-kafka/bin/python"), path("tests/data/flows/held.py")];
+    let plan = format!(
+        r#"
+name = "held"
+cluster = {{ nodes = 1 }}
+phases = {{ warmup = "8s", steady = "8s", recovery = "1s", settle = "10s" }}
+topic = [{{ name = "orders", partitions = 1, replication = 1 }}, {{ name = "invoices", partitions = 1, replication = 1 }}]
+producers = [{{ name = "feed", topics = ["orders"], rate = "5/s", record = {{ template = '{{"id":"{{id}}"}}' }} }}]
+apps = [{{ name = "held", command = {command:?} }}]
+flow = [{{ name = "held", from = "orders", to = "invoices" }}]
+"#
+    );
+    let results = run_text_once(&plan, &["--allow-exec"]);
+    let [visible, aborted, hidden] = ["visible", "aborted", "hidden"].map(|word| logged(&results, "held", word).len());
+    let flow = flow(&results.run, "held");
+    assert!(hidden > 10, "{}", results.stdout);
+    assert_eq!(json!([flow["delivered"], flow["missing"], flow["unread"]]), json!([visible, aborted, hidden]), "{}", results.stdout);
+}
+
+#[tokio::test]
 async fn each_planted_bug_is_counted_exactly_and_each_twin_passes_three_times() {
     let _turn = support::alone().await;
     for seed in ["1", "2", "3"] {

@@ -1,0 +1,204 @@
+//! Judges recorded runs of real programs again. Their archives hold the applications' histories, and none of the events derived from them.
+//!
+//! The expected results come from the programs' own logs, and from the public reports of their bugs.
+
+use std::fs::{self, File};
+use std::path::Path;
+use std::process::Command;
+
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::program::{chaos, text};
+
+const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/apps/histories");
+
+fn unpack(name: &str) -> TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    let archive = format!("{FOLDER}/{name}.tar.xz");
+    let output = Command::new("tar").args(["-xJf", &archive, "--strip-components=1"]).current_dir(&folder).output().unwrap();
+    assert!(output.status.success(), "cannot unpack {archive}: {}", text(&output));
+    for plain in Vec::from_iter(fs::read_dir(folder.path().join("apps")).unwrap().map(|entry| entry.unwrap().path())) {
+        let mut compressed = GzEncoder::new(File::create(plain.with_extension("jsonl.gz")).unwrap(), Compression::none());
+        std::io::copy(&mut File::open(&plain).unwrap(), &mut compressed).unwrap();
+        compressed.finish().unwrap();
+    }
+    folder
+}
+
+fn report(folder: &Path) -> Value {
+    let output = chaos(&["report", "--json"]).arg(folder).output().unwrap();
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {}", text(&output)))
+}
+
+fn judged(name: &str) -> Value {
+    report(unpack(name).path())
+}
+
+/// The summary, with its lines joined.
+fn summary(name: &str, options: &[&str]) -> String {
+    let output = chaos(&["report", "--no-html"]).args(options).arg(unpack(name).path()).output().unwrap();
+    text(&output).split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+fn app<'a>(run: &'a Value, name: &str) -> &'a Value {
+    run["apps"].as_array().unwrap().iter().find(|app| app["name"] == name).expect(name)
+}
+
+/// `VERDICT BUG... [CAUSE]`, with the cause of its longest outage.
+fn result(app: &Value) -> String {
+    let bugs = app["bugs"].as_array().unwrap().iter().map(|bug| format!(" {}", bug["bug"].as_str().unwrap()));
+    let longest = app["incidents"].as_array().unwrap().iter().max_by_key(|impact| impact["longest_outage_ms"].as_i64());
+    let cause = longest.map_or("none", |impact| impact["cause"].as_str().unwrap());
+    format!("{}{} [{cause}]", app["verdict"].as_str().unwrap(), String::from_iter(bugs))
+}
+
+/// The results of all applications of a run, in the order of their names. A result without a cause allows any.
+fn check(rows: &[(&str, &[&str])]) {
+    for (name, expected) in rows {
+        let results = Vec::from_iter(judged(name)["apps"].as_array().unwrap().iter().map(result));
+        let is_right = |(result, expected): (&String, &&str)| result == expected || result.starts_with(&format!("{expected} ["));
+        assert!(results.len() == expected.len() && results.iter().zip(*expected).all(is_right), "{name}: {results:?}");
+    }
+}
+
+#[test]
+fn healthy_products_pass() {
+    check(&[
+        ("quix-changelog-hang", &["PASS [none]"]),
+        ("flink-sticky-hang", &["PASS [protocol_fault]"]),
+        ("flink-open-transaction", &["PASS [none]"]),
+        ("flink-exactly-once", &["PASS [member_down]"]),
+        ("debezium-finite-input", &["PASS [member_down]"]),
+        ("aborted-as-duplicates", &["PASS"]),
+        ("streams-eos", &["PASS [no_live_replica]"]),
+        ("connect", &["PASS"]),
+        ("share-1node", &["PASS [member_session_timeout]"]),
+        ("spring-json", &["PASS"]),
+        ("false-hang", &["PASS [unreachable_leader]"]),
+        ("idle-drop", &["PASS", "PASS", "PASS [none]"]),
+    ]);
+}
+
+#[test]
+fn programs_that_stop_hang_with_their_cause_and_their_twins_pass() {
+    check(&[
+        ("sarama-muted-hang", &["HANG [application_stalled]", "PASS"]),
+        ("kafka-python-epoch-stall", &["HANG request_loop [request_loop]", "PASS"]),
+        ("kafka-python-epoch-stall-backlog", &["HANG request_loop [request_loop]", "PASS"]),
+        ("aiokafka-dead-coordinator", &["HANG [application_stalled]", "PASS"]),
+        ("java-init-producer-id", &["HANG [application_stalled]", "PASS"]),
+        ("cold-cluster", &["HANG [sequence_stuck]", "PASS", "HANG [sequence_stuck]", "HANG [sequence_stuck]"]),
+        ("dead-consumer", &["HANG [application_stalled]"]),
+        ("streams-dies", &["HANG [application_stalled]"]),
+        ("follower-stuck", &["HANG request_loop [request_loop]"]),
+        ("half-open", &["HANG [unanswered_request]"]),
+        ("late-topic", &["HANG [stale_client_metadata]"]),
+        ("new-partitions", &["HANG [stale_client_metadata]", "PASS"]),
+        ("old-version", &["HANG [unsupported_version]", "PASS [none]"]),
+        ("phantom-rebalances", &["HANG [sasl_failed]", "PASS [none]"]),
+        ("split-loop", &["HANG [batch_too_large]", "PASS [none]"]),
+    ]);
+}
+
+#[test]
+fn each_client_bug_is_found_only_in_the_broken_program() {
+    check(&[
+        ("kafka-python-offset-reset", &["PASS offset_jump", "PASS"]),
+        ("java-rebalance-duplicates", &["PASS fetch_after_commit", "PASS"]),
+        ("sarama-storage-error", &["PASS no_retry", "PASS"]),
+        ("commit-rewind", &["PASS", "PASS commit_rewind", "PASS commit_rewind"]),
+        ("stop-hangs", &["PASS no_exit", "PASS"]),
+        // These runs are strict.
+        ("rebalance-storm", &["FAIL rebalance_loop", "PASS"]),
+        ("producer-leak", &["FAIL leak", "PASS"]),
+        ("recreated-skip", &["FAIL offset_jump [none]"]),
+        ("retention", &["PASS", "FAIL offset_jump"]),
+    ]);
+}
+
+#[test]
+fn other_failures_keep_their_verdicts() {
+    check(&[
+        ("kafkajs-illegal-generation", &["FAIL", "PASS"]),
+        ("crashed", &["FAIL"]),
+        ("same-offset", &["FAIL"]),
+        ("txn-stuck", &["FAIL"]),
+        ("flink-none-loss", &["FAIL"]),
+        ("missing-output", &["UNKNOWN"]),
+        ("silent-loss", &["UNKNOWN", "PASS"]),
+        ("cert-expiry", &["UNKNOWN [tls_failed]"]),
+        ("old-address", &["PASS [stale_address]", "PASS"]),
+        ("wrong-coordinator", &["PASS"]),
+        // The first consumer keeps working while its commits fail.
+        ("roll-missed-stall", &["PASS [none]", "PASS", "PASS", "PASS [rebalance]", "PASS [none]"]),
+    ]);
+}
+
+#[test]
+fn a_cause_names_its_evidence_or_makes_no_claim() {
+    for (name, expected, wrong) in [
+        ("old-version", "closed the connection at each OffsetCommit request of version 1", "could not reach"),
+        ("cert-expiry", "presented a certificate that is expired", "had not resumed"),
+        ("old-address", "the wire shows no reason", "Advice"),
+        ("streams-dies", "stopped when its EndTxn request failed with INVALID_TXN_STATE", "did not end its transaction"),
+        ("split-loop", "Advice batch.size", "unknown 2"),
+        ("false-hang", "Advice connections.max.idle.ms", "HANG"),
+        ("debezium-finite-input", "to shop.public.orders/", "connect-offsets"),
+        ("flink-exactly-once", "member down", "+ rebalance"),
+    ] {
+        let summary = summary(name, &[]);
+        assert!(summary.contains(expected) && !summary.contains(wrong), "{summary}");
+    }
+}
+
+#[test]
+fn a_broken_flow_comes_first_with_its_cause() {
+    let summary = summary("flink-none-loss", &[]);
+    assert!(summary.find("139 missing").unwrap() < summary.find("0 lost").unwrap(), "{summary}");
+    let damage = &judged("flink-none-loss")["damage"][0];
+    assert_eq!(json!([damage["records"], damage["cause"]]), json!([139, "committed_before_acknowledgement"]));
+}
+
+#[test]
+fn skipped_records_are_divided_by_whether_the_log_still_had_them() {
+    let skipped = |run: &Value| {
+        let all = run["damage"].as_array().unwrap().iter().filter(|damage| damage["kind"] == "skipped");
+        Value::from_iter(all.map(|damage| json!([damage["group"], damage["cause"], damage["records"]])))
+    };
+    // The log began at 323. `latest` had stopped at 200 and went on from 507, and `earliest` had stopped at 204.
+    let expected = json!([["latest", "offset_reset", 507 - 323], ["latest", "retention", 323 - 200], ["earliest", "retention", 323 - 204]]);
+    assert_eq!(skipped(&judged("retention")), expected);
+    let recreated = judged("recreated-skip");
+    assert_eq!((skipped(&recreated), &recreated["reason_codes"]), (json!([["app", "topic_recreated", 174]]), &json!(["client_bug"])));
+}
+
+#[test]
+fn rebalances_are_counted_by_epoch_and_a_member_that_leaves_has_not_timed_out() {
+    let run = judged("phantom-rebalances");
+    assert_eq!([&app(&run, "bad")["rebalances"], &app(&run, "fixed")["rebalances"]], [0, 0]);
+    let details = summary("rebalance-storm", &["--details"]);
+    assert!(details.contains("member left") && !details.contains("session timeout"), "{details}");
+}
+
+#[test]
+fn the_page_charts_the_resources_of_each_instance() {
+    let folder = unpack("producer-leak");
+    chaos(&["report"]).arg(folder.path()).output().unwrap();
+    let page = fs::read_to_string(folder.path().join("report.html")).unwrap();
+    assert!(["bad/0: CPU", "bad/0: memory", "fixed/0: threads, files and connections"].iter().all(|title| page.contains(title)));
+}
+
+#[test]
+fn a_missing_or_damaged_history_causes_a_warning() {
+    for damage in [Some(&b"no gzip, and long enough for a header"[..]), None] {
+        let folder = unpack("same-offset");
+        let path = folder.path().join("apps/svc.history.jsonl.gz");
+        damage.map_or_else(|| fs::remove_file(&path), |bytes| fs::write(&path, bytes)).unwrap();
+        let run = report(folder.path());
+        assert!(run["warnings"].to_string().contains("the history of `svc` cannot be read"), "{}", run["warnings"]);
+        assert_ne!(run["verdict"], "PASS");
+    }
+}
