@@ -100,7 +100,12 @@ pub(crate) fn inline(fields: &Fields<'_>, key: &str, scope: Scope) -> Vec<Proper
 /// Like `inline`, but also returns each name as written.
 fn with_spellings(fields: &Fields<'_>, key: &str, scope: Scope) -> Vec<(Property, String)> {
     let mut properties: Vec<(Property, String)> = Vec::new();
-    for written in fields.config(key) {
+    let all = fields.config(key);
+    if let Some(surplus) = all.get(PROPERTIES_MAX) {
+        fields.problems.push(Problem::error(surplus.key_span.clone(), format!("a table can have at most {PROPERTIES_MAX} properties")));
+        return properties;
+    }
+    for written in all {
         let (key, value) = scope.canonical(&written.key, &written.value);
         let mut new = (Property { key, value, ..written }, written.key);
         let Some(kept) = properties.iter_mut().find(|(property, _)| property.key == new.0.key) else {
@@ -176,16 +181,12 @@ fn ignored(property: &Property, source: Source, scope: Scope, context: Context<'
     warning("its value was not read, because it may be a secret", "set it in `config` if it is needed").filter(|_| !has_value)
 }
 
-/// Kafka has about 300.
+/// A broker has about 300.
 const PROPERTIES_MAX: usize = 1_000;
 
 /// Reports the broker or topic properties that this Kafka version lacks or rejects, with at most the given severity. Returns those
 /// without an error.
 pub(crate) fn validated(fields: &Fields<'_>, mut properties: Vec<Property>, scope: Scope, kafka: &str, worst: Severity) -> Vec<Property> {
-    if let Some(surplus) = properties.get(PROPERTIES_MAX) {
-        fields.problems.push(Problem::error(surplus.key_span.clone(), format!("a table can have at most {PROPERTIES_MAX} properties")));
-        return Vec::new();
-    }
     // An invalid version is empty, and has been reported.
     if kafka.is_empty() {
         return properties;
