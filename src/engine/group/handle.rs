@@ -55,8 +55,10 @@ impl<M: ClientFactory> RunningGroup<M> {
         let clock = self.group.clock.clone();
         let deadline = clock.now() + drain;
         self.group.stop_at(clock.now());
-        let _ = tokio::time::timeout_at(clock.instant_of(deadline), all_ended(&mut self.senders)).await;
+        // A sender that is behind stops before the deadline, so that its last record has time to be acknowledged.
+        let _ = tokio::time::timeout(drain - drain / 10, all_ended(&mut self.senders)).await;
         self.group.give_up();
+        let _ = tokio::time::timeout_at(clock.instant_of(deadline), all_ended(&mut self.senders)).await;
         let cached = self.group.snapshots().into_iter().filter_map(|client| Some((client.index, client.metrics.cached?))).collect();
         self.group.close(deadline.since(clock.now())).await;
         let _ = tokio::time::timeout(EXIT_TIMEOUT, all_ended(&mut self.senders)).await;

@@ -26,11 +26,14 @@ use crate::record::channel::{self, EventSource};
 use crate::record::event::{GroupSecond, Totals};
 
 const LATENCY: Duration = Duration::from_millis(3);
+const SLOW_SEND: Duration = Duration::from_millis(70);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Behaviour {
     /// Accepts records and acknowledges them after `LATENCY`.
     Acknowledges,
+    /// Blocks every send for `SLOW_SEND`.
+    Slow,
     /// Accepts no records.
     Blocks,
     /// The same, and a blocked `send` does not return even when the client is closed.
@@ -107,7 +110,7 @@ fn failure(kind: &str) -> Failure {
 impl Client for Fake {
     fn burst(&self) -> impl FnMut(Moment, &Record<'_>, Extras<'_>) -> Result<(), TrySendError> {
         |now, record, _| {
-            if matches!(*self.behaviour.borrow(), Behaviour::Blocks | Behaviour::Hangs) {
+            if matches!(*self.behaviour.borrow(), Behaviour::Slow | Behaviour::Blocks | Behaviour::Hangs) {
                 return Err(TrySendError::WouldBlock(BlockedOn::Metadata));
             }
             self.append(now, record);
@@ -120,8 +123,14 @@ impl Client for Fake {
         if *behaviour.borrow() == Behaviour::Hangs {
             std::future::pending::<()>().await;
         }
+        let accepted = async {
+            if *behaviour.borrow() == Behaviour::Slow {
+                tokio::time::sleep(SLOW_SEND).await;
+            }
+            behaviour.wait_for(|behaviour| *behaviour != Behaviour::Blocks).await.is_ok()
+        };
         tokio::select! {
-            Ok(_) = behaviour.wait_for(|behaviour| *behaviour != Behaviour::Blocks) => { self.append(sent_at, record); Ok(()) }
+            true = accepted => { self.append(sent_at, record); Ok(()) }
             _ = closed.wait_for(|closed| *closed) => Err(failure("KafkaException")),
         }
     }
@@ -322,6 +331,21 @@ async fn a_producer_blocked_at_the_end_hangs_and_leaves_due_records_unsent() {
     assert_eq!(reported.totals[1], Totals { due: 30, sent: 11, ok: 10, failed: 1, indeterminate: 0 });
     assert_eq!(reported.gaps(), [(1, NO_PARTITION.0, 50, None)]);
     assert_eq!(reported.errors(), BTreeMap::from([("failed".to_owned(), 1)]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_producer_that_is_still_catching_up_at_the_end_of_the_drain_does_not_hang() {
+    let mut group = open(100.0);
+    group.count = 1;
+    let harness = Harness::start(&group);
+    harness.behaviours[0].send_replace(Behaviour::Slow);
+    harness.until(1_000).await;
+    let reported = harness.finish(Duration::from_secs(2)).await;
+    // A send starts every 70 ms until 2.8 s, which is the end of the load and nine tenths of the drain.
+    let totals = reported.totals[0];
+    assert_eq!((totals.due, totals.failed, totals.indeterminate), (100, 0, 0));
+    assert!((40..=41).contains(&totals.ok), "{totals:?}");
+    assert_eq!(reported.gaps(), []);
 }
 
 #[tokio::test(start_paused = true)]

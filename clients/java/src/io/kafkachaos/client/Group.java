@@ -82,9 +82,12 @@ final class Group {
         long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(drainMillis);
         stopAt(time.nowMicros());
         // Without any drain too, what is due by the end that this has set is sent.
-        awaitSenders(Math.max(deadline, System.nanoTime() + TimeUnit.MICROSECONDS.toNanos(2 * SOON_MICROS)));
+        // A sender that is behind stops before the deadline, so that its last record has time to be acknowledged.
+        long lastSend = deadline - TimeUnit.MILLISECONDS.toNanos(drainMillis / 10);
+        awaitSenders(Math.max(lastSend, System.nanoTime() + TimeUnit.MICROSECONDS.toNanos(2 * SOON_MICROS)));
         givesUp = true;
         wakeSenders();
+        awaitSenders(deadline);
         List<Thread> closing = new ArrayList<>();
         for (Client client : clients) {
             Duration left = Duration.ofNanos(Math.max(0, deadline - System.nanoTime()));
