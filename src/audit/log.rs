@@ -14,8 +14,8 @@ use crate::kafka::admin::{AdminError, Caller, End, ErrorCode, FetchBounds, Fetch
 use crate::kafka::wire::log::{LogError, next_unpacked};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// Fetch size, and how long the leader may wait for data.
-const FETCH_LIMITS: FetchBounds = FetchBounds { partition_bytes: 4 << 20, bytes: 4 << 20, wait: Duration::from_millis(100) };
+/// The leader must not wait for data: it would do so for every empty partition.
+const FETCH_LIMITS: FetchBounds = FetchBounds { partition_bytes: 4 << 20, bytes: 4 << 20, wait: Duration::ZERO };
 /// Delay before checking again whether the leader's whole log is committed.
 const COMMIT_PAUSE: Duration = Duration::from_millis(50);
 
