@@ -48,7 +48,10 @@ impl Settings {
             Err(problems) => (None, Some(problems.first_error())),
         };
         // Text that is not TOML is among the problems.
-        Self { plan, written: run.plan_text.parse().unwrap_or_default(), error, criteria: None }
+        let written = run.plan_text.parse::<toml::Table>().ok();
+        // A run before 0.3.0 does not say that its plan was built in code. A text with at most a name holds no check that could be missed.
+        let has_content = written.as_ref().is_none_or(|table| table.keys().any(|key| key != "name"));
+        Self { plan, written: written.unwrap_or_default(), error: error.filter(|_| has_content), criteria: None }
     }
 
     /// Why the plan cannot be read, unless it never had a text.
