@@ -202,3 +202,10 @@ fn a_missing_or_damaged_history_causes_a_warning() {
         assert_ne!(run["verdict"], "PASS");
     }
 }
+
+#[test]
+fn a_crash_names_the_unsupported_request_before_it() {
+    // The broker's log has "api with key 19 (CreateTopics) and unsupported version 1".
+    let summary = summary("faust-unsupported-version", &[]);
+    assert!(summary.contains("`faust` sent a CreateTopics request of version 1; broker 1 supports versions 2 to 7"), "{summary}");
+}

@@ -130,6 +130,9 @@ impl Apps {
                 if let ConnectionProblem::Tls(why) = &problem {
                     app.tls_failure = Some(Timed { at_ms, what: (node, why.clone()) });
                 }
+                if matches!(problem, ConnectionProblem::UnsupportedVersion { .. }) {
+                    app.unsupported.get_or_insert_with(|| Timed { at_ms, what: (node, problem.clone()) });
+                }
                 waits.problems.push((time_us - for_us..*time_us, node, problem));
             }
             AppEvent::Fired(what) => {

@@ -14,8 +14,8 @@ use crate::digits::counted;
 use crate::ids::{BrokerId, TopicName, TopicPartition};
 use crate::model::thresholds::{COMMIT_INTERVAL, RESUME_TIME};
 use crate::record::apps::{
-    AppAudit, AppKind, AppSecond, Capped, Client, Exchange, Exit, Firing, GroupUse, Point, Progress, Resumed, SkipReason, Symptom,
-    WireCounts,
+    AppAudit, AppKind, AppSecond, Capped, Client, ConnectionProblem, Exchange, Exit, Firing, GroupUse, Point, Progress, Resumed,
+    SkipReason, Symptom, WireCounts,
 };
 
 const PARTITIONS_NAMED_MAX: usize = 4;
@@ -68,6 +68,9 @@ pub(crate) struct App {
     /// The last reason why the proxy could not connect to a broker for it.
     #[serde(skip)]
     pub(crate) tls_failure: Option<Timed<(BrokerId, String)>>,
+    /// The first request whose version a broker did not support.
+    #[serde(skip)]
+    pub(crate) unsupported: Option<Timed<(BrokerId, ConnectionProblem)>>,
     /// The run ended before it was known whether the application hangs.
     #[serde(skip)]
     pub(crate) is_undecided: bool,

@@ -4,6 +4,8 @@ use super::Evidence;
 use super::checks::reason_if;
 use crate::analyze::apps::model::{App, AppExit, Timed};
 use crate::digits::counted;
+use crate::kafka::wire::names::api_name;
+use crate::record::apps::ConnectionProblem;
 
 pub(super) fn never_connected(app @ App { name, counts, .. }: &App) -> Vec<String> {
     let text = match app.protocol_errors.first() {
@@ -76,7 +78,17 @@ fn at(exit: &Timed<AppExit>, app: &App) -> String {
 }
 
 pub(super) fn crashed(_: &Evidence<'_>, app: &App) -> Vec<String> {
-    app.exits.iter().filter(|exit| exit.what.is_crash).map(|crash| at(crash, app)).collect()
+    let crashes = app.exits.iter().filter(|exit| exit.what.is_crash);
+    let unsupported = crashes.clone().next_back().and_then(|last| unsupported_before(last.at_ms, app));
+    crashes.map(|crash| at(crash, app)).chain(unsupported).collect()
+}
+
+/// A client's own error often says only that the connection was closed.
+fn unsupported_before(crash_ms: i64, app @ App { name, .. }: &App) -> Option<String> {
+    let (node, problem) = &app.unsupported.as_ref().filter(|first| first.at_ms <= crash_ms)?.what;
+    let ConnectionProblem::UnsupportedVersion { api, version, lowest, highest } = problem else { return None };
+    let api = api_name(*api);
+    Some(format!("before that, `{name}` sent a {api} request of version {version}; broker {node} supports versions {lowest} to {highest}"))
 }
 
 /// A process exited by itself with code 0: a writer after an error, or the last reader with input still unread.
