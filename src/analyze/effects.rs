@@ -85,6 +85,10 @@ impl Effects {
         self.flows.iter().map(|result| flow(result.clone(), incidents)).collect()
     }
 
+    pub(super) fn flow_results(&self) -> &[FlowResult] {
+        &self.flows
+    }
+
     pub(super) fn commands(&self) -> Vec<Command> {
         self.commands.iter().cloned().map(command).collect()
     }

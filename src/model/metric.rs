@@ -47,6 +47,15 @@ pub(crate) enum MetricId {
     BrokerCpuPercentMax,
     GeneratorLateness(Quantile),
     Group(GroupMetric),
+    Flow(FlowMetric),
+}
+
+/// A count of inputs, over all flows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FlowMetric {
+    Missing,
+    Duplicated,
+    OutOfOrder,
 }
 
 /// The state or outcome of a record.

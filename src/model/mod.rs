@@ -48,7 +48,7 @@ pub(crate) use expectation::{Expectation, ExpectationText, plain};
 pub(crate) use groups::{Commit, GroupSpec, MEMBERS_MAX, TransactionSpec};
 pub use link::{ClientFault, LinkAct, LinkNeeds, Pace};
 pub use metric::{Audited, Fate, Groups, Point, Quantile, RequestMeasure, RequestSource, Since, Stage, Unit, Windows};
-pub(crate) use metric::{GroupMetric, MetricId, MetricRow};
+pub(crate) use metric::{FlowMetric, GroupMetric, MetricId, MetricRow};
 pub use requesters::{RequesterGroup, TopicList};
 pub use reserved::RESERVED_PROPERTIES;
 pub(crate) use reserved::is_script_setting;

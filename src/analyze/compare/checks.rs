@@ -45,7 +45,14 @@ pub(super) fn warnings(variants: &[VariantRuns]) -> Vec<String> {
 ///
 /// The findings lack the counts of controls and excluded runs, so reports receive these alerts separately.
 pub(crate) fn alerts(variants: &[VariantRuns]) -> Vec<String> {
-    let kinds = [("records.lost", "lost"), ("records.duplicated", "duplicated"), ("records.out-of-order", "reordered")];
+    let kinds = [
+        ("flow.missing", "missing from a flow's output"),
+        ("flow.duplicated", "duplicated in a flow's output"),
+        ("flow.out-of-order", "reordered in a flow's output"),
+        ("records.lost", "lost"),
+        ("records.duplicated", "duplicated"),
+        ("records.out-of-order", "reordered"),
+    ];
     kinds.into_iter().filter_map(|(metric, what)| integrity(variants, metric, what)).collect()
 }
 

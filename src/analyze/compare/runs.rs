@@ -79,7 +79,9 @@ impl fmt::Display for MetricName {
 
 /// The main metrics and their windows: the cost of a change in outages, records and latency, and the cost of metadata refreshes in requests
 /// and CPU.
-const MAIN: [(&str, &[&str]); 21] = [
+const MAIN: [(&str, &[&str]); 23] = [
+    ("flow.missing", &["run"]),
+    ("flow.duplicated", &["run"]),
     ("outage.max", &["steps"]),
     ("outage.median", &["steps"]),
     ("records.failed", &["run"]),

@@ -4,7 +4,8 @@ use super::Unknown;
 use super::scope::{Scope, count};
 use crate::analyze::apps::model::App;
 use crate::analyze::audit::remarks;
-use crate::model::Audited;
+use crate::model::{Audited, FlowMetric};
+use crate::record::effects::FlowResult;
 
 impl Scope<'_> {
     pub(super) fn audited(&self, what: Audited) -> Result<f64, Unknown> {
@@ -31,6 +32,26 @@ impl Scope<'_> {
             }
         };
         Ok(count(of_producers + self.of_apps(what)?))
+    }
+
+    pub(super) fn of_flows(&self, metric: FlowMetric) -> Result<f64, Unknown> {
+        let of_flow = |FlowResult { name, outcome, .. }: &FlowResult| {
+            let known = match metric {
+                FlowMetric::Missing => outcome.counts.missing,
+                FlowMetric::Duplicated => outcome.counts.duplicated,
+                FlowMetric::OutOfOrder => outcome.counts.out_of_order,
+            };
+            match outcome.unknown.first() {
+                // Nothing was found in the part that was checked, which says nothing about the rest.
+                Some(why) if known.unwrap_or(0) == 0 => Err(Unknown::NotWhole(format!("flow `{name}`: {why}"))),
+                _ => known.ok_or(Unknown::NotSeen),
+            }
+        };
+        let flows = self.measured.analysis.effects.flow_results();
+        if flows.is_empty() {
+            return Err(Unknown::NotSeen);
+        }
+        flows.iter().map(of_flow).sum::<Result<u64, _>>().map(count)
     }
 
     /// Applications for which the wire cannot show the count are skipped. It is unknown only if no other group has it.

@@ -100,7 +100,11 @@ impl Analysis {
                 for group in self.group_choices(findings, groups) {
                     let scope = Scope::new(&measured, &window, &selection, group);
                     let metrics = MetricId::all().iter().filter(|info| info.groups == groups && info.windows.know(&window));
-                    let metrics = metrics.filter(|info| has_groups || !matches!(info.metric, MetricId::Group(_)));
+                    let metrics = metrics.filter(|info| match info.metric {
+                        MetricId::Group(_) => has_groups,
+                        MetricId::Flow(_) => !self.effects.flow_results().is_empty(),
+                        _ => true,
+                    });
                     values.extend(metrics.map(|info| MetricValue {
                         key: MetricKey { metric: info.metric, group: group.map(str::to_owned), window: window.clone() },
                         value: scope.value(info.metric),

@@ -116,6 +116,7 @@ impl<'a> Scope<'a> {
             MetricId::BrokerCpuPercentMax => self.cpu().map(|(_, max)| max),
             MetricId::GeneratorLateness(quantile) => self.lateness(quantile),
             MetricId::Group(metric) => self.of_groups(metric),
+            MetricId::Flow(metric) => self.of_flows(metric),
         }
     }
 

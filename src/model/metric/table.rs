@@ -4,7 +4,10 @@ use super::MetricId::*;
 use super::Quantile::{Max, P50, P90, P99, P999, P9999};
 use super::RequestSource::{Producers, Requesters};
 use super::Unit::*;
-use super::{Audited as A, Fate, Groups, MetricId, MetricRow, Point, Quantile, RequestMeasure, RequestSource, Since, Stage, Unit, Windows};
+use super::{
+    Audited as A, Fate, FlowMetric, Groups, MetricId, MetricRow, Point, Quantile, RequestMeasure, RequestSource, Since, Stage, Unit,
+    Windows,
+};
 use crate::model::Window;
 
 /// Windows and groups that many metrics have in common.
@@ -84,6 +87,11 @@ pub(super) fn metrics() -> Vec<MetricRow> {
         first_acks(),
         resources(),
         times(GeneratorLateness, "generator.lateness", P50_P99_MAX, GENERATOR, "delay of the load generator behind its schedule"),
+        vec![
+            row(Flow(FlowMetric::Missing), "flow.missing", Count, WHOLE_RUN, "inputs of flows that had no output"),
+            row(Flow(FlowMetric::Duplicated), "flow.duplicated", Count, WHOLE_RUN, "inputs of flows that had more than one output"),
+            row(Flow(FlowMetric::OutOfOrder), "flow.out-of-order", Count, WHOLE_RUN, "inputs of flows whose output was out of order"),
+        ],
     ]
     .concat()
 }

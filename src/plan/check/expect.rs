@@ -49,7 +49,7 @@ pub(super) fn read(
 /// Reads an `[[abort-if]]`. It covers the whole run so far, if its metric can.
 pub(super) fn abort_condition(fields: &Fields<'_>, groups: GroupLists<'_>, scene: &Scene<'_>) -> Option<Expectation> {
     let metric = metric(fields, AuditSpec { is_on: true, within: std::time::Duration::ZERO }, scene);
-    if let Some(metric) = metric.filter(|metric| needs_audit(*metric) || *metric == MetricId::OutageHang) {
+    if let Some(metric) = metric.filter(|metric| needs_audit(*metric) || matches!(metric, MetricId::OutageHang | MetricId::Flow(_))) {
         let problem = Problem::error(fields.span_of("metric"), format!("`{}` is known only at the end of a run", metric.name()));
         scene.report(problem.hint("use a live metric, such as `outage.max` or `records.failed`, or move it to [[expect]]"));
     }

@@ -217,6 +217,7 @@ fn rewording_the_warning_of_a_loss_does_not_clear_the_runs() {
     for lost in [0.0, 17.0] {
         let mut variants = variants(6);
         add(&mut variants, "records.lost", "run", Unit::Count, |variant, at| Some(if (variant, at) == (1, 2) { lost } else { 0.0 }));
+        add(&mut variants, "records.duplicated", "run", Unit::Count, |_, _| Some(0.0));
         variants[1].runs[2].verdict = Verdict::Unknown;
         let mut findings = compare(&variants, Options::default());
         let mut alerts = alerts(&variants);
@@ -226,6 +227,29 @@ fn rewording_the_warning_of_a_loss_does_not_clear_the_runs() {
         assert_eq!(screen.contains("No records were lost"), lost == 0.0, "{screen}");
         assert_eq!(screen.contains("11 runs\nMissing: 17"), lost > 0.0, "{screen}");
     }
+}
+
+#[test]
+fn a_flow_leads_and_an_unknown_count_clears_nothing() {
+    let screen_with = |metrics: &[(&str, [Option<f64>; 2])]| {
+        let mut variants = variants(6);
+        add(&mut variants, "records.lost", "run", Unit::Count, |_, _| Some(0.0));
+        metrics.iter().for_each(|(metric, values)| add(&mut variants, metric, "run", Unit::Count, |variant, _| values[variant as usize]));
+        screen_of(&variants)
+    };
+    let none = [Some(0.0); 2];
+    for (metrics, expected) in [
+        (
+            &[("flow.missing", [Some(120.0), Some(0.0)]), ("flow.duplicated", none)][..],
+            "12 runs Records missing from a flow's output: 720 in",
+        ),
+        (&[("flow.missing", [Some(0.0), None]), ("flow.duplicated", none)], "Whether every input had an output is unknown in 6 runs."),
+        (&[("records.duplicated", [Some(0.0), None])], "Duplicates are unknown in 6 runs."),
+    ] {
+        let screen = screen_with(metrics);
+        assert!(screen.contains(expected) && !screen.contains("No records were lost"), "{screen}");
+    }
+    assert!(screen_with(&[("flow.missing", none), ("flow.duplicated", none)]).contains("No records were lost"));
 }
 
 #[test]

@@ -13,7 +13,7 @@ use crate::digits::grouped;
 use crate::report::replay::Replay;
 
 /// Above 0, these are problems even in a run that is not strict.
-const LOSSES: [&str; 3] = ["records.lost", "group.skipped", "group.output.lost"];
+const LOSSES: [&str; 4] = ["flow.missing", "records.lost", "group.skipped", "group.output.lost"];
 
 /// One subject for each variant. Control and unusable runs add their problems, but no values.
 pub(crate) fn subjects(folder: &Path, manifest: &Manifest) -> Result<Vec<GateSubject>, CompareError> {

@@ -5,6 +5,8 @@
 mod rows;
 mod sentence;
 
+use std::collections::BTreeSet;
+
 use self::rows::OverviewRow;
 use crate::analyze::compare::results::{Basis, ComparisonFindings, Judgement};
 use crate::analyze::compare::text;
@@ -42,6 +44,9 @@ impl<'a> Overview<'a> {
             let labels: Vec<&str> = unchanged.iter().map(|row| row.label.as_str()).collect();
             notes.push(format!("No significant difference: {}.", labels.join(", ")));
         }
+        if rows.iter().chain(&unchanged).any(|row| row.metric == "records.failed") {
+            notes.extend(without_failures(findings));
+        }
         let warnings = findings.warnings.iter().filter(|warning| !alerts.contains(warning)).cloned().collect();
         Self { findings, rows, alerts, sentence, notes, warnings: with_drift_merged(findings, warnings) }
     }
@@ -58,12 +63,22 @@ impl<'a> Overview<'a> {
 
     /// The audit result apart from the alerts: clean or incomplete.
     pub(super) fn audit(&self) -> Option<String> {
-        let audited = self.findings.metric("records.lost", "run").map_or(0, |metric| metric.cells.iter().map(|variant| variant.runs).sum());
-        match self.runs().saturating_sub(audited) {
-            0 => (audited > 0 && self.alerts.is_empty()).then(|| "No records were lost, duplicated or reordered in these runs.".to_owned()),
-            unknown => {
-                Some(format!("Loss, duplicates and reordering are unknown in {} without a complete audit.", counted(unknown, "run")))
-            }
+        let known_in = |metric| Some(self.findings.metric(metric, "run")?.cells.iter().map(|variant| variant.runs).sum::<usize>());
+        let unknown_in = |metric| self.runs().saturating_sub(known_in(metric).unwrap_or(0));
+        let in_runs = |count| counted(count, "run");
+        if unknown_in("records.lost") > 0 {
+            let runs = in_runs(unknown_in("records.lost"));
+            return Some(format!("Loss, duplicates and reordering are unknown in {runs} without a complete audit."));
+        }
+        // A flow counts the duplicates that the audit cannot tell from an application's identical records.
+        let has_flows = known_in("flow.missing").is_some();
+        let duplicates = if has_flows { "flow.duplicated" } else { "records.duplicated" };
+        if has_flows && unknown_in("flow.missing") > 0 {
+            Some(format!("Whether every input had an output is unknown in {}.", in_runs(unknown_in("flow.missing"))))
+        } else if unknown_in(duplicates) > 0 {
+            Some(format!("Duplicates are unknown in {}.", in_runs(unknown_in(duplicates))))
+        } else {
+            (self.runs() > 0 && self.alerts.is_empty()).then(|| "No records were lost, duplicated or reordered in these runs.".to_owned())
         }
     }
 
@@ -95,6 +110,16 @@ impl<'a> Overview<'a> {
         }
         table
     }
+}
+
+/// The wire does not show when an application gives up on a record.
+fn without_failures(findings: &ComparisonFindings) -> Option<String> {
+    let groups_with = |metric: &str| -> BTreeSet<&str> {
+        let names = findings.figures.iter().flat_map(|found| std::iter::once(&found.name).chain(&found.also));
+        names.filter(|name| name.metric == metric).filter_map(|name| name.group.as_deref()).collect()
+    };
+    let unknown = Vec::from_iter(&groups_with("records.ok") - &groups_with("records.failed"));
+    (!unknown.is_empty()).then(|| format!("Failed records are unknown for {}, and not included.", listed(&unknown)))
 }
 
 fn is_marked(row: &OverviewRow<'_>, variant: usize) -> bool {

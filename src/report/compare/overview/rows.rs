@@ -14,7 +14,9 @@ const THROUGHPUT: &str = "records.ok-per-second";
 pub(super) const REQUESTS: &str = "metadata-requests.total";
 
 /// Metric, windows in order of preference, label, and whether it is a key metric. The most important come first.
-const LABELLED: [(&str, &[&str], &str, bool); 29] = [
+const LABELLED: [(&str, &[&str], &str, bool); 31] = [
+    ("flow.missing", &["run"], "inputs without output", true),
+    ("flow.duplicated", &["run"], "inputs with duplicated output", true),
     ("records.lost", &["run"], "lost records", false),
     ("records.duplicated", &["run"], "duplicated records", false),
     ("records.out-of-order", &["run"], "reordered records", false),
@@ -66,7 +68,7 @@ impl OverviewRow<'_> {
             Some(("records", "indeterminate-found")) => "records.indeterminate",
             Some(("group", "skipped" | "reprocessed" | "rebalances" | "output.lost" | "output.duplicated")) => self.metric,
             Some(("group", "processed" | "follower-partitions") | ("transactions", "committed")) => "consumers",
-            Some(("records", _)) | None => self.metric,
+            Some(("records" | "flow", _)) | None => self.metric,
             Some((family, _)) => family,
         }
     }
