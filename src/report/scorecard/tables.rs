@@ -15,7 +15,7 @@ pub(super) const LEGEND: [&str; 3] = [
      -: not measured, because the application was idle, stalled or down, or the fault was not injected.",
     "Over several runs, outages and traffic are medians; failed, lost and duplicated records are from the worst run.",
     "Failed records and exact duplicates are known only if the application prints verifiable-client JSON lines. \
-     \"up to N\" counts records that may be copies. `reference` is the built-in producer.",
+     A flow counts duplicates without them. `reference` is the built-in producer.",
 ];
 
 impl Scorecard {
@@ -52,10 +52,7 @@ impl Scorecard {
                 if has_consumers { median(app.fetched) } else { String::new() },
                 count(app.failed),
                 count(app.lost),
-                match (app.duplicated, app.identical.or(app.written_without_ack)) {
-                    (None, Some(written @ 1..)) => format!("up to {}", grouped(written)),
-                    (duplicated, _) => count(duplicated),
-                },
+                count(app.duplicated),
                 median(app.metadata_requests),
                 list(app.bugs.iter().map(|bug| bug.bug.as_str()).collect(), if app.trusted_runs == 0 { UNKNOWN } else { "none" }),
             ]);

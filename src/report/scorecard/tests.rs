@@ -59,7 +59,7 @@ fn junit_counts(scorecard: &Scorecard) -> [usize; 4] {
 fn outages_are_medians_and_unknown_counts_stay_unknown() {
     let scorecard = score(&[9_000, 12_000, 30_000].map(|outage_ms| with_outage(0, outage_ms)));
     assert_eq!(row(&scorecard), "PASS|12.0 s|0|0|0|0|0|0|0");
-    assert_eq!(scorecard.totals().table.rows()[0].join("|"), "app|sarama 1.0|1,200||unknown|0|up to 4|9|none");
+    assert_eq!(scorecard.totals().table.rows()[0].join("|"), "app|sarama 1.0|1,200||unknown|0|unknown|9|none");
     assert!(scorecard.html().contains("9.00 s to 30.0 s") && scorecard.html().contains("href=\"run-3/report.html\""));
     assert!(scorecard.markdown().contains("Kafka 4.3.0, 3 runs, 2 cores, Test CPU"));
     assert_eq!(junit_counts(&scorecard), [11, 0, 0, 0]);
