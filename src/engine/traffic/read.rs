@@ -12,7 +12,7 @@ use super::wait::{Stalls, Wait};
 use crate::clock::Moment;
 use crate::engine::workload::Ending;
 use crate::ids::{BrokerId, TopicPartition};
-use crate::model::thresholds::COMMIT_INTERVAL;
+use crate::model::thresholds::{COMMIT_INTERVAL, SUSTAINED};
 use crate::record::apps::Symptom;
 use crate::record::groups::{GroupEvent, Pause};
 
@@ -155,9 +155,11 @@ impl PartitionRead {
     }
 
     pub(super) fn symptom(&self, now: Moment) -> Symptom {
+        let has_read_on = self.wait.since.is_some_and(|since| self.received_at.since(since) > SUSTAINED);
         if self.reader.is_none() {
             Symptom::NeverFetched
-        } else if self.backlog.is_decided_by_commits() && self.backlog.unfinished() > 0 && !self.backlog.has_undelivered() {
+        } else if self.backlog.is_decided_by_commits() && self.backlog.unfinished() > 0 && (has_read_on || !self.backlog.has_undelivered())
+        {
             Symptom::CommitsStopped
         } else if now > self.active_until || self.wait.trouble.is_some() {
             Symptom::FetchesStopped

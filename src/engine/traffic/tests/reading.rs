@@ -139,6 +139,16 @@ fn a_consumer_that_stops_for_good_hangs_with_its_symptom() {
         (Consumer { commits: |ms| (ms % 5_000 == 0 && ms <= 50_000).then(|| input(ms)), ..HEALTHY }, Symptom::CommitsStopped, 50_250),
         (Consumer { fetches: |ms| Some(input(ms.min(50_000))), commits: |_| None, ..HEALTHY }, Symptom::FetchesNothing, 50_250),
         (Consumer { fetches: |ms| (ms <= 50_000).then(|| input(ms)), commits: |_| None, ..HEALTHY }, Symptom::FetchesStopped, 50_000),
+        // It reads on for 40 s after its last commit, as rsyslog does when it has lost its coordinator.
+        (
+            Consumer {
+                fetches: |ms| (ms <= 90_000).then(|| input(ms)),
+                commits: |ms| (ms % 5_000 == 0 && ms <= 50_000).then(|| input(ms)),
+                ..HEALTHY
+            },
+            Symptom::CommitsStopped,
+            50_250,
+        ),
         (Consumer { partitions: |ms| if ms < 50_000 { 1 } else { 2 }, ..HEALTHY }, Symptom::NeverFetched, 50_000),
     ];
     for (consumer, symptom, from_ms) in consumers {
