@@ -43,6 +43,13 @@ async fn perform(step: Attempt, (group, to, grace): (String, u32, Duration)) -> 
     } else {
         (running.into_iter().filter(|index| *index >= to).collect(), Act::Stop(grace))
     };
+    if members.is_empty() && to < from {
+        // Their exits are judged by themselves, and must not keep the later steps from running.
+        step.request();
+        let now = step.injector.clock.now();
+        step.acknowledge(now).await;
+        return Ok((now, "the surplus members had already exited".to_owned()));
+    }
     if members.is_empty() {
         return Err(Outcome::NoOp("no member had to be started or stopped".to_owned()));
     }
