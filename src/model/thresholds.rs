@@ -59,7 +59,16 @@ pub(crate) const RESUME_TIME: Duration = Duration::from_secs(5);
 /// An interval can exceed the application's usual one by half before it is a stall: timers drift, and batches vary.
 pub(crate) const SLACK: f64 = 1.5;
 
+/// After the load, the applications are idle once no record has waited for this long. It covers the polling delay of log end offsets.
+pub(crate) const QUIET_FOR: Duration = Duration::from_millis(1_500);
+
+/// An application that feeds another is never idle. This long after the load, it is enough that no old record is waiting.
+pub(crate) const BUSY_FOR: Duration = Duration::from_secs(12);
+
 // Behaviour that no default explains.
+
+/// Requests that fail for this long have outlasted the longest default backoff, 1 s, several times.
+pub(crate) const PERSISTENT: Duration = Duration::from_secs(3);
 
 /// Behaviour that lasts this long is not a backoff, a garbage collection or the follow-up of a cooperative rebalance.
 pub(crate) const SUSTAINED: Duration = Duration::from_secs(10);

@@ -12,8 +12,8 @@ pub(crate) struct Sample {
     pub(crate) used: Resources,
     /// Of one core, since the previous sample of the process.
     pub(crate) cpu_percent: Option<u64>,
-    /// To brokers.
-    pub(crate) connections: u64,
+    /// To brokers. `None` before the instance's first whole second.
+    pub(crate) connections: Option<u64>,
     /// It has written, fetched or committed in the last whole second.
     pub(super) has_worked: bool,
 }
@@ -52,8 +52,8 @@ impl ProcessFacts {
             AppEvent::Resources { instance, used } => {
                 let previous = self.previous.get(&instance).filter(|previous| previous.at_us < at_us);
                 let cpu_percent = previous.map(|one| 100 * used.cpu_us.saturating_sub(one.used.cpu_us) / at_us.abs_diff(one.at_us));
-                let (connections, has_worked) = self.last_seconds.get(&instance).copied().unwrap_or_default();
-                let sample = Sample { at_us, used, cpu_percent, connections, has_worked };
+                let (connections, has_worked) = self.last_seconds.get(&instance).copied().unzip();
+                let sample = Sample { at_us, used, cpu_percent, connections, has_worked: has_worked == Some(true) };
                 self.previous.insert(instance, sample);
                 self.samples.entry(instance).or_default().push(sample);
             }

@@ -11,14 +11,9 @@ use crate::audit::flow::AppProgress;
 use crate::clock::Clock;
 use crate::engine::recorder::lock;
 use crate::ids::TopicPartition;
+use crate::model::thresholds::{BUSY_FOR, QUIET_FOR};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-
-/// The applications are idle once no record has waited for this long. It covers the polling delay of log end offsets.
-const QUIET_FOR: Duration = Duration::from_millis(1_500);
-
-/// An application that feeds another is never idle. After this time, it is enough that no old record is waiting.
-const BUSY_FOR: Duration = Duration::from_secs(12);
 
 #[derive(Debug, Default)]
 pub(in crate::engine) struct SharedState {

@@ -12,7 +12,7 @@ use super::rhythm::Rhythm;
 use crate::clock::Moment;
 use crate::ids::TopicPartition;
 use crate::kafka::proxy::Commit;
-use crate::model::thresholds::{MARGIN, REPEATS_MIN, RESUME_TIME, RETRIES_PER_SECOND, SAMPLES_MIN};
+use crate::model::thresholds::{MARGIN, PERSISTENT, RESUME_TIME, RETRIES_PER_SECOND, SAMPLES_MIN};
 use crate::record::apps::Symptom;
 
 const TRANSACTIONS_MAX: usize = 1_000;
@@ -110,10 +110,7 @@ impl Pace {
 
     /// Since when its requests have shown that it wants to write, which needs no rhythm.
     pub(super) fn trying_since(&self) -> Option<Moment> {
-        let searching = self
-            .searching
-            .as_ref()
-            .filter(|during| during.end.since(during.start).as_secs() >= REPEATS_MIN as u64 && self.last_input.is_none());
+        let searching = self.searching.as_ref().filter(|during| during.end.since(during.start) >= PERSISTENT && self.last_input.is_none());
         self.rejected_since.into_iter().chain(searching.filter(|_| self.since.is_some()).map(|during| during.start)).min()
     }
 

@@ -91,7 +91,7 @@ fn resources(name: &str, samples: &[Sample]) -> Markup {
     let counts = [
         ("lag", "threads", values(|one| Some(one.used.threads))),
         ("committed", "open files", values(|one| one.used.open_files)),
-        ("written", "connections to brokers", values(|one| Some(one.connections))),
+        ("written", "connections to brokers", values(|one| one.connections)),
     ];
     let (cpu, memory) = (values(|one| one.cpu_percent), values(|one| Some(one.used.rss_bytes)));
     html! {

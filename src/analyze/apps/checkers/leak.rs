@@ -18,7 +18,7 @@ struct Resource {
 
 const RESOURCES: [Resource; 4] = [
     Resource { name: "open files", of: |one| one.used.open_files, growth_min: LEAK_COUNT_MIN, may_be_pooled: false, show: grouped },
-    Resource { name: "connections", of: |one| Some(one.connections), growth_min: LEAK_COUNT_MIN, may_be_pooled: false, show: grouped },
+    Resource { name: "connections", of: |one| one.connections, growth_min: LEAK_COUNT_MIN, may_be_pooled: false, show: grouped },
     Resource { name: "threads", of: |one| Some(one.used.threads), growth_min: LEAK_COUNT_MIN, may_be_pooled: true, show: grouped },
     Resource { name: "of memory", of: |one| Some(one.used.rss_bytes), growth_min: LEAK_BYTES_MIN, may_be_pooled: true, show: bytes },
 ];
