@@ -87,10 +87,18 @@ pub(super) fn loops(app: &App) -> Vec<RequestLoop> {
             let is_working = |one: &AppSecond| {
                 DATA_APIS.contains(&api.as_str()) && one.counts.acknowledged + one.counts.fetched + one.counts.commits > 0
             };
+            // Until a failed coordinator is replaced, every response names it again.
+            let awaits_failover = |one: &AppSecond| {
+                let from = seconds.partition_point(|other| other.second < one.second - FAILOVER_TIME.as_secs().cast_signed());
+                let mut recent = seconds[from..].iter().take_while(|other| other.second <= one.second);
+                api == "FindCoordinator" && app.has_history() && recent.any(|other| other.counts.lost_connections > 0)
+            };
             let can_repeat = !DATA_APIS.contains(&api.as_str()) && !api.ends_with("Heartbeat") && api != "ApiVersions";
             let limits = [Some((LOOP_PER_SECOND, REPEATS_MIN)), can_repeat.then_some((RETRIES_PER_SECOND, SUSTAINED.as_secs() as usize))];
             for (per_second, length) in limits.into_iter().flatten() {
-                let is_looping = |one: &&AppSecond| requests(one) >= per_second && !is_working(one) && one.counts.sent_without_acks == 0;
+                let is_looping = |one: &&AppSecond| {
+                    requests(one) >= per_second && !is_working(one) && !awaits_failover(one) && one.counts.sent_without_acks == 0
+                };
                 all.extend(seconds.split(|one| !is_looping(one)).filter(|run| run.len() >= length).map(|run| RequestLoop {
                     instance,
                     api: api.clone(),

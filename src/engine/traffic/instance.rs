@@ -33,6 +33,8 @@ struct Pair {
     writes: Writes,
     error_at: Moment,
     misrouted_at: Moment,
+    /// The broker that last acknowledged a batch, and when that batch was sent.
+    accepted_by: Option<(BrokerId, Moment)>,
 }
 
 #[derive(Debug, Default)]
@@ -218,7 +220,9 @@ impl Instance {
             let topic = of.topic.clone();
             outbox.client_event(at, Event::RouteChanged { group, producer, topic, partition: of.partition, from, to: node });
         }
-        let known = given.and_then(|given| Some((given.leader.node?, at.since(given.at))));
+        // Each client of a process has its own metadata. A broker that has accepted a batch since is the more recent leader.
+        let is_current = |given: &KnownLeader| pair.accepted_by.is_none_or(|(by, sent_at)| by != node || sent_at <= given.at + MARGIN);
+        let known = given.filter(is_current).and_then(|given| Some((given.leader.node?, at.since(given.at))));
         if let Some((leader, known_for)) = known.filter(|(leader, known_for)| *leader != node && *known_for > MARGIN)
             && at.since(pair.misrouted_at) >= EVENT_INTERVAL
         {
@@ -244,7 +248,8 @@ impl Instance {
         if let Some(left) = left.and_then(|last| self.pairs.get_mut(&TopicPartition { partition: *last, ..of.clone() })) {
             left.writes.is_left = true;
         }
-        let Some(Pair { writes, .. }) = self.pairs.get_mut(of) else { return };
+        let Some(Pair { writes, accepted_by, .. }) = self.pairs.get_mut(of) else { return };
+        *accepted_by = writes.route.map(|node| (node, sent_at));
         let is_first = writes.last_ok.is_none();
         let is_changed = std::mem::take(&mut writes.is_changed);
         if is_first {

@@ -15,7 +15,10 @@ pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
         has_step || one.counts.commits + one.counts.lost_connections + one.counts.injected_faults > 0
     };
     instance.seconds.split(is_explained).find_map(|period| {
-        let mut evictions: Vec<i64> = period.iter().filter(|one| is_evicted(one)).map(|one| one.second).collect();
+        // Until it joins again, every rejected request repeats one eviction.
+        let joins = |one: &&AppSecond| one.counts.requests.keys().any(|api| api == "JoinGroup" || api.ends_with("GroupHeartbeat"));
+        let memberships = period.chunk_by(|_, next| !joins(next));
+        let mut evictions: Vec<i64> = memberships.filter_map(|seconds| Some(seconds.iter().find(|one| is_evicted(one))?.second)).collect();
         evictions.dedup_by(|next, first| *next - *first < 2);
         let (first, last) = evictions.first().zip(evictions.last()).filter(|_| evictions.len() >= REPEATS_MIN)?;
         let text = format!(

@@ -78,6 +78,41 @@ fn each_bug_is_distinguished_from_similar_harmless_behaviour() {
     }
 }
 
+#[test]
+fn an_error_that_was_followed_by_a_refresh_needs_no_other() {
+    let change = |one: &mut AppSecond| {
+        (one.counts.lost_connections, one.counts.metadata_requests) = (u64::from(one.second == 20), u64::from(one.second == 30));
+    };
+    assert_eq!(found(change, Some((Cause::StaleClientMetadata, Why::NotRefreshed)), &[]), []);
+}
+
+#[test]
+fn rejected_heartbeats_without_a_rejoin_are_one_eviction() {
+    for (rejoins, expected) in [(true, &[BugKind::EvictionLoop][..]), (false, &[])] {
+        let change = |one: &mut AppSecond| match one.second % 5 {
+            0 => one.counts.errors = [("Heartbeat UNKNOWN_MEMBER_ID".to_owned(), 1)].into(),
+            1 if rejoins => one.counts.requests = [("JoinGroup".to_owned(), 1)].into(),
+            _ => {}
+        };
+        assert_eq!(found(change, None, &[]), expected);
+    }
+}
+
+#[test]
+fn a_search_for_a_coordinator_is_a_loop_only_after_the_failover() {
+    use crate::analyze::apps::{behaviour::loops, model::App};
+    for (lasts, expected) in [(12, None), (40, Some(16 * SECOND_US))] {
+        let mut app = App { processes: Some(ProcessFacts::default()), ..App::default() };
+        for second in 0..lasts {
+            let mut one = AppSecond { second, ..AppSecond::default() };
+            (one.counts.requests, one.counts.lost_connections) = ([("FindCoordinator".to_owned(), 700)].into(), u64::from(second == 0));
+            app.counts.add(&one.counts);
+            app.seconds.push(one);
+        }
+        assert_eq!(loops(&app).first().map(|found| found.during.start), expected);
+    }
+}
+
 /// A run of 60 s with its only step at 10 s. `used` gives the resources and whether it works, for each second.
 fn of_process(used: impl Fn(u64) -> (Resources, bool), others: &[(i64, AppEvent)]) -> Vec<BugKind> {
     let (mut facts, mut seconds, mut cpu_us) = (ProcessFacts::default(), Vec::new(), 0);

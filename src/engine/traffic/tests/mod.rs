@@ -300,11 +300,15 @@ fn a_batch_that_is_acknowledged_twice_counts_once() {
 
 #[test]
 fn requests_to_a_former_leader_are_recorded_but_older_metadata_is_ignored() {
-    for (epoch, expected) in [(6, 2), (4, 0)] {
+    // A broker that accepts a batch leads its partition, whatever another client of the process was told.
+    for (epoch, error, expected) in [(6, Some(ErrorCode::NOT_LEADER_OR_FOLLOWER), 2), (6, None, 1), (4, None, 0)] {
         let mut script = Script::new(Role::App);
         script.learn(0, 1, 5);
         script.learn(100, 2, epoch);
-        [600, 1_500, 2_500].into_iter().for_each(|ms| script.write(ms, 1, 0));
+        for ms in [600, 1_500, 2_500] {
+            let call = script.send(ms, 1, 0);
+            script.respond(ms + 5, 1, &call, &result(error));
+        }
         assert_eq!(script.events(3_000).iter().filter(|event| matches!(event, AppEvent::Misrouted { .. })).count(), expected);
     }
 }
