@@ -376,7 +376,12 @@ fn every_metric_is_listed_once_and_matches_its_lookup() {
     let keys: BTreeSet<&FigureKey> = metrics.iter().map(|metric| &metric.key).collect();
     assert_eq!(keys.len(), metrics.len());
     for info in Metric::all().iter().filter(|info| !matches!(info.groups, Groups::Requesters | Groups::Consumers)) {
-        assert_eq!(keys.contains(&FigureKey::of(info.metric)), !info.name.starts_with("transactions."), "{}", info.name);
+        assert_eq!(
+            keys.contains(&FigureKey::of(info.metric)),
+            !info.name.starts_with("transactions.") && !info.name.starts_with("flow."),
+            "{}",
+            info.name
+        );
     }
     let has = |window: &str| keys.iter().any(|key| key.window == Window::read(window));
     let listed = ["step 1", "step 2", "kill", "start", "restart", "step 3", "wait"].map(has);

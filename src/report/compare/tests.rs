@@ -204,6 +204,7 @@ fn a_loss_in_one_run_is_at_the_top_even_if_that_run_is_excluded() {
     let mut variants = variants(6);
     assert!(screen_of(&variants).contains("unknown in 12 runs without a complete audit"));
     add(&mut variants, "records.lost", "run", Unit::Count, |variant, at| Some(if (variant, at) == (1, 2) { 17.0 } else { 0.0 }));
+    add(&mut variants, "records.duplicated", "run", Unit::Count, |_, _| Some(0.0));
     variants[1].runs[2].verdict = Verdict::Unknown;
     let screen = screen_of(&variants);
     assert!(
