@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use crate::analyze::coverage::Coverage;
 use crate::analyze::findings::ConsumerFinding;
 use crate::analyze::load::{merge, quantiles};
+use crate::analyze::parts::{RunPart, RunParts};
 use crate::analyze::requesters::add_all;
 use crate::analyze::window::Window;
 use crate::kafka::wire::error::ErrorCode;
@@ -16,6 +18,8 @@ use crate::record::histogram::{HistogramError, LatencyHistogram};
 pub(crate) struct Consumers {
     all: Vec<Consumer>,
     steady_us: i64,
+    /// The reported seconds in which the load ran to their end.
+    pub(crate) under_load: Coverage,
     /// Histograms that could not be decoded, because the file is damaged or from another program.
     pub(crate) unreadable: u64,
 }
@@ -38,21 +42,27 @@ pub(crate) struct Consumer {
     finding: ConsumerFinding,
     /// Record counts, end-to-end latencies and errors, each for warm-up, baseline and after.
     records: [u64; 3],
+    /// Received in the seconds of [`Consumers::under_load`].
+    pub(crate) records_under_load: BTreeMap<RunPart, u64>,
     times: [Option<LatencyHistogram>; 3],
     errors: [BTreeMap<String, u64>; 3],
 }
 
 impl Consumers {
-    pub(crate) fn fold(&mut self, timed: &TimedEvent) {
+    pub(crate) fn fold(&mut self, timed: &TimedEvent, parts: &RunParts) {
         match &timed.fact {
             Event::RunStarted(run) => {
                 self.steady_us = run.phases_us[1];
                 self.all.extend(run.consumers.iter().map(Consumer::new));
             }
             Event::ConsumerSecond(second) => {
-                let steady_us = self.steady_us;
-                let consumer = self.all.iter_mut().find(|consumer| consumer.name == second.group);
-                if consumer.is_some_and(|consumer| consumer.add(second, steady_us).is_err()) {
+                let Some(consumer) = self.all.iter_mut().find(|consumer| consumer.name == second.group) else { return };
+                if parts.is_under_load(second.second) {
+                    let part = parts.of(second.second);
+                    self.under_load.add(part, parts.covered_us(second.second, timed.time_us));
+                    *consumer.records_under_load.entry(part).or_default() += second.records;
+                }
+                if consumer.add(second, self.steady_us).is_err() {
                     self.unreadable += 1;
                 }
             }
@@ -88,7 +98,14 @@ impl Consumers {
 impl Consumer {
     fn new(info: &ConsumerInfo) -> Self {
         let finding = ConsumerFinding { name: info.name.clone(), topics: info.topics.clone(), ..ConsumerFinding::default() };
-        Self { name: info.name.clone(), finding, records: [0; 3], times: [None, None, None], errors: Default::default() }
+        Self {
+            name: info.name.clone(),
+            finding,
+            records: [0; 3],
+            records_under_load: BTreeMap::new(),
+            times: [None, None, None],
+            errors: Default::default(),
+        }
     }
 
     fn add(&mut self, second: &ConsumerSecond, steady_us: i64) -> Result<(), HistogramError> {
@@ -143,7 +160,7 @@ mod tests {
             }
         });
         let mut consumers = Consumers::default();
-        sample.events.iter().for_each(|event| consumers.fold(event));
+        sample.events.iter().for_each(|event| consumers.fold(event, &RunParts::default()));
         let [reader] = &consumers.findings()[..] else { panic!() };
         assert_eq!((reader.records, reader.undated, reader.bytes), (1_300, 13, 260_000));
         assert_eq!((reader.behind_max, reader.behind_at_end, reader.errors["6"]), (Some(40), Some(40), 3));

@@ -14,6 +14,7 @@
 mod abort;
 pub(crate) mod apps;
 pub mod audit;
+pub(crate) mod bench;
 pub(crate) mod capacity;
 pub mod compare;
 pub(crate) mod consumers;
@@ -34,6 +35,7 @@ pub(crate) mod labels;
 pub mod layers;
 pub mod live;
 mod load;
+pub(crate) mod load_test;
 pub(crate) mod maintenance;
 pub mod meters;
 pub(crate) mod metrics;
@@ -95,6 +97,7 @@ pub struct Analysis {
     parts: parts::RunParts,
     intervals: OutageIntervals,
     loads: load::Loads,
+    load_test: load_test::LoadTestFold,
     requests: requests::Requests,
     requesters: requesters::Requesters,
     consumers: consumers::Consumers,
@@ -144,12 +147,13 @@ impl Analysis {
         // This must precede the folds that look up a requested step.
         self.steps.fold(timed);
         self.parts.fold(timed, &self.steps);
+        self.load_test.fold(timed, &histograms, &self.parts);
         self.loads.fold(timed, histograms, &self.parts);
         self.intervals.fold(timed);
         self.errors.fold(timed);
         self.requests.fold(timed);
         self.requesters.fold(timed);
-        self.consumers.fold(timed);
+        self.consumers.fold(timed, &self.parts);
         self.groups.fold(timed);
         self.apps.fold(timed);
         self.storm.fold(timed, &self.parts);
@@ -168,6 +172,7 @@ impl Analysis {
         match &timed.fact {
             Event::RunStarted(run) => {
                 (self.run, self.settings) = (Some(run.clone()), settings::Settings::of(run));
+                self.load_test = self.settings.plan.as_deref().map(load_test::LoadTestFold::of).unwrap_or_default();
                 self.layers.uses_zookeeper = self.settings.uses_zookeeper();
                 self.layers.infers_log = self.settings.existing().is_some_and(|cluster| !cluster.reads_log);
             }
@@ -308,6 +313,8 @@ impl Analysis {
             transactions: self.groups.transactions.clone(),
             workers,
             step_labels: self.labels.findings(&self.settings),
+            load_test: self.load_test(),
+            backlogs: self.load_test.backlogs(),
             has_feeder: self.has_feeder(),
             deleted_topics: self.deleted_topics(),
         };

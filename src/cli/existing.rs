@@ -47,6 +47,9 @@ pub(super) struct ExistingArgs {
     /// Allow node faults and changes of broker properties
     #[arg(long, requires = "bootstrap", help_heading = HEADING)]
     allow_faults: bool,
+    /// Allow producers to write to topics that the cluster already has
+    #[arg(long, requires = "bootstrap", help_heading = HEADING)]
+    allow_writes: bool,
     /// Apply node faults to the containers of this Compose project
     #[arg(long, value_name = "PROJECT", requires = "bootstrap", help_heading = HEADING)]
     compose: Option<String>,
@@ -104,7 +107,7 @@ impl ExistingArgs {
 
     /// `allows_exec` is the user's `--allow-exec`.
     pub(super) fn permissions(&self, allows_exec: bool) -> Permissions {
-        Permissions { programs: allows_exec, node_commands: allows_exec, faults: self.allow_faults }
+        Permissions { programs: allows_exec, node_commands: allows_exec, faults: self.allow_faults, writes: self.allow_writes }
     }
 
     /// Connects to the cluster and adds the node mapping options. `None` without `--bootstrap`.

@@ -3,6 +3,7 @@
 //! Commands only parse arguments and present results. Each returns an [`Exit`], or an error that is printed here with its causes.
 
 mod apps;
+mod bench;
 mod capacity;
 mod clean;
 mod cluster;
@@ -100,6 +101,7 @@ Examples:
   chaos setup                                  prepare the Kafka image
   chaos plan list                              list the plans
   chaos run rolling-restart                    start a cluster, generate load, inject faults and report the impact
+  chaos bench --bootstrap 10.0.0.1:9092        find the highest sustained rate, and what limits it
   chaos suite -- python my_service.py          test an application against the standard faults
   chaos hunt -- python my_service.py           search for the fault that breaks it
   chaos compare broker-kill --vary cluster.kafka=3.9.2,4.3.0
@@ -131,6 +133,8 @@ enum ColorArgument {
 enum Command {
     /// Run a plan on a Kafka cluster and report the results
     Run(run::Arguments),
+    /// Measure throughput and latency without a plan, and name the limit
+    Bench(bench::Arguments),
     /// Test applications against the standard faults and print a scorecard
     Suite(suite::Arguments),
     /// Search for the faults that break an application, and write a plan for each
@@ -241,6 +245,7 @@ fn execute(command: Command, globals: Globals) -> anyhow::Result<Exit> {
     let exit = runtime.block_on(async {
         match command {
             Command::Run(arguments) => run::run(arguments, globals).await,
+            Command::Bench(arguments) => bench::run(arguments, globals).await,
             Command::Hunt(arguments) => hunt::run(arguments, globals).await,
             Command::Suite(arguments) => suite::run(arguments, globals).await,
             Command::Compare(arguments) => compare::run(arguments, globals).await,

@@ -50,6 +50,8 @@ pub(crate) enum Capability {
     Acls,
     #[error("cut the logs of brokers")]
     PowerLoss,
+    #[error("change the quotas of all clients")]
+    Quotas,
 }
 
 /// What a power loss has removed from a node's logs.

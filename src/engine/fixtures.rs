@@ -43,7 +43,7 @@ pub(crate) fn on_this_runtime<'a>(plan: &'a Scenario, shares: &[Share]) -> Vec<B
         all.extend(producers());
     }
     for (worker, share) in (1..).zip(shares) {
-        all.extend(producers().map(|group| Box::new(Local::Producers(group, worker, share.clone())) as _));
+        all.extend(producers().map(|group| Box::new(Local::Producers(plan, group, worker, share.clone())) as _));
     }
     all
 }
@@ -52,7 +52,7 @@ pub(crate) fn on_this_runtime<'a>(plan: &'a Scenario, shares: &[Share]) -> Vec<B
 enum Local<'a> {
     Consumers(&'a Scenario),
     Requesters(&'a Scenario),
-    Producers(Box<dyn Workload + 'a>, u32, Share),
+    Producers(&'a Scenario, Box<dyn Workload + 'a>, u32, Share),
 }
 
 impl Workload for Local<'_> {
@@ -61,10 +61,13 @@ impl Workload for Local<'_> {
     fn start<'a>(&'a self, brokers: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
         Box::pin(async move {
             let work = match self {
-                Self::Consumers(plan) => consumers::work(&plan.consumers, brokers, context),
+                Self::Consumers(plan) => {
+                    let state = |spec| consumers::ConsumerState::of(plan, spec, Default::default(), brokers, context);
+                    consumers::work(plan.consumers.iter().map(state).collect())
+                }
                 Self::Requesters(plan) => requesters::work(&plan.requesters, brokers, context),
-                Self::Producers(group, worker, share) => {
-                    let generator = Arc::new(Generator::of(share.clone(), Default::default()));
+                Self::Producers(plan, group, worker, share) => {
+                    let generator = Arc::new(Generator::of(plan, share.clone(), Default::default()));
                     let context = EngineContext { facts: context.facts.of_worker(*worker), worker: *worker, generator, ..context.clone() };
                     return group.start(brokers, &context).await;
                 }

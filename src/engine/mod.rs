@@ -5,6 +5,7 @@
 
 mod apps;
 mod bootstrap;
+mod compressibility;
 pub mod consumers;
 pub(crate) mod contents;
 mod dedicated;

@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 
 use super::traffic::{self, Role, Wire};
 use super::workload::{SetupContext, Starting, Workload, Workloads};
-use super::{Engine, EngineContext, EngineError, GroupHandle, Stage, bootstrap, registry};
+use super::{Engine, EngineContext, EngineError, GroupHandle, Stage, bootstrap, compressibility, registry};
 use crate::clock::Moment;
 use crate::cluster::runtime::Capability;
 use crate::cluster::{Access, Node, load_bootstrap};
@@ -72,7 +72,9 @@ impl GroupHandle for RemoteGroup {
 
 impl Workload for Producers<'_> {
     fn check(&self) -> Result<Vec<String>, EngineError> {
-        Ok(self.engine.check(self.group)?.into_iter().map(|warning| format!("{}: {warning}", self.group.name)).collect())
+        let mut warnings = self.engine.check(self.group)?;
+        warnings.extend(compressibility::warning(self.group, &self.plan.profile(&self.group.name)));
+        Ok(warnings.into_iter().map(|warning| format!("{}: {warning}", self.group.name)).collect())
     }
 
     fn needs(&self) -> &[Capability] {

@@ -8,7 +8,7 @@ use crate::engine::recorder::{SenderProgress, mark};
 use crate::ids::ProducerIndex;
 use crate::load::arrivals::DueTimes;
 use crate::load::seed::{Purpose, producer_seed};
-use crate::model::{Arrivals, Load, ProducerGroup};
+use crate::model::{Arrivals, Load, LoadProfile, ProducerGroup};
 
 /// How many producers use one client; the group's last client may have fewer.
 pub(super) fn senders_per_client(group: &ProducerGroup) -> u32 {
@@ -32,17 +32,17 @@ pub(super) fn start_us(group: &ProducerGroup, producer: ProducerIndex) -> u64 {
 }
 
 /// A producer's due times, relative to when the group becomes active; `None`: the load has no schedule.
-pub(super) fn due_times(group: &ProducerGroup, seed: u64, producer: ProducerIndex) -> Option<DueTimes> {
+pub(super) fn due_times(group: &ProducerGroup, profile: &LoadProfile, seed: u64, producer: ProducerIndex) -> Option<DueTimes> {
     let Load::Open { rate_per_second, arrivals } = group.load else { return None };
     let times = match arrivals {
         Arrivals::Constant => DueTimes::constant(rate_per_second, producer, group.count),
         Arrivals::Poisson => DueTimes::poisson(rate_per_second, producer_seed(seed, &group.name, producer, Purpose::Arrivals)),
     };
-    Some(times.starting_at(start_us(group, producer)))
+    Some(times.limited(&profile.schedule, profile.records_of(producer.0, group.count)).starting_at(start_us(group, producer)))
 }
 
-pub(super) fn due_counts(group: &ProducerGroup, seed: u64, senders: &[Arc<SenderProgress>]) -> Vec<DueCount> {
-    senders.iter().map(|sender| due_times(group, seed, sender.producer).map_or(DueCount::AsSent, DueCount::Schedule)).collect()
+pub(super) fn due_counts(group: &ProducerGroup, profile: &LoadProfile, seed: u64, senders: &[Arc<SenderProgress>]) -> Vec<DueCount> {
+    senders.iter().map(|sender| due_times(group, profile, seed, sender.producer).map_or(DueCount::AsSent, DueCount::Schedule)).collect()
 }
 
 #[cfg(test)]
@@ -66,8 +66,8 @@ mod tests {
     #[test]
     fn only_an_open_load_has_a_schedule() {
         let senders = senders(&group(Load::Max), 0..2);
-        assert!(matches!(due_counts(&group(Load::Max), 7, &senders)[..], [DueCount::AsSent, DueCount::AsSent]));
+        assert!(matches!(due_counts(&group(Load::Max), &LoadProfile::default(), 7, &senders)[..], [DueCount::AsSent, DueCount::AsSent]));
         let open = group(Load::Open { rate_per_second: 10.0, arrivals: Arrivals::Constant });
-        assert!(matches!(due_counts(&open, 7, &senders)[..], [DueCount::Schedule(_), DueCount::Schedule(_)]));
+        assert!(matches!(due_counts(&open, &LoadProfile::default(), 7, &senders)[..], [DueCount::Schedule(_), DueCount::Schedule(_)]));
     }
 }

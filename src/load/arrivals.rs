@@ -2,10 +2,13 @@
 //!
 //! Invariant: due times depend only on the schedule. A record's outcome never shifts the next due time, and none is skipped.
 
+use std::sync::Arc;
+
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
 use crate::ids::ProducerIndex;
+use crate::model::{RatePeriod, seconds_at_full_rate};
 
 /// Due times of one producer, in microseconds since its group became active; never decreasing.
 #[derive(Clone, Debug)]
@@ -15,6 +18,10 @@ pub struct DueTimes {
     start_us: u64,
     /// Relative to `start_us`.
     next_us: u64,
+    /// `kind` gives the due times at the full rate, and this stretches them.
+    schedule: Option<Arc<[RatePeriod]>>,
+    /// The number of records that have not been passed yet.
+    remaining: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -40,7 +47,7 @@ impl DueTimes {
         debug_assert!(rate_per_second > 0.0);
         let phase = f64::from(producer.0) / f64::from(count.max(1));
         let next_us = constant_us(rate_per_second, phase, 0);
-        Self { kind: Kind::Constant { rate_per_second, phase, index: 0 }, start_us: 0, next_us }
+        Self { kind: Kind::Constant { rate_per_second, phase, index: 0 }, start_us: 0, next_us, schedule: None, remaining: u64::MAX }
     }
 
     /// Exponential gaps from a generator with this seed; the first record is due after the first gap.
@@ -50,7 +57,7 @@ impl DueTimes {
         debug_assert!(rate_per_second > 0.0);
         let mut state = Box::new(Poisson { rate_per_second, at_seconds: 0.0, random: ChaCha12Rng::from_seed(seed) });
         let next_us = state.next_us();
-        Self { kind: Kind::Poisson(state), start_us: 0, next_us }
+        Self { kind: Kind::Poisson(state), start_us: 0, next_us, schedule: None, remaining: u64::MAX }
     }
 
     /// The same schedule, delayed by `start_us`.
@@ -59,21 +66,40 @@ impl DueTimes {
         Self { start_us, ..self }
     }
 
+    /// The same records at a rate that follows `schedule`, and at most `records` of them. Call it before the first [`Self::advance`].
+    pub(crate) fn limited(self, schedule: &[RatePeriod], records: u64) -> Self {
+        let mut times = Self { schedule: (!schedule.is_empty()).then(|| schedule.into()), remaining: records, ..self };
+        times.set_next(times.next_us);
+        times
+    }
+
+    #[inline]
+    fn set_next(&mut self, at_full_rate_us: u64) {
+        self.next_us = match &self.schedule {
+            _ if self.remaining == 0 => u64::MAX,
+            Some(schedule) => stretched_us(schedule, at_full_rate_us),
+            None => at_full_rate_us,
+        };
+    }
+
     /// When the next record is due.
     #[must_use]
+    #[inline]
     pub fn next_us(&self) -> u64 {
         self.start_us.saturating_add(self.next_us)
     }
 
     /// Advances to the next record.
     pub fn advance(&mut self) {
-        self.next_us = match &mut self.kind {
+        let at_full_rate_us = match &mut self.kind {
             Kind::Constant { rate_per_second, phase, index } => {
                 *index += 1;
                 constant_us(*rate_per_second, *phase, *index)
             }
             Kind::Poisson(state) => state.next_us(),
         };
+        self.remaining = self.remaining.saturating_sub(1);
+        self.set_next(at_full_rate_us);
     }
 
     /// Skips all records that are due at or before `at_us`, and returns their number.
@@ -82,15 +108,18 @@ impl DueTimes {
         let mut passed = 0;
         if let Kind::Constant { rate_per_second, phase, index } = &mut self.kind {
             // Jump over all but the last few. The loop below counts those exactly.
-            let estimate = (at_us as f64 / 1e6 * *rate_per_second - *phase) as u64;
-            let target = estimate.saturating_sub(1);
+            let seconds = seconds_at_full_rate(self.schedule.as_deref().unwrap_or_default(), at_us as f64 / 1e6);
+            let estimate = (seconds * *rate_per_second - *phase) as u64;
+            let target = estimate.saturating_sub(2).min(index.saturating_add(self.remaining));
             if target > *index {
                 passed = target - *index;
                 *index = target;
-                self.next_us = constant_us(*rate_per_second, *phase, target);
+                let at_full_rate_us = constant_us(*rate_per_second, *phase, target);
+                self.remaining -= passed;
+                self.set_next(at_full_rate_us);
             }
         }
-        while self.next_us <= at_us {
+        while self.remaining > 0 && self.next_us <= at_us {
             passed += 1;
             self.advance();
         }
@@ -100,6 +129,27 @@ impl DueTimes {
 
 fn constant_us(rate_per_second: f64, phase: f64, index: u64) -> u64 {
     ((phase + index as f64) / rate_per_second * 1e6).round() as u64
+}
+
+/// The inverse of [`seconds_at_full_rate`]. The Java driver does the same operations in the same order.
+fn stretched_us(schedule: &[RatePeriod], at_full_rate_us: u64) -> u64 {
+    let length = |period: &RatePeriod| period.lasts.as_micros() as f64;
+    let integral = |period: &RatePeriod| (period.from + period.to) / 2.0 * length(period);
+    let of_cycle: f64 = schedule.iter().map(integral).sum();
+    let cycles = (at_full_rate_us as f64 / of_cycle).floor();
+    let mut rest = at_full_rate_us as f64 - cycles * of_cycle;
+    let mut at_us = cycles * schedule.iter().map(length).sum::<f64>();
+    for period in schedule {
+        if rest < integral(period) {
+            let slope = (period.to - period.from) / length(period);
+            let rate_then = (period.from * period.from + 2.0 * slope * rest).max(0.0).sqrt();
+            at_us += if rest > 0.0 { 2.0 * rest / (period.from + rate_then) } else { 0.0 };
+            break;
+        }
+        rest -= integral(period);
+        at_us += length(period);
+    }
+    at_us.round() as u64
 }
 
 impl Poisson {
@@ -113,6 +163,32 @@ impl Poisson {
 
 #[cfg(test)]
 mod tests {
+    /// At 1,000 records/s: a ramp from nothing over 2 s, a pause of 1 s, and half the rate for 1 s.
+    fn scheduled(records: u64) -> DueTimes {
+        let period = |seconds, from, to| RatePeriod { lasts: std::time::Duration::from_secs(seconds), from, to };
+        DueTimes::constant(1_000.0, ProducerIndex(1), 2).limited(&[period(2, 0.0, 1.0), period(1, 0.0, 0.0), period(1, 0.5, 0.5)], records)
+    }
+
+    #[test]
+    fn a_schedule_gives_each_second_the_integral_of_its_rate() {
+        let expected = [250, 750, 0, 500, 250, 750, 0, 500];
+        let mut times = scheduled(u64::MAX);
+        assert_eq!([1, 2, 3, 4, 5, 6, 7, 8].map(|second| times.advance_past(second * 1_000_000)), expected);
+        let (mut times, mut counts) = (scheduled(u64::MAX), [0; 8]);
+        while let Some(count) = counts.get_mut((times.next_us() / 1_000_000) as usize) {
+            *count += 1;
+            times.advance();
+        }
+        assert_eq!(counts, expected);
+    }
+
+    #[test]
+    fn nothing_is_due_after_the_last_record() {
+        let mut times = scheduled(300);
+        assert_eq!([1, 2, 9].map(|second| times.advance_past(second * 1_000_000)), [250, 50, 0]);
+        assert_eq!((times.next_us(), scheduled(0).next_us()), (u64::MAX, u64::MAX));
+    }
+
     use proptest::prelude::*;
 
     use super::*;

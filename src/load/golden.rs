@@ -3,12 +3,15 @@
 
 use std::fmt::Write;
 use std::num::NonZeroU32;
+use std::time::Duration;
 
+use crate::digits::hex;
 use crate::ids::ProducerIndex;
 use crate::load::arrivals::DueTimes;
 use crate::load::keys::Keys;
 use crate::load::payload::Payload;
 use crate::load::seed::{Purpose, producer_seed, producer_seed_u64};
+use crate::model::RatePeriod;
 
 const GOLDEN: &str = include_str!("../../clients/java/test/golden.txt");
 const PLAN_SEED: u64 = 7;
@@ -39,8 +42,14 @@ fn lines() -> String {
             line("keys", &format!("{} {} {}", key(0), key(1), key(999)));
             for size in [3, 7, 19, 31, 32, 45] {
                 let value = Payload::new(size, group, producer, seed).write(77, -5).to_vec();
-                line("value", &value.iter().map(|byte| format!("{byte:02x}")).collect::<String>());
+                line("value", &hex(&value));
             }
+            let period = |millis, from, to| RatePeriod { lasts: Duration::from_millis(millis), from, to };
+            let schedule = [period(2_500, 0.0, 0.9), period(700, 0.0, 0.0), period(1_000, 1.0, 0.3)];
+            line("scheduled", &times(DueTimes::constant(37.0, producer, 10).limited(&schedule, u64::MAX)));
+            let mut keys = keys.with_hot_key(0.7);
+            line("hot", &[0, 1, 2, 3, 1_000].map(|round| String::from_utf8(keys.key(round).to_vec()).unwrap()).join(" "));
+            line("varied", &hex(Payload::new(40, group, producer, seed).varied(Some(70), 0.4).write(77, -5)));
         }
     }
     text

@@ -8,6 +8,7 @@ use std::num::NonZeroU32;
 pub struct Keys {
     count: NonZeroU32,
     first: u32,
+    hot_ratio: f64,
     text: Vec<u8>,
 }
 
@@ -18,13 +19,20 @@ impl Keys {
     #[must_use]
     pub fn new(count: NonZeroU32, producer_seed: u64) -> Self {
         let first = u32::try_from(producer_seed % u64::from(count.get())).unwrap_or(0);
-        Self { count, first, text: Vec::with_capacity(PREFIX.len() + 10) }
+        Self { count, first, hot_ratio: 0.0, text: Vec::with_capacity(PREFIX.len() + 10) }
+    }
+
+    /// This share of the records gets `key-0`, evenly spaced. The others go on cycling.
+    pub(crate) fn with_hot_key(self, hot_ratio: f64) -> Self {
+        Self { hot_ratio, ..self }
     }
 
     /// The key of the `round`-th record that the producer sends to a topic.
     pub fn key(&mut self, round: u64) -> &[u8] {
         let count = u64::from(self.count.get());
-        let mut number = (u64::from(self.first) + round % count) % count;
+        let hot_before = |round: u64| (round as f64 * self.hot_ratio) as u64;
+        let is_hot = hot_before(round.saturating_add(1)) > hot_before(round);
+        let mut number = if is_hot { 0 } else { (u64::from(self.first) + round.saturating_sub(hot_before(round)) % count) % count };
         // Write the digits directly, because `format!` is too slow to call for every record.
         let mut digits = [0_u8; 20];
         let mut at = digits.len();
@@ -45,6 +53,14 @@ impl Keys {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn the_hot_key_has_its_share_and_the_other_records_use_every_key() {
+        let mut keys = Keys::new(NonZeroU32::new(10).unwrap(), 3).with_hot_key(0.5);
+        let all: Vec<Vec<u8>> = (0..200).map(|round| keys.key(round).to_vec()).collect();
+        let count = |key: &[u8]| all.iter().filter(|one| *one == key).count();
+        assert_eq!([count(b"key-0"), count(b"key-1"), count(b"key-2")], [110, 10, 10]);
+    }
+
     use std::collections::BTreeSet;
 
     use super::*;

@@ -14,7 +14,7 @@
 //!
 //! A value of at least [`FULL_HEADER`] bytes has every field. [`IDENTITY`] bytes identify the group, producer and record, 16 bytes the
 //! producer and record, and 8 bytes the producer. A value below 4 bytes is only filler. The filler is pseudo-random and differs between
-//! records, so it does not compress.
+//! records, so it does not compress, unless the plan asks for zeros at its end.
 
 use crate::ids::ProducerIndex;
 use crate::kafka::wire::log::RecordEntry;
@@ -41,6 +41,9 @@ pub struct Payload {
     producer: ProducerIndex,
     group_hash: u32,
     filler_seed: u64,
+    size_bytes: usize,
+    /// The share of the filler that is random. The rest is zeros.
+    random_share: f64,
     /// The value starts at [`CHECKSUM_BYTES`], so that the checksum is computed over aligned words.
     buffer: Vec<u8>,
 }
@@ -49,12 +52,22 @@ impl Payload {
     /// Values of `size_bytes` for a producer of a group.
     #[must_use]
     pub fn new(size_bytes: usize, group: &str, producer: ProducerIndex, filler_seed: u64) -> Self {
-        Self { producer, group_hash: group_hash(group), filler_seed, buffer: vec![0; CHECKSUM_BYTES + size_bytes] }
+        let buffer = vec![0; CHECKSUM_BYTES + size_bytes];
+        Self { producer, group_hash: group_hash(group), filler_seed, size_bytes, random_share: 1.0, buffer }
+    }
+
+    /// Values of any size up to `max_size_bytes`, of whose filler only a share is random.
+    pub(crate) fn varied(mut self, max_size_bytes: Option<usize>, random_share: f64) -> Self {
+        self.buffer.resize(CHECKSUM_BYTES + max_size_bytes.unwrap_or(0).max(self.size_bytes), 0);
+        Self { random_share, ..self }
     }
 
     /// The value of the record with this sequence number, due at `due_us` (since the start of `steady`).
     pub fn write(&mut self, sequence: u64, due_us: i64) -> &[u8] {
-        let value = &mut self.buffer[CHECKSUM_BYTES..];
+        let state = self.filler_seed ^ sequence.wrapping_mul(GOLDEN);
+        let sizes = (self.buffer.len() - CHECKSUM_BYTES - self.size_bytes + 1) as u64;
+        let size_bytes = self.size_bytes + if sizes > 1 { (mix(state) % sizes) as usize } else { 0 };
+        let value = &mut self.buffer[CHECKSUM_BYTES..CHECKSUM_BYTES + size_bytes];
         let put_header = |bytes: &mut [u8]| {
             put(bytes, 0, MAGIC);
             put(bytes, MAGIC.len(), self.producer.0.to_le_bytes());
@@ -63,7 +76,13 @@ impl Payload {
             put(bytes, GROUP_END, due_us.to_le_bytes());
         };
         let header_end = header_end(value.len());
-        fill(&mut value[header_end..], self.filler_seed ^ sequence.wrapping_mul(GOLDEN));
+        let mut filler = &mut value[header_end..];
+        if self.random_share < 1.0 {
+            let (random, zeros) = filler.split_at_mut((filler.len() as f64 * self.random_share).round() as usize);
+            zeros.fill(0);
+            filler = random;
+        }
+        fill(filler, state);
         if header_end < FULL_HEADER {
             put_header(value);
             return value;
@@ -164,12 +183,24 @@ pub(crate) fn identity(entry: &RecordEntry<'_>) -> Option<Identity> {
     entry.headers.get(id::ID_HEADER).map_or_else(|| parse(entry.value()), |header| id::identity(header, entry.value()))
 }
 
+/// The scheduled send time alone. The checksum of the record's batch has shown that the record is intact.
+#[inline]
+pub(crate) fn due_us_of(entry: &RecordEntry<'_>) -> Option<i64> {
+    if entry.headers.is_empty() { due_us_in(entry.value()) } else { identity(entry)?.due_us }
+}
+
+#[inline]
+fn due_us_in(value: &[u8]) -> Option<i64> {
+    let header = value.first_chunk::<DUE_END>().filter(|header| header.first_chunk() == Some(&MAGIC))?;
+    header.last_chunk().copied().map(i64::from_le_bytes)
+}
+
 /// Reads only the scheduled send time, without computing the checksum.
 #[cfg(feature = "librdkafka")]
 pub(crate) fn due_us<'a>(value: &[u8], headers: impl Iterator<Item = (&'a str, Option<&'a [u8]>)>) -> Option<i64> {
     match headers.filter(|(name, _)| [id::ID_HEADER, crate::kafka::wire::step_marker::STEP_HEADER].contains(name)).last() {
         Some((_, header)) => id::due_us(header?),
-        None => Some(i64::from_le_bytes(value.get(GROUP_END..DUE_END).filter(|_| value.starts_with(&MAGIC))?.try_into().ok()?)),
+        None => due_us_in(value),
     }
 }
 
@@ -189,6 +220,19 @@ pub(crate) fn source_of_copy(key: &[u8]) -> Option<(&str, u64)> {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn sizes_cover_their_range_evenly_and_every_value_is_intact() {
+        let mut payload = Payload::new(40, "g", ProducerIndex(0), 9).varied(Some(43), 0.5);
+        let mut counts = [0_u32; 4];
+        for sequence in 0..4_000 {
+            let value = payload.write(sequence, 0);
+            assert_eq!((parse(value).unwrap().is_intact, &value[38..40]), (Some(true), &[0, 0][..]));
+            counts[value.len() - 40] += 1;
+        }
+        // Four standard deviations of a binomial count.
+        assert!(counts.iter().all(|count| count.abs_diff(1_000) < 110), "{counts:?}");
+    }
+
     use super::*;
 
     #[test]

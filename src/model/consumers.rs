@@ -1,5 +1,7 @@
 //! Consumers that measure end-to-end latency.
 
+use std::collections::BTreeMap;
+
 use crate::ids::TopicName;
 
 /// A standalone consumer of whole topics. Despite the name, it is not a Kafka consumer group.
@@ -9,4 +11,48 @@ pub struct ConsumerGroup {
     pub name: String,
     /// It reads all partitions of these.
     pub topics: Vec<TopicName>,
+}
+
+/// The keys of `[[consumers]]` that the released [`ConsumerGroup`] has no fields for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ConsumerOptions {
+    /// The number of clients among which the partitions are divided.
+    pub(crate) count: u32,
+    /// The number of independent sets of these clients. Each set reads every record.
+    pub(crate) fan_out: u32,
+    pub(crate) engine: ConsumerEngine,
+    /// Reading begins once the topics hold this many records.
+    pub(crate) backlog_records: Option<u64>,
+    /// Under the Java consumer's names.
+    pub(crate) config: BTreeMap<String, String>,
+}
+
+impl Default for ConsumerOptions {
+    fn default() -> Self {
+        Self { count: 1, fan_out: 1, engine: ConsumerEngine::Native, backlog_records: None, config: BTreeMap::new() }
+    }
+}
+
+impl ConsumerOptions {
+    pub(crate) fn clients(&self) -> u32 {
+        self.count.saturating_mul(self.fan_out)
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ConsumerEngine {
+    Native,
+    /// `KafkaConsumer` with assigned partitions.
+    Java,
+    /// `KafkaShareConsumer`.
+    JavaShare,
+}
+
+impl ConsumerEngine {
+    pub(crate) const ALL: [Self; 3] = [Self::Native, Self::Java, Self::JavaShare];
+
+    /// As in a plan.
+    pub(crate) fn name(self) -> &'static str {
+        ["native", "java", "java-share"][self as usize]
+    }
 }

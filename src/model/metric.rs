@@ -32,6 +32,8 @@ pub(crate) enum MetricId {
     RequestsPerProducerSecondMax,
     EndToEnd(Quantile),
     ConsumersRecords,
+    ConsumersRecordsPerSecond,
+    Backlog(BacklogMetric),
     RequestersOk,
     RequestersFailed,
     Layer(&'static str, Point),
@@ -48,6 +50,14 @@ pub(crate) enum MetricId {
     GeneratorLateness(Quantile),
     Group(GroupMetric),
     Flow(FlowMetric),
+}
+
+/// A measure of the time from the first read of a backlog until its consumer has caught up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum BacklogMetric {
+    Drain,
+    RecordsPerSecond,
+    BytesPerSecond,
 }
 
 /// A count of inputs, over all flows.

@@ -16,6 +16,7 @@ mod existing;
 mod expectation;
 mod groups;
 mod link;
+mod load_profile;
 mod metric;
 mod requesters;
 mod reserved;
@@ -37,6 +38,7 @@ pub use client_links::ClientLinks;
 pub(crate) use cluster::{ClusterConfig, Release, supports_zookeeper};
 pub use cluster::{Layout, NODES_MAX, NetworkMode, SmallDisk};
 pub use consumers::ConsumerGroup;
+pub(crate) use consumers::{ConsumerEngine, ConsumerOptions};
 pub(crate) use content::{AvroSpec, ContentSpec, FileFormat, RegistrySpec, SchemaId, ValueSpec};
 pub(crate) use effects::{CheckSpec, Effects, FlowSpec, Guarantee, HelperRole, HelperSpec, IdSource, Readiness, Sink};
 pub use engine::EngineKind;
@@ -47,8 +49,9 @@ pub use expectation::Comparison;
 pub(crate) use expectation::{Expectation, ExpectationText, plain};
 pub(crate) use groups::{Commit, GroupSpec, MEMBERS_MAX, TransactionSpec};
 pub use link::{ClientFault, LinkAct, LinkNeeds, Pace};
+pub(crate) use load_profile::{LoadProfile, RatePeriod, seconds_at_full_rate};
 pub use metric::{Audited, Fate, Groups, Point, Quantile, RequestMeasure, RequestSource, Since, Stage, Unit, Windows};
-pub(crate) use metric::{FlowMetric, GroupMetric, MetricId, MetricRow};
+pub(crate) use metric::{BacklogMetric, FlowMetric, GroupMetric, MetricId, MetricRow};
 pub use requesters::{RequesterGroup, TopicList};
 pub use reserved::RESERVED_PROPERTIES;
 pub(crate) use reserved::is_script_setting;
@@ -128,6 +131,10 @@ impl ProducerSpec {
             |name: &str, values: &[&str]| self.config.get(name).is_some_and(|set| values.contains(&&*set.trim().to_ascii_lowercase()));
         let is_ruled_out = has("enable.idempotence", &["false"]) || has("acks", &["0", "1"]) || has("retries", &["0"]);
         has("enable.idempotence", &["true"]) || (self.engine != EngineKind::Librdkafka && !is_ruled_out)
+    }
+
+    pub(crate) fn compresses(&self) -> bool {
+        ["compression.type", "compression.codec"].iter().any(|name| self.config.get(*name).is_some_and(|codec| codec != "none"))
     }
 }
 

@@ -6,7 +6,7 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use super::Scenario;
-use crate::model::{Active, EngineKind, Load, ProducerGroup, RequesterGroup};
+use crate::model::{Active, EngineKind, Load, LoadProfile, ProducerGroup, RequesterGroup};
 
 /// `metadata.max.age.ms` where a group does not set it.
 const METADATA_MAX_AGE_MS: u64 = 300_000;
@@ -72,13 +72,14 @@ impl Forecast {
         let brokers = (plan.cluster.layout.brokers().len() + usize::from(plan.cluster.joining)) as u64;
         // A member with `output` has a second client.
         let members: u64 = plan.groups.iter().map(|group| u64::from(group.count) * (1 + u64::from(group.output.is_some()))).sum();
+        let consumers: u64 = plan.consumers.iter().map(|consumer| u64::from(plan.options_of(&consumer.name).clients())).sum();
         Self {
             nodes,
             memory_bytes: plan.cluster.memory_bytes.saturating_mul(nodes as u64),
-            groups: plan.producers.iter().map(|group| producers(group, plan.value_bytes(&group.name), brokers, end)).collect(),
+            groups: plan.producers.iter().map(|group| producers(group, plan, brokers, end)).collect(),
             requesters: plan.requesters.iter().map(|group| requesters(group, end)).collect(),
-            consumers: plan.consumers.len() as u64 + members,
-            consumer_connections_max: plan.consumers.len() as u64 * brokers * 2 + members * (brokers + 2),
+            consumers: consumers + members,
+            consumer_connections_max: consumers * brokers * 2 + members * (brokers + 2),
         }
     }
 
@@ -97,18 +98,18 @@ impl Forecast {
     }
 }
 
-fn producers(group: &ProducerGroup, value_bytes: Option<usize>, brokers: u64, end: Duration) -> GroupForecast {
+fn producers(group: &ProducerGroup, plan: &Scenario, brokers: u64, end: Duration) -> GroupForecast {
+    let (profile, value_bytes) = (plan.profile(&group.name), plan.value_bytes(&group.name));
     let clients = group.share.map_or(group.count, |share| group.count.div_ceil(share.get()));
     let count = f64::from(group.count);
     let sends_for = within(&group.active, end);
-    // Producer-seconds of sending, allowing for the ramp.
-    let sending = producer_seconds(group, sends_for);
+    let sending = producer_seconds(group, &profile, sends_for);
     let records_per_second = match group.load {
         Load::Open { rate_per_second, .. } => Some(rate_per_second * count),
         Load::Closed { every, .. } if !every.is_zero() => Some(count / every.as_secs_f64()),
         Load::Closed { .. } | Load::Max => None,
     };
-    let is_open = matches!(group.load, Load::Open { .. });
+    let scheduled = records_per_second.filter(|_| matches!(group.load, Load::Open { .. })).map(|rate| rate / count * sending);
     GroupForecast {
         name: group.name.clone(),
         producers: group.count,
@@ -116,9 +117,9 @@ fn producers(group: &ProducerGroup, value_bytes: Option<usize>, brokers: u64, en
         records_per_second,
         bytes_per_second: records_per_second.zip(value_bytes).map(|(rate, bytes)| rate * bytes as f64),
         sends_for,
-        records: records_per_second.filter(|_| is_open).map(|rate| rate / count * sending),
+        records: scheduled.into_iter().chain(profile.records.map(|records| records as f64)).reduce(f64::min),
         connections_max: u64::from(clients).saturating_mul(brokers + 1),
-        metadata_requests: metadata_requests(group, clients, end),
+        metadata_requests: metadata_requests(group, profile.per_topic.map_or(group.topics.len() as u64, |_| 1), clients, end),
     }
 }
 
@@ -127,17 +128,17 @@ fn start_of(group: &ProducerGroup, producer: u32) -> Duration {
     group.ramp.mul_f64(f64::from(producer) / f64::from(group.count.max(1)))
 }
 
-/// Total sending time of the group's producers, in seconds.
-fn producer_seconds(group: &ProducerGroup, sends_for: Duration) -> f64 {
+/// Total sending time of the group's producers at their full rate, in seconds.
+fn producer_seconds(group: &ProducerGroup, profile: &LoadProfile, sends_for: Duration) -> f64 {
     if group.ramp.is_zero() {
-        return f64::from(group.count) * sends_for.as_secs_f64();
+        return f64::from(group.count) * profile.seconds_at_full_rate(sends_for);
     }
-    (0..group.count).map(|producer| sends_for.saturating_sub(start_of(group, producer)).as_secs_f64()).sum()
+    (0..group.count).map(|producer| profile.seconds_at_full_rate(sends_for.saturating_sub(start_of(group, producer)))).sum()
 }
 
 /// In steady state, a client sends one request per new topic and another whenever its metadata expires, even if it is idle. It lives from
 /// the start of its first producer to the end of the run.
-fn metadata_requests(group: &ProducerGroup, clients: u32, end: Duration) -> Option<u64> {
+fn metadata_requests(group: &ProducerGroup, topics: u64, clients: u32, end: Duration) -> Option<u64> {
     if group.engine == EngineKind::Librdkafka {
         return None;
     }
@@ -148,7 +149,7 @@ fn metadata_requests(group: &ProducerGroup, clients: u32, end: Duration) -> Opti
     let of_client = |client: u32| {
         let created_at = group.active.from + start_of(group, client * group.share.map_or(1, NonZeroU32::get));
         let life = end.checked_sub(created_at).filter(|life| !life.is_zero())?;
-        Some(u64::try_from(life.as_millis()).unwrap_or(u64::MAX) / age_ms + group.topics.len() as u64)
+        Some(u64::try_from(life.as_millis()).unwrap_or(u64::MAX) / age_ms + topics)
     };
     Some((0..clients).filter_map(of_client).sum())
 }

@@ -7,6 +7,7 @@
 //!
 //! `step` parses the arguments of steps.
 
+pub(crate) mod bench;
 pub(crate) mod built_in;
 pub(crate) mod canary;
 pub(crate) mod check;
@@ -15,6 +16,7 @@ pub(crate) mod config_files;
 pub(crate) mod existing;
 pub mod forecast;
 pub mod model;
+pub(crate) mod omb;
 pub mod reference;
 pub(crate) mod scaling;
 mod scenario;
@@ -23,6 +25,7 @@ mod sections;
 pub mod show;
 pub(crate) mod show_effects;
 pub(crate) mod show_groups;
+mod show_load;
 pub(crate) mod suite;
 mod suite_steps;
 mod syntax;

@@ -1,13 +1,14 @@
 //! A whole checked plan.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::fault::operation::Timed;
+use crate::fault::operation::{Operation, Timed};
+use crate::ids::TopicName;
 use crate::model::{
-    AppSpec, AuditSpec, ClusterConfig, ConsumerGroup, ContentSpec, Effects, ExistingSpec, Expectation, GroupSpec, NodeMap, Phases,
-    PlanSource, ProducerSpec, RequesterGroup, RuleSpec, TopicSpec, TransactionSpec, WatchSpec,
+    AppSpec, AuditSpec, ClusterConfig, ConsumerGroup, ConsumerOptions, ContentSpec, Effects, ExistingSpec, Expectation, GroupSpec,
+    LoadProfile, NodeMap, Phases, PlanSource, ProducerSpec, RequesterGroup, RuleSpec, TopicSpec, TransactionSpec, WatchSpec,
 };
 
 /// The only form in which the crate works with a plan. Lists are in the order of the file.
@@ -19,9 +20,15 @@ pub(crate) struct Scenario {
     pub(crate) cluster: ClusterConfig,
     /// Created before the load begins, with `count` expanded.
     pub(crate) topics: Vec<TopicSpec>,
+    /// Topics of an existing cluster that clients use. The run neither creates, prefixes nor deletes them.
+    pub(crate) existing_topics: BTreeSet<TopicName>,
     pub(crate) producers: Vec<ProducerSpec>,
+    /// By the name of the producer group.
+    pub(crate) profiles: BTreeMap<String, LoadProfile>,
     pub(crate) requesters: Vec<RequesterGroup>,
     pub(crate) consumers: Vec<ConsumerGroup>,
+    /// By the name of the consumer.
+    pub(crate) consumer_options: BTreeMap<String, ConsumerOptions>,
     pub(crate) groups: Vec<GroupSpec>,
     pub(crate) apps: Vec<AppSpec>,
     pub(crate) rules: Vec<RuleSpec>,
@@ -61,10 +68,37 @@ impl Scenario {
         self.own_directory.clone().unwrap_or_else(|| Path::new(&self.source.path).parent().unwrap_or(Path::new("")).to_owned())
     }
 
-    /// The size of a producer group's values. `None` if they come from a template or a file.
+    /// The size of a producer group's values. `None` if it varies, or if they come from a template or a file.
     pub(crate) fn value_bytes(&self, group: &str) -> Option<usize> {
         let spec = self.producers.iter().find(|spec| spec.name == group)?;
-        (!self.contents.contains_key(group)).then_some(spec.record.size_bytes)
+        let is_fixed = self.profiles.get(group).is_none_or(|profile| profile.max_size_bytes.is_none());
+        (is_fixed && !self.contents.contains_key(group)).then_some(spec.record.size_bytes)
+    }
+
+    pub(crate) fn profile(&self, group: &str) -> LoadProfile {
+        self.profiles.get(group).cloned().unwrap_or_default()
+    }
+
+    pub(crate) fn options_of(&self, consumer: &str) -> ConsumerOptions {
+        self.consumer_options.get(consumer).cloned().unwrap_or_default()
+    }
+
+    pub(crate) fn has_writers(&self) -> bool {
+        !self.producers.is_empty() || !self.apps.is_empty()
+    }
+
+    /// Whether it measures a cluster in one state: it has no application, and its steps only set limits that stay in force.
+    pub(crate) fn is_load_test(&self) -> bool {
+        let sets_limit = |step: &Operation| {
+            let is_lasting = !step.is_repair && (step.length)(1).acknowledged.least.is_zero();
+            is_lasting && ["quota", "limit", "link"].contains(&step.kind.name)
+        };
+        self.apps.is_empty() && self.watch.is_none() && self.steps.iter().all(|step| sets_limit(&step.operation))
+    }
+
+    /// The first existing topic that a producer writes to.
+    pub(crate) fn written_existing_topic(&self) -> Option<&TopicName> {
+        self.producers.iter().flat_map(|group| &group.topics).find(|topic| self.existing_topics.contains(*topic))
     }
 
     /// The first table that runs a program or changes a schema registry, other than the applications.
@@ -80,6 +114,6 @@ impl Scenario {
 
     /// Whether the plan can run only with `--bootstrap`.
     pub(crate) fn needs_existing_cluster(&self) -> bool {
-        self.existing.is_some() || self.watch.is_some() || !self.node_map.is_empty()
+        self.existing.is_some() || self.watch.is_some() || !self.node_map.is_empty() || !self.existing_topics.is_empty()
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::timeline::Times;
-use super::{Scenario, show_groups};
+use super::{Scenario, show_groups, show_load};
 use crate::clock::millis;
 use crate::compat::cluster::shown_properties;
 use crate::fault::operation::{Timed, Work};
@@ -31,11 +31,13 @@ pub(crate) fn to_text(plan: &Scenario) -> String {
     section(&mut lines, "topics", topics(&plan.topics));
     let Scenario { groups, transactions, apps, .. } = plan;
     let producers = |spec: &ProducerSpec| {
-        group(spec, plan.contents.get(&spec.name)).into_iter().chain(transactions.get(&spec.name).map(show_groups::transaction))
+        let lines = [group(spec, plan.contents.get(&spec.name)), show_load::profile_text(&plan.profile(&spec.name))].concat();
+        lines.into_iter().chain(transactions.get(&spec.name).map(show_groups::transaction))
     };
     section(&mut lines, "producers", plan.producers.iter().flat_map(producers).collect());
     section(&mut lines, "requesters", plan.requesters.iter().flat_map(requesters).collect());
-    section(&mut lines, "consumers", plan.consumers.iter().map(consumer).collect());
+    let consumers = plan.consumers.iter().map(|group| consumer(group) + &show_load::options_text(&plan.options_of(&group.name)));
+    section(&mut lines, "consumers", consumers.collect());
     section(&mut lines, "groups", groups.iter().flat_map(show_groups::text).collect());
     section(&mut lines, "apps", apps.iter().flat_map(show_groups::app_text).collect());
     section(&mut lines, "rules", plan.rules.iter().map(show_groups::rule_text).collect());
@@ -265,6 +267,7 @@ pub(crate) fn to_json(plan: &Scenario) -> Value {
         "end_at_ms": estimate_json(timeline.end_at),
         "expect": plan.expectations.iter().map(ToString::to_string).collect::<Vec<_>>(),
     });
+    show_load::add_json(plan, &mut value);
     super::show_effects::add_json(&plan.effects, &mut value);
     value
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::is_security;
 use crate::grammar::problem::{list, nearest};
-use crate::model::{Commit, EngineKind, GroupSpec};
+use crate::model::{Commit, ConsumerEngine, EngineKind, GroupSpec};
 
 const STRATEGY: &str = "partition.assignment.strategy";
 const SESSION_TIMEOUT: &str = "session.timeout.ms";
@@ -187,6 +187,23 @@ pub(crate) fn to_java<'n, 'v>(name: &'n str, value: &'v str) -> (&'n str, &'v st
 
 pub(crate) fn exists(key: &str) -> bool {
     row(key).is_some()
+}
+
+/// Why the Java consumer would reject a property.
+pub(crate) fn invalid(key: &str, value: &str) -> Option<Rejection> {
+    translate(key, value, EngineKind::Java).err()
+}
+
+/// Why a property changes nothing for `[[consumers]]` with this engine.
+pub(crate) fn without_effect(key: &str, engine: ConsumerEngine) -> Option<&'static str> {
+    let is_of_groups =
+        key.starts_with("group.") || key.contains("commit") || [SESSION_TIMEOUT, HEARTBEAT_INTERVAL, STRATEGY].contains(&key);
+    match engine {
+        _ if is_of_groups => Some("these consumers commit no offsets, and join no consumer group"),
+        _ if key == "auto.offset.reset" => Some("these consumers read every record of the run"),
+        ConsumerEngine::Native if !key.contains("fetch.") => Some("the native consumer has only the properties of Fetch requests"),
+        _ => None,
+    }
 }
 
 pub(crate) fn unavailable(key: &str, engine: EngineKind) -> Option<Rejection> {

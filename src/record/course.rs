@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::effects::{CommandResult, FlowResult};
 use super::event::Event;
+use super::load_test::LoadEvent;
 use crate::compat::stored;
 use crate::ids::{BrokerId, StepNumber, TopicName};
 
@@ -24,19 +25,33 @@ pub(crate) enum RunEvent {
     /// Follows `RunStarted`.
     Criteria(Criteria),
     /// Precedes `StepRequested`.
-    Step { step: StepNumber, effect: Effect, subject: Subject },
+    Step {
+        step: StepNumber,
+        effect: Effect,
+        subject: Subject,
+    },
     /// The plan's `label` of a step.
-    Label { step: StepNumber, label: String },
+    Label {
+        step: StepNumber,
+        label: String,
+    },
     /// The plan allows the step to change nothing.
-    MayChangeNothing { step: StepNumber },
+    MayChangeNothing {
+        step: StepNumber,
+    },
     /// Precedes `BrokerReport::Nothing`, if the broker neither responded nor closed the connection.
-    BrokerTimedOut { node: BrokerId },
+    BrokerTimedOut {
+        node: BrokerId,
+    },
     /// Precedes the `RunEnded` of a run that ended early.
-    Stopped { cause: EndCause },
+    Stopped {
+        cause: EndCause,
+    },
     /// Replaces any earlier result of that name.
     Flow(Box<FlowResult>),
     /// The same, for a check or a helper.
     Command(CommandResult),
+    Load(LoadEvent),
 }
 
 impl RunEvent {

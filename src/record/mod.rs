@@ -26,6 +26,7 @@ pub(crate) mod format;
 pub(crate) mod groups;
 pub mod histogram;
 pub(crate) mod layer_events;
+pub(crate) mod load_test;
 mod phase;
 pub mod process;
 pub mod requesters;

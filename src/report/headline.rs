@@ -1,6 +1,6 @@
 //! The key numbers of a run, worded once for the terminal, Markdown and HTML.
 
-mod traffic;
+pub(super) mod traffic;
 
 use crate::analyze::apps::model::{App, RuleResult};
 use crate::analyze::effects::Flow;
@@ -64,7 +64,8 @@ impl Headline {
         let has_partial_counts = diagnosis.workers.iter().any(|worker| worker.state != State::Finished);
         let text = summary::records(findings) + if has_partial_counts { "; the audit covers only the workers that finished" } else { "" };
         let label = if diagnosis.has_feeder { "Feeder" } else { "Records" };
-        let records = (!summary::has_only_apps(findings)).then_some(HeadlineRow { label, text, is_alarming });
+        let only_reads = findings.groups.is_empty() && !diagnosis.backlogs.is_empty();
+        let records = (!summary::has_only_apps(findings) && !only_reads).then_some(HeadlineRow { label, text, is_alarming });
         let [throughput, next_to_throughput] = traffic::rows(findings, diagnosis);
         let rows = [
             groups(&diagnosis.consumer_groups),
@@ -72,7 +73,8 @@ impl Headline {
             stuck(diagnosis).or_else(|| slowest(findings, diagnosis)),
             throughput,
             next_to_throughput,
-            Some(metadata(findings, diagnosis)),
+            diagnosis.load_test.as_ref().and_then(traffic::shortfall),
+            (!only_reads).then(|| metadata(findings, diagnosis)),
             consumers(findings, diagnosis),
             workers::sentence(&diagnosis.workers).map(|text| HeadlineRow { label: "Workers", text, is_alarming: has_partial_counts }),
         ];
@@ -90,6 +92,7 @@ impl Headline {
                 .chain(records)
                 .chain(observed.into_iter().flat_map(bugs))
                 .chain(rows.into_iter().flatten())
+                .chain(diagnosis.backlogs.iter().map(traffic::backlog))
                 .collect(),
             apps: processes.into_iter().map(app).collect(),
         }
@@ -201,6 +204,8 @@ fn consumers(findings: &Findings, diagnosis: &Diagnosis) -> Option<HeadlineRow> 
     let readers = findings.consumers.iter().filter(|reader| diagnosis.consumer_groups.iter().all(|group| group.name != reader.name));
     let all = Some(readers.collect::<Vec<_>>()).filter(|all| !all.is_empty())?;
     let mut text = format!("{} records read", grouped(all.iter().map(|consumer| consumer.records).sum()));
+    let rate = diagnosis.load_test.as_ref().and_then(|test| test.read_per_second);
+    text.extend(rate.map(|rate| format!("; they followed at {}", traffic::per_second(rate, None))));
     let truncations: u64 = all.iter().filter_map(|consumer| consumer.errors.get("LOG_TRUNCATION")).sum();
     text.extend((truncations > 0).then(|| format!("; log truncations after reading: {}", grouped(truncations))));
     Some(HeadlineRow { label: "Consumers", text, is_alarming: truncations > 0 })

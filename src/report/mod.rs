@@ -9,6 +9,7 @@
 //! - [`compare`]: reports of comparisons
 
 mod app_files;
+pub(crate) mod bench;
 pub(crate) mod capacity;
 pub mod compare;
 pub mod exposition;

@@ -39,6 +39,8 @@ pub(super) const SECTIONS: &[Section] = &[
     Prose(summary::opening_text, summary::opening_markdown),
     Html("application", |run| html::apps::overview(run.diagnosis, run.headline)),
     Html("overview", |run| html::overview::section(run.content, run.headline, run.incidents)),
+    Prose(summary::limit_text, summary::limit_markdown),
+    Html("load-test", |run| html::load_test::section(run.diagnosis.load_test.as_ref())),
     SummaryTable(flows::overview),
     Table("causes", "table-flows", |_, diagnosis| flows::findings(diagnosis)),
     Prose(summary::damage_text, summary::damage_markdown),

@@ -3,6 +3,7 @@
 use crate::analyze::findings::Findings;
 use crate::analyze::incident::damage::model::Damage;
 use crate::analyze::incident::model::{Advice, Cause, Diagnosis, Incident};
+use crate::analyze::load_test::model::Limit;
 use crate::analyze::storm;
 use crate::analyze::summary::{notes, overlaps};
 use crate::digits::{capitalize, grouped};
@@ -121,12 +122,8 @@ impl Summary<'_> {
 
     /// A label, an explanation and as much advice as fits.
     fn explanation_text(self, label: &str, explanation: &str, advice: &[Advice]) -> Vec<String> {
-        let mut lines: Vec<String> = labelled(label, explanation).collect();
-        for advice in advice.iter().take(self.limit(CAUSES_MAX / (self.explained().len() + self.damage().len()))) {
-            lines.extend(labelled("Advice", &sentences(advice)));
-            lines.extend(advice.command.iter().flat_map(|command| command_lines(command)));
-        }
-        lines
+        let shown = advice.iter().take(self.limit(CAUSES_MAX / (self.explained().len() + self.damage().len())));
+        labelled(label, explanation).chain(shown.flat_map(advice_lines)).collect()
     }
 
     fn ending_text(self, style: Style) -> Vec<String> {
@@ -159,6 +156,23 @@ pub(super) fn incidents_text(summary: Summary<'_>, style: Style) -> Paragraphs {
         paragraphs.push(summary.explanation_text(&format!("Incident {}", incident.incident), &incident.explanation, &incident.advice));
     }
     paragraphs
+}
+
+pub(super) fn limit_text(summary: Summary<'_>, _: Style) -> Paragraphs {
+    summary.diagnosis.load_test.iter().flat_map(|test| &test.limit).map(limit_lines).collect()
+}
+
+pub(super) fn limit_lines(limit: &Limit) -> Vec<String> {
+    labelled("Limit", &limit.sentence()).chain(limit.advice.iter().flat_map(advice_lines)).collect()
+}
+
+pub(super) fn limit_markdown(summary: Summary<'_>) -> Paragraphs {
+    let limits = summary.diagnosis.load_test.iter().flat_map(|test| &test.limit);
+    limits.flat_map(|limit| explanation_markdown("Limit", &capitalize(&limit.sentence()), limit.advice.as_slice())).collect()
+}
+
+fn advice_lines(advice: &Advice) -> impl Iterator<Item = String> {
+    labelled("Advice", &sentences(advice)).chain(advice.command.iter().flat_map(|command| command_lines(command)))
 }
 
 pub(super) fn damage_text(summary: Summary<'_>, _: Style) -> Paragraphs {
@@ -225,7 +239,7 @@ fn prose(sentences: &[String]) -> Vec<String> {
     sentences.iter().flat_map(|sentence| wrapped(sentence, WIDTH)).collect()
 }
 
-fn labelled(label: &str, text: &str) -> impl Iterator<Item = String> + use<> {
+pub(super) fn labelled(label: &str, text: &str) -> impl Iterator<Item = String> + use<> {
     let mut label = format!("{label} ");
     wrapped(text, WIDTH - LABEL_WIDTH.max(label.len()))
         .into_iter()

@@ -272,7 +272,7 @@ impl Run<'_> {
         let phases = PhaseMachine::start(plan.phases, !plan.steps.is_empty() || plan.watch.is_some(), load_start);
         let (events, intake) = self.open(phases.steady_at(), Some(&**cluster), &warnings)?;
         let ledger = Arc::new(Ledger::new(if plan.audit.is_on { RECORDS_MAX } else { 0 }));
-        let loaded = self.load(cluster, load_start, phases, &ledger, events.clone()).await;
+        let loaded = self.load(cluster, load_start, phases, &ledger, events.clone(), &intake.completed).await;
         if loaded.is_ok() {
             self.audit(&**cluster, &ledger, &events).await;
             self.unless_stopped(self.verify(&**cluster, &events)).await;
@@ -300,6 +300,7 @@ impl Run<'_> {
         } else if self.options.reuse {
             topics::delete_leftovers(&admin, cluster.nodes(), plan).await?;
         }
+        topics::require_existing(&admin, plan).await?;
         topics::create(&admin, cluster.nodes(), &plan.topics).await?;
         let mut found = cluster.warnings();
         if self.is_existing {

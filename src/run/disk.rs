@@ -5,7 +5,7 @@ use crate::cluster::{ClusterError, runtime};
 use crate::digits::bytes;
 use crate::ids::ProducerIndex;
 use crate::load::content::{Content, Contents, SAMPLE_UNIX_MS, Writer};
-use crate::model::{Load, ProducerSpec, TopicSpec};
+use crate::model::{Load, LoadProfile, ProducerSpec, TopicSpec};
 use crate::plan::Scenario;
 use crate::plan::forecast::Forecast;
 
@@ -44,9 +44,9 @@ impl DiskUse {
         for (group, forecast) in plan.producers.iter().zip(Forecast::of_scenario(plan).groups) {
             let copies =
                 group.topics.iter().map(|topic| replicas.get(topic).unwrap_or(&1)).sum::<usize>() as f64 / group.topics.len() as f64;
-            let value_bytes = value_bytes(group, contents.get(&group.name).map(|content| &**content));
+            let value_bytes = value_bytes(group, &plan.profile(&group.name), contents.get(&group.name).map(|content| &**content));
             total.needed_bytes = total.needed_bytes.saturating_add((forecast.records.unwrap_or(0.0) * value_bytes * copies) as u64);
-            total.is_unlimited |= group.load == Load::Max && copies > 0.0;
+            total.is_unlimited |= group.load == Load::Max && forecast.records.is_none() && copies > 0.0;
         }
         total
     }
@@ -66,10 +66,12 @@ impl DiskUse {
     }
 }
 
-/// Binary values are incompressible. Others count only if the producer does not compress them.
-fn value_bytes(group: &ProducerSpec, content: Option<&Content>) -> f64 {
-    let Some(content) = content else { return group.record.size_bytes as f64 };
-    if ["compression.type", "compression.codec"].iter().any(|name| group.config.get(*name).is_some_and(|codec| codec != "none")) {
+/// The plan says how far binary values compress. Others count only if the producer does not compress them.
+fn value_bytes(group: &ProducerSpec, profile: &LoadProfile, content: Option<&Content>) -> f64 {
+    let Some(content) = content else {
+        return profile.mean_size_bytes(group.record.size_bytes) * profile.compression_ratio.filter(|_| group.compresses()).unwrap_or(1.0);
+    };
+    if group.compresses() {
         return 0.0;
     }
     let mut writer = Writer::new(content, 1, ProducerIndex(0));

@@ -155,6 +155,11 @@ impl Existing {
                 format!("the step on line {line} ({summary}) affects every user of the cluster; to allow that, add --allow-faults");
             return Err(ClusterError::misuse(reason));
         }
+        if let Some(topic) = plan.written_existing_topic().filter(|_| !permissions.writes) {
+            let reason =
+                format!("the run would add records to `{topic}`, and its consumers would read them; to allow that, add --allow-writes");
+            return Err(ClusterError::misuse(reason));
+        }
         self.check(plan)?;
         let has_commands = |(node, _): &(BrokerId, _)| matches!(plan.node_map.nodes.get(node), Some(NodeControl::Commands { .. }));
         if faults.iter().any(has_commands) && !permissions.node_commands {
@@ -262,7 +267,7 @@ mod tests {
                  rate = '1/s'\n[[step]]\nat = '0s'\n{step}\n{map}"
             );
             let cluster = cluster();
-            let permissions = Permissions { programs: exec, node_commands: exec, faults };
+            let permissions = Permissions { programs: exec, node_commands: exec, faults, writes: false };
             let plan = crate::plan::read("p.toml", &cluster.additions.apply(&text)).unwrap().plan;
             let error = check(Some(&cluster), permissions, &plan)
                 .err()

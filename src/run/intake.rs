@@ -21,7 +21,7 @@ use crate::analyze::live::Live;
 use crate::analyze::meters::Meters;
 use crate::record::channel::EventSource;
 use crate::record::error::RecordError;
-use crate::record::event::TimedEvent;
+use crate::record::event::{RunStarted, TimedEvent};
 use crate::record::files::RUN;
 use crate::record::folder::RunFolder;
 use crate::report::exposition::{self, groups::GroupPage};
@@ -39,6 +39,8 @@ const DRAWS_PER_FLUSH: u32 = 4;
 
 #[derive(Debug)]
 pub(super) struct Intake {
+    /// Cancelled once the events show that the load has nothing left to do.
+    pub(super) completed: CancellationToken,
     ended: CancellationToken,
     outcome: oneshot::Receiver<Result<RunResults, RecordError>>,
 }
@@ -66,6 +68,10 @@ impl RunResults {
         let place = Place { folder: self.folder.path(), has_page: has_report };
         Summary { run: self.analysis.run(), findings: &self.findings, diagnosis: self.analysis.diagnosis(), location: place, view }
             .render(colours)
+    }
+
+    pub(super) fn started(&self) -> Option<&RunStarted> {
+        self.analysis.run()
     }
 
     pub(crate) fn diagnosis(&self) -> &Diagnosis {
@@ -101,7 +107,7 @@ impl Intake {
         page: Option<Page>,
         supervisor: Supervisor,
     ) -> Result<Self, RunError> {
-        let ended = CancellationToken::new();
+        let (completed, ended) = (CancellationToken::new(), CancellationToken::new());
         let (tx, outcome) = oneshot::channel();
         let metrics = page.map(|page| (page, Meters::default(), GroupPage::default()));
         let reader = IntakeThread {
@@ -114,6 +120,7 @@ impl Intake {
             supervisor,
             metrics,
             failure: None,
+            completed: completed.clone(),
         };
         // This runtime only drives timers and the event channel.
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().map_err(RunError::Thread)?;
@@ -123,7 +130,7 @@ impl Intake {
             let _ = tx.send(runtime.block_on(reader.read(until)));
         };
         thread::Builder::new().name("chaos-events".to_owned()).spawn(read).map_err(RunError::Thread)?;
-        Ok(Self { ended, outcome })
+        Ok(Self { completed, ended, outcome })
     }
 
     /// Call after the last event. Drains the channel, completes the files and ends the thread.
@@ -152,6 +159,7 @@ struct IntakeThread {
     metrics: Option<(Page, Meters, GroupPage)>,
     /// The first file error. After it nothing is written, but events are still read so that the channel does not fill up.
     failure: Option<RecordError>,
+    completed: CancellationToken,
 }
 
 impl IntakeThread {
@@ -166,6 +174,9 @@ impl IntakeThread {
                 _ = draw.tick() => {
                     draws += 1;
                     self.screen.groups(self.live.groups());
+                    if self.results.analysis().has_completed_its_work() {
+                        self.completed.cancel();
+                    }
                     if draws % DRAWS_PER_FLUSH == 0 {
                         self.attempt(Results::tick);
                         self.set_page();

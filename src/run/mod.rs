@@ -11,12 +11,14 @@
 //!            \-> metrics (a thread): serves the Prometheus page that intake sets
 //! cli -> existing -> conductor                          with a prefix, on an existing cluster
 //! cli -> compare -> conductor, once per run             variants of one plan, in sequence
+//! cli -> bench -> conductor, once per load              one plan at several rates, on one cluster
 //! cli -> hunt -> conductor, once per trial              generated plans that share one cluster
 //! ```
 //!
 //! Steps are executed in `fault`, records are produced in `engine`, and events are interpreted in `analyze`.
 
 mod audit;
+mod bench;
 mod broker_config;
 mod brokers;
 mod capabilities;
@@ -31,6 +33,7 @@ mod hunt;
 mod intake;
 mod layers;
 mod load;
+mod load_test;
 mod logs;
 mod machine;
 mod metrics;
@@ -51,6 +54,7 @@ mod topics;
 mod workers;
 
 pub use crate::compat::run::{Request, remarks, run};
+pub(crate) use bench::BenchRunner;
 pub use conductor::Ended;
 pub(crate) use conductor::results_folder;
 pub(crate) use contents::{Sample, Samples, is_template_file, samples};

@@ -65,6 +65,8 @@ pub(crate) struct Permissions {
     pub(crate) node_commands: bool,
     /// Node faults and changes of broker properties on an existing cluster.
     pub(crate) faults: bool,
+    /// Writing to topics that the run has not created.
+    pub(crate) writes: bool,
 }
 
 impl Permissions {

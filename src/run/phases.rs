@@ -23,6 +23,8 @@ const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
 pub(super) enum PhaseInput {
     Tick,
     StepsOver,
+    /// All planned records are sent, or all backlogs are drained.
+    Completed,
     /// Every record's outcome is known.
     Settled,
     /// End the run now, because of an interrupt or a failure.
@@ -125,15 +127,17 @@ impl PhaseMachine {
     /// until it returns `None`.
     pub(super) fn on(&mut self, input: PhaseInput, now: Moment) -> Option<Phase> {
         let due = self.until.is_some_and(|until| now >= until);
+        let drain_end = now + DRAIN_AND_CLOSE_MAX + self.longer_drain;
         let (phase, until) = match (self.phase, input) {
             (Phase::End, _) => return None,
             (_, PhaseInput::Stop) | (Phase::Drain, PhaseInput::Settled) => (Phase::End, None),
+            (Phase::Warmup | Phase::Steady | Phase::Recovery, PhaseInput::Completed) => (Phase::Drain, Some(drain_end)),
             (Phase::Warmup, _) if due => (Phase::Steady, Some(self.steps_at)),
             (Phase::Steady, _) if due && self.has_steps => (Phase::Steps, None),
             // Measured from the planned time, so that a busy machine does not lengthen the run.
             (Phase::Steady, _) if due => (Phase::Recovery, Some(self.steps_at + self.recovery)),
             (Phase::Steps, PhaseInput::StepsOver) => (Phase::Recovery, Some(now + self.recovery.max(END_LEAD))),
-            (Phase::Recovery, _) if due && self.held_until.is_none() => (Phase::Drain, Some(now + DRAIN_AND_CLOSE_MAX + self.longer_drain)),
+            (Phase::Recovery, _) if due && self.held_until.is_none() => (Phase::Drain, Some(drain_end)),
             (Phase::Drain, _) if due => (Phase::End, None),
             _ => return None,
         };

@@ -77,7 +77,7 @@ fn sizes(plan: &Scenario) -> Vec<(TopicName, u32)> {
     }
     for topic in plan.producers.iter().flat_map(|group| &group.topics) {
         // The plan does not create this topic, but a broker may auto-create it.
-        if !sizes.index.contains_key(topic) {
+        if !sizes.index.contains_key(topic) && !plan.existing_topics.contains(topic) {
             sizes.add(topic, 1);
         }
     }

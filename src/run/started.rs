@@ -11,6 +11,7 @@ use crate::engine::workload::{self, Workload};
 use crate::plan::Scenario;
 use crate::record::course::{Criteria, RunEvent};
 use crate::record::event::{Event, RunStarted};
+use crate::record::load_test::LoadEvent;
 use crate::record::run::EXISTING_CLUSTER;
 
 /// The plan's workloads, checked. Appends the plan's [`warnings`].
@@ -65,7 +66,8 @@ pub(super) fn event(
 pub(super) fn criteria(plan: &Scenario) -> impl Iterator<Item = Event> {
     let jobs = plan.apps.iter().filter(|app| app.is_job).map(|app| app.name.clone()).collect();
     let criteria = Criteria { is_strict: plan.is_strict, jobs, is_built_in_code: plan.is_built_in_code };
-    std::iter::once(RunEvent::Criteria(criteria).into_event()).chain(plan.expectations.iter().map(expected))
+    let load_test = plan.is_load_test().then(|| LoadEvent::Started.into_event());
+    std::iter::once(RunEvent::Criteria(criteria).into_event()).chain(plan.expectations.iter().map(expected)).chain(load_test)
 }
 
 fn versions(plan: &Scenario, cluster: Option<&dyn Deployment>) -> BTreeMap<String, String> {

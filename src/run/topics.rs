@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::RunError;
-use crate::cluster::Node;
+use crate::cluster::{ClusterError, Node};
 use crate::fault::operation;
 use crate::fault::operation::Timed;
 use crate::ids::{BrokerId, HostPort, PartitionIndex, TopicName, TopicPartition};
@@ -46,6 +46,18 @@ pub(super) async fn create(admin: &Admin, nodes: &[Node], topics: &[TopicSpec]) 
         missing => missing,
     })
     .await
+}
+
+/// Rejects a plan whose `existing-topics` do not exist, before a producer can make the brokers create them.
+pub(super) async fn require_existing(admin: &Admin, plan: &Scenario) -> Result<(), RunError> {
+    if plan.existing_topics.is_empty() {
+        return Ok(());
+    }
+    let names = Vec::from_iter(plan.existing_topics.iter().cloned());
+    let view = admin.metadata(Some(&names)).await.map_err(RunError::Topics)?;
+    let Some(name) = names.iter().find(|name| view.topic(name).is_none_or(|topic| topic.error.is_some())) else { return Ok(()) };
+    let reason = format!("the cluster has no topic `{name}` that this client may describe; check its name and the ACLs");
+    Err(ClusterError::misuse(reason).into())
 }
 
 /// Deletes what an earlier run on a kept cluster left under the names that this plan will use.

@@ -55,7 +55,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         let deny = Acl { resource, name: name.value.to_owned(), principal: principal?, operation, permission: AclPermission::Deny };
         let subject = Subject::Permission { operation: word?.to_owned(), resource: noun.to_owned(), name: name.value.to_owned() };
         let change = |revokes| change(&permission, &deny, revokes).about(subject.clone());
-        return Some(lasts.map_or_else(|| change(revokes), |lasts| temporary(change(true), lasts, change(false))));
+        return Some(lasts.map_or_else(|| change(revokes), |lasts| change(true).for_a_time(lasts, change(false))));
     };
     scene.report(problem);
     None
@@ -82,14 +82,6 @@ fn change(permission: &str, deny: &Acl, revokes: bool) -> Operation {
     let work = Work::Call(Call::new(perform, (deny.clone(), revokes)));
     let operation = Operation::new(KIND.kind(), format!("{verb} {permission}"), work);
     operation.on(permission).details(state).repairs_if(!revokes).takes(StepDuration::admin_change()).needs(Capability::Acls)
-}
-
-fn temporary(revoke: Operation, lasts: Duration, grant: Operation) -> Operation {
-    let summary = format!("{} for {}", revoke.summary, show_duration(lasts));
-    let work = Work::temporary(revoke.clone(), lasts, grant);
-    Operation { summary, work, ..revoke }
-        .details(format!("(for {})", text::duration(lasts)))
-        .takes(StepDuration::both(Estimate::exactly(lasts)))
 }
 
 /// The step is acknowledged only once every broker enforces the change, so that the next `acl` step starts from a known state.

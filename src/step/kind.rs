@@ -33,6 +33,17 @@ impl Definition {
     }
 }
 
+impl Operation {
+    /// This fault, and its repair a while later.
+    pub(super) fn for_a_time(self, lasts: Duration, repair: Self) -> Self {
+        let summary = format!("{} for {}", self.summary, show_duration(lasts));
+        let work = Work::temporary(self.clone(), lasts, repair);
+        Self { summary, work, ..self }
+            .details(format!("(for {})", text::duration(lasts)))
+            .takes(StepDuration::both(Estimate::exactly(lasts)))
+    }
+}
+
 pub(super) const AT: Key = key(
     "at",
     Kind::Duration,

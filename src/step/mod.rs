@@ -24,6 +24,7 @@ mod prelude;
 pub(crate) mod process;
 mod produce;
 pub(crate) mod protocol;
+mod quota;
 pub(crate) mod reassign;
 pub(crate) mod recreate_topic;
 pub(crate) mod repeat;
@@ -74,4 +75,5 @@ kind::table! {
     power_loss::KIND,
     produce::POISON,
     produce::RESEND,
+    quota::KIND,
 }

@@ -198,7 +198,7 @@ impl Worker {
             facts: facts.clone(),
             ledger: Arc::clone(&ledger),
             worker,
-            generator: Arc::new(Generator::of(share, contents)),
+            generator: Arc::new(Generator::of(&plan, share, contents)),
         };
         let watch = context.generator.watch(self.clock.clone(), facts);
         let handles = clients.start(&brokers, &context).await.map_err(|error| error.to_string())?;

@@ -64,6 +64,7 @@ recovery = "1s"
 const STEPS: &[(&str, &str)] = &[
     ("limit = { broker = \"leader-of(orders/1)\", cpus = 0.5, memory = \"640 MiB\" }", "container limits: 0.5 cores, 640 MiB"),
     ("limit = { broker = 2, cpus = \"none\", memory = \"none\" }", "container limits: no CPU limit, 768 MiB"),
+    ("quota = { produce = \"10 MB/s\", fetch = \"20 MB/s\" }", "have the quotas: produce 10.0 MB/s, fetch 20.0 MB/s"),
     (
         "config = { topic = \"moved\", set = { \"retention.ms\" = 600000, \"min.cleanable.dirty.ratio\" = \"0.40\" } }",
         "confirmed by broker 1, 2, 3",

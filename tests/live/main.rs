@@ -9,6 +9,7 @@
 mod abandoned;
 mod apps;
 mod audit;
+mod bench;
 mod cluster;
 mod codecs;
 #[path = "../it/program.rs"]

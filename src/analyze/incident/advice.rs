@@ -23,14 +23,14 @@ pub(super) struct AdviceContext<'a> {
 }
 
 /// A setting, its value in this run, and the arguments of `--vary` and `--along` that change it.
-pub(super) struct Trial {
-    pub(super) setting: &'static str,
-    pub(super) value: Option<String>,
-    pub(super) changes: Vec<String>,
+pub(in crate::analyze) struct Trial {
+    pub(in crate::analyze) setting: &'static str,
+    pub(in crate::analyze) value: Option<String>,
+    pub(in crate::analyze) changes: Vec<String>,
 }
 
 impl Trial {
-    pub(super) fn advice(self, settings: &Settings, change: &str, trade_off: &str) -> Advice {
+    pub(in crate::analyze) fn advice(self, settings: &Settings, change: &str, trade_off: &str) -> Advice {
         let Self { setting, value, changes } = self;
         // A comparison can neither reconfigure an existing cluster nor repeat the faults of a watch run.
         let is_fixed = settings.existing().is_some() && changes.iter().any(|change| change.starts_with("cluster."));
@@ -71,7 +71,7 @@ fn additions(settings: &Settings, text: &str) -> String {
     words.iter().map(|word| format!(" {}", shell_quote(word))).collect()
 }
 
-pub(super) fn change(path: &str, from: impl Display, to: impl Display) -> String {
+pub(in crate::analyze) fn change(path: &str, from: impl Display, to: impl Display) -> String {
     format!("{path}={from},{to}")
 }
 
@@ -257,7 +257,12 @@ impl AdviceContext<'_> {
 }
 
 /// The position in the plan's text of the top-level step that this one is a part of, and its arguments if it has this action.
-pub(super) fn planned<'a>(settings: &'a Settings, steps: &StepLedger, step: StepNumber, action: &str) -> Option<(usize, &'a toml::Value)> {
+pub(in crate::analyze) fn planned<'a>(
+    settings: &'a Settings,
+    steps: &StepLedger,
+    step: StepNumber,
+    action: &str,
+) -> Option<(usize, &'a toml::Value)> {
     let first = steps.get(step);
     let root = std::iter::successors(first, |step| steps.get(step.parent?)).last()?;
     let fired = steps.steps().filter(|step| step.parent.is_none()).position(|step| step.step == root.step)?;
@@ -294,14 +299,14 @@ pub(super) fn more_replicas(settings: &Settings, name: &str) -> Trial {
 }
 
 /// Topics created with `count` are changed through the entry that they were numbered from.
-pub(super) fn topic_path(settings: &Settings, name: &str) -> String {
+pub(in crate::analyze) fn topic_path(settings: &Settings, name: &str) -> String {
     let entries = settings.written.get("topic").and_then(toml::Value::as_array).into_iter().flatten();
     let is_entry = entries.filter_map(|entry| entry.get("name")?.as_str()).any(|written| written == name);
     entry("topic", name.rsplit_once('-').filter(|_| !is_entry).map_or(name, |(family, _)| family))
 }
 
 /// The path of a named entry of a list in the plan.
-pub(super) fn entry(list: &str, name: &str) -> String {
+pub(in crate::analyze) fn entry(list: &str, name: &str) -> String {
     if name.contains('.') { format!("{list}.\"{name}\"") } else { format!("{list}.{name}") }
 }
 

@@ -7,7 +7,7 @@
 //!
 //! The per-step metrics (`outage`) and the waterfalls (`layers`) are derived from the same attribution.
 
-mod advice;
+pub(super) mod advice;
 mod app_advice;
 pub(super) mod attribution;
 pub(crate) mod damage;

@@ -13,6 +13,7 @@ use crate::analyze::consumers::ConsumerError;
 use crate::analyze::effects::{Command, Flow};
 use crate::analyze::groups::model::{ConsumerGroup, GroupTotals, code};
 use crate::analyze::labels::Labelled;
+use crate::analyze::load_test::model::{Backlog, LoadTest};
 use crate::analyze::metrics::traffic::Traffic;
 use crate::analyze::verdict::ReasonCode;
 use crate::analyze::workers::Worker;
@@ -155,6 +156,10 @@ pub(crate) struct Diagnosis {
     /// The steps that ran, by the plan's `label`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) step_labels: BTreeMap<String, Labelled>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) load_test: Option<LoadTest>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) backlogs: Vec<Backlog>,
     /// The plan's producers write what an application reads.
     #[serde(skip)]
     pub(crate) has_feeder: bool,

@@ -4,9 +4,9 @@ use std::borrow::Cow;
 
 use super::Unknown;
 use super::load::quantile_ms;
-use super::scope::{Scope, count};
+use super::scope::{Scope, count, ms, seconds};
 use crate::analyze::load::merged;
-use crate::model::Quantile;
+use crate::model::{BacklogMetric, Quantile};
 use crate::record::histogram::LatencyHistogram;
 
 impl Scope<'_> {
@@ -19,6 +19,31 @@ impl Scope<'_> {
         let consumers = self.measured.analysis.consumers.named(self.group);
         let times: Vec<_> = consumers.flat_map(|consumer| consumer.times(self.window)).map(|times| Some(times.clone())).collect();
         merged(times.iter()).map(Cow::into_owned)
+    }
+
+    /// As for producers: the records that arrived in the window while the load ran, over the length of that time.
+    pub(super) fn consumed_per_second(&self) -> Result<f64, Unknown> {
+        let (analysis, is_in) = (self.measured.analysis, self.selection()?.parts()?);
+        let [_, ended_us] = analysis.work_ended_us();
+        let seconds = seconds(analysis.consumers.under_load.ranges_us(is_in).map(|range| range.start..range.end.min(ended_us)))?;
+        let mut consumers = analysis.consumers.named(self.group).peekable();
+        consumers.peek().ok_or(Unknown::NotSeen)?;
+        let parts = consumers.flat_map(|consumer| &consumer.records_under_load);
+        Ok(count(parts.filter(|(part, _)| is_in(**part)).map(|(_, records)| records).sum()) / seconds)
+    }
+
+    /// Of several backlogs, the one that took longest.
+    pub(super) fn backlog(&self, metric: BacklogMetric) -> Result<f64, Unknown> {
+        let backlogs = self.measured.analysis.load_test.backlogs().into_iter();
+        let drains = backlogs.filter(|backlog| self.group.is_none_or(|name| backlog.consumer == name)).map(|backlog| backlog.drained);
+        let drains = drains.collect::<Option<Vec<_>>>().ok_or(Unknown::Never("the backlog was not drained"))?;
+        let longest = drains.into_iter().max_by_key(|drained| drained.duration_us).ok_or(Unknown::NotSeen)?;
+        let per_second = |amount| Ok(count(amount) / seconds(std::iter::once(0..longest.duration_us))?);
+        match metric {
+            BacklogMetric::Drain => Ok(ms(longest.duration_us.unsigned_abs())),
+            BacklogMetric::RecordsPerSecond => per_second(longest.records),
+            BacklogMetric::BytesPerSecond => per_second(longest.bytes),
+        }
     }
 
     pub(super) fn consumed(&self) -> Result<f64, Unknown> {

@@ -51,7 +51,9 @@ impl Scope<'_> {
     /// The definition of throughput: the records that were acknowledged in the window while the load ran, and the length of that time.
     pub(super) fn throughput(&self) -> Result<Throughput, Unknown> {
         let (analysis, is_in) = (self.measured.analysis, self.selection()?.parts()?);
-        let mut throughput = Throughput { records: 0, bytes: Some(0), seconds: seconds(analysis.loads.under_load.ranges_us(is_in))? };
+        let [ended_us, _] = analysis.work_ended_us();
+        let seconds = seconds(analysis.loads.under_load.ranges_us(is_in).map(|range| range.start..range.end.min(ended_us)))?;
+        let mut throughput = Throughput { records: 0, bytes: Some(0), seconds };
         let mut loads = self.writers().peekable();
         loads.peek().ok_or(Unknown::NotSeen)?;
         for (name, load) in loads {

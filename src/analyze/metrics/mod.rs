@@ -93,6 +93,7 @@ impl Analysis {
         let has_groups = self.settings.plan.as_ref().is_some_and(|plan| !plan.groups.is_empty() || !plan.transactions.is_empty())
             || !self.consumer_groups().is_empty()
             || !self.groups.transactions.is_empty();
+        let has_backlog = !self.load_test.backlogs().is_empty();
         let mut values = Vec::new();
         for window in self.windows() {
             let selection = self.select(&window, &[]);
@@ -103,6 +104,7 @@ impl Analysis {
                     let metrics = metrics.filter(|info| match info.metric {
                         MetricId::Group(_) => has_groups,
                         MetricId::Flow(_) => !self.effects.flow_results().is_empty(),
+                        MetricId::Backlog(_) => has_backlog,
                         _ => true,
                     });
                     values.extend(metrics.map(|info| MetricValue {

@@ -101,6 +101,8 @@ impl<'a> Scope<'a> {
             MetricId::RequestsPerProducerSecondMax => self.max_over_groups(RequestSource::Producers, |over| over.per_client_second_max),
             MetricId::EndToEnd(quantile) => self.end_to_end(quantile),
             MetricId::ConsumersRecords => self.consumed(),
+            MetricId::ConsumersRecordsPerSecond => self.consumed_per_second(),
+            MetricId::Backlog(metric) => self.backlog(metric),
             MetricId::RequestersOk => self.of_requesters(|finding| finding.ok),
             MetricId::RequestersFailed => self.of_requesters(|finding| finding.failed),
             MetricId::Layer(layer, point) => self.layer(layer, point),

@@ -9,7 +9,7 @@ use crate::analyze::compare::{Options, alerts, compare, refresh};
 use crate::cli::Exit;
 use crate::report::compare::html::{COMPARE, ComparedPlan, Content, page_with_alerts};
 use crate::report::compare::{csv, json, markdown, screen, text};
-use crate::run::compare::{Manifest, RUNS, schedules};
+use crate::run::compare::{Manifest, RUNS, load_tests, schedules};
 
 /// Output options of a comparison.
 #[derive(Clone, Copy, Debug)]
@@ -89,7 +89,7 @@ fn write_files(folder: &Path, variants: &[VariantRuns], findings: &ComparisonFin
         ("differences.csv", csv::differences_csv(findings)?),
         ("runs.csv", csv::runs_csv(variants)?),
         ("compare.json", json::compare_json(findings)?),
-        (COMPARE, page_with_alerts(Content { findings, plan, runs }, &alerts(variants))?),
+        (COMPARE, page_with_alerts(Content { findings, plan, runs }, &alerts(variants), &load_tests(variants, options.runs))?),
     ];
     for (name, content) in files {
         let path = folder.join(name);

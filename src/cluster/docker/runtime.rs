@@ -20,7 +20,7 @@ impl Runtime for DockerRuntime {
     fn supports(&self, spec: &ClusterConfig, capability: Capability) -> bool {
         match capability {
             Capability::Restart | Capability::Pause | Capability::Limit | Capability::ClientContainers => true,
-            Capability::Replace | Capability::PowerLoss => true,
+            Capability::Replace | Capability::PowerLoss | Capability::Quotas => true,
             Capability::Upgrade | Capability::Features => !spec.is_reusable(),
             Capability::NewAddress => !spec.is_reusable() && spec.network == NetworkMode::Bridge && spec.links.clients,
             Capability::Acls => spec.security.is_some(),

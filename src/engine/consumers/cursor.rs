@@ -15,6 +15,10 @@ pub(super) struct Cursor {
 }
 
 impl Cursor {
+    pub(super) fn at(offset: i64) -> Self {
+        Self { offset, ..Self::default() }
+    }
+
     pub(super) fn last_epoch(&self) -> Option<LeaderEpoch> {
         self.epochs.last_key_value().map(|(epoch, _)| *epoch)
     }

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use super::ConsumerState;
+use super::positions::Positions;
 use crate::clock::Moment;
 use crate::engine::dedicated::Reporter;
 use crate::engine::recorder::lock;
@@ -10,29 +11,66 @@ use crate::kafka::admin::{AdminError, ErrorCode};
 use crate::record::consumers::ConsumerSecond;
 use crate::record::event::Event;
 use crate::record::histogram::LatencyHistogram;
+use crate::record::load_test::LoadEvent;
 
 #[derive(Debug, Default)]
-pub(super) struct SharedMetrics(Mutex<ConsumerMetrics>);
+pub(in crate::engine) struct SharedMetrics(Mutex<ConsumerMetrics>);
 
 #[derive(Debug, Default)]
 struct ConsumerMetrics {
     counts: ConsumerSecond,
     latencies: LatencyHistogram,
     last_arrival: Moment,
+    /// The highest throttle time in this second.
+    throttle_ms: u64,
+    /// The records and the bytes of their values, since the start.
+    totals: (u64, u64),
+    /// The sum of a Java consumer's positions, and its lag.
+    reported_position: (u64, Option<u64>),
+}
+
+/// The records that arrived at one moment.
+#[derive(Debug, Default)]
+pub(in crate::engine) struct Arrival {
+    /// Each time since the records were due, with their number.
+    pub(in crate::engine) latencies_us: Vec<(u64, u32)>,
+    pub(in crate::engine) undated: u64,
+    pub(in crate::engine) value_bytes: u64,
 }
 
 impl SharedMetrics {
-    /// Records an arrival. `latencies_us` are the times since the records were due.
-    pub(super) fn arrived(&self, at: Moment, latencies_us: &[u64], undated: u64, bytes: u64) {
+    /// `bytes` is the size in which the records were received.
+    pub(in crate::engine) fn arrived(&self, at: Moment, arrival: &Arrival, bytes: u64) {
         let mut metrics = lock(&self.0);
-        let records = latencies_us.len() as u64 + undated;
+        let mut records = arrival.undated;
+        for &(latency_us, count) in &arrival.latencies_us {
+            metrics.latencies.record_n(latency_us, count);
+            records += u64::from(count);
+        }
         metrics.counts.records += records;
-        metrics.counts.undated += undated;
+        metrics.counts.undated += arrival.undated;
         metrics.counts.bytes += bytes;
+        metrics.totals = (metrics.totals.0 + records, metrics.totals.1 + arrival.value_bytes);
         if records > 0 {
             metrics.last_arrival = at;
         }
-        latencies_us.iter().for_each(|latency_us| metrics.latencies.record(*latency_us));
+    }
+
+    pub(in crate::engine) fn throttled(&self, throttle_ms: u64) {
+        let mut metrics = lock(&self.0);
+        metrics.throttle_ms = metrics.throttle_ms.max(throttle_ms);
+    }
+
+    pub(in crate::engine) fn report_position(&self, position: (u64, Option<u64>)) {
+        lock(&self.0).reported_position = position;
+    }
+
+    pub(super) fn reported_position(&self) -> (u64, Option<u64>) {
+        lock(&self.0).reported_position
+    }
+
+    pub(super) fn totals(&self) -> (u64, u64) {
+        lock(&self.0).totals
     }
 
     pub(super) fn failed(&self, error: &AdminError) {
@@ -78,7 +116,17 @@ pub(super) fn reporter(consumer: Arc<ConsumerState>) -> Reporter {
         let mut counts = consumer.metrics.take();
         counts.group.clone_from(&consumer.spec.name);
         counts.second = second;
-        (counts.behind, counts.without_leader) = consumer.positions.lag();
-        consumer.context.facts.emit(at, Event::ConsumerSecond(Box::new(counts)));
+        counts.behind = consumer.metrics.reported_position().1;
+        for (behind, without_leader) in consumer.positions.iter().map(Positions::lag) {
+            counts.behind = counts.behind.into_iter().chain(behind).reduce(|sum, more| sum + more);
+            counts.without_leader = counts.without_leader.max(without_leader);
+        }
+        let events = &consumer.context.facts;
+        if consumer.context.generator.is_load_test {
+            let throttle_ms = std::mem::take(&mut lock(&consumer.metrics.0).throttle_ms);
+            let last_arrival_us = (counts.records > 0).then(|| events.time_us(consumer.metrics.last_arrival()));
+            events.emit(at, LoadEvent::Fetch { consumer: counts.group.clone(), second, throttle_ms, last_arrival_us }.into_event());
+        }
+        events.emit(at, Event::ConsumerSecond(Box::new(counts)));
     })
 }

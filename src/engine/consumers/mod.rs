@@ -2,61 +2,103 @@
 //!
 //! ```text
 //! start -> one thread for all consumers, so that decoding does not delay the producers
-//!            |-> refresh_metadata (one per consumer): tracks the leader of each partition
-//!            |-> read (one per consumer and broker): fetches the partitions that the broker leads, and records their latencies
+//!            |-> refresh_metadata (one per copy of a native consumer): tracks the leader of each partition
+//!            |-> read (one per client and broker): fetches the partitions that the broker leads, and records their latencies
+//!            |-> java::consumer (one per Java consumer): takes the same figures from its driver
+//!            |-> backlog (one per consumer with a backlog): lets it begin, and notes when it has caught up
 //!            \-> reporter (one per consumer): emits the metrics as an event once a second
 //! ```
 //!
-//! They assign their own partitions and read from the beginning, without a group or commits, so only the brokers and links contribute to
-//! the latency. `audit` checks that all records arrive.
+//! Except in share groups, they assign their own partitions and commit nothing, so only the brokers and links contribute to the latency.
+//! `audit` checks that all records arrive.
 
+mod backlog;
 mod cursor;
-mod metrics;
+pub(super) mod metrics;
 mod positions;
 mod read;
 #[cfg(test)]
 mod tests;
+mod workload;
 
+pub(super) use workload::workloads;
+
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use metrics::SharedMetrics;
 use positions::Positions;
+use tokio_util::sync::CancellationToken;
 
 use crate::clock::Moment;
 use crate::engine::dedicated::Work;
-use crate::engine::workload::{Starting, Workload, Workloads};
 use crate::engine::{EngineContext, EngineError, GroupHandle};
-use crate::ids::{BrokerId, HostPort};
-use crate::model::ConsumerGroup;
+use crate::ids::{BrokerId, HostPort, TopicPartition};
+use crate::model::{ConsumerEngine, ConsumerGroup, ConsumerOptions};
 use crate::plan::Scenario;
-use crate::record::event::{ConsumerInfo, RunStarted};
 
 /// During the drain, a consumer that receives nothing for this long has caught up.
 const QUIET: Duration = Duration::from_secs(1);
+const THREAD: &str = "chaos-consumers";
 
+type Offsets = BTreeMap<TopicPartition, i64>;
+
+/// The state of one `[[consumers]]` table.
 #[derive(Debug)]
-struct ConsumerState {
+pub(super) struct ConsumerState {
     spec: ConsumerGroup,
+    options: ConsumerOptions,
     brokers: Vec<(BrokerId, HostPort)>,
-    context: EngineContext,
-    positions: Positions,
-    metrics: SharedMetrics,
+    pub(super) context: EngineContext,
+    /// Where reading begins in existing topics. It begins at 0 in the others.
+    starts: Arc<Offsets>,
+    /// Whether the run writes records. The due times in those of another run mean nothing.
+    has_producers: bool,
+    /// One for each copy of a native consumer. A Java consumer keeps its own.
+    positions: Vec<Positions>,
+    pub(super) metrics: SharedMetrics,
+    /// Cancelled when the consumer may read.
+    pub(super) begin: CancellationToken,
 }
 
-/// All consumers form one workload, because they share a thread.
-pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
-    if plan.consumers.is_empty() { Vec::new() } else { vec![Ok(Box::new(plan.consumers.as_slice()))] }
-}
-
-impl Workload for &[ConsumerGroup] {
-    fn describe(&self, run: &mut RunStarted) {
-        let topics = |group: &ConsumerGroup| group.topics.iter().map(ToString::to_string).collect();
-        run.consumers.extend(self.iter().map(|group| ConsumerInfo { name: group.name.clone(), topics: topics(group) }));
+impl ConsumerState {
+    fn new(
+        spec: &ConsumerGroup,
+        options: ConsumerOptions,
+        starts: Offsets,
+        brokers: &[(BrokerId, HostPort)],
+        context: &EngineContext,
+    ) -> Self {
+        let starts = Arc::new(starts);
+        let copies = if options.engine == ConsumerEngine::Native { options.fan_out } else { 0 };
+        Self {
+            spec: spec.clone(),
+            options,
+            brokers: brokers.to_vec(),
+            context: context.clone(),
+            positions: (0..copies).map(|_| Positions::starting_at(Arc::clone(&starts))).collect(),
+            starts,
+            has_producers: true,
+            metrics: SharedMetrics::default(),
+            begin: CancellationToken::new(),
+        }
     }
 
-    fn start<'a>(&'a self, brokers: &'a [(BrokerId, HostPort)], context: &'a EngineContext) -> Starting<'a> {
-        Box::pin(async { start(self, brokers, context) })
+    pub(super) fn of(
+        plan: &Scenario,
+        spec: &ConsumerGroup,
+        starts: Offsets,
+        brokers: &[(BrokerId, HostPort)],
+        context: &EngineContext,
+    ) -> Arc<Self> {
+        let state = Self::new(spec, plan.options_of(&spec.name), starts, brokers, context);
+        Arc::new(Self { has_producers: plan.has_writers(), ..state })
+    }
+
+    /// The sum of the positions of all its clients.
+    fn position(&self) -> u64 {
+        self.positions.iter().map(Positions::sum).sum::<u64>() + self.metrics.reported_position().0
     }
 }
 
@@ -69,25 +111,24 @@ pub fn start(
     brokers: &[(BrokerId, HostPort)],
     context: &EngineContext,
 ) -> Result<Box<dyn GroupHandle>, EngineError> {
-    work(groups, brokers, context).start("chaos-consumers", groups.first().map_or("", |group| &group.name), context)
+    let state = |group| Arc::new(ConsumerState::new(group, ConsumerOptions::default(), Offsets::new(), brokers, context));
+    work(groups.iter().map(state).collect()).start(THREAD, groups.first().map_or("", |group| &group.name), context)
 }
 
-pub(super) fn work(groups: &[ConsumerGroup], brokers: &[(BrokerId, HostPort)], context: &EngineContext) -> Work {
-    let shared = |group: &ConsumerGroup| {
-        Arc::new(ConsumerState {
-            spec: group.clone(),
-            brokers: brokers.to_vec(),
-            context: context.clone(),
-            positions: Positions::default(),
-            metrics: SharedMetrics::default(),
-        })
-    };
-    let consumers: Vec<Arc<ConsumerState>> = groups.iter().map(shared).collect();
+pub(super) fn work(consumers: Vec<Arc<ConsumerState>>) -> Work {
     let mut work = Work::new();
     for consumer in &consumers {
-        work.clients.push(Box::pin(read::refresh_metadata(Arc::clone(consumer))));
-        for (node, listener) in brokers {
-            work.clients.push(Box::pin(read::read(Arc::clone(consumer), *node, listener.clone())));
+        for copy in 0..consumer.positions.len() {
+            work.clients.push(Box::pin(read::refresh_metadata(Arc::clone(consumer), copy)));
+            for client in 0..consumer.options.count as usize {
+                for (node, listener) in &consumer.brokers {
+                    work.clients.push(Box::pin(read::read(Arc::clone(consumer), copy, client, *node, listener.clone())));
+                }
+            }
+        }
+        match consumer.options.backlog_records {
+            Some(records) => work.clients.push(Box::pin(backlog::follow(Arc::clone(consumer), records))),
+            None => consumer.begin.cancel(),
         }
         work.reporters.push(metrics::reporter(Arc::clone(consumer)));
     }

@@ -1,10 +1,11 @@
 //! A consumer's position and known leader for each partition.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
 use tokio::sync::Notify;
 
+use super::Offsets;
 use super::cursor::Cursor;
 use crate::engine::recorder::lock;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition};
@@ -12,6 +13,8 @@ use crate::kafka::admin::{ClusterView, FetchFrom, FetchPosition, NO_TOPIC_ID};
 
 #[derive(Debug, Default)]
 pub(super) struct Positions {
+    /// A partition that is not among these is read from offset 0.
+    starts: Arc<Offsets>,
     by_partition: Mutex<BTreeMap<TopicPartition, Position>>,
     /// Positions in topics that were replaced by one of the same name. Locked after `by_partition`.
     replaced: Mutex<BTreeMap<TopicId, Vec<(TopicPartition, Position)>>>,
@@ -40,6 +43,14 @@ impl Position {
 }
 
 impl Positions {
+    pub(super) fn starting_at(starts: Arc<Offsets>) -> Self {
+        Self { starts, ..Self::default() }
+    }
+
+    pub(super) fn sum(&self) -> u64 {
+        lock(&self.by_partition).values().map(|position| position.cursor.offset.unsigned_abs()).sum()
+    }
+
     /// Applies a broker's metadata for these topics, ignoring stale leader epochs. A recreated topic is read from its beginning.
     pub(super) fn apply_metadata(&self, view: &ClusterView, topics: &[TopicName]) {
         let mut positions = lock(&self.by_partition);
@@ -50,7 +61,8 @@ impl Positions {
             }
             for seen in &topic.partitions {
                 let key = TopicPartition { topic: name.clone(), partition: seen.partition };
-                let new = Position { topic: id, leader: None, leader_epoch: None, cursor: Cursor::default(), end: None };
+                let cursor = Cursor::at(self.starts.get(&key).copied().unwrap_or(0));
+                let new = Position { topic: id, leader: None, leader_epoch: None, cursor, end: None };
                 let position = positions.entry(key).or_insert(new);
                 if seen.leader_epoch >= position.leader_epoch {
                     (position.leader, position.leader_epoch) = (seen.leader, seen.leader_epoch);
@@ -80,10 +92,10 @@ impl Positions {
         true
     }
 
-    /// The partitions that this broker leads, with their fetch positions.
-    pub(super) fn led_by(&self, node: BrokerId) -> Vec<(TopicPartition, FetchPosition)> {
+    /// The partitions that this broker leads, with their fetch positions. Each of `clients` takes its turn among all partitions.
+    pub(super) fn led_by(&self, node: BrokerId, client: usize, clients: usize) -> Vec<(TopicPartition, FetchPosition)> {
         let positions = lock(&self.by_partition);
-        let led = positions.iter().filter(|(_, position)| position.leader == Some(node));
+        let led = positions.iter().skip(client).step_by(clients).filter(|(_, position)| position.leader == Some(node));
         led.map(|(key, position)| (key.clone(), position.to_fetch(key))).collect()
     }
 

@@ -5,11 +5,14 @@ use std::time::Duration;
 
 use super::ConsumerState;
 use super::cursor::Cursor;
-use crate::clock::Moment;
+use super::metrics::Arrival;
+use super::positions::Positions;
+use crate::clock::{Moment, millis};
 use crate::ids::{BrokerId, HostPort, LeaderEpoch, TopicPartition};
 use crate::kafka::admin::{Admin, Caller, End, ErrorCode, FetchBounds, FetchPosition, Fetched, Traffic};
 use crate::kafka::wire::log::{LogError, next_unpacked};
 use crate::load::payload;
+use crate::model::ConsumerOptions;
 
 /// Request timeout of a Fetch, which the leader may hold for half a second.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
@@ -19,10 +22,12 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 const REFRESH_BACKOFF: Duration = Duration::from_millis(50);
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(1);
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
+const THROTTLE_REPORT_INTERVAL: Duration = Duration::from_millis(500);
 const OFFSET_OUT_OF_RANGE: ErrorCode = ErrorCode(1);
 
 /// Refreshes metadata until it is dropped. Brokers are queried in turn, so an isolated one cannot mislead the consumer for long.
-pub(super) async fn refresh_metadata(consumer: Arc<ConsumerState>) {
+pub(super) async fn refresh_metadata(consumer: Arc<ConsumerState>, copy: usize) {
+    let positions = &consumer.positions[copy];
     let new_admin = |listener: &HostPort| {
         let admin =
             Admin::new(vec![listener.clone()], consumer.context.security.named(&consumer.spec.name), consumer.context.clock.clone());
@@ -31,120 +36,159 @@ pub(super) async fn refresh_metadata(consumer: Arc<ConsumerState>) {
     let admins: Vec<(Admin, &HostPort)> = consumer.brokers.iter().map(|(_, listener)| (new_admin(listener), listener)).collect();
     for (admin, listener) in admins.iter().cycle() {
         if let Ok(view) = admin.metadata_of(listener, Some(&consumer.spec.topics)).await {
-            consumer.positions.apply_metadata(&view, &consumer.spec.topics);
+            positions.apply_metadata(&view, &consumer.spec.topics);
         }
-        let pause = if consumer.positions.needs_refresh() { REFRESH_BACKOFF } else { REFRESH_INTERVAL };
+        let pause = if positions.needs_refresh() { REFRESH_BACKOFF } else { REFRESH_INTERVAL };
         let invalidated = async {
-            consumer.positions.invalidated.notified().await;
+            positions.invalidated.notified().await;
             tokio::time::sleep(REFRESH_BACKOFF).await;
         };
         let _ = tokio::time::timeout(pause.max(REFRESH_BACKOFF), invalidated).await;
     }
 }
 
-/// Fetches the partitions that a broker leads, until it is dropped.
-pub(super) async fn read(consumer: Arc<ConsumerState>, node: BrokerId, listener: HostPort) {
-    let mut caller = Caller::new(
-        listener,
-        consumer.context.security.named(&consumer.spec.name),
-        FETCH_TIMEOUT,
-        consumer.context.clock.clone(),
-        Traffic::default(),
-    );
+/// The limits of a Fetch request, and the bytes that it waits for.
+fn bounds(options: &ConsumerOptions) -> (FetchBounds, i32) {
+    // The plan's checks have rejected other values.
+    let property = |name: &str| options.config.get(name).and_then(|value| value.parse::<i32>().ok());
+    let bounds = FetchBounds {
+        partition_bytes: property("max.partition.fetch.bytes").unwrap_or(BOUNDS.partition_bytes),
+        bytes: property("fetch.max.bytes").unwrap_or(BOUNDS.bytes),
+        wait: property("fetch.max.wait.ms").map_or(BOUNDS.wait, |ms| Duration::from_millis(ms.unsigned_abs().into())),
+    };
+    (bounds, property("fetch.min.bytes").unwrap_or(1))
+}
+
+/// Fetches one client's share of the partitions that a broker leads, until it is dropped.
+pub(super) async fn read(consumer: Arc<ConsumerState>, copy: usize, client: usize, node: BrokerId, listener: HostPort) {
+    let ConsumerState { spec, options, context, metrics, .. } = &*consumer;
+    let clients = options.count as usize;
+    let id = if options.clients() == 1 { spec.name.clone() } else { format!("{}-{}", spec.name, copy * clients + client) };
+    let (bounds, min_bytes) = bounds(options);
+    let timeout = FETCH_TIMEOUT + bounds.wait.saturating_sub(BOUNDS.wait);
+    let caller = Caller::new(listener, context.security.named(&id), timeout, context.clock.clone(), Traffic::default());
+    let mut reader = Reader { consumer: &consumer, positions: &consumer.positions[copy], caller, received: Received::default() };
+    let positions = reader.positions;
+    consumer.begin.cancelled().await;
     loop {
         // Register before reading the positions, so that no update is missed.
-        let moved = consumer.positions.moved.notified();
-        let requested = consumer.positions.led_by(node);
+        let moved = positions.moved.notified();
+        let requested = positions.led_by(node, client, clients);
         if requested.is_empty() {
             moved.await;
             continue;
         }
         let from: Vec<FetchPosition> = requested.iter().map(|(_, from)| from.clone()).collect();
-        match caller.fetch_validated(&from, BOUNDS).await {
-            Ok(fetched) => {
-                let at = consumer.context.clock.now();
+        match reader.caller.fetch_at_least(min_bytes, &from, bounds).await {
+            Ok((fetched, throttle)) => {
+                let at = context.clock.now();
                 for ((key, from), (fetched, divergence)) in requested.iter().zip(fetched) {
                     match divergence {
-                        Some(divergence) => seek(&consumer, key, from, fetched.high_watermark, |cursor| cursor.rewind(divergence)),
-                        None => process(&consumer, at, key, from, &fetched),
+                        Some(divergence) => reader.seek(key, from, fetched.high_watermark, |cursor| cursor.rewind(divergence)),
+                        None => reader.process(at, key, from, &fetched),
                     }
-                    if fetched.error == Some(OFFSET_OUT_OF_RANGE) && reset(&consumer, &mut caller, key, from).await.is_none() {
-                        consumer.positions.invalidate_leader(key, from);
+                    if fetched.error == Some(OFFSET_OUT_OF_RANGE) && reader.reset(key, from).await.is_none() {
+                        positions.invalidate_leader(key, from);
                     }
+                }
+                // A broker reads no request of a throttled client. Each second of the wait is reported as throttled.
+                while context.clock.now() < at + throttle {
+                    metrics.throttled(millis(throttle));
+                    context.clock.sleep_until(Some((at + throttle).min(context.clock.now() + THROTTLE_REPORT_INTERVAL))).await;
                 }
             }
             Err(error) => {
-                consumer.metrics.failed(&error);
-                requested.iter().for_each(|(key, from)| consumer.positions.invalidate_leader(key, from));
+                metrics.failed(&error);
+                requested.iter().for_each(|(key, from)| positions.invalidate_leader(key, from));
                 tokio::time::sleep(RETRY_BACKOFF).await;
             }
         }
     }
 }
 
-/// Moves a position that is outside the log to its nearer end. The Fetch response has -1 for both ends, so this uses ListOffsets.
-async fn reset(consumer: &ConsumerState, caller: &mut Caller, key: &TopicPartition, requested: &FetchPosition) -> Option<()> {
-    let partition = [(key.clone(), requested.from.leader_epoch)];
-    let start = caller.ends(End::Start, &partition).await.ok()?.remove(key)?.ok()?;
-    let end = caller.ends(End::HighWatermark, &partition).await.ok()?.remove(key)?.ok()?;
-    seek(consumer, key, requested, end, |cursor| cursor.reset(start, end));
-    Some(())
+struct Reader<'a> {
+    consumer: &'a ConsumerState,
+    positions: &'a Positions,
+    caller: Caller,
+    /// Kept for its allocations.
+    received: Received,
 }
 
-/// Moves a position without reading. A move backwards means that records already read were truncated.
-fn seek(consumer: &ConsumerState, key: &TopicPartition, requested: &FetchPosition, end: i64, change: impl FnOnce(&mut Cursor)) {
-    if consumer.positions.update(key, requested, end, change).is_some_and(|offset| offset < requested.from.offset) {
-        consumer.metrics.truncated();
+impl Reader<'_> {
+    /// Moves a position that is outside the log to its nearer end. The Fetch response has -1 for both ends, so this uses ListOffsets.
+    async fn reset(&mut self, key: &TopicPartition, requested: &FetchPosition) -> Option<()> {
+        let partition = [(key.clone(), requested.from.leader_epoch)];
+        let start = self.caller.ends(End::Start, &partition).await.ok()?.remove(key)?.ok()?;
+        let end = self.caller.ends(End::HighWatermark, &partition).await.ok()?.remove(key)?.ok()?;
+        self.seek(key, requested, end, |cursor| cursor.reset(start, end));
+        Some(())
     }
-}
 
-fn process(consumer: &ConsumerState, at: Moment, key: &TopicPartition, requested: &FetchPosition, fetched: &Fetched) {
-    match fetched.error {
-        None => {}
-        Some(OFFSET_OUT_OF_RANGE) => return consumer.metrics.code(OFFSET_OUT_OF_RANGE),
-        Some(code) => {
-            consumer.metrics.code(code);
-            return consumer.positions.invalidate_leader(key, requested);
+    /// Moves a position without reading. A move backwards means that records already read were truncated.
+    fn seek(&self, key: &TopicPartition, requested: &FetchPosition, end: i64, change: impl FnOnce(&mut Cursor)) {
+        if self.positions.update(key, requested, end, change).is_some_and(|offset| offset < requested.from.offset) {
+            self.consumer.metrics.truncated();
         }
     }
-    let mut received = Received { next: requested.from.offset, batches: Vec::new(), latencies_us: Vec::new(), undated: 0 };
-    let is_read = received.read(fetched, consumer.context.facts.time_us(at)).is_ok();
-    let advance = |cursor: &mut Cursor| received.batches.iter().for_each(|(epoch, next)| cursor.advance(*epoch, *next));
-    if consumer.positions.update(key, requested, fetched.high_watermark, advance).is_none() {
-        return;
-    }
-    consumer.metrics.arrived(at, &received.latencies_us, received.undated, fetched.records.len() as u64);
-    if !is_read {
-        consumer.metrics.malformed();
+
+    fn process(&mut self, at: Moment, key: &TopicPartition, requested: &FetchPosition, fetched: &Fetched) {
+        let Self { consumer, positions, received, .. } = self;
+        match fetched.error {
+            None => {}
+            Some(OFFSET_OUT_OF_RANGE) => return consumer.metrics.code(OFFSET_OUT_OF_RANGE),
+            Some(code) => {
+                consumer.metrics.code(code);
+                return positions.invalidate_leader(key, requested);
+            }
+        }
+        let now_us = consumer.has_producers.then(|| consumer.context.facts.time_us(at));
+        let is_read = received.read(fetched, requested.from.offset, now_us).is_ok();
+        let advance = |cursor: &mut Cursor| received.batches.iter().for_each(|(epoch, next)| cursor.advance(*epoch, *next));
+        if positions.update(key, requested, fetched.high_watermark, advance).is_none() {
+            return;
+        }
+        consumer.metrics.arrived(at, &received.arrival, fetched.records.len() as u64);
+        if !is_read {
+            consumer.metrics.malformed();
+        }
     }
 }
 
+#[derive(Default)]
 struct Received {
-    next: i64,
     /// The leader epoch and end offset of each batch.
     batches: Vec<(LeaderEpoch, i64)>,
-    latencies_us: Vec<u64>,
-    undated: u64,
+    arrival: Arrival,
 }
 
 impl Received {
-    fn read(&mut self, fetched: &Fetched, now_us: i64) -> Result<(), LogError> {
+    /// Replaces its content with the records from offset `next` on. Without `now_us`, no record has a latency.
+    fn read(&mut self, fetched: &Fetched, mut next: i64, now_us: Option<i64>) -> Result<(), LogError> {
+        let Self { batches, arrival } = self;
+        batches.clear();
+        arrival.latencies_us.clear();
+        (arrival.undated, arrival.value_bytes) = (0, 0);
         let mut log = fetched.records.clone();
         while let Some(batch) = next_unpacked(&mut log)? {
             for entry in batch.entries() {
                 let entry = entry?;
                 // The first batch may begin before the requested offset.
-                if entry.record.offset < self.next || batch.is_control {
+                if entry.record.offset < next || batch.is_control {
                     continue;
                 }
-                let identity = payload::identity(&entry).filter(|identity| identity.is_intact != Some(false));
-                match identity.and_then(|identity| identity.due_us) {
-                    Some(due_us) => self.latencies_us.push((now_us - due_us).max(0).unsigned_abs()),
-                    None => self.undated += 1,
+                arrival.value_bytes += entry.value().len() as u64;
+                let Some((now_us, due_us)) = now_us.zip(payload::due_us_of(&entry)) else {
+                    arrival.undated += 1;
+                    continue;
+                };
+                let latency_us = now_us.saturating_sub(due_us).max(0).unsigned_abs();
+                match arrival.latencies_us.last_mut() {
+                    Some((last_us, count)) if *last_us == latency_us => *count += 1,
+                    _ => arrival.latencies_us.push((latency_us, 1)),
                 }
             }
-            self.next = self.next.max(batch.next_offset);
-            self.batches.push((LeaderEpoch(batch.leader_epoch), self.next));
+            next = next.max(batch.next_offset);
+            batches.push((LeaderEpoch(batch.leader_epoch), next));
         }
         Ok(())
     }

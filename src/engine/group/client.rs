@@ -31,6 +31,8 @@ pub(crate) struct ClientStatus {
     pub(crate) partition_counts: Option<Vec<(TopicName, u32)>>,
     /// Free `buffer.memory`; `None`: unknown.
     pub(crate) buffer_free_bytes: Option<u64>,
+    /// The throttle time of a broker that has throttled it within the last second; otherwise 0.
+    pub(crate) throttle_ms: u64,
     /// Per partition with records that wait for an outcome: topic, partition, mark of the oldest.
     pub(crate) unserved: Vec<(TopicName, PartitionIndex, u64)>,
 }

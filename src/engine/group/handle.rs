@@ -41,6 +41,7 @@ impl<M: ClientFactory> RunningGroup<M> {
         }
         let recorder = Arc::clone(&group.recorder);
         let reporter = SecondReporter::new(recorder, Arc::clone(&group.senders), group.due_counts(), group.active_from);
+        let reporter = reporter.for_load_test(group.generator.is_load_test);
         let stop_reporting = CancellationToken::new();
         let reporter = tokio::spawn(report_seconds(Arc::clone(&group), reporter, load_start, stop_reporting.clone()));
         Self { group, senders, reporter: AbortOnDropHandle::new(reporter), stop_reporting }

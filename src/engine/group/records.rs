@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::clock::Moment;
+use crate::engine::generator::GroupProfile;
 use crate::engine::group::client::ClientFactory;
 use crate::engine::group::state::Group;
 use crate::engine::recorder::mark;
@@ -24,6 +25,10 @@ enum RecordSource {
 pub(super) struct Records {
     slot: u32,
     pub(super) sequence: u64,
+    /// The number of records after which the producer stops.
+    limit: u64,
+    /// `None`: topics are used round-robin.
+    own_topic: Option<usize>,
     source: RecordSource,
     steady: Moment,
     steady_wall_us: i64,
@@ -32,17 +37,26 @@ pub(super) struct Records {
 impl Records {
     pub(super) fn new<M: ClientFactory>(group: &Group<M>, producer: ProducerIndex, slot: u32) -> Self {
         let (name, record) = (&group.spec.name, group.spec.record);
+        let GroupProfile { planned, random_share } = &group.profile;
         let source = if let Some(content) = group.generator.contents.get(name) {
             RecordSource::Content(Box::new(Writer::new(Arc::clone(content), group.seed, producer)), false)
         } else {
             let seed = producer_seed_u64(group.seed, name, producer, Purpose::Payload);
-            RecordSource::Binary(Payload::new(record.size_bytes, name, producer, seed), record.keys.map(|count| Keys::new(count, seed)))
+            let payload = Payload::new(record.size_bytes, name, producer, seed).varied(planned.max_size_bytes, random_share.unwrap_or(1.0));
+            RecordSource::Binary(
+                payload,
+                record.keys.map(|count| Keys::new(count, seed).with_hot_key(planned.hot_key_ratio.unwrap_or(0.0))),
+            )
         };
         let steady = group.recorder.events.origin();
-        Self { slot, sequence: 0, source, steady, steady_wall_us: group.clock.unix_us_of(steady) }
+        let (limit, own_topic) = (planned.records_of(producer.0, group.spec.count), planned.topic_of(producer.0));
+        Self { slot, sequence: 0, limit, own_topic, source, steady, steady_wall_us: group.clock.unix_us_of(steady) }
     }
 
-    /// The current record. Topics are used round-robin.
+    pub(super) fn remaining(&self) -> u64 {
+        self.limit.saturating_sub(self.sequence)
+    }
+
     #[inline(always)]
     pub(super) fn current<'a>(
         &'a mut self,
@@ -54,7 +68,8 @@ impl Records {
         let due_us = due.micros_from(self.steady);
         let (key, value, extras) = match &mut self.source {
             RecordSource::Binary(payload, keys) => {
-                let key = keys.as_mut().map(|keys| keys.key(self.sequence / topics.len() as u64));
+                let key =
+                    keys.as_mut().map(|keys| keys.key(self.sequence / if self.own_topic.is_some() { 1 } else { topics.len() as u64 }));
                 (key, payload.write(self.sequence, due_us), Extras::default())
             }
             RecordSource::Content(writer, is_written) => {
@@ -73,7 +88,7 @@ impl Records {
     #[inline]
     pub(super) fn topic_index(&self, topics: &[TopicName]) -> usize {
         // Most producers have one topic, and a division is slow.
-        if topics.len() <= 1 { 0 } else { (self.sequence % topics.len() as u64) as usize }
+        self.own_topic.unwrap_or_else(|| if topics.len() <= 1 { 0 } else { (self.sequence % topics.len() as u64) as usize })
     }
 
     #[inline]

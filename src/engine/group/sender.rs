@@ -23,6 +23,10 @@ use crate::kafka::net::producer::TrySendError;
 use crate::load::arrivals::DueTimes;
 use crate::model::Load;
 
+/// At the maximum rate, a turn fills a small batch for each of several partitions. One request then carries several, as with a Java
+/// producer whose sender thread is busy.
+const BURSTS_PER_TURN_AT_MAX: usize = 4 * BURSTS_PER_TURN;
+
 pub(crate) struct Sender<M: ClientFactory> {
     group: Arc<Group<M>>,
     progress: Arc<SenderProgress>,
@@ -117,7 +121,7 @@ impl<M: ClientFactory> Sender<M> {
                 Box::pin(self.send_blocking(on, now, due)).await;
             }
             bursts += 1;
-            if bursts.is_multiple_of(BURSTS_PER_TURN) {
+            if bursts.is_multiple_of(BURSTS_PER_TURN_AT_MAX) {
                 tokio::task::yield_now().await;
             }
         }
@@ -154,7 +158,7 @@ impl<M: ClientFactory> Sender<M> {
 
     fn is_over(&self, due: Moment) -> bool {
         let stop = *self.stop.borrow();
-        stop.give_up || due >= stop.end
+        stop.give_up || due >= stop.end || self.records.remaining() == 0
     }
 
     /// Sends up to `count` records without blocking, while `next_due` returns due times. `Some`: the record with this due time would block.
@@ -165,7 +169,7 @@ impl<M: ClientFactory> Sender<M> {
         mut next_due: impl FnMut(&mut Lateness) -> Option<Moment>,
     ) -> Option<(BlockedOn, Moment)> {
         let mut send = self.created.client.burst();
-        for _ in 0..count {
+        for _ in 0..self.records.remaining().min(count as u64) {
             let due = next_due(&mut self.lateness)?;
             self.progress.count_send();
             let sent = match self.records.current(&self.group.spec.topics, now, due) {

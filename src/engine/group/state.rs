@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use tokio::sync::watch;
 
 use crate::clock::{Clock, Moment};
-use crate::engine::generator::Generator;
+use crate::engine::generator::{Generator, GroupProfile};
 use crate::engine::group::client::{Client, ClientFactory, ClientStatus};
 use crate::engine::recorder::client::{ClientRecorder, Unserved};
 use crate::engine::recorder::second::{ClientMetrics, ClientSnapshot, DueCount};
@@ -31,6 +31,7 @@ pub(crate) struct Stop {
 #[debug("Group({spec:?})")]
 pub(crate) struct Group<M: ClientFactory> {
     pub(crate) spec: ProducerGroup,
+    pub(crate) profile: GroupProfile,
     pub(crate) clock: Clock,
     pub(crate) recorder: Arc<GroupRecorder>,
     pub(crate) generator: Arc<Generator>,
@@ -68,6 +69,7 @@ impl<M: ClientFactory> Group<M> {
         let senders = schedule::senders(spec, settings.generator.share.of(&spec.name, spec.count));
         Self {
             spec: spec.clone(),
+            profile: settings.generator.profile(&spec.name),
             clock: settings.clock,
             recorder,
             generator: settings.generator,
@@ -83,7 +85,7 @@ impl<M: ClientFactory> Group<M> {
 
     /// Due times of a producer, from `active_from` on; `None`: the load has no schedule.
     pub(crate) fn due_times(&self, producer: ProducerIndex) -> Option<DueTimes> {
-        schedule::due_times(&self.spec, self.seed, producer)
+        schedule::due_times(&self.spec, &self.profile.planned, self.seed, producer)
     }
 
     /// When a producer may start.
@@ -92,7 +94,7 @@ impl<M: ClientFactory> Group<M> {
     }
 
     pub(crate) fn due_counts(&self) -> Vec<DueCount> {
-        schedule::due_counts(&self.spec, self.seed, &self.senders)
+        schedule::due_counts(&self.spec, &self.profile.planned, self.seed, &self.senders)
     }
 
     /// A sender's client, created on first use.
@@ -133,7 +135,9 @@ impl<M: ClientFactory> Group<M> {
         });
         ClientMetrics {
             metadata_age: view.metadata_age,
-            cached: view.partition_counts.map(|counts| self.by_topic_index(&counts)),
+            // A client that needs only some of the group's topics does not lack the others.
+            cached: view.partition_counts.filter(|_| self.profile.planned.per_topic.is_none()).map(|counts| self.by_topic_index(&counts)),
+            throttle_ms: view.throttle_ms,
             buffer_free_bytes: view.buffer_free_bytes,
             waiting: waiting.collect(),
         }

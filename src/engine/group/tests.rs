@@ -154,6 +154,7 @@ impl Client for Fake {
             metadata_age: Some(Duration::from_secs(1)),
             partition_counts: Some(vec![(TopicName::from("orders"), if *self.behaviour.borrow() == Behaviour::Blocks { 0 } else { 1 })]),
             buffer_free_bytes: Some(1_000),
+            throttle_ms: 0,
             unserved: in_flight.first().map(|(topic, tag)| (topic.clone(), PartitionIndex(0), tag.mark)).into_iter().collect(),
         }
     }

@@ -30,6 +30,9 @@ pub(super) struct LineCollector {
     errors: HashMap<i64, (ErrorOutcome, Failure)>,
     reporter: SecondReporter,
     process: Option<(u64, u64, u64)>,
+    throttle_ms: u64,
+    /// Whether every client writes to all topics, so that it should have all of them in its cache.
+    uses_all_topics: bool,
 }
 
 /// The group's active period and reporting position.
@@ -65,6 +68,8 @@ impl LineCollector {
     ) -> Self {
         let clients = senders.last().map_or(0, |last| last.client + 1);
         Self {
+            uses_all_topics: generator.profile(&recorder.name).planned.per_topic.is_none(),
+            throttle_ms: 0,
             recorder,
             senders,
             generator,
@@ -107,6 +112,7 @@ impl LineCollector {
             (state.metadata_age_ms, state.buffer_free_bytes) = (age, free);
         }
         self.process = line.process.or(self.process);
+        self.throttle_ms = line.throttle.unwrap_or(self.throttle_ms);
         self.schedule.end = line.end.map_or(self.schedule.end, |end| self.at(end));
         line.t.iter().for_each(|(until, present)| self.report_seconds(self.at(*until), self.at(*present)));
         Ok(())
@@ -122,7 +128,7 @@ impl LineCollector {
             let first = self.senders.partition_point(|sender| sender.client < index);
             let topics = self.recorder.topics.iter().zip(&state.cached);
             let cached: BTreeMap<String, u32> = topics.map(|(topic, count)| (topic.to_string(), *count)).collect();
-            events.extend(state.recorder.finish(at, &counts[first..], Some(&cached)));
+            events.extend(state.recorder.finish(at, &counts[first..], self.uses_all_topics.then_some(&cached)));
         }
         events
     }
@@ -262,7 +268,7 @@ impl LineCollector {
     fn report_second(&mut self, at: Moment, present: Moment) {
         let Schedule { end, next_second: second, .. } = self.schedule;
         let snapshots =
-            self.clients.iter().enumerate().filter_map(|(index, state)| Some(state.as_ref()?.snapshot(index))).collect::<Vec<_>>();
+            self.clients.iter().enumerate().filter_map(|(index, state)| Some(self.snapshot(state.as_ref()?, index))).collect::<Vec<_>>();
         self.reporter.report_as_of(|| present, at, second, end, &snapshots);
         if let Some((cpu_us_total, rss_bytes, threads)) = self.process {
             let process = ClientProcess { group: self.recorder.name.clone(), second, cpu_us_total, rss_bytes, threads };
@@ -275,17 +281,16 @@ impl LineCollector {
     pub(super) fn first_second(now: Moment, load_start: Moment, steady: Moment) -> i64 {
         second_of(now.max(load_start), steady)
     }
-}
 
-impl KnownClient {
-    fn snapshot(&self, index: usize) -> ClientSnapshot {
+    fn snapshot(&self, client: &KnownClient, index: usize) -> ClientSnapshot {
         let metrics = ClientMetrics {
-            metadata_age: self.metadata_age_ms.map(Duration::from_millis),
-            cached: Some(self.cached.clone()),
-            buffer_free_bytes: self.buffer_free_bytes,
+            metadata_age: client.metadata_age_ms.map(Duration::from_millis),
+            cached: self.uses_all_topics.then(|| client.cached.clone()),
+            buffer_free_bytes: client.buffer_free_bytes,
+            throttle_ms: self.throttle_ms,
             waiting: Vec::new(),
         };
-        ClientSnapshot { index, recorder: Arc::clone(&self.recorder), metrics }
+        ClientSnapshot { index, recorder: Arc::clone(&client.recorder), metrics }
     }
 }
 

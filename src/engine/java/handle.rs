@@ -65,13 +65,13 @@ impl FailureReporter {
 }
 
 impl JavaHandle {
-    /// Starts the group in the driver, with tasks on the current tokio runtime.
-    pub(super) fn start(driver: JavaDriver, collector: LineCollector, supply: Option<Supply>, start: StartParams) -> Self {
+    /// Starts the group in the driver, with tasks on the current tokio runtime. The command `profile` is sent first.
+    pub(super) fn start(driver: JavaDriver, collector: LineCollector, supply: Option<Supply>, profile: &str, start: StartParams) -> Self {
         let (sender, failed) = oneshot::channel();
         let failure = Arc::new(FailureReporter { group: start.group.clone(), sender: Mutex::new(Some(sender)) });
         let (commands, queued) = mpsc::channel(COMMANDS_MAX);
         let first = format!(
-            "{}start {} {} {}\n",
+            "{profile}{}start {} {} {}\n",
             if supply.is_some() { "supplied\n" } else { "" },
             driver.offset.nanos_of(start.active_from),
             start.active_from.micros_from(start.steady),

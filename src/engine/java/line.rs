@@ -6,6 +6,8 @@ use serde::Deserialize;
 
 use crate::audit::consumed::transactions::Transaction;
 
+type Latencies = Vec<(u64, u32)>;
+
 /// Maximum line length, far above what the driver writes.
 pub(super) const LINE_BYTES_MAX: usize = 16 << 20;
 
@@ -42,6 +44,12 @@ pub(super) struct Line {
     pub(super) blocked: Option<Vec<(u32, usize, i64)>>,
     /// Clients: age of the metadata in milliseconds, free bytes of `buffer.memory`.
     pub(super) clients: Vec<(usize, Option<u64>, Option<u64>)>,
+    /// The highest recent throttle time of any client, in milliseconds.
+    pub(super) throttle: Option<u64>,
+    /// For consumers, since the previous line: records without a due time, bytes of values, and each latency with its count.
+    pub(super) read: Option<(u64, u64, Latencies)>,
+    /// For consumers: the sum of their positions, and their lag if it is known.
+    pub(super) position: Option<(u64, Option<u64>)>,
     /// The JVM's CPU time in microseconds, resident bytes, threads.
     pub(super) process: Option<(u64, u64, u64)>,
     /// The group is closed, and this is the driver's last line.

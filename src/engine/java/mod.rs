@@ -5,6 +5,7 @@
 
 mod clock_offset;
 mod collector;
+pub(super) mod consumer;
 mod driver;
 mod handle;
 mod line;
@@ -31,6 +32,7 @@ use crate::engine::recorder::supported::SupportedMetrics;
 use crate::engine::recorder::{GroupRecorder, lock};
 use crate::engine::workload::Starting;
 use crate::engine::{Engine, EngineContext, EngineError, GroupHandle, Stage, schedule};
+use crate::kafka::net::security::Secret;
 use crate::model::ProducerGroup;
 use crate::record::event::Event;
 
@@ -109,23 +111,25 @@ impl Engine for JavaEngine {
 }
 
 async fn prepare(group: &ProducerGroup, transactions: Option<&TransactionConfig>, stage: &Stage) -> Result<JavaDriver, EngineError> {
-    let of_engine = |source| EngineError::Container { group: group.name.clone(), source };
-    let image = image(&group.name, &stage.guests, &stage.kafka).await?;
-    let heap = heap_bytes(group);
-    let environment = vec![format!("CHAOS_JAVA_OPTIONS=-Xmx{}m", heap >> 20)];
-    let request = GuestRequest { group: group.name.clone(), image, environment };
+    let bootstrap = group.bootstrap.as_ref().unwrap_or(&stage.bootstrap);
+    let settings = settings::text(group, transactions, bootstrap, &stage.access, stage.seed);
+    launch(&group.name, heap_bytes(group), &settings, stage).await
+}
+
+/// Starts a driver in its container, and waits until it has accepted its settings.
+async fn launch(group: &str, heap_bytes: u64, settings: &Secret, stage: &Stage) -> Result<JavaDriver, EngineError> {
+    let of_engine = |source| EngineError::Container { group: group.to_owned(), source };
+    let image = image(group, &stage.guests, &stage.kafka).await?;
+    let environment = vec![format!("CHAOS_JAVA_OPTIONS=-Xmx{}m", heap_bytes >> 20)];
+    let request = GuestRequest { group: group.to_owned(), image, environment };
     let guest = stage.guests.start(&request).await.map_err(of_engine)?;
     let remover = guest.end.remover();
-    let bootstrap = group.bootstrap.as_ref().unwrap_or(&stage.bootstrap);
-    let handshake =
-        JavaDriver::handshake(guest, settings::text(group, transactions, bootstrap, &stage.access, stage.seed).expose(), &stage.clock)
-            .await;
-    match handshake {
+    match JavaDriver::handshake(guest, settings.expose(), &stage.clock).await {
         Ok(driver) => Ok(driver),
         Err(error) => {
             // Report the original error. A leftover container is removed with the run.
             let _ = remover.remove().await;
-            let group = group.name.clone();
+            let group = group.to_owned();
             let source = Box::new(error);
             Err(if matches!(*source, DriverError::Rejected(_)) {
                 EngineError::Config { group, source }
@@ -173,8 +177,10 @@ fn start(driver: JavaDriver, group: &ProducerGroup, context: &EngineContext) -> 
     ));
     let senders = schedule::senders(group, 0..group.count);
     let active_from = context.load_start + group.active.from;
-    let due_counts = schedule::due_counts(group, context.seed, &senders);
+    let profile = context.generator.profile(&group.name);
+    let due_counts = schedule::due_counts(group, &profile.planned, context.seed, &senders);
     let reporter = SecondReporter::new(Arc::clone(&recorder), Arc::clone(&senders), due_counts, active_from);
+    let reporter = reporter.for_load_test(context.generator.is_load_test);
     let steady = context.facts.origin();
     let end = group.active.until.map(|until| context.load_start + until);
     let schedule = Schedule {
@@ -186,5 +192,5 @@ fn start(driver: JavaDriver, group: &ProducerGroup, context: &EngineContext) -> 
     let collector = LineCollector::new(recorder, senders, Arc::clone(&context.generator), schedule, reporter);
     let start =
         StartParams { group: group.name.clone(), clock: context.clock.clone(), events: context.facts.clone(), active_from, steady, end };
-    JavaHandle::start(driver, collector, supply, start)
+    JavaHandle::start(driver, collector, supply, &settings::profile_command(&profile), start)
 }

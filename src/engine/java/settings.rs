@@ -1,9 +1,12 @@
 //! Renders a group's settings for the Java driver: Java properties, terminated by an empty line.
 
+use std::collections::BTreeMap;
+
 use crate::cluster::Access;
+use crate::engine::generator::GroupProfile;
 use crate::engine::producers::TransactionConfig;
 use crate::engine::schedule;
-use crate::ids::HostPort;
+use crate::ids::{HostPort, TopicName};
 use crate::kafka::net::security::Secret;
 use crate::kafka::properties::property_line;
 use crate::member::protocol::java_transaction;
@@ -42,10 +45,22 @@ pub(super) fn text(
         // The driver appends each client's ID.
         set("config.transactional.id", id_prefix);
     }
-    for (index, topic) in group.topics.iter().enumerate() {
+    with_client(lines, &group.topics, &group.config, bootstrap, access)
+}
+
+/// Completes the settings of producers or consumers.
+pub(super) fn with_client(
+    mut lines: String,
+    topics: &[TopicName],
+    config: &BTreeMap<String, String>,
+    bootstrap: &[HostPort],
+    access: &Access,
+) -> Secret {
+    let mut set = |name: &str, value: &str| lines.push_str(&property_line(name, value));
+    for (index, topic) in topics.iter().enumerate() {
         set(&format!("topic.{index}"), topic.as_str());
     }
-    for (key, value) in &group.config {
+    for (key, value) in config {
         set(&format!("config.{key}"), value);
     }
     for (key, value) in access.java_properties() {
@@ -55,6 +70,20 @@ pub(super) fn text(
     set("config.bootstrap.servers", &bootstrap.join(","));
     lines.push('\n');
     Secret::new(lines)
+}
+
+/// The command that gives the driver a group's profile. A count or size of 0 means that there is none.
+pub(super) fn profile_command(GroupProfile { planned, random_share }: &GroupProfile) -> String {
+    let periods = planned.schedule.iter().map(|period| format!(" {} {:?} {:?}", period.lasts.as_micros(), period.from, period.to));
+    format!(
+        "profile {} {:?} {:?} {} {}{}\n",
+        planned.max_size_bytes.unwrap_or(0),
+        random_share.unwrap_or(1.0),
+        planned.hot_key_ratio.unwrap_or(0.0),
+        planned.records.unwrap_or(0),
+        planned.per_topic.map_or(0, std::num::NonZeroU32::get),
+        periods.collect::<String>()
+    )
 }
 
 #[cfg(test)]

@@ -51,7 +51,7 @@ impl Supply {
         let producer = |progress: &Arc<SenderProgress>| Producer {
             progress: Arc::clone(progress),
             writer: Writer::new(Arc::clone(content), context.seed, progress.producer),
-            due_times: schedule::due_times(group, context.seed, progress.producer),
+            due_times: schedule::due_times(group, &context.generator.profile(&group.name).planned, context.seed, progress.producer),
             supplied: 0,
             line_bytes: 1,
         };
@@ -76,7 +76,8 @@ impl Supply {
         loop {
             let before = text.len();
             for producer in &mut self.producers {
-                if producer.supplied < producer.progress.sent() + self.ahead.min(bytes_max / producer.line_bytes).max(2) {
+                let has_more = producer.due_times.as_ref().is_none_or(|times| times.next_us() < u64::MAX);
+                if has_more && producer.supplied < producer.progress.sent() + self.ahead.min(bytes_max / producer.line_bytes).max(2) {
                     let due = producer.due_times.as_ref().map_or(now, |times| self.active_from + Duration::from_micros(times.next_us()));
                     producer.add_line(self.clock.unix_us_of(due) / 1_000, &mut text);
                 }

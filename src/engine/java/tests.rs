@@ -26,7 +26,7 @@ fn collector_with(load: Load, ledger: Arc<Ledger>) -> (LineCollector, EventSourc
     let (events, source) = channel::channel(START, 0, 256);
     let recorder = Arc::new(GroupRecorder::new(&group, events, ledger, supported_metrics(&group, (true, true))));
     let senders = schedule::senders(&group, 0..group.count);
-    let due_counts = schedule::due_counts(&group, 7, &senders);
+    let due_counts = schedule::due_counts(&group, &Default::default(), 7, &senders);
     let reporter = SecondReporter::new(Arc::clone(&recorder), Arc::clone(&senders), due_counts, START);
     let schedule = Schedule { active_from: START, end: Moment(u64::MAX), next_second: 0 };
     (LineCollector::new(recorder, senders, Arc::new(Generator::new()), schedule, reporter), source)

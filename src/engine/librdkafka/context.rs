@@ -123,6 +123,7 @@ impl Context {
                 statistics.partition_counts.iter().map(|(topic, count)| (TopicName::from(topic.as_str()), *count)).collect(),
             ),
             buffer_free_bytes: Some(statistics.queue_free_bytes),
+            throttle_ms: statistics.throttle_ms,
             unserved: Vec::new(),
         }
     }

@@ -19,6 +19,14 @@ struct Broker<'a> {
     /// Requests sent, by API name. Absent for logical brokers.
     #[serde(borrow, default)]
     req: BTreeMap<&'a str, u64>,
+    #[serde(default)]
+    throttle: Throttle,
+}
+
+/// The throttle times since the previous statistics, in ms.
+#[derive(Debug, Default, Deserialize)]
+struct Throttle {
+    max: u64,
 }
 
 #[derive(Debug, Deserialize)]
@@ -40,6 +48,7 @@ struct Partition {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Statistics {
     pub(super) queue_free_bytes: u64,
+    pub(super) throttle_ms: u64,
     /// Metadata requests per broker, by librdkafka's names.
     pub(super) metadata_requests: BTreeMap<String, u64>,
     pub(super) partition_counts: BTreeMap<String, u32>,
@@ -57,6 +66,7 @@ impl Statistics {
         };
         Ok(Self {
             queue_free_bytes: text.msg_size_max.saturating_sub(text.msg_size),
+            throttle_ms: text.brokers.values().map(|broker| broker.throttle.max).max().unwrap_or(0),
             metadata_requests: text.brokers.iter().filter_map(|(name, broker)| Some(((*name).to_owned(), sent(broker)?))).collect(),
             metadata_age_ms: text.topics.values().filter_map(|topic| u64::try_from(topic.metadata_age).ok()).filter(|age| *age > 0).max(),
             partition_counts: text.topics.iter().map(|(name, topic)| ((*name).to_owned(), count(topic))).collect(),
@@ -81,6 +91,7 @@ mod tests {
     fn real_statistics_are_parsed() {
         let statistics = Statistics::read(TEXT.as_bytes()).unwrap();
         let expected = Statistics {
+            throttle_ms: 0,
             queue_free_bytes: 1_073_741_824 - 704_010,
             metadata_requests: BTreeMap::from([("127.0.0.1:20001/1".to_owned(), 2), ("GroupCoordinator".to_owned(), 0)]),
             partition_counts: BTreeMap::from([("orders".to_owned(), 2)]),

@@ -34,6 +34,7 @@ impl Client for Producer {
             metadata_age: view.metadata_age,
             partition_counts: Some(view.partition_counts),
             buffer_free_bytes: Some(view.buffer_free_bytes as u64),
+            throttle_ms: self.throttle_ms().into(),
             unserved: view.unserved.into_iter().map(|(topic, partition, oldest, _)| (topic, partition, oldest)).collect(),
         }
     }

@@ -153,11 +153,18 @@ impl Lifecycle {
                 self.blocked(*on, *took, recorder);
                 None
             }
-            ClientEvent::UpdateRequested { .. }
-            | ClientEvent::ProducerEpochBumped { .. }
-            | ClientEvent::ProduceSent { .. }
-            | ClientEvent::ProduceDone { .. }
-            | ClientEvent::Closed => None,
+            ClientEvent::ProduceSent { batches, request_bytes, .. } => {
+                let produce = &mut recorder.shards.local().produce;
+                produce.requests += 1;
+                produce.batches += *batches as u64;
+                produce.bytes += *request_bytes as u64;
+                None
+            }
+            ClientEvent::ProduceDone { node, round_trip } => {
+                *recorder.shards.local().produce.round_trips_us.entry(node.0).or_default() += micros(*round_trip);
+                None
+            }
+            ClientEvent::UpdateRequested { .. } | ClientEvent::ProducerEpochBumped { .. } | ClientEvent::Closed => None,
         }
     }
 

@@ -11,6 +11,7 @@ use crate::ids::PartitionIndex;
 use crate::kafka::event::UpdateReason;
 use crate::record::event::{GroupSecond, Totals, UNKNOWN_REASON};
 use crate::record::histogram::LatencyHistogram;
+use crate::record::load_test::ProduceCounts;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Series {
@@ -99,6 +100,7 @@ pub(crate) struct GroupMetrics {
     pub(crate) metadata_requests: [u64; REASONS.len()],
     pub(crate) metadata_request_bytes: u64,
     pub(crate) metadata_response_bytes: u64,
+    pub(crate) produce: ProduceCounts,
     histograms: [Option<Box<LatencyHistogram>>; Series::ALL.len()],
 }
 
@@ -130,6 +132,7 @@ impl GroupMetrics {
         }
         self.metadata_request_bytes += other.metadata_request_bytes;
         self.metadata_response_bytes += other.metadata_response_bytes;
+        self.produce.add(&other.produce);
         for (sum, part) in self.histograms.iter_mut().zip(&other.histograms) {
             if let Some(part) = part.as_deref().filter(|part| !part.is_empty()) {
                 // Both histograms have the same bounds, so the merge cannot fail.

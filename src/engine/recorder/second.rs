@@ -14,6 +14,7 @@ use crate::engine::recorder::{Blocked, GroupRecorder, SenderProgress, lock};
 use crate::kafka::event::BlockedOn;
 use crate::load::arrivals::DueTimes;
 use crate::record::event::{Event, GroupSecond, Totals};
+use crate::record::load_test::LoadEvent;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClientMetrics {
@@ -23,6 +24,8 @@ pub(crate) struct ClientMetrics {
     pub(crate) cached: Option<Vec<u32>>,
     /// Free `buffer.memory`; `None`: unknown.
     pub(crate) buffer_free_bytes: Option<u64>,
+    /// The throttle time of a broker that has recently throttled the client; otherwise 0.
+    pub(crate) throttle_ms: u64,
     /// The oldest record of each partition that has records without an outcome.
     pub(crate) waiting: Vec<Unserved>,
 }
@@ -55,6 +58,7 @@ pub(crate) struct SecondReporter {
     /// The end of the previous second, and the start of the latest one in which records were sent.
     previous: Option<Moment>,
     sent_after: Option<Moment>,
+    is_load_test: bool,
 }
 
 impl SecondReporter {
@@ -77,7 +81,13 @@ impl SecondReporter {
             reported: Totals::default(),
             previous: None,
             sent_after: None,
+            is_load_test: false,
         }
+    }
+
+    /// In a load test, it also reports the Produce requests.
+    pub(crate) fn for_load_test(self, is_load_test: bool) -> Self {
+        Self { is_load_test, ..self }
     }
 
     /// Reports everything since the last call as `second`, which ended at `at`. No record is due at or after `end`.
@@ -91,6 +101,11 @@ impl SecondReporter {
         let mut row = GroupSecond { group: self.group.name.clone(), second, ..GroupSecond::default() };
         self.group.shards.take_into(&mut self.sum, &mut self.spare);
         self.sum.put_into(&mut row, self.group.supported());
+        if self.is_load_test {
+            let throttle_ms = clients.iter().map(|client| client.metrics.throttle_ms).max().unwrap_or(0);
+            let requests = std::mem::take(&mut self.sum.produce);
+            self.group.events.emit(at, LoadEvent::Produce { group: row.group.clone(), second, throttle_ms, requests }.into_event());
+        }
         self.sum.reset();
         let sent: u64 = self.senders.iter().map(|sender| sender.sent()).sum();
         let now = now();

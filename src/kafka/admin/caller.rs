@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use kafka_protocol::messages::MetadataRequest;
-use kafka_protocol::protocol::Request;
+use kafka_protocol::messages::{ApiVersionsRequest, MetadataRequest};
+use kafka_protocol::protocol::{Request, StrBytes};
 
 use super::describe::{metadata_request, quorum_request, read_metadata, read_quorum};
 use super::offsets::{End, InEpoch, ends_request, read_ends};
@@ -75,6 +75,17 @@ impl Caller {
     /// The node did not respond.
     pub async fn ends(&mut self, end: End, partitions: &[InEpoch]) -> Result<BTreeMap<TopicPartition, Result<i64, ErrorCode>>, AdminError> {
         Ok(read_ends(self.send(&ends_request(end, partitions)).await?))
+    }
+
+    /// Sends a request of about this size that costs the broker no work, and waits for its response.
+    pub(crate) async fn send_padding(&mut self, bytes: usize) -> Result<(), RpcError> {
+        /// Brokers skip a tagged field that they do not know.
+        const UNKNOWN_TAG: i32 = 10_000;
+        let request = ApiVersionsRequest::default()
+            .with_client_software_name(StrBytes::from_static_str(env!("CARGO_PKG_NAME")))
+            .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")))
+            .with_unknown_tagged_field(UNKNOWN_TAG, vec![0; bytes].into());
+        self.send(&request).await.map(drop)
     }
 
     /// Sends one request. The connection is not reused if the request fails or is cancelled.

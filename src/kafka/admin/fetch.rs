@@ -99,12 +99,24 @@ impl Caller {
         from: &[FetchPosition],
         bounds: FetchBounds,
     ) -> Result<Vec<(Fetched, Option<Divergence>)>, AdminError> {
+        Ok(self.fetch_at_least(1, from, bounds).await?.0)
+    }
+
+    /// The same, but the broker waits for `min_bytes`. Also returns the throttle time.
+    pub(crate) async fn fetch_at_least(
+        &mut self,
+        min_bytes: i32,
+        from: &[FetchPosition],
+        bounds: FetchBounds,
+    ) -> Result<(Vec<(Fetched, Option<Divergence>)>, Duration), AdminError> {
         let version_max = version_max(from);
-        let response = match self.send_up_to(&request(from, bounds, true), version_max).await {
-            Err(RpcError::Unsendable { .. }) => self.send_up_to(&request(from, bounds, false), version_max).await,
+        let request = |validates| request(from, bounds, validates).with_min_bytes(min_bytes);
+        let response = match self.send_up_to(&request(true), version_max).await {
+            Err(RpcError::Unsendable { .. }) => self.send_up_to(&request(false), version_max).await,
             other => other,
-        };
-        read(response?, from).map_err(AttemptError::into_error)
+        }?;
+        let throttle = Duration::from_millis(u64::try_from(response.throttle_time_ms).unwrap_or(0));
+        Ok((read(response, from).map_err(AttemptError::into_error)?, throttle))
     }
 
     /// Reads one partition; with `is_committed`, only up to its last stable offset. An error of the partition is an error here.

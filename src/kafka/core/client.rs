@@ -60,6 +60,8 @@ pub struct ProducerCore {
     /// Invariant: no batch at the head of a queue or in flight expires before this time. `None` if there are no batches.
     pub(super) expiry_check_at: Option<Moment>,
     pub(super) producer_id: ProducerIdState,
+    /// The end and the length in milliseconds of the throttle that ends last.
+    last_throttle: (Moment, u32),
     next_correlation_id: i32,
     is_closing: bool,
 }
@@ -79,6 +81,7 @@ impl ProducerCore {
             refresh_attempt_since: None,
             expiry_check_at: None,
             producer_id: ProducerIdState::new(config.idempotence),
+            last_throttle: (Moment(0), 0),
             next_correlation_id: 0,
             is_closing: false,
             config,
@@ -346,8 +349,15 @@ impl ProducerCore {
 
     pub(super) fn throttle(&mut self, node: BrokerId, throttle_ms: u32, now: Moment) {
         if throttle_ms > 0 {
-            self.connections.throttle(node, Duration::from_millis(u64::from(throttle_ms)), now);
+            let length = Duration::from_millis(u64::from(throttle_ms));
+            self.connections.throttle(node, length, now);
+            self.last_throttle = self.last_throttle.max((now + length, throttle_ms));
         }
+    }
+
+    pub(crate) fn throttle_ms_since(&self, since: Moment) -> u32 {
+        let (until, throttle_ms) = self.last_throttle;
+        if until > since { throttle_ms } else { 0 }
     }
 
     pub(super) fn close_connection(&mut self, node: BrokerId, cause: DisconnectCause, now: Moment) {

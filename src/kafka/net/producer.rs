@@ -315,6 +315,11 @@ impl Producer {
             unserved: core.unserved(),
         }
     }
+
+    /// The throttle time of a broker that has throttled this client within the last second; otherwise 0.
+    pub(crate) fn throttle_ms(&self) -> u32 {
+        self.shared.core().throttle_ms_since(self.shared.clock.now() - Duration::from_secs(1))
+    }
 }
 
 /// The record's topic, if the snapshot holds it with enough partitions.

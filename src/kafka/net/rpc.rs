@@ -8,7 +8,7 @@ use std::pin::Pin;
 use std::task::{Context, Waker};
 use std::time::Duration;
 
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::{Buf, Bytes};
 use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use kafka_protocol::protocol::{Message, Request, StrBytes};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, ReadBuf};
@@ -25,6 +25,8 @@ use crate::kafka::wire::frame::{FrameReader, WireError, correlation_id_of, decod
 use crate::kafka::wire::versions::BrokerVersions;
 
 const READ_BYTES: usize = 16 * 1024;
+/// Memory that is reserved for a response before its bytes have arrived.
+const RESERVE_BYTES_MAX: usize = 16 << 20;
 
 /// Why a call returned no response.
 #[derive(Debug, thiserror::Error)]
@@ -316,22 +318,17 @@ impl Rpc {
     async fn write_and_read(&mut self, frame: &[u8]) -> Result<Bytes, RpcError> {
         self.stream.write_all(frame).await.map_err(|source| self.io_error(source))?;
         self.stream.flush().await.map_err(|source| self.io_error(source))?;
-        let mut chunk = BytesMut::with_capacity(READ_BYTES);
         loop {
             match self.frames.next_frame() {
                 Ok(Some(response)) => return Ok(response),
                 Ok(None) => {}
                 Err(source) => return Err(self.unreadable(source)),
             }
-            match self.stream.read_buf(&mut chunk).await {
+            match self.stream.read_buf(self.frames.buffer(READ_BYTES, RESERVE_BYTES_MAX)).await {
                 Ok(0) => return Err(self.closed(io::ErrorKind::UnexpectedEof.into())),
-                Ok(bytes) => {
-                    self.traffic.received(bytes);
-                    self.frames.push(&chunk);
-                }
+                Ok(bytes) => self.traffic.received(bytes),
                 Err(source) => return Err(self.io_error(source)),
             }
-            chunk.clear();
         }
     }
 

@@ -1,4 +1,4 @@
-//! The layouts of responses about the cluster's features, ACLs and log directories; see `layouts`.
+//! The layouts of responses about the cluster's features, ACLs, quotas and log directories; see `layouts`.
 
 use crate::kafka::wire::layouts::NAMED_RESULTS;
 use crate::kafka::wire::validate::FieldKind::{Array, Fixed, Struct, Text};
@@ -66,4 +66,20 @@ pub(super) const DESCRIBE_LOG_DIRS: &[Field] = &[
     since(0, Fixed(4)), // throttle time ms
     since(3, Fixed(2)), // error code
     since(0, Array(&Struct(LOG_DIRS))),
+];
+
+/// The type and name of each part of an entity.
+const QUOTA_ENTITY: Field = since(0, Array(&Struct(&[since(0, Text), since(0, Text)])));
+
+/// Throttle time ms, and an error code, a message and the entity for each change.
+pub(super) const ALTER_CLIENT_QUOTAS: &[Field] =
+    &[since(0, Fixed(4)), since(0, Array(&Struct(&[since(0, Fixed(2)), since(0, Text), QUOTA_ENTITY])))];
+
+/// The key and value of each quota.
+const QUOTA_VALUES: Field = since(0, Array(&Struct(&[since(0, Text), since(0, Fixed(8))])));
+
+pub(super) const DESCRIBE_CLIENT_QUOTAS: &[Field] = &[
+    since(0, Fixed(6)), // throttle time ms, error code
+    since(0, Text),     // error message
+    since(0, Array(&Struct(&[QUOTA_ENTITY, QUOTA_VALUES]))),
 ];

@@ -107,6 +107,16 @@ impl FrameReader {
         self.pending.extend_from_slice(bytes);
     }
 
+    /// The buffer to receive into, with room for the rest of the frame. A declared length is trusted only up to `bytes_max`.
+    pub(crate) fn buffer(&mut self, bytes_min: usize, bytes_max: usize) -> &mut BytesMut {
+        let declared = self.pending.first_chunk().map(|prefix| 4 + u32::from_be_bytes(*prefix) as usize);
+        let missing = declared.map_or(bytes_min, |bytes| bytes.saturating_sub(self.pending.len()).max(1));
+        if self.pending.capacity() - self.pending.len() < missing.min(bytes_min) {
+            self.pending.reserve(missing.min(bytes_max));
+        }
+        &mut self.pending
+    }
+
     /// The next whole frame, without its length prefix.
     ///
     /// # Errors

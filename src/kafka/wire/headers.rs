@@ -20,6 +20,11 @@ impl<'a> Headers<'a> {
         (0..count).map_while(move |_| Some((nullable(&mut rest)??, nullable(&mut rest)?)))
     }
 
+    #[inline]
+    pub(crate) fn is_empty(self) -> bool {
+        matches!(self.0, [] | [0])
+    }
+
     /// The value of the last header with this name.
     pub(crate) fn get(self, name: &str) -> Option<&'a [u8]> {
         self.iter().filter(|(own, _)| *own == name.as_bytes()).last()?.1
@@ -38,7 +43,18 @@ fn nullable<'a>(rest: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
 }
 
 /// A zigzag varint of up to ten bytes.
+#[inline(always)]
 pub(super) fn varint(rest: &mut &[u8]) -> Option<i64> {
+    let (value, after) = match **rest {
+        [low @ ..0x80, ref after @ ..] => (i64::from(low), after),
+        [low, high @ ..0x80, ref after @ ..] => (i64::from(low & 0x7f) | i64::from(high) << 7, after),
+        _ => return long_varint(rest),
+    };
+    *rest = after;
+    Some((value >> 1) ^ -(value & 1))
+}
+
+fn long_varint(rest: &mut &[u8]) -> Option<i64> {
     let mut value = 0_u64;
     for shift in (0..70).step_by(7) {
         let byte = rest.split_off_first()?;

@@ -5,7 +5,9 @@
 
 use kafka_protocol::messages::ApiKey;
 
-use crate::kafka::wire::cluster_layouts::{CREATE_ACLS, DELETE_ACLS, DESCRIBE_ACLS, DESCRIBE_LOG_DIRS, UPDATE_FEATURES};
+use crate::kafka::wire::cluster_layouts::{
+    ALTER_CLIENT_QUOTAS, CREATE_ACLS, DELETE_ACLS, DESCRIBE_ACLS, DESCRIBE_CLIENT_QUOTAS, DESCRIBE_LOG_DIRS, UPDATE_FEATURES,
+};
 use crate::kafka::wire::group_layouts::{
     CONSUMER_GROUP_DESCRIBE, DELETE_GROUPS, DESCRIBE_GROUPS, FIND_COORDINATOR, LIST_GROUPS, OFFSET_COMMIT, OFFSET_FETCH,
 };
@@ -49,6 +51,8 @@ pub(super) fn layout_of(api: ApiKey) -> Option<Layout> {
         ApiKey::CreateAcls => (2, CREATE_ACLS),
         ApiKey::DeleteAcls => (2, DELETE_ACLS),
         ApiKey::DescribeAcls => (2, DESCRIBE_ACLS),
+        ApiKey::AlterClientQuotas => (1, ALTER_CLIENT_QUOTAS),
+        ApiKey::DescribeClientQuotas => (1, DESCRIBE_CLIENT_QUOTAS),
         ApiKey::DescribeLogDirs => (2, DESCRIBE_LOG_DIRS),
         _ => return response_layout_of(api),
     };

@@ -3,7 +3,7 @@
 //! Declared lengths are checked against the available bytes and never used for allocation. The metadata log is uncompressed, so
 //! [`next_batch`] rejects compressed batches. [`next_unpacked`] decompresses those of topics.
 
-use bytes::{Buf, Bytes};
+use bytes::Bytes;
 
 use crate::kafka::wire::batch::{HEADER_BYTES, at};
 use crate::kafka::wire::batch_header::{
@@ -134,6 +134,7 @@ impl<'a> RecordEntry<'a> {
     }
 
     /// Empty for a tombstone.
+    #[inline]
     pub(crate) fn value(&self) -> &'a [u8] {
         self.record.value.unwrap_or_default()
     }
@@ -240,63 +241,60 @@ impl LogBatch {
     }
 
     /// Like `records`, with the headers.
+    #[inline]
     pub(crate) fn entries(&self) -> impl Iterator<Item = Result<RecordEntry<'_>, LogError>> {
         let mut rest = &self.records[..];
         let mut left = self.record_count;
+        let malformed = |what| LogError::Record { offset: self.base_offset, what };
         std::iter::from_fn(move || {
             if left == 0 {
                 let surplus = !std::mem::take(&mut rest).is_empty();
-                return surplus.then_some(Err(self.malformed("trailing bytes after the last record")));
+                return surplus.then(|| Err(malformed("trailing bytes after the last record")));
             }
             let read = self.record(&mut rest);
             left = if read.is_ok() { left - 1 } else { 0 };
             if read.is_err() {
                 rest = &[];
             }
-            Some(read)
+            Some(read.map_err(malformed))
         })
     }
 
-    fn record<'a>(&self, rest: &mut &'a [u8]) -> Result<RecordEntry<'a>, LogError> {
-        let length = self.varint(rest)?;
-        let length = usize::try_from(length).map_err(|_| self.malformed("its length is negative"))?;
-        let (mut record, after) = rest.split_at_checked(length).ok_or_else(|| self.malformed("it is truncated"))?;
+    #[inline(always)]
+    fn record<'a>(&self, rest: &mut &'a [u8]) -> Result<RecordEntry<'a>, &'static str> {
+        let length = usize::try_from(number(rest)?).map_err(|_| "its length is negative")?;
+        let (record, after) = rest.split_at_checked(length).ok_or("it is truncated")?;
         *rest = after;
-        if !record.has_remaining() {
-            return Err(self.malformed("it is empty"));
-        }
-        let _attributes = record.get_u8();
-        let timestamp_delta = self.varint(&mut record)?;
-        let offset_delta = self.varint(&mut record)?;
+        let (_attributes, mut record) = record.split_first().ok_or("it is empty")?;
+        let timestamp_delta = number(&mut record)?;
+        let offset_delta = number(&mut record)?;
         let offset = self.base_offset.checked_add(offset_delta).filter(|offset| (self.base_offset..self.next_offset).contains(offset));
         let read = LogRecord {
-            offset: offset.ok_or_else(|| self.malformed("its offset lies outside its batch"))?,
+            offset: offset.ok_or("its offset lies outside its batch")?,
             timestamp_ms: self.append_time_ms.unwrap_or_else(|| self.base_timestamp_ms.saturating_add(timestamp_delta)),
-            key: self.nullable(&mut record)?,
-            value: self.nullable(&mut record)?,
+            key: nullable(&mut record)?,
+            value: nullable(&mut record)?,
         };
         Ok(RecordEntry { record: read, headers: Headers(record) })
     }
+}
 
-    fn nullable<'a>(&self, rest: &mut &'a [u8]) -> Result<Option<&'a [u8]>, LogError> {
-        let length = self.varint(rest)?;
-        if length == -1 {
-            return Ok(None);
-        }
-        let length = usize::try_from(length).map_err(|_| self.malformed("a length is negative"))?;
-        let (bytes, after) = rest.split_at_checked(length).ok_or_else(|| self.malformed("a key or value is truncated"))?;
-        *rest = after;
-        Ok(Some(bytes))
+#[inline(always)]
+fn nullable<'a>(rest: &mut &'a [u8]) -> Result<Option<&'a [u8]>, &'static str> {
+    let length = number(rest)?;
+    if length == -1 {
+        return Ok(None);
     }
+    let length = usize::try_from(length).map_err(|_| "a length is negative")?;
+    let (bytes, after) = rest.split_at_checked(length).ok_or("a key or value is truncated")?;
+    *rest = after;
+    Ok(Some(bytes))
+}
 
-    fn varint(&self, rest: &mut &[u8]) -> Result<i64, LogError> {
-        let is_short = rest.len() < 10;
-        varint(rest).ok_or_else(|| self.malformed(if is_short { "a number is truncated" } else { "a number has more than 64 bits" }))
-    }
-
-    fn malformed(&self, what: &'static str) -> LogError {
-        LogError::Record { offset: self.base_offset, what }
-    }
+#[inline(always)]
+fn number(rest: &mut &[u8]) -> Result<i64, &'static str> {
+    let is_short = rest.len() < 10;
+    varint(rest).ok_or(if is_short { "a number is truncated" } else { "a number has more than 64 bits" })
 }
 
 #[cfg(test)]

@@ -5,8 +5,8 @@ use super::Quantile::{Max, P50, P90, P99, P999, P9999};
 use super::RequestSource::{Producers, Requesters};
 use super::Unit::*;
 use super::{
-    Audited as A, Fate, FlowMetric, Groups, MetricId, MetricRow, Point, Quantile, RequestMeasure, RequestSource, Since, Stage, Unit,
-    Windows,
+    Audited as A, BacklogMetric, Fate, FlowMetric, Groups, MetricId, MetricRow, Point, Quantile, RequestMeasure, RequestSource, Since,
+    Stage, Unit, Windows,
 };
 use crate::model::Window;
 
@@ -29,6 +29,7 @@ const REQ_BASELINE: MetricScope = MetricScope { groups: Groups::Requesters, ..BA
 const REQ_WHOLE: MetricScope = MetricScope { groups: Groups::Requesters, ..WHOLE };
 const CONSUMERS: MetricScope = MetricScope { windows: Windows::Phases, default_window: &Window::Baseline, groups: Groups::Consumers };
 const CONSUMERS_RUN: MetricScope = MetricScope { default_window: &Window::Run, ..CONSUMERS };
+const CONSUMERS_WHOLE: MetricScope = MetricScope { groups: Groups::Consumers, ..WHOLE };
 const CLUSTER: MetricScope = MetricScope { groups: Groups::None, ..BASELINE };
 const CLUSTER_STEPS: MetricScope = MetricScope { groups: Groups::None, ..STEPS };
 const GENERATOR: MetricScope = MetricScope { windows: Windows::Phases, default_window: &Window::Baseline, groups: Groups::None };
@@ -92,8 +93,19 @@ pub(super) fn metrics() -> Vec<MetricRow> {
             row(Flow(FlowMetric::Duplicated), "flow.duplicated", Count, WHOLE_RUN, "inputs of flows that had more than one output"),
             row(Flow(FlowMetric::OutOfOrder), "flow.out-of-order", Count, WHOLE_RUN, "inputs of flows whose output was out of order"),
         ],
+        consumer_throughput(),
     ]
     .concat()
+}
+
+fn consumer_throughput() -> Vec<MetricRow> {
+    let backlog = |metric, name, unit, about| row(Backlog(metric), name, unit, CONSUMERS_WHOLE, about);
+    vec![
+        row(ConsumersRecordsPerSecond, "consumers.records-per-second", PerSecond, CONSUMERS, "records received by consumers per second"),
+        backlog(BacklogMetric::Drain, "backlog.drain", Ms, "time from the first read of a backlog until the consumer has caught up"),
+        backlog(BacklogMetric::RecordsPerSecond, "backlog.records-per-second", PerSecond, "records read per second in that time"),
+        backlog(BacklogMetric::BytesPerSecond, "backlog.bytes-per-second", BytesPerSecond, "bytes of their values per second"),
+    ]
 }
 
 fn records() -> Vec<MetricRow> {

@@ -1,15 +1,27 @@
-//! `[[consumers]]`.
+//! `[[consumers]]`, and the `existing-topics` of consumers and producers.
 
-use crate::grammar::problem::Problem;
-use crate::grammar::raw::Fields;
-use crate::ids::TopicName;
-use crate::model::ConsumerGroup;
+use std::collections::BTreeSet;
 
 use super::group_names::GroupNames;
+use crate::grammar::problem::Problem;
+use crate::grammar::raw::Fields;
+use crate::grammar::words;
+use crate::ids::TopicName;
+use crate::model::{ConsumerEngine, ConsumerGroup, ConsumerOptions, EngineKind};
+use crate::plan::Scenario;
+use crate::properties::{self, Scope, consumer_config};
 use crate::step::scene::Scene;
 
+/// Each native client has a connection to every broker.
+const CLIENTS_MAX: u32 = 10_000;
+/// Each Java client has a thread and its own buffers.
+const JAVA_CLIENTS_MAX: u32 = 500;
+
 pub(super) fn read(sections: &[Fields<'_>], names: &mut GroupNames, scene: &Scene<'_>) -> Vec<ConsumerGroup> {
-    let group = |fields: &Fields<'_>| ConsumerGroup { name: names.read(fields, scene), topics: topics(fields, scene) };
+    let group = |fields: &Fields<'_>| ConsumerGroup {
+        name: names.read(fields, scene),
+        topics: [topics(fields, scene), existing_topics(fields)].concat(),
+    };
     sections.iter().map(group).collect()
 }
 
@@ -20,4 +32,90 @@ pub(super) fn topics(fields: &Fields<'_>, scene: &Scene<'_>) -> Vec<TopicName> {
         scene.report(problem.hint("list at least one topic, such as `topics = [\"orders\"]`"));
     }
     names.iter().flat_map(|name| scene.topics_named(name)).map(|name| TopicName::from(name.as_str())).collect()
+}
+
+pub(super) fn existing_topics(fields: &Fields<'_>) -> Vec<TopicName> {
+    let Some(names) = fields.texts("existing-topics") else { return Vec::new() };
+    if names.is_empty() {
+        let problem = Problem::error(fields.span_of("existing-topics"), "`existing-topics` must not be empty");
+        fields.problems.push(problem.hint("list at least one topic, such as `existing-topics = [\"orders\"]`"));
+    }
+    let valid: BTreeSet<&str> = names.iter().filter_map(|name| words::name(name, "existing-topics", fields.problems)).collect();
+    valid.into_iter().map(TopicName::from).collect()
+}
+
+/// Adds the keys that depend on the rest of the plan: the existing topics and the consumers' options.
+pub(super) fn complete(plan: &mut Scenario, producers: &[Fields<'_>], consumers: &[Fields<'_>]) {
+    let written = plan.producers.iter().map(|group| &group.topics).zip(producers);
+    let read = plan.consumers.iter().map(|consumer| &consumer.topics).zip(consumers);
+    let existing = written.chain(read).filter(|(_, fields)| fields.has("existing-topics"));
+    plan.existing_topics = existing.flat_map(|(topics, _)| topics).cloned().collect();
+    for fields in producers.iter().filter(|fields| fields.has("existing-topics") && plan.audit.is_on) {
+        let problem = Problem::error(fields.key_span("existing-topics"), "records in existing topics cannot be audited");
+        fields.problems.push(problem.hint("add `read = \"none\"` to [audit]"));
+    }
+    let options = plan.consumers.iter().zip(consumers).map(|(consumer, fields)| (consumer.name.clone(), options(plan, consumer, fields)));
+    plan.consumer_options = options.collect();
+}
+
+fn options(plan: &Scenario, consumer: &ConsumerGroup, fields: &Fields<'_>) -> ConsumerOptions {
+    let reject = |key: &str, message: String, hint: &str| fields.problems.push(Problem::error(fields.span_of(key), message).hint(hint));
+    let name = fields.choice("engine");
+    let engine = ConsumerEngine::ALL.into_iter().find(|engine| Some(engine.name()) == name).unwrap_or(ConsumerEngine::Native);
+    let [count, fan_out] = ["count", "fan-out"].map(|key| fields.integer(key).map_or(1, |count| count as u32));
+    let backlog_records = fields.size("backlog").and_then(|bytes| backlog_records(plan, consumer, bytes, fields));
+    // Without writers, everything in the topics is a backlog.
+    let backlog_records = backlog_records.or((!plan.has_writers()).then_some(0));
+    let options = ConsumerOptions { count, fan_out, engine, backlog_records, config: config(engine, fields) };
+    let max = if engine == ConsumerEngine::Native { CLIENTS_MAX } else { JAVA_CLIENTS_MAX };
+    if options.clients() > max {
+        let message =
+            format!("`count` and `fan-out` make {} clients, and the {} engine has at most {max}", options.clients(), engine.name());
+        reject("count", message, "lower one of them");
+    }
+    if engine == ConsumerEngine::JavaShare {
+        let version: Vec<u32> = plan.cluster.kafka.split('.').filter_map(|part| part.parse().ok()).collect();
+        if plan.needs_existing_cluster() {
+            reject("engine", "share groups cannot run on an existing cluster".to_owned(), "they would leave their settings behind");
+        } else if !version.is_empty() && version[..] < [4, 2][..] {
+            reject("engine", format!("share groups require Kafka 4.2 or later, not {}", plan.cluster.kafka), "use \"java\"");
+        } else if fields.has("backlog") {
+            reject("backlog", "a share group cannot wait for a backlog".to_owned(), "remove `backlog`, or use `engine = \"java\"`");
+        }
+    }
+    options
+}
+
+/// The number of records whose values have this size, on average.
+fn backlog_records(plan: &Scenario, consumer: &ConsumerGroup, bytes: u64, fields: &Fields<'_>) -> Option<u64> {
+    let topics = BTreeSet::from_iter(&consumer.topics);
+    let writers = plan.producers.iter().filter(|group| group.topics.iter().any(|topic| topics.contains(topic)));
+    let mean_size = |group: &crate::model::ProducerSpec| {
+        (!plan.contents.contains_key(&group.name)).then(|| plan.profile(&group.name).mean_size_bytes(group.record.size_bytes))
+    };
+    let mut sizes: Vec<Option<f64>> = writers.map(mean_size).collect();
+    sizes.dedup();
+    if let [Some(size)] = sizes[..] {
+        return Some((bytes as f64 / size.max(1.0)).ceil() as u64);
+    }
+    let problem = Problem::error(fields.key_span("backlog"), "`backlog` requires producers that write binary values of one mean size");
+    fields.problems.push(problem.hint("give all producers of these topics the same `record = { size = ... }`"));
+    None
+}
+
+fn config(engine: ConsumerEngine, fields: &Fields<'_>) -> std::collections::BTreeMap<String, String> {
+    let mut properties = properties::inline(fields, "config", Scope::Consumer(EngineKind::Java));
+    properties.retain(|property| {
+        let (key, span) = (&property.key, property.key_span.clone());
+        let problem = if let Some(rejection) = consumer_config::invalid(key, &property.value) {
+            Problem::error(span, rejection.message).hint(rejection.hint)
+        } else if let Some(reason) = consumer_config::without_effect(key, engine) {
+            Problem::warning(span, format!("`{key}` is ignored: {reason}")).hint("remove it")
+        } else {
+            return !property.value.is_empty();
+        };
+        fields.problems.push(problem);
+        false
+    });
+    properties::values(&properties)
 }

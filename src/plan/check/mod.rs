@@ -15,6 +15,7 @@ mod expect_windows;
 mod extent;
 mod group_names;
 mod groups;
+mod load_profile;
 mod producers;
 mod ramps;
 mod requesters;
@@ -22,6 +23,7 @@ mod rules;
 mod security;
 mod zookeeper;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use toml::de::DeTable;
@@ -60,7 +62,8 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     let audit = audit(&audit_fields);
 
     let (producer_fields, app_fields) = (root.tables("producers"), root.tables("apps"));
-    if !root.has("apps") {
+    let consumer_fields = root.tables("consumers");
+    if !root.has("apps") && !consumer_fields.iter().any(|fields| fields.has("existing-topics")) {
         root.require("producers");
     }
     let mut scene = Scene::new(root.problems, &source.text, layout, &cluster.spec);
@@ -82,7 +85,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     // An overflow has already been reported.
     cluster.spec.joining = u16::try_from(operation::joining(&steps)).unwrap_or(u16::MAX);
     let context = properties::Context { files: &files, kafka: &cluster.spec.kafka, security: cluster.spec.security.as_ref() };
-    let (producers, mut group_names) = producers::read(&producer_fields, context, &scene);
+    let (producers, profiles, mut group_names) = producers::read(&producer_fields, context, &scene);
     let apps: Vec<_> = app_fields.iter().map(|fields| apps::read(fields, &mut group_names, &scene)).collect();
     apps::check_ports(&apps, &app_fields);
     let rules = rules::read(&root.tables("rule"), &apps, &scene);
@@ -92,7 +95,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     let contents = producers.iter().zip(&producer_fields).filter_map(content).collect();
     let effects = effects::read(root, &phase_fields, &producers, &apps, prefix);
     let mut all_names = group_names.clone();
-    let (requester_fields, consumer_fields) = (root.tables("requesters"), root.tables("consumers"));
+    let requester_fields = root.tables("requesters");
     let requesters = requesters::read(&requester_fields, &mut all_names, &scene);
     let consumers = consumers::read(&consumer_fields, &mut all_names, &scene);
     if existing.is_some() {
@@ -115,15 +118,18 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     let all_read = steps.len() == step_fields.len() && root.has("step") == root.is_list("step");
     let expectations = expect::read(&root.tables("expect"), lists, all_read.then_some(&steps), audit, &scene);
     let abort_if = root.tables("abort-if").iter().filter_map(|fields| expect::abort_condition(fields, lists, &scene)).collect();
-    let plan = Scenario {
+    let mut plan = Scenario {
         name: name(root).unwrap_or_default().to_owned(),
         about: root.text("about").map(|text| mask_text(text.value)).unwrap_or_default(),
         seed: root.integer("seed").unwrap_or_default(),
         cluster: cluster.spec,
         topics,
+        existing_topics: BTreeSet::new(),
         producers,
+        profiles,
         requesters,
         consumers,
+        consumer_options: BTreeMap::new(),
         groups,
         apps,
         rules,
@@ -147,6 +153,7 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
         source,
         own_directory: None,
     };
+    consumers::complete(&mut plan, &producer_fields, &consumer_fields);
     security::check(&plan.cluster, &cluster_fields);
     ramps::check(&plan, &producer_fields, root.problems);
     plan

@@ -8,23 +8,37 @@ use crate::grammar::problem::{Problem, Severity};
 use crate::grammar::raw::{At, Fields, Property};
 use crate::ids::TopicName;
 use crate::model::units::{self, Rate};
-use crate::model::{Active, Arrivals, EngineKind, Load, ProducerGroup, ProducerSpec, RecordSpec};
+use crate::model::{Active, Arrivals, EngineKind, Load, LoadProfile, ProducerGroup, ProducerSpec, RecordSpec};
 use crate::properties::{self, Context, Scope, producer_config};
 
-use super::bootstrap;
 use super::group_names::GroupNames;
+use super::{bootstrap, consumers, load_profile};
 use crate::grammar::words;
+use crate::plan::scaling::PRODUCERS_MAX;
 use crate::step::scene::Scene;
 
-/// Reads all groups, and their names.
-pub(super) fn read(sections: &[Fields<'_>], context: Context<'_>, scene: &Scene<'_>) -> (Vec<ProducerSpec>, GroupNames) {
+/// Reads all groups, their profiles and their names.
+pub(super) fn read(
+    sections: &[Fields<'_>],
+    context: Context<'_>,
+    scene: &Scene<'_>,
+) -> (Vec<ProducerSpec>, BTreeMap<String, LoadProfile>, GroupNames) {
     let mut names = GroupNames::new();
-    let groups = sections.iter().map(|fields| group(&names.read(fields, scene), fields, context, scene)).collect();
-    (groups, names)
+    let (groups, profiles) = sections.iter().map(|fields| group(&names.read(fields, scene), fields, context, scene)).unzip();
+    (groups, profiles, names)
 }
 
-fn group(name: &str, fields: &Fields<'_>, context: Context<'_>, scene: &Scene<'_>) -> ProducerSpec {
-    let count = fields.integer("count").and_then(|count| u32::try_from(count).ok()).unwrap_or(1);
+fn group(name: &str, fields: &Fields<'_>, context: Context<'_>, scene: &Scene<'_>) -> (ProducerSpec, (String, LoadProfile)) {
+    let mut topics = topics(fields, scene);
+    topics.extend(consumers::existing_topics(fields));
+    let per_topic = load_profile::per_topic(fields);
+    let count = per_topic.map_or_else(|| fields.integer("count").unwrap_or(1), |each| u64::from(each.get()) * topics.len().max(1) as u64);
+    if count > PRODUCERS_MAX {
+        let message = format!("`per-topic` makes {count} producers, and a group has at most {PRODUCERS_MAX}");
+        scene.report(Problem::error(fields.span_of("per-topic"), message).hint("lower it, or list fewer topics"));
+    }
+    let count = count.min(PRODUCERS_MAX) as u32;
+    let record_fields = fields.table("record");
     let engine = fields.choice("engine").and_then(EngineKind::of_name).unwrap_or(EngineKind::Native);
     let active = active(fields, scene);
     let group = ProducerGroup {
@@ -32,15 +46,16 @@ fn group(name: &str, fields: &Fields<'_>, context: Context<'_>, scene: &Scene<'_
         count,
         engine,
         share: share(count, fields, scene),
-        topics: topics(fields, scene),
+        topics,
         load: load(fields, scene),
-        record: record(fields),
+        record: record(record_fields.as_ref()),
         active,
         ramp: ramp(active, fields, scene),
         config: config(&properties::merged(fields, Scope::Producer(engine), context), engine, scene),
         bootstrap: None,
     };
-    ProducerSpec { group, bootstrap: bootstrap::read(fields, true, scene) }
+    let profile = LoadProfile { per_topic, ..load_profile::read(&group, fields, record_fields.as_ref()) };
+    (ProducerSpec { group, bootstrap: bootstrap::read(fields, true, scene) }, (name.to_owned(), profile))
 }
 
 fn share(count: u32, fields: &Fields<'_>, scene: &Scene<'_>) -> Option<NonZeroU32> {
@@ -113,8 +128,8 @@ fn load(fields: &Fields<'_>, scene: &Scene<'_>) -> Load {
     }
 }
 
-fn record(fields: &Fields<'_>) -> RecordSpec {
-    let Some(record) = fields.table("record") else { return RecordSpec { size_bytes: 100, keys: None } };
+fn record(record: Option<&Fields<'_>>) -> RecordSpec {
+    let Some(record) = record else { return RecordSpec { size_bytes: 100, keys: None } };
     RecordSpec {
         size_bytes: record.size("size").and_then(|size| usize::try_from(size).ok()).unwrap_or_default(),
         keys: record.integer("keys").and_then(|keys| u32::try_from(keys).ok()).and_then(NonZeroU32::new),

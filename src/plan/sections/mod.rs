@@ -5,6 +5,7 @@ mod consumers;
 mod effects;
 mod existing;
 mod groups;
+mod load_profile;
 mod record;
 mod requesters;
 mod rules;
@@ -18,6 +19,7 @@ use self::consumers::CONSUMERS;
 use self::effects::{CHECK, FLOW, HELPER};
 use self::existing::{ABORT_IF, COMPOSE_KEY, EXISTING, NODE_KEY, PODS_KEY, WATCH};
 use self::groups::{BOOTSTRAP, GROUPS, TRANSACTION_KEY};
+use self::load_profile::{EXISTING_TOPICS, PER_TOPIC, RECORDS, SCHEDULE, TOPICS_CHOICE};
 use self::record::RECORD;
 use self::requesters::REQUESTERS;
 use self::security::SECURITY;
@@ -81,7 +83,13 @@ pub(in super::super) static PLAN: Table = Table {
         ),
         key("cluster", Kind::Table(&CLUSTER), Optional, "[cluster]", "The cluster to start."),
         key("topic", Kind::Tables(&TOPIC), Optional, "[[topic]]", "Topics to create before the load starts."),
-        key("producers", Kind::Tables(&PRODUCERS), Optional, "[[producers]]", "Producer groups. Required unless there is an application."),
+        key(
+            "producers",
+            Kind::Tables(&PRODUCERS),
+            Optional,
+            "[[producers]]",
+            "Producer groups. Required unless an application or a topic exists.",
+        ),
         key("apps", Kind::Tables(&APPS), Optional, "[[apps]]", "Unmodified applications."),
         key("flow", Kind::Tables(&FLOW), Optional, "[[flow]]", "Inputs that must have an output."),
         key("check", Kind::Tables(&CHECK), Optional, "[[check]]", "Commands that verify the results."),
@@ -250,12 +258,17 @@ static PRODUCERS: Table = Table {
     id: "producers",
     about: "A group of identical producers. Each is a separate client unless `share` is set.",
     keys: PRODUCER_KEYS,
-    choices: &[OneOf { keys: &["rate", "closed"], required: true }],
+    choices: &[
+        OneOf { keys: &["rate", "closed"], required: true },
+        TOPICS_CHOICE,
+        OneOf { keys: &["count", "per-topic"], required: false },
+    ],
 };
 
 const PRODUCER_KEYS: &[Key] = &[
     key("name", NAME, Required, "name = \"steady\"", "Group name. Client IDs are NAME-0, NAME-1 and so on."),
     key("count", Kind::Integer { min: 1, max: PRODUCERS_MAX }, Default("1"), "count = 50", "Number of producers."),
+    PER_TOPIC,
     key(
         "engine",
         Kind::Choice { words: &["native", "librdkafka", "java"] },
@@ -271,7 +284,8 @@ const PRODUCER_KEYS: &[Key] = &[
         "share = 10",
         "Number of producers that share a client. Default: no sharing.",
     ),
-    key("topics", Kind::List(&TOPIC_NAME), Required, "topics = [\"orders\"]", "Topics that each producer writes to in turn."),
+    key("topics", Kind::List(&TOPIC_NAME), Optional, "topics = [\"orders\"]", "Topics that each producer writes to in turn."),
+    EXISTING_TOPICS,
     key(
         "missing",
         Kind::List(&TOPIC_NAME),
@@ -294,6 +308,8 @@ const PRODUCER_KEYS: &[Key] = &[
         "arrivals = \"poisson\"",
         "Distribution of scheduled send times for `rate`.",
     ),
+    SCHEDULE,
+    RECORDS,
     key("record", Kind::Table(&RECORD), Optional, "record = { size = \"100 B\", keys = 1000 }", "Size, template or file of the records."),
     key(
         "active",

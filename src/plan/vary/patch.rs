@@ -70,7 +70,9 @@ fn set_in(
             Ok(())
         }
         Kind::Table(inner) if !rest.is_empty() || !value.is_table() => set_in(inner, nested_table(table, key.name)?, rest, value, aliases),
-        Kind::Tables(inner) => set_in_list(inner, key.name, table.get_mut(key.name), rest, value, aliases),
+        Kind::Tables(inner) if !rest.is_empty() || !value.plain().is_array() => {
+            set_in_list(inner, key.name, table.get_mut(key.name), rest, value, aliases)
+        }
         _ if rest.is_empty() => {
             put(table, key.name, if matches!(key.kind, Kind::Text { .. }) { value.string() } else { value.plain() });
             Ok(())

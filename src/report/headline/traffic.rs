@@ -3,6 +3,7 @@
 use super::HeadlineRow;
 use crate::analyze::findings::{Findings, Quantiles};
 use crate::analyze::incident::model::Diagnosis;
+use crate::analyze::load_test::model::{Backlog, Drained, LoadTest};
 use crate::analyze::metrics::traffic::{Traffic, WindowTraffic};
 use crate::digits::{bytes, counted, grouped};
 use crate::report::text::format::span_us;
@@ -35,13 +36,39 @@ fn row(label: &'static str, clauses: [Option<String>; 2]) -> Option<HeadlineRow>
 }
 
 fn rate(window: &WindowTraffic, suffix: &str) -> Option<String> {
-    let rate = window.records_per_second?;
-    let mut text = if rate < 10.0 { format!("{rate:.1} records/s") } else { format!("{} records/s", grouped(rate.round() as u64)) };
-    text.extend(window.bytes_per_second.map(|rate| format!(" ({}/s)", bytes(rate))));
-    Some(text + suffix)
+    Some(per_second(window.records_per_second?, window.bytes_per_second) + suffix)
 }
 
-fn distribution(times: Quantiles) -> String {
+pub(in crate::report) fn per_second(records: f64, bytes_per_second: Option<u64>) -> String {
+    let mut text =
+        if records < 10.0 { format!("{records:.1} records/s") } else { format!("{} records/s", grouped(records.round() as u64)) };
+    text.extend(bytes_per_second.map(|rate| format!(" ({}/s)", bytes(rate))));
+    text
+}
+
+pub(in crate::report) fn shortfall(test: &LoadTest) -> Option<HeadlineRow> {
+    Some(HeadlineRow { label: "Overload", text: format!("the rate was not sustained: {}", test.shortfall.as_ref()?), is_alarming: true })
+}
+
+pub(in crate::report) fn backlog(backlog: &Backlog) -> HeadlineRow {
+    let mut text = match (backlog.records, backlog.drained) {
+        (None, _) => "the topics never held the backlog; lengthen the run, or raise the rate".to_owned(),
+        (Some(records), None) => format!("{} records; `{}` had not caught up by the end", grouped(records), backlog.consumer),
+        (Some(records), Some(Drained { duration_us: ..=0, .. })) => format!("{} records", grouped(records)),
+        (Some(records), Some(Drained { duration_us, records: read, bytes })) => {
+            let seconds = duration_us as f64 / 1e6;
+            let rate = per_second(read as f64 / seconds, Some((bytes as f64 / seconds) as u64));
+            format!("{} records drained in {} at {rate}", grouped(records), span_us(duration_us.unsigned_abs()))
+        }
+    };
+    for (effect, when) in [(backlog.producers_before, "; producers before: "), (backlog.producers_during, "; meanwhile: ")] {
+        text.extend(effect.map(|effect| format!("{when}{}", per_second(effect.records_per_second, None))));
+        text.extend(effect.and_then(|effect| effect.latency).map(|times| tail(", ", times)));
+    }
+    HeadlineRow { label: "Backlog", text, is_alarming: backlog.drained.is_none() }
+}
+
+pub(in crate::report) fn distribution(times: Quantiles) -> String {
     let (p50, max) = (span_us(times.p50_us), span_us(times.max_us));
     match times.reliable_p99_us() {
         Some(p99_us) => format!("p50 {p50}, p99 {}, max {max}", span_us(p99_us)),

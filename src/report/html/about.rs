@@ -4,15 +4,12 @@ use maud::{Markup, html};
 
 use super::Content;
 use crate::digits::bytes;
+use crate::record::event::RunStarted;
 
 /// Maximum number of characters of the plan shown.
 const PLAN_MAX: usize = 100_000;
 
 pub(crate) fn section(content: Content<'_>) -> Markup {
-    let run = content.run;
-    let machine = run.machine.iter().map(|(name, value)| (name.as_str(), machine_value(name, value)));
-    let versions = run.versions.iter().map(|(name, value)| (name.as_str(), value.clone()));
-    let end = run.plan_text.char_indices().nth(PLAN_MAX).map(|(end, _)| end);
     let ended = content.findings.ended_ms.map_or_else(
         || "not recorded: the run was aborted".to_owned(),
         |ms| {
@@ -21,6 +18,13 @@ pub(crate) fn section(content: Content<'_>) -> Markup {
             format!("{}.{:03} s {side} the start of the steady phase", ms / 1_000, ms % 1_000)
         },
     );
+    of_run(content.run, Some(&ended))
+}
+
+pub(crate) fn of_run(run: &RunStarted, ended: Option<&str>) -> Markup {
+    let machine = run.machine.iter().map(|(name, value)| (name.as_str(), machine_value(name, value)));
+    let versions = run.versions.iter().map(|(name, value)| (name.as_str(), value.clone()));
+    let end = run.plan_text.char_indices().nth(PLAN_MAX).map(|(end, _)| end);
     html! {
         dl class="about" {
             dt { "run" } dd { (run.run_id) }
@@ -28,7 +32,7 @@ pub(crate) fn section(content: Content<'_>) -> Markup {
             dt { "SHA-256 of the plan" } dd { code { (run.plan_sha256) } }
             dt { "seed" } dd { (run.seed) }
             dt { "start of the steady phase (time 0)" } dd { (run.steady_at) }
-            dt { "end" } dd { (ended) }
+            @if let Some(ended) = ended { dt { "end" } dd { (ended) } }
             @for (name, value) in versions { dt { (name) } dd { (value) } }
             @for (name, value) in machine { dt { "machine: " (name) } dd { (value) } }
         }

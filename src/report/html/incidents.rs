@@ -9,7 +9,7 @@ use maud::{Markup, html};
 use super::inline_code::with_code;
 use super::table::{more, truncated};
 use crate::analyze::incident::damage::model::Damage;
-use crate::analyze::incident::model::{Cause, Incident};
+use crate::analyze::incident::model::{Advice, Cause, Incident};
 use crate::digits::grouped;
 use crate::report::text::format::{moment_ms, span_ms};
 
@@ -76,18 +76,22 @@ pub(crate) fn advice(damage: &[Damage], incidents: &[Incident]) -> Markup {
     let mut distinct: Vec<_> = damage.iter().flat_map(|damage| &damage.advice).chain(of_outages).collect();
     distinct.retain(|&advice| seen.insert((&advice.setting, &advice.value, &advice.change, &advice.command)));
     html! {
-        @for advice in distinct.iter().take(ADVICE_MAX) {
-            article class="advice" {
-                h3 {
-                    (advice.setting)
-                    @if let Some(value) = &advice.value { " " span class="note" { "in this run: " (truncated(value)) } }
-                }
-                p { (with_code(&advice.change)) }
-                p { strong { "Trade-off: " } (with_code(&advice.trade_off)) }
-                @if let Some(command) = &advice.command { pre { code { (command) } } }
-            }
-        }
+        @for advice in distinct.iter().take(ADVICE_MAX) { (advice_card(advice)) }
         (more(distinct.len().saturating_sub(ADVICE_MAX), "recommendations"))
+    }
+}
+
+pub(super) fn advice_card(advice: &Advice) -> Markup {
+    html! {
+        article class="advice" {
+            h3 {
+                (advice.setting)
+                @if let Some(value) = &advice.value { " " span class="note" { "in this run: " (truncated(value)) } }
+            }
+            p { (with_code(&advice.change)) }
+            p { strong { "Trade-off: " } (with_code(&advice.trade_off)) }
+            @if let Some(command) = &advice.command { pre { code { (command) } } }
+        }
     }
 }
 

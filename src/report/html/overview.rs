@@ -56,7 +56,7 @@ fn reasons(reasons: &[String]) -> Markup {
 }
 
 /// A leading number is set in large type. Each clause is one box, so that lines break between clauses and a number stays with its unit.
-fn key_number(row: &HeadlineRow) -> Markup {
+pub(crate) fn key_number(row: &HeadlineRow) -> Markup {
     let text = truncated(&row.text);
     let leading = text.split_once(' ').filter(|(first, _)| first.starts_with(|character: char| character.is_ascii_digit()));
     let rest = leading.map_or(text.as_str(), |(_, rest)| rest);

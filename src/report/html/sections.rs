@@ -19,9 +19,10 @@ use crate::report::text::layers::{fast_poll_timeouts, probe_costs};
 use crate::report::text::table::{Table, Titled};
 
 /// The ID and the heading of each chapter, in order.
-pub(crate) const CHAPTERS: [(&str, &str); 20] = [
+pub(crate) const CHAPTERS: [(&str, &str); 21] = [
     ("application", "Application"),
     ("overview", "Overview"),
+    ("load-test", "Load test"),
     ("causes", "Causes"),
     ("advice", "What to change"),
     ("apps", "Applications"),
@@ -43,7 +44,7 @@ pub(crate) const CHAPTERS: [(&str, &str); 20] = [
 ];
 
 /// The chapters from this index on start collapsed.
-pub(super) const FIRST_COLLAPSED: usize = 7;
+pub(super) const FIRST_COLLAPSED: usize = 8;
 
 /// The input of the sections. On a page without a diagnosis, `diagnosis` is empty and the options are `None`.
 #[derive(Clone, Copy)]

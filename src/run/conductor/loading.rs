@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use tokio_util::sync::CancellationToken;
+
 use super::{ClusterSource, Run};
 use crate::audit::Ledger;
 use crate::clock::Moment;
@@ -20,7 +22,7 @@ use crate::record::event::Event;
 use crate::run::load::Load;
 use crate::run::phases::PhaseMachine;
 use crate::run::steps::StepRecorder;
-use crate::run::{RunError, brokers, layers, scope, workers};
+use crate::run::{RunError, brokers, layers, load_test, scope, workers};
 use crate::ui::colour::Tone;
 use crate::worker::Fleet;
 
@@ -32,6 +34,7 @@ impl Run<'_> {
         phases: PhaseMachine,
         ledger: &Arc<Ledger>,
         events: EventSink,
+        completed: &CancellationToken,
     ) -> Result<(), RunError> {
         let plan = &self.options.plan;
         let security = cluster.access().clients;
@@ -45,7 +48,7 @@ impl Run<'_> {
             facts: events.clone(),
             ledger: Arc::clone(ledger),
             worker: 0,
-            generator: Arc::new(Generator::of(self.fleet.as_ref().map(Fleet::share).unwrap_or_default(), self.contents.clone())),
+            generator: Arc::new(Generator::of(plan, self.fleet.as_ref().map(Fleet::share).unwrap_or_default(), self.contents.clone())),
         };
         let guards = Arc::new(Guards::default());
         let prober = layers::start_prober(&**cluster, plan, self.clock, events.clone())?;
@@ -71,7 +74,11 @@ impl Run<'_> {
         let workloads: Vec<&dyn Workload> =
             self.workloads.iter().map(|one| &**one).chain(self.fleet.iter().map(|fleet| fleet as _)).collect();
         let load = Load { screen: self.screen, stop: self.stop, phases, workloads: &workloads, brokers, context: &context };
-        let outcome = load.run(steps).await;
+        // Only the CPU of a machine that runs clients or brokers can limit the load.
+        let is_local = !self.is_existing || self.options.site.workers.is_none_or(|workers| workers.job.is_none());
+        let machine = (plan.is_load_test() && is_local).then(|| load_test::watch_machine(self.clock.clone(), events.clone()));
+        let outcome = load.run_until(steps, completed).await;
+        drop(machine);
         watch.finish().await;
         polling.abort();
         // Wait for the task, so that it emits nothing after the run's last event.
@@ -81,6 +88,9 @@ impl Run<'_> {
         let connections = cluster.relay().map_or(0, LinkProxy::refused).saturating_sub(refused_before);
         if connections > 0 {
             events.emit(self.clock.now(), Event::RelayRefused { connections });
+        }
+        if outcome.is_ok() && self.fleet.is_none() {
+            self.unless_stopped(load_test::probe_link(plan, &**cluster, self.clock, &events)).await;
         }
         // After a stop, a lent cluster is not used for another run.
         let stays = cluster.outlives_run() || (matches!(self.source, ClusterSource::Lent(_)) && self.stop.cause().is_none());

@@ -10,6 +10,7 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join_all, select_all};
 use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
 
 use super::RunError;
 use super::phases::{DRAIN_MAX, PhaseInput, PhaseMachine};
@@ -40,11 +41,12 @@ pub(super) struct Load<'a> {
 }
 
 impl Load<'_> {
-    /// Runs until the load is over or the run is to stop. `steps` is started when their phase begins, and dropped if the run ends first.
+    /// Runs until the load is over, its work is `completed`, or the run is to stop. `steps` is started when their phase begins, and dropped
+    /// if the run ends first.
     ///
     /// # Errors
     /// A group could not be started, or has failed. The other groups are ended.
-    pub(super) async fn run(mut self, steps: impl Future<Output = ()>) -> Result<(), RunError> {
+    pub(super) async fn run_until(mut self, steps: impl Future<Output = ()>, completed: &CancellationToken) -> Result<(), RunError> {
         let mut handles = Vec::new();
         for workload in self.workloads {
             handles.push(workload.start(&self.brokers, self.context).await?);
@@ -77,13 +79,19 @@ impl Load<'_> {
                     PhaseInput::Stop
                 }
                 () = &mut drain => PhaseInput::Settled,
+                () = completed.cancelled(), if self.phases.phase() < Phase::Drain => PhaseInput::Completed,
                 () = &mut steps, if in_steps => PhaseInput::StepsOver,
                 () = self.context.clock.sleep_until(until) => PhaseInput::Tick,
             };
             let Some(phase) = self.phases.on(input, self.context.clock.now()) else { continue };
             self.announce_phase(phase);
             match phase {
-                Phase::Drain => drain = finish(std::mem::take(&mut handles), DRAIN_MAX),
+                Phase::Drain => {
+                    if input == PhaseInput::Completed {
+                        handles.iter().for_each(|handle| handle.stop_sending(self.context.clock.now()));
+                    }
+                    drain = finish(std::mem::take(&mut handles), DRAIN_MAX);
+                }
                 Phase::End => break,
                 Phase::Warmup | Phase::Steady | Phase::Steps | Phase::Recovery => {}
             }

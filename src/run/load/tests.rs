@@ -97,13 +97,14 @@ async fn outcome(steps_s: Option<u64>, outstanding_s: u64, stop_after_s: Option<
     let screen = Screen::new(Style::Quiet, false, clock);
     let load = Load { screen: &screen, stop: &stop, phases, workloads: &workloads, brokers: vec![], context: &context };
     let steps = async { tokio::time::sleep(Duration::from_secs(steps_s.unwrap_or_default())).await };
+    let never = tokio_util::sync::CancellationToken::new();
     let stopper = async {
         if let Some(after) = stop_after_s {
             tokio::time::sleep(Duration::from_secs_f64(after)).await;
             stop.request(StopCause::Signal("SIGINT"));
         }
     };
-    let (outcome, ()) = tokio::join!(load.run(steps), stopper);
+    let (outcome, ()) = tokio::join!(load.run_until(steps, &never), stopper);
     let calls = calls.lock().unwrap().clone();
     (outcome, calls, phases_of(&mut source))
 }

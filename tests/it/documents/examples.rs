@@ -30,7 +30,7 @@ pub(crate) fn rule_of(command: &str) -> Rule<'_> {
         ["chaos", "run", ..] if words.contains(&"--dry-run") => Rule::Cheap,
         ["chaos", "trace", ..] => Rule::Trace,
         ["chaos", "compare", ..] if words.contains(&"--dry-run") => Rule::Cheap,
-        ["chaos", "run" | "compare" | "capacity" | "cluster" | "doctor" | "clean" | "report", ..] => Rule::Brokers,
+        ["chaos", "run" | "bench" | "compare" | "capacity" | "cluster" | "doctor" | "clean" | "report", ..] => Rule::Brokers,
         ["chaos", ..] => Rule::Cheap,
         ["make", target, ..] => Rule::MakeTarget(target),
         ["cargo", ..] => Rule::Skip,

@@ -11,6 +11,7 @@ mod groups;
 mod hunt;
 mod idempotence;
 mod layouts;
+mod limits;
 mod long_outage;
 mod operations;
 mod progress;

@@ -11,10 +11,11 @@ const ROWS_MAX: usize = 8;
 const NOTABLE_RATIO: f64 = 1.25;
 
 const THROUGHPUT: &str = "records.ok-per-second";
+const READ_THROUGHPUT: &str = "consumers.records-per-second";
 pub(super) const REQUESTS: &str = "metadata-requests.total";
 
 /// Metric, windows in order of preference, label, and whether it is a key metric. The most important come first.
-const LABELLED: [(&str, &[&str], &str, bool); 31] = [
+const LABELLED: [(&str, &[&str], &str, bool); 34] = [
     ("flow.missing", &["run"], "inputs without output", true),
     ("flow.duplicated", &["run"], "inputs with duplicated output", true),
     ("records.lost", &["run"], "lost records", false),
@@ -35,6 +36,9 @@ const LABELLED: [(&str, &[&str], &str, bool); 31] = [
     ("records.failed", &["run"], "failed records", true),
     ("records.indeterminate", &["run"], "indeterminate records", false),
     (THROUGHPUT, &["baseline"], "throughput in records", false),
+    (THROUGHPUT, &["after"], "throughput after steady state", false),
+    (READ_THROUGHPUT, &["baseline"], "records read per second", false),
+    ("backlog.drain", &["run"], "time to drain the backlog", true),
     ("latency.p99", &["baseline"], "steady-state p99 latency", true),
     ("latency.p99", &["after"], "p99 latency after steady state", true),
     ("growth.never", &["steps"], "clients that missed new partitions", false),
@@ -88,6 +92,7 @@ impl OverviewRow<'_> {
     pub(super) fn is_cost(&self, change: f64) -> Option<bool> {
         match self.family() {
             THROUGHPUT => (self.metric == THROUGHPUT).then_some(change < 0.0),
+            _ if self.metric == READ_THROUGHPUT || self.family() == "backlog" && self.finding.unit != Unit::Ms => Some(change < 0.0),
             "consumers" | "partitions" | "requesters" if self.finding.unit != Unit::Ms => None,
             _ => Some(change > 0.0),
         }

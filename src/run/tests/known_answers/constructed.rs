@@ -14,6 +14,7 @@ use crate::record::groups::{
     Anomaly, AnomalyKind, CoordinatorView, GroupAudit, GroupEvent, Pause, ProcessState, Sample as GroupSample, TransactionCounts,
 };
 use crate::record::histogram::LatencyHistogram;
+use crate::record::load_test::LoadEvent;
 use crate::record::sample::layers::succeeded;
 use crate::record::sample::scenarios::{MOVED, STEADY, cluster, killed};
 use crate::record::sample::{Pair, Sample};
@@ -369,7 +370,14 @@ pub(super) fn an_application_with_a_feeder() -> Case {
             sample = of_app(sample, 20_000, AppEvent::Audit(audit));
             recording(sample.at(20_000, RunEvent::Flow(Box::new(flow())).into_event()), 20_000)
         },
-        answers: vec![is("records.ok-per-second", 100), is("records.ok-per-second", 60).of("app"), is("records.ok", 1_320).of("app")],
+        answers: vec![
+            is("records.ok-per-second", 100),
+            is("records.ok-per-second", 60).of("app"),
+            is("records.ok", 1_320).of("app"),
+            is("flow.missing", 0),
+            is("flow.duplicated", 5),
+            is("flow.out-of-order", 0),
+        ],
         summary: &[
             "Application app: PASS; 1,320 acknowledged, failed unknown, 3 lost, 5 duplicated, 1,540 fetched, 660 unread, 0 skipped, 70 \
              reprocessed, 22 commits, 1 rebalance, 44 Metadata requests; no outage",
@@ -384,6 +392,36 @@ pub(super) fn an_application_with_a_feeder() -> Case {
     }
 }
 
+/// The drain lasts from 5.5 to 9.5 s, and so overlaps five seconds. In those, the producers get half as far.
+pub(super) fn a_backlog() -> Case {
+    Case {
+        record: || {
+            let mut sample = Sample::new(&[("steady", 1)]).started(|run| {
+                run.plan_text = format!("{PLAN}[[consumers]]\nname = 'c'\ntopics = ['orders']\nbacklog = '75 kB'\n");
+                run.consumers = vec![crate::record::event::ConsumerInfo { name: "c".to_owned(), topics: vec!["orders".to_owned()] }];
+            });
+            for second in -2..20 {
+                let event = match second {
+                    5 => Some(LoadEvent::BacklogStarted { consumer: "c".to_owned(), records: 750 }),
+                    9 => Some(LoadEvent::BacklogDrained { consumer: "c".to_owned(), records: 1_000, bytes: 100_000 }),
+                    _ => None,
+                };
+                sample = event.into_iter().fold(sample, |sample, event| sample.at(second * 1_000 + 500, event.into_event()));
+                sample = sample.second("steady", second, |row| {
+                    let count = if (5..10).contains(&second) { 50 } else { 100 };
+                    row.counts = Totals { due: count, sent: count, ok: count, ..Totals::default() };
+                    row.histograms.clear();
+                });
+            }
+            recording(sample, 20_000)
+        },
+        answers: vec![is("backlog.drain", 4_000), is("backlog.records-per-second", 250), is("backlog.bytes-per-second", 25_000)],
+        summary: &[
+            "Backlog 750 records drained in 4.00 s at 250 records/s (25.0 kB/s); producers before: 100 records/s; meanwhile: 50 records/s",
+        ],
+    }
+}
+
 fn flow() -> FlowResult {
     let counts = FlowCounts {
         inputs: Some(2_200),
@@ -392,6 +430,7 @@ fn flow() -> FlowResult {
         missing: Some(0),
         duplicated: Some(5),
         unread: Some(880),
+        out_of_order: Some(0),
         ..FlowCounts::default()
     };
     FlowResult {

@@ -74,6 +74,7 @@ pub(super) fn a_steady_load() -> Case {
             is("end-to-end.max", 7),
             is("consumers.records", 1_500),
             is("consumers.records", 1_000).during("baseline"),
+            is("consumers.records-per-second", 100),
             is("outage.max", 0).during("run"),
             is("first-ack.connected.max", 0),
             is("first-ack.ready.max", 2),
@@ -106,7 +107,7 @@ pub(super) fn a_steady_load() -> Case {
             "Throughput 100 records/s (10.0 kB/s) in the baseline",
             "Latency p50 23.0 ms, p99 23.0 ms, max 23.0 ms; end-to-end p99 7.00 ms in the baseline",
             "Metadata 8 requests, peak 1/s; requesters sent 150 more",
-            "Consumers 1,500 records read",
+            "Consumers 1,500 records read; they followed at 100 records/s",
         ],
     }
 }
@@ -124,7 +125,33 @@ pub(super) fn the_maximum_rate_with_a_full_buffer() -> Case {
             is("latency.p99", 1_010),
             is("blocked.memory", 12_009 - 7),
         ],
-        summary: &["Throughput 1,000 records/s (100.0 kB/s) in the baseline Latency p50 1.00 s, p99 1.01 s, max 1.01 s in the baseline"],
+        summary: &[
+            "Throughput 1,000 records/s (100.0 kB/s) in the baseline Latency p50 1.00 s, p99 1.01 s, max 1.01 s in the baseline",
+            "Limit probably batching and requests in flight: batches had * kB, and 100 % of the allowed requests to broker 1 were in flight",
+        ],
+    }
+}
+
+/// The last of 2,500 records is acknowledged after 2,509 ms. The rest of the baseline does not lower the rate.
+pub(super) fn a_number_of_records() -> Case {
+    Case {
+        record: || {
+            experiment(&[&phases("0s", "10s", "0s"), &producers("g", "rate = 'max'\nrecords = 2500", SMALL_BUFFER)], limited()).record()
+        },
+        answers: vec![is("records.due", 2_500), is("records.ok", 2_500), is("records.ok-per-second", 2_500.0 / 2.509)],
+        summary: &["Throughput 996 records/s"],
+    }
+}
+
+/// A burst of 1 s at 200 records/s, then 4 s at 50, twice.
+pub(super) fn a_schedule() -> Case {
+    Case {
+        record: || {
+            let load = "rate = '200/s'\nschedule = [{ for = '1s', level = 1 }, { for = '4s', level = 0.25 }]";
+            experiment(&[&phases("0s", "10s", "0s"), &producers("g", load, ""), CONSUMER, "fan-out = 3\n"], delayed(1)).record()
+        },
+        answers: vec![is("records.due", 800), is("records.ok-per-second", 80), is("consumers.records-per-second", 240)],
+        summary: &["Consumers 2,400 records read; they followed at 80 records/s"],
     }
 }
 
@@ -157,6 +184,7 @@ pub(super) fn an_overload() -> Case {
             "Slowest a record of `g` waited 6.02 s while others were acknowledged",
             "Throughput 1,000 records/s (100.0 kB/s) in the baseline",
             "Latency p50 * s, p99 * s, max * s; end-to-end p99 * s in the baseline",
+            "Overload the rate was not sustained: the producers' queue grew by 500 records/s",
         ],
     }
 }

@@ -9,12 +9,14 @@ use crate::audit::ledger::RECORDS_MAX;
 use crate::audit::{Ledger, events, reader};
 use crate::clock::Clock;
 use crate::cluster::RunId;
+use crate::engine::generator::Generator;
 use crate::engine::share::{Division, Share};
 use crate::engine::{EngineContext, fixtures};
 use crate::ids::{BrokerId, StepNumber};
 use crate::plan::Scenario;
 use crate::record::channel::{self, EventSink};
 use crate::record::event::{Event, StepOutcome};
+use crate::record::load_test::LoadEvent;
 use crate::record::workers::{WorkerEnvelope, WorkerEvent};
 use crate::run::load::Load;
 use crate::run::phases::PhaseMachine;
@@ -50,7 +52,9 @@ impl Experiment {
         let (sink, mut source) = channel::channel(steady, 0, channel::CAPACITY);
         let described = started::workloads(plan, &mut Vec::new()).unwrap();
         let run = started::event(plan, &described, &RunId::new("run-1").unwrap(), None, &[], clock.wall_time_of(steady));
-        [Event::RunStarted(Box::new(run))].into_iter().chain(started::criteria(plan)).for_each(|event| sink.emit(clock.now(), event));
+        // The plan lacks the step of a stall.
+        let criteria = started::criteria(plan).filter(|event| self.broker.stall_ms.is_empty() || LoadEvent::of(event).is_none());
+        [Event::RunStarted(Box::new(run))].into_iter().chain(criteria).for_each(|event| sink.emit(clock.now(), event));
         let shares = if self.workers > 0 { Division::of(plan, self.workers).unwrap().workers } else { Vec::new() };
         emit_for_workers(&sink, &clock, &shares, |[producers, requesters, members]| WorkerEvent::Started {
             name: "w".to_owned(),
@@ -62,6 +66,7 @@ impl Experiment {
         let context = EngineContext {
             bootstrap: vec![broker.address.clone()],
             ledger: Arc::new(Ledger::new(RECORDS_MAX)),
+            generator: Arc::new(Generator::of(plan, Share::default(), Default::default())),
             ..fixtures::context(&clock, load_start, sink.clone())
         };
         let workloads = fixtures::on_this_runtime(plan, &shares);
@@ -75,7 +80,8 @@ impl Experiment {
                 stop.request(StopCause::Signal("SIGINT"));
             }
         };
-        tokio::join!(load.run(self.stall_step(&context)), interrupt).0.unwrap();
+        let never = tokio_util::sync::CancellationToken::new();
+        tokio::join!(load.run_until(self.stall_step(&context), &never), interrupt).0.unwrap();
         emit_for_workers(&sink, &clock, &shares, |_| WorkerEvent::Finished);
         if self.interrupted_after.is_none() {
             audit(&context).await;

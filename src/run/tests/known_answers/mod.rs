@@ -153,6 +153,8 @@ macro_rules! cases {
 cases![
     driven::a_steady_load,
     driven::the_maximum_rate_with_a_full_buffer,
+    driven::a_number_of_records,
+    driven::a_schedule,
     driven::an_overload,
     driven::a_stall,
     driven::failures_and_damage,
@@ -170,6 +172,7 @@ cases![
     constructed::a_stuck_batch_and_busy_brokers,
     constructed::a_consumer_group_and_transactions,
     constructed::an_application_with_a_feeder,
+    constructed::a_backlog,
 ];
 
 #[test]

@@ -37,6 +37,7 @@ final class Client {
     private Metric memoryWait;
     private Metric metadataAge;
     private Metric freeMemory;
+    private Metric throttle;
 
     Client(Group group, int index) {
         this.group = group;
@@ -93,6 +94,7 @@ final class Client {
                 memoryWait = metric(made, MEMORY_WAIT);
                 metadataAge = metric(made, "metadata-age");
                 freeMemory = metric(made, "buffer-available-bytes");
+                throttle = metric(made, "produce-throttle-time-max");
                 producer = made;
             } catch (KafkaException refused) {
                 // At the top it only says that it could not be made.
@@ -135,7 +137,13 @@ final class Client {
         return value == null ? UNKNOWN : value.longValue() / 1_000;
     }
 
-    private static Double value(Metric metric) {
+    /** The highest throttle time of the client's metric window, or 0. */
+    long throttleMillis() {
+        Double millis = producer == null ? null : value(throttle);
+        return millis == null ? 0 : millis.longValue();
+    }
+
+    static Double value(Metric metric) {
         Object value = metric == null ? null : metric.metricValue();
         return value instanceof Double && !((Double) value).isNaN() ? (Double) value : null;
     }

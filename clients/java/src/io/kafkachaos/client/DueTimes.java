@@ -19,6 +19,17 @@ abstract class DueTimes {
         };
     }
 
+    /** The same records, at a rate that follows the profile's schedule. */
+    DueTimes following(Profile profile) {
+        DueTimes atFullRate = this;
+        return new DueTimes() {
+            @Override
+            long nextMicros() {
+                return profile.stretchedMicros(atFullRate.nextMicros());
+            }
+        };
+    }
+
     /** Record {@code i} is due at {@code (phase + i) / rate}; the producers of a group are spread over one interval. */
     static DueTimes constant(double ratePerSecond, int producer, int count) {
         double phase = (double) producer / Math.max(1, count);

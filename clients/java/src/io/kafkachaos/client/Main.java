@@ -18,12 +18,14 @@ import org.slf4j.impl.StaticLoggerBinder;
  * <p>Commands come as lines on standard input, after the group's {@link Settings}; what happens goes as lines of JSON to standard output:
  * <pre>
  *   clock N                                        answered with this program's clock
+ *   profile ...                                    precedes start: the group's {@link Profile}
  *   supplied                                       precedes start: records come as lines, instead of being made here
  *   record PRODUCER ...                            the next {@link SuppliedRecord} of a producer
  *   start ACTIVE_FROM_NANOS SINCE_STEADY END       the group becomes active then; END as below
  *   stop END                                       no record is due END microseconds after the group became active, or later
  *   finish DRAIN_MILLIS                            stops now, waits for outcomes, closes the clients, tells what is left, ends
  * </pre>
+ * With the settings of {@link Readers}, it reads records instead, from the command {@code start STEADY_NANOS} on.
  * The end of standard input means that nobody listens any more: the program ends at once.
  */
 public final class Main {
@@ -38,6 +40,8 @@ public final class Main {
     private Group group;
     private Reporter reporter;
     private Thread reporting;
+    private Settings settings;
+    private Readers readers;
 
     private Main() {
     }
@@ -49,13 +53,18 @@ public final class Main {
     }
 
     private void run() throws IOException, InterruptedException {
-        Settings settings = Settings.read(input);
+        Properties lines = Settings.lines(input);
         if (LoggerFactory.getILoggerFactory() != StaticLoggerBinder.getSingleton().getLoggerFactory()) {
             refuse("Kafka's log does not go through this program, so Metadata requests cannot be counted");
         }
-        boolean[] tellsWaits = {};
+        boolean[] tellsWaits = {false, false};
         try {
-            tellsWaits = warmUp(settings);
+            if (lines.containsKey("consumer")) {
+                readers = new Readers(lines, output);
+            } else {
+                settings = new Settings(lines);
+                tellsWaits = warmUp(settings);
+            }
         } catch (KafkaException refused) {
             refuse(deepest(refused));
         }
@@ -67,17 +76,22 @@ public final class Main {
         }
         output.write(ready.close());
         for (String line = input.readLine(); line != null; line = input.readLine()) {
-            obey(line.split(" ", -1), settings);
+            obey(line.split(" ", -1));
         }
         Runtime.getRuntime().halt(NOBODY_LISTENS);
     }
 
-    private void obey(String[] words, Settings settings) throws InterruptedException {
+    private void obey(String[] words) throws InterruptedException {
         switch (words[0]) {
             case "clock" -> output.write(new Json().name("clock").open().number(number(words, 1)).number(System.nanoTime()).close());
+            case "profile" -> settings.profile = Profile.of(words);
             case "supplied" -> isSupplied = true;
             case "record" -> group.senders.get((int) number(words, 1)).supply(new SuppliedRecord(words));
             case "start" -> {
+                if (readers != null) {
+                    readers.start(new Time(number(words, 1)));
+                    return;
+                }
                 group = new Group(settings, new Time(number(words, 1)), number(words, 2), number(words, 3));
                 reporter = new Reporter(group, output);
                 reporting = new Thread(reporter, "reporter");

@@ -154,6 +154,7 @@ final class Reporter implements Runnable {
         json.close().name("clients").open();
         group.clients.forEach(client -> client.tellFigures(json));
         json.close();
+        json.name("throttle").number(group.clients.stream().mapToLong(Client::throttleMillis).max().orElse(0));
         tellProcess(json);
     }
 

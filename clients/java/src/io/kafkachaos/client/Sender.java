@@ -25,6 +25,7 @@ final class Sender implements Runnable {
     private final Payload payload;
     /** chaos limits how many wait here. */
     private final Queue<SuppliedRecord> supplied = new ConcurrentLinkedQueue<>();
+    private final long recordsMax;
     private long sequence;
     private boolean isBehind;
     /** Why the record that is being handed over was not taken. */
@@ -43,7 +44,8 @@ final class Sender implements Runnable {
         this.producer = producer;
         Settings settings = group.settings;
         this.waitsForOutcome = settings.load == Settings.Load.CLOSED;
-        this.payload = new Payload(settings.valueBytes, settings.keys, settings.seed, settings.group, producer);
+        this.payload = new Payload(settings.valueBytes, settings.keys, settings.profile, settings.seed, settings.group, producer);
+        this.recordsMax = settings.profile.recordsOf(producer, settings.producers);
         this.metadataWait = new WaitClock(client::metadataWaitMicros);
         this.memoryWait = new WaitClock(client::memoryWaitMicros);
         this.thread = new Thread(null, this, "sender-" + producer, STACK_BYTES);
@@ -147,16 +149,18 @@ final class Sender implements Runnable {
         if (group.isSupplied) {
             return supplied.remove().toRecord(name, dueSinceSteady);
         }
-        return new ProducerRecord<>(name, payload.key(number / group.settings.topics.size()), payload.value(number, dueSinceSteady));
+        long round = group.settings.profile.perTopic() > 0 ? number : number / group.settings.topics.size();
+        return new ProducerRecord<>(name, payload.key(round), payload.value(number, dueSinceSteady));
     }
 
     private boolean isOver(long due) {
-        return due >= group.end || group.givesUp;
+        return due >= group.end || group.givesUp || sequence >= recordsMax;
     }
 
     private Delivery handOver(long due, long now) {
         long number = sequence++;
-        int topic = (int) (number % group.settings.topics.size());
+        int perTopic = group.settings.profile.perTopic();
+        int topic = perTopic > 0 ? producer / perTopic : (int) (number % group.settings.topics.size());
         Delivery delivery = new Delivery(this, topic, number, due, now);
         refusal = null;
         boolean wasMade = client.isMade();

@@ -12,14 +12,14 @@ final class Settings {
     /** How records are paced. */
     enum Load { OPEN, MAX, CLOSED }
 
-    private static final String CONFIG = "config.";
+    static final String CONFIG = "config.";
 
     final String group;
     final long seed;
     final int producers;
     /** Producers that share one client. */
     final int share;
-    final List<String> topics = new ArrayList<>();
+    final List<String> topics;
     final Load load;
     final boolean isPoisson;
     final double ratePerSecond;
@@ -34,9 +34,12 @@ final class Settings {
     /** Begins each client's transactional ID. It arrives as the group's {@code transactional.id}. */
     final String transactionalPrefix;
     /** The clients' properties. */
-    final Properties config = new Properties();
+    final Properties config;
 
-    private Settings(Properties lines) {
+    /** It arrives in a command of its own, before the group starts. */
+    Profile profile = Profile.PLAIN;
+
+    Settings(Properties lines) {
         group = text(lines, "group");
         seed = Long.parseUnsignedLong(text(lines, "seed"));
         producers = Integer.parseInt(text(lines, "producers"));
@@ -50,26 +53,32 @@ final class Settings {
         valueBytes = Integer.parseInt(text(lines, "size"));
         keys = Integer.parseInt(text(lines, "keys"));
         transactions = Transactions.of(lines);
-        for (int topic = 0; lines.containsKey("topic." + topic); topic++) {
-            topics.add(text(lines, "topic." + topic));
-        }
-        for (String name : lines.stringPropertyNames()) {
-            if (name.startsWith(CONFIG)) {
-                config.setProperty(name.substring(CONFIG.length()), lines.getProperty(name));
-            }
-        }
+        topics = topics(lines);
+        config = Member.section(lines, CONFIG);
         transactionalPrefix = config.getProperty("transactional.id", "");
         config.remove("transactional.id");
     }
 
+    static List<String> topics(Properties lines) {
+        List<String> topics = new ArrayList<>();
+        for (int topic = 0; lines.containsKey("topic." + topic); topic++) {
+            topics.add(text(lines, "topic." + topic));
+        }
+        return topics;
+    }
+
     static Settings read(BufferedReader from) throws IOException {
+        return new Settings(lines(from));
+    }
+
+    static Properties lines(BufferedReader from) throws IOException {
         StringBuilder block = new StringBuilder();
         for (String line = from.readLine(); line != null && !line.isEmpty(); line = from.readLine()) {
             block.append(line).append('\n');
         }
         Properties lines = new Properties();
         lines.load(new StringReader(block.toString()));
-        return new Settings(lines);
+        return lines;
     }
 
     int clients() {
@@ -81,7 +90,7 @@ final class Settings {
         DueTimes times = isPoisson
             ? DueTimes.poisson(ratePerSecond, Seeds.arrivals(seed, group, producer))
             : DueTimes.constant(ratePerSecond, producer, producers);
-        return times.startingAt(startMicros(producer));
+        return times.following(profile).startingAt(startMicros(producer));
     }
 
     /** From the moment at which the group becomes active until a producer starts: its place in the group's ramp. */

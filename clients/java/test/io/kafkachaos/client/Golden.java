@@ -2,6 +2,7 @@ package io.kafkachaos.client;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.stream.LongStream;
 
 /** Schedules, keys and values of a few producers, as {@code src/load/golden.rs} writes them. */
 final class Golden {
@@ -18,12 +19,17 @@ final class Golden {
                 String who = group + " " + producer;
                 lines.add(who + " constant " + times(DueTimes.constant(3.7, producer, 10)));
                 lines.add(who + " poisson " + times(DueTimes.poisson(20, Seeds.arrivals(PLAN_SEED, group, producer))));
-                Payload payload = new Payload(0, 1_000, PLAN_SEED, group, producer);
+                Payload payload = new Payload(0, 1_000, Profile.PLAIN, PLAN_SEED, group, producer);
                 lines.add(who + " keys " + text(payload.key(0)) + " " + text(payload.key(1)) + " " + text(payload.key(999)));
                 for (int size : new int[] {3, 7, 19, 31, 32, 45}) {
-                    byte[] value = new Payload(size, 0, PLAN_SEED, group, producer).value(77, -5);
+                    byte[] value = new Payload(size, 0, Profile.PLAIN, PLAN_SEED, group, producer).value(77, -5);
                     lines.add(who + " value " + hex(value));
                 }
+                Profile profile = Profile.of("profile 70 0.4 0.7 0 0 2500000 0.0 0.9 700000 0.0 0.0 1000000 1.0 0.3".split(" "));
+                lines.add(who + " scheduled " + times(DueTimes.constant(37, producer, 10).following(profile)));
+                Payload varied = new Payload(40, 1_000, profile, PLAN_SEED, group, producer);
+                lines.add(who + " hot " + String.join(" ", LongStream.of(0, 1, 2, 3, 1_000).mapToObj(at -> text(varied.key(at))).toList()));
+                lines.add(who + " varied " + hex(varied.value(77, -5)));
             }
         }
         return lines;

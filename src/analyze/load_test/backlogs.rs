@@ -1,0 +1,98 @@
+//! Each backlog's drain, and the producers' throughput and latency before and during it.
+
+use std::collections::BTreeSet;
+
+use super::model::{Backlog, Drained, ProducerEffect};
+use crate::analyze::histograms::Histograms;
+use crate::analyze::load::{add, quantiles};
+use crate::analyze::parts::RunParts;
+use crate::analyze::window::SECOND_US;
+use crate::plan::Scenario;
+use crate::record::event::{Event, TimedEvent};
+use crate::record::files::millis;
+use crate::record::histogram::LatencyHistogram;
+use crate::record::load_test::LoadEvent;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Backlogs(Vec<Course>);
+
+#[derive(Clone, Debug, Default)]
+struct Course {
+    consumer: String,
+    /// The time, and the records that the topics held.
+    started: Option<(i64, u64)>,
+    drained: Option<Drained>,
+    before: Writes,
+    during: Writes,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Writes {
+    seconds: BTreeSet<i64>,
+    records: u64,
+    latencies: Option<LatencyHistogram>,
+}
+
+impl Backlogs {
+    pub(super) fn of(plan: &Scenario) -> Self {
+        let waiting = plan.consumers.iter().filter(|consumer| plan.options_of(&consumer.name).backlog_records.is_some());
+        Self(waiting.map(|consumer| Course { consumer: consumer.name.clone(), ..Course::default() }).collect())
+    }
+
+    pub(super) fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms, parts: &RunParts) {
+        for course in &mut self.0 {
+            match (&timed.fact, LoadEvent::of(&timed.fact)) {
+                (_, Some(LoadEvent::BacklogStarted { consumer, records })) if *consumer == course.consumer => {
+                    course.started = Some((timed.time_us, *records));
+                }
+                (_, Some(LoadEvent::BacklogDrained { consumer, records, bytes })) if *consumer == course.consumer => {
+                    let drained = |(start_us, _)| Drained { duration_us: timed.time_us - start_us, records: *records, bytes: *bytes };
+                    course.drained = course.started.map(drained);
+                }
+                (Event::Second(second), _) if second.second >= 0 && parts.is_under_load(second.second) => {
+                    let Some(writes) = course.writes_in(second.second) else { continue };
+                    writes.seconds.insert(second.second);
+                    writes.records += second.counts.ok;
+                    // `Loads` counts a histogram that cannot be merged.
+                    histograms.response_ok.iter().for_each(|latencies| _ = add(&mut writes.latencies, latencies));
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// `None` if there is no backlog.
+    pub(super) fn are_drained(&self) -> Option<bool> {
+        (!self.0.is_empty()).then(|| self.0.iter().all(|course| course.drained.is_some()))
+    }
+
+    pub(super) fn findings(&self) -> Vec<Backlog> {
+        let finding = |course: &Course| Backlog {
+            consumer: course.consumer.clone(),
+            records: course.started.map(|(_, records)| records),
+            start_ms: course.started.map(|(start_us, _)| millis(start_us)),
+            drained: course.drained,
+            producers_before: course.before.effect(),
+            producers_during: course.during.effect(),
+        };
+        self.0.iter().map(finding).collect()
+    }
+}
+
+impl Course {
+    /// A second that overlaps the drain belongs to it.
+    fn writes_in(&mut self, second: i64) -> Option<&mut Writes> {
+        match (self.started, self.drained) {
+            (Some((start_us, _)), Some(drained)) if second * SECOND_US >= start_us + drained.duration_us => None,
+            (Some((start_us, _)), _) if (second + 1) * SECOND_US > start_us => Some(&mut self.during),
+            _ => Some(&mut self.before),
+        }
+    }
+}
+
+impl Writes {
+    fn effect(&self) -> Option<ProducerEffect> {
+        let records_per_second = self.records as f64 / self.seconds.len() as f64;
+        (!self.seconds.is_empty()).then(|| ProducerEffect { records_per_second, latency: quantiles(self.latencies.as_ref()) })
+    }
+}

@@ -1,0 +1,156 @@
+//! A load test: a run that measures a cluster in one state. It has rates, a judgement whether they were sustained, and a limit.
+//!
+//! ```text
+//! events -> seconds   -> results: rates, queue growth, curves
+//!        -> observed  -> limit: what kept the rate from being higher
+//!        -> backlogs     also in runs with faults
+//! ```
+
+mod backlogs;
+mod limit;
+pub(crate) mod model;
+mod observed;
+mod results;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use self::backlogs::Backlogs;
+use self::model::Backlog;
+use self::observed::{Observed, second_of};
+use crate::analyze::Analysis;
+use crate::analyze::histograms::Histograms;
+use crate::analyze::parts::RunParts;
+use crate::analyze::window::SECOND_US;
+use crate::ids::TopicPartition;
+use crate::plan::Scenario;
+use crate::record::event::{Event, Phase, TimedEvent};
+use crate::record::load_test::LoadEvent;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct LoadTestFold {
+    /// Runs of 0.3.0 and before lack the observations, so they are no load tests.
+    is_load_test: bool,
+    /// The seconds that are measured, as far as the load lasts.
+    window: Range<i64>,
+    recovery_us: Option<i64>,
+    /// The consumers that follow the producers, each with the number of times that it reads a record.
+    followers: Vec<(String, u32)>,
+    seconds: BTreeMap<i64, Second>,
+    observed: Observed,
+    acknowledged: BTreeMap<TopicPartition, u64>,
+    link_bytes_per_second: Vec<u64>,
+    last_ack_us: Option<i64>,
+    last_arrival_us: Option<i64>,
+    backlogs: Backlogs,
+}
+
+/// One second under load, over all groups and workers.
+#[derive(Clone, Debug, Default)]
+struct Second {
+    due: u64,
+    ok: u64,
+    /// Failed or indeterminate.
+    bad: u64,
+    /// By the index of the follower.
+    read: Vec<u64>,
+    latency_p99_us: Option<u64>,
+    end_to_end_p99_us: Option<u64>,
+}
+
+impl LoadTestFold {
+    pub(super) fn of(plan: &Scenario) -> Self {
+        let written = std::collections::BTreeSet::from_iter(plan.producers.iter().flat_map(|group| &group.topics));
+        let follower = |consumer: &crate::model::ConsumerGroup| {
+            let options = plan.options_of(&consumer.name);
+            let reads_all = std::collections::BTreeSet::from_iter(&consumer.topics).is_superset(&written);
+            (reads_all && options.backlog_records.is_none()).then(|| (consumer.name.clone(), options.fan_out))
+        };
+        let has_steps = !plan.steps.is_empty();
+        Self {
+            window: 0..if has_steps { 0 } else { plan.phases.steady.as_secs().cast_signed() },
+            recovery_us: has_steps.then_some(plan.phases.recovery.as_micros() as i64),
+            followers: plan.consumers.iter().filter_map(follower).collect(),
+            backlogs: Backlogs::of(plan),
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms, parts: &RunParts) {
+        self.backlogs.fold(timed, histograms, parts);
+        match (&timed.fact, LoadEvent::of(&timed.fact)) {
+            (_, Some(LoadEvent::Started)) => self.is_load_test = true,
+            _ if !self.is_load_test => return,
+            (_, Some(LoadEvent::Link { bytes_per_second })) => self.link_bytes_per_second.clone_from(bytes_per_second),
+            (_, Some(LoadEvent::Fetch { last_arrival_us, .. })) => self.last_arrival_us = self.last_arrival_us.max(*last_arrival_us),
+            (Event::AckRun { topic, partition, last_ok_us, records, .. }, _) => {
+                *self.acknowledged.entry(TopicPartition { topic: topic.clone(), partition: *partition }).or_default() += records;
+                self.last_ack_us = self.last_ack_us.max(Some(*last_ok_us));
+            }
+            // The first third is left to the queues that the steps have changed.
+            (Event::PhaseStarted { phase: Phase::Recovery }, _) => {
+                self.recovery_us.iter().for_each(|recovery_us| self.window = (timed.time_us + recovery_us / 3) / SECOND_US + 1..i64::MAX);
+            }
+            _ => {}
+        }
+        let Some(second) = second_of(&timed.fact).filter(|second| parts.is_under_load(*second)) else { return };
+        let mut end_to_end = None;
+        match &timed.fact {
+            Event::Second(of_group) => {
+                let sum = self.seconds.entry(second).or_default();
+                sum.due += of_group.counts.due;
+                sum.ok += of_group.counts.ok;
+                sum.bad += of_group.counts.failed + of_group.counts.indeterminate;
+                sum.latency_p99_us = sum.latency_p99_us.max(histograms.response_ok.as_ref().and_then(|times| times.quantile_us(0.99)));
+            }
+            Event::ConsumerSecond(of_consumer) => {
+                let sum = self.seconds.entry(second).or_default();
+                if let Some(at) = self.followers.iter().position(|(name, _)| *name == of_consumer.group) {
+                    sum.read.resize(self.followers.len(), 0);
+                    sum.read[at] += of_consumer.records;
+                    // `Consumers` counts a histogram that cannot be decoded.
+                    end_to_end = of_consumer.times().ok().flatten();
+                    sum.end_to_end_p99_us = sum.end_to_end_p99_us.max(end_to_end.as_ref().and_then(|times| times.quantile_us(0.99)));
+                }
+            }
+            _ => {}
+        }
+        if self.window.contains(&second) {
+            self.observed.fold(timed, histograms, end_to_end.as_ref());
+        }
+    }
+
+    pub(super) fn backlogs(&self) -> Vec<Backlog> {
+        self.backlogs.findings()
+    }
+}
+
+impl Analysis {
+    /// Whether a run without steps can end: its backlogs are drained, and the groups with `records` have all their outcomes.
+    pub(crate) fn has_completed_its_work(&self) -> bool {
+        let Some(plan) = self.settings.plan.as_ref().filter(|plan| self.load_test.is_load_test && plan.steps.is_empty()) else {
+            return false;
+        };
+        let mut groups = plan.producers.iter().map(|group| self.has_sent_all(plan, &group.name));
+        match self.load_test.backlogs.are_drained() {
+            Some(are_drained) => are_drained && groups.all(|has_sent_all| has_sent_all != Some(false)),
+            None => groups.all(|has_sent_all| has_sent_all == Some(true)),
+        }
+    }
+
+    /// `None` if the group has no `records`.
+    fn has_sent_all(&self, plan: &Scenario, group: &str) -> Option<bool> {
+        let (records, counts) = (plan.profiles.get(group)?.records?, self.loads.get(group).map(|load| load.seconds).unwrap_or_default());
+        Some(counts.ok + counts.failed + counts.indeterminate >= records)
+    }
+
+    /// The last acknowledgement and the last arrival, if no record was left to send by then. A rate ends there, and not with the load.
+    pub(super) fn work_ended_us(&self) -> [i64; 2] {
+        let has_ended =
+            |plan: &&std::sync::Arc<Scenario>| plan.producers.iter().all(|group| self.has_sent_all(plan, &group.name) == Some(true));
+        let has_ended = self.settings.plan.as_ref().filter(has_ended).is_some();
+        [self.load_test.last_ack_us, self.load_test.last_arrival_us].map(|at_us| at_us.filter(|_| has_ended).unwrap_or(i64::MAX))
+    }
+}

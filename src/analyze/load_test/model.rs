@@ -1,0 +1,139 @@
+//! The results of a load test as plain values. Field names and codes are an interface: `run.json` holds them.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::analyze::findings::Quantiles;
+use crate::analyze::incident::model::Advice;
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct LoadTest {
+    /// The measured time: the baseline, or with steps the last two thirds of the recovery.
+    pub(crate) seconds: f64,
+    /// `None` without producers.
+    pub(crate) written_per_second: Option<f64>,
+    /// What the slowest set of consumers read. Consumers that wait for a backlog, or that read only some topics, are left out.
+    pub(crate) read_per_second: Option<f64>,
+    /// The mean size of a value, if the plan gives one.
+    pub(crate) value_bytes: Option<f64>,
+    pub(crate) latency: Option<Quantiles>,
+    pub(crate) end_to_end: Option<Quantiles>,
+    /// `None` at the maximum rate, and for a time too short to tell.
+    pub(crate) is_sustained: Option<bool>,
+    /// Why the load was not sustained.
+    pub(crate) shortfall: Option<String>,
+    /// `None` if the load stayed below every limit.
+    pub(crate) limit: Option<Limit>,
+    /// The values in force, with the defaults, by `GROUP.PROPERTY`.
+    pub(crate) settings: BTreeMap<String, String>,
+    pub(crate) curves: Curves,
+}
+
+impl LoadTest {
+    /// The records per second that were both written and read.
+    pub(crate) fn records_per_second(&self) -> Option<f64> {
+        self.written_per_second.into_iter().chain(self.read_per_second).reduce(f64::min)
+    }
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Curves {
+    /// Percentiles with their milliseconds. A percentile needs ten records above it.
+    pub(crate) latency: Vec<(f64, f64)>,
+    pub(crate) end_to_end: Vec<(f64, f64)>,
+    pub(crate) timeline: Vec<TimePoint>,
+    /// Each partition's percentage of the acknowledged records, the largest first.
+    pub(crate) partition_percent: Vec<f64>,
+}
+
+/// One second, or several in a long run: their mean rates, and the highest p99 that any group or worker had in one of them.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct TimePoint {
+    pub(crate) second: i64,
+    pub(crate) written_per_second: Option<f64>,
+    pub(crate) read_per_second: Option<f64>,
+    pub(crate) latency_p99_ms: Option<f64>,
+    pub(crate) end_to_end_p99_ms: Option<f64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum LimitKind {
+    Quota,
+    BrokerCpu,
+    Link,
+    Consumers,
+    Generator,
+    MachineCpu,
+    HotPartition,
+    FewPartitions,
+    Batching,
+    Replication,
+    Unknown,
+}
+
+impl LimitKind {
+    pub(crate) fn label(self) -> &'static str {
+        match self {
+            Self::Quota => "a quota",
+            Self::BrokerCpu => "a broker's CPU",
+            Self::Link => "the link",
+            Self::Consumers => "the consumers",
+            Self::Generator => "the load generator",
+            Self::MachineCpu => "this machine's CPU",
+            Self::HotPartition => "a hot partition",
+            Self::FewPartitions => "too few partitions",
+            Self::Batching => "batching and requests in flight",
+            Self::Replication => "replication",
+            Self::Unknown => "unknown",
+        }
+    }
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Limit {
+    pub(crate) kind: LimitKind,
+    /// The limit was observed, or a run without it was faster. Otherwise it only fits the observations.
+    pub(crate) is_confirmed: bool,
+    pub(crate) evidence: String,
+    pub(crate) advice: Option<Advice>,
+    /// The assignments of `--set` that lift it.
+    pub(crate) changes: Vec<String>,
+    /// The limits that only another run can confirm, the most specific first.
+    #[serde(skip)]
+    pub(crate) suspects: Vec<Self>,
+}
+
+impl Limit {
+    pub(crate) fn sentence(&self) -> String {
+        let doubt = if self.is_confirmed || self.kind == LimitKind::Unknown { "" } else { "probably " };
+        format!("{doubt}{}: {}", self.kind.label(), self.evidence)
+    }
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Backlog {
+    pub(crate) consumer: String,
+    /// What the topics held when reading began. This and the following are `None` if that never happened.
+    pub(crate) records: Option<u64>,
+    pub(crate) start_ms: Option<i64>,
+    /// `None` if the consumer had not caught up by the end.
+    pub(crate) drained: Option<Drained>,
+    pub(crate) producers_before: Option<ProducerEffect>,
+    pub(crate) producers_during: Option<ProducerEffect>,
+}
+
+/// The counts include the records that were written during the drain.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(crate) struct Drained {
+    pub(crate) duration_us: i64,
+    pub(crate) records: u64,
+    pub(crate) bytes: u64,
+}
+
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(crate) struct ProducerEffect {
+    pub(crate) records_per_second: f64,
+    pub(crate) latency: Option<Quantiles>,
+}

@@ -1,0 +1,107 @@
+//! The sums over the measured time of a load test, from which its limit is derived.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::analyze::histograms::Histograms;
+use crate::analyze::load::add;
+use crate::ids::BrokerId;
+use crate::record::event::{Event, TimedEvent};
+use crate::record::histogram::LatencyHistogram;
+use crate::record::load_test::{LoadEvent, ProduceCounts};
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Observed {
+    pub(super) latencies: Option<LatencyHistogram>,
+    pub(super) end_to_end: Option<LatencyHistogram>,
+    pub(super) produce_throttle: Throttle,
+    pub(super) fetch_throttle: Throttle,
+    /// By producer group.
+    pub(super) requests: BTreeMap<String, ProduceCounts>,
+    /// Whether a send waited for memory, for each second in which the clients report that.
+    pub(super) is_blocked: BTreeMap<i64, bool>,
+    /// Each consumer's latest lag.
+    pub(super) lags: BTreeMap<String, u64>,
+    /// The busy ticks and all ticks.
+    pub(super) machine: (u64, u64),
+    pub(super) brokers: BTreeMap<BrokerId, CpuTime>,
+    /// By worker, and by the group if its clients have a process of their own.
+    pub(super) generators: BTreeMap<(u32, Option<String>), CpuTime>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Throttle {
+    pub(super) seconds: BTreeSet<i64>,
+    pub(super) max_ms: u64,
+}
+
+/// The first and the latest reading of a process: its time and its CPU time, in microseconds.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct CpuTime([(i64, u64); 2]);
+
+impl CpuTime {
+    pub(super) fn cores(self) -> Option<f64> {
+        let [(from_us, before_us), (until_us, after_us)] = self.0;
+        Some(after_us.checked_sub(before_us)? as f64 / Some(until_us - from_us).filter(|us| *us > 0)? as f64)
+    }
+}
+
+fn add_reading<K: Ord>(all: &mut BTreeMap<K, CpuTime>, key: K, reading: (i64, u64)) {
+    all.entry(key).or_insert(CpuTime([reading; 2])).0[1] = reading;
+}
+
+impl Observed {
+    /// `end_to_end` is the decoded histogram of a consumer's second.
+    pub(super) fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms, end_to_end: Option<&LatencyHistogram>) {
+        // Other folds count a histogram that cannot be merged.
+        histograms.response_ok.iter().for_each(|more| _ = add(&mut self.latencies, more));
+        end_to_end.iter().for_each(|more| _ = add(&mut self.end_to_end, more));
+        match (&timed.fact, LoadEvent::of(&timed.fact)) {
+            (Event::Second(second), _) => {
+                second.blocked_memory.iter().for_each(|sends| *self.is_blocked.entry(second.second).or_default() |= *sends > 0);
+            }
+            (Event::ConsumerSecond(second), _) => self.lags.extend(second.behind.map(|lag| (second.group.clone(), lag))),
+            (Event::Generator(second), _) => add_reading(&mut self.generators, (timed.worker, None), (timed.time_us, second.cpu_us_total)),
+            (Event::ClientProcess(process), _) => {
+                add_reading(&mut self.generators, (timed.worker, Some(process.group.clone())), (timed.time_us, process.cpu_us_total));
+            }
+            (Event::Broker(second), _) => {
+                let reading = second.usage.and_then(|usage| Some((usage.read_at_us, usage.cpu_us_total?)));
+                reading.into_iter().for_each(|reading| add_reading(&mut self.brokers, second.node, reading));
+            }
+            (_, Some(LoadEvent::Produce { group, second, throttle_ms, requests })) => {
+                self.produce_throttle.add(*second, *throttle_ms);
+                self.requests.entry(group.clone()).or_default().add(requests);
+            }
+            (_, Some(LoadEvent::Fetch { second, throttle_ms, .. })) => self.fetch_throttle.add(*second, *throttle_ms),
+            (_, Some(LoadEvent::Machine { busy_ticks, all_ticks, .. })) => {
+                self.machine = (self.machine.0 + busy_ticks, self.machine.1 + all_ticks);
+            }
+            _ => {}
+        }
+    }
+
+    /// The busy share of all cores.
+    pub(super) fn machine_use(&self) -> Option<f64> {
+        (self.machine.1 > 0).then(|| self.machine.0 as f64 / self.machine.1 as f64)
+    }
+}
+
+impl Throttle {
+    fn add(&mut self, second: i64, throttle_ms: u64) {
+        self.seconds.extend((throttle_ms > 0).then_some(second));
+        self.max_ms = self.max_ms.max(throttle_ms);
+    }
+}
+
+/// The second that a per-second event describes.
+pub(super) fn second_of(event: &Event) -> Option<i64> {
+    match (event, LoadEvent::of(event)) {
+        (Event::Second(of), _) => Some(of.second),
+        (Event::ConsumerSecond(of), _) => Some(of.second),
+        (Event::Generator(of), _) => Some(of.second),
+        (Event::ClientProcess(of), _) => Some(of.second),
+        (Event::Broker(of), _) => Some(of.second),
+        (_, Some(LoadEvent::Produce { second, .. } | LoadEvent::Fetch { second, .. } | LoadEvent::Machine { second, .. })) => Some(*second),
+        _ => None,
+    }
+}

@@ -1,0 +1,163 @@
+//! The rates and curves of a load test, and whether its load was sustained.
+
+use std::collections::BTreeMap;
+
+use super::limit::Evidence;
+use super::model::{Curves, LoadTest, TimePoint};
+use super::{LoadTestFold, Second};
+use crate::analyze::Analysis;
+use crate::analyze::load::quantiles;
+use crate::analyze::window::SECOND_US;
+use crate::digits::grouped;
+use crate::model::secret::mask_properties;
+use crate::model::{ConsumerEngine, EngineKind, Load, ProducerSpec};
+use crate::plan::Scenario;
+use crate::record::histogram::LatencyHistogram;
+
+/// A queue grows if it gains more than this share of the records that enter it.
+const GROWTH_MAX: f64 = 0.02;
+/// A queue of a few records varies by chance.
+const GROWTH_RECORDS_MIN: f64 = 10.0;
+const POINTS_MAX: usize = 300;
+const PERCENTILES: [f64; 13] = [0.0, 25.0, 50.0, 75.0, 90.0, 95.0, 98.0, 99.0, 99.5, 99.9, 99.95, 99.99, 99.999];
+
+impl Analysis {
+    /// `None` unless the run is a load test with a measured second.
+    pub(in crate::analyze) fn load_test(&self) -> Option<LoadTest> {
+        let (fold, plan) = (&self.load_test, self.settings.plan.as_deref()?);
+        let measured = || fold.seconds.range(fold.window.clone());
+        let (from_us, until_us) = (measured().next()?.0 * SECOND_US, (measured().next_back()?.0 + 1) * SECOND_US);
+        let [writing, reading] = self.work_ended_us().map(|end_us| (until_us.min(end_us) - from_us) as f64 / 1e6);
+        let per_second = |records: f64, seconds: f64| (seconds > 0.0).then(|| records / seconds);
+        let written = measured().map(|(_, second)| second.ok).sum::<u64>() as f64;
+        let read = (0..fold.followers.len()).map(|at| measured().map(|(_, second)| fold.read_in(second, at)).sum()).reduce(f64::min);
+        let is_max = plan.producers.iter().any(|group| group.load == Load::Max);
+        let [queue_growth, lag_growth] = fold.growth();
+        let shortfall = shortfall(measured().map(|(_, second)| second.bad).sum(), queue_growth, lag_growth);
+        let is_judged = !is_max && !plan.producers.is_empty() && (shortfall.is_some() || measured().count() >= 3);
+        let mut test = LoadTest {
+            seconds: if plan.producers.is_empty() { reading } else { writing }.max(0.0),
+            written_per_second: per_second(written, writing).filter(|_| !plan.producers.is_empty()),
+            read_per_second: read.and_then(|read| per_second(read, reading)),
+            value_bytes: value_bytes(plan),
+            latency: quantiles(fold.observed.latencies.as_ref()),
+            end_to_end: quantiles(fold.observed.end_to_end.as_ref()),
+            is_sustained: is_judged.then_some(shortfall.is_none()),
+            shortfall: shortfall.filter(|_| is_judged),
+            limit: None,
+            settings: settings(plan),
+            curves: fold.curves(!plan.producers.is_empty()),
+        };
+        let only_consumers_are_behind = queue_growth.is_none() && lag_growth.is_some() && !is_max;
+        let evidence = Evidence { analysis: self, plan, test: &test, only_consumers_are_behind };
+        test.limit = (is_max || test.is_sustained == Some(false)).then(|| evidence.limit()).flatten();
+        Some(test)
+    }
+}
+
+fn shortfall(failed: u64, queue_growth: Option<f64>, lag_growth: Option<f64>) -> Option<String> {
+    let growing = |what: &str, growth: Option<f64>| Some(format!("{what} grew by {} records/s", grouped(growth?.round() as u64)));
+    let failures = (failed > 0).then(|| format!("{} records failed or are indeterminate", grouped(failed)));
+    failures.or_else(|| growing("the producers' queue", queue_growth)).or_else(|| growing("the consumers' lag", lag_growth))
+}
+
+impl LoadTestFold {
+    /// What one set of a follower's clients read, on average.
+    fn read_in(&self, second: &Second, follower: usize) -> f64 {
+        second.read.get(follower).copied().unwrap_or(0) as f64 / f64::from(self.followers[follower].1)
+    }
+
+    /// The records per second by which the producers' queue and the consumers' lag grew, if they did.
+    fn growth(&self) -> [Option<f64>; 2] {
+        let measured = || self.seconds.range(self.window.clone()).map(|(_, second)| second);
+        let queue = growth(measured().map(|second| (second.due as f64, (second.ok + second.bad) as f64)));
+        let lag = |at| growth(measured().map(|second| (second.ok as f64, self.read_in(second, at))));
+        [queue, (0..self.followers.len()).filter_map(lag).reduce(f64::max)]
+    }
+
+    fn curves(&self, has_producers: bool) -> Curves {
+        let seconds = Vec::from_iter(&self.seconds);
+        let point = |chunk: &[(&i64, &Second)]| {
+            let mean = |of: &dyn Fn(&Second) -> f64| chunk.iter().map(|(_, second)| of(second)).sum::<f64>() / chunk.len() as f64;
+            let highest =
+                |of: fn(&Second) -> Option<u64>| chunk.iter().filter_map(|(_, second)| of(second)).max().map(|us| us as f64 / 1e3);
+            TimePoint {
+                second: *chunk[0].0,
+                written_per_second: has_producers.then(|| mean(&|second| second.ok as f64)),
+                read_per_second: (0..self.followers.len()).map(|at| mean(&|second| self.read_in(second, at))).reduce(f64::min),
+                latency_p99_ms: highest(|second| second.latency_p99_us),
+                end_to_end_p99_ms: highest(|second| second.end_to_end_p99_us),
+            }
+        };
+        let mut counts = Vec::from_iter(self.acknowledged.values().copied());
+        counts.sort_by_key(|count| std::cmp::Reverse(*count));
+        let all = counts.iter().sum::<u64>().max(1) as f64;
+        Curves {
+            latency: percentiles(self.observed.latencies.as_ref()),
+            end_to_end: percentiles(self.observed.end_to_end.as_ref()),
+            timeline: seconds.chunks(seconds.len().div_ceil(POINTS_MAX).max(1)).map(point).collect(),
+            partition_percent: counts.iter().take(POINTS_MAX).map(|count| (1e5 * *count as f64 / all).round() / 1e3).collect(),
+        }
+    }
+}
+
+/// The growth per second of a queue, given what entered and left it in each second. `None` if it does not grow.
+///
+/// It compares the shortest queue of the last third with the queue at the start, so a pause from which the queue recovers is no growth.
+pub(super) fn growth(seconds: impl Iterator<Item = (f64, f64)>) -> Option<f64> {
+    let (mut entered, mut lengths) = (0.0, vec![0.0]);
+    for (more, less) in seconds {
+        entered += more;
+        lengths.push(lengths[lengths.len() - 1] + more - less);
+    }
+    let count = lengths.len() - 1;
+    let third = (count >= 3).then(|| count.div_ceil(3))?;
+    let distance = lengths.len() - third;
+    let gained = lengths[distance..].iter().copied().fold(f64::INFINITY, f64::min);
+    let per_second = gained / distance as f64;
+    (gained >= GROWTH_RECORDS_MIN && per_second > GROWTH_MAX * entered / count as f64).then_some(per_second)
+}
+
+fn percentiles(times: Option<&LatencyHistogram>) -> Vec<(f64, f64)> {
+    let point = |percentile: f64| {
+        let times = times.filter(|times| (times.count() as f64 * (100.0 - percentile) / 100.0).round() >= 10.0)?;
+        Some((percentile, times.quantile_us(percentile / 100.0)? as f64 / 1e3))
+    };
+    PERCENTILES.into_iter().filter_map(point).collect()
+}
+
+/// The mean size of a value, if all groups have the same.
+fn value_bytes(plan: &Scenario) -> Option<f64> {
+    let size = |group: &ProducerSpec| {
+        (!plan.contents.contains_key(&group.name)).then(|| plan.profile(&group.name).mean_size_bytes(group.record.size_bytes))
+    };
+    plan.producers.iter().map(size).reduce(|first, other| first.filter(|_| first == other))?
+}
+
+/// What the plan sets, and the defaults of the properties that decide the throughput.
+fn settings(plan: &Scenario) -> BTreeMap<String, String> {
+    let mut all = BTreeMap::new();
+    let mut add = |owner: &str, defaults: &[(&str, &str)], config| {
+        let defaults = defaults.iter().map(|(name, value)| (*name, format!("{value} (default)")));
+        all.extend(defaults.chain(mask_properties(config)).map(|(name, value)| (format!("{owner}.{name}"), value)));
+    };
+    for group in &plan.producers {
+        let is_old_java = group.engine == EngineKind::Java && plan.cluster.kafka.starts_with("3.");
+        let defaults = [
+            ("acks", "all"),
+            ("compression.type", "none"),
+            ("linger.ms", if is_old_java { "0" } else { "5" }),
+            ("enable.idempotence", if group.is_idempotent() { "true" } else { "false" }),
+            ("batch.size", "16384"),
+            ("max.in.flight.requests.per.connection", "5"),
+            ("buffer.memory", "33554432"),
+        ];
+        // The last three are those of the Java client.
+        add(&group.name, &defaults[..if group.engine == EngineKind::Librdkafka { 4 } else { 7 }], &group.config);
+    }
+    for (name, options) in &plan.consumer_options {
+        let defaults = [("fetch.min.bytes", "1"), ("fetch.max.wait.ms", "500"), ("max.partition.fetch.bytes", "1048576")];
+        add(name, if options.engine == ConsumerEngine::JavaShare { &[] } else { &defaults }, &options.config);
+    }
+    all
+}

@@ -1,0 +1,88 @@
+//! The clients of one `[[consumers]]` table in the Java driver: `KafkaConsumer` with assigned partitions, or `KafkaShareConsumer`.
+
+use std::convert::Infallible;
+
+use super::driver::{DriverError, JavaDriver};
+use super::{HEAP_BASE_BYTES, HEAP_BYTES_MAX, launch, settings};
+use crate::cluster::RunId;
+use crate::cluster::guest::GuestRemover;
+use crate::engine::consumers::ConsumerState;
+use crate::engine::consumers::metrics::Arrival;
+use crate::engine::{EngineError, Stage};
+use crate::kafka::admin::End;
+use crate::kafka::properties::property_line;
+use crate::model::{ConsumerEngine, ConsumerGroup};
+use crate::plan::Scenario;
+
+/// A client holds a Fetch response of each broker, and the next one.
+const HEAP_PER_CLIENT_BYTES: u64 = 128 << 20;
+
+#[derive(Debug)]
+pub(in crate::engine) struct JavaConsumer {
+    name: String,
+    driver: JavaDriver,
+}
+
+impl JavaConsumer {
+    /// Returns once every client has its partitions, at this end of their logs.
+    pub(in crate::engine) async fn launch(
+        plan: &Scenario,
+        spec: &ConsumerGroup,
+        from: End,
+        run: &RunId,
+        stage: &Stage,
+    ) -> Result<Self, EngineError> {
+        let options = plan.options_of(&spec.name);
+        // A cluster can outlive its run, and the members of a share group stay in it until their sessions expire.
+        let share_group = if options.engine == ConsumerEngine::JavaShare { format!("{}-{run}", spec.name) } else { String::new() };
+        let own = [
+            ("consumer", spec.name.clone()),
+            ("count", options.count.to_string()),
+            ("fan-out", options.fan_out.to_string()),
+            ("share-group", share_group),
+            ("from-end", (from != End::Start).to_string()),
+            ("dated", plan.has_writers().to_string()),
+        ];
+        let lines = own.map(|(name, value)| property_line(name, &value)).concat();
+        let settings = settings::with_client(lines, &spec.topics, &options.config, &stage.bootstrap, &stage.access);
+        let heap_bytes = (HEAP_BASE_BYTES + u64::from(options.clients()) * HEAP_PER_CLIENT_BYTES).min(HEAP_BYTES_MAX);
+        match launch(&spec.name, heap_bytes, &settings, stage).await {
+            Ok(driver) => Ok(Self { name: spec.name.clone(), driver }),
+            Err(EngineError::Config { source, .. }) => Err(error(&spec.name, &source, true)),
+            Err(EngineError::Process { source, .. }) => Err(error(&spec.name, &source, false)),
+            Err(other) => Err(other),
+        }
+    }
+
+    pub(in crate::engine) fn version(&self) -> &str {
+        &self.driver.version
+    }
+
+    pub(in crate::engine) fn remover(&self) -> GuestRemover {
+        self.driver.end.remover()
+    }
+
+    /// Records what the clients read, until it is dropped or the driver fails.
+    pub(in crate::engine) async fn run(mut self, consumer: &ConsumerState) -> EngineError {
+        let Err(cause) = self.read(consumer).await;
+        error(&self.name, &cause, false)
+    }
+
+    async fn read(&mut self, ConsumerState { context, metrics, begin, .. }: &ConsumerState) -> Result<Infallible, DriverError> {
+        let JavaDriver { reader, writer, end, offset, .. } = &mut self.driver;
+        begin.cancelled().await;
+        writer.send(&format!("start {}\n", offset.nanos_of(context.steady))).await?;
+        loop {
+            let line = reader.next(end).await?;
+            if let Some((undated, value_bytes, latencies_us)) = line.read {
+                metrics.arrived(context.clock.now(), &Arrival { latencies_us, undated, value_bytes }, value_bytes);
+            }
+            line.position.into_iter().for_each(|position| metrics.report_position(position));
+            metrics.throttled(line.throttle.unwrap_or(0));
+        }
+    }
+}
+
+fn error(name: &str, cause: &dyn std::fmt::Display, is_plan_fault: bool) -> EngineError {
+    EngineError::ConsumerGroup { group: name.to_owned(), reason: cause.to_string(), is_plan_fault }
+}

@@ -1,0 +1,69 @@
+//! Shows the profiles of producer groups and the options of consumers. A default adds nothing.
+
+use serde_json::{Value, json};
+
+use super::Scenario;
+use super::show::properties;
+use crate::clock::millis;
+use crate::digits::{counted, grouped};
+use crate::model::secret::mask_properties;
+use crate::model::units::{show_duration, show_size};
+use crate::model::{ConsumerEngine, ConsumerOptions, LoadProfile, RatePeriod};
+
+pub(super) fn profile_text(profile: &LoadProfile) -> Vec<String> {
+    let period = |RatePeriod { lasts, from, to }: &RatePeriod| {
+        let level = if from == to { from.to_string() } else { format!("{from} to {to}") };
+        format!("{level} for {}", show_duration(*lasts))
+    };
+    let schedule = profile.schedule.iter().map(period).reduce(|first, second| format!("{first}, {second}"));
+    let lines = [
+        profile.per_topic.map(|count| format!("{} for each topic", counted(count.get() as usize, "producer"))),
+        profile.max_size_bytes.map(|bytes| format!("value sizes vary up to {}", show_size(bytes as u64))),
+        profile.compression_ratio.map(|ratio| format!("batches compress to {ratio} of their size")),
+        profile.hot_key_ratio.map(|ratio| format!("{ratio} of the records have one key")),
+        schedule.map(|periods| format!("the rate is multiplied by {periods}, repeatedly")),
+        profile.records.map(|records| format!("stops after {} records", grouped(records))),
+    ];
+    lines.into_iter().flatten().map(|line| format!("  {line}")).collect()
+}
+
+pub(super) fn options_text(options: &ConsumerOptions) -> String {
+    let clauses = [
+        (options.engine != ConsumerEngine::Native).then(|| format!("engine {}", options.engine.name())),
+        (options.count > 1).then(|| format!("{} clients", options.count)),
+        (options.fan_out > 1).then(|| format!("every record {} times", options.fan_out)),
+        options.backlog_records.filter(|records| *records > 0).map(|records| format!("after a backlog of {} records", grouped(records))),
+        properties(&options.config),
+    ];
+    clauses.into_iter().flatten().map(|clause| format!(", {clause}")).collect()
+}
+
+/// Adds to the entries of `producers` and `consumers` in the plan's JSON.
+pub(super) fn add_json(plan: &Scenario, value: &mut Value) {
+    for (at, group) in plan.producers.iter().enumerate() {
+        let profile = plan.profile(&group.name);
+        let period = |period: &RatePeriod| json!({ "for_ms": millis(period.lasts), "level": period.from, "to": period.to });
+        if profile != LoadProfile::default() {
+            value["producers"][at]["profile"] = json!({
+                "per_topic": profile.per_topic,
+                "max_size_bytes": profile.max_size_bytes,
+                "compression_ratio": profile.compression_ratio,
+                "hot_key_ratio": profile.hot_key_ratio,
+                "schedule": profile.schedule.iter().map(period).collect::<Vec<_>>(),
+                "records": profile.records,
+            });
+        }
+    }
+    for (at, consumer) in plan.consumers.iter().enumerate() {
+        let options = plan.options_of(&consumer.name);
+        if options != ConsumerOptions::default() {
+            value["consumers"][at]["options"] = json!({
+                "engine": options.engine.name(),
+                "count": options.count,
+                "fan_out": options.fan_out,
+                "backlog_records": options.backlog_records,
+                "config": mask_properties(&options.config),
+            });
+        }
+    }
+}

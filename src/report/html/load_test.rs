@@ -1,0 +1,90 @@
+//! The charts and settings of load tests, for the pages of a run, a benchmark and a comparison.
+
+use maud::{Markup, html};
+
+use super::incidents::advice_card;
+use super::inline_code::with_code;
+use super::plot::{Line, Scale, Stroke, plot};
+use super::table::{TableAttrs, table};
+use crate::analyze::load_test::model::{Curves, Limit, LoadTest, TimePoint};
+use crate::report::text::table::{Table, Titled};
+
+const MS: (&str, Scale) = ("ms", Scale::Logarithmic);
+const RATE: (&str, Scale) = ("records/s", Scale::Linear);
+const TIME: (&str, Scale) = ("s after the warm-up", Scale::Linear);
+
+/// The curves of one run, under a name. The name is empty if there is only one.
+pub(crate) type Named<'a> = (String, &'a Curves);
+
+/// A solid line for the producers and a dashed one for the consumers. Several runs get a colour each.
+fn pairs(runs: &[Named<'_>], names: [&str; 2], points: impl Fn(&Curves, usize) -> Vec<(f64, f64)>) -> Vec<Line> {
+    let line = |(at, side): (usize, usize)| Line {
+        name: format!("{} {}", runs[at].0, names[side]).trim().to_owned(),
+        colour: if runs.len() == 1 { side } else { at },
+        stroke: [Stroke::Solid, Stroke::Dashed][side],
+        points: points(runs[at].1, side),
+    };
+    (0..runs.len()).flat_map(|at| [(at, 0), (at, 1)]).map(line).collect()
+}
+
+fn over_time(curves: &Curves, value: impl Fn(&TimePoint) -> Option<f64>) -> Vec<(f64, f64)> {
+    curves.timeline.iter().filter_map(|point| Some((point.second as f64, value(point)?))).collect()
+}
+
+pub(crate) fn percentiles(runs: &[Named<'_>]) -> Markup {
+    let lines = pairs(runs, ["produce", "end to end"], |curves, side| [&curves.latency, &curves.end_to_end][side].clone());
+    plot("Latency by percentile", ("percentile", Scale::Nines), MS, lines)
+}
+
+/// Each second after the warm-up is a point.
+pub(crate) fn latency_by_throughput(runs: &[Named<'_>]) -> Markup {
+    let point = |point: &TimePoint| point.written_per_second.zip(point.latency_p99_ms).filter(|_| point.second >= 0);
+    let line = |(colour, (name, curves)): (usize, &Named<'_>)| Line {
+        name: format!("{name} produce, each second").trim().to_owned(),
+        colour,
+        stroke: Stroke::None,
+        points: curves.timeline.iter().filter_map(point).collect(),
+    };
+    by_throughput(runs.iter().enumerate().map(line).collect())
+}
+
+pub(crate) fn by_throughput(lines: Vec<Line>) -> Markup {
+    plot("p99 latency against throughput", RATE, MS, lines)
+}
+
+/// Throughput and latency over time, and the spread over the partitions.
+pub(crate) fn course(runs: &[Named<'_>]) -> Markup {
+    let rates = pairs(runs, ["written", "read"], |curves, side| over_time(curves, |at| [at.written_per_second, at.read_per_second][side]));
+    let times =
+        pairs(runs, ["produce", "end to end"], |curves, side| over_time(curves, |at| [at.latency_p99_ms, at.end_to_end_p99_ms][side]));
+    let shares = |curves: &Curves, side| (1..).map(f64::from).zip(curves.partition_percent.clone()).filter(|_| side == 0).collect();
+    let partitions = ("partitions, the busiest first", Scale::Linear);
+    html! {
+        (plot("Throughput over time", TIME, RATE, rates))
+        (plot("p99 latency over time", TIME, MS, times))
+        (plot("Spread over partitions", partitions, ("% of the records", Scale::Linear), pairs(runs, ["acknowledged", ""], shares)))
+    }
+}
+
+pub(crate) fn charts(runs: &[Named<'_>]) -> Markup {
+    html! { @if !runs.is_empty() { div class="line-charts" { (percentiles(runs)) (latency_by_throughput(runs)) (course(runs)) } } }
+}
+
+pub(crate) fn limit(limit: Option<&Limit>) -> Markup {
+    html! {
+        @if let Some(limit) = limit {
+            p { strong { "Limit: " } (with_code(&limit.sentence())) "." }
+            @if let Some(advice) = &limit.advice { (advice_card(advice)) }
+        }
+    }
+}
+
+pub(crate) fn settings(test: &LoadTest) -> Markup {
+    let mut rows = Table::new(&["<property", "<value"]);
+    test.settings.iter().for_each(|(name, value)| rows.row([name.clone(), value.clone()]));
+    table(&Titled::new("Effective settings", rows), TableAttrs::with_id("table-settings"))
+}
+
+pub(crate) fn section(test: Option<&LoadTest>) -> Markup {
+    html! { @if let Some(test) = test { (limit(test.limit.as_ref())) (charts(&[(String::new(), &test.curves)])) (settings(test)) } }
+}

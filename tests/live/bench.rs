@@ -1,0 +1,55 @@
+//! `chaos bench` against a real broker. Each expected value comes from the broker, through another client.
+
+use std::process::Output;
+use std::time::Duration;
+
+use kafka_chaos::cluster::DockerCluster;
+use kafka_chaos::plan::model::Layout;
+use rdkafka::ClientConfig;
+use rdkafka::consumer::{BaseConsumer, Consumer};
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::program::chaos;
+use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};
+
+/// The results are in `out` of the directory.
+pub(crate) fn output(arguments: &[&str]) -> (Output, TempDir) {
+    let folder = tempfile::tempdir().unwrap();
+    (chaos(&["bench", "--json", "--out", "out"]).args(arguments).current_dir(&folder).output().unwrap(), folder)
+}
+
+pub(crate) fn bench(arguments: &[&str]) -> (Value, TempDir) {
+    let (output, folder) = output(arguments);
+    assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+    (serde_json::from_slice(&output.stdout).unwrap(), folder)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_existing_topic_is_written_only_with_permission_and_read_without_a_commit() {
+    let _turn = support::turn(1).await;
+    let mut spec = cluster_spec(KAFKA, Layout::Combined { nodes: 1 });
+    spec.config.insert("auto.create.topics.enable".to_owned(), "true".to_owned());
+    let cluster = DockerCluster::up(&spec, &run_id("bench"), &up_options()).await.unwrap();
+    let bootstrap = cluster.bootstrap()[0].to_string();
+    let (on, wait) = (["--bootstrap", &bootstrap, "--topic", "orders"], Duration::from_secs(30));
+    let write = [&on[..], &["--records", "2001", "--size", "200", "--producers", "2"]].concat();
+    let allowed = [&write[..], &["--allow-writes"]].concat();
+    for (arguments, reason) in [(&write, "add --allow-writes"), (&allowed, "the cluster has no topic `orders`")] {
+        let refused = output(arguments).0;
+        assert!(refused.status.code() == Some(2) && String::from_utf8_lossy(&refused.stderr).contains(reason), "{refused:?}");
+    }
+    let client: BaseConsumer =
+        ClientConfig::new().set("bootstrap.servers", &bootstrap).set("allow.auto.create.topics", "true").create().unwrap();
+    client.fetch_metadata(Some("orders"), wait).unwrap();
+    support::until_served(&cluster, &"orders".into(), 1).await;
+
+    bench(&allowed);
+    assert_eq!(client.fetch_watermarks("orders", 0, wait).unwrap(), (0, 2_001));
+    let (read, _) = bench(&[&on[..], &["--producers", "0", "--groups", "2"]].concat());
+    let drained = &read["runs"][0]["backlogs"][0]["drained"];
+    assert_eq!((drained["records"].as_u64(), drained["bytes"].as_u64()), (Some(2 * 2_001), Some(2 * 2_001 * 200)));
+    let topics = Vec::from_iter(client.fetch_metadata(None, wait).unwrap().topics().iter().map(|topic| topic.name().to_owned()));
+    assert_eq!(topics, ["orders"], "a commit would have created __consumer_offsets");
+    cluster.down().await.unwrap();
+}
