@@ -13,7 +13,7 @@ use anyhow::{Context, ensure};
 use tokio::process::Command;
 
 use crate::measured::{Latency, Measurement};
-use crate::subject::{Job, Subject};
+use crate::subject::{Destination, Job, Subject};
 
 const HEAP: &str = "-Xmx512M";
 const COLLECTOR: &str = "-server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 -XX:+ExplicitGCInvokesConcurrent -Djava.awt.headless=true";
@@ -48,12 +48,23 @@ echo "threads $threads"
 times
 "#;
 
-pub(crate) async fn run(job: Job<'_>) -> anyhow::Result<Measurement> {
-    let label = format!("io.kafka-chaos.run={}", job.destination.run_id);
+/// `docker run`, up to its entry point.
+pub(crate) fn container(destination: Destination<'_>) -> Command {
+    let label = format!("io.kafka-chaos.run={}", destination.run_id);
     let mut command = Command::new("docker");
     command.args(["run", "--rm", "--network", "host", "--label", &label]);
-    command.args(job.destination.core.map(|core| format!("--cpuset-cpus={core}")));
+    command.args(destination.core.map(|core| format!("--cpuset-cpus={core}")));
     command.args(["-e", &format!("KAFKA_HEAP_OPTS={HEAP}"), "-e", &format!("KAFKA_JVM_PERFORMANCE_OPTS={COLLECTOR}")]);
+    command.stdin(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true);
+    command
+}
+
+pub(crate) fn version(destination: Destination<'_>) -> &str {
+    destination.image.rsplit_once(':').map_or("unknown", |(_, version)| version)
+}
+
+pub(crate) async fn run(job: Job<'_>) -> anyhow::Result<Measurement> {
+    let mut command = container(job.destination);
     command.args(["--entrypoint", "sh", job.destination.image, "-c", &format!("{WRITE_RECORD}{RUN_TOOL}"), "sh"]);
     command.args([&job.record_bytes.to_string(), RECORD_FILE]);
     command.args(["--topic", job.topic, "--num-records", &job.records.to_string()]);
@@ -66,12 +77,11 @@ pub(crate) async fn run(job: Job<'_>) -> anyhow::Result<Measurement> {
     ]);
     command.arg(format!("bootstrap.servers={}", job.destination.bootstrap));
     command.args(job.setting.properties(Subject::Java));
-    let output = command.stdin(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true).output().await.context("cannot run docker")?;
+    let output = command.output().await.context("cannot run docker")?;
     let text = String::from_utf8_lossy(&output.stdout);
     let errors = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "ProducerPerformance ended with {}:\n{text}{errors}", output.status);
-    let version = job.destination.image.rsplit_once(':').map_or("unknown", |(_, version)| version);
-    read(&text, version).with_context(|| format!("cannot parse the output of ProducerPerformance:\n{text}"))
+    read(&text, version(job.destination)).with_context(|| format!("cannot parse the output of ProducerPerformance:\n{text}"))
 }
 
 /// Parses the script's output.

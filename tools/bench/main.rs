@@ -100,7 +100,13 @@ enum Command {
     Native(LoadArgs),
     /// Measures librdkafka in the same way
     #[cfg(feature = "librdkafka")]
-    Librdkafka(LoadArgs),
+    Librdkafka {
+        /// Read the records instead
+        #[arg(long)]
+        read: bool,
+        #[command(flatten)]
+        load: LoadArgs,
+    },
 }
 
 fn main() -> anyhow::Result<()> {
@@ -118,7 +124,7 @@ fn main() -> anyhow::Result<()> {
         Command::Paired(args) => run_until_signal(async { paired::run(&args, &mut std::io::stdout()).await }),
         Command::Native(load) => print(&native::run(&load)?),
         #[cfg(feature = "librdkafka")]
-        Command::Librdkafka(load) => print(&librdkafka::run(&load)?),
+        Command::Librdkafka { read, load } => print(&if read { sink::readers::librdkafka(&load)? } else { librdkafka::run(&load)? }),
     }
 }
 

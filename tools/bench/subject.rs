@@ -146,14 +146,21 @@ pub(crate) async fn measure(subject: Subject, job: Job<'_>) -> anyhow::Result<Me
     Ok(measured)
 }
 
-async fn run_process(subject: Subject, job: Job<'_>) -> anyhow::Result<Measurement> {
+/// The command of a subject other than Java, without its load.
+pub(crate) fn process_of(subject: Subject, destination: Destination<'_>) -> anyhow::Result<Command> {
     if subject == Subject::Librdkafka && !cfg!(feature = "librdkafka") {
         bail!("this program was built without librdkafka: build it with --features librdkafka");
     }
     let is_go = subject == Subject::FranzGo;
     ensure!(!is_go || Path::new(FRANZ_GO).exists(), "franz-go is not built: run examples/build franz-go-bench");
-    let mut command = command_on(job.destination.core, if is_go { FRANZ_GO.into() } else { std::env::current_exe()? });
-    command.args((!is_go).then(|| subject.name())).args(job.rate.map(|rate| format!("--rate={rate}")));
+    let mut command = command_on(destination.core, if is_go { FRANZ_GO.into() } else { std::env::current_exe()? });
+    command.args((!is_go).then(|| subject.name()));
+    Ok(command)
+}
+
+async fn run_process(subject: Subject, job: Job<'_>) -> anyhow::Result<Measurement> {
+    let mut command = process_of(subject, job.destination)?;
+    command.args(job.rate.map(|rate| format!("--rate={rate}")));
     command.args(["--bootstrap", job.destination.bootstrap, "--topic", job.topic]);
     command.args(["--records", &job.records.to_string(), "--record-bytes", &job.record_bytes.to_string()]);
     for property in job.setting.properties(subject) {

@@ -68,12 +68,37 @@ func check(err error) {
 	}
 }
 
+// read times a number of records from the first one on. The client verifies every checksum.
+func read(seeds kgo.Opt, topic string, records int) {
+	client, err := kgo.NewClient(seeds, kgo.ConsumeTopics(topic))
+	check(err)
+	defer client.Close()
+	poll := func() int {
+		fetches := client.PollFetches(context.Background())
+		check(fetches.Err())
+		return fetches.NumRecords()
+	}
+	poll()
+	count, started := 0, time.Now()
+	for count < records {
+		count += poll()
+	}
+	check(json.NewEncoder(os.Stdout).Encode(map[string]any{
+		"subject": "franz-go",
+		"version": version(),
+		"records": count,
+		"failed":  0,
+		"seconds": time.Since(started).Seconds(),
+	}))
+}
+
 func main() {
 	bootstrap := flag.String("bootstrap", "", "listeners of the cluster, comma-separated")
 	topic := flag.String("topic", "", "an existing topic")
 	records := flag.Int("records", 1_000_000, "how many records")
 	size := flag.Int("record-bytes", 100, "size of a record's value, at least 8")
 	rate := flag.Int64("rate", 0, "records per second; 0 is as fast as possible")
+	reads := flag.Bool("read", false, "read the records instead")
 	var options []kgo.Opt
 	flag.Func("set", "a client property as NAME=VALUE; repeatable", func(property string) error {
 		translated, err := option(property)
@@ -81,7 +106,12 @@ func main() {
 		return err
 	})
 	flag.Parse()
-	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(strings.Split(*bootstrap, ",")...), kgo.DefaultProduceTopic(*topic))...)
+	seeds := kgo.SeedBrokers(strings.Split(*bootstrap, ",")...)
+	if *reads {
+		read(seeds, *topic, *records)
+		return
+	}
+	client, err := kgo.NewClient(append(options, seeds, kgo.DefaultProduceTopic(*topic))...)
 	check(err)
 	ctx := context.Background()
 	pool := sync.Pool{New: func() any { return kgo.SliceRecord(bytes.Repeat([]byte{'x'}, *size)) }}

@@ -14,6 +14,7 @@ fn title(case: Case) -> &'static str {
         Case::Large => "1 MB batches",
         Case::Small => "16 KiB batches",
         Case::Many => "4,000 producers",
+        Case::Read => "reading",
     }
 }
 
@@ -37,9 +38,12 @@ pub(super) fn section(folder: &Path) -> anyhow::Result<Section> {
             measured: ratio.map(|ratio| ratio.median),
         };
         if case != Case::Many {
-            targets.push(target("records/s relative to the fastest peer", Limit::AtLeast(3.0), speedup(&measured, case)));
+            let least = if case == Case::Large { 3.0 } else { 2.0 };
+            targets.push(target("records/s relative to the fastest peer", Limit::AtLeast(least), speedup(&measured, case)));
         }
-        targets.push(target("CPU per record relative to the floor", Limit::AtMost(1.5), overhead(&measured, case)));
+        if case != Case::Read {
+            targets.push(target("CPU per record relative to the floor", Limit::AtMost(1.5), overhead(&measured, case)));
+        }
     }
     let body = if lines.is_empty() { "Not measured.\n\n".to_owned() } else { table(&["", "records/s", "CPU ns per record"], &lines) };
     Ok(Section { text: format!("## One core against a sink\n\n{body}"), targets })

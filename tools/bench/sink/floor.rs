@@ -20,6 +20,8 @@ use crate::measured::{Measurement, own_cpu_seconds};
 /// As `max.in.flight.requests.per.connection`.
 const IN_FLIGHT_MAX: u32 = 5;
 
+/// The position of the batch in a request.
+const BATCH_AT: usize = 40 + TOPIC.len();
 /// Positions in a record batch.
 const BATCH_LENGTH_AT: usize = 8;
 const CRC_AT: usize = 17;
@@ -35,20 +37,25 @@ pub(crate) fn run(args: &CaseArgs) -> anyhow::Result<Measurement> {
     match args.case {
         Case::Large => saturate(&listeners, 1_000_000, duration),
         Case::Small => saturate(&listeners, 16_384, duration),
+        Case::Read => anyhow::bail!("reading has no floor"),
         Case::Many => tokio::runtime::Runtime::new()?.block_on(pace(listeners.into(), warm_up, duration)),
     }
 }
 
 /// Builds Produce requests of version 3, each with one batch, in one buffer.
-struct Requests {
+pub(super) struct Requests {
     payload: Payload,
     sequence: u64,
     frame: Vec<u8>,
 }
 
 impl Requests {
-    fn new(producer: u32) -> Self {
+    pub(super) fn new(producer: u32) -> Self {
         Self { payload: Payload::new(RECORD_BYTES as usize, "floor", ProducerIndex(producer), 1), sequence: 0, frame: Vec::new() }
+    }
+
+    pub(super) fn next_batch(&mut self, records: u32) -> &[u8] {
+        &self.next(0, records)[BATCH_AT..]
     }
 
     fn next(&mut self, partition: i32, records: u32) -> &[u8] {
@@ -61,7 +68,6 @@ impl Requests {
         frame.put_i32(1);
         frame.put_i32(partition);
         frame.put_u32(0);
-        let batch_at = frame.len();
         // The base offset, length and leader epoch; the magic byte; the CRC and attributes.
         frame.put_bytes(0, 16);
         frame.put_u8(2);
@@ -72,15 +78,15 @@ impl Requests {
         frame.put_bytes(255, 14);
         frame.put_u32(records);
         for offset in 0..records {
-            put_record(frame, offset, self.payload.write(self.sequence, 0));
+            put_record(frame, offset, self.payload.write(self.sequence, self.sequence.cast_signed()));
             self.sequence += 1;
         }
-        for length_at in [0, batch_at - 4, batch_at + BATCH_LENGTH_AT] {
+        for length_at in [0, BATCH_AT - 4, BATCH_AT + BATCH_LENGTH_AT] {
             let length = (frame.len() - length_at - 4) as u32;
             frame[length_at..][..4].copy_from_slice(&length.to_be_bytes());
         }
-        let crc = crc32c::crc32c(&frame[batch_at + ATTRIBUTES_AT..]);
-        frame[batch_at + CRC_AT..][..4].copy_from_slice(&crc.to_be_bytes());
+        let crc = crc32c::crc32c(&frame[BATCH_AT + ATTRIBUTES_AT..]);
+        frame[BATCH_AT + CRC_AT..][..4].copy_from_slice(&crc.to_be_bytes());
         frame
     }
 }

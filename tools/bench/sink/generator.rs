@@ -9,9 +9,10 @@ use kafka_chaos::audit::ledger::RECORDS_MAX;
 use kafka_chaos::clock::Clock;
 use kafka_chaos::engine::generator::Generator;
 use kafka_chaos::engine::native::NativeEngine;
-use kafka_chaos::engine::{Engine, EngineContext};
+use kafka_chaos::engine::{Engine, EngineContext, consumers};
+use kafka_chaos::ids::BrokerId;
 use kafka_chaos::kafka::net::security::Security;
-use kafka_chaos::plan::model::ProducerGroup;
+use kafka_chaos::plan::model::{ConsumerGroup, ProducerGroup};
 use kafka_chaos::record::fact::{Fact, Totals};
 use kafka_chaos::record::folder::RunFolder;
 use kafka_chaos::record::sink::{self, FactSource};
@@ -26,12 +27,12 @@ const DRAIN: Duration = Duration::from_secs(10);
 
 pub(crate) fn run(args: &CaseArgs) -> anyhow::Result<Measurement> {
     let (warm_up, duration) = args.case.durations();
-    tokio::runtime::Runtime::new()?.block_on(measure(&group_of(args.case)?, &args.bootstrap, warm_up, duration))
+    tokio::runtime::Runtime::new()?.block_on(measure(args.case, &args.bootstrap, warm_up, duration))
 }
 
 fn group_of(case: Case) -> anyhow::Result<ProducerGroup> {
     let (load, keys) = match case {
-        Case::Large | Case::Small => ("rate = 'max'".to_owned(), ""),
+        Case::Large | Case::Small | Case::Read => ("rate = 'max'".to_owned(), ""),
         Case::Many => (format!("count = {}\nrate = '1/s'\nramp = '{}s'", Case::MANY_PRODUCERS, RAMP.as_secs()), ", keys = 1000"),
     };
     let setting = case.setting();
@@ -47,7 +48,7 @@ fn group_of(case: Case) -> anyhow::Result<ProducerGroup> {
 }
 
 /// Records in flight at the end are not counted, and neither is the drain's time.
-async fn measure(group: &ProducerGroup, listeners: &str, warm_up: Duration, duration: Duration) -> anyhow::Result<Measurement> {
+async fn measure(case: Case, listeners: &str, warm_up: Duration, duration: Duration) -> anyhow::Result<Measurement> {
     let clock = Clock::real();
     let load_start = clock.now();
     let steady = load_start + warm_up;
@@ -66,12 +67,17 @@ async fn measure(group: &ProducerGroup, listeners: &str, warm_up: Duration, dura
         worker: 0,
         generator: Arc::new(Generator::new()),
     };
-    let handle = NativeEngine.start(group, &context).await?;
+    let handle = if case == Case::Read {
+        let brokers = Vec::from_iter((0..).map(BrokerId).zip(context.bootstrap.clone()));
+        consumers::start(&[ConsumerGroup { name: "chaos".to_owned(), topics: vec![TOPIC.into()] }], &brokers, &context)?
+    } else {
+        NativeEngine.start(&group_of(case)?, &context).await?
+    };
     tokio::time::sleep_until(clock.instant_of(steady)).await;
     let cpu_before = own_cpu_seconds();
     tokio::time::sleep_until(clock.instant_of(steady + duration)).await;
     let cpu_seconds = own_cpu_seconds() - cpu_before;
-    handle.finish(DRAIN).await;
+    handle.finish(if case == Case::Read { Duration::ZERO } else { DRAIN }).await;
     drop(context);
     let totals = tokio::task::spawn_blocking(|| recording.join()).await?.map_err(|_| anyhow!("the recording thread panicked"))??;
     Ok(Measurement {
@@ -94,6 +100,10 @@ fn record(mut source: FactSource, seconds: std::ops::Range<i64>) -> anyhow::Resu
             results.write(&event)?;
             match &event.fact {
                 Fact::Second(second) if seconds.contains(&second.second) => totals.add(&second.counts),
+                Fact::ConsumerSecond(second) if seconds.contains(&second.second) => {
+                    totals.ok += second.records;
+                    totals.failed += second.undated + second.errors.values().sum::<u64>();
+                }
                 Fact::FactsLost { count } => anyhow::bail!("{count} events were dropped"),
                 _ => {}
             }
@@ -103,9 +113,11 @@ fn record(mut source: FactSource, seconds: std::ops::Range<i64>) -> anyhow::Resu
 }
 
 #[tokio::test]
-async fn the_sink_acknowledges_the_records_of_the_engine() {
+async fn the_engine_writes_to_the_sink_and_reads_from_it() {
     assert_eq!(group_of(Case::Many).unwrap().count, Case::MANY_PRODUCERS);
     let listeners = super::server::start().unwrap();
-    let measured = measure(&group_of(Case::Small).unwrap(), &listeners, Duration::ZERO, Duration::from_secs(2)).await.unwrap();
-    assert!(measured.records > 0 && measured.failed == 0, "{measured:?}");
+    for case in [Case::Small, Case::Read] {
+        let measured = measure(case, &listeners, Duration::ZERO, Duration::from_secs(2)).await.unwrap();
+        assert!(measured.records > 0 && measured.failed == 0, "{case:?}: {measured:?}");
+    }
 }

@@ -3,7 +3,9 @@
 
 pub(crate) mod floor;
 pub(crate) mod generator;
+pub(crate) mod readers;
 pub(crate) mod server;
+mod source;
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -79,6 +81,8 @@ pub(crate) enum Case {
     Small,
     /// 4,000 producers at one keyed record per second each
     Many,
+    /// One consumer that reads batches of 16 KiB
+    Read,
 }
 
 impl Case {
@@ -88,14 +92,14 @@ impl Case {
         match self {
             Self::Large => Setting::Same,
             Self::Small => Setting::Small,
-            Self::Many => Setting::Defaults,
+            Self::Many | Self::Read => Setting::Defaults,
         }
     }
 
     /// The warm-up, and the measured time after it.
     fn durations(self) -> (Duration, Duration) {
         match self {
-            Self::Large | Self::Small => (Duration::ZERO, Duration::from_secs(3)),
+            Self::Large | Self::Small | Self::Read => (Duration::ZERO, Duration::from_secs(3)),
             Self::Many => (WARM_UP, Duration::from_secs(8)),
         }
     }
@@ -112,6 +116,14 @@ pub(crate) enum Client {
 }
 
 impl Client {
+    fn runs(self, case: Case) -> bool {
+        match case {
+            Case::Large | Case::Small => true,
+            Case::Many => self.peer().is_none(),
+            Case::Read => self != Self::Floor,
+        }
+    }
+
     fn peer(self) -> Option<Subject> {
         match self {
             Self::Chaos | Self::Floor => None,
@@ -170,7 +182,7 @@ pub(crate) async fn run(args: &SinkArgs, out: &mut impl Write) -> anyhow::Result
     let mut rows = Vec::new();
     for round in 1..=args.rounds {
         for &case in cases {
-            for client in order(clients, round).into_iter().filter(|client| case != Case::Many || client.peer().is_none()) {
+            for client in order(clients, round).into_iter().filter(|client| client.runs(case)) {
                 let measured = measure(client, case, destination, args.records).await?;
                 let records = measured.records as f64;
                 let cpu_ns_per_record = measured.cpu_seconds.map(|seconds| seconds * 1e9 / records);
@@ -192,7 +204,9 @@ pub(crate) async fn run(args: &SinkArgs, out: &mut impl Write) -> anyhow::Result
 }
 
 async fn measure(client: Client, case: Case, destination: Destination<'_>, records: u64) -> anyhow::Result<Measurement> {
-    if let Some(peer) = client.peer() {
+    if let Some(peer) = client.peer().filter(|_| case == Case::Read) {
+        return readers::measure(peer, destination, records).await;
+    } else if let Some(peer) = client.peer() {
         let job = Job { destination, topic: TOPIC, records, record_bytes: RECORD_BYTES, setting: case.setting(), rate: None };
         return subject::measure(peer, job).await;
     }

@@ -1,4 +1,4 @@
-//! The sink: three brokers on one thread that acknowledge every Produce request at once, and store nothing.
+//! The sink: three brokers on one thread that acknowledge every Produce request at once, and store nothing. `source` serves their readers.
 
 use std::io::Write;
 use std::sync::Arc;
@@ -9,15 +9,23 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 use super::TOPIC;
+use super::source::{self, Log};
 use crate::cluster::PARTITIONS;
 use crate::fake_broker::{Call, Reply, messages, prefixed};
 
 pub(super) const BROKERS: i32 = 3;
 
-/// librdkafka uses the current record format only if Fetch 4 is listed too.
-const VERSIONS: [(ApiKey, i16, i16); 5] = [
+const VERSIONS: [(ApiKey, i16, i16); 13] = [
     (ApiKey::Produce, 3, 9),
-    (ApiKey::Fetch, 4, 12),
+    (ApiKey::Fetch, 4, 4),
+    (ApiKey::ListOffsets, 1, 2),
+    (ApiKey::FindCoordinator, 0, 2),
+    (ApiKey::JoinGroup, 2, 3),
+    (ApiKey::SyncGroup, 0, 2),
+    (ApiKey::Heartbeat, 0, 2),
+    (ApiKey::LeaveGroup, 0, 2),
+    (ApiKey::OffsetFetch, 1, 4),
+    (ApiKey::OffsetCommit, 2, 5),
     (ApiKey::Metadata, 4, 9),
     (ApiKey::ApiVersions, 0, 4),
     (ApiKey::InitProducerId, 0, 4),
@@ -58,7 +66,7 @@ fn listen() -> std::io::Result<TcpListener> {
 async fn serve(mut stream: TcpStream, metadata: Arc<MetadataResponse>) -> anyhow::Result<()> {
     stream.set_nodelay(true)?;
     let mut requests = BytesMut::with_capacity(1_024);
-    let mut responses = Vec::new();
+    let (mut responses, mut log) = (Vec::new(), None);
     while stream.read_buf(&mut requests).await? > 0 {
         while let Some(length) = requests.first_chunk().map(|prefix| u32::from_be_bytes(*prefix) as usize) {
             if requests.len() < 4 + length {
@@ -67,7 +75,12 @@ async fn serve(mut stream: TcpStream, metadata: Arc<MetadataResponse>) -> anyhow
             }
             requests.advance(4);
             let call = Call::decode(requests.split_to(length).freeze()).map_err(anyhow::Error::msg)?;
-            responses.extend_from_slice(&prefixed(&reply(&call, &metadata)?.frame()));
+            if call.api == ApiKey::Fetch {
+                stream.write_all(&std::mem::take(&mut responses)).await?;
+                log.get_or_insert_with(Log::new).serve(call.correlation_id, &call.request(), &mut stream).await?;
+            } else {
+                responses.extend_from_slice(&prefixed(&reply(&call, &metadata)?.frame()));
+            }
         }
         stream.write_all(&responses).await?;
         responses.clear();
@@ -81,6 +94,6 @@ fn reply(call: &Call, metadata: &MetadataResponse) -> anyhow::Result<Reply> {
         ApiKey::ApiVersions => call.negotiate(&messages::api_versions(&VERSIONS)),
         ApiKey::Metadata => call.reply(metadata),
         ApiKey::InitProducerId => call.reply(&InitProducerIdResponse::default().with_producer_id(ProducerId(1)).with_producer_epoch(0)),
-        other => anyhow::bail!("the sink does not serve {other:?}"),
+        _ => source::reply(call, metadata)?,
     })
 }
