@@ -242,10 +242,7 @@ impl Bench {
         let suspects = maximum.and_then(BenchRun::limit).into_iter().flat_map(|limit| &limit.suspects);
         suspects.filter_map(move |suspect| {
             let trial = self.of(Purpose::Trial(suspect.kind)).filter(|trial| trial.problem.is_none())?;
-            // Consumers wait for the followers with any `acks`.
-            let is_of_writes = suspect.kind == LimitKind::Replication;
-            let rate = |run: &BenchRun| if is_of_writes { run.load_test.as_ref()?.written_per_second } else { run.records_per_second() };
-            Some((suspect, rate(trial)? / rate(maximum?).filter(|rate| *rate > 0.0)?))
+            Some((suspect, compared_rate(trial, suspect)? / compared_rate(maximum?, suspect).filter(|rate| *rate > 0.0)?))
         })
     }
 
@@ -262,7 +259,10 @@ impl Bench {
         let Some((suspect, gain)) = best else { return Some(observed) };
         let changes = suspect.changes.iter().map(|change| short(change)).collect::<Vec<_>>().join(" and ");
         if gain >= CONFIRMING_GAIN {
-            let evidence = format!("{}; with {changes} the rate was {gain:.1} times as high", suspect.evidence);
+            // The reported maximum can be from a later run, on warmer brokers.
+            let before = compared_rate(self.of(Purpose::Maximum)?, suspect)?;
+            let [before, after] = [before, before * gain].map(|rate| grouped(rate.round() as u64));
+            let evidence = format!("{}; {changes} raised the rate from {before} to {after} records/s", suspect.evidence);
             return Some(Limit { is_confirmed: true, evidence, ..suspect.clone() });
         }
         let advice = suspect.advice.clone().filter(|_| gain >= PROMISING_GAIN);
@@ -272,6 +272,11 @@ impl Bench {
             _ => Limit { kind: LimitKind::Unknown, is_confirmed: false, evidence: tried, advice, ..observed },
         })
     }
+}
+
+/// The rate by which a trial is judged. For replication it is that of the writes, since consumers wait for the followers with any `acks`.
+fn compared_rate(run: &BenchRun, suspect: &Limit) -> Option<f64> {
+    if suspect.kind == LimitKind::Replication { run.load_test.as_ref()?.written_per_second } else { run.records_per_second() }
 }
 
 /// To three significant digits, since a search is less precise than that.

@@ -144,6 +144,20 @@ impl<'a> Files<'a> {
         let (name, traffic) = (self.name, &run["traffic"]);
         let has_producers = list(&run["groups"]).iter().any(|group| group["engine"] != "app");
         let writers = Vec::from_iter(list(&run["groups"]).iter().filter(|group| group["engine"] != "app" || !has_producers));
+        if run["plan_text"].as_str().is_some_and(|text| text.lines().any(|line| line.starts_with("records = "))) {
+            // The time of a number of records ends within the last second that has an acknowledgement.
+            let until = |end: f64| writers.iter().map(|group| sum(&self.seconds, &group["name"], "ok", &(0..end as i64))).sum::<u64>();
+            let (window, length) = (&traffic["baseline"], traffic["baseline"]["seconds"].as_f64().unwrap());
+            let records = until(self.load_end as f64);
+            assert!(
+                window["records"] == records && until(length.ceil()) == records && until(length.ceil() - 1.0) < records,
+                "{name}: {window}"
+            );
+            return assert!(
+                (window["records_per_second"].as_f64().unwrap() - records as f64 / length).abs() <= 0.005_001,
+                "{name}: {window}"
+            );
+        }
         for (window, seconds) in [(&traffic["baseline"], &self.baseline), (&traffic["after"], &self.after), (traffic, &(0..i64::MAX))] {
             let seconds = seconds.start..seconds.end.min(self.load_end);
             if seconds.is_empty() {

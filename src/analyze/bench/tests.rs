@@ -4,7 +4,7 @@ use crate::analyze::load_test::model::Curves;
 fn limit(kind: LimitKind, suspects: &[LimitKind]) -> Limit {
     let (evidence, changes) = ("seen".to_owned(), vec!["producers.writer.config.\"a.b\"=1".to_owned()]);
     let suspects = suspects.iter().map(|kind| Limit { is_confirmed: false, ..limit(*kind, &[]) }).collect();
-    Limit { kind, is_confirmed: kind == LimitKind::MachineCpu, evidence, advice: None, changes, suspects }
+    Limit { kind, is_confirmed: false, evidence, advice: None, changes, suspects }
 }
 
 /// A cluster with a maximum of 10,000 records/s, or of `sustains` if that is higher and a search has warmed it up. It sustains any rate up
@@ -65,11 +65,19 @@ fn only_a_faster_trial_confirms_a_suspect() {
         (HotPartition, vec![(HotPartition, 2.0), (Batching, 9.0)], (HotPartition, true, 3)),
         (FewPartitions, vec![(FewPartitions, 1.1), (Batching, 2.0)], (Batching, true, 4)),
         (Batching, vec![(Batching, 1.4), (Replication, 1.0)], (Unknown, false, 4)),
-        (MachineCpu, vec![(Batching, 1.4)], (MachineCpu, true, 3)),
+        (MachineCpu, vec![(Batching, 1.4)], (MachineCpu, false, 3)),
+        (MachineCpu, vec![(Link, 3.0), (Batching, 1.0)], (Link, true, 4)),
         (Unknown, vec![], (Unknown, false, 1)),
     ] {
         let bench = run(Goal::Limit, observed, 0, &gains);
         let limit = bench.limit().unwrap();
         assert_eq!((limit.kind, limit.is_confirmed, bench.runs.len()), expected, "{gains:?}");
     }
+}
+
+#[test]
+fn a_trial_is_reported_beside_the_run_that_it_was_compared_with() {
+    let bench = run(Goal::SustainedRate, LimitKind::Batching, 35_000, &[(LimitKind::Batching, 3.0)]);
+    let evidence = bench.limit().unwrap().evidence;
+    assert!(evidence.ends_with("raised the rate from 10,000 to 30,000 records/s"), "{evidence}");
 }

@@ -53,15 +53,22 @@ impl Evidence<'_> {
     /// `None` without producers.
     pub(super) fn limit(&self) -> Option<Limit> {
         let group = self.plan.producers.iter().find(|group| group.load == Load::Max).or(self.plan.producers.first())?;
-        let observed = self.quota("produce", &self.observed().produce_throttle).or_else(|| self.broker_cpu()).or_else(|| self.link(group));
-        if let Some(limit) = observed.or_else(|| self.consumers()).or_else(|| self.generator(group)) {
+        let (machine_cpu, link) = (self.machine_cpu(), self.link(group));
+        let observed = self.quota("produce", &self.observed().produce_throttle).or_else(|| self.broker_cpu());
+        // On a busy machine the probe may have measured the CPU, and more producers would have no free core.
+        let observed = observed.or_else(|| link.clone().filter(|_| machine_cpu.is_none())).or_else(|| self.consumers());
+        if let Some(limit) = observed.or_else(|| self.generator(group).filter(|_| machine_cpu.is_none())) {
             return Some(limit);
         }
-        let suspects = [self.hot_partition(group), self.few_partitions(group), self.batching(group), self.replication(group)];
+        let or_link = link.as_ref().map_or(String::new(), |link| format!("; it could also be the link, since {}", link.evidence));
+        let link = link.filter(|link| !link.changes.is_empty());
+        let suspects = [link, self.hot_partition(group), self.few_partitions(group), self.batching(group), self.replication(group)];
         let suspects = Vec::from_iter(suspects.into_iter().flatten().map(|suspect| Limit { is_confirmed: false, ..suspect }));
-        let limit = match (self.machine_cpu(), suspects.first()) {
+        let limit = match (machine_cpu, suspects.first()) {
             // The same CPU does more with less work per record.
-            (Some(limit), first) => Limit { advice: first.and_then(|first| first.advice.clone()), ..limit },
+            (Some(limit), first) => {
+                Limit { evidence: limit.evidence + &or_link, advice: first.and_then(|first| first.advice.clone()), ..limit }
+            }
             (None, Some(first)) if self.in_flight(group).is_some() => first.clone(),
             (None, first) => Limit { advice: first.and_then(|first| first.advice.clone()), ..self.unknown() },
         };
@@ -124,8 +131,6 @@ impl Evidence<'_> {
     }
 
     fn link(&self, group: &ProducerSpec) -> Option<Limit> {
-        // On a busy machine, the probe measures the CPU.
-        self.observed().machine_use().is_none_or(|used| used < EXHAUSTED).then_some(())?;
         let of_requests = self.requests(group).map(|requests| requests.bytes as f64 / self.test.seconds);
         let of_values = || Some(self.test.written_per_second? * self.test.value_bytes.filter(|_| !group.compresses())?);
         let sent = of_requests.or_else(of_values)?;
@@ -166,8 +171,6 @@ impl Evidence<'_> {
 
     fn generator(&self, group: &ProducerSpec) -> Option<Limit> {
         let observed = self.observed();
-        // More producers need a free core.
-        observed.machine_use().is_none_or(|used| used < EXHAUSTED).then_some(())?;
         let cores = observed.generators.values().filter_map(|time| time.cores()).reduce(f64::max).filter(|cores| *cores >= BUSY_THREAD)?;
         let blocked = observed.is_blocked.values().filter(|is_blocked| **is_blocked).count() as f64;
         let sign = match self.in_flight(group) {
@@ -182,6 +185,7 @@ impl Evidence<'_> {
         Some(self.found(LimitKind::Generator, format!("it used {cores:.2} cores, and {sign}"), "producers", more.as_slice(), texts))
     }
 
+    /// Never confirmed: the JIT compilers of new brokers keep the cores busy at any load.
     fn machine_cpu(&self) -> Option<Limit> {
         let observed = self.observed();
         let used = observed.machine_use().filter(|used| *used >= EXHAUSTED)?;
@@ -192,7 +196,7 @@ impl Evidence<'_> {
         };
         let shares = String::from_iter(users.into_iter().filter_map(share));
         let evidence = format!("its cores were {} busy{shares}", percent(used));
-        Some(Limit { kind: LimitKind::MachineCpu, is_confirmed: true, evidence, ..self.unknown() })
+        Some(Limit { kind: LimitKind::MachineCpu, evidence, ..self.unknown() })
     }
 
     fn unknown(&self) -> Limit {

@@ -84,11 +84,11 @@ fn each_limit_is_named_only_with_its_own_evidence() {
         (WAITING, (Batching, false, Some("producers.g.config.\"batch.size\"=262144"))),
         (Seconds { throttle_ms: 300, ..WAITING }, (Quota, true, None)),
         (Seconds { link_bytes_per_second: 1_050_000, ..WAITING }, (Link, true, None)),
-        (Seconds { link_bytes_per_second: 1_050_000, machine_percent: 99, ..WAITING }, (MachineCpu, true, None)),
+        (Seconds { link_bytes_per_second: 1_050_000, machine_percent: 99, ..WAITING }, (MachineCpu, false, None)),
         (Seconds { read: 500, ..WAITING }, (Consumers, true, Some("consumers.c.count=2"))),
         (Seconds { read: 500, has_lag: false, ..WAITING }, (Replication, true, Some("cluster.config.\"num.replica.fetchers\"=4"))),
         (busy_generator, (Generator, true, Some("producers.g.count=2"))),
-        (Seconds { machine_percent: 99, ..busy_generator }, (MachineCpu, true, None)),
+        (Seconds { machine_percent: 99, ..busy_generator }, (MachineCpu, false, None)),
         (Seconds { requests_in_flight: 5.0, ..busy_generator }, (Batching, false, Some("producers.g.config.\"batch.size\"=262144"))),
     ] {
         let (kind, is_confirmed, changes) = limit(seconds);
