@@ -37,7 +37,7 @@ async fn a_brokers_cpu() {
 
 #[tokio::test]
 async fn a_link() {
-    check("link", "", &["step=[{ at = '0s', link = { from = 'clients', to = 'all', rate = '2 MB/s' } }]"]).await;
+    check("link", "", &["step=[{ at = '0s', link = { from = 'clients', to = 'all', rate = '300 kB/s' } }]"]).await;
 }
 
 #[tokio::test]
@@ -47,7 +47,7 @@ async fn the_consumers() {
 
 #[tokio::test]
 async fn the_generator() {
-    check("generator", "--consumers 0 --engine java -X compression.type=zstd -X compression.zstd.level=22", &["cluster.nodes=1"]).await;
+    check("generator", "--consumers 0 -X compression.type=zstd -X compression.zstd.level=15", &["cluster.nodes=1"]).await;
 }
 
 #[tokio::test]
