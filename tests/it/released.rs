@@ -71,8 +71,11 @@ pub(crate) fn files(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 }
 
 /// Released notes that no longer apply, with their replacements.
-const REWORDED: [(&str, &str); 2] =
-    [(" An idle application is not stalled.", ""), ("records that were written without an acknowledgement", "records that may be copies")];
+const REWORDED: [(&str, &str); 3] = [
+    (" An idle application is not stalled.", ""),
+    ("records that were written without an acknowledgement", "records that may be copies"),
+    ("\"up to N\" counts records that may be copies.", "A flow counts duplicates without them."),
+];
 
 /// The fields of `run.json` that the releases got wrong. `figures` checks them against the CSV files.
 const CORRECTED: [&str; 2] = ["traffic/records_per_second", "traffic/bytes_per_second"];

@@ -17,9 +17,6 @@ fn a_suite_gives_the_same_scorecard() {
         for file in FILES {
             fs::remove_file(folder.path().join(file)).unwrap();
         }
-        // Corrected: identical records are no bound on the duplicates.
-        let (page, legend) = (stored.path().join("scorecard.md"), "\"up to N\" counts records that may be copies.");
-        fs::write(&page, fs::read_to_string(&page).unwrap().replace(legend, "A flow counts duplicates without them.")).unwrap();
         let output = chaos_in(folder.path(), &["suite", "--report", "."]);
         assert_eq!(output.status.code(), Some(1), "{}", text(&output));
         for file in FILES {
