@@ -126,7 +126,7 @@ mod tests {
         write(folder.path()).unwrap();
         let page = fs::read_to_string(folder.path().join("README.md")).unwrap();
         let targets = page.lines().filter(|line| line.ends_with("| - | not measured |")).count();
-        assert_eq!(targets, 28, "every bar is shown:\n{page}");
+        assert_eq!(targets, 29, "every bar is shown:\n{page}");
         assert!(!page.contains("| met |"), "{page}");
     }
 }
