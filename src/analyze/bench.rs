@@ -1,7 +1,7 @@
 //! The runs of a benchmark, and what they show together. Pure.
 //!
 //! ```text
-//! plan -> maximum -> a trial for each suspected limit -> search for the sustained rate -> latency at shares of that rate
+//! plan -> maximum -> a trial for each suspected limit -> maximum -> search for the sustained rate -> latency at shares of that rate
 //! ```
 //!
 //! The first run also warms the brokers up. A benchmark with a given rate, or a given amount of work, leaves out what it does not need.
@@ -165,12 +165,16 @@ impl Bench {
         if let Some(suspect) = maximum.limit()?.suspects.iter().find(is_open).filter(|_| self.confirmed_structure().is_none()) {
             return Some(variation(Purpose::Trial(suspect.kind), None, DURATION, suspect.changes.clone()));
         }
+        // Brokers get faster for minutes, which must not count as the gain of a trial.
+        if self.runs.last().is_some_and(|run| matches!(run.variation.purpose, Purpose::Trial(_))) {
+            return Some(variation(Purpose::Maximum, None, DURATION, Vec::new()));
+        }
         let search = self.search()?;
         if let Some(rate) = search.next() {
             return Some(variation(Purpose::Search, Some(rate), SEARCH_DURATION, Vec::new()));
         }
         let sustained = self.sustained()?.variation.rate?;
-        // Brokers get faster for minutes, so a maximum that was sustained may be out of date.
+        // A maximum that was sustained may be out of date.
         if sustained == search.to && self.runs.last().is_some_and(|run| run.variation.purpose == Purpose::Search) {
             return Some(variation(Purpose::Maximum, None, DURATION, Vec::new()));
         }
@@ -193,11 +197,22 @@ impl Bench {
         self.runs.iter().filter(|run| run.variation.purpose == Purpose::Maximum).filter_map(|run| Some((run, run.records_per_second()?)))
     }
 
+    /// The runs at the maximum rate before and after the trials.
+    fn baselines(&self) -> impl Iterator<Item = &BenchRun> {
+        let before_search = self.runs.iter().take_while(|run| run.variation.purpose != Purpose::Search);
+        before_search.filter(|run| run.variation.purpose == Purpose::Maximum)
+    }
+
+    /// The rate with which the trial of a suspect is compared.
+    fn baseline_rate(&self, suspect: &Limit) -> Option<f64> {
+        self.baselines().filter_map(|run| compared_rate(run, suspect)).reduce(f64::max).filter(|rate| *rate > 0.0)
+    }
+
     fn search(&self) -> Option<Search> {
-        let maxima = || self.maxima().map(|(_, rate)| rate);
-        let first = maxima().next().filter(|rate| *rate >= 2.0 && self.goal == Goal::SustainedRate)?;
-        let highest =
-            maxima().fold(first, |highest, rate| if rate > highest * (1.0 + PRECISION_PERCENT as f64 / 100.0) { rate } else { highest });
+        let first = self.baselines().filter_map(BenchRun::records_per_second).reduce(f64::max);
+        let first = first.filter(|rate| *rate >= 2.0 && self.goal == Goal::SustainedRate)?;
+        let raised = |highest, (_, rate)| if rate > highest * (1.0 + PRECISION_PERCENT as f64 / 100.0) { rate } else { highest };
+        let highest = self.maxima().fold(first, raised);
         let point = |run: &BenchRun| SearchRun {
             run: run.run.clone(),
             load: run.variation.rate.unwrap_or(0),
@@ -238,11 +253,10 @@ impl Bench {
 
     /// Each suspect that was tried, with the factor by which its trial was faster.
     fn gains(&self) -> impl Iterator<Item = (&Limit, f64)> {
-        let maximum = self.of(Purpose::Maximum);
-        let suspects = maximum.and_then(BenchRun::limit).into_iter().flat_map(|limit| &limit.suspects);
+        let suspects = self.of(Purpose::Maximum).and_then(BenchRun::limit).into_iter().flat_map(|limit| &limit.suspects);
         suspects.filter_map(move |suspect| {
             let trial = self.of(Purpose::Trial(suspect.kind)).filter(|trial| trial.problem.is_none())?;
-            Some((suspect, compared_rate(trial, suspect)? / compared_rate(maximum?, suspect).filter(|rate| *rate > 0.0)?))
+            Some((suspect, compared_rate(trial, suspect)? / self.baseline_rate(suspect)?))
         })
     }
 
@@ -254,16 +268,18 @@ impl Bench {
 
     /// The limit that the runs observed, or that a trial confirmed.
     pub(crate) fn limit(&self) -> Option<Limit> {
-        let observed = self.of(Purpose::Maximum).or(self.runs.first())?.limit()?.clone();
+        let observed = self.baselines().filter_map(BenchRun::limit).last().or_else(|| self.runs.first()?.limit())?.clone();
         let best = self.confirmed_structure().or_else(|| self.gains().max_by(|one, other| one.1.total_cmp(&other.1)));
         let Some((suspect, gain)) = best else { return Some(observed) };
         let changes = suspect.changes.iter().map(|change| short(change)).collect::<Vec<_>>().join(" and ");
         if gain >= CONFIRMING_GAIN {
-            // The reported maximum can be from a later run, on warmer brokers.
-            let before = compared_rate(self.of(Purpose::Maximum)?, suspect)?;
+            let before = self.baseline_rate(suspect)?;
             let [before, after] = [before, before * gain].map(|rate| grouped(rate.round() as u64));
             let evidence = format!("{}; {changes} raised the rate from {before} to {after} records/s", suspect.evidence);
             return Some(Limit { is_confirmed: true, evidence, ..suspect.clone() });
+        }
+        if observed.is_confirmed {
+            return Some(observed);
         }
         let advice = suspect.advice.clone().filter(|_| gain >= PROMISING_GAIN);
         let tried = format!("the best trial, {changes}, reached {gain:.1} times the rate");

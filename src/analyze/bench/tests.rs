@@ -10,11 +10,16 @@ fn limit(kind: LimitKind, suspects: &[LimitKind]) -> Limit {
 /// A cluster with a maximum of 10,000 records/s, or of `sustains` if that is higher and a search has warmed it up. It sustains any rate up
 /// to `sustains`, and each trial multiplies its maximum.
 fn run(goal: Goal, observed: LimitKind, sustains: u64, gains: &[(LimitKind, f64)]) -> Bench {
+    run_warming(goal, observed, sustains, gains, 1.0)
+}
+
+/// Each run also multiplies the maximum by `warming`.
+fn run_warming(goal: Goal, observed: LimitKind, sustains: u64, gains: &[(LimitKind, f64)], warming: f64) -> Bench {
     let mut bench = Bench { plan: "p".to_owned(), goal, duration: None, runs: Vec::new() };
     while let Some(variation) = bench.next() {
         let gain = gains.iter().find(|(kind, _)| variation.purpose == Purpose::Trial(*kind)).map_or(1.0, |(_, gain)| *gain);
         let is_warm = bench.of(Purpose::Search).is_some();
-        let maximum = if is_warm { sustains.max(10_000) as f64 } else { 10_000.0 };
+        let maximum = if is_warm { sustains.max(10_000) as f64 } else { 10_000.0 * warming.powi(bench.runs.len() as i32) };
         let test = LoadTest {
             seconds: 4.0,
             written_per_second: Some(variation.rate.map_or(maximum * gain, |rate| rate.min(sustains) as f64)),
@@ -60,19 +65,26 @@ fn the_sustained_rate_is_within_the_precision_and_the_levels_are_shares_of_it() 
 fn only_a_faster_trial_confirms_a_suspect() {
     use LimitKind::*;
     for (observed, gains, expected) in [
-        (Batching, vec![(Batching, 3.0), (Replication, 1.6)], (Batching, true, 4)),
-        (Batching, vec![(Batching, 2.0), (Replication, 9.0)], (Replication, true, 4)),
-        (HotPartition, vec![(HotPartition, 2.0), (Batching, 9.0)], (HotPartition, true, 3)),
-        (FewPartitions, vec![(FewPartitions, 1.1), (Batching, 2.0)], (Batching, true, 4)),
-        (Batching, vec![(Batching, 1.4), (Replication, 1.0)], (Unknown, false, 4)),
-        (MachineCpu, vec![(Batching, 1.4)], (MachineCpu, false, 3)),
-        (MachineCpu, vec![(Link, 3.0), (Batching, 1.0)], (Link, true, 4)),
+        (Batching, vec![(Batching, 3.0), (Replication, 1.6)], (Batching, true, 5)),
+        (Batching, vec![(Batching, 2.0), (Replication, 9.0)], (Replication, true, 5)),
+        (HotPartition, vec![(HotPartition, 2.0), (Batching, 9.0)], (HotPartition, true, 4)),
+        (FewPartitions, vec![(FewPartitions, 1.1), (Batching, 2.0)], (Batching, true, 5)),
+        (Batching, vec![(Batching, 1.4), (Replication, 1.0)], (Unknown, false, 5)),
+        (MachineCpu, vec![(Batching, 1.4)], (MachineCpu, false, 4)),
+        (MachineCpu, vec![(Link, 3.0), (Batching, 1.0)], (Link, true, 5)),
         (Unknown, vec![], (Unknown, false, 1)),
     ] {
         let bench = run(Goal::Limit, observed, 0, &gains);
         let limit = bench.limit().unwrap();
         assert_eq!((limit.kind, limit.is_confirmed, bench.runs.len()), expected, "{gains:?}");
     }
+}
+
+#[test]
+fn brokers_that_warm_up_confirm_no_suspect() {
+    use LimitKind::*;
+    let limit = |gain| run_warming(Goal::Limit, MachineCpu, 0, &[(FewPartitions, 1.0), (Batching, gain)], 1.6).limit().unwrap();
+    assert_eq!([1.0, 3.0].map(limit).map(|limit| (limit.kind, limit.is_confirmed)), [(MachineCpu, false), (Batching, true)]);
 }
 
 #[test]
