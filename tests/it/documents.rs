@@ -27,6 +27,13 @@ fn anchor(heading: &str) -> String {
     heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-").replace(|c: char| !c.is_alphanumeric() && !"-_".contains(c), "")
 }
 
+/// A file that Git ignores is missing from a clone.
+fn is_ignored(file: &Path) -> bool {
+    let mut git = std::process::Command::new("git");
+    git.args(["check-ignore", "--quiet"]).arg(file).current_dir(env!("CARGO_MANIFEST_DIR"));
+    git.output().is_ok_and(|output| output.status.success())
+}
+
 #[test]
 fn links_lead_to_existing_files_and_headings() {
     let mut broken = Vec::new();
@@ -37,7 +44,7 @@ fn links_lead_to_existing_files_and_headings() {
             let target = if file.is_empty() { document.clone() } else { document.parent().unwrap().join(file) };
             let has_heading = |page: String| page.lines().any(|line| line.starts_with('#') && anchor(line) == fragment);
             let exists = if fragment.is_empty() { target.exists() } else { fs::read_to_string(&target).is_ok_and(has_heading) };
-            if !exists {
+            if !exists || is_ignored(&target) {
                 broken.push(format!("{}: {link}", document.display()));
             }
         }
