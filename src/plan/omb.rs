@@ -78,7 +78,10 @@ struct DriverFile {
 fn parse<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     let message = |error: yaml_serde::Error| match error.to_string() {
         // This message quotes the whole file, which may be one of credentials.
-        text if text.starts_with("invalid type") => "this is not a YAML file with lines such as `name: ...`".to_owned(),
+        text if text.starts_with("invalid type") => {
+            "this is not a YAML file with lines such as `name: ...`; name a workload or driver file of the OpenMessaging Benchmark"
+                .to_owned()
+        }
         text => mask_text(&text).chars().take(300).collect(),
     };
     yaml_serde::from_str(text.trim_start_matches('\u{feff}')).map_err(message)
