@@ -16,8 +16,8 @@ pub(crate) enum LoadEvent {
     Produce { group: String, second: i64, throttle_ms: u64, requests: ProduceCounts },
     /// The Fetch responses of a consumer in one second.
     Fetch { consumer: String, second: i64, throttle_ms: u64, last_arrival_us: Option<i64> },
-    /// The clock ticks of all of this machine's cores in one second.
-    Machine { second: i64, busy_ticks: u64, all_ticks: u64 },
+    /// The clock ticks of all of this machine's cores in one second, and the CPU time of the busiest thread of chaos.
+    Machine { second: i64, busy_ticks: u64, all_ticks: u64, thread_cpu_us: u64 },
     /// After the load: the bytes per second that one connection to each broker carried, all at the same time.
     Link { bytes_per_second: Vec<u64> },
     /// A consumer begins to read topics that hold this many records.

@@ -20,8 +20,10 @@ use crate::record::load_test::ProduceCounts;
 const OFTEN: f64 = 1.0 / 3.0;
 /// A resource is exhausted from this share of its capacity.
 const EXHAUSTED: f64 = 0.85;
-/// A thread that also waits for its sockets is the limit from this share of a core.
-const BUSY_THREAD: f64 = 0.7;
+/// A thread that shares its core with others is the limit from this share of it.
+const SATURATED_THREAD: f64 = 0.8;
+/// A process can be the limit from this share of a core.
+const BUSY_PROCESS: f64 = 0.7;
 /// Consumers that read less than this share of what is written are behind.
 const KEEPS_UP: f64 = 0.8;
 /// The link is full if the load is within these multiples of what the probe carried.
@@ -54,11 +56,15 @@ impl Evidence<'_> {
     pub(super) fn limit(&self) -> Option<Limit> {
         let group = self.plan.producers.iter().find(|group| group.load == Load::Max).or(self.plan.producers.first())?;
         let (machine_cpu, link) = (self.machine_cpu(), self.link(group));
-        let observed = self.quota("produce", &self.observed().produce_throttle).or_else(|| self.broker_cpu());
-        // On a busy machine the probe may have measured the CPU, and more producers would have no free core.
-        let observed = observed.or_else(|| link.clone().filter(|_| machine_cpu.is_none())).or_else(|| self.consumers());
-        if let Some(limit) = observed.or_else(|| self.generator(group).filter(|_| machine_cpu.is_none())) {
-            return Some(limit);
+        // On a busy machine the probe may have measured the CPU, and a process may only have waited for a core.
+        let is_idle = machine_cpu.is_none();
+        let observed = (self.quota("produce", &self.observed().produce_throttle))
+            .or_else(|| self.broker_cpu())
+            .or_else(|| link.clone().filter(|_| is_idle))
+            .or_else(|| self.consumers())
+            .or_else(|| Some(self.generator(group, self.saturated_thread().or_else(|| self.busy_process(group).filter(|_| is_idle))?)));
+        if observed.is_some() {
+            return observed;
         }
         let or_link = link.as_ref().map_or(String::new(), |link| format!("; it could also be the link, since {}", link.evidence));
         let link = link.filter(|link| !link.changes.is_empty());
@@ -169,20 +175,30 @@ impl Evidence<'_> {
         Some(self.found(LimitKind::Consumers, evidence, small.unwrap_or("consumers"), &[change], texts))
     }
 
-    fn generator(&self, group: &ProducerSpec) -> Option<Limit> {
+    fn saturated_thread(&self) -> Option<String> {
+        let share = self.observed().thread_use().filter(|share| *share >= SATURATED_THREAD)?;
+        Some(format!("one of its threads used {} of a core", percent(share)))
+    }
+
+    /// For a JVM or a worker, whose threads are not sampled.
+    fn busy_process(&self, group: &ProducerSpec) -> Option<String> {
         let observed = self.observed();
-        let cores = observed.generators.values().filter_map(|time| time.cores()).reduce(f64::max).filter(|cores| *cores >= BUSY_THREAD)?;
+        let cores = observed.generators.values().filter_map(|time| time.cores()).reduce(f64::max).filter(|cores| *cores >= BUSY_PROCESS)?;
         let blocked = observed.is_blocked.values().filter(|is_blocked| **is_blocked).count() as f64;
         let sign = match self.in_flight(group) {
             Some((_, share)) if share < FEW_IN_FLIGHT => format!("only {} of the allowed requests were in flight", percent(share)),
             _ if blocked < OFTEN * observed.is_blocked.len() as f64 => "its buffers did not fill".to_owned(),
             _ => return None,
         };
+        Some(format!("it used {cores:.2} cores, and {sign}"))
+    }
+
+    fn generator(&self, group: &ProducerSpec, evidence: String) -> Limit {
         let (key, count) = self.plan.profile(&group.name).per_topic.map_or(("count", group.count), |count| ("per-topic", count.get()));
         // At a fixed rate, more producers would also raise the load.
         let more = (group.load == Load::Max).then(|| from_to(format!("{}.{key}", entry("producers", &group.name)), count, 2 * count));
         let texts = ["Add producers, or --workers on other machines.", "More producers send smaller batches."];
-        Some(self.found(LimitKind::Generator, format!("it used {cores:.2} cores, and {sign}"), "producers", more.as_slice(), texts))
+        self.found(LimitKind::Generator, evidence, "producers", more.as_slice(), texts)
     }
 
     /// Never confirmed: the JIT compilers of new brokers keep the cores busy at any load.
