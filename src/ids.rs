@@ -149,6 +149,30 @@ pub(crate) enum ClientPhase {
     Steady,
 }
 
+/// A property of a request, without which a broker never returns some errors.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Precondition {
+    AcksAll,
+    /// It continues a fetch session or a share session.
+    Session,
+    /// It has the leader epoch that the client knows.
+    LeaderEpoch,
+    /// ListOffsets from version 5, unless it asks for the earliest offset.
+    OffsetNearEnd,
+    TopicId,
+    TransactionalId,
+    /// A transactional Produce request that also adds its partitions to the transaction (KIP-890).
+    AddsPartitions,
+    /// It comes from a member that has joined its group, with any protocol.
+    Member,
+    ClassicMember,
+    /// A member with the consumer protocol (KIP-848).
+    ConsumerMember,
+    /// OffsetFetch that waits for the offsets of open transactions.
+    StableOffsets,
+}
+
 impl ClientPhase {
     pub(crate) const NAMES: [&str; 7] = ["shutdown", "start-up", "rebalance", "retry", "recovery", "transaction", "steady"];
     const ALL: [Self; 7] = [Self::Shutdown, Self::StartUp, Self::Rebalance, Self::Retry, Self::Recovery, Self::Transaction, Self::Steady];

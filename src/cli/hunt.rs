@@ -43,6 +43,12 @@ pub(super) struct Arguments {
     /// How long to search, including the start of the cluster
     #[arg(long = "for", value_name = "DURATION", default_value = "10m", value_parser = time)]
     time: Duration,
+    /// Search until every fault has been tried, in place of --for
+    #[arg(long, conflicts_with = "time")]
+    until_complete: bool,
+    /// Make the verdict UNKNOWN instead of PASS if faults are left
+    #[arg(long)]
+    require_complete: bool,
     /// Run this many trials at once. Only for an application that keeps no state outside Kafka
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=PARALLEL_MAX))]
     parallel: u8,
@@ -130,7 +136,10 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let save = |search: &Search, is_interrupted| {
         let state = State { format: STATE_FORMAT, plan: plan.clone(), search };
         replace(&folder.join(STATE), &serde_json::to_string(&state)?)?;
-        let summary = search.summary(is_interrupted);
+        let mut summary = search.summary(is_interrupted);
+        if arguments.require_complete {
+            summary.require_complete();
+        }
         arguments.write_results(&summary, &folder).map(|()| summary)
     };
     let hunt = Hunt {
@@ -139,7 +148,7 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
         // If the process is killed, the files say that the hunt did not end.
         save: &|search| save(search, true).map(drop),
         folder: &folder,
-        time: arguments.time,
+        time: Some(arguments.time).filter(|_| !arguments.until_complete),
         parallel: arguments.parallel.into(),
         reset: arguments.reset.as_deref(),
         screen: &screen,
@@ -238,7 +247,15 @@ mod tests {
     fn the_state_of_a_released_hunt_gives_the_same_result() {
         let state: State<Search> = serde_json::from_str(&released(STATE)).unwrap();
         let summary = state.search.summary(false);
-        assert_eq!(serde_json::to_string_pretty(&summary).unwrap() + "\n", released("hunt.json"));
-        assert_eq!(report::junit(&summary), released("hunt.xml"));
+        let mut json = serde_json::to_value(&summary).unwrap();
+        json.as_object_mut().unwrap().retain(|field, _| !["faults_left", "time_left_ms"].contains(&field.as_str()));
+        // That release named each of the faults.
+        let mut stored: serde_json::Value = serde_json::from_str(&released("hunt.json")).unwrap();
+        let short = &summary.unconfirmed[0].description;
+        let long = std::mem::replace(&mut stored["unconfirmed"][0]["description"], short.as_str().into());
+        let long = long.as_str().unwrap();
+        assert_eq!(*short, format!("breaks the guarantee of a flow after {} faults in one trial", long.split("; ").count()));
+        assert_eq!(json, stored);
+        assert_eq!(report::junit(&summary), released("hunt.xml").replace(long, short));
     }
 }

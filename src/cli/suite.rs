@@ -106,6 +106,9 @@ pub(super) struct AppArgs {
     /// The command may fall silent after it has written regularly
     #[arg(long, requires = "command")]
     irregular: bool,
+    /// Start the command again when it exits, as a supervisor would
+    #[arg(long, requires = "command")]
+    restart: bool,
     /// Give the command a bootstrap server on this port of localhost, for an address in its code
     #[arg(long, value_name = "PORT", requires = "command", value_parser = clap::value_parser!(u16).range(1..))]
     pub(super) listen: Option<u16>,
@@ -114,7 +117,7 @@ pub(super) struct AppArgs {
 impl AppArgs {
     /// The keys that these options add to the command's `[[apps]]` table.
     pub(super) fn keys(&self) -> String {
-        let keys = [(self.job, "kind = \"job\"\n"), (self.irregular, "writes = \"irregular\"\n")];
+        let keys = [(self.job, "kind = \"job\"\n"), (self.irregular, "writes = \"irregular\"\n"), (self.restart, "restart = \"always\"\n")];
         let mut text: String = keys.into_iter().filter_map(|(is_set, key)| is_set.then_some(key)).collect();
         text.extend(self.listen.map(|port| format!("listen = {port}\n")));
         text

@@ -8,10 +8,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::fault::{Fault, Injection};
-use crate::ids::ClientPhase;
-use crate::kafka::proxy::errors::{BrokerError, Effect, Origin, Reaction, broker_error, errors_of};
-use crate::model::{RequestFault, RuleAction};
+use super::fault::{Fault, Injection, JOINING};
+use super::steps::StepFault;
+use crate::ids::{ClientPhase, Precondition};
+use crate::kafka::proxy::errors::{BrokerError, Effect, Origin, Reaction, errors_of};
+use crate::model::{RequestFault, RuleAction, STOP_GRACE};
 use crate::record::apps::Point;
 
 /// The APIs whose requests change something, so that it matters whether a request or its response is lost.
@@ -27,11 +28,10 @@ const WRITING: [&str; 9] = [
     "ShareAcknowledge",
 ];
 
-/// A member that loses these responses leaves a second member ID behind, for which the group waits a whole session.
-const JOINING: [&str; 3] = ["JoinGroup", "SyncGroup", "ConsumerGroupHeartbeat"];
-
 /// The APIs that a working application sends all the time, best first.
 const DATA: [&str; 3] = ["Produce", "Fetch", "ShareFetch"];
+
+const HEARTBEATS: [&str; 3] = ["Heartbeat", "ConsumerGroupHeartbeat", "ShareGroupHeartbeat"];
 
 /// The APIs on whose responses a consumer's position depends.
 const POSITIONING: [&str; 3] = ["Fetch", "OffsetForLeaderEpoch", "OffsetFetch"];
@@ -45,6 +45,22 @@ const HOLD_MS: u64 = 500;
 /// Long enough for a producer to have several batches in flight.
 const SILENCE_MS: u64 = 1_000;
 
+/// An election, or a coordinator that loads its state, outlasts several retries.
+const ERROR_MS: u64 = 1_000;
+
+/// Longer than the usual commit interval, so that a commit or a checkpoint can pass the writes that are pending.
+const BEFORE_KILL_MS: u64 = 6_000;
+const BEFORE_STOP_MS: u64 = 1_000;
+
+/// An outage goes on for this long after a stop or a kill, and for as long after the grace period that it outlasts.
+const AFTER_ACTION_MS: u64 = 3_000;
+
+/// A client that gives up its records does so after this many request timeouts. Java's defaults allow four.
+const TIMEOUTS_MAX: u64 = 3;
+
+/// Longer than two of the usual heartbeat intervals, at which members learn of the next rebalance.
+const SETTLED_MS: u64 = 8_000;
+
 /// The rank of the faults at an API that the clean run never used, which is the least tested code of a client.
 const RARE_API_RANK: u32 = 1;
 
@@ -54,9 +70,7 @@ const READ_RESETS: u64 = 4;
 
 const POISON_RANK: u32 = 1;
 const BROKER_KILL_RANK: u32 = 1;
-
-/// Added for a fault from which a correct client needs one of its long timers to recover.
-const SLOW: u32 = 10;
+const STEPS_RANK: u32 = 3;
 
 /// What the clean run has shown of the application.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -64,6 +78,9 @@ pub(super) struct Profile {
     pub(super) points: Vec<Point>,
     /// The longest time between two requests of an API, in seconds.
     pub(super) intervals: BTreeMap<String, u64>,
+    /// From its first request to its first record.
+    #[serde(default)]
+    pub(super) start_seconds: u64,
     pub(super) is_member: bool,
     pub(super) uses_group: bool,
     pub(super) uses_transactions: bool,
@@ -71,6 +88,12 @@ pub(super) struct Profile {
     pub(super) partition: Option<String>,
     /// The topics that it reads and that the hunt feeds.
     pub(super) inputs: Vec<String>,
+    /// A flow or a check shows what it does with its records.
+    #[serde(default)]
+    pub(super) has_flow: bool,
+    /// No sample of its files and sockets has shown state outside Kafka.
+    #[serde(default)]
+    pub(super) seems_stateless: bool,
     /// What the wire cannot show of it.
     pub(super) blind_spots: Vec<String>,
 }
@@ -86,10 +109,11 @@ impl Profile {
         Duration::from_secs(self.intervals.get(api).copied().filter(|_| self.is_routine(api)).unwrap_or(1))
     }
 
-    /// A longer recovery is suspect. A member notices a rebalance by its next heartbeat, and proves its progress by its next commit.
+    /// A longer recovery is suspect. It may have to start again. A member notices a rebalance by its next heartbeat, and proves its
+    /// progress by its next commit.
     pub(super) fn recovery_limit(&self) -> Duration {
-        let of_group = self.interval("Heartbeat").max(self.interval("OffsetCommit") * 3 / 2);
-        Duration::from_secs(5) + if self.uses_group { of_group } else { Duration::ZERO }
+        let of_group = HEARTBEATS.map(|api| self.interval(api)).into_iter().fold(self.interval("OffsetCommit") * 3 / 2, Duration::max);
+        Duration::from_secs(5 + self.start_seconds) + if self.uses_group { of_group } else { Duration::ZERO }
     }
 
     /// Roughly the time that a fault adds to a trial.
@@ -101,9 +125,16 @@ impl Profile {
                 _ => 0,
             };
             let wait = if request.phase >= Some(ClientPhase::Transaction) { self.interval(&request.api) * 3 / 4 } else { Duration::ZERO };
-            (wait + Duration::from_secs(action) + request.delay().unwrap_or_default()) * request.times as u32
+            (wait + Duration::from_secs(action) + request.delay().unwrap_or_default() + request.lasts()) * request.times as u32
         };
-        fault.requests().map(cost).sum()
+        let of_steps = match &fault.0[..] {
+            [Injection::Steps { steps }] => steps.seconds().iter().sum(),
+            [Injection::Poison { .. }] => 20,
+            [Injection::Broker { .. }] => 40,
+            _ if fault.needs_timeout() => 40,
+            _ => 0,
+        };
+        fault.requests().map(cost).sum::<Duration>() + Duration::from_secs(of_steps)
     }
 
     /// The request at which the faults that need no particular request are injected.
@@ -112,23 +143,54 @@ impl Profile {
         DATA.into_iter().filter(|api| self.is_routine(api)).find_map(routine)
     }
 
-    /// Any broker issues the ID of a producer without transactions, so no broker tells that producer to find its coordinator.
-    fn faults_at(&self, point: &Point) -> impl Iterator<Item = (u32, RequestFault)> + use<> {
-        let has_coordinator = point.api != "InitProducerId" || self.uses_transactions;
-        let needs_coordinator = |fault: &RequestFault| {
-            let error = fault.error.as_deref().and_then(|error| broker_error(&fault.api, error));
-            error.is_some_and(|error| error.reaction == Reaction::FindCoordinator)
+    /// The errors that a broker can return at a point. `seen` are the requests of its API and phase.
+    fn errors_at(&self, point: &Point, seen: &[&Point]) -> Vec<&'static BrokerError> {
+        // Offsets are unstable only while a transaction commits them.
+        let is_met = |needed: Precondition| {
+            seen.iter().filter(|one| one.preconditions.contains(&needed)).count() as u64 >= point.nth
+                && (needed != Precondition::StableOffsets || self.points.iter().any(|one| one.api == "TxnOffsetCommit"))
         };
-        at_point(point).into_iter().filter(move |(_, fault)| has_coordinator || !needs_coordinator(fault))
+        errors_of(&point.api).iter().filter(|error| error.precondition.is_none_or(is_met)).collect()
+    }
+
+    fn errors_in_clean_run(&self, point: &Point) -> Vec<&'static BrokerError> {
+        self.errors_at(point, &Vec::from_iter(self.points.iter().filter(|one| one.api == point.api && one.phase == point.phase)))
+    }
+
+    /// A stop or a kill while the brokers reject every write. Only a flow shows what a kill loses.
+    fn actions_in_outages(&self) -> Vec<Ranked> {
+        let Some(point) = self.anchor().filter(|point| point.api == "Produce") else { return Vec::new() };
+        let errors = self.errors_in_clean_run(point);
+        let Some(error) = errors.iter().find(|error| error.origin == Origin::Injected) else { return Vec::new() };
+        let pair = |action, wait_ms, after_ms| {
+            let outage =
+                RequestFault { error: Some(error.name.to_owned()), for_ms: Some(wait_ms + after_ms), ..at(point, RuleAction::Error, None) };
+            let action = RequestFault { phase: Some(ClientPhase::Recovery), wait_ms: Some(wait_ms), ..at(point, action, None) };
+            Fault(vec![Injection::Request(outage), Injection::Request(action)])
+        };
+        // Only a client whose timeouts fit into the grace period has promised to stop without the brokers.
+        let grace_ms = STOP_GRACE.as_millis() as u64;
+        let outlasted_ms = if point.timeout_ms.is_some_and(|ms| TIMEOUTS_MAX * ms <= grace_ms) { grace_ms } else { 0 };
+        let kill = self.has_flow.then(|| (0, pair(RuleAction::Kill, BEFORE_KILL_MS, AFTER_ACTION_MS)));
+        kill.into_iter().chain([(1, pair(RuleAction::Restart, BEFORE_STOP_MS, outlasted_ms + AFTER_ACTION_MS))]).collect()
+    }
+
+    /// A flow would count the inputs that a step deletes as missing.
+    fn steps(&self) -> impl Iterator<Item = StepFault> {
+        let input = self.inputs.first().filter(|_| !self.has_flow).cloned();
+        let quota = self.anchor().filter(|point| point.api != "ShareFetch").map(|_| StepFault::Quota);
+        [input.clone().map(StepFault::RecreateTopic), Some(StepFault::RepeatedOutage), input.map(StepFault::Retention), quota]
+            .into_iter()
+            .flatten()
     }
 
     pub(super) fn singles(&self, may_scale: bool) -> Vec<Ranked> {
-        let mut faults = Vec::new();
+        let mut faults = self.actions_in_outages();
         if let Some(anchor) = self.anchor() {
             let events = [
                 (0, RuleAction::MoveLeaders, None, true),
                 (0, RuleAction::Restart, Some(500), true),
-                (0, RuleAction::AddInstance, Some(1_000), self.is_member && may_scale),
+                (0, RuleAction::AddInstance, Some(SETTLED_MS), self.is_member && may_scale),
                 (1, RuleAction::Kill, None, true),
                 (2, RuleAction::Evict, None, self.is_member),
                 (5, RuleAction::Pause, Some(DELAY_MS), true),
@@ -148,7 +210,9 @@ impl Profile {
             };
             // Faults at the first start take a trial each, and the routine requests get theirs later anyway.
             let extra = extra + if !is_routine && self.is_routine(&point.api) { 4 } else { 0 };
-            faults.extend(self.faults_at(point).map(|(rank, request)| (rank + extra, Fault::of(request))));
+            faults.extend(
+                at_point(point, &self.errors_in_clean_run(point)).into_iter().map(|(rank, request)| (rank + extra, Fault::of(request))),
+            );
         }
         let roles = [
             self.uses_transactions.then(|| "transaction-coordinator-of(app)".to_owned()),
@@ -156,8 +220,9 @@ impl Profile {
             self.partition.as_ref().map(|partition| format!("leader-of({partition})")),
         ];
         let kills = roles.into_iter().flatten().map(|kill_broker| Fault(vec![Injection::Broker { kill_broker }]));
-        faults.extend((BROKER_KILL_RANK..).zip(kills));
+        faults.extend((BROKER_KILL_RANK..).step_by(2).zip(kills));
         faults.extend(self.inputs.iter().map(|topic| (POISON_RANK, Fault(vec![Injection::Poison { poison: topic.clone() }]))));
+        faults.extend((STEPS_RANK..).zip(self.steps().map(|steps| Fault(vec![Injection::Steps { steps }]))));
         faults
     }
 
@@ -184,12 +249,17 @@ impl Profile {
         let is_retry = point.api == "Produce" && first.api == point.api && point.phase == ClientPhase::Recovery;
         let point = Point { phase: if is_retry { ClientPhase::Retry } else { point.phase }, ..point.clone() };
         let is_rare = self.points.iter().all(|known| known.api != point.api);
-        let first = Injection::Request(RequestFault { times: 1, ..first.clone() });
+        // A pair needs only the request that its first fault provokes.
+        let delay_ms = if first.action == RuleAction::AddInstance { Some(1_000) } else { first.delay_ms };
+        let first = Injection::Request(RequestFault { times: 1, for_ms: None, delay_ms, ..first.clone() });
         let pair = |(rank, second)| {
-            let rank = if is_rare && rank < SLOW { RARE_API_RANK } else { rank };
+            let rank = if is_rare { RARE_API_RANK } else { rank };
             (rank + extra, Fault(vec![first.clone(), Injection::Request(second)]))
         };
-        Some(Pairs { aim, faults: self.faults_at(&point).map(pair).collect() })
+        let mut faults = Vec::from_iter(at_point(&point, &self.errors_at(&point, &[&point])).into_iter().map(pair));
+        // A client's timeouts can be longer than the grace period.
+        faults.retain(|(_, fault)| point.phase != ClientPhase::Shutdown || !fault.needs_timeout());
+        Some(Pairs { aim, faults })
     }
 }
 
@@ -200,26 +270,36 @@ pub(super) struct Pairs {
 }
 
 fn at(point: &Point, action: RuleAction, delay_ms: Option<u64>) -> RequestFault {
-    RequestFault { api: point.api.clone(), phase: Some(point.phase), nth: point.nth, times: 1, action, error: None, delay_ms }
+    RequestFault {
+        api: point.api.clone(),
+        phase: Some(point.phase),
+        nth: point.nth,
+        times: 1,
+        action,
+        error: None,
+        delay_ms,
+        for_ms: None,
+        wait_ms: None,
+    }
 }
 
-fn at_point(point: &Point) -> Vec<(u32, RequestFault)> {
+fn at_point(point: &Point, errors: &[&BrokerError]) -> Vec<(u32, RequestFault)> {
     let api = point.api.as_str();
     let is_data = DATA.contains(&api);
     let is_writing = WRITING.contains(&api);
     let is_routine = point.phase >= ClientPhase::Transaction;
-    let joining = if JOINING.contains(&api) { SLOW } else { 0 };
     let times = if is_writing { WRITE_RESETS } else { READ_RESETS };
     let resets = RequestFault { times: if is_data && is_routine { times } else { 1 }, ..at(point, RuleAction::Reset, None) };
     let mut faults = vec![
-        (if is_data { 1 } else { 3 } + joining, resets),
+        (if is_data { 1 } else { 3 }, resets),
         (if is_routine { 4 } else { 1 }, at(point, RuleAction::Delay, Some(DELAY_MS))),
-        (2 * SLOW, at(point, RuleAction::LoseRequest, None)),
+        (if is_data { 3 } else { 5 }, at(point, RuleAction::LoseRequest, None)),
     ];
-    if is_writing || joining > 0 {
-        faults.push((2 + joining, at(point, RuleAction::LoseResponse, Some(0))));
+    if is_writing || JOINING.contains(&api) {
+        faults.push((2, at(point, RuleAction::LoseResponse, Some(0))));
     }
-    if is_writing {
+    // A late InitProducerId fences the producer that has repeated it, whatever the client does.
+    if is_writing && !point.preconditions.contains(&Precondition::TransactionalId) {
         faults.push((if is_routine { 3 } else { 7 }, at(point, RuleAction::Hold, Some(HOLD_MS))));
     }
     if api == "Produce" && is_routine {
@@ -228,15 +308,16 @@ fn at_point(point: &Point) -> Vec<(u32, RequestFault)> {
     if is_writing && is_routine {
         faults.push((2, at(point, RuleAction::Kill, None)));
     }
-    let (injected, real): (Vec<&BrokerError>, Vec<_>) = errors_of(api).iter().partition(|error| error.origin == Origin::Injected);
+    let (injected, real): (Vec<&BrokerError>, Vec<_>) = errors.iter().partition(|error| error.origin == Origin::Injected);
     for (rank, error) in (1..).zip(injected) {
         let is_fatal = error.reaction == Reaction::MayStop;
         let rank = if is_fatal { 5 } else { rank };
         // A consumer that gives up its position skips only the records that have arrived meanwhile.
         let delay_ms = (is_fatal && POSITIONING.contains(&api)).then_some(DELAY_MS);
         let with = |action| RequestFault { error: Some(error.name.to_owned()), ..at(point, action, delay_ms) };
+        let for_ms = (error.lasts() && point.nth == 1 && point.phase != ClientPhase::Retry).then_some(ERROR_MS);
         // The name of one such error says that the records were appended.
-        faults.extend((!error.name.ends_with("AFTER_APPEND")).then(|| (rank, with(RuleAction::Error))));
+        faults.extend((!error.name.ends_with("AFTER_APPEND")).then(|| (rank, RequestFault { for_ms, ..with(RuleAction::Error) })));
         faults.extend((error.effect == Effect::Unknown).then(|| (rank + u32::from(!is_data), with(RuleAction::ErrorAfter))));
     }
     if real.iter().any(|error| error.origin == Origin::LeaderMove) {

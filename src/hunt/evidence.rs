@@ -76,13 +76,21 @@ fn sequence(app: &App) -> Vec<Message> {
     all.split_off(start)
 }
 
+/// Without colour codes. Lines in a row that differ only in their numbers are one line.
+fn folded(log: &str) -> Vec<String> {
+    let printable = |line: &str| String::from_iter(line.chars().take(LINE_CHARS_MAX).map(|one| if one.is_control() { ' ' } else { one }));
+    let lines = Vec::from_iter(console::strip_ansi_codes(log).lines().map(printable));
+    let words = |line: &String| line.replace(|one: char| one.is_ascii_digit(), "");
+    let line = |same: &[String]| if same.len() == 1 { same[0].clone() } else { format!("{} [{} similar lines]", same[0], same.len()) };
+    lines.chunk_by(|one, next| words(one) == words(next)).map(line).collect()
+}
+
 /// From shortly before the first error on, or else the end.
 fn excerpt(log: &str) -> Vec<String> {
-    let lines: Vec<&str> = log.lines().collect();
-    let is_error = |line: &&str| ERROR_WORDS.iter().any(|word| line.to_lowercase().contains(word));
+    let mut lines = folded(log);
+    let is_error = |line: &String| ERROR_WORDS.iter().any(|word| line.to_lowercase().contains(word));
     let start = lines.iter().position(is_error).map_or(lines.len().saturating_sub(FIRST), |at| at.saturating_sub(LINES_BEFORE_ERROR));
-    let printable = |line: &&str| line.chars().take(LINE_CHARS_MAX).map(|one| if one.is_control() { ' ' } else { one }).collect();
-    shortened(lines[start..].iter().map(printable).collect(), |count| format!("... {count} more lines"))
+    shortened(lines.split_off(start), |count| format!("... {count} more lines"))
 }
 
 fn shortened<T>(mut all: Vec<T>, gap: impl Fn(usize) -> T) -> Vec<T> {
@@ -92,4 +100,13 @@ fn shortened<T>(mut all: Vec<T>, gap: impl Fn(usize) -> T) -> Vec<T> {
         all.splice(omitted, [marker]);
     }
     all
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn an_excerpt_has_no_colours_and_folds_repeated_lines() {
+        let repeats = String::from_iter((1..=300).map(|attempt| format!("\x1b[31mERROR\x1b[0m attempt {attempt}\n")));
+        assert_eq!(super::excerpt(&format!("started\n{repeats}gave up\n")), ["started", "ERROR attempt 1 [300 similar lines]", "gave up"]);
+    }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::steps::{StepFault, quoted, step_table};
 use crate::digits::joined;
 use crate::ids::ClientPhase;
 use crate::kafka::proxy::errors::{Reaction, broker_error};
@@ -19,6 +20,9 @@ const ACTIONS_MAX: u64 = 4;
 
 const TIMES_FACTOR: u64 = 12;
 
+/// A member that loses these responses can leave a second member ID behind, for which the group waits a whole session.
+pub(super) const JOINING: [&str; 3] = ["JoinGroup", "SyncGroup", "ConsumerGroupHeartbeat"];
+
 /// The field names are an interface: `hunt.json` holds them in `rules`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
@@ -31,6 +35,9 @@ pub(crate) enum Injection {
     /// This topic gets a malformed record.
     Poison {
         poison: String,
+    },
+    Steps {
+        steps: StepFault,
     },
 }
 
@@ -48,6 +55,11 @@ impl Injection {
     pub(super) fn is_fatal(&self) -> bool {
         let known = self.request().and_then(|request| broker_error(&request.api, request.error.as_deref()?));
         known.is_some_and(|known| known.reaction == Reaction::MayStop)
+    }
+
+    /// It can use up the retries of a correct client.
+    pub(super) fn lasts(&self) -> bool {
+        matches!(self, Self::Steps { steps: StepFault::RepeatedOutage }) || self.request().is_some_and(|request| request.for_ms.is_some())
     }
 
     /// Each firing then waits for the recovery from the one before, so more of them do not use up the client's retries.
@@ -72,6 +84,32 @@ impl Fault {
     /// It is a `[[step]]`, and not a `[[rule]]`.
     pub(super) fn is_step(&self) -> bool {
         self.0.iter().any(|injection| injection.request().is_none())
+    }
+
+    /// A correct client may need its request timeout or its session timeout to recover.
+    pub(super) fn needs_timeout(&self) -> bool {
+        self.requests().any(|request| match request.action {
+            RuleAction::LoseRequest => request.delay_ms.is_none(),
+            RuleAction::Reset | RuleAction::LoseResponse => JOINING.contains(&request.api.as_str()),
+            _ => false,
+        })
+    }
+
+    /// Its trials wait for a recovery as long as any run does.
+    pub(super) fn needs_full_wait(&self) -> bool {
+        self.needs_timeout() || matches!(self.0[..], [Injection::Steps { .. }])
+    }
+
+    /// The proxy cannot tell when the application has recovered from it, or that takes long.
+    pub(super) fn needs_own_trial(&self) -> bool {
+        self.is_step() || self.needs_timeout()
+    }
+
+    /// Whether both end with the same action at the same API.
+    pub(super) fn is_like(&self, other: &Self) -> bool {
+        let last = self.requests().next_back().zip(other.requests().next_back());
+        let kind = |request: &RequestFault| (request.action, request.wait_ms.is_some());
+        last.is_some_and(|(one, other)| one.api == other.api && kind(one) == kind(other)) && self.needs_timeout() == other.needs_timeout()
     }
 
     /// A trial has only one first start.
@@ -113,7 +151,8 @@ impl Fault {
 
     /// More likely to trigger a race, unless it is at its limit.
     pub(super) fn stronger(&self) -> Self {
-        let is_slow = self.requests().any(|request| request.action.is_outside_proxy() || request.delay_ms > Some(1_000));
+        let is_slow =
+            self.requests().any(|request| request.action.is_outside_proxy() || request.delay_ms > Some(1_000) || request.for_ms.is_some());
         self.with_times((self.times() * TIMES_FACTOR).min(if is_slow { ACTIONS_MAX } else { TIMES_MAX }))
     }
 }
@@ -124,6 +163,7 @@ impl fmt::Display for Injection {
             Self::Request(request) => request.fmt(f),
             Self::Broker { kill_broker } => write!(f, "the broker {kill_broker} is killed and stays down"),
             Self::Poison { poison } => write!(f, "a malformed record is written to {poison}"),
+            Self::Steps { steps } => steps.fmt(f),
         }
     }
 }
@@ -165,6 +205,10 @@ impl Trial {
         self.parts.iter().any(|part| part.fault.kills_broker())
     }
 
+    pub(super) fn is_long(&self) -> bool {
+        self.purpose == Purpose::Search && self.parts.iter().any(|part| part.fault.needs_own_trial())
+    }
+
     pub(crate) fn is_clean_run(&self) -> bool {
         self.purpose == Purpose::Clean
     }
@@ -180,10 +224,16 @@ impl Trial {
 
     /// The `[phases]` table. Rules extend the run by themselves.
     pub(crate) fn phases(&self) -> String {
-        let (warmup, steady, recovery) = match self.purpose {
+        let steps = self
+            .parts
+            .iter()
+            .flat_map(|part| &part.fault.0)
+            .find_map(|one| if let Injection::Steps { steps } = one { Some(steps) } else { None });
+        let (warmup, steady, recovery) = match (self.purpose, steps.map(StepFault::seconds)) {
             // Two commits at the usual interval.
-            Purpose::Clean => (1, 1, 11),
-            Purpose::Control => (1, 1, 4),
+            (Purpose::Clean, _) => (1, 1, 11),
+            (Purpose::Control, _) => (1, 1, 4),
+            (_, Some([before, _, after])) => (1, before, after),
             _ if self.kills_broker() => (3, 2, 5),
             // The poison record comes early, so that a slow application gets to it.
             _ if self.parts.iter().any(|part| part.fault.is_step()) => (1, 1, 12),
@@ -198,8 +248,9 @@ impl Trial {
             for (at, injection) in fault.0.iter().enumerate() {
                 text += &match injection {
                     Injection::Request(request) => self.rule_table(part, at, request),
-                    Injection::Broker { kill_broker } => step_table("kill", "broker", kill_broker),
-                    Injection::Poison { poison } => step_table("poison", "topic", poison),
+                    Injection::Broker { kill_broker } => step_table(0, &format!("kill = {{ broker = {} }}", quoted(kill_broker))),
+                    Injection::Poison { poison } => step_table(0, &format!("poison = {{ topic = {} }}", quoted(poison))),
+                    Injection::Steps { steps } => steps.tables(),
                 };
             }
         }
@@ -210,11 +261,13 @@ impl Trial {
         let texts = [
             ("name", Some(rule_name(part, at))),
             ("after", at.checked_sub(1).map(|first| rule_name(part, first))),
+            ("wait", request.wait_ms.map(|_| show_duration(request.wait()))),
             ("api", Some(request.api.clone())),
             ("phase", request.phase.map(|phase| phase.name().to_owned())),
             ("action", Some(request.action.name().to_owned())),
             ("error", request.error.clone()),
             ("delay", request.delay().map(show_duration)),
+            ("for", request.for_ms.map(|_| show_duration(request.lasts()))),
             ("within", self.grace.map(|_| show_duration(self.within))),
         ];
         let mut text = "\n[[rule]]\n".to_owned();
@@ -223,8 +276,4 @@ impl Trial {
         text.extend(counts.into_iter().filter(|(_, count)| *count > 1).map(|(key, count)| format!("{key} = {count}\n")));
         text
     }
-}
-
-fn step_table(action: &str, key: &str, value: &str) -> String {
-    format!("\n[[step]]\nat = \"0s\"\n{action} = {{ {key} = {} }}\n", toml::Value::from(value))
 }

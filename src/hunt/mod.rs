@@ -10,8 +10,11 @@
 mod catalog;
 mod evidence;
 mod fault;
+mod list;
+mod notes;
 mod outcome;
 mod search;
+mod steps;
 mod summary;
 mod suspect;
 #[cfg(test)]

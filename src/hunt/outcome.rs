@@ -27,6 +27,7 @@ const PROMPT_US: i64 = 200_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum SymptomKind {
+    CrashLoop,
     Crash,
     Hang,
     Loss,
@@ -47,7 +48,7 @@ impl SymptomKind {
 
     /// A busy machine cannot cause it.
     pub(super) fn is_damage(self) -> bool {
-        matches!(self, Self::Crash | Self::Loss | Self::Skipped)
+        matches!(self, Self::CrashLoop | Self::Crash | Self::Loss | Self::Skipped)
     }
 
     /// What a correct client may do after an error that is fatal by design.
@@ -72,6 +73,7 @@ pub(super) struct Fired {
     pub(super) part: TrialFault,
     pub(super) is_complete: bool,
     pub(super) times: u64,
+    pub(super) first_ms: i64,
     pub(super) last_ms: i64,
 }
 
@@ -83,6 +85,8 @@ pub(crate) struct Outcome {
     pub(super) fired: Vec<Fired>,
     /// The application had not worked again after the last firing.
     pub(super) is_interrupted: bool,
+    /// When it last worked again after a firing.
+    pub(super) recovered_ms: Option<i64>,
     /// By the part from which the application was recovering.
     pub(super) points: Vec<(usize, Point)>,
     /// Why the trial proves nothing.
@@ -119,11 +123,13 @@ impl Outcome {
         reasons.retain(|(class, _)| trial.purpose != Purpose::Clean || *class != Class::NotTested);
         let inconclusive = remove_unproven(&mut symptoms, &reasons, has_failed_action, is_starved);
         let last_firing = app.trace.firings.last().map(|firing| firing.at_ms);
+        let recovered_ms = app.trace.recoveries_ms.last().copied();
         let part_of = |rule: &str| (0..trial.parts.len()).find(|part| rule_name(*part, 0) == rule);
         Self {
             fired: fired(trial, app, !symptoms.is_empty()),
             symptoms,
-            is_interrupted: last_firing > app.trace.recoveries_ms.last().copied(),
+            is_interrupted: last_firing > recovered_ms,
+            recovered_ms,
             points: app.trace.points.iter().filter_map(|point| Some((part_of(point.after.as_deref()?)?, point.clone()))).collect(),
             inconclusive,
             waited: Duration::from_millis(app.work.as_ref().map_or(0, |work| work.grace_ms.unsigned_abs())),
@@ -173,7 +179,7 @@ fn fired(trial: &Trial, app: &App, has_symptoms: bool) -> Vec<Fired> {
         let firings = |at| app.trace.firings.iter().filter(move |firing| firing.what.rule == rule_name(position, at));
         let has_fired = |at: &usize| match fault.0[*at] {
             Injection::Request(_) => firings(*at).next().is_some(),
-            Injection::Broker { .. } => true,
+            Injection::Broker { .. } | Injection::Steps { .. } => true,
             // An application that lags may not have come to the record.
             Injection::Poison { .. } => has_symptoms || !app.is_falling_behind(),
         };
@@ -183,6 +189,7 @@ fn fired(trial: &Trial, app: &App, has_symptoms: bool) -> Vec<Fired> {
                 part: TrialFault { entry: *entry, fault: Fault(fault.0[..count].to_vec()) },
                 is_complete: count == fault.0.len(),
                 times: firings(0).count() as u64,
+                first_ms: firings(0).next().map_or(0, |firing| firing.at_ms),
                 last_ms: (0..count).flat_map(firings).map(|firing| firing.at_ms).max().unwrap_or(0),
             });
         }
@@ -196,6 +203,7 @@ fn symptoms(app: &App, reasons: &[(Class, String)]) -> Vec<Symptom> {
     let mut all = Vec::new();
     for (class, text) in reasons {
         let (kind, title) = match class {
+            Class::Damage(Damage::Crash) if app.restarts() > 0 => (SymptomKind::CrashLoop, "keeps crashing"),
             Class::Damage(Damage::Crash) => (SymptomKind::Crash, "crashes"),
             Class::Damage(Damage::Exit) => (SymptomKind::Crash, "exits with code 0 and leaves its work undone"),
             Class::Hang if app.stalls().is_empty() => (SymptomKind::Hang, "does not recover"),
@@ -254,9 +262,11 @@ fn profile(app: &App, diagnosis: &Diagnosis, namespace: &str, fed: &[&str]) -> P
         (api.clone(), usual.or(seconds.first().map(|only| only.abs_diff(first))).unwrap_or(0).max(1))
     };
     let intervals = app.counts.requests.keys().map(interval).collect();
+    let first_record = app.seconds.iter().find(|one| one.counts.acknowledged + one.counts.fetched + one.counts.sent_without_acks > 0);
     let group = app.work.as_ref().and_then(|work| work.group.as_ref());
     let inputs = app.inputs.iter().filter_map(|topic| topic.as_str().strip_prefix(namespace)).filter(|topic| fed.contains(topic));
     let has_flow = !diagnosis.flows.is_empty() || !diagnosis.commands.is_empty();
+    let samples = app.processes.iter().flat_map(|facts| facts.samples.values().flatten());
     let blind_spots = [
         (
             app.reads() && !has_flow && !app.is_verifiable(),
@@ -268,11 +278,14 @@ fn profile(app: &App, diagnosis: &Diagnosis, namespace: &str, fed: &[&str]) -> P
     Profile {
         points: app.trace.points.clone(),
         intervals,
+        start_seconds: first_record.map_or(0, |one| one.second.abs_diff(first)),
         is_member: group.is_some_and(|group| group.protocol.is_some()),
         uses_group: group.is_some_and(|group| group.id.is_some()),
         uses_transactions: app.counts.requests.contains_key("EndTxn"),
         partition: app.topics.iter().find_map(|topic| Some(format!("{}/0", topic.as_str().strip_prefix(namespace)?))),
         inputs: inputs.map(str::to_owned).collect(),
+        has_flow,
+        seems_stateless: samples.map(|sample| sample.used.has_outside_state).max().flatten() == Some(false),
         blind_spots: blind_spots.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned()).collect(),
     }
 }

@@ -3,25 +3,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use rand::{Rng, SeedableRng};
-use rand_chacha::ChaCha12Rng;
 use serde::{Deserialize, Serialize};
 
-use super::catalog::{Profile, Ranked};
+use super::catalog::Profile;
 use super::fault::{Fault, Injection, Purpose, Trial, TrialFault};
+use super::list::Pace;
 use super::outcome::{Fired, Outcome, Symptom, SymptomKind};
-use super::suspect::{REPEATS_MAX, REPEATS_MIN, Suspect, SuspectStage};
-use crate::model::RuleAction;
-
-/// One process gets faults one after another, each after its recovery from the last, for about this long.
-const TRIAL_COST_MAX: Duration = Duration::from_secs(24);
-const TRIAL_FAULTS_MAX: usize = 16;
-
-/// A trial takes faults of this many ranks. Filling it with unlikely ones would delay the likely ones that did not fit.
-const RANKS_PER_TRIAL: u32 = 4;
-
-/// Where trials run in parallel, one that needs the whole cluster costs more, and comes this many ranks later.
-const EXCLUSIVE_RANKS: u32 = 3;
+use super::suspect::{REPEATS_MAX, REPEATS_MIN, Suspect, SuspectStage, is_excused};
 
 /// A fault is abandoned after this many trials in which it did not fire, or which proved nothing.
 const MISSES_MAX: u32 = 2;
@@ -51,7 +39,10 @@ pub(crate) struct Settings {
 pub(crate) struct Budget {
     pub(crate) total: Duration,
     pub(crate) remaining: Duration,
-    pub(crate) is_parallel: bool,
+    /// The number of trials that run at once.
+    pub(crate) parallel: usize,
+    /// Time that remains when the list is complete goes into further repeats of the findings.
+    pub(crate) uses_spare_time: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,9 +59,15 @@ pub(super) enum Status {
 pub(super) struct CatalogEntry {
     pub(super) fault: Fault,
     /// The rank, and a seeded number that orders equal ranks.
-    order: (u32, u32),
+    pub(super) order: (u32, u32),
     pub(super) status: Status,
-    misses: u32,
+    pub(super) misses: u32,
+    /// A trial has ended before the application had recovered from it, and without a symptom.
+    #[serde(default)]
+    pub(super) needs_full_wait: bool,
+    /// It has held, but only after this long.
+    #[serde(default)]
+    pub(super) waited: Option<Duration>,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -91,10 +88,12 @@ pub(crate) struct Search {
     #[serde(skip)]
     doubts: u32,
     pub(crate) elapsed: Duration,
+    #[serde(default)]
+    pub(super) pace: Pace,
     searched_for: Duration,
     confirmed_for: Duration,
     #[serde(skip)]
-    running: Vec<Trial>,
+    pub(super) running: Vec<Trial>,
 }
 
 impl Search {
@@ -125,6 +124,7 @@ impl Search {
             return None;
         }
         self.started += 1;
+        self.pace.parallel = budget.parallel;
         trial.number = self.started;
         self.running.push(trial.clone());
         Some(trial)
@@ -135,6 +135,7 @@ impl Search {
             parts.iter().flat_map(|part| part.fault.requests()).filter_map(|one| Some(self.profile.as_ref()?.interval(&one.api)));
         // A request can come just while the application recovers from another fault.
         let within = intervals.max().unwrap_or_default() + Duration::from_secs(2);
+        let is_full_wait = is_full_wait || parts.iter().any(|part| part.fault.needs_full_wait());
         let grace = (!is_full_wait).then(|| self.recovery_limit(&parts));
         Trial { number: 0, purpose, parts, grace, within }
     }
@@ -145,7 +146,7 @@ impl Search {
     }
 
     /// One at a time, confirming gets no more time than searching, so that a few slow recoveries cannot use up the hunt.
-    fn choose(&self, Budget { total, remaining, is_parallel }: Budget) -> Option<(Purpose, Vec<TrialFault>, bool)> {
+    fn choose(&self, Budget { total, remaining, parallel, uses_spare_time }: Budget) -> Option<(Purpose, Vec<TrialFault>, bool)> {
         let is_idle = |purpose| self.running.iter().all(|trial| trial.purpose != purpose);
         let in_stage = |stage| (0..self.suspects.len()).filter(move |at| self.suspects[*at].stage == stage);
         let investigate = |at: usize| {
@@ -157,8 +158,12 @@ impl Search {
         let control = |wanted: u32| (has_findings && controls < wanted as usize).then(|| (Purpose::Control, Vec::new(), false));
         let confirm = || control(REPEATS_MIN).or_else(|| in_stage(SuspectStage::Confirming).find_map(investigate));
         let reserved = CONFIRMATION * in_stage(SuspectStage::Confirming).count() as u32 + total / RESERVE_SHARE;
-        let is_confirmation_due = is_parallel || self.confirmed_for <= self.searched_for || remaining <= reserved;
-        let search = || Some((Purpose::Search, self.next_faults(is_parallel), false)).filter(|(_, parts, _)| !parts.is_empty());
+        let is_confirmation_due = parallel > 1 || self.confirmed_for <= self.searched_for || remaining <= reserved;
+        let search = || {
+            let parts = Some(self.next_faults(parallel)).filter(|parts| !parts.is_empty())?;
+            let is_full_wait = parts.iter().any(|part| self.entries[part.entry].needs_full_wait);
+            Some((Purpose::Search, parts, is_full_wait))
+        };
         let repeat = || {
             let mut open: Vec<usize> = in_stage(SuspectStage::Reproduced).filter(|at| self.suspects[*at].repeats < REPEATS_MAX).collect();
             open.sort_by_key(|at| self.suspects[*at].repeats);
@@ -169,62 +174,15 @@ impl Search {
         in_stage(SuspectStage::Isolating)
             .find_map(investigate)
             .or_else(|| confirm().filter(|_| is_confirmation_due))
-            .or_else(|| recheck_recovery().filter(|_| is_parallel))
             .or_else(|| search().filter(|_| remaining > reserved))
             .or_else(confirm)
             .or_else(recheck_recovery)
-            .or_else(repeat)
+            .or_else(|| repeat().filter(|_| uses_spare_time))
     }
 
-    fn next_faults(&self, is_parallel: bool) -> Vec<TrialFault> {
-        let Some(profile) = &self.profile else { return Vec::new() };
-        let is_free = |at: &usize| self.running.iter().flat_map(|trial| &trial.parts).all(|part| part.entry != *at);
-        let mut pending: Vec<usize> =
-            (0..self.entries.len()).filter(|at| self.entries[*at].status == Status::Pending).filter(is_free).collect();
-        pending.retain(|at| !self.has_known_problem(&self.entries[*at].fault));
-        let order = |at: &usize| {
-            let CatalogEntry { fault, order: (rank, tiebreak), .. } = &self.entries[*at];
-            (rank + if is_parallel && fault.kills_broker() && !self.settings.is_random { EXCLUSIVE_RANKS } else { 0 }, *tiebreak)
-        };
-        pending.sort_by_key(order);
-        let first_rank = pending.first().map_or(0, |at| order(at).0);
-        let mut parts = Vec::<TrialFault>::new();
-        let mut cost = Duration::ZERO;
-        for entry in pending.into_iter().take_while(|at| order(at).0 < first_rank + RANKS_PER_TRIAL) {
-            let fault = self.entries[entry].fault.clone();
-            // The proxy cannot tell when the application has recovered from these.
-            let is_alone = fault.is_step() || fault.requests().any(|one| one.action == RuleAction::LoseRequest && one.delay_ms.is_none());
-            if is_alone && parts.is_empty() {
-                return vec![TrialFault { entry, fault }];
-            }
-            let is_first_start_taken = fault.needs_first_start() && parts.iter().any(|part| part.fault.needs_first_start());
-            let fits = parts.is_empty() || (cost + profile.cost(&fault) <= TRIAL_COST_MAX && parts.len() < TRIAL_FAULTS_MAX);
-            if fits && !is_alone && !is_first_start_taken {
-                cost += profile.cost(&fault);
-                parts.push(TrialFault { entry, fault });
-            }
-        }
-        // A fault that may stop the application goes last.
-        parts.sort_by_key(|part| part.fault.0.iter().any(Injection::is_fatal));
-        parts
-    }
-
-    fn has_known_problem(&self, fault: &Fault) -> bool {
-        let explains = |suspect: &Suspect| {
-            let [TrialFault { fault: known, .. }] = &suspect.best[..] else { return false };
-            match (suspect.stage, &known.with_times(1).0[..]) {
-                (SuspectStage::Isolating | SuspectStage::NotReproduced, _) => false,
-                // A client that mishandles an error does so in every phase.
-                (SuspectStage::Confirming | SuspectStage::Reproduced | SuspectStage::Merged(_), [Injection::Request(lone)])
-                    if lone.error.is_some() =>
-                {
-                    fault.requests().any(|one| (&one.api, &one.error, one.action) == (&lone.api, &lone.error, lone.action))
-                }
-                (_, [lone]) => fault.with_times(1).0.contains(lone),
-                _ => false,
-            }
-        };
-        self.suspects.iter().any(explains)
+    /// Whether the clean run suggests that two copies of the application would not disturb each other.
+    pub(crate) fn seems_stateless(&self) -> bool {
+        self.settings.may_scale && self.profile.as_ref().is_some_and(|profile| profile.seems_stateless)
     }
 
     /// The trial was cut short, and its faults are tried again.
@@ -245,7 +203,11 @@ impl Search {
         match trial.purpose {
             Purpose::Clean => return self.record_clean(outcome),
             Purpose::Control => self.record_control(trial, outcome),
-            Purpose::Search => return self.record_search(trial, outcome),
+            Purpose::Search => {
+                let expected: Duration = outcome.fired.iter().map(|fired| self.expected_time(&fired.part.fault)).sum();
+                (self.pace.took, self.pace.expected) = (self.pace.took + took, self.pace.expected + expected);
+                return self.record_search(trial, outcome);
+            }
             Purpose::Suspect(at) => {
                 let (before, limit) = (self.suspects[at].stage, self.recovery_limit(&trial.parts));
                 self.suspects[at].record(trial.number, outcome, limit);
@@ -290,22 +252,6 @@ impl Search {
         Some(format!("the clean run is healthy; {} single faults to try", self.entries.len()))
     }
 
-    fn add(&mut self, faults: Vec<Ranked>) {
-        for (rank, fault) in faults {
-            if self.entries.iter().all(|entry| entry.fault != fault) {
-                let mut random = ChaCha12Rng::seed_from_u64(self.settings.seed);
-                random.set_stream(self.entries.len() as u64);
-                // A step needs a trial of its own, so it must not wait behind the pairs that keep joining its rank.
-                let order = match (self.settings.is_random, fault.is_step()) {
-                    (true, _) => (0, random.next_u32()),
-                    (false, true) => (rank, 0),
-                    (false, false) => (rank, random.next_u32()),
-                };
-                self.entries.push(CatalogEntry { fault, order, status: Status::Pending, misses: 0 });
-            }
-        }
-    }
-
     fn miss(&mut self, entry: usize) {
         let entry = &mut self.entries[entry];
         entry.misses += 1;
@@ -319,23 +265,25 @@ impl Search {
             if !outcome.symptoms.is_empty() {
                 self.record_control(trial, outcome);
             }
-            // Without its recovery, the last fault has not held, and those behind it have not had their turn.
-            let proven = &outcome.fired[..outcome.fired.len().saturating_sub(outcome.is_interrupted.into())];
+            // Without its recovery, a fault has not held, and those behind it have not had their turn.
+            let has_recovered = |fired: &&Fired| !outcome.is_interrupted || outcome.recovered_ms >= Some(fired.last_ms);
+            let proven = &outcome.fired[..outcome.fired.iter().take_while(has_recovered).count()];
             self.mark_held(trial, outcome, proven);
+            outcome.fired[proven.len()..].iter().for_each(|fired| self.entries[fired.part.entry].needs_full_wait = true);
             let unproven = trial.parts.iter().filter(|part| self.entries[part.entry].status == Status::Pending);
             let is_blamed =
                 |part: &&TrialFault| !outcome.is_interrupted || outcome.fired.iter().any(|fired| fired.part.entry == part.entry);
             Vec::from_iter(unproven.filter(is_blamed)).into_iter().for_each(|part| self.miss(part.entry));
             return None;
         };
-        // A client may stop after a fatal error, but that excuses no loss.
-        let is_fatal = last.part.fault.0.iter().any(Injection::is_fatal);
-        let symptom = outcome.symptoms.iter().find(|one| is_fatal && !one.kind.is_stopping()).unwrap_or(symptom);
+        // A client may stop after a fatal error or when it has used its retries, but that excuses no loss.
+        let symptom = outcome.symptoms.iter().find(|one| !is_excused(one.kind, &[&last.part.fault])).unwrap_or(symptom);
         let culprit = culprit(symptom, outcome).unwrap_or(last);
         let mut suspect = Suspect::new(symptom.clone(), outcome, culprit, (trial.number, self.elapsed));
-        // The faults before the culprit have held, unless a symptom may have begun earlier.
+        // The faults before the culprit have held, unless a symptom may have begun earlier. At the start, no recovery lies between them.
         let has_stopped = |one: &Symptom| outcome.is_interrupted && (one.kind <= SymptomKind::Hang || one.kind == SymptomKind::RequestLoop);
-        if outcome.symptoms.iter().all(|one| has_stopped(one) || (one.kind != SymptomKind::Hang && one.at_ms >= Some(culprit.last_ms))) {
+        let is_later = |one: &Symptom| has_stopped(one) || (one.kind != SymptomKind::Hang && one.at_ms >= Some(culprit.last_ms));
+        if outcome.symptoms.iter().all(is_later) && !culprit.part.fault.needs_first_start() {
             let earlier = outcome.fired.iter().take_while(|fired| fired.part != culprit.part).count();
             self.mark_held(trial, outcome, &outcome.fired[..earlier]);
             suspect.entries.drain(..earlier);
@@ -349,8 +297,11 @@ impl Search {
     /// Marks these faults as held, and adds the pairs that their recoveries suggest.
     fn mark_held(&mut self, trial: &Trial, outcome: &Outcome, fired: &[Fired]) {
         for Fired { part, .. } in fired.iter().filter(|fired| fired.is_complete) {
-            self.entries[part.entry].status = Status::Held;
-            let [Injection::Request(first)] = &part.fault.0[..] else { continue };
+            let is_slow = trial.grace.is_none() && trial.parts.len() == 1 && outcome.waited >= self.recovery_limit(&trial.parts);
+            let entry = &mut self.entries[part.entry];
+            (entry.status, entry.waited) = (Status::Held, is_slow.then_some(outcome.waited));
+            // Each pair would wait for the same timeout again.
+            let ([Injection::Request(first)], false) = (&part.fault.0[..], part.fault.needs_timeout()) else { continue };
             for (_, point) in outcome.points.iter().filter(|(position, _)| trial.parts[*position].entry == part.entry) {
                 let pairs = self.profile.as_ref().and_then(|profile| profile.pairs(first, point));
                 if let Some(pairs) = pairs.filter(|pairs| self.aims.insert(pairs.aim.clone())) {
@@ -408,8 +359,8 @@ impl Search {
     }
 }
 
-/// The last fault before the symptom began. The last of all, if the application did not recover from it.
+/// The last fault that began before the symptom did. The last of all, if the application did not recover from it.
 fn culprit<'a>(symptom: &Symptom, outcome: &'a Outcome) -> Option<&'a Fired> {
     let began_ms = symptom.at_ms.filter(|_| !outcome.is_interrupted)?;
-    outcome.fired.iter().rfind(|fired| fired.last_ms <= began_ms).or(outcome.fired.first())
+    outcome.fired.iter().rfind(|fired| fired.first_ms <= began_ms).or(outcome.fired.first())
 }

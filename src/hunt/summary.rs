@@ -15,6 +15,9 @@ use crate::ids::ClientPhase;
 
 const FORMAT: u32 = 1;
 
+/// A description names up to this many faults. The plan has them all.
+const NAMED_MAX: usize = 2;
+
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Summary {
     format: u32,
@@ -26,6 +29,10 @@ pub(crate) struct Summary {
     pub(crate) trials: u32,
     pub(crate) faults_tried: usize,
     pub(crate) faults_not_tried: usize,
+    /// Those of the faults not tried that more time would try. The others never fired, or a finding or a note explains them.
+    pub(crate) faults_left: usize,
+    /// An estimate. The list grows while pairs are found.
+    pub(crate) time_left_ms: Option<u64>,
     pub(crate) findings: Vec<Finding>,
     /// Seen, but not reproduced often enough, or also seen without a fault.
     pub(crate) unconfirmed: Vec<Finding>,
@@ -89,14 +96,33 @@ impl Suspect {
         format!("{} after {}", self.symptom.title, self.faults())
     }
 
-    fn faults(&self) -> String {
-        joined(self.best.iter().map(|part| &part.fault), "; ")
+    pub(super) fn faults(&self) -> String {
+        let all = || self.best.iter().map(|part| &part.fault);
+        if self.best.len() <= NAMED_MAX {
+            return joined(all(), "; ");
+        }
+        let likeliest = all().find(|fault| Some(*fault) == self.culprit.as_ref()).map(|fault| format!(", most likely when {fault}"));
+        format!("{} faults in one trial{}", self.best.len(), likeliest.unwrap_or_default())
+    }
+}
+
+impl Summary {
+    /// PASS then needs a complete list.
+    pub(crate) fn require_complete(&mut self) {
+        if self.verdict == Verdict::Pass && self.faults_left > 0 {
+            self.verdict = Verdict::Unknown;
+            self.reasons.push("the list of faults is not complete; continue with --resume, or use --until-complete".to_owned());
+        }
     }
 }
 
 impl Search {
     pub(crate) fn faults_tried(&self) -> usize {
         self.entries.iter().filter(|entry| self.result_of_entry(entry) <= FaultResult::Held).count()
+    }
+
+    pub(crate) fn faults_left(&self) -> usize {
+        self.entries.iter().filter(|entry| self.is_left(entry)).count()
     }
 
     pub(crate) fn findings(&self) -> usize {
@@ -145,9 +171,11 @@ impl Search {
             trials: self.trials,
             faults_tried,
             faults_not_tried: coverage.len() - faults_tried,
+            faults_left: self.faults_left(),
+            time_left_ms: self.time_left().map(|time| time.as_millis() as u64),
             findings,
             unconfirmed,
-            remarks: self.suspects.iter().filter_map(remark).collect(),
+            remarks: self.notes(),
             not_judged: self.profile.iter().flat_map(|profile| profile.blind_spots.clone()).collect(),
             coverage,
         }
@@ -196,9 +224,12 @@ impl Search {
     }
 
     fn coverage_of(&self, entry: &CatalogEntry) -> FaultCoverage {
-        let (api, phase, fault) = match entry.fault.requests().next_back() {
-            Some(last) => (last.api.clone(), last.phase.map(ClientPhase::name), last.label()),
-            None => ("any".to_owned(), None, if entry.fault.kills_broker() { "broker kill" } else { "poison record" }.to_owned()),
+        let any = |label: &str| ("any".to_owned(), None, label.to_owned());
+        let (api, phase, fault) = match &entry.fault.0[entry.fault.0.len() - 1] {
+            Injection::Request(last) => (last.api.clone(), last.phase.map(ClientPhase::name), last.label()),
+            Injection::Broker { .. } => any("broker kill"),
+            Injection::Poison { .. } => any("poison record"),
+            Injection::Steps { steps } => any(steps.label()),
         };
         FaultCoverage { api, phase, fault, description: entry.fault.to_string(), result: self.result_of_entry(entry) }
     }
@@ -207,19 +238,9 @@ impl Search {
         match entry.status {
             Status::Pending => FaultResult::NotTried,
             Status::NeverFired => FaultResult::NeverFired,
+            Status::Held if entry.waited.is_some() => FaultResult::Slow,
             Status::Held => FaultResult::Held,
             Status::Suspect(at) => self.result_of(at),
         }
-    }
-}
-
-fn remark(suspect: &Suspect) -> Option<String> {
-    match suspect.stage {
-        SuspectStage::Slow(seconds) => {
-            let trials = suspect.recoveries.max(1);
-            Some(format!("needs about {seconds} s to recover after {}; it recovered in {trials} of {trials} full waits", suspect.faults()))
-        }
-        SuspectStage::Excused => Some(format!("{}, which can be by design", suspect.describe())),
-        _ => None,
     }
 }

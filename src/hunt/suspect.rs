@@ -9,7 +9,7 @@ use super::evidence::Evidence;
 use super::fault::{Fault, Injection, TrialFault};
 use super::outcome::{Fired, Outcome, Symptom, SymptomKind};
 use crate::ids::ClientPhase;
-use crate::model::RuleAction;
+use crate::model::{RequestFault, RuleAction};
 
 /// Reproductions, and runs without the fault, that a finding needs.
 pub(super) const REPEATS_MIN: u32 = 3;
@@ -58,6 +58,9 @@ pub(super) struct Suspect {
     /// The last trial that showed the symptom.
     pub(super) trial: u32,
     pub(super) evidence: Evidence,
+    /// The likeliest of the faults in the trial that first showed the symptom.
+    #[serde(default)]
+    pub(super) culprit: Option<Fault>,
 }
 
 impl Suspect {
@@ -79,6 +82,7 @@ impl Suspect {
             found_after,
             trial,
             evidence: outcome.evidence.clone(),
+            culprit: None,
         };
         if this.best.len() > 1 && matches!(this.symptom.kind, SymptomKind::Loss | SymptomKind::BrokenGuarantee | SymptomKind::CheckFailed) {
             // These show only at the end of a trial, so their time names no fault.
@@ -93,6 +97,7 @@ impl Suspect {
             let stronger = TrialFault { fault: culprit.part.fault.stronger(), ..culprit.part.clone() };
             this.candidates.extend([vec![culprit.part.clone()], vec![stronger]]);
         }
+        this.culprit = this.candidates.front().map(|likeliest| likeliest[0].fault.clone());
         this.add_candidates(culprit.times);
         this
     }
@@ -210,8 +215,8 @@ impl Suspect {
     fn is_by_design(&self) -> bool {
         let injections: Vec<&Injection> = self.injections().collect();
         let only_scales = matches!(injections[..], [Injection::Request(only)] if only.action == RuleAction::AddInstance);
-        let is_fatal = injections.iter().any(|injection| injection.is_fatal());
-        (is_fatal && self.symptom.kind.is_stopping()) || (only_scales && self.symptom.kind == SymptomKind::Crash)
+        is_excused(self.symptom.kind, &Vec::from_iter(self.best.iter().map(|part| &part.fault)))
+            || (only_scales && self.symptom.kind == SymptomKind::Crash)
     }
 
     pub(super) fn injections(&self) -> impl DoubleEndedIterator<Item = &Injection> {
@@ -224,10 +229,18 @@ impl Suspect {
             Injection::Request(request) if request.action.is_outside_proxy() => Some(request.action.name().to_owned()),
             Injection::Request(request) => Some(request.api.clone()),
             Injection::Poison { poison } => Some(poison.clone()),
+            Injection::Steps { steps } => Some(steps.label().to_owned()),
             Injection::Broker { .. } => None,
         };
         self.symptom.title == other.symptom.title && target(self) == target(other)
     }
+}
+
+/// A client may stop after a fatal error. It may also give up when failures in a row have used its retries, but it may not hang then.
+pub(super) fn is_excused(kind: SymptomKind, faults: &[&Fault]) -> bool {
+    let injections = || faults.iter().flat_map(|fault| &fault.0);
+    let is_repeated = injections().any(Injection::lasts) || faults.iter().filter(|fault| fault.needs_first_start()).count() > 1;
+    kind.is_stopping() && (injections().any(Injection::is_fatal) || (is_repeated && kind != SymptomKind::Hang))
 }
 
 /// A fault that needed several firings is a race, and keeps them.
@@ -237,6 +250,17 @@ fn shorter(fault: &Fault, times: u64) -> Vec<Fault> {
         && second.phase == Some(ClientPhase::StartUp)
     {
         variants.push(Fault::of(second.clone()).with_times(1));
+    }
+    match &fault.0[..] {
+        [Injection::Request(outage), Injection::Request(action)] if action.wait_ms.is_some() => {
+            variants.push(Fault::of(RequestFault { phase: outage.phase, wait_ms: None, ..action.clone() }));
+            variants.push(Fault::of(outage.clone()));
+        }
+        // Giving up after one error is a defect.
+        _ if !fault.is_step() => {
+            variants.push(Fault(fault.requests().map(|one| Injection::Request(RequestFault { for_ms: None, ..one.clone() })).collect()));
+        }
+        _ => {}
     }
     if times == 1 {
         variants.push(fault.with_times(1));

@@ -8,6 +8,7 @@ use super::outcome::{Fired, Symptom, SymptomKind};
 use super::*;
 use crate::analyze::findings::Verdict;
 use crate::ids::ClientPhase::{self, Rebalance, Recovery, Shutdown, StartUp, Steady};
+use crate::ids::Precondition::{self, *};
 use crate::kafka::proxy::errors::{Effect, Origin, broker_error};
 use crate::model::{RequestFault, RuleAction};
 use crate::plan::suite::{Feed, Options, TrialPlan, build};
@@ -16,7 +17,12 @@ use crate::record::apps::{Exchange, Point};
 const TEN_MINUTES: Duration = Duration::from_secs(600);
 
 fn points(phase: ClientPhase, apis: &[&str]) -> Vec<Point> {
-    let point = |api: &str, nth| Point { api: api.to_owned(), phase, nth, after: None };
+    points_with(phase, apis, &[AcksAll, Session, LeaderEpoch, Member, ClassicMember])
+}
+
+fn points_with(phase: ClientPhase, apis: &[&str], preconditions: &[Precondition]) -> Vec<Point> {
+    let point =
+        |api: &str, nth| Point { api: api.to_owned(), phase, nth, after: None, preconditions: preconditions.to_vec(), timeout_ms: None };
     apis.iter().flat_map(|api| [point(api, 1), point(api, 2)]).collect()
 }
 
@@ -56,8 +62,15 @@ fn simulate(trial: &Trial, bug: Bug<'_>) -> (Outcome, Duration) {
     let mut outcome = Outcome { profile: profile(), ..Outcome::default() };
     let mut took = Duration::from_secs(5);
     for (position, part) in trial.parts.iter().enumerate() {
+        let first_ms = took.as_millis() as i64;
         took += profile().cost(&part.fault);
-        outcome.fired.push(Fired { part: part.clone(), is_complete: true, times: part.fault.times(), last_ms: took.as_millis() as i64 });
+        outcome.fired.push(Fired {
+            part: part.clone(),
+            is_complete: true,
+            times: part.fault.times(),
+            first_ms,
+            last_ms: took.as_millis() as i64,
+        });
         outcome.points.extend(part.fault.requests().take(1).flat_map(recovery_points).map(|point| (position, point)));
         let Some(kind) = bug(trial, &part.fault) else { continue };
         outcome.symptoms.push(symptom(kind));
@@ -74,7 +87,7 @@ fn simulate(trial: &Trial, bug: Bug<'_>) -> (Outcome, Duration) {
 fn continue_hunt(search: &mut Search, total: Duration, mut run: impl FnMut(&Trial) -> (Outcome, Duration)) {
     let deadline = search.elapsed + total;
     while let Some(remaining) = deadline.checked_sub(search.elapsed) {
-        let Some(trial) = search.start(Budget { total, remaining, is_parallel: false }) else { break };
+        let Some(trial) = search.start(Budget { total, remaining, parallel: 1, uses_spare_time: true }) else { break };
         let (outcome, took) = run(&trial);
         search.elapsed += took;
         search.record(&trial, &outcome, took);
@@ -171,7 +184,9 @@ fn a_slow_recovery_is_a_note_and_not_a_finding() {
         (Outcome { waited: Duration::from_secs(30), ..outcome }, took)
     });
     assert_eq!(summary.verdict, Verdict::Pass);
-    assert_eq!(summary.remarks[0], "needs about 30 s to recover after the leaders move at one Fetch; it recovered in 3 of 3 full waits");
+    let [note] = &summary.remarks[..] else { panic!("{:?}", summary.remarks) };
+    let first = "needs about 30 s to recover after the leaders move at one Fetch; it recovered in 3 of 3 full waits";
+    assert!(note.starts_with(&format!("{first}; the same after ")), "{note}");
 }
 
 #[test]
@@ -192,12 +207,101 @@ fn a_slow_recovery_does_not_clear_a_fault_that_hangs_in_other_trials() {
 }
 
 #[test]
-fn only_a_transactional_producer_is_sent_to_its_coordinator() {
-    for uses_transactions in [false, true] {
-        let profile = Profile { points: points(StartUp, &["InitProducerId"]), uses_transactions, ..Profile::default() };
-        let is_sent = profile.singles(false).iter().any(|(_, fault)| fault.to_string().contains("COORDINATOR_NOT_AVAILABLE"));
-        assert_eq!(is_sent, uses_transactions);
+fn the_list_has_only_the_errors_that_the_requests_can_get() {
+    let rows: [(&[&str], &[Precondition], &str, bool); 10] = [
+        (&["InitProducerId"], &[TransactionalId], "reaches the broker 500ms after", false),
+        (&["InitProducerId"], &[], "COORDINATOR_NOT_AVAILABLE", false),
+        (&["InitProducerId"], &[TransactionalId], "COORDINATOR_NOT_AVAILABLE", true),
+        (&["OffsetCommit"], &[Member, ClassicMember], "ILLEGAL_GENERATION", true),
+        (&["OffsetCommit"], &[Member, ConsumerMember], "ILLEGAL_GENERATION", false),
+        (&["OffsetCommit"], &[Member, ConsumerMember], "STALE_MEMBER_EPOCH", true),
+        (&["OffsetCommit"], &[Member, ConsumerMember], "evicted", true),
+        (&["OffsetCommit"], &[], "evicted", false),
+        (&["OffsetFetch"], &[StableOffsets], "UNSTABLE_OFFSET_COMMIT", false),
+        (&["OffsetFetch", "TxnOffsetCommit"], &[StableOffsets], "UNSTABLE_OFFSET_COMMIT", true),
+    ];
+    for (apis, preconditions, words, is_listed) in rows {
+        let profile = Profile { points: points_with(Steady, apis, preconditions), ..Profile::default() };
+        assert_eq!(profile.singles(false).iter().any(|(_, fault)| fault.to_string().contains(words)), is_listed, "{apis:?} {words}");
     }
+}
+
+#[test]
+fn giving_up_at_once_is_a_finding_and_giving_up_after_retries_is_a_note() {
+    let at_once =
+        hunt_with(10 * TEN_MINUTES, |trial| simulate(trial, &on("one OffsetCommit gets COORDINATOR_LOAD_IN_PROGRESS", SymptomKind::Crash)));
+    assert_eq!(descriptions(&at_once.findings), ["Crash after one OffsetCommit gets COORDINATOR_LOAD_IN_PROGRESS"]);
+    let lasting = |kind| hunt_with(10 * TEN_MINUTES, |trial| simulate(trial, &on("gets COORDINATOR_LOAD_IN_PROGRESS, which lasts", kind)));
+    let after_retries = lasting(SymptomKind::Crash);
+    assert_eq!((after_retries.verdict, after_retries.remarks.len(), after_retries.faults_left), (Verdict::Pass, 1, 0));
+    // JoinGroup, OffsetFetch, OffsetCommit and LeaveGroup.
+    assert!(after_retries.remarks[0].ends_with("may have used its retries; the same after 3 other faults"), "{:?}", after_retries.remarks);
+    assert_eq!([SymptomKind::Hang, SymptomKind::Loss].map(|kind| lasting(kind).verdict), [Verdict::Hang, Verdict::Fail]);
+}
+
+#[test]
+fn a_flow_first_gets_a_kill_late_in_an_outage_and_only_a_short_timeout_must_beat_the_grace_period() {
+    let first_trial = |has_flow, timeout_ms| {
+        let points = points(Steady, &["Produce"]).into_iter().map(|point| Point { timeout_ms: Some(timeout_ms), ..point }).collect();
+        let mut search = new_search(1);
+        search.profile = Some(Profile { points, has_flow, ..Profile::default() });
+        search.add(search.profile.as_ref().unwrap().singles(false));
+        Vec::from_iter(search.next_faults(1).iter().map(|part| part.fault.to_string()))
+    };
+    let outage = |lasts, action, wait| {
+        format!(
+            "one Produce gets NOT_ENOUGH_REPLICAS, which lasts {lasts}, and then the process is {action} at one Produce in the recovery, {wait} later"
+        )
+    };
+    assert_eq!(first_trial(true, 30_000)[0], outage("9s", "killed", "6s"));
+    assert!(first_trial(false, 30_000).contains(&outage("4s", "restarted", "1s")));
+    assert!(first_trial(false, 3_000).contains(&outage("14s", "restarted", "1s")));
+}
+
+#[test]
+fn a_start_gets_one_fault_at_each_api_and_a_timeout_is_awaited_once_for_each() {
+    let mut trials = Vec::new();
+    let summary = hunt_with(10 * TEN_MINUTES, |trial| {
+        trials.push(trial.clone());
+        simulate(trial, &|_, _| None)
+    });
+    let at_start = |trial: &Trial| {
+        let faults = trial.parts.iter().map(|part| &part.fault).filter(|fault| fault.needs_first_start());
+        Vec::from_iter(faults.flat_map(|fault| fault.requests()).map(|request| request.api.clone()))
+    };
+    assert!(trials.iter().map(at_start).all(|apis| std::collections::BTreeSet::from_iter(&apis).len() == apis.len()));
+    assert!(at_start(&trials[1]).len() >= 4 && summary.faults_left == 0);
+    let lost =
+        Vec::from_iter(trials.iter().filter(|trial| trial.describe().ends_with("is lost") && !trial.describe().contains("response")));
+    // The eight APIs of the start, Heartbeat, OffsetCommit and OffsetForLeaderEpoch. A process that is stopping gets none.
+    assert!(lost.len() == 11 && lost.iter().all(|trial| trial.grace.is_none()), "{}", lost.len());
+}
+
+#[test]
+fn a_fault_whose_recovery_outlasts_a_short_trial_is_tried_again_with_the_full_wait() {
+    let summary = hunt_with(10 * TEN_MINUTES, |trial| {
+        let (outcome, took) = simulate(trial, &|_, _| None);
+        (Outcome { is_interrupted: trial.grace.is_some() && !trial.parts.is_empty(), ..outcome }, took)
+    });
+    assert_eq!((summary.verdict, summary.faults_not_tried), (Verdict::Pass, 0));
+}
+
+#[test]
+fn the_short_wait_covers_a_start_and_a_heartbeat_of_any_group_protocol() {
+    let api = "ConsumerGroupHeartbeat";
+    let intervals = [(api.to_owned(), 5)].into();
+    let profile = Profile { points: points(Steady, &[api]), intervals, start_seconds: 6, uses_group: true, ..Profile::default() };
+    assert_eq!(profile.recovery_limit(), Duration::from_secs(5 + 6 + 5));
+}
+
+#[test]
+fn an_incomplete_hunt_estimates_the_rest_and_can_be_unknown() {
+    let run = |time| hunt_with(time, |trial| simulate(trial, &|_, _| None));
+    let (mut short, mut whole) = (run(2 * TEN_MINUTES), run(100 * TEN_MINUTES));
+    let (estimate, rest) = (short.time_left_ms.unwrap(), whole.duration_ms - short.duration_ms);
+    assert!(short.faults_left > 0 && (rest / 2..rest * 2).contains(&estimate), "{estimate} for {rest}");
+    [&mut short, &mut whole].into_iter().for_each(Summary::require_complete);
+    assert_eq!((short.verdict, whole.verdict, whole.time_left_ms), (Verdict::Unknown, Verdict::Pass, Some(0)));
 }
 
 #[test]
@@ -241,6 +345,7 @@ fn a_fatal_error_may_stop_the_application_but_not_skip_records() {
 fn what_happens_once_or_also_without_a_fault_is_neither_a_finding_nor_a_pass() {
     let once = hunt(&|trial, _| (trial.number == 2).then_some(SymptomKind::Loss));
     assert_eq!((once.verdict, once.findings.len(), once.unconfirmed.len()), (Verdict::Unknown, 0, 1));
+    assert!(once.unconfirmed[0].description.contains(" faults in one trial") && !once.unconfirmed[0].description.contains(';'));
 
     // A run without a fault has only the short wait, after which a slow application can still owe outputs.
     let unknown = [SymptomKind::ClientBug, SymptomKind::BrokenGuarantee, SymptomKind::CheckFailed].map(|kind| (kind, Verdict::Unknown));
@@ -272,7 +377,8 @@ fn an_overloaded_machine_or_an_unhealthy_clean_run_ends_the_hunt_without_a_findi
 fn brokers_are_starved_if_most_simple_requests_are_slow() {
     let is_starved = |api: &str, slow: usize, fast: usize| {
         let node = crate::ids::BrokerId(1);
-        let exchange = |took_us| Exchange { instance: 0, node, api: api.to_owned(), took_us, is_answered: true, error: None };
+        let exchange =
+            |took_us| Exchange { instance: 0, node, api: api.to_owned(), took_us, is_answered: true, error: None, earlier_us: 0 };
         super::outcome::are_brokers_starved([vec![exchange(700_000); slow], vec![exchange(3_000); fast]].concat().iter())
     };
     assert!(is_starved("OffsetFetch", 6, 3));
@@ -290,7 +396,7 @@ fn the_seed_decides_the_trials_and_a_stored_state_continues_them() {
                 search = serde_json::from_str(&serde_json::to_string(&search).unwrap()).unwrap();
                 assert!(search.is_consistent());
             }
-            let trial = search.start(Budget { total: TEN_MINUTES, remaining: TEN_MINUTES, is_parallel: false }).unwrap();
+            let trial = search.start(Budget { total: TEN_MINUTES, remaining: TEN_MINUTES, parallel: 1, uses_spare_time: true }).unwrap();
             let (outcome, took) = simulate(&trial, &bug);
             search.record(&trial, &outcome, took);
             trials.push(trial.tables());
@@ -307,8 +413,9 @@ fn parallel_trials_share_no_fault_and_a_broker_kill_runs_alone() {
     let mut running = Vec::<Trial>::new();
     let mut kills = 0;
     loop {
-        while let Some(trial) =
-            (running.len() < 4).then(|| search.start(Budget { total: TEN_MINUTES, remaining: TEN_MINUTES, is_parallel: true })).flatten()
+        while let Some(trial) = (running.len() < 4)
+            .then(|| search.start(Budget { total: TEN_MINUTES, remaining: TEN_MINUTES, parallel: 4, uses_spare_time: true }))
+            .flatten()
         {
             assert!(running.iter().flat_map(|other| &other.parts).all(|part| !trial.parts.contains(part)));
             running.push(trial);

@@ -43,6 +43,8 @@ pub(crate) struct AppSpec {
     pub(crate) start_within: Duration,
     /// It exits by itself when its work is done.
     pub(crate) is_job: bool,
+    /// A process that exits by itself is started again.
+    pub(crate) is_supervised: bool,
     /// Periods without writes do not count as stalls.
     pub(crate) writes_irregularly: bool,
     /// Topics on which no work is expected of it.

@@ -55,7 +55,7 @@ pub(crate) use metric::{BacklogMetric, FlowMetric, GroupMetric, MetricId, Metric
 pub use requesters::{RequesterGroup, TopicList};
 pub use reserved::RESERVED_PROPERTIES;
 pub(crate) use reserved::is_script_setting;
-pub(crate) use rules::{RequestFault, RuleAction, RuleSpec};
+pub(crate) use rules::{RequestFault, RuleAction, RuleSpec, STOP_GRACE};
 pub(crate) use security::CLIENT_NAME;
 pub use security::{Login, NODE_USER, PasswordSource, SecuritySpec};
 pub(crate) use step::Condition;

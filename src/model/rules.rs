@@ -9,6 +9,9 @@ use super::units::show_duration;
 use crate::clock::as_micros;
 use crate::ids::ClientPhase;
 
+/// From SIGTERM to SIGKILL, when a rule stops a process.
+pub(crate) const STOP_GRACE: Duration = Duration::from_secs(10);
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum RuleAction {
@@ -68,6 +71,12 @@ pub(crate) struct RequestFault {
     pub(crate) action: RuleAction,
     pub(crate) error: Option<String>,
     pub(crate) delay_ms: Option<u64>,
+    /// How long an error lasts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) for_ms: Option<u64>,
+    /// From the firing of the earlier rule until requests match.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) wait_ms: Option<u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,6 +96,14 @@ impl RequestFault {
         self.delay_ms.map(Duration::from_millis)
     }
 
+    pub(crate) fn lasts(&self) -> Duration {
+        Duration::from_millis(self.for_ms.unwrap_or(0))
+    }
+
+    pub(crate) fn wait(&self) -> Duration {
+        Duration::from_millis(self.wait_ms.unwrap_or(0))
+    }
+
     /// The time before an injected error.
     pub(crate) fn error_delay(&self) -> Duration {
         self.delay().filter(|_| self.error.is_some()).unwrap_or_default()
@@ -97,6 +114,7 @@ impl RequestFault {
         match (&self.error, self.action, self.delay_ms) {
             (Some(error), RuleAction::ErrorAfter, _) => format!("{error} after forwarding"),
             (Some(error), ..) => error.clone(),
+            (None, action, _) if self.wait_ms.is_some() => format!("{} in an outage", action.name()),
             (None, action, None | Some(0)) => action.name().to_owned(),
             (None, action, Some(ms)) => format!("{} {}", action.name(), show_duration(Duration::from_millis(ms))),
         }
@@ -137,6 +155,12 @@ impl fmt::Display for RequestFault {
         }?;
         if !self.error_delay().is_zero() {
             write!(f, " after {delay}")?;
+        }
+        if self.for_ms.is_some() {
+            write!(f, ", which lasts {}", show_duration(self.lasts()))?;
+        }
+        if self.wait_ms.is_some() {
+            write!(f, ", {} later", show_duration(self.wait()))?;
         }
         if *times > 1 { write!(f, ", up to {times} times") } else { Ok(()) }
     }

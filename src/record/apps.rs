@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::counts::{AppAudit, AppSecond, WireCounts};
 use super::event::Event;
-use crate::ids::{BrokerId, ClientPhase, GroupProtocol, TopicName, TopicPartition};
+use crate::ids::{BrokerId, ClientPhase, GroupProtocol, Precondition, TopicName, TopicPartition};
 
 pub(crate) const APP_ENGINE: &str = "app";
 
@@ -192,6 +192,8 @@ pub(crate) enum AppEvent {
     },
     /// The application has worked again since the last firing.
     Recovered,
+    /// Its processes keep exiting, although the faults are over.
+    CrashLoop,
     Point(Point),
     Exchange(Exchange),
     /// The following events were derived from the first inputs of its history, up to this number.
@@ -266,6 +268,9 @@ pub(crate) struct Resources {
     pub(crate) threads: u64,
     /// `None`: they belong to another user.
     pub(crate) open_files: Option<u64>,
+    /// They have a file open for writing, or a TCP socket that does not lead to the proxy. Only the first run of a hunt looks for that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) has_outside_state: Option<bool>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -273,6 +278,9 @@ pub(crate) struct Firing {
     pub(crate) rule: String,
     pub(crate) instance: u32,
     pub(crate) node: BrokerId,
+    /// No event is dated before the start of the load. This one happened this much earlier.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) earlier_us: i64,
 }
 
 /// A request at which a rule could fire.
@@ -283,6 +291,11 @@ pub(crate) struct Point {
     pub(crate) nth: u64,
     /// The rule from which the application was recovering.
     pub(crate) after: Option<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) preconditions: Vec<Precondition>,
+    /// Of a Produce request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) timeout_ms: Option<u64>,
 }
 
 /// A request near a firing. It has had its response now, or lost its connection.
@@ -294,6 +307,13 @@ pub(crate) struct Exchange {
     pub(crate) took_us: i64,
     pub(crate) is_answered: bool,
     pub(crate) error: Option<String>,
+    /// See [`Firing::earlier_us`].
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) earlier_us: i64,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 impl AppEvent {
@@ -321,18 +341,32 @@ pub(crate) enum ProcessState {
     Exited,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Exit {
     pub(crate) instance: u32,
     /// 128 plus the signal number if a signal ended the process. `None`: it did not start, or the code is unknown.
     pub(crate) code: Option<i64>,
     pub(crate) is_planned: bool,
+    /// The plan's `restart` has started the next process.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) is_restarted: bool,
     pub(crate) last_output: Vec<String>,
+    /// The error that it logged just before, unless its last lines show one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) logged_error: Option<String>,
 }
+
+/// A verdict quotes this many of an exit's last lines.
+pub(crate) const QUOTED_LINES: usize = 3;
 
 impl Exit {
     pub(crate) fn is_crash(&self) -> bool {
-        !self.is_planned && self.code != Some(0)
+        !self.is_planned && !self.is_restarted && self.code != Some(0)
+    }
+
+    /// It has ended for good, by itself and without an error.
+    pub(crate) fn is_done(&self) -> bool {
+        !self.is_planned && !self.is_restarted && self.code == Some(0)
     }
 }
 

@@ -26,6 +26,12 @@ use crate::ui::{Screen, Style};
 
 const RESET_WITHIN: Duration = Duration::from_secs(60);
 
+/// The time of a hunt that runs until its list is complete.
+const UNLIMITED: Duration = Duration::from_secs(365 * 86_400);
+
+const PARALLEL_HINT: &str =
+    "it has no file open for writing, and connects only to Kafka; unless it keeps other state, --parallel 4 is faster";
+
 /// What the trials of a hunt share.
 pub(crate) struct Hunt<'a> {
     /// The plan of a trial in a namespace.
@@ -35,7 +41,8 @@ pub(crate) struct Hunt<'a> {
     /// Saves the results so far.
     pub(crate) save: &'a dyn Fn(&Search) -> anyhow::Result<()>,
     pub(crate) folder: &'a Path,
-    pub(crate) time: Duration,
+    /// `None`: until the list is complete.
+    pub(crate) time: Option<Duration>,
     pub(crate) parallel: usize,
     /// A shell command that precedes each trial.
     pub(crate) reset: Option<&'a str>,
@@ -72,14 +79,17 @@ impl Hunt<'_> {
     /// After an error, the running trials are stopped in order, so that their processes end.
     async fn trials(&self, cluster: &Arc<dyn Deployment>, search: &mut Search, began: Moment) -> anyhow::Result<()> {
         let earlier = search.elapsed;
-        let deadline = began + self.time;
+        let total = self.time.unwrap_or(UNLIMITED);
+        let deadline = began + total;
         let mut running = FuturesUnordered::new();
         let mut failure = None;
         loop {
             while running.len() < self.parallel && self.stop.cause().is_none() && self.clock.now() < deadline {
                 let remaining = deadline.since(self.clock.now());
-                let Some(trial) = search.start(Budget { total: self.time, remaining, is_parallel: self.parallel > 1 }) else { break };
-                let counts = format!("{} tried, {} found, {} s left", search.faults_tried(), search.findings(), remaining.as_secs());
+                let budget = Budget { total, remaining, parallel: self.parallel, uses_spare_time: self.time.is_some() };
+                let Some(trial) = search.start(budget) else { break };
+                let left = if self.time.is_some() { format!("{} s", remaining.as_secs()) } else { search.faults_left().to_string() };
+                let counts = format!("{} tried, {} found, {left} left", search.faults_tried(), search.findings());
                 self.screen.stage(&format!("trial {} ({counts}): {}", trial.number, trial.describe()));
                 running.push(async move {
                     let began = self.clock.now();
@@ -92,6 +102,9 @@ impl Hunt<'_> {
             match &outcome {
                 Ok(Some(outcome)) => search.record(&trial, outcome, took).iter().for_each(|line| self.screen.note(Tone::Plain, line)),
                 _ => search.cancel(&trial),
+            }
+            if trial.is_clean_run() && search.seems_stateless() && self.parallel == 1 && self.reset.is_none() {
+                self.screen.note(Tone::Plain, PARALLEL_HINT);
             }
             if let Err(error) = outcome.and_then(|_| (self.save)(search)) {
                 self.stop.abort(EndCause::Error, error.to_string());

@@ -9,7 +9,7 @@ use crate::kafka::wire::names;
 
 const NAME_IN_QUOTES: Kind = Kind::Text { what: "a name in quotes", pattern: "^[A-Za-z_]+$" };
 const FAULTS: &[&str] =
-    &["error", "drop-ack", "delay", "throttle", "stale-metadata", "wrong-leader-hint", "corrupt-fetch", "new-addresses", "none"];
+    &["error", "drop-ack", "delay", "throttle", "stale-metadata", "wrong-leader-hint", "corrupt-fetch", "new-addresses", "reset", "none"];
 
 static KEYS: Table = arguments(
     "`protocol`",
@@ -63,6 +63,7 @@ fn read(arguments: &Fields<'_>, scene: &mut Scene<'_>) -> Option<Operation> {
         }
         "throttle" => (Some(Fault::Throttle(delay?)), format!("throttle {}", show_duration(delay?))),
         "drop-ack" => (Some(Fault::LoseResponse(Duration::ZERO)), name.to_owned()),
+        "reset" => (Some(Fault::LoseRequest(Duration::ZERO)), name.to_owned()),
         "stale-metadata" => (Some(Fault::StaleMetadata), name.to_owned()),
         "wrong-leader-hint" => (Some(Fault::WrongLeaderHint), name.to_owned()),
         "corrupt-fetch" => (Some(Fault::CorruptFetch), name.to_owned()),

@@ -73,7 +73,7 @@ fn mistakes_get_an_error_with_a_hint() {
         (step("fault = 'error', api = 'Produce'"), "requires `error`"),
         (step("fault = 'error', api = 'Prodce', error = 'NOT_ENOUGH_REPLICAS'"), "did you mean `Produce`"),
         (step("fault = 'error', api = 'Produce', error = 'NOT_ENOUGH_REPLICA'"), "did you mean `NOT_ENOUGH_REPLICAS`"),
-        (step("fault = 'error', api = 'CreateTopics', error = 'NOT_CONTROLLER'"), "use one of Produce"),
+        (step("fault = 'error', api = 'DeleteTopics', error = 'NOT_CONTROLLER'"), "use one of Produce"),
         (step("fault = 'new-addresses', for = '1s'"), "does not apply"),
         (step("fault = 'drop-ack', share = 0"), "greater than 0"),
         (step("fault = 'drop-ack', group = 'b'"), "`b` is not an application"),

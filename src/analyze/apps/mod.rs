@@ -121,6 +121,9 @@ impl Apps {
                 app.rules.iter_mut().filter(|one| one.name == rule).for_each(|one| _ = one.failure.get_or_insert_with(|| why.clone()));
             }
             AppEvent::Undecided => app.is_undecided = true,
+            AppEvent::CrashLoop => {
+                app.exits.iter_mut().rfind(|one| one.what.exit.is_restarted).into_iter().for_each(|last| last.what.is_crash = true)
+            }
             _ if self.entries > KEPT_MAX => {}
             AppEvent::Skipped { partition, from, to, reason } => {
                 app.skips.push(Timed { at_ms, what: Skip { partition, offsets: to.abs_diff(from), reason } });
@@ -138,11 +141,11 @@ impl Apps {
             AppEvent::Fired(what) => {
                 // A run that is cut short has no final count.
                 app.rules.iter_mut().filter(|one| one.name == what.rule).for_each(|one| one.fired += 1);
-                app.trace.firings.push(Timed { at_ms, what });
+                app.trace.firings.push(Timed { at_ms: millis(time_us - what.earlier_us), what });
             }
             AppEvent::Recovered => app.trace.recoveries_ms.push(at_ms),
             AppEvent::Point(point) => app.trace.points.push(point),
-            AppEvent::Exchange(what) => app.trace.exchanges.push(Timed { at_ms, what }),
+            AppEvent::Exchange(what) => app.trace.exchanges.push(Timed { at_ms: millis(time_us - what.earlier_us), what }),
             AppEvent::Exit(exit) if !exit.is_planned || self.drain_us.is_none() => {
                 app.exits.push(Timed { at_ms, what: AppExit { is_crash: exit.is_crash(), exit } });
             }
@@ -338,7 +341,7 @@ impl Analysis {
                 let grace = seconds(kill.grace_us);
                 format!("`{name}/{}` did not exit within {grace} s of SIGTERM at the end of the run, and was killed", kill.instance)
             }));
-            let done = app.exits.iter().filter(|one| !one.what.is_crash && !one.what.exit.is_planned && !self.settings.may_be_job(name));
+            let done = app.exits.iter().filter(|one| one.what.exit.is_done() && !self.settings.may_be_job(name));
             warnings.extend(done.map(|one| {
                 format!("`{name}/{}` exited by itself at {:.1} s, with code 0", one.what.exit.instance, one.at_ms as f64 / 1e3)
             }));

@@ -14,8 +14,8 @@ use crate::digits::counted;
 use crate::ids::{BrokerId, TopicName, TopicPartition};
 use crate::model::thresholds::{COMMIT_INTERVAL, RESUME_TIME};
 use crate::record::apps::{
-    AppAudit, AppKind, AppSecond, Capped, Client, ConnectionProblem, Exchange, Exit, Firing, GroupUse, Point, Progress, Resumed,
-    SkipReason, Symptom, WireCounts,
+    AppAudit, AppKind, AppSecond, Capped, Client, ConnectionProblem, Exchange, Exit, Firing, GroupUse, Point, Progress, QUOTED_LINES,
+    Resumed, SkipReason, Symptom, WireCounts,
 };
 
 const PARTITIONS_NAMED_MAX: usize = 4;
@@ -185,6 +185,7 @@ pub(crate) struct Timed<T> {
 pub(crate) struct AppExit {
     #[serde(flatten)]
     pub(crate) exit: Exit,
+    /// Of the exits that were followed by a restart, only the last one of a crash loop is a crash.
     pub(crate) is_crash: bool,
 }
 
@@ -285,6 +286,10 @@ impl App {
         self.exits.iter().any(|exit| exit.what.is_crash)
     }
 
+    pub(crate) fn restarts(&self) -> usize {
+        self.exits.iter().filter(|exit| exit.what.exit.is_restarted).count()
+    }
+
     /// Whether the instance that last handled the stalled work has crashed.
     pub(crate) fn crash_explains(&self, stall: &AppHang) -> bool {
         self.exits.iter().any(|exit| exit.what.is_crash && stall.instance.is_none_or(|instance| instance == exit.what.exit.instance))
@@ -339,10 +344,15 @@ impl App {
 impl AppExit {
     /// `exited with code 1: last line`.
     pub(crate) fn describe(&self, app: &str) -> String {
-        let Exit { instance, code, last_output, .. } = &self.exit;
+        let Exit { instance, code, last_output, logged_error, .. } = &self.exit;
         let how = code.map_or_else(|| "ended without an exit code".to_owned(), |code| format!("exited with code {code}"));
-        let last = last_output[last_output.len().saturating_sub(3)..].iter().map(|line| line.trim()).collect::<Vec<_>>().join(" | ");
-        let output = if last.is_empty() { String::new() } else { format!("; its last output (apps/{app}-{instance}.log): {last}") };
+        let last =
+            last_output[last_output.len().saturating_sub(QUOTED_LINES)..].iter().map(|line| line.trim()).collect::<Vec<_>>().join(" | ");
+        let output = match logged_error {
+            Some(error) => format!("; its last error (apps/{app}-{instance}.log): {}", error.trim()),
+            None if last.is_empty() => String::new(),
+            None => format!("; its last output (apps/{app}-{instance}.log): {last}"),
+        };
         format!("`{app}/{instance}` {how}{output}")
     }
 }

@@ -58,7 +58,7 @@ pub(super) fn undecided(app @ App { name, .. }: &App) -> Vec<String> {
 }
 
 fn is_done(exit: &&Timed<AppExit>) -> bool {
-    !exit.what.is_crash && !exit.what.exit.is_planned
+    exit.what.exit.is_done()
 }
 
 /// The exit of the last process, if it exited by itself with code 0.
@@ -80,7 +80,11 @@ fn at(exit: &Timed<AppExit>, app: &App) -> String {
 pub(super) fn crashed(_: &Evidence<'_>, app: &App) -> Vec<String> {
     let crashes = app.exits.iter().filter(|exit| exit.what.is_crash);
     let unsupported = crashes.clone().next_back().and_then(|last| unsupported_before(last.at_ms, app));
-    crashes.map(|crash| at(crash, app)).chain(unsupported).collect()
+    let in_loop = format!("`{}` keeps crashing after the faults, and was restarted {} times; ", app.name, app.restarts());
+    crashes
+        .map(|crash| format!("{}{}", if crash.what.exit.is_restarted { &in_loop } else { "" }, at(crash, app)))
+        .chain(unsupported)
+        .collect()
 }
 
 /// A client's own error often says only that the connection was closed.

@@ -74,8 +74,8 @@ pub(crate) struct ProxyConfig {
     /// Active from the first connection.
     pub(crate) rules: Vec<Rule>,
     pub(crate) triggers: Option<mpsc::UnboundedSender<Trigger>>,
-    /// See `kafka::proxy::Produce::records`.
-    pub(crate) hashes_records: bool,
+    /// Requests get the hashes of their records, and their preconditions.
+    pub(crate) follows_rules: bool,
 }
 
 impl ProxyConfig {
@@ -200,7 +200,7 @@ impl KafkaProxy {
             let (_sender, no_faults) = watch::channel(Arc::default());
             let links = config.links.clone().unwrap_or(no_faults);
             let thread = Rc::new(ThreadState::new(clock, refused, watch::channel(BTreeSet::new()).1));
-            let view = RefCell::new(ProxyView::new(config.host(), config.namespace.clone(), config.hashes_records));
+            let view = RefCell::new(ProxyView::new(config.host(), config.namespace.clone(), config.follows_rules));
             let shared =
                 ProxyState { config, links, observer, faults, thread, view, connections: Cell::default(), sentinels: RefCell::default() };
             LocalSet::new().block_on(&runtime, end.run_until_cancelled(handle_commands(Rc::new(shared), received)));

@@ -15,14 +15,14 @@ use crate::ids::{GroupProtocol, TopicName};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, Election, KeyType, Replicas};
 use crate::kafka::proxy::Membership;
 use crate::member::control::{Act, ActError, Members};
-use crate::model::{RuleAction, RuleSpec};
+use crate::model::{RuleAction, RuleSpec, STOP_GRACE};
 use crate::record::apps::ProcessState;
-
-/// From SIGTERM to SIGKILL.
-const STOP_GRACE: Duration = Duration::from_secs(10);
 
 /// An added instance that gets no work is stopped after this time.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// It is also stopped if its group has not settled after this time.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(25);
 
 const MOVE_TIMEOUT: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -41,6 +41,10 @@ pub(super) struct RuleExecutor {
 impl RuleExecutor {
     pub(super) async fn run(self, mut triggers: mpsc::UnboundedReceiver<Trigger>) {
         let this = Arc::new(self);
+        // Without rules, a member that is left behind stays until its session expires.
+        if !this.rules.is_empty() {
+            tokio::spawn(Arc::clone(&this).remove_abandoned_members());
+        }
         while let Some(trigger) = triggers.recv().await {
             let this = Arc::clone(&this);
             tokio::spawn(async move {
@@ -48,6 +52,14 @@ impl RuleExecutor {
                 let outcome = this.perform(trigger).await;
                 this.app.wire.apply(Input::Acted(rule, outcome));
             });
+        }
+    }
+
+    async fn remove_abandoned_members(self: Arc<Self>) {
+        let (sender, mut members) = mpsc::unbounded_channel();
+        self.app.abandoned_members.get_or_init(|| sender);
+        while let Some(member) = members.recv().await {
+            self.expire(Some(member)).await;
         }
     }
 
@@ -118,21 +130,25 @@ impl RuleExecutor {
         let _ = timeout(within, done).await;
     }
 
-    /// Removes the member of a process that has ended without leaving its group. If that fails, its session expires by itself.
     async fn expire_session(&self, instance: u32) {
         let member = self.app.wire.tracker().member(instance);
+        self.expire(member).await;
+    }
+
+    /// Removes the member of a process that has ended without leaving its group. If that fails, its session expires by itself.
+    async fn expire(&self, member: Option<Membership>) {
         if let Some(member) = member.filter(|member| !member.is_static) {
             let _ = self.evict(&member).await;
         }
     }
 
-    async fn add_instance(&self, works_for: Duration) -> Result<(), String> {
+    async fn add_instance(&self, stable_for: Duration) -> Result<(), String> {
         let instance = self.app.size();
         self.app.resize(instance + 1);
         self.act(instance, Act::Start).await?;
         self.wait_for(instance, self.app.spec.start_within, Tracker::has_connected).await;
         self.wait_for(instance, JOIN_TIMEOUT, Tracker::has_progressed).await;
-        sleep(works_for).await;
+        self.wait_until_stable(stable_for).await;
         self.app.resize(instance);
         let state = self.app.wire.tracker().state(instance);
         if state == ProcessState::Running {
@@ -140,6 +156,14 @@ impl RuleExecutor {
         }
         self.expire_session(instance).await;
         Ok(())
+    }
+
+    async fn wait_until_stable(&self, stable_for: Duration) {
+        let (clock, began) = (&self.witness.clock, self.witness.clock.now());
+        let stable_at = || began.max(self.app.wire.tracker().rebalanced_at(clock.now())).min(began + SETTLE_TIMEOUT) + stable_for;
+        while clock.now() < stable_at() {
+            sleep(POLL_INTERVAL).await;
+        }
     }
 
     async fn evict(&self, Membership { group, member, protocol, .. }: &Membership) -> Result<(), String> {

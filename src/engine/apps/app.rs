@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -19,6 +19,7 @@ use crate::clock::{Clock, Moment};
 use crate::cluster::guest::GuestOutput;
 use crate::engine::recorder::lock;
 use crate::engine::traffic::{Input, Wire};
+use crate::kafka::proxy::Membership;
 use crate::member::control::{Act, ActError, Confirmation, Members};
 use crate::model::{AppSpec, Feature};
 use crate::record::apps::{Exit, ProcessState};
@@ -32,6 +33,9 @@ const LAST_OUTPUT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The proxy sees the connections of a process close within this time of its end.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// From the exit of a supervised process to the start of the next.
+const RESTART_DELAY: Duration = Duration::from_secs(1);
 
 /// Receives the evidence that an action took effect, or why it did not.
 type Reply = oneshot::Sender<Result<String, String>>;
@@ -49,6 +53,9 @@ pub(super) struct App {
     pids: Mutex<BTreeMap<u32, i32>>,
     size: AtomicU32,
     launches: AtomicU32,
+    is_ending: AtomicBool,
+    /// Gets the group member that a restarted process has left behind.
+    pub(super) abandoned_members: OnceLock<mpsc::UnboundedSender<Membership>>,
 }
 
 impl App {
@@ -68,6 +75,8 @@ impl App {
             pids,
             size,
             launches,
+            is_ending: AtomicBool::new(false),
+            abandoned_members: OnceLock::new(),
         }
     }
 
@@ -85,6 +94,7 @@ impl App {
 
     /// Paused instances are killed.
     pub(super) async fn stop_all(self: &Arc<Self>, grace: Duration) {
+        self.is_ending.store(true, Ordering::Relaxed);
         let stop = |instance| Arc::clone(self).act(instance, Act::Stop(grace)).or_else(|_| Arc::clone(self).act(instance, Act::Kill)).ok();
         join_all(self.live_instances().into_iter().filter_map(stop)).await;
     }
@@ -102,7 +112,36 @@ impl App {
         instances.into_iter().filter(|instance| self.wire.tracker().state(*instance) != ProcessState::Exited).collect()
     }
 
-    async fn supervise(self: Arc<Self>, instance: u32, started: Reply, acts: mpsc::Receiver<(Act, Reply)>) {
+    /// `delay` applies to a start. The instance counts as running meanwhile, so that its work stays pending.
+    fn act_after(self: Arc<Self>, instance: u32, act: Act, delay: Duration) -> Result<Confirmation, ActError> {
+        use ProcessState::*;
+        let ((reply, replied), mut supervisors) = (oneshot::channel(), lock(&self.supervisors));
+        let mut tracker = self.wire.tracker();
+        let next = match (act, tracker.state(instance)) {
+            (Act::Start, Exited) | (Act::Unpause, Paused) => Running,
+            (Act::Kill, Running | Paused | Stopping) | (Act::Stop(_), Running) => Stopping,
+            (Act::Pause, Running) => Paused,
+            (_, Exited) => return Err(ActError::NoOp(format!("`{}/{instance}` is not running", self.spec.name))),
+            (_, state) => {
+                return Err(ActError::NoOp(format!("`{}/{instance}` is {}", self.spec.name, format!("{state:?}").to_lowercase())));
+            }
+        };
+        if act == Act::Start {
+            let (tx, acts) = mpsc::channel(ACTS_MAX);
+            supervisors.insert(instance, tx);
+            self.runtime.spawn(Arc::clone(&self).supervise(instance, delay, reply, acts));
+        } else {
+            let busy = |_| ActError::Failed("the process is exiting or has not reacted to earlier steps".to_owned());
+            supervisors[&instance].try_send((act, reply)).map_err(busy)?;
+        }
+        tracker.apply(self.clock.now(), Input::Process(instance, next));
+        Ok(Box::pin(async { replied.await.unwrap_or_else(|_| Err("the process exited first".to_owned())).map_err(ActError::Failed) }))
+    }
+
+    async fn supervise(self: Arc<Self>, instance: u32, delay: Duration, started: Reply, acts: mpsc::Receiver<(Act, Reply)>) {
+        if !delay.is_zero() {
+            sleep(delay).await;
+        }
         let mut output =
             OutputLog::new(self.output.join(format!("{}-{instance}.log", self.spec.name)), self.env.secrets(&self.spec.program));
         let mut on_exit = Vec::new();
@@ -115,6 +154,7 @@ impl App {
         };
         // A step that was cancelled no longer listens.
         let _ = started.send(launched.as_ref().map(|_| "the process has started".to_owned()).map_err(Clone::clone));
+        let may_restart = self.spec.is_supervised && launched.is_ok();
         let code = match launched {
             Ok(process) => self.monitor(instance, process, acts, &mut output, &mut on_exit).await,
             Err(reason) => {
@@ -123,10 +163,25 @@ impl App {
             }
         };
         let is_planned = self.wire.tracker().state(instance) == ProcessState::Stopping;
-        self.wire.apply(Input::Exited(Exit { instance, code, is_planned, last_output: output.finish() }));
+        let is_finished = (self.spec.is_job && code == Some(0)) || self.is_ending.load(Ordering::Relaxed);
+        let is_restarted = may_restart && !is_planned && !is_finished;
+        let logged_error = output.hidden_error(self.clock.now()).filter(|_| !is_planned);
+        self.wire.apply(Input::Exited(Exit { instance, code, is_planned, is_restarted, last_output: output.finish(), logged_error }));
+        if is_restarted {
+            return self.restart(instance);
+        }
         let ending = code.map_or_else(|| "the process has ended".to_owned(), |code| format!("exited with code {code}"));
         let confirmed = if is_planned { self.await_disconnect(instance, ending).await } else { Ok(ending) };
         on_exit.into_iter().for_each(|reply: Reply| _ = reply.send(confirmed.clone()));
+    }
+
+    fn restart(self: Arc<Self>, instance: u32) {
+        if let Some((members, member)) = self.abandoned_members.get().zip(self.wire.tracker().member(instance)) {
+            // The receiver ends with the load.
+            let _ = members.send(member);
+        }
+        // It fails only if a step has just started the instance.
+        let _ = self.act_after(instance, Act::Start, RESTART_DELAY);
     }
 
     /// A command can be a wrapper, such as `docker compose up`, whose end leaves the application running.
@@ -212,28 +267,7 @@ impl Members for App {
     }
 
     fn act(self: Arc<Self>, instance: u32, act: Act) -> Result<Confirmation, ActError> {
-        use ProcessState::*;
-        let ((reply, replied), mut supervisors) = (oneshot::channel(), lock(&self.supervisors));
-        let mut tracker = self.wire.tracker();
-        let next = match (act, tracker.state(instance)) {
-            (Act::Start, Exited) | (Act::Unpause, Paused) => Running,
-            (Act::Kill, Running | Paused | Stopping) | (Act::Stop(_), Running) => Stopping,
-            (Act::Pause, Running) => Paused,
-            (_, Exited) => return Err(ActError::NoOp(format!("`{}/{instance}` is not running", self.spec.name))),
-            (_, state) => {
-                return Err(ActError::NoOp(format!("`{}/{instance}` is {}", self.spec.name, format!("{state:?}").to_lowercase())));
-            }
-        };
-        if act == Act::Start {
-            let (tx, acts) = mpsc::channel(ACTS_MAX);
-            supervisors.insert(instance, tx);
-            self.runtime.spawn(Arc::clone(&self).supervise(instance, reply, acts));
-        } else {
-            let busy = |_| ActError::Failed("the process is exiting or has not reacted to earlier steps".to_owned());
-            supervisors[&instance].try_send((act, reply)).map_err(busy)?;
-        }
-        tracker.apply(self.clock.now(), Input::Process(instance, next));
-        Ok(Box::pin(async { replied.await.unwrap_or_else(|_| Err("the process exited first".to_owned())).map_err(ActError::Failed) }))
+        self.act_after(instance, act, Duration::ZERO)
     }
 
     fn resize(&self, size: u32) -> (u32, Vec<u32>) {

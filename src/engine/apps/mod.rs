@@ -5,6 +5,7 @@
 mod actions;
 mod app;
 pub(super) mod output;
+mod outside_state;
 pub(super) mod process;
 mod resources;
 pub(super) mod settle;
@@ -134,7 +135,7 @@ impl Apps<'_> {
             namespace: self.plan.namespace.clone().map(Namespace),
             rules: traffic::proxy_rules(&rules).ok_or_else(|| failed(spec, "one of its rules is invalid".to_owned(), true))?,
             triggers: Some(triggers),
-            hashes_records: follows_rules,
+            follows_rules,
             ..ProxyConfig::of(cluster, &spec.name, self.plan.seed)
         };
         let namespace = self.plan.namespace.as_deref().unwrap_or_default();
@@ -250,7 +251,8 @@ impl Workload for Apps<'_> {
             }
             brokers().for_each(|broker| drop(thread.runtime.spawn(witness().follow_inputs(broker.id, apps.clone()))));
             apps.iter().for_each(|app| drop(thread.runtime.spawn(witness().follow_groups(Arc::clone(app)))));
-            thread.runtime.spawn(resources::sample(apps.clone()));
+            let is_run_without_faults = self.plan.namespace.is_some() && self.plan.rules.is_empty() && self.plan.steps.is_empty();
+            thread.runtime.spawn(resources::sample(apps.clone(), is_run_without_faults));
             let (finished, driven) = (self.shared.drivers_finished.clone(), apps.clone());
             thread.runtime.spawn(async move {
                 finished.cancelled().await;

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use crate::clock::Moment;
 use crate::cluster::guest::GuestOutput;
+use crate::record::apps::QUOTED_LINES;
 
 /// A full file becomes `NAME.log.1` and replaces the one before, so the end of the output is always kept.
 const FILE_BYTES_MAX: u64 = 4 << 20;
@@ -98,6 +99,12 @@ impl OutputLog {
         self.logged_error.clone()
     }
 
+    /// The error that was logged just now, if a stack trace or the like has pushed it out of the lines that a report quotes.
+    pub(in crate::engine) fn hidden_error(&self, now: Moment) -> Option<String> {
+        let is_shown = self.last.iter().rev().take(QUOTED_LINES).any(|line| ERROR_MARKERS.iter().any(|mark| line.contains(mark)));
+        self.logged_error().filter(|(_, at)| !is_shown && now.since(*at) <= ERROR_SERIES_GAP).map(|(line, _)| line)
+    }
+
     /// Returns the last lines.
     pub(in crate::engine) fn finish(mut self) -> Vec<String> {
         for partial in std::mem::take(&mut self.partial).iter().filter(|partial| !partial.is_empty()) {
@@ -157,6 +164,19 @@ mod tests {
         let long = format!("{} ERROR due to a.FencedException: old epoch\n", "é".repeat(300));
         output.write(Moment(60_000_000), &GuestOutput::Err(long.into()), |_| {});
         assert_eq!(output.logged_error().unwrap().0, "a.FencedException: old epoch");
+    }
+
+    #[test]
+    fn a_recent_error_is_quoted_in_place_of_the_end_of_its_stack_trace() {
+        let folder = tempfile::tempdir().unwrap();
+        let hidden = |text: &'static str, second: u64| {
+            let mut output = OutputLog::new(folder.path().join("app-0.log"), Vec::new());
+            output.write(Moment(0), &GuestOutput::Err(text.into()), |_| {});
+            output.hidden_error(Moment(second * 1_000_000))
+        };
+        let node = "TypeError: no group\n    at run (a.js:1)\n  code: 22\n}\n";
+        assert_eq!([hidden(node, 1), hidden(node, 60)], [Some("TypeError: no group".to_owned()), None]);
+        assert_eq!(hidden("ERROR retrying\nTraceback\n  File a.py\n    run()\nKeyError: 1\n", 1), None);
     }
 
     #[test]

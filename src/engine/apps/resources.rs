@@ -9,15 +9,16 @@ use procfs_core::FromRead;
 use procfs_core::process::Stat;
 
 use super::app::App;
+use super::outside_state::Sockets;
 use crate::engine::traffic::Input;
 use crate::record::apps::Resources;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
-pub(super) async fn sample(apps: Vec<Arc<App>>) {
+pub(super) async fn sample(apps: Vec<Arc<App>>, finds_outside_state: bool) {
     loop {
         tokio::time::sleep(INTERVAL).await;
-        let processes = Processes::read();
+        let processes = Processes { sockets: finds_outside_state.then(Sockets::read), ..Processes::read() };
         for app in &apps {
             for (instance, pid) in app.pids() {
                 if let Some(used) = processes.tree_of(pid) {
@@ -33,6 +34,7 @@ pub(super) async fn sample(apps: Vec<Arc<App>>) {
 struct Processes {
     all: BTreeMap<i32, Stat>,
     children: BTreeMap<i32, Vec<i32>>,
+    sockets: Option<Sockets>,
 }
 
 impl Processes {
@@ -57,6 +59,7 @@ impl Processes {
             used.rss_bytes += stat.rss * rustix::param::page_size() as u64;
             used.threads += stat.num_threads.unsigned_abs();
             used.open_files = used.open_files.zip(open_files(stat.pid)).map(|(sum, own)| sum + own);
+            used.has_outside_state = used.has_outside_state.max(self.sockets.as_ref().map(|sockets| sockets.has_outside_state(stat.pid)));
             pending.extend(self.children.get(&stat.pid).into_iter().flatten().filter(|child| **child != root));
         }
         Some(used)

@@ -2,7 +2,7 @@
 
 use crate::clock::Moment;
 use crate::ids::{ProducerIndex, TopicPartition};
-use crate::record::apps::{AppEvent, AppKind, reader_of};
+use crate::record::apps::{AppEvent, AppKind, Exchange, Firing, reader_of};
 use crate::record::event::Event;
 use crate::record::groups::GroupEvent;
 
@@ -118,6 +118,11 @@ impl Outbox {
         let mut events = Vec::new();
         for (at, mut event) in self.waiting.drain(..) {
             rebase(&mut event, &|time_us| *time_us = in_run(*time_us));
+            if let Event::App(app) = &mut event
+                && let AppEvent::Fired(Firing { earlier_us, .. }) | AppEvent::Exchange(Exchange { earlier_us, .. }) = &mut app.event
+            {
+                *earlier_us = load_start.since(at).as_micros() as i64;
+            }
             events.push((in_run(absolute_us(at)), event));
         }
         let last_us = events.last().map_or(in_run(0), |(at_us, _)| *at_us);

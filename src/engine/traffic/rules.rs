@@ -8,6 +8,7 @@ use super::tracker::Tracker;
 use crate::clock::Moment;
 use crate::engine::workload::Ending;
 use crate::ids::{BrokerId, ClientPhase, GroupProtocol};
+use crate::kafka::proxy::errors::broker_error;
 use crate::kafka::proxy::{Body, Call, Content, Fault, Membership, Reply, Rule};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::{api_key, api_name, error_named};
@@ -88,7 +89,7 @@ impl Rules {
             let is_past = spec.fault.phase.is_some_and(|phase| phase < ClientPhase::Transaction && phase != ClientPhase::Rebalance);
             **fired < spec.fault.times.min(FIRINGS_MAX) && !is_past && spec.after.as_ref().is_none_or(has_fired)
         };
-        let within = self.specs.iter().zip(&self.fired).filter(is_pending).map(|(spec, _)| spec.within).max()?;
+        let within = self.specs.iter().zip(&self.fired).filter(is_pending).map(|(spec, _)| spec.within + spec.fault.wait()).max()?;
         Some(steps_ended.max(self.recovered_at) + within)
     }
 }
@@ -114,7 +115,10 @@ pub(in crate::engine) fn proxy_rules(specs: &[RuleSpec]) -> Option<Vec<Rule>> {
             wait: spec.error_delay(),
             api: Some(api),
             phase: spec.phase,
+            precondition: spec.error.as_deref().and_then(|error| broker_error(&spec.api, error)?.precondition),
+            lasts: spec.lasts(),
             after,
+            after_for: spec.wait(),
             nth: spec.nth,
             times: spec.times,
             share: 1.0,
@@ -171,7 +175,9 @@ impl Tracker {
         if *nth < OCCURRENCES_MAX {
             *nth += 1;
             let after = rules.last.filter(|_| rules.is_interrupted).map(|(rule, _)| rules.specs[rule].name.clone());
-            self.outbox.event(call.sent_at, AppEvent::Point(Point { api: api_name(call.api), phase, nth: (*nth).into(), after }));
+            let timeout_ms = if let Body::Produce(produce) = &call.body { Some(produce.timeout.as_millis() as u64) } else { None };
+            let (api, preconditions) = (api_name(call.api), call.preconditions.clone());
+            self.outbox.event(call.sent_at, AppEvent::Point(Point { api, phase, nth: (*nth).into(), after, preconditions, timeout_ms }));
         }
     }
 
@@ -230,7 +236,7 @@ impl Tracker {
         let ends = match (spec.action, spec.delay()) {
             (RuleAction::Hold | RuleAction::Delay, Some(time)) => at + time,
             (RuleAction::LoseRequest | RuleAction::LoseResponse, Some(silence)) if silence <= STALE_AFTER => at + silence,
-            _ => at + spec.error_delay(),
+            _ => at + spec.error_delay() + spec.lasts(),
         };
         rules.last = Some((rule, rules.last.map_or(ends, |(_, ended)| ended.max(ends))));
         rules.is_interrupted = self.closed_at.is_none();
@@ -238,7 +244,7 @@ impl Tracker {
         rules.occurrences.retain(|(phase, _), _| *phase >= ClientPhase::Transaction);
         rules.recent.drain(..).for_each(|(at, exchange)| self.outbox.event(at, AppEvent::Exchange(exchange)));
         rules.to_trace = TRACED_AFTER_MAX;
-        self.outbox.event(at, AppEvent::Fired(Firing { rule: rules.specs[rule].name.clone(), instance, node }));
+        self.outbox.event(at, AppEvent::Fired(Firing { rule: rules.specs[rule].name.clone(), instance, node, earlier_us: 0 }));
     }
 
     /// An action on a process or on the cluster is over.
@@ -262,6 +268,7 @@ impl Tracker {
             took_us: at.micros_from(call.sent_at),
             is_answered: response.is_some(),
             error: response.flatten().map(ErrorCode::name),
+            earlier_us: 0,
         };
         let rules = &mut self.rules;
         if rules.to_trace > 0 {
@@ -285,6 +292,11 @@ impl Tracker {
     pub(in crate::engine) fn member(&self, index: u32) -> Option<Membership> {
         let member = self.instances.get(&index)?.lifetime.member.clone();
         member.filter(|member| matches!(member.protocol, GroupProtocol::Classic | GroupProtocol::Consumer))
+    }
+
+    /// The last time at which a member was giving up or receiving partitions.
+    pub(in crate::engine) fn rebalanced_at(&self, now: Moment) -> Moment {
+        self.running().map(|one| if one.is_rebalancing(now) { now } else { one.rebalancing_until }).max().unwrap_or_default()
     }
 
     pub(in crate::engine) fn has_progressed(&self, index: u32) -> bool {

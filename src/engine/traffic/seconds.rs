@@ -161,7 +161,10 @@ impl Tracker {
     /// A process that exits with 0 may have had nothing more to send, unless a batch is unacknowledged.
     pub(super) fn exited(&mut self, at: Moment, exit: Exit) {
         let index = exit.instance;
-        let is_done = !exit.is_planned && exit.code == Some(0);
+        let is_done = exit.is_done();
+        if exit.is_restarted {
+            self.restarts.add(at);
+        }
         let is_open = exit.is_planned && self.closed_at.is_some();
         let instance = instance_of(&mut self.instances, index);
         if !self.liveness.is_concluded {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use kafka_protocol::messages::ApiKey;
 use rustc_hash::FxHashMap;
 
+use super::checkers::crash_loop::Restarts;
 use super::checkers::fetch_after_commit::Refetches;
 use super::checkers::liveness::Liveness;
 use super::checkers::no_retry::Resends;
@@ -58,6 +59,7 @@ pub(in crate::engine) struct Tracker {
     pub(super) rules: Rules,
     pub(super) resends: Resends,
     pub(super) refetches: Refetches,
+    pub(super) restarts: Restarts,
     pub(super) metrics: WireMetrics,
     /// The end of the load.
     pub(super) closed_at: Option<Moment>,
@@ -93,6 +95,7 @@ impl Tracker {
             rules: Rules::default(),
             resends: Resends::default(),
             refetches: Refetches::default(),
+            restarts: Restarts::default(),
             metrics: WireMetrics::default(),
             closed_at: None,
             epoch_us,

@@ -43,7 +43,6 @@ pub(super) fn request(header: &Header, view: &ProxyView) -> Option<Body> {
             Body::Member(Membership { topics: topic_names(&mut reader)?, ..member })
         }
         ApiKey::ShareFetch => Body::Fetch(share_fetch(&mut flexible_since(0)?, view)?),
-        ApiKey::TxnOffsetCommit => Body::Commit(transactional_commit(&mut flexible_since(3)?, version, view)?),
         ApiKey::InitProducerId => {
             let mut reader = flexible_since(2)?;
             Body::InitTransactions { id: reader.text().filter(|id| !id.is_empty())?, timeout: millis(reader.i32()?) }
@@ -156,7 +155,22 @@ pub(super) fn commit(header: &Header) -> Option<(String, Vec<OffsetCommitRequest
     Some((group, committed_topics(&mut reader, version >= 10, after_offset)?))
 }
 
-fn transactional_commit(reader: &mut FieldReader, version: i16, view: &ProxyView) -> Option<Commit> {
+/// The generation or member epoch of an OffsetCommit or TxnOffsetCommit request, if its version has one.
+pub(super) fn generation(header: &Header) -> Option<i32> {
+    let is_transactional = header.api == ApiKey::TxnOffsetCommit as i16;
+    let (since, flexible_since) = if is_transactional { (3, 3) } else { (1, 8) };
+    let mut reader = FieldReader::new(header.rest.clone(), header.version >= flexible_since).filter(|_| header.version >= since)?;
+    reader.text()?;
+    if is_transactional {
+        let _group_and_producer = (reader.text()?, reader.skip(10)?);
+    }
+    reader.i32()
+}
+
+/// A TxnOffsetCommit request of any version, and its topics.
+pub(super) fn transactional_commit(header: &Header, view: &ProxyView) -> Option<(Commit, Vec<OffsetCommitRequestTopic>)> {
+    let version = header.version;
+    let reader = &mut FieldReader::new(header.rest.clone(), version >= 3)?;
     let transaction = Some(reader.text()?);
     let group = reader.text()?;
     reader.skip(10)?;
@@ -164,7 +178,7 @@ fn transactional_commit(reader: &mut FieldReader, version: i16, view: &ProxyView
         let _generation_member_and_instance = (reader.i32()?, reader.text()?, reader.text()?);
     }
     let topics = committed_topics(reader, version >= 6, if version >= 2 { 4 } else { 0 })?;
-    Some(Commit { group, offsets: offsets(&topics, view), transaction })
+    Some((Commit { group, offsets: offsets(&topics, view), transaction }, topics))
 }
 
 fn committed_topics(reader: &mut FieldReader, has_ids: bool, after_offset: usize) -> Option<Vec<OffsetCommitRequestTopic>> {

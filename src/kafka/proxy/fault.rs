@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use kafka_protocol::messages::add_partitions_to_txn_response::{AddPartitionsToTxnPartitionResult, AddPartitionsToTxnTopicResult};
+use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
 use kafka_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use kafka_protocol::messages::produce_response::{LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse, TopicProduceResponse};
-use kafka_protocol::messages::txn_offset_commit_response::{TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic};
 use kafka_protocol::messages::*;
 
 use super::errors::error_apis;
@@ -72,13 +72,37 @@ fn can_fail(call: &Call, code: ErrorCode) -> bool {
         Ok(ApiKey::Fetch) if SESSION_ERRORS.contains(&code.0) => version >= SESSIONS_SINCE,
         Ok(ApiKey::Metadata) if code == ErrorCode::REBOOTSTRAP_REQUIRED => version >= REBOOTSTRAP_SINCE,
         Ok(ApiKey::AddPartitionsToTxn) => version <= 3,
-        Ok(ApiKey::TxnOffsetCommit) => has_version::<TxnOffsetCommitRequest>(version),
+        Ok(ApiKey::OffsetCommit | ApiKey::TxnOffsetCommit) => matches!(call.body, Body::Commit(_)) && commit_layout(call).is_some(),
+        Ok(ApiKey::OffsetFetch) => has_version::<OffsetFetchResponse>(version),
+        Ok(ApiKey::CreateTopics) => has_version::<CreateTopicsRequest>(version),
         Ok(ApiKey::ListOffsets) => (1..=LIST_OFFSETS_MAX).contains(&version),
         _ => true,
     }
 }
 
+/// The version of OffsetCommit whose response has the layout of the response to this commit.
+fn commit_layout(call: &Call) -> Option<i16> {
+    match call.version {
+        version if call.api == ApiKey::OffsetCommit as i16 => has_version::<OffsetCommitResponse>(version).then_some(version),
+        0..=2 => Some(7),
+        3..=5 => Some(8),
+        6 => Some(10),
+        _ => None,
+    }
+}
+
 impl Fault {
+    /// Whether the client is certain to get it in the response to this request. An error needs a topic or a partition to fail.
+    pub(super) fn reaches_client(self, call: &Call) -> bool {
+        let (Self::Error { code, .. } | Self::ErrorAfter { code, .. }) = self else { return true };
+        match &call.body {
+            Body::Fetch(fetch) if call.api == ApiKey::Fetch as i16 => SESSION_ERRORS.contains(&code.0) || !fetch.offsets.is_empty(),
+            Body::Metadata(topics) => code == ErrorCode::REBOOTSTRAP_REQUIRED || *topics != Some(0),
+            Body::Commit(commit) => !commit.offsets.is_empty(),
+            _ => true,
+        }
+    }
+
     pub(super) fn applies_to(self, call: &Call) -> bool {
         let key = ApiKey::try_from(call.api);
         match self {
@@ -116,11 +140,13 @@ impl Fault {
                     let partitions = topic.partitions.iter().map(|one| failed.clone().with_partition_index(one.partition_index)).collect();
                     OffsetCommitResponseTopic::default().with_name(topic.name).with_topic_id(topic.topic_id).with_partitions(partitions)
                 });
-                Some(encode_response(id, version, &OffsetCommitResponse::default().with_topics(topics.collect())))
+                Some(encode_response(id, commit_layout(call)?, &OffsetCommitResponse::default().with_topics(topics.collect())))
             }
             (Self::Error { code, .. }, Decoded::AddPartitions(request)) => Some(encode_response(id, version, &not_added(request, code))),
-            (Self::Error { code, .. }, Decoded::TransactionalCommit(request)) => {
-                Some(encode_response(id, version, &not_committed(request, code)))
+            (Self::Error { code, .. }, Decoded::CreateTopics(request)) => {
+                let failed = CreatableTopicResult::default().with_error_code(code.0).with_error_message(None);
+                let topics = request.topics.into_iter().map(|topic| failed.clone().with_name(topic.name));
+                Some(encode_response(id, version, &CreateTopicsResponse::default().with_topics(topics.collect())))
             }
             (Self::Error { code, api }, _) => match ApiKey::try_from(api).ok()? {
                 ApiKey::JoinGroup => failed!(JoinGroupResponse, code),
@@ -129,6 +155,8 @@ impl Fault {
                 ApiKey::ConsumerGroupHeartbeat => failed!(ConsumerGroupHeartbeatResponse, code),
                 ApiKey::InitProducerId => failed!(InitProducerIdResponse, code),
                 ApiKey::ShareGroupHeartbeat => failed!(ShareGroupHeartbeatResponse, code),
+                ApiKey::ShareFetch => failed!(ShareFetchResponse, code),
+                ApiKey::ShareAcknowledge => failed!(ShareAcknowledgeResponse, code),
                 ApiKey::LeaveGroup => failed!(LeaveGroupResponse, code),
                 ApiKey::AddOffsetsToTxn => failed!(AddOffsetsToTxnResponse, code),
                 ApiKey::EndTxn => failed!(EndTxnResponse, code),
@@ -175,13 +203,4 @@ fn not_added(request: AddPartitionsToTxnRequest, code: ErrorCode) -> AddPartitio
         AddPartitionsToTxnTopicResult::default().with_name(topic.name).with_results_by_partition(partitions)
     });
     AddPartitionsToTxnResponse::default().with_results_by_topic_v3_and_below(topics.collect())
-}
-
-fn not_committed(request: TxnOffsetCommitRequest, code: ErrorCode) -> TxnOffsetCommitResponse {
-    let failed = |index| TxnOffsetCommitResponsePartition::default().with_partition_index(index).with_error_code(code.0);
-    let topics = request.topics.into_iter().map(|topic| {
-        let partitions = topic.partitions.iter().map(|one| failed(one.partition_index)).collect();
-        TxnOffsetCommitResponseTopic::default().with_name(topic.name).with_partitions(partitions)
-    });
-    TxnOffsetCommitResponse::default().with_topics(topics.collect())
 }

@@ -14,6 +14,7 @@ mod fault;
 mod framer;
 mod model;
 mod namespace;
+mod preconditions;
 mod reader;
 mod request;
 mod response;

@@ -14,7 +14,7 @@ use uuid::Uuid;
 use super::fault::Fault;
 use super::namespace::Namespace;
 use crate::clock::{Moment, as_micros};
-use crate::ids::{BrokerId, GroupProtocol, LeaderEpoch, PartitionIndex, TopicId, TopicName, TopicPartition};
+use crate::ids::{BrokerId, GroupProtocol, LeaderEpoch, PartitionIndex, Precondition, TopicId, TopicName, TopicPartition};
 pub(crate) use crate::kafka::wire::batch_header::BatchHeader;
 use crate::kafka::wire::error::ErrorCode;
 
@@ -62,6 +62,9 @@ pub(crate) struct Call {
     /// Produce with `acks=0` has none.
     pub(crate) expects_response: bool,
     pub(crate) body: Body,
+    /// Empty unless the application has rules, or is in a hunt.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) preconditions: Vec<Precondition>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -250,14 +253,17 @@ pub(crate) struct ProxyView {
     /// The address of the proxy's listeners, or `None` for loopback.
     pub(super) host: Option<Ipv4Addr>,
     pub(super) namespace: Option<Namespace>,
-    pub(super) hashes_records: bool,
+    /// Requests get the hashes of their records, and their preconditions.
+    pub(super) follows_rules: bool,
+    /// The groups with the consumer protocol (KIP-848).
+    pub(super) consumer_groups: FxHashSet<String>,
     /// Rejected records that have not been sent again.
     pub(super) rejected: FxHashSet<u64>,
 }
 
 impl ProxyView {
-    pub(crate) fn new(host: Ipv4Addr, namespace: Option<Namespace>, hashes_records: bool) -> Self {
-        Self { host: Some(host), namespace, hashes_records, ..Self::default() }
+    pub(crate) fn new(host: Ipv4Addr, namespace: Option<Namespace>, follows_rules: bool) -> Self {
+        Self { host: Some(host), namespace, follows_rules, ..Self::default() }
     }
 
     /// A topic in a subscription or an assignment, which the namespace has not renamed.

@@ -5,6 +5,7 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::ApiKey;
+use regex_syntax::ast::{self, AssertionKind, Ast};
 
 use crate::kafka::wire::validate::{NameSpan, request_names, response_names};
 
@@ -83,7 +84,7 @@ impl Namespace {
         let Some(names) = request_names(&frame[4..], key, version).transpose()? else { return Ok(frame) };
         let prefix = self.0.as_bytes();
         replaced(frame, &names, |name, is_pattern| match is_pattern {
-            true => [prefix, b"(?:", name, b")"].concat(),
+            true => [prefix, b"(?:", &without_start_anchors(name), b")"].concat(),
             false if INTERNAL.iter().any(|internal| internal.as_bytes() == name) => name.to_vec(),
             false => [prefix, name].concat(),
         })
@@ -94,6 +95,37 @@ impl Namespace {
         let Some(names) = response_names(&frame[4..], key, version).transpose()? else { return Ok(frame) };
         replaced(frame, &names, |name, _| name.strip_prefix(self.0.as_bytes()).unwrap_or(name).to_vec())
     }
+}
+
+/// Collects the places of `^` and `\A`.
+struct StartAnchors(Vec<ast::Span>);
+
+impl ast::Visitor for StartAnchors {
+    type Output = Vec<ast::Span>;
+    type Err = std::convert::Infallible;
+
+    fn visit_pre(&mut self, node: &Ast) -> Result<(), Self::Err> {
+        if let Ast::Assertion(assertion) = node
+            && matches!(assertion.kind, AssertionKind::StartLine | AssertionKind::StartText)
+        {
+            self.0.push(assertion.span);
+        }
+        Ok(())
+    }
+
+    fn finish(self) -> Result<Self::Output, Self::Err> {
+        Ok(self.0)
+    }
+}
+
+/// They match nothing after the prefix, and a broker matches whole names anyway. A pattern that cannot be parsed is left to the broker.
+fn without_start_anchors(pattern: &[u8]) -> Vec<u8> {
+    let mut text = pattern.to_vec();
+    if let Some(tree) = std::str::from_utf8(pattern).ok().and_then(|pattern| ast::parse::Parser::new().parse(pattern).ok()) {
+        let Ok(anchors) = ast::visit(&tree, StartAnchors(Vec::new()));
+        anchors.iter().rev().for_each(|span| drop(text.splice(span.start.offset..span.end.offset, *b"(?:)")));
+    }
+    text
 }
 
 fn replaced(frame: Bytes, names: &[NameSpan], rename: impl Fn(&[u8], bool) -> Vec<u8>) -> Result<Bytes, String> {

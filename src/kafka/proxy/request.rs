@@ -6,7 +6,7 @@ use std::hash::BuildHasher;
 use bytes::{Buf, Bytes};
 use kafka_protocol::messages::offset_commit_request::OffsetCommitRequestTopic;
 use kafka_protocol::messages::{
-    AddPartitionsToTxnRequest, ApiKey, ApiVersionsRequest, FetchRequest, MetadataRequest, ProduceRequest, TxnOffsetCommitRequest,
+    AddPartitionsToTxnRequest, ApiKey, ApiVersionsRequest, CreateTopicsRequest, FetchRequest, MetadataRequest, ProduceRequest,
 };
 use kafka_protocol::protocol::{Message, Request};
 use rustc_hash::FxBuildHasher;
@@ -36,9 +36,10 @@ pub(super) struct Header {
 pub(super) enum Decoded {
     Other,
     Produce(ProduceRequest),
+    /// OffsetCommit or TxnOffsetCommit.
     Commit(Vec<OffsetCommitRequestTopic>),
     AddPartitions(AddPartitionsToTxnRequest),
-    TransactionalCommit(TxnOffsetCommitRequest),
+    CreateTopics(CreateTopicsRequest),
 }
 
 /// `frame` has no length prefix.
@@ -58,7 +59,7 @@ pub(super) fn has_version<M: Message>(version: i16) -> bool {
     (M::VERSIONS.min..=M::VERSIONS.max).contains(&version)
 }
 
-fn decode<R: Request>(frame: &Bytes, api: ApiKey, version: i16) -> Result<R, String> {
+pub(super) fn decode<R: Request>(frame: &Bytes, api: ApiKey, version: i16) -> Result<R, String> {
     R::decode(&mut request_body(frame, api, version)?, version).map_err(|error| format!("{error:#}"))
 }
 
@@ -87,7 +88,11 @@ pub(super) fn body(frame: &Bytes, header: &Header, view: &ProxyView) -> Result<(
         }
         // A request that cannot be decoded is left for the broker to reject.
         ApiKey::AddPartitionsToTxn => (Body::Other, decode(frame, api, version).map_or(Decoded::Other, Decoded::AddPartitions)),
-        ApiKey::TxnOffsetCommit => (other().0, decode(frame, api, version).map_or(Decoded::Other, Decoded::TransactionalCommit)),
+        ApiKey::CreateTopics => (Body::Other, decode(frame, api, version).map_or(Decoded::Other, Decoded::CreateTopics)),
+        ApiKey::TxnOffsetCommit => match coordination::transactional_commit(header, view) {
+            Some((commit, topics)) => (Body::Commit(commit), Decoded::Commit(topics)),
+            None => plain(Body::Other),
+        },
         _ => other(),
     })
 }
@@ -99,7 +104,7 @@ fn produce(request: ProduceRequest, view: &ProxyView) -> (Body, Decoded) {
         for (index, log) in topic.partition_data.iter().filter_map(|data| Some((data.index, data.records.as_ref()?))) {
             let Some(header) = produced_batch(log) else { continue };
             batches.push((partition(&name, index), header));
-            records.extend((view.hashes_records || !view.rejected.is_empty()).then(|| record_hashes(log.clone())));
+            records.extend((view.follows_rules || !view.rejected.is_empty()).then(|| record_hashes(log.clone())));
         }
     }
     let transaction = request.transactional_id.as_ref().map(|id| id.to_string()).filter(|id| !id.is_empty());

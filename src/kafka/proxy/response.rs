@@ -10,7 +10,7 @@ use super::coordination;
 use super::fault::Fault;
 use super::model::{Call, Content, PartitionLeader, PartitionReply, Reply, TopicMetadata, partition};
 use super::namespace::Namespace;
-use super::request::has_version;
+use super::request::{decode, has_version};
 use super::tap::TapContext;
 use crate::ids::{self, HostPort, PartitionIndex, TopicId, TopicPartition};
 use crate::kafka::wire::batch_header::batch_headers;
@@ -43,11 +43,16 @@ pub(super) const REBOOTSTRAP_SINCE: i16 = 13;
 /// The highest version of ListOffsets whose response has the layout of the codec's last one.
 pub(super) const LIST_OFFSETS_MAX: i16 = 11;
 
+/// It fails a partition of OffsetFetch, and not the group.
+const UNSTABLE_OFFSET_COMMIT: i16 = 88;
+
 /// From this version on, OffsetFetch has a group-level error.
 const GROUP_ERROR_SINCE: i16 = 2;
 
 pub(super) struct Rewrite<'a, 'b> {
     pub(super) call: &'a Call,
+    /// Without its length prefix, if it is a Produce request or has a fault.
+    pub(super) request: Option<&'a Bytes>,
     pub(super) context: &'a mut TapContext<'b>,
     /// The fault that hit the request, unless it has been applied.
     pub(super) fault: Option<Fault>,
@@ -144,6 +149,9 @@ impl Rewrite<'_, '_> {
             Ok(ApiKey::SaslAuthenticate) => self.edit::<SaslAuthenticateRequest>(frame, |_, response| {
                 reply(response.error_code, Content::Authenticated { lifetime_ms: response.session_lifetime_ms })
             }),
+            Ok(ApiKey::CreateTopics) if self.request.is_some() => self.edit::<CreateTopicsRequest>(frame, |_, response| {
+                reply(response.topics.first().map_or(0, |topic| topic.error_code), Content::Other)
+            }),
             Ok(ApiKey::EndTxn) => self.edit::<EndTxnRequest>(frame, |_, response| reply(response.error_code, Content::Other)),
             Ok(ApiKey::ConsumerGroupHeartbeat) => self.edit::<ConsumerGroupHeartbeatRequest>(frame, |_, response| {
                 reply(response.error_code, if response.assignment.is_some() { Content::Assigned(None) } else { Content::Other })
@@ -191,6 +199,10 @@ impl Rewrite<'_, '_> {
         let Some(Fault::Error { code, .. }) = self.fault else { return false };
         (*error_code, self.is_injected) = (code.0, true);
         true
+    }
+
+    fn has_error(&self, wanted: i16) -> bool {
+        matches!(self.fault, Some(Fault::Error { code, .. }) if code.0 == wanted)
     }
 
     /// The fault's error code, if it is one of these top-level errors and the version has a field for it.
@@ -262,7 +274,12 @@ impl Rewrite<'_, '_> {
         addresses!(self, response.brokers, node_id)?;
         let mut topics = Vec::new();
         for topic in &mut response.topics {
-            if self.fail(&mut topic.error_code) {
+            if self.has_error(ErrorCode::LEADER_NOT_AVAILABLE.0) && !topic.partitions.is_empty() {
+                for one in &mut topic.partitions {
+                    self.fail(&mut one.error_code);
+                    one.leader_id.0 = -1;
+                }
+            } else if self.fail(&mut topic.error_code) {
                 topic.partitions.clear();
             }
             let view = &mut *self.context.view;
@@ -316,9 +333,28 @@ impl Rewrite<'_, '_> {
         reply(0, Content::Partitions(partitions))
     }
 
+    /// An incremental response omits the partitions that have no news. One with an error is always included.
+    fn add_requested(&self, response: &mut FetchResponse) {
+        let request = self.request.and_then(|frame| decode::<FetchRequest>(frame, ApiKey::Fetch, self.call.version).ok());
+        for wanted in request.into_iter().flat_map(|request| request.topics) {
+            let topics = &mut response.responses;
+            let at = topics.iter().position(|topic| (&topic.topic, topic.topic_id) == (&wanted.topic, wanted.topic_id));
+            let at = at.unwrap_or_else(|| {
+                topics.push(fetch_response::FetchableTopicResponse::default().with_topic(wanted.topic).with_topic_id(wanted.topic_id));
+                topics.len() - 1
+            });
+            let partitions = &mut topics[at].partitions;
+            let present = BTreeSet::from_iter(partitions.iter().map(|one| one.partition_index));
+            let missing = wanted.partitions.iter().map(|one| one.partition).filter(|index| !present.contains(index));
+            partitions.extend(missing.map(|index| fetch_response::PartitionData::default().with_partition_index(index)));
+        }
+    }
+
     fn fetch(&mut self, response: &mut FetchResponse) -> EditResult {
         if let Some(code) = self.top_level_error(&SESSION_ERRORS, SESSIONS_SINCE) {
             *response = FetchResponse::default().with_error_code(code);
+        } else if matches!(self.fault, Some(Fault::Error { .. })) && response.error_code == 0 {
+            self.add_requested(response);
         }
         self.throttle(&mut response.throttle_time_ms);
         self.hide_endpoints(&mut response.node_endpoints);
@@ -411,13 +447,18 @@ impl Rewrite<'_, '_> {
     }
 
     fn fail_offset_fetch(&mut self, response: &mut OffsetFetchResponse) {
-        if self.call.version < GROUP_ERROR_SINCE {
-            for one in response.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
-                if self.fail(&mut one.error_code) {
-                    one.committed_offset = -1;
+        if self.call.version < GROUP_ERROR_SINCE || self.has_error(UNSTABLE_OFFSET_COMMIT) {
+            let of_groups = response.groups.iter_mut().flat_map(|group| &mut group.topics).flat_map(|topic| &mut topic.partitions);
+            let partitions = response.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
+            let partitions = partitions.map(|one| (&mut one.error_code, &mut one.committed_offset));
+            for (error_code, offset) in partitions.chain(of_groups.map(|one| (&mut one.error_code, &mut one.committed_offset))) {
+                if self.fail(error_code) {
+                    *offset = -1;
                 }
             }
-        } else if response.groups.is_empty() && self.fail(&mut response.error_code) {
+            return;
+        }
+        if response.groups.is_empty() && self.fail(&mut response.error_code) {
             response.topics.clear();
         }
         for group in &mut response.groups {

@@ -7,7 +7,8 @@ use rand_chacha::ChaCha12Rng;
 
 use super::fault::Fault;
 use super::model::{Body, Call};
-use crate::ids::ClientPhase;
+use crate::clock::Moment;
+use crate::ids::{ClientPhase, Precondition};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Rule {
@@ -17,8 +18,12 @@ pub(crate) struct Rule {
     /// `None`: every API that the fault applies to.
     pub(crate) api: Option<i16>,
     pub(crate) phase: Option<ClientPhase>,
-    /// Requests match only once the rule at this position has fired.
+    pub(crate) precondition: Option<Precondition>,
+    /// For this long after a firing, the fault hits every request that it applies to.
+    pub(crate) lasts: Duration,
+    /// Requests match only once the rule at this position has fired, and `after_for` has passed.
     pub(crate) after: Option<usize>,
+    pub(crate) after_for: Duration,
     /// The first matching request on which it fires, from 1.
     pub(crate) nth: u64,
     pub(crate) times: u64,
@@ -29,7 +34,25 @@ pub(crate) struct Rule {
 impl Rule {
     /// It fires on every request that the fault applies to.
     pub(crate) fn always(fault: Fault) -> Self {
-        Self { fault, wait: Duration::ZERO, api: None, phase: None, after: None, nth: 1, times: u64::MAX, share: 1.0 }
+        Self {
+            fault,
+            wait: Duration::ZERO,
+            api: None,
+            phase: None,
+            precondition: None,
+            lasts: Duration::ZERO,
+            after: None,
+            after_for: Duration::ZERO,
+            nth: 1,
+            times: u64::MAX,
+            share: 1.0,
+        }
+    }
+
+    fn applies_to(&self, call: &Call) -> bool {
+        self.api.is_none_or(|api| api == call.api)
+            && self.fault.applies_to(call)
+            && self.precondition.is_none_or(|needed| call.preconditions.contains(&needed))
     }
 }
 
@@ -38,13 +61,14 @@ struct CountedRule {
     rule: Rule,
     matched: u64,
     fired: u64,
+    fired_at: Option<Moment>,
     /// The hash of the first record of each batch at which it last fired, until a rule fires at their retry.
     records: Vec<u64>,
 }
 
 impl CountedRule {
     fn new(rule: Rule) -> Self {
-        Self { rule, matched: 0, fired: 0, records: Vec::new() }
+        Self { rule, matched: 0, fired: 0, fired_at: None, records: Vec::new() }
     }
 }
 
@@ -77,17 +101,33 @@ impl Rules {
         self.all.len() > self.planned
     }
 
-    /// The first rule that is due, and its position if it is one of the plan's. Every rule counts the request.
-    pub(super) fn choose(&mut self, call: &Call, phase: impl Fn() -> ClientPhase, rng: &mut ChaCha12Rng) -> Option<(Rule, Option<usize>)> {
+    /// The rule whose fault hits the request, and the position and the fault of the plan's rule that fires on it, if one does.
+    pub(super) fn choose(
+        &mut self,
+        call: &Call,
+        phase: impl Fn() -> ClientPhase,
+        rng: &mut ChaCha12Rng,
+    ) -> Option<(Rule, Option<(usize, Fault)>)> {
+        let is_lasting =
+            |one: &&CountedRule| one.fired_at.is_some_and(|at| call.sent_at < at + one.rule.lasts) && one.rule.applies_to(call);
+        let lasting = self.all.iter().find(is_lasting).map(|one| one.rule);
+        let Some(at) = self.fire(call, lasting.is_some(), phase, rng) else { return lasting.map(|rule| (rule, None)) };
+        let rule = self.all[at].rule;
+        Some((lasting.unwrap_or(rule), (at < self.planned).then_some((at, rule.fault))))
+    }
+
+    /// Fires the first rule that is due. Every rule counts the request, but only an action counts one that `has_fault` already.
+    fn fire(&mut self, call: &Call, has_fault: bool, phase: impl Fn() -> ClientPhase, rng: &mut ChaCha12Rng) -> Option<usize> {
         let mut chosen = None;
         for at in 0..self.all.len() {
             let CountedRule { rule, fired, .. } = self.all[at];
             let repeats = |earlier: usize| batches(call).iter().flatten().any(|record| self.all[earlier].records.contains(record));
             let is_in = |wanted| if wanted == ClientPhase::Retry { rule.after.is_some_and(repeats) } else { wanted == phase() };
             let is_match = fired < rule.times
-                && rule.api.is_none_or(|api| api == call.api)
-                && rule.fault.applies_to(call)
-                && rule.after.is_none_or(|earlier| self.all[earlier].fired > 0)
+                && rule.applies_to(call)
+                && (!has_fault || rule.fault == Fault::Action)
+                && (at >= self.planned || rule.fault.reaches_client(call))
+                && rule.after.is_none_or(|earlier| self.all[earlier].fired_at.is_some_and(|at| call.sent_at.since(at) >= rule.after_for))
                 && rule.phase.is_none_or(is_in);
             if !is_match {
                 continue;
@@ -100,11 +140,12 @@ impl Rules {
         let at = chosen?;
         let rule = self.all[at].rule;
         self.all[at].fired += 1;
+        self.all[at].fired_at = Some(call.sent_at);
         self.all[at].records = batches(call).iter().filter_map(|records| records.first().copied()).collect();
         if let Some(earlier) = rule.after.filter(|_| rule.phase == Some(ClientPhase::Retry)) {
             self.all[earlier].records.clear();
         }
-        Some((rule, Some(at).filter(|at| *at < self.planned)))
+        Some(at)
     }
 }
 
@@ -113,7 +154,6 @@ mod tests {
     use rand::SeedableRng;
 
     use super::*;
-    use crate::clock::Moment;
     use crate::kafka::proxy::Produce;
 
     #[test]
@@ -130,8 +170,9 @@ mod tests {
                 sent_at: Moment::default(),
                 expects_response: true,
                 body: Body::Produce(Produce { records: vec![records.to_vec()], ..Produce::default() }),
+                preconditions: Vec::new(),
             };
-            rules.choose(&call, || ClientPhase::Recovery, &mut ChaCha12Rng::seed_from_u64(1)).and_then(|(_, rule)| rule)
+            rules.choose(&call, || ClientPhase::Recovery, &mut ChaCha12Rng::seed_from_u64(1)).and_then(|(_, fired)| Some(fired?.0))
         };
         let requests: [&[u64]; 4] = [&[1, 2], &[3], &[4, 1, 2], &[1, 2]];
         assert_eq!(requests.map(&mut choose), [Some(0), None, Some(1), None]);

@@ -13,6 +13,7 @@ use rand_chacha::ChaCha12Rng;
 use super::errors::{Effect, Reaction, broker_error};
 use super::fault::Fault;
 use super::model::{Body, Call, Content, PartitionReply, Produce, ProxyEvent, ProxyView};
+use super::preconditions;
 use super::request::{self, Header};
 use super::response::{REWRITTEN, Rewrite};
 use super::rules::{Rule, Rules};
@@ -54,8 +55,8 @@ struct PendingRequest {
     response: Option<Bytes>,
     /// Sent instead of the broker's response.
     replacement: Option<Bytes>,
-    /// The request, if it is a Produce request. Its records are decoded only if the broker rejects them.
-    produced: Option<Bytes>,
+    /// Of a request with a fault, and of a Produce request, whose records are decoded only if the broker rejects them.
+    frame: Option<Bytes>,
 }
 
 #[derive(Debug, Default)]
@@ -92,7 +93,7 @@ impl Tap {
     pub(crate) fn request(&mut self, mut frame: Bytes, context: &mut TapContext<'_>) -> Result<Option<Bytes>, CloseReason> {
         if self.tokens > 0 {
             self.tokens -= 1;
-            self.pending.push_back(PendingRequest { call: None, fault: None, response: None, replacement: None, produced: None });
+            self.pending.push_back(PendingRequest { call: None, fault: None, response: None, replacement: None, frame: None });
             return Ok(Some(frame));
         }
         let mut header = request::header(frame.slice(4..)).map_err(CloseReason::Violation)?;
@@ -113,12 +114,15 @@ impl Tap {
         let is_first = !std::mem::replace(&mut self.has_begun, true);
         let client_id = is_first.then(|| String::from_utf8_lossy(&header.client_id).into_owned());
         let expects_response = expects_response(&body, &header);
-        let call = Call { api, version, correlation_id, client_id, bytes: frame.len(), sent_at: context.now, expects_response, body };
+        let preconditions =
+            if context.view.follows_rules { preconditions::of(&frame.slice(4..), &header, &body, context.view) } else { Vec::new() };
+        let (bytes, sent_at) = (frame.len(), context.now);
+        let call = Call { api, version, correlation_id, client_id, bytes, sent_at, expects_response, body, preconditions };
         (context.observe)(ProxyEvent::Request(&call));
         let fault = self.choose(&call, &frame, context);
         let own = fault.and_then(|fault| fault.respond(&call, decoded, context.view)).transpose().map_err(CloseReason::Violation)?;
-        let produced = matches!(call.body, Body::Produce(_)).then(|| frame.slice(4..));
-        let mut pending = PendingRequest { call: None, fault, response: None, replacement: None, produced };
+        let kept = (fault.is_some() || matches!(call.body, Body::Produce(_))).then(|| frame.slice(4..));
+        let mut pending = PendingRequest { call: None, fault, response: None, replacement: None, frame: kept };
         match (fault, own) {
             (Some(Fault::ErrorAfter { .. }), own @ Some(_)) => pending.replacement = own,
             // The request changes nothing, so it makes no difference that the broker gets it.
@@ -141,8 +145,8 @@ impl Tap {
         if self.is_lost {
             return None;
         }
-        let (Rule { fault, wait, .. }, position) = context.rules.choose(call, context.phase, context.rng)?;
-        if let Some(rule) = position {
+        let (Rule { fault, wait, .. }, fired) = context.rules.choose(call, context.phase, context.rng)?;
+        if let Some((rule, fault)) = fired {
             (context.observe)(ProxyEvent::Fired { rule, fault });
         }
         if !wait.is_zero() {
@@ -211,7 +215,7 @@ impl Tap {
         }
         let bytes = frame.len();
         let fault = first.fault;
-        let mut rewrite = Rewrite { call, context, fault, is_changed: false, is_injected: false };
+        let mut rewrite = Rewrite { call, request: first.frame.as_ref(), context, fault, is_changed: false, is_injected: false };
         let (mut frame, mut reply) = rewrite.response(frame).map_err(CloseReason::Violation)?;
         if rewrite.is_injected {
             // A broker that throttles a client reads nothing from it for that time (KIP-219).
@@ -219,7 +223,7 @@ impl Tap {
             self.not_before = context.now + muted;
             (context.observe)(ProxyEvent::Injected(muted));
         }
-        if let (Some(request), Content::Partitions(replies)) = (&first.produced, &mut reply.content) {
+        if let (Some(request), Body::Produce(_), Content::Partitions(replies)) = (&first.frame, &call.body, &mut reply.content) {
             note_rejected(request, call.version, replies, context.view);
         }
         (context.observe)(ProxyEvent::Response { call, reply: &reply, bytes });

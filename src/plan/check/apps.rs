@@ -56,6 +56,7 @@ pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, scene: &Scene<'_
         listen,
         start_within: fields.duration("start-within").unwrap_or_default(),
         is_job: fields.choice("kind") == Some("job"),
+        is_supervised: fields.choice("restart") == Some("always"),
         writes_irregularly: fields.choice("writes") == Some("irregular"),
         ignored_topics: ignored_topics
             .filter_map(|topic| words::name(topic, "ignore-topics", fields.problems))

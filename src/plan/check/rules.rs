@@ -75,7 +75,7 @@ fn fault(fields: &Fields<'_>, app: Option<&AppSpec>, scene: &Scene<'_>) -> Optio
     let needs_delay = matches!(action, RuleAction::Delay | RuleAction::Hold | RuleAction::Pause);
     let takes_delay = !matches!(action, RuleAction::Reset | RuleAction::MoveLeaders | RuleAction::Evict);
     for (key, is_required, is_allowed, example) in
-        [("error", is_error, is_error, "NOT_COORDINATOR"), ("delay", needs_delay, takes_delay, "2s")]
+        [("error", is_error, is_error, "NOT_COORDINATOR"), ("delay", needs_delay, takes_delay, "2s"), ("for", false, is_error, "1s")]
     {
         if is_required && !fields.has(key) {
             let problem = Problem::error(fields.span.clone(), format!("`{}` requires `{key}`", action.name()));
@@ -97,7 +97,12 @@ fn fault(fields: &Fields<'_>, app: Option<&AppSpec>, scene: &Scene<'_>) -> Optio
         times: fields.integer("times")?,
         action,
         delay_ms: fields.duration("delay").map(|delay| delay.as_millis() as u64),
+        for_ms: fields.duration("for").map(|time| time.as_millis() as u64),
+        wait_ms: fields.duration("wait").map(|time| time.as_millis() as u64),
     };
+    if fields.has("wait") && !fields.has("after") {
+        scene.report(Problem::error(fields.key_span("wait"), "`wait` requires `after`").hint("name the rule from whose firing it counts"));
+    }
     if fault.phase == Some(ClientPhase::Retry) && (fault.api != "Produce" || !fields.has("after")) {
         let problem = Problem::error(fields.span_of("phase"), "the phase `retry` requires `api = \"Produce\"` and `after`");
         scene.report(problem.hint("name the rule at whose Produce request the records were first sent, or use `recovery`"));

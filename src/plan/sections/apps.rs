@@ -51,6 +51,13 @@ pub(super) static APPS: Table = arguments(
             "A `job` may exit with 0 while input waits.",
         ),
         key(
+            "restart",
+            Kind::Choice { words: &["never", "always"] },
+            Default("never"),
+            "restart = \"always\"",
+            "`always` starts a process again 1 s after it has exited by itself. Only a crash loop then fails the run.",
+        ),
+        key(
             "writes",
             Kind::Choice { words: &["regular", "irregular"] },
             Default("regular"),

@@ -18,6 +18,7 @@ pub(super) static RULE: Table = arguments(
         key("api", KAFKA_NAME, Required, "api = \"OffsetCommit\"", "API of the request."),
         key("phase", Kind::Choice { words: &ClientPhase::NAMES }, Optional, "phase = \"steady\"", "Only requests in this phase match."),
         key("after", NAME, Optional, "after = \"first\"", "Requests match only once this earlier rule has fired."),
+        key("wait", Kind::Duration, Optional, "wait = \"5s\"", "Requests match only this long after the last firing of `after`."),
         key("nth", COUNT, Default("1"), "nth = 2", "The matching request on which it first fires."),
         key("times", COUNT, Default("1"), "times = 3", "How often it fires."),
         key("action", Kind::Choice { words: &RuleAction::NAMES }, Required, "action = \"error\"", "What happens to the request."),
@@ -28,8 +29,9 @@ pub(super) static RULE: Table = arguments(
             Optional,
             "delay = \"2s\"",
             "Length of `delay`, `hold` and `pause`, the time before an error, the silence before the reset in `lose-request` and `lose-response` (default: 10m), \
-             the downtime in `kill` and `restart`, or how long the new instance of `add-instance` works.",
+             the downtime in `kill` and `restart`, or how long the group must be stable before the new instance of `add-instance` is stopped.",
         ),
+        key("for", Kind::Duration, Optional, "for = \"1s\"", "How long the error lasts. Until then, every request of this API gets it."),
         key("within", Kind::Duration, Default("15s"), "within = \"1m\"", "How long the run waits for it while no other rule fires."),
     ],
     &[],

@@ -10,22 +10,32 @@ pub(crate) use self::html::html;
 pub(crate) use self::junit::junit;
 use super::text::style::Style;
 use crate::digits::{counted, shell_quote};
-use crate::hunt::{Finding, Summary};
+use crate::hunt::{FaultResult, Finding, Summary};
 
 pub(crate) fn trial_folder(number: u32) -> String {
     format!("trials/{number}")
 }
 
-/// `Found 1 problem in 184 trials (4 min)`.
+fn time(ms: u64) -> String {
+    let seconds = ms / 1_000;
+    if seconds < 120 { format!("{seconds} s") } else { format!("{} min", (seconds + 30) / 60) }
+}
+
+/// `Found 1 problem in 8 trials (3 min), with 41 % of the faults tried; the rest would take about 6 min`.
 fn headline(summary: &Summary) -> String {
     let found = if summary.findings.is_empty() { "no problem".to_owned() } else { counted(summary.findings.len(), "problem") };
-    let seconds = summary.duration_ms / 1_000;
-    let time = if seconds < 120 { format!("{seconds} s") } else { format!("{} min", (seconds + 30) / 60) };
-    format!("Found {found} in {} ({time})", counted(summary.trials as usize, "trial"))
+    let percent = (100 * summary.faults_tried).checked_div(summary.faults_tried + summary.faults_left).unwrap_or(0);
+    let rest = summary.time_left_ms.filter(|_| summary.faults_left > 0).map(|ms| format!("; the rest would take about {}", time(ms)));
+    let (trials, took) = (counted(summary.trials as usize, "trial"), time(summary.duration_ms));
+    format!("Found {found} in {trials} ({took}), with {percent} % of the faults tried{}", rest.unwrap_or_default())
 }
 
 fn coverage(summary: &Summary) -> String {
-    format!("{} tried, {} not tried", counted(summary.faults_tried, "fault"), summary.faults_not_tried)
+    let never_fired = summary.coverage.iter().filter(|fault| fault.result == FaultResult::NeverFired).count();
+    let explained = summary.faults_not_tried - summary.faults_left - never_fired;
+    let others = [(explained, "explained by a finding or a note"), (never_fired, "never fired")];
+    let others = String::from_iter(others.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!(", {count} {what}")));
+    format!("{} tried, {} left{others}", counted(summary.faults_tried, "fault"), summary.faults_left)
 }
 
 fn repeats(finding: &Finding) -> String {

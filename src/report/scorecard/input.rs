@@ -180,6 +180,7 @@ pub(super) struct Exit {
     is_planned: bool,
     #[serde(default)]
     pub(super) last_output: Vec<String>,
+    pub(super) logged_error: Option<String>,
 }
 
 #[derive(Debug, Deserialize)]

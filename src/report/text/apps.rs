@@ -47,6 +47,7 @@ pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, 
         );
         parts.extend([counted(counts.commits as usize, "commit"), counted(app.rebalances as usize, "rebalance")]);
     }
+    parts.extend((app.restarts() > 0).then(|| format!("{} after an exit", counted(app.restarts(), "restart"))));
     parts.push(format!("{} Metadata requests", grouped(counts.metadata_requests)));
     let outage = match (app.longest_outage_ms, app.writes_without_acks()) {
         (0, false) => "no outage".to_owned(),
@@ -145,13 +146,15 @@ pub(crate) fn tables(diagnosis: &Diagnosis) -> [(&'static str, Titled); 6] {
         for Timed { at_ms, what: one } in &app.exits {
             let by = if one.exit.is_planned {
                 "a step"
+            } else if one.exit.is_restarted {
+                "itself; restarted"
             } else if one.is_crash {
                 "a crash"
             } else {
                 "itself"
             };
             let code = or_dash(one.exit.code.map(|code| code.to_string()));
-            let last = one.exit.last_output.last().cloned().unwrap_or_default();
+            let last = one.exit.logged_error.as_ref().or(one.exit.last_output.last()).cloned().unwrap_or_default();
             exits.row([format!("{name}/{}", one.exit.instance), moment_ms(*at_ms), code, by.to_owned(), last]);
         }
     }

@@ -12,6 +12,7 @@ use crate::support;
 const PYTHON: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/out/confluent-kafka/bin/python");
 const SERVICE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/flows/service.py");
 const ORDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/order.json");
+const CONSUMER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/confluent-kafka/consumer.py");
 
 /// Each action, with its API and its other keys.
 const ACTIONS: [(&str, &str, &str); 13] = [
@@ -94,4 +95,27 @@ async fn a_hunt_is_interrupted_and_resumed_and_its_plan_reproduces_a_planted_bug
     let repeated = run_once(&folder.path().join(finding["plan"].as_str().unwrap()), &["--allow-exec"]);
     repeated.assert_verdict("FAIL", 1);
     assert!(repeated.run["flows"][0]["missing"].as_u64() > Some(0));
+}
+
+#[tokio::test]
+async fn a_supervised_consumer_may_crash_once_but_not_in_a_loop() {
+    let _turn = support::turn(2).await;
+    let run = |arguments: &str, rules: &str| {
+        let plan = format!(
+            "name = 'supervised'\ncluster = {{ nodes = 1 }}\nphases = {{ warmup = '1s', steady = '1s', recovery = '3s' }}\n\
+             topic = [{{ name = 'orders', partitions = 1, replication = 1 }}]\n\
+             producers = [{{ name = 'feed', topics = ['orders'], rate = '20/s' }}]\n\
+             apps = [{{ name = 'app', restart = 'always', command = [{PYTHON:?}, {CONSUMER:?}, 'orders', 'g', {arguments}] }}]\n{rules}"
+        );
+        run_text_once(&plan, &["--allow-exec"])
+    };
+    let rule = "rule = [{ api = 'OffsetCommit', phase = 'steady', action = 'error', error = 'ILLEGAL_GENERATION' }]";
+    let once = run("'--commit-every', '1', '--on-commit-error', 'crash'", rule);
+    once.assert_verdict("PASS", 0);
+    let exits = app(&once.run, "app")["exits"].as_array().unwrap().iter().map(|exit| json!([exit["code"], exit["is_restarted"]]));
+    assert_eq!(Vec::from_iter(exits), [json!([1, true])]);
+
+    let always = run("'--records', '5'", "");
+    always.assert_verdict("FAIL", 1);
+    assert!(always.run["reasons"][0].as_str().unwrap().contains("keeps crashing"), "{}", always.stdout);
 }

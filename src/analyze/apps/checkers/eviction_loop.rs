@@ -11,8 +11,9 @@ pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
         one.counts.requests.contains_key("LeaveGroup") || one.counts.errors.keys().any(is_rejected)
     };
     let is_explained = |one: &&AppSecond| {
-        let has_step = instance.evidence.steps_us.iter().any(|step_us| step_us.div_euclid(SECOND_US) == one.second);
-        has_step || one.counts.commits + one.counts.lost_connections + one.counts.injected_faults > 0
+        let changes_us = instance.evidence.processes.iter().flat_map(|facts| &facts.changes_us);
+        let has_fault = instance.evidence.steps_us.iter().chain(changes_us).any(|at_us| at_us.div_euclid(SECOND_US) == one.second);
+        has_fault || one.counts.commits + one.counts.lost_connections + one.counts.injected_faults > 0
     };
     instance.seconds.split(is_explained).find_map(|period| {
         // Until it joins again, every rejected request repeats one eviction.

@@ -9,6 +9,15 @@ use crate::record::layer_events::Layer;
 
 /// A run of 60 s with its first step at 10 s, and optionally a stall from 20 s to 50 s.
 fn found(change: impl Fn(&mut AppSecond), stall: Option<(Cause, Why)>, misrouted: &[Misrouted]) -> Vec<BugKind> {
+    found_with(None, change, stall, misrouted)
+}
+
+fn found_with(
+    processes: Option<&ProcessFacts>,
+    change: impl Fn(&mut AppSecond),
+    stall: Option<(Cause, Why)>,
+    misrouted: &[Misrouted],
+) -> Vec<BugKind> {
     let mut seconds: Vec<_> = (-5..60).map(|second| AppSecond { second, established: 3, ..AppSecond::default() }).collect();
     seconds.iter_mut().for_each(change);
     let stall = stall.map(|(cause, why)| {
@@ -27,7 +36,7 @@ fn found(change: impl Fn(&mut AppSecond), stall: Option<(Cause, Why)>, misrouted
         loops: &[],
         steps_us: &[],
         faults,
-        processes: None,
+        processes,
     })
     .iter()
     .map(|bug| bug.bug)
@@ -95,6 +104,9 @@ fn rejected_heartbeats_without_a_rejoin_are_one_eviction() {
             _ => {}
         };
         assert_eq!(found(change, None, &[]), expected);
+        let mut by_rule = ProcessFacts::default();
+        by_rule.changes_us.extend((0..60).step_by(5).map(|second| second * SECOND_US));
+        assert_eq!(found_with(Some(&by_rule), change, None, &[]), []);
     }
 }
 
@@ -144,7 +156,7 @@ fn of_process(used: impl Fn(u64) -> (Resources, bool), others: &[(i64, AppEvent)
     of(&evidence).iter().map(|bug| bug.bug).collect()
 }
 
-const USUAL: Resources = Resources { cpu_us: 50_000, rss_bytes: 200 << 20, threads: 25, open_files: Some(40) };
+const USUAL: Resources = Resources { cpu_us: 50_000, rss_bytes: 200 << 20, threads: 25, open_files: Some(40), has_outside_state: None };
 
 #[test]
 fn a_leak_is_distinguished_from_a_pool_a_cache_and_a_backlog() {

@@ -52,13 +52,17 @@ impl Tracker {
         if for_work.is_some() && !self.rules.is_acting() {
             self.liveness.extended_until = now;
         }
-        self.liveness.awaited_until = for_work.or_else(|| self.rules.awaited_until(now, steps, self.has_process()));
+        let for_restart = self.restarts.awaited_until(now, ending).filter(|_| now < ending.planned + self.settings.grace);
+        self.liveness.awaited_until = for_work.or(for_restart).or_else(|| self.rules.awaited_until(now, steps, self.has_process()));
     }
 
     pub(in crate::engine::traffic) fn conclude(&mut self, now: Moment, steps: Ending) {
         let ending = self.rules.ending(steps, now);
         if self.liveness.extended_until > ending.planned {
             self.outbox.event(now, AppEvent::Grace { for_us: self.liveness.extended_until.micros_from(ending.planned) });
+        }
+        if self.restarts.is_loop(now, ending) {
+            self.outbox.event(now, AppEvent::CrashLoop);
         }
         let (mut hung, has_process) = (Vec::new(), self.has_process());
         for pending in self.pending(now, ending).into_iter().filter(|pending| has_process && now.since(pending.since) > pending.usual) {

@@ -4,6 +4,7 @@ mod exceptions;
 mod pending;
 mod properties;
 mod reading;
+mod restarts;
 mod rules;
 mod writing;
 
@@ -40,7 +41,17 @@ fn partition() -> TopicPartition {
 }
 
 fn call(ms: u64, api: i16, body: Body) -> Call {
-    Call { api, version: 9, correlation_id: 1, client_id: None, bytes: 100, sent_at: at(ms), expects_response: true, body }
+    Call {
+        api,
+        version: 9,
+        correlation_id: 1,
+        client_id: None,
+        bytes: 100,
+        sent_at: at(ms),
+        expects_response: true,
+        body,
+        preconditions: Vec::new(),
+    }
 }
 
 fn of_partition(partition: TopicPartition, error: Option<ErrorCode>) -> PartitionReply {
@@ -145,12 +156,12 @@ impl Script {
     }
 
     fn exit(&mut self, ms: u64, code: i64) {
-        self.apply(ms, Input::Exited(Exit { instance: 0, code: Some(code), is_planned: false, last_output: Vec::new() }));
+        self.apply(ms, Input::Exited(Exit { instance: 0, code: Some(code), is_planned: false, ..Exit::default() }));
     }
 
     fn kill(&mut self, ms: u64) {
         self.apply(ms, Input::Process(0, ProcessState::Stopping));
-        self.apply(ms, Input::Exited(Exit { instance: 0, code: Some(137), is_planned: true, last_output: Vec::new() }));
+        self.apply(ms, Input::Exited(Exit { instance: 0, code: Some(137), is_planned: true, ..Exit::default() }));
     }
 
     fn start(&mut self, ms: u64) {
@@ -335,7 +346,7 @@ fn a_new_process_reports_where_it_resumes() {
     script.fetch(0, 1, 900);
     let commit = script.request(2, call(10, 8, commit(880)));
     script.respond(20, 2, &commit, &result(None));
-    script.apply(100, Input::Exited(Exit { instance: 0, code: Some(137), is_planned: true, last_output: Vec::new() }));
+    script.apply(100, Input::Exited(Exit { instance: 0, code: Some(137), is_planned: true, ..Exit::default() }));
     script.apply(200, Input::Process(0, ProcessState::Running));
     script.fetch(300, 2, 500);
     let resumed = script.events(400).into_iter().filter_map(|event| if let AppEvent::Resumed(one) = event { Some(one) } else { None });

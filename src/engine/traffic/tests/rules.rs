@@ -9,8 +9,17 @@ use crate::record::apps::Symptom;
 const REBALANCE_IN_PROGRESS: ErrorCode = ErrorCode(27);
 
 fn with_rule(spec: &Settings) -> Script {
-    let fault =
-        RequestFault { api: "Produce".to_owned(), phase: None, nth: 1, times: 1, action: RuleAction::Reset, error: None, delay_ms: None };
+    let fault = RequestFault {
+        api: "Produce".to_owned(),
+        phase: None,
+        nth: 1,
+        times: 1,
+        action: RuleAction::Reset,
+        error: None,
+        delay_ms: None,
+        for_ms: None,
+        wait_ms: None,
+    };
     let rule = RuleSpec { name: "first".to_owned(), app: "app".to_owned(), after: None, within: Duration::from_secs(15), fault };
     Script::of(Role::App, &Settings { rules: Some(vec![rule]), ..spec.clone() })
 }

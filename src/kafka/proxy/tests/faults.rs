@@ -62,11 +62,14 @@ fn an_error_reaches_the_client_and_a_change_reaches_the_broker_only_if_that_is_w
         fails::<LeaveGroupRequest>(false, |got| got.error_code),
         fails::<ConsumerGroupHeartbeatRequest>(false, |got| got.error_code),
         fails::<ShareGroupHeartbeatRequest>(false, |got| got.error_code),
+        fails::<ShareFetchRequest>(false, |got| got.error_code),
+        fails::<ShareAcknowledgeRequest>(false, |got| got.error_code),
         fails::<InitProducerIdRequest>(false, |got| got.error_code),
         fails::<AddPartitionsToTxnRequest>(false, |got| got.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code),
         fails::<AddOffsetsToTxnRequest>(false, |got| got.error_code),
         fails::<TxnOffsetCommitRequest>(false, |got| got.topics[0].partitions[0].error_code),
         fails::<EndTxnRequest>(false, |got| got.error_code),
+        fails::<CreateTopicsRequest>(false, |got| got.topics[0].error_code),
     ];
     assert_eq!(tested[..], Vec::from_iter(error_apis()));
 }
@@ -86,6 +89,39 @@ fn a_commit_by_topic_id_fails_by_topic_id() {
     assert_eq!(connection.send(&commit_by_id()), Ok(None));
     let topic = &decoded::<OffsetCommitRequest>(&connection.receive(None).unwrap().unwrap(), 10).topics[0];
     assert_eq!((topic.topic_id, topic.partitions[0].error_code), (TOPIC_ID, CODE.0));
+}
+
+#[test]
+fn a_transactional_commit_by_topic_id_fails_by_topic_id() {
+    // Header tags; the transactional and group IDs; producer ID and epoch; generation, member and instance ID.
+    let head = [&b"\0\x02t\x02g"[..], &[0; 10], b"\0\0\0\x01\x02m\0"].concat();
+    // Partition 3, its offset, leader epoch and metadata; the tags of the partition, the topic and the request.
+    let topics = [&[2][..], TOPIC_ID.as_bytes(), &[2, 0, 0, 0, 3], &[0; 12], &[0, 0, 0, 0]].concat();
+    let mut connection = Connection::with(error(ApiKey::TxnOffsetCommit, CODE));
+    assert_eq!(connection.send(&raw_request(ApiKey::TxnOffsetCommit as i16, 6, &[head, topics].concat())), Ok(None));
+    let expected = [&[0, 0, 0, 7, 0, 0, 0, 0, 0, 2][..], TOPIC_ID.as_bytes(), &[2, 0, 0, 0, 3, 0, 7, 0, 0, 0]].concat();
+    assert_eq!(connection.receive(None), Ok(Some(framed(&expected))));
+}
+
+#[test]
+fn errors_of_partitions_fail_the_partitions() {
+    let got = Connection::with(error(ApiKey::Metadata, ErrorCode::LEADER_NOT_AVAILABLE)).sample::<MetadataRequest>(12);
+    assert_eq!((got.topics[0].error_code, got.topics[0].partitions[0].error_code, got.topics[0].partitions[0].leader_id.0), (0, 5, -1));
+    let unstable = || Connection::with(error(ApiKey::OffsetFetch, error_named("UNSTABLE_OFFSET_COMMIT").unwrap()));
+    let got = unstable().sample::<OffsetFetchRequest>(7);
+    assert_eq!((got.error_code, got.topics[0].partitions[0].error_code, got.topics[0].partitions[0].committed_offset), (0, 88, -1));
+    let got = &unstable().sample::<OffsetFetchRequest>(9).groups[0];
+    assert_eq!((got.error_code, got.topics[0].partitions[0].error_code, got.topics[0].partitions[0].committed_offset), (0, 88, -1));
+}
+
+#[test]
+fn an_idle_incremental_fetch_gets_the_error_for_the_partitions_that_it_names() {
+    for version in [11, 16] {
+        let mut connection = Connection::with(error(ApiKey::Fetch, CODE));
+        let frame = connection.exchange(version, &FetchRequest::request(version), &FetchResponse::default());
+        assert_eq!(decoded::<FetchRequest>(&frame, version), Connection::with(error(ApiKey::Fetch, CODE)).sample::<FetchRequest>(version));
+        assert_eq!(connection.partitions()[0].error, Some(CODE));
+    }
 }
 
 #[test]

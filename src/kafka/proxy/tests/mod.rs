@@ -5,6 +5,7 @@ mod faults;
 mod forwarding;
 mod malformed;
 mod namespace;
+mod preconditions;
 mod rules;
 mod samples;
 

@@ -72,8 +72,15 @@ fn null_and_internal_names_stay_and_a_pattern_keeps_its_alternatives_inside() {
         MetadataRequest::default().with_topics(Some(topics.into()))
     };
     assert_eq!(forwarded(12, &request(["__consumer_offsets", "__own"])), request(["__consumer_offsets", "t7-__own"]));
-    let request = ConsumerGroupHeartbeatRequest::default().with_subscribed_topic_regex(Some(name("a|b")));
-    assert_eq!(forwarded(1, &request).subscribed_topic_regex, Some(name("t7-(?:a|b)")));
+    for (pattern, expected) in [
+        ("a|b", "t7-(?:a|b)"),
+        ("^orders.*", "t7-(?:(?:)orders.*)"),
+        (r"(^a)|(\Ab)", "t7-(?:((?:)a)|((?:)b))"),
+        (r"[^a]\^", r"t7-(?:[^a]\^)"),
+    ] {
+        let request = ConsumerGroupHeartbeatRequest::default().with_subscribed_topic_regex(Some(name(pattern)));
+        assert_eq!(forwarded(1, &request).subscribed_topic_regex, Some(name(expected)));
+    }
 }
 
 #[test]

@@ -66,6 +66,28 @@ fn a_lost_request_takes_later_ones_with_it_and_ends_in_a_reset() {
 }
 
 #[test]
+fn an_error_lasts_in_every_phase_and_an_action_can_come_late_in_it() {
+    let error = Rule { lasts: 3 * SECOND, phase: Some(ClientPhase::Steady), ..once(16) };
+    let action = Rule { after: Some(0), after_for: 2 * SECOND, times: 1, ..Rule::always(Fault::Action) };
+    let mut connection = with(&[error, once(27), action]);
+    let mut seconds = Vec::new();
+    for _ in 0..5 {
+        seconds.push((codes(&mut connection, 1)[0], connection.fired.pop()));
+        (connection.now, connection.phase) = (connection.now + SECOND, ClientPhase::Recovery);
+    }
+    assert_eq!(seconds, [(16, Some(0)), (16, None), (16, Some(2)), (27, Some(1)), (0, None)]);
+}
+
+#[test]
+fn an_error_does_not_fire_on_a_request_with_nothing_to_fail() {
+    let rule = |api: ApiKey| Rule::always(Fault::Error { api: api as i16, code: ErrorCode::KAFKA_STORAGE_ERROR });
+    let mut connection = with(&[rule(ApiKey::Fetch), rule(ApiKey::Metadata)]);
+    connection.exchange(12, &FetchRequest::default(), &FetchResponse::default());
+    connection.exchange(12, &MetadataRequest::default().with_topics(Some(Vec::new())), &MetadataResponse::default());
+    assert_eq!(connection.fired, [0; 0]);
+}
+
+#[test]
 fn an_error_can_come_late() {
     let mut connection = with(&[Rule { wait: SECOND, ..once(16) }]);
     assert_eq!(connection.send(&request_frame(1, 4, &HeartbeatRequest::default())), Ok(None));

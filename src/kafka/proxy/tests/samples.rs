@@ -272,6 +272,16 @@ impl Sample for AddPartitionsToTxnRequest {
     }
 }
 
+impl Sample for CreateTopicsRequest {
+    fn request(_: i16) -> Self {
+        message!(Self { topics: vec![message!(create_topics_request::CreatableTopic { name: name() })] })
+    }
+
+    fn response(_: i16) -> CreateTopicsResponse {
+        Default::default()
+    }
+}
+
 impl Sample for TxnOffsetCommitRequest {
     fn request(_: i16) -> Self {
         use txn_offset_commit_request::*;

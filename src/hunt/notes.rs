@@ -1,0 +1,62 @@
+//! The notes of a hunt: slow recoveries, and stops that can be by design. Faults with one cause share a note.
+
+use super::search::Search;
+use super::suspect::{Suspect, SuspectStage};
+use crate::digits::counted;
+
+/// Recoveries whose times differ by less than this factor have waited for the same timeout.
+const SAME_TIMEOUT: f64 = 1.3;
+
+enum Cause<'a> {
+    /// In seconds.
+    Timeout(u64),
+    /// The title of the symptom, and whether the client had used its retries.
+    Stop(&'a str, bool),
+}
+
+impl Cause<'_> {
+    fn is_same(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Timeout(one), Self::Timeout(other)) => (*one.max(other) as f64) <= *one.min(other) as f64 * SAME_TIMEOUT,
+            (Self::Stop(title, is_late), Self::Stop(other, is_also_late)) => (title, is_late) == (other, is_also_late),
+            _ => false,
+        }
+    }
+}
+
+fn note(suspect: &Suspect) -> Option<(Cause<'_>, String)> {
+    match suspect.stage {
+        SuspectStage::Slow(seconds) => {
+            let trials = suspect.recoveries.max(1);
+            let text =
+                format!("needs about {seconds} s to recover after {}; it recovered in {trials} of {trials} full waits", suspect.faults());
+            Some((Cause::Timeout(seconds), text))
+        }
+        SuspectStage::Excused => {
+            let has_retried = suspect.best.len() > 1 || suspect.injections().any(|injection| injection.lasts());
+            let why = if has_retried { "so it may have used its retries" } else { "which can be by design" };
+            Some((Cause::Stop(&suspect.symptom.title, has_retried), format!("{}, {why}", suspect.describe())))
+        }
+        _ => None,
+    }
+}
+
+impl Search {
+    /// Each continues the sentence "The application".
+    pub(super) fn notes(&self) -> Vec<String> {
+        let slow = self.entries.iter().filter_map(|entry| {
+            let seconds = entry.waited?.as_secs();
+            Some((Cause::Timeout(seconds), format!("needs about {seconds} s to recover after {}", entry.fault)))
+        });
+        let mut merged: Vec<(Cause<'_>, String, usize)> = Vec::new();
+        for (cause, text) in self.suspects.iter().filter_map(note).chain(slow) {
+            match merged.iter_mut().find(|(known, ..)| known.is_same(&cause)) {
+                Some((.., others)) => *others += 1,
+                None => merged.push((cause, text, 0)),
+            }
+        }
+        let text =
+            |(_, text, others)| if others == 0 { text } else { format!("{text}; the same after {}", counted(others, "other fault")) };
+        merged.into_iter().map(text).collect()
+    }
+}
