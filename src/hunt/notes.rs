@@ -1,5 +1,6 @@
 //! The notes of a hunt: slow recoveries, and stops that can be by design. Faults with one cause share a note.
 
+use super::fault::Injection;
 use super::search::Search;
 use super::suspect::{Suspect, SuspectStage};
 use crate::digits::counted;
@@ -33,7 +34,7 @@ fn note(suspect: &Suspect) -> Option<(Cause<'_>, String)> {
             Some((Cause::Timeout(seconds), text))
         }
         SuspectStage::Excused => {
-            let has_retried = suspect.best.len() > 1 || suspect.injections().any(|injection| injection.lasts());
+            let has_retried = suspect.best.len() > 1 || suspect.injections().any(Injection::lasts);
             let why = if has_retried { "so it may have used its retries" } else { "which can be by design" };
             Some((Cause::Stop(&suspect.symptom.title, has_retried), format!("{}, {why}", suspect.describe())))
         }

@@ -122,7 +122,9 @@ impl Apps {
             }
             AppEvent::Undecided => app.is_undecided = true,
             AppEvent::CrashLoop => {
-                app.exits.iter_mut().rfind(|one| one.what.exit.is_restarted).into_iter().for_each(|last| last.what.is_crash = true)
+                if let Some(last) = app.exits.iter_mut().rfind(|one| one.what.exit.is_restarted) {
+                    last.what.is_crash = true;
+                }
             }
             _ if self.entries > KEPT_MAX => {}
             AppEvent::Skipped { partition, from, to, reason } => {
