@@ -61,6 +61,9 @@ const TIMEOUTS_MAX: u64 = 3;
 /// Longer than two of the usual heartbeat intervals, at which members learn of the next rebalance.
 const SETTLED_MS: u64 = 8_000;
 
+/// The default of an application's `grace`.
+pub(super) const WAIT_MAX: Duration = Duration::from_secs(120);
+
 /// The rank of the faults at an API that the clean run never used, which is the least tested code of a client.
 const RARE_API_RANK: u32 = 1;
 
@@ -68,9 +71,11 @@ const RARE_API_RANK: u32 = 1;
 const WRITE_RESETS: u64 = 16;
 const READ_RESETS: u64 = 4;
 
-const POISON_RANK: u32 = 1;
-const BROKER_KILL_RANK: u32 = 1;
-const STEPS_RANK: u32 = 3;
+/// Whether the members of a group get in each other's way depends on the offset between their heartbeats.
+const JOINS: u64 = 3;
+
+/// The rank of the first fault of each kind that takes a trial of its own.
+const STEP_RANK: u32 = 1;
 
 /// What the clean run has shown of the application.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -197,6 +202,8 @@ impl Profile {
             ];
             let possible = events.into_iter().filter(|(.., is_possible)| *is_possible);
             faults.extend(possible.map(|(rank, action, delay_ms, _)| (rank, Fault::of(at(anchor, action, delay_ms)))));
+            let joins = RequestFault { times: JOINS, ..at(anchor, RuleAction::AddInstance, Some(SETTLED_MS)) };
+            faults.extend((self.is_member && may_scale).then(|| (3, Fault::of(joins))));
         }
         // What a shutdown breaks shows only after the next start, so those points are tried in pairs with a restart.
         for point in self.points.iter().filter(|point| point.phase != ClientPhase::Shutdown) {
@@ -220,9 +227,9 @@ impl Profile {
             self.partition.as_ref().map(|partition| format!("leader-of({partition})")),
         ];
         let kills = roles.into_iter().flatten().map(|kill_broker| Fault(vec![Injection::Broker { kill_broker }]));
-        faults.extend((BROKER_KILL_RANK..).step_by(2).zip(kills));
-        faults.extend(self.inputs.iter().map(|topic| (POISON_RANK, Fault(vec![Injection::Poison { poison: topic.clone() }]))));
-        faults.extend((STEPS_RANK..).zip(self.steps().map(|steps| Fault(vec![Injection::Steps { steps }]))));
+        faults.extend((STEP_RANK..).step_by(2).zip(kills));
+        faults.extend(self.inputs.iter().map(|topic| (STEP_RANK, Fault(vec![Injection::Poison { poison: topic.clone() }]))));
+        faults.extend(self.steps().map(|steps| (STEP_RANK, Fault(vec![Injection::Steps { steps }]))));
         faults
     }
 
@@ -269,6 +276,11 @@ pub(super) struct Pairs {
     pub(super) faults: Vec<Ranked>,
 }
 
+/// A correct client would wait longer for the response to this request than a trial waits for the client.
+pub(super) fn outwaits_trial(point: &Point) -> bool {
+    point.timeout_ms.is_some_and(|ms| Duration::from_millis(ms) >= WAIT_MAX)
+}
+
 fn at(point: &Point, action: RuleAction, delay_ms: Option<u64>) -> RequestFault {
     RequestFault {
         api: point.api.clone(),
@@ -290,11 +302,11 @@ fn at_point(point: &Point, errors: &[&BrokerError]) -> Vec<(u32, RequestFault)> 
     let is_routine = point.phase >= ClientPhase::Transaction;
     let times = if is_writing { WRITE_RESETS } else { READ_RESETS };
     let resets = RequestFault { times: if is_data && is_routine { times } else { 1 }, ..at(point, RuleAction::Reset, None) };
-    let mut faults = vec![
-        (if is_data { 1 } else { 3 }, resets),
-        (if is_routine { 4 } else { 1 }, at(point, RuleAction::Delay, Some(DELAY_MS))),
-        (if is_data { 3 } else { 5 }, at(point, RuleAction::LoseRequest, None)),
-    ];
+    let mut faults =
+        vec![(if is_data { 1 } else { 3 }, resets), (if is_routine { 4 } else { 1 }, at(point, RuleAction::Delay, Some(DELAY_MS)))];
+    if !outwaits_trial(point) {
+        faults.push((if is_data { 3 } else { 5 }, at(point, RuleAction::LoseRequest, None)));
+    }
     if is_writing || JOINING.contains(&api) {
         faults.push((2, at(point, RuleAction::LoseResponse, Some(0))));
     }

@@ -268,7 +268,7 @@ impl Trial {
             ("error", request.error.clone()),
             ("delay", request.delay().map(show_duration)),
             ("for", request.for_ms.map(|_| show_duration(request.lasts()))),
-            ("within", self.grace.map(|_| show_duration(self.within))),
+            ("within", (self.grace.is_some() || self.purpose == Purpose::Search).then(|| show_duration(self.within))),
         ];
         let mut text = "\n[[rule]]\n".to_owned();
         text.extend(texts.into_iter().filter_map(|(key, value)| Some(format!("{key} = {}\n", toml::Value::from(value?)))));

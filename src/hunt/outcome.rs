@@ -1,10 +1,11 @@
 //! What a trial has shown, read from the analysis of its run.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::catalog::Profile;
+use super::catalog::{Profile, outwaits_trial};
 use super::evidence::Evidence;
 use super::fault::{Fault, Injection, Purpose, Trial, TrialFault, rule_name};
 use crate::analyze::apps::model::{App, AppHang, Bug, BugKind};
@@ -85,8 +86,8 @@ pub(crate) struct Outcome {
     pub(super) fired: Vec<Fired>,
     /// The application had not worked again after the last firing.
     pub(super) is_interrupted: bool,
-    /// When it last worked again after a firing.
-    pub(super) recovered_ms: Option<i64>,
+    /// Each time that it worked again after a firing.
+    pub(super) recoveries_ms: Vec<i64>,
     /// By the part from which the application was recovering.
     pub(super) points: Vec<(usize, Point)>,
     /// Why the trial proves nothing.
@@ -123,13 +124,12 @@ impl Outcome {
         reasons.retain(|(class, _)| trial.purpose != Purpose::Clean || *class != Class::NotTested);
         let inconclusive = remove_unproven(&mut symptoms, &reasons, has_failed_action, is_starved);
         let last_firing = app.trace.firings.last().map(|firing| firing.at_ms);
-        let recovered_ms = app.trace.recoveries_ms.last().copied();
         let part_of = |rule: &str| (0..trial.parts.len()).find(|part| rule_name(*part, 0) == rule);
         Self {
             fired: fired(trial, app, !symptoms.is_empty()),
             symptoms,
-            is_interrupted: last_firing > recovered_ms,
-            recovered_ms,
+            is_interrupted: last_firing > app.trace.recoveries_ms.last().copied(),
+            recoveries_ms: app.trace.recoveries_ms.clone(),
             points: app.trace.points.iter().filter_map(|point| Some((part_of(point.after.as_deref()?)?, point.clone()))).collect(),
             inconclusive,
             waited: Duration::from_millis(app.work.as_ref().map_or(0, |work| work.grace_ms.unsigned_abs())),
@@ -138,6 +138,11 @@ impl Outcome {
             profile: profile(app, diagnosis, namespace, fed),
             evidence: Evidence::of(app, log),
         }
+    }
+
+    /// The time from a firing until the application worked again.
+    pub(super) fn recovery_after(&self, fired_ms: i64) -> Option<Duration> {
+        self.recoveries_ms.iter().find(|at_ms| **at_ms >= fired_ms).map(|at_ms| Duration::from_millis(at_ms.abs_diff(fired_ms)))
     }
 
     pub(crate) fn is_worth_keeping(&self) -> bool {
@@ -203,7 +208,7 @@ fn symptoms(app: &App, reasons: &[(Class, String)]) -> Vec<Symptom> {
     let mut all = Vec::new();
     for (class, text) in reasons {
         let (kind, title) = match class {
-            Class::Damage(Damage::Crash) if app.restarts() > 0 => (SymptomKind::CrashLoop, "keeps crashing"),
+            Class::Damage(Damage::Crash) if app.is_in_crash_loop() => (SymptomKind::CrashLoop, "keeps crashing"),
             Class::Damage(Damage::Crash) => (SymptomKind::Crash, "crashes"),
             Class::Damage(Damage::Exit) => (SymptomKind::Crash, "exits with code 0 and leaves its work undone"),
             Class::Hang if app.stalls().is_empty() => (SymptomKind::Hang, "does not recover"),
@@ -262,7 +267,6 @@ fn profile(app: &App, diagnosis: &Diagnosis, namespace: &str, fed: &[&str]) -> P
         (api.clone(), usual.or(seconds.first().map(|only| only.abs_diff(first))).unwrap_or(0).max(1))
     };
     let intervals = app.counts.requests.keys().map(interval).collect();
-    let first_record = app.seconds.iter().find(|one| one.counts.acknowledged + one.counts.fetched + one.counts.sent_without_acks > 0);
     let group = app.work.as_ref().and_then(|work| work.group.as_ref());
     let inputs = app.inputs.iter().filter_map(|topic| topic.as_str().strip_prefix(namespace)).filter(|topic| fed.contains(topic));
     let has_flow = !diagnosis.flows.is_empty() || !diagnosis.commands.is_empty();
@@ -275,10 +279,13 @@ fn profile(app: &App, diagnosis: &Diagnosis, namespace: &str, fed: &[&str]) -> P
         (app.writes() && !has_flow && !app.is_verifiable(), "sends that fail before they reach the wire, or after an unknown outcome"),
         (app.writes_without_acks(), "the loss of records that are sent with acks=0"),
     ];
+    let not_lost = app.trace.points.iter().filter(|point| outwaits_trial(point)).filter_map(|point| {
+        Some(format!("a lost {} request, for whose response it would wait {} s", point.api, point.timeout_ms? / 1_000))
+    });
     Profile {
         points: app.trace.points.clone(),
         intervals,
-        start_seconds: first_record.map_or(0, |one| one.second.abs_diff(first)),
+        start_seconds: app.first_record_second().map_or(0, |second| second.abs_diff(first)),
         is_member: group.is_some_and(|group| group.protocol.is_some()),
         uses_group: group.is_some_and(|group| group.id.is_some()),
         uses_transactions: app.counts.requests.contains_key("EndTxn"),
@@ -286,7 +293,12 @@ fn profile(app: &App, diagnosis: &Diagnosis, namespace: &str, fed: &[&str]) -> P
         inputs: inputs.map(str::to_owned).collect(),
         has_flow,
         seems_stateless: samples.map(|sample| sample.used.has_outside_state).max().flatten() == Some(false),
-        blind_spots: blind_spots.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned()).collect(),
+        blind_spots: blind_spots
+            .into_iter()
+            .filter(|(applies, _)| *applies)
+            .map(|(_, text)| text.to_owned())
+            .chain(BTreeSet::from_iter(not_lost))
+            .collect(),
     }
 }
 

@@ -161,7 +161,9 @@ impl Search {
         let is_confirmation_due = parallel > 1 || self.confirmed_for <= self.searched_for || remaining <= reserved;
         let search = || {
             let parts = Some(self.next_faults(parallel)).filter(|parts| !parts.is_empty())?;
-            let is_full_wait = parts.iter().any(|part| self.entries[part.entry].needs_full_wait);
+            // A stall that does not recur can be judged only in the trial that has shown it. That wait must not hold up the search.
+            let may_wait = !uses_spare_time || (parallel > 1 && !parts.iter().any(|part| part.fault.kills_broker()));
+            let is_full_wait = may_wait || parts.iter().any(|part| self.entries[part.entry].needs_full_wait);
             Some((Purpose::Search, parts, is_full_wait))
         };
         let repeat = || {
@@ -266,7 +268,7 @@ impl Search {
                 self.record_control(trial, outcome);
             }
             // Without its recovery, a fault has not held, and those behind it have not had their turn.
-            let has_recovered = |fired: &&Fired| !outcome.is_interrupted || outcome.recovered_ms >= Some(fired.last_ms);
+            let has_recovered = |fired: &&Fired| !outcome.is_interrupted || outcome.recovery_after(fired.last_ms).is_some();
             let proven = &outcome.fired[..outcome.fired.iter().take_while(has_recovered).count()];
             self.mark_held(trial, outcome, proven);
             outcome.fired[proven.len()..].iter().for_each(|fired| self.entries[fired.part.entry].needs_full_wait = true);
@@ -296,10 +298,14 @@ impl Search {
 
     /// Marks these faults as held, and adds the pairs that their recoveries suggest.
     fn mark_held(&mut self, trial: &Trial, outcome: &Outcome, fired: &[Fired]) {
-        for Fired { part, .. } in fired.iter().filter(|fired| fired.is_complete) {
-            let is_slow = trial.grace.is_none() && trial.parts.len() == 1 && outcome.waited >= self.recovery_limit(&trial.parts);
+        for Fired { part, last_ms, .. } in fired.iter().filter(|fired| fired.is_complete) {
+            let limit = self.recovery_limit(&trial.parts);
+            let waited = match trial.parts.len() {
+                1 => Some(outcome.waited).filter(|waited| *waited >= limit),
+                _ => outcome.recovery_after(*last_ms).filter(|took| *took >= limit + self.expected_time(&part.fault)),
+            };
             let entry = &mut self.entries[part.entry];
-            (entry.status, entry.waited) = (Status::Held, is_slow.then_some(outcome.waited));
+            (entry.status, entry.waited) = (Status::Held, waited.filter(|_| trial.grace.is_none()));
             // Each pair would wait for the same timeout again.
             let ([Injection::Request(first)], false) = (&part.fault.0[..], part.fault.needs_timeout()) else { continue };
             for (_, point) in outcome.points.iter().filter(|(position, _)| trial.parts[*position].entry == part.entry) {

@@ -287,6 +287,51 @@ fn a_fault_whose_recovery_outlasts_a_short_trial_is_tried_again_with_the_full_wa
 }
 
 #[test]
+fn the_first_line_gives_the_share_that_was_tried() {
+    let first_line = |faults_tried, faults_left, time_left_ms| {
+        let counts = Summary { faults_tried, faults_left, faults_not_tried: faults_left, time_left_ms, ..new_search(1).summary(false) };
+        crate::report::hunt::text(&counts, "hunt".as_ref(), false).lines().next().unwrap().to_owned()
+    };
+    assert!(first_line(16, 231, Some(1_800_000)).ends_with("with 6 % of the faults tried; the rest would take about 30 min"));
+    assert!(first_line(299, 1, None).ends_with("with 99 % of the faults tried"));
+    assert!(first_line(0, 0, None).ends_with("before any fault was tried"));
+}
+
+#[test]
+fn where_a_wait_holds_nothing_up_a_single_slow_recovery_is_a_note_on_its_own_fault() {
+    for (parallel, uses_spare_time, verdict) in [(4, true, Verdict::Pass), (1, false, Verdict::Pass), (1, true, Verdict::Unknown)] {
+        let (mut search, mut has_stalled) = (new_search(1), false);
+        while let Some(trial) = search.start(Budget { total: TEN_MINUTES, remaining: TEN_MINUTES, parallel, uses_spare_time }) {
+            let is_slow = |fault: &Fault| !has_stalled && fault.to_string() == "the leaders move at one Fetch";
+            let (mut outcome, took) =
+                simulate(&trial, &|trial, fault| (is_slow(fault) && trial.grace.is_some()).then_some(SymptomKind::Hang));
+            let slow = outcome.fired.iter().find(|fired| is_slow(&fired.part.fault));
+            outcome.recoveries_ms = outcome.fired.iter().map(|fired| fired.last_ms).collect();
+            if let Some(slow) = slow {
+                let later = outcome.recoveries_ms.iter_mut().filter(|at_ms| **at_ms >= slow.last_ms);
+                later.for_each(|at_ms| *at_ms += 40_000);
+                let slow_ms = slow.last_ms;
+                outcome.fired.iter_mut().filter(|fired| fired.last_ms > slow_ms).for_each(|fired| fired.last_ms += 40_000);
+                has_stalled = true;
+            }
+            search.record(&trial, &outcome, took);
+        }
+        let summary = search.summary(false);
+        let notes = Vec::from_iter((verdict == Verdict::Pass).then_some("needs about 40 s to recover after the leaders move at one Fetch"));
+        assert_eq!((summary.verdict, Vec::from_iter(summary.remarks.iter().map(String::as_str))), (verdict, notes));
+    }
+}
+
+#[test]
+fn a_request_is_not_lost_if_a_correct_client_would_outwait_the_trial() {
+    for (timeout_ms, is_listed) in [(60_000, true), (300_000, false)] {
+        let points = points(StartUp, &["JoinGroup"]).into_iter().map(|point| Point { timeout_ms: Some(timeout_ms), ..point }).collect();
+        let singles = Profile { points, ..Profile::default() }.singles(false);
+        assert_eq!(singles.iter().any(|(_, fault)| fault.to_string() == "one JoinGroup at start-up is lost"), is_listed);
+    }
+}
+
+#[test]
 fn the_short_wait_covers_a_start_and_a_heartbeat_of_any_group_protocol() {
     let api = "ConsumerGroupHeartbeat";
     let intervals = [(api.to_owned(), 5)].into();
@@ -451,6 +496,7 @@ fn every_fault_is_one_that_a_broker_can_cause_and_makes_a_valid_plan() {
             search.trial(Purpose::Search, faults.iter().map(|fault| TrialFault { entry: 0, fault: fault.clone() }).collect(), false);
         let plan = TrialPlan { about: "", namespace: Some("trial-1-"), phases: &trial.phases(), faults: &trial.tables() };
         let parsed = build("hunt.toml", Options { command: &command, feeds: &feeds, trial: Some(plan), ..Options::default() }).unwrap();
+        assert_eq!(parsed.plan.apps[0].grace, super::catalog::WAIT_MAX);
         let read: Vec<Injection> = parsed.plan.rules.into_iter().map(|rule| Injection::Request(rule.fault)).collect();
         assert_eq!(read, Vec::from_iter(faults.iter().filter(|fault| !fault.is_step()).flat_map(|fault| fault.0.clone())));
         assert_eq!(parsed.warnings.lines(), [""; 0]);

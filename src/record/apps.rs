@@ -293,7 +293,7 @@ pub(crate) struct Point {
     pub(crate) after: Option<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) preconditions: Vec<Precondition>,
-    /// Of a Produce request.
+    /// How long a Produce or JoinGroup request allows the broker to wait.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) timeout_ms: Option<u64>,
 }

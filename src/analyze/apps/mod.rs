@@ -357,9 +357,7 @@ impl Analysis {
                 warnings
                     .push(format!("`{name}` sent no Produce or Fetch request after the first step, so the faults may not have tested it"));
             }
-            let first_record =
-                app.seconds.iter().find(|one| one.counts.acknowledged + one.counts.fetched + one.counts.sent_without_acks > 0);
-            if first_record.zip(first_step).is_some_and(|(one, step)| one.second > step) && app.seconds[0].second < 0 {
+            if app.first_record_second().zip(first_step).is_some_and(|(second, step)| second > step) && app.seconds[0].second < 0 {
                 warnings.push(format!("`{name}` had not read or written a record before the first step; lengthen the warm-up"));
             }
             warnings.extend(app.audit.not_audited.iter().map(|why| format!("`{name}` was not audited: {why}")));

@@ -286,6 +286,18 @@ impl App {
         self.exits.iter().any(|exit| exit.what.is_crash)
     }
 
+    pub(crate) fn is_in_crash_loop(&self) -> bool {
+        self.exits.iter().any(|exit| exit.what.is_crash && exit.what.exit.is_restarted)
+    }
+
+    /// The second in which it first read or wrote a record.
+    pub(crate) fn first_record_second(&self) -> Option<i64> {
+        self.seconds
+            .iter()
+            .find(|one| one.counts.acknowledged + one.counts.fetched + one.counts.sent_without_acks > 0)
+            .map(|one| one.second)
+    }
+
     pub(crate) fn restarts(&self) -> usize {
         self.exits.iter().filter(|exit| exit.what.exit.is_restarted).count()
     }

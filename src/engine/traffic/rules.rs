@@ -175,7 +175,12 @@ impl Tracker {
         if *nth < OCCURRENCES_MAX {
             *nth += 1;
             let after = rules.last.filter(|_| rules.is_interrupted).map(|(rule, _)| rules.specs[rule].name.clone());
-            let timeout_ms = if let Body::Produce(produce) = &call.body { Some(produce.timeout.as_millis() as u64) } else { None };
+            let timeout = match &call.body {
+                Body::Produce(produce) => Some(produce.timeout),
+                Body::Member(member) if member.protocol == GroupProtocol::Classic => member.rebalance_timeout,
+                _ => None,
+            };
+            let timeout_ms = timeout.map(|timeout| timeout.as_millis() as u64);
             let (api, preconditions) = (api_name(call.api), call.preconditions.clone());
             self.outbox.event(call.sent_at, AppEvent::Point(Point { api, phase, nth: (*nth).into(), after, preconditions, timeout_ms }));
         }

@@ -24,10 +24,12 @@ fn time(ms: u64) -> String {
 /// `Found 1 problem in 8 trials (3 min), with 41 % of the faults tried; the rest would take about 6 min`.
 fn headline(summary: &Summary) -> String {
     let found = if summary.findings.is_empty() { "no problem".to_owned() } else { counted(summary.findings.len(), "problem") };
-    let percent = (100 * summary.faults_tried).checked_div(summary.faults_tried + summary.faults_left).unwrap_or(0);
+    // Without a healthy run, there is no list.
+    let percent = (100 * summary.faults_tried).checked_div(summary.faults_tried + summary.faults_left);
+    let tried = percent.map_or("before any fault was tried".to_owned(), |percent| format!("with {percent} % of the faults tried"));
     let rest = summary.time_left_ms.filter(|_| summary.faults_left > 0).map(|ms| format!("; the rest would take about {}", time(ms)));
     let (trials, took) = (counted(summary.trials as usize, "trial"), time(summary.duration_ms));
-    format!("Found {found} in {trials} ({took}), with {percent} % of the faults tried{}", rest.unwrap_or_default())
+    format!("Found {found} in {trials} ({took}), {tried}{}", rest.unwrap_or_default())
 }
 
 fn coverage(summary: &Summary) -> String {
