@@ -16,8 +16,8 @@ pub(crate) enum LoadEvent {
     Produce { group: String, second: i64, throttle_ms: u64, requests: ProduceCounts },
     /// The Fetch responses of a consumer in one second.
     Fetch { consumer: String, second: i64, throttle_ms: u64, last_arrival_us: Option<i64> },
-    /// The clock ticks of all of this machine's cores in one second, and the CPU time of the busiest thread of chaos.
-    Machine { second: i64, busy_ticks: u64, all_ticks: u64, thread_cpu_us: u64 },
+    /// The clock ticks of all of this machine's cores in one second.
+    Machine { second: i64, busy_ticks: u64, all_ticks: u64 },
     /// After the load: the bytes per second that one connection to each broker carried, all at the same time.
     Link { bytes_per_second: Vec<u64> },
     /// A consumer begins to read topics that hold this many records.
@@ -34,6 +34,9 @@ pub(crate) struct ProduceCounts {
     /// Each broker's ID, with the sum of the round trips that ended. Divided by the time, it is the mean number of requests in flight.
     #[serde(with = "pairs")]
     pub(crate) round_trips_us: BTreeMap<i32, u64>,
+    /// The sum of the time in which the clients built requests and handled responses.
+    #[serde(default)]
+    pub(crate) busy_us: u64,
 }
 
 impl ProduceCounts {
@@ -41,6 +44,7 @@ impl ProduceCounts {
         self.requests += other.requests;
         self.batches += other.batches;
         self.bytes += other.bytes;
+        self.busy_us += other.busy_us;
         other.round_trips_us.iter().for_each(|(node, us)| *self.round_trips_us.entry(*node).or_default() += us);
     }
 }

@@ -1,11 +1,9 @@
 //! Observes what can limit a load test besides Kafka and its clients: the machine's CPU and the links to the brokers.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use procfs_core::process::Stat;
-use procfs_core::{CpuTime, ExplicitSystemInfo, FromRead, FromReadSI, KernelStats};
+use procfs_core::{CpuTime, ExplicitSystemInfo, FromReadSI, KernelStats};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::clock::Clock;
@@ -32,22 +30,12 @@ pub(super) fn watch_machine(clock: Clock, events: EventSink) -> AbortOnDropHandl
             let end = second_end(second, events.origin());
             clock.sleep_until(Some(end)).await;
             let Some((busy, all)) = ticks() else { return };
-            let threads = threads_cpu_us();
-            if let Some((busy_before, all_before, threads_before)) = before.replace((busy, all, threads.clone())) {
-                let used = threads.iter().filter_map(|(id, total_us)| total_us.checked_sub(*threads_before.get(id)?));
-                let thread_cpu_us = used.max().unwrap_or(0);
+            if let Some((busy_before, all_before)) = before.replace((busy, all)) {
                 let (busy_ticks, all_ticks) = (busy.saturating_sub(busy_before), all.saturating_sub(all_before));
-                events.emit(end, LoadEvent::Machine { second, busy_ticks, all_ticks, thread_cpu_us }.into_event());
+                events.emit(end, LoadEvent::Machine { second, busy_ticks, all_ticks }.into_event());
             }
         }
     }))
-}
-
-/// The CPU time of each thread of this process, by its ID.
-fn threads_cpu_us() -> BTreeMap<i32, u64> {
-    let threads = std::fs::read_dir("/proc/self/task").into_iter().flatten().flatten();
-    let stats = threads.filter_map(|thread| Stat::from_file(thread.path().join("stat")).ok());
-    stats.map(|stat| (stat.pid, (stat.utime + stat.stime) * 1_000_000 / rustix::param::clock_ticks_per_second())).collect()
 }
 
 /// The busy ticks and all ticks since the machine started. Time that a hypervisor took was not available either.

@@ -20,8 +20,6 @@ use crate::record::load_test::ProduceCounts;
 const OFTEN: f64 = 1.0 / 3.0;
 /// A resource is exhausted from this share of its capacity.
 const EXHAUSTED: f64 = 0.85;
-/// A thread that shares its core with others is the limit from this share of it.
-const SATURATED_THREAD: f64 = 0.8;
 /// A process can be the limit from this share of a core.
 const BUSY_PROCESS: f64 = 0.7;
 /// Consumers that read less than this share of what is written are behind.
@@ -51,6 +49,10 @@ fn percent(share: f64) -> String {
     format!("{:.0} %", 100.0 * share)
 }
 
+fn clients(group: &ProducerSpec) -> f64 {
+    group.share.map_or(group.count, |share| group.count.div_ceil(share.get())).into()
+}
+
 impl Evidence<'_> {
     /// `None` without producers.
     pub(super) fn limit(&self) -> Option<Limit> {
@@ -62,7 +64,7 @@ impl Evidence<'_> {
             .or_else(|| self.broker_cpu())
             .or_else(|| link.clone().filter(|_| is_idle))
             .or_else(|| self.consumers())
-            .or_else(|| Some(self.generator(group, self.saturated_thread().or_else(|| self.busy_process(group).filter(|_| is_idle))?)));
+            .or_else(|| self.generator(group).filter(|_| is_idle));
         if observed.is_some() {
             return observed;
         }
@@ -175,30 +177,23 @@ impl Evidence<'_> {
         Some(self.found(LimitKind::Consumers, evidence, small.unwrap_or("consumers"), &[change], texts))
     }
 
-    fn saturated_thread(&self) -> Option<String> {
-        let share = self.observed().thread_use().filter(|share| *share >= SATURATED_THREAD)?;
-        Some(format!("one of its threads used {} of a core", percent(share)))
-    }
-
-    /// For a JVM or a worker, whose threads are not sampled.
-    fn busy_process(&self, group: &ProducerSpec) -> Option<String> {
+    fn generator(&self, group: &ProducerSpec) -> Option<Limit> {
         let observed = self.observed();
         let cores = observed.generators.values().filter_map(|time| time.cores()).reduce(f64::max).filter(|cores| *cores >= BUSY_PROCESS)?;
         let blocked = observed.is_blocked.values().filter(|is_blocked| **is_blocked).count() as f64;
-        let sign = match self.in_flight(group) {
-            Some((_, share)) if share < FEW_IN_FLIGHT => format!("only {} of the allowed requests were in flight", percent(share)),
+        // A producer that is busy reads its responses late, so its requests only seem to wait for the broker.
+        let busy = self.requests(group).map(|requests| requests.busy_us as f64 / 1e6 / self.test.seconds / clients(group));
+        let sign = match (busy, self.in_flight(group)) {
+            (Some(share), _) if share >= EXHAUSTED => format!("the producers were busy for {} of the time", percent(share.min(1.0))),
+            (_, Some((_, share))) if share < FEW_IN_FLIGHT => format!("only {} of the allowed requests were in flight", percent(share)),
             _ if blocked < OFTEN * observed.is_blocked.len() as f64 => "its buffers did not fill".to_owned(),
             _ => return None,
         };
-        Some(format!("it used {cores:.2} cores, and {sign}"))
-    }
-
-    fn generator(&self, group: &ProducerSpec, evidence: String) -> Limit {
         let (key, count) = self.plan.profile(&group.name).per_topic.map_or(("count", group.count), |count| ("per-topic", count.get()));
         // At a fixed rate, more producers would also raise the load.
         let more = (group.load == Load::Max).then(|| from_to(format!("{}.{key}", entry("producers", &group.name)), count, 2 * count));
         let texts = ["Add producers, or --workers on other machines.", "More producers send smaller batches."];
-        self.found(LimitKind::Generator, evidence, "producers", more.as_slice(), texts)
+        Some(self.found(LimitKind::Generator, format!("it used {cores:.2} cores, and {sign}"), "producers", more.as_slice(), texts))
     }
 
     /// Never confirmed: the JIT compilers of new brokers keep the cores busy at any load.
@@ -228,8 +223,7 @@ impl Evidence<'_> {
     /// The broker with the most requests in flight, and their share of those that are allowed.
     fn in_flight(&self, group: &ProducerSpec) -> Option<(i32, f64)> {
         let (node, sum_us) = self.requests(group)?.round_trips_us.iter().max_by_key(|(_, sum_us)| **sum_us)?;
-        let clients = group.share.map_or(group.count, |share| group.count.div_ceil(share.get()));
-        let allowed = f64::from(clients) * self.analysis.settings.of_group(&group.name, MAX_IN_FLIGHT)? as f64;
+        let allowed = clients(group) * self.analysis.settings.of_group(&group.name, MAX_IN_FLIGHT)? as f64;
         Some((*node, (*sum_us as f64 / 1e6 / self.test.seconds / allowed).min(1.0)))
     }
 

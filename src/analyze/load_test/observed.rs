@@ -23,8 +23,6 @@ pub(super) struct Observed {
     pub(super) lags: BTreeMap<String, u64>,
     /// The busy ticks and all ticks.
     pub(super) machine: (u64, u64),
-    /// The sum of the CPU time of each second's busiest thread of chaos, and the number of seconds.
-    thread: (u64, u64),
     pub(super) brokers: BTreeMap<BrokerId, CpuTime>,
     /// By worker, and by the group if its clients have a process of their own.
     pub(super) generators: BTreeMap<(u32, Option<String>), CpuTime>,
@@ -75,17 +73,11 @@ impl Observed {
                 self.requests.entry(group.clone()).or_default().add(requests);
             }
             (_, Some(LoadEvent::Fetch { second, throttle_ms, .. })) => self.fetch_throttle.add(*second, *throttle_ms),
-            (_, Some(LoadEvent::Machine { busy_ticks, all_ticks, thread_cpu_us, .. })) => {
-                self.thread = (self.thread.0 + thread_cpu_us, self.thread.1 + 1);
+            (_, Some(LoadEvent::Machine { busy_ticks, all_ticks, .. })) => {
                 self.machine = (self.machine.0 + busy_ticks, self.machine.1 + all_ticks);
             }
             _ => {}
         }
-    }
-
-    /// The share of a core that the busiest thread of chaos used.
-    pub(super) fn thread_use(&self) -> Option<f64> {
-        (self.thread.1 > 0).then(|| self.thread.0 as f64 / 1e6 / self.thread.1 as f64)
     }
 
     /// The busy share of all cores.

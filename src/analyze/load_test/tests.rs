@@ -23,7 +23,7 @@ struct Seconds {
     throttle_ms: u64,
     requests_in_flight: f64,
     generator_cores: f64,
-    thread_cpu_us: u64,
+    busy_us: u64,
     machine_percent: u64,
     read: u64,
     has_lag: bool,
@@ -34,7 +34,7 @@ const WAITING: Seconds = Seconds {
     throttle_ms: 0,
     requests_in_flight: 5.0,
     generator_cores: 0.1,
-    thread_cpu_us: 50_000,
+    busy_us: 50_000,
     machine_percent: 20,
     read: 1_000,
     has_lag: true,
@@ -52,7 +52,7 @@ fn limit(seconds: Seconds) -> (LimitKind, bool, Vec<String>) {
     sample = sample.at(0, LoadEvent::Started.into_event());
     for (second, elapsed) in (0..10).zip(1..) {
         let round_trips_us = [(1, (seconds.requests_in_flight * 1e6) as u64)].into();
-        let requests = ProduceCounts { requests: 62, batches: 62, bytes: 1_000_000, round_trips_us };
+        let requests = ProduceCounts { requests: 62, batches: 62, bytes: 1_000_000, round_trips_us, busy_us: seconds.busy_us };
         let cpu_us_total = (seconds.generator_cores * 1e6) as u64 * elapsed;
         let behind = Some(u64::from(seconds.has_lag) * (1_000 - seconds.read) * elapsed);
         sample = sample.second("g", second, |row| {
@@ -60,8 +60,7 @@ fn limit(seconds: Seconds) -> (LimitKind, bool, Vec<String>) {
         });
         for event in [
             LoadEvent::Produce { group: "g".to_owned(), second, throttle_ms: seconds.throttle_ms, requests }.into_event(),
-            LoadEvent::Machine { second, busy_ticks: seconds.machine_percent, all_ticks: 100, thread_cpu_us: seconds.thread_cpu_us }
-                .into_event(),
+            LoadEvent::Machine { second, busy_ticks: seconds.machine_percent, all_ticks: 100 }.into_event(),
             Event::Generator(Box::new(GeneratorSecond { second, cpu_us_total, ..GeneratorSecond::default() })),
             Event::ConsumerSecond(Box::new(ConsumerSecond {
                 group: "c".to_owned(),
@@ -91,7 +90,7 @@ fn each_limit_is_named_only_with_its_own_evidence() {
         (Seconds { read: 500, ..WAITING }, (Consumers, true, Some("consumers.c.count=2"))),
         (Seconds { read: 500, has_lag: false, ..WAITING }, (Replication, true, Some("cluster.config.\"num.replica.fetchers\"=4"))),
         (busy_generator, (Generator, true, Some("producers.g.count=2"))),
-        (Seconds { machine_percent: 99, thread_cpu_us: 850_000, ..WAITING }, (Generator, true, Some("producers.g.count=2"))),
+        (Seconds { generator_cores: 1.0, busy_us: 950_000, ..WAITING }, (Generator, true, Some("producers.g.count=2"))),
         (Seconds { machine_percent: 99, ..busy_generator }, (MachineCpu, false, None)),
         (Seconds { requests_in_flight: 5.0, ..busy_generator }, (Batching, false, Some("producers.g.config.\"batch.size\"=262144"))),
     ] {

@@ -138,6 +138,7 @@ impl<M: ClientFactory> Group<M> {
             // A client that needs only some of the group's topics does not lack the others.
             cached: view.partition_counts.filter(|_| self.profile.planned.per_topic.is_none()).map(|counts| self.by_topic_index(&counts)),
             throttle_ms: view.throttle_ms,
+            busy_us: view.busy_us,
             buffer_free_bytes: view.buffer_free_bytes,
             waiting: waiting.collect(),
         }

@@ -14,7 +14,7 @@ use crate::engine::recorder::{Blocked, GroupRecorder, SenderProgress, lock};
 use crate::kafka::event::BlockedOn;
 use crate::load::arrivals::DueTimes;
 use crate::record::event::{Event, GroupSecond, Totals};
-use crate::record::load_test::LoadEvent;
+use crate::record::load_test::{LoadEvent, ProduceCounts};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClientMetrics {
@@ -26,6 +26,8 @@ pub(crate) struct ClientMetrics {
     pub(crate) buffer_free_bytes: Option<u64>,
     /// The throttle time of a broker that has recently throttled the client; otherwise 0.
     pub(crate) throttle_ms: u64,
+    /// The time that it has spent on requests and responses since the last snapshot. Only the native engine counts it.
+    pub(crate) busy_us: u64,
     /// The oldest record of each partition that has records without an outcome.
     pub(crate) waiting: Vec<Unserved>,
 }
@@ -103,7 +105,8 @@ impl SecondReporter {
         self.sum.put_into(&mut row, self.group.supported());
         if self.is_load_test {
             let throttle_ms = clients.iter().map(|client| client.metrics.throttle_ms).max().unwrap_or(0);
-            let requests = std::mem::take(&mut self.sum.produce);
+            let busy_us = clients.iter().map(|client| client.metrics.busy_us).sum();
+            let requests = ProduceCounts { busy_us, ..std::mem::take(&mut self.sum.produce) };
             self.group.events.emit(at, LoadEvent::Produce { group: row.group.clone(), second, throttle_ms, requests }.into_event());
         }
         self.sum.reset();

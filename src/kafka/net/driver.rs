@@ -6,12 +6,13 @@
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Sleep;
 
-use crate::clock::{Clock, Moment};
+use crate::clock::{Clock, Moment, micros};
 use crate::ids::HostPort;
 use crate::kafka::core::connections::ConnectAttempt;
 use crate::kafka::core::output::{Action, Output};
@@ -42,6 +43,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Driver<S> {
     }
 
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<()> {
+        let mut began = self.shared.clock.now();
         loop {
             self.shared.register(context.waker());
             let mut events = Vec::new();
@@ -52,6 +54,8 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Driver<S> {
             let (output, next, is_done) = self.run_core(events);
             let has_actions = !output.actions.is_empty();
             self.shared.dispatch(output, |actions| perform(&self.connect, &mut self.links, &self.shared.clock, actions));
+            let ended = self.shared.clock.now();
+            self.shared.busy_us.fetch_add(micros(ended.since(std::mem::replace(&mut began, ended))), Ordering::Relaxed);
             if is_done {
                 return Poll::Ready(());
             }

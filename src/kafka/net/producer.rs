@@ -316,6 +316,11 @@ impl Producer {
         }
     }
 
+    /// The time that it has spent on requests and responses since the last call.
+    pub(crate) fn take_busy_us(&self) -> u64 {
+        self.shared.busy_us.swap(0, std::sync::atomic::Ordering::Relaxed)
+    }
+
     /// The throttle time of a broker that has throttled this client within the last second; otherwise 0.
     pub(crate) fn throttle_ms(&self) -> u32 {
         self.shared.core().throttle_ms_since(self.shared.clock.now() - Duration::from_secs(1))

@@ -29,6 +29,8 @@ pub(crate) struct ProducerShared {
     pub(crate) finished: CancellationToken,
     /// The deadline for closing, or 0 if the client is not closing.
     close_deadline: AtomicU64,
+    /// The time that the driver has spent in its passes since this was last taken.
+    pub(crate) busy_us: AtomicU64,
     bell: Doorbell,
 }
 
@@ -44,6 +46,7 @@ impl ProducerShared {
             closing: CancellationToken::new(),
             finished: CancellationToken::new(),
             close_deadline: AtomicU64::new(0),
+            busy_us: AtomicU64::new(0),
             bell: Doorbell::new(),
         }
     }
