@@ -71,9 +71,6 @@ const RARE_API_RANK: u32 = 1;
 const WRITE_RESETS: u64 = 16;
 const READ_RESETS: u64 = 4;
 
-/// Whether the members of a group get in each other's way depends on the offset between their heartbeats.
-const JOINS: u64 = 3;
-
 /// The rank of the first fault of each kind that takes a trial of its own.
 const STEP_RANK: u32 = 1;
 
@@ -181,10 +178,11 @@ impl Profile {
     }
 
     /// A flow would count the inputs that a step deletes as missing.
-    fn steps(&self) -> impl Iterator<Item = StepFault> {
+    fn steps(&self, may_scale: bool) -> impl Iterator<Item = StepFault> {
         let input = self.inputs.first().filter(|_| !self.has_flow).cloned();
         let quota = self.anchor().filter(|point| point.api != "ShareFetch").map(|_| StepFault::Quota);
-        [input.clone().map(StepFault::RecreateTopic), Some(StepFault::RepeatedOutage), input.map(StepFault::Retention), quota]
+        let join = (self.is_member && may_scale).then_some(StepFault::SlowJoin);
+        [input.clone().map(StepFault::RecreateTopic), join, Some(StepFault::RepeatedOutage), input.map(StepFault::Retention), quota]
             .into_iter()
             .flatten()
     }
@@ -202,8 +200,6 @@ impl Profile {
             ];
             let possible = events.into_iter().filter(|(.., is_possible)| *is_possible);
             faults.extend(possible.map(|(rank, action, delay_ms, _)| (rank, Fault::of(at(anchor, action, delay_ms)))));
-            let joins = RequestFault { times: JOINS, ..at(anchor, RuleAction::AddInstance, Some(SETTLED_MS)) };
-            faults.extend((self.is_member && may_scale).then(|| (3, Fault::of(joins))));
         }
         // What a shutdown breaks shows only after the next start, so those points are tried in pairs with a restart.
         for point in self.points.iter().filter(|point| point.phase != ClientPhase::Shutdown) {
@@ -229,7 +225,7 @@ impl Profile {
         let kills = roles.into_iter().flatten().map(|kill_broker| Fault(vec![Injection::Broker { kill_broker }]));
         faults.extend((STEP_RANK..).step_by(2).zip(kills));
         faults.extend(self.inputs.iter().map(|topic| (STEP_RANK, Fault(vec![Injection::Poison { poison: topic.clone() }]))));
-        faults.extend(self.steps().map(|steps| (STEP_RANK, Fault(vec![Injection::Steps { steps }]))));
+        faults.extend(self.steps(may_scale).map(|steps| (STEP_RANK, Fault(vec![Injection::Steps { steps }]))));
         faults
     }
 

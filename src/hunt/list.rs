@@ -8,7 +8,7 @@ use rand_chacha::ChaCha12Rng;
 use serde::{Deserialize, Serialize};
 
 use super::catalog::Ranked;
-use super::fault::{Fault, Injection, TrialFault};
+use super::fault::{Fault, Injection, Purpose, TrialFault};
 use super::search::{CatalogEntry, Search, Status};
 use super::suspect::{Suspect, SuspectStage};
 use crate::model::RequestFault;
@@ -94,8 +94,13 @@ impl Search {
             let CatalogEntry { fault, order: (rank, tiebreak), .. } = &self.entries[*at];
             (rank + if parallel > 1 && fault.kills_broker() && !self.settings.is_random { EXCLUSIVE_RANKS } else { 0 }, *tiebreak)
         });
-        let left = Vec::from_iter(left.into_iter().map(|entry| TrialFault { entry, fault: self.entries[entry].fault.clone() }));
-        if let Some(alone) = self.next_alone(&left, parallel) {
+        let mut left = Vec::from_iter(left.into_iter().map(|entry| TrialFault { entry, fault: self.entries[entry].fault.clone() }));
+        let has_kills = left.iter().any(|part| part.fault.kills_broker());
+        // A suspect can take minutes, and the other places would stay empty while a kill waits for the whole cluster.
+        if self.running.iter().any(|trial| matches!(trial.purpose, Purpose::Suspect(_))) {
+            left.retain(|part| !part.fault.kills_broker());
+        }
+        if let Some(alone) = self.next_alone(&left, parallel, has_kills) {
             return vec![alone.clone()];
         }
         let is_at_start = |part: &&TrialFault| part.fault.needs_first_start() && !part.fault.needs_own_trial();
@@ -120,10 +125,10 @@ impl Search {
 
     /// The next fault, if it needs a trial of its own. In parallel, such trials start early because they mostly wait, but they leave
     /// room for the others, and do not hold up a trial that needs the whole cluster.
-    fn next_alone<'a>(&self, left: &'a [TrialFault], parallel: usize) -> Option<&'a TrialFault> {
+    fn next_alone<'a>(&self, left: &'a [TrialFault], parallel: usize, has_kills: bool) -> Option<&'a TrialFault> {
         let is_alone = |part: &&TrialFault| part.fault.needs_own_trial();
         let has_room = self.running.iter().filter(|trial| trial.is_long()).count() < parallel - parallel.div_ceil(4);
-        let is_early = has_room && !self.settings.is_random && !left.iter().any(|part| part.fault.kills_broker());
+        let is_early = has_room && !self.settings.is_random && !has_kills;
         left.first().filter(is_alone).or_else(|| left.iter().find(is_alone).filter(|_| is_early))
     }
 }

@@ -114,6 +114,11 @@ impl Outcome {
         let Some(app) = diagnosis.apps.iter().find(|app| app.is_process()) else {
             return Self { inconclusive: Some("the application did not start".to_owned()), problems, is_failure, ..Self::default() };
         };
+        let has_input_failed = findings.groups.iter().any(|group| group.name != app.name && group.totals.ok < group.totals.sent);
+        // The producer that feeds the application can hang too.
+        if has_input_failed && app.stalls().is_empty() {
+            reasons.iter_mut().filter(|(class, _)| *class == Class::Hang).for_each(|(class, _)| *class = Class::Unreliable);
+        }
         let mut symptoms = symptoms(app, &reasons);
         symptoms.iter_mut().for_each(|symptom| symptom.detail = symptom.detail.replace(namespace, ""));
         let is_only_slow = !symptoms.is_empty() && symptoms.iter().all(|symptom| symptom.kind == SymptomKind::Hang);
@@ -222,7 +227,9 @@ fn symptoms(app: &App, reasons: &[(Class, String)]) -> Vec<Symptom> {
         all.push(symptom(kind, title, text.clone(), exit.map(|exit| exit.at_ms)));
     }
     all.extend(
-        app.stalls().iter().map(|stall| symptom(SymptomKind::Hang, stall_title(stall), stall.describe(&app.name), Some(stall.start_ms))),
+        app.stalls()
+            .iter()
+            .map(|stall| symptom(SymptomKind::Hang, stall_title(stall, app), stall.describe(&app.name), Some(stall.start_ms))),
     );
     for Bug { bug, at_ms, evidence } in &app.bugs {
         let (kind, title) = match bug {
@@ -247,11 +254,13 @@ fn symptoms(app: &App, reasons: &[(Class, String)]) -> Vec<Symptom> {
     all
 }
 
-fn stall_title(stall: &AppHang) -> &'static str {
+fn stall_title(stall: &AppHang, app: &App) -> &'static str {
     match stall.symptom {
         Stall::NeverFetched | Stall::FetchesNothing | Stall::FetchesStopped => "stops reading",
         Stall::CommitsStopped => "stops committing",
         Stall::InTransaction => "stops committing its transactions",
+        // Any request can be the one without a response.
+        Stall::Unacknowledged if !app.counts.requests.contains_key("Produce") => "stops working",
         Stall::Unacknowledged | Stall::CannotWrite | Stall::Silent => "stops writing",
         Stall::NotResumed => "stops working",
     }

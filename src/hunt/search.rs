@@ -302,6 +302,8 @@ impl Search {
             let limit = self.recovery_limit(&trial.parts);
             let waited = match trial.parts.len() {
                 1 => Some(outcome.waited).filter(|waited| *waited >= limit),
+                // The faults at a start share one recovery.
+                _ if part.fault.needs_first_start() => None,
                 _ => outcome.recovery_after(*last_ms).filter(|took| *took >= limit + self.expected_time(&part.fault)),
             };
             let entry = &mut self.entries[part.entry];

@@ -14,6 +14,9 @@ pub(crate) enum StepFault {
     RepeatedOutage,
     #[display("a quota throttles every request by 1s, for 4s")]
     Quota,
+    /// Without any latency, a member that leaves its group is back before the others have noticed.
+    #[display("another instance joins while FindCoordinator takes 300ms")]
+    SlowJoin,
 }
 
 impl StepFault {
@@ -23,6 +26,7 @@ impl StepFault {
             Self::Retention(_) => "retention",
             Self::RepeatedOutage => "repeated outage",
             Self::Quota => "quota",
+            Self::SlowJoin => "slow join",
         }
     }
 
@@ -35,6 +39,8 @@ impl StepFault {
             // The check for leaks compares with the time before the first outage.
             Self::RepeatedOutage => [6, 16, 6],
             Self::Quota => [2, 4, 2],
+            // Enough heartbeats to tell a loop of rebalances from a group that settles.
+            Self::SlowJoin => [2, 24, 2],
         }
     }
 
@@ -51,6 +57,11 @@ impl StepFault {
                 [0, 6, 12].map(|second| (second, outage.to_owned())).into()
             }
             Self::Quota => vec![(0, r#"protocol = { fault = "throttle", delay = "1s", for = "4s" }"#.to_owned())],
+            Self::SlowJoin => vec![
+                (0, r#"scale = { group = "app", to = 2 }"#.to_owned()),
+                (0, r#"protocol = { fault = "delay", api = "FindCoordinator", delay = "300ms" }"#.to_owned()),
+                (24, r#"scale = { group = "app", to = 1 }"#.to_owned()),
+            ],
         };
         steps.iter().map(|(second, action)| step_table(*second, action)).collect()
     }

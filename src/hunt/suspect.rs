@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::evidence::Evidence;
 use super::fault::{Fault, Injection, TrialFault};
 use super::outcome::{Fired, Outcome, Symptom, SymptomKind};
+use super::steps::StepFault;
 use crate::ids::ClientPhase;
 use crate::model::{RequestFault, RuleAction};
 
@@ -214,8 +215,14 @@ impl Suspect {
     /// A second instance can fail for reasons of its own, such as a port or a transactional ID that is taken.
     fn is_by_design(&self) -> bool {
         let injections: Vec<&Injection> = self.injections().collect();
-        let only_scales = matches!(injections[..], [Injection::Request(only)] if only.action == RuleAction::AddInstance);
-        is_excused(self.symptom.kind, &Vec::from_iter(self.best.iter().map(|part| &part.fault)))
+        let only_scales = match injections[..] {
+            [Injection::Request(only)] => only.action == RuleAction::AddInstance,
+            [Injection::Steps { steps }] => *steps == StepFault::SlowJoin,
+            _ => false,
+        };
+        // Without a second trial, nothing ties the symptom to the other faults.
+        let only_culprit = self.culprit.as_ref().filter(|_| !self.has_recurred).map(|culprit| vec![culprit]);
+        is_excused(self.symptom.kind, &only_culprit.unwrap_or_else(|| self.best.iter().map(|part| &part.fault).collect()))
             || (only_scales && self.symptom.kind == SymptomKind::Crash)
     }
 
@@ -223,9 +230,10 @@ impl Suspect {
         self.best.iter().flat_map(|part| &part.fault.0)
     }
 
-    /// The same symptom after a fault on the same API, or after the same event.
+    /// The same symptom after a fault on the same API, or after the same event. A connection that falls silent is such an event.
     pub(super) fn has_cause_of(&self, other: &Self) -> bool {
         let target = |suspect: &Self| match suspect.injections().next_back()? {
+            Injection::Request(request) if request.action == RuleAction::LoseRequest && request.delay_ms.is_none() => Some(String::new()),
             Injection::Request(request) if request.action.is_outside_proxy() => Some(request.action.name().to_owned()),
             Injection::Request(request) => Some(request.api.clone()),
             Injection::Poison { poison } => Some(poison.clone()),

@@ -174,6 +174,12 @@ fn a_race_gets_a_fault_that_fires_often() {
 fn faults_with_one_cause_are_one_finding() {
     let summary = hunt(&on("one Heartbeat gets", SymptomKind::Crash));
     assert!(summary.findings.len() == 1 && !summary.findings[0].also.is_empty(), "{:?}", summary.findings);
+
+    let never_times_out = |_: &Trial, fault: &Fault| {
+        fault.requests().any(|one| one.action == RuleAction::LoseRequest && one.delay_ms.is_none()).then_some(SymptomKind::Hang)
+    };
+    let summary = hunt_with(10 * TEN_MINUTES, |trial| simulate(trial, &never_times_out));
+    assert!(summary.findings.len() == 1 && !summary.findings[0].also.is_empty(), "{:?}", descriptions(&summary.findings));
 }
 
 #[test]
@@ -387,6 +393,22 @@ fn a_fatal_error_may_stop_the_application_but_not_skip_records() {
 }
 
 #[test]
+fn a_fatal_error_does_not_excuse_what_a_later_fault_causes_once() {
+    let mut has_hung = false;
+    let summary = hunt_with(10 * TEN_MINUTES, |trial| {
+        let (mut outcome, took) = simulate(trial, &|_, _| None);
+        let is_fatal = |fired: &Fired| fired.part.fault.0.iter().any(Injection::is_fatal);
+        if !has_hung && outcome.fired.iter().any(is_fatal) && !outcome.fired.iter().all(is_fatal) {
+            outcome.fired.sort_by_key(|fired| !is_fatal(fired));
+            outcome.symptoms.push(symptom(SymptomKind::Hang));
+            has_hung = true;
+        }
+        (outcome, took)
+    });
+    assert_eq!((summary.verdict, summary.unconfirmed.len(), summary.remarks.len()), (Verdict::Unknown, 1, 0));
+}
+
+#[test]
 fn what_happens_once_or_also_without_a_fault_is_neither_a_finding_nor_a_pass() {
     let once = hunt(&|trial, _| (trial.number == 2).then_some(SymptomKind::Loss));
     assert_eq!((once.verdict, once.findings.len(), once.unconfirmed.len()), (Verdict::Unknown, 0, 1));
@@ -477,6 +499,22 @@ fn parallel_trials_share_no_fault_and_a_broker_kill_runs_alone() {
         search.record(&trial, &outcome, took);
     }
     assert_eq!(kills, 2);
+}
+
+#[test]
+fn the_search_goes_on_while_a_suspect_keeps_a_broker_kill_waiting() {
+    let budget = Budget { total: TEN_MINUTES, remaining: TEN_MINUTES, parallel: 4, uses_spare_time: false };
+    let (mut search, bug) = (new_search(1), on("one OffsetCommit gets ILLEGAL_GENERATION", SymptomKind::Crash));
+    // The suspect's first trial never ends.
+    while let Some(trial) = search.start(budget) {
+        if !matches!(trial.purpose, Purpose::Suspect(0)) {
+            let has_suspect = !search.suspects.is_empty();
+            let (outcome, took) = simulate(&trial, &|trial, fault| bug(trial, fault).filter(|_| !has_suspect));
+            search.record(&trial, &outcome, took);
+        }
+    }
+    let left = Vec::from_iter(search.entries.iter().filter(|entry| search.is_left(entry)).map(|entry| entry.fault.kills_broker()));
+    assert_eq!(left, [true, true]);
 }
 
 #[test]

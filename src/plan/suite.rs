@@ -23,6 +23,10 @@ const PHASES: &str = "[phases]\nwarmup = \"15s\"\nsteady = \"10s\"\nrecovery = \
 /// Extra broker properties for a hunt, which forms hundreds of groups.
 const TRIAL_PROPERTIES: &str = "\"group.initial.rebalance.delay.ms\" = 0\n";
 
+/// A trial can move the leaders during the first batches. If the second of them is written first, an idempotent producer retries the other
+/// one until its delivery timeout.
+const TRIAL_FEED_CONFIG: &str = r#", "max.in.flight.requests.per.connection" = 1"#;
+
 /// The cluster that the suite starts.
 const NODES: &str = r#"nodes = 3
 
@@ -194,16 +198,18 @@ checks = "strict"
             text += &format!("\n{}", topic_table(name, 3, if is_output { r#", "message.timestamp.type" = "LogAppendTime""# } else { "" }));
         }
     }
-    text.extend(reference.map(|topic| producers("reference", &[topic], KEYS) + "observe = \"wire\"\n"));
+    text.extend(reference.map(|topic| producers("reference", &[topic], KEYS, "") + "observe = \"wire\"\n"));
+    // The plan without phases is not run: `--resume` compares it with the one that a hunt has stored.
+    let feed_config = if options.trial.is_some_and(|trial| !trial.phases.is_empty()) { TRIAL_FEED_CONFIG } else { "" };
     let binary = distinct(options.feeds.iter().filter(|feed| feed.record.is_none()).map(|feed| feed.topic.as_str()));
     if !binary.is_empty() {
-        text += &producers("feed", &binary, KEYS);
+        text += &producers("feed", &binary, KEYS, feed_config);
     }
     for (number, (topic, (key, path))) in options.feeds.iter().filter_map(|feed| Some((&feed.topic, feed.record.as_ref()?))).enumerate() {
         let name = if number == 0 && binary.is_empty() { "feed".to_owned() } else { format!("feed{}", number + 1) };
         // A dump has keys of its own.
         let keys = if *key == "file" { String::new() } else { format!(", {KEYS}") };
-        text += &producers(&name, &[topic], &format!("{key} = {}{keys}", quoted(path)));
+        text += &producers(&name, &[topic], &format!("{key} = {}{keys}", quoted(path)), feed_config);
     }
     text + "\n"
 }
@@ -211,7 +217,7 @@ checks = "strict"
 const KEYS: &str = "keys = 1000";
 
 /// One native producer that writes 20 records per second to each topic.
-fn producers(name: &str, topics: &[&str], record: &str) -> String {
+fn producers(name: &str, topics: &[&str], record: &str, config: &str) -> String {
     let rate = 20 * topics.len();
     let topics = topics.iter().copied().map(quoted).collect::<Vec<_>>().join(", ");
     format!(
@@ -221,7 +227,7 @@ name = "{name}"
 topics = [{topics}]
 rate = "{rate}/s"
 record = {{ {record} }}
-config = {{ acks = "all" }}
+config = {{ acks = "all"{config} }}
 "#
     )
 }

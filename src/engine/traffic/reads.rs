@@ -339,7 +339,7 @@ impl Reads {
         let ids = self.topic_ids.entry(topic.clone()).or_default();
         if !ids.contains(&id) {
             for (_, read) in self.all.iter_mut().filter(|(name, _)| name.topic == *topic && !ids.is_empty()) {
-                read.rewinds = Rewinds::default();
+                read.rewinds = Rewinds::of_recreated_topic();
                 read.attempted = None;
                 if !read.backlog.recreated() {
                     read.jumps.recreated();

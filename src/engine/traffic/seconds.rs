@@ -75,6 +75,7 @@ impl Tracker {
 
     pub(super) fn injected(&mut self, at: Moment, index: u32, lasts: Duration) {
         self.instance(index).counts.injected_faults += 1;
+        self.instance(index).counts.short_delays += u64::from(!lasts.is_zero() && lasts < RESPONSE_TIME);
         self.instance(index).interrupt(at);
         self.reads.profile.disturbed_at = at + lasts;
         if at + lasts > self.metrics.injected_until + INJECTION_INTERVAL {

@@ -48,9 +48,17 @@ pub(crate) struct WireCounts {
     pub(crate) commits: u64,
     pub(crate) failed_commits: u64,
     pub(crate) injected_faults: u64,
+    /// Those of them that took no longer than a healthy broker may.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) short_delays: u64,
     /// Records, by the application's own verifiable-client output.
     pub(crate) reported_acknowledged: u64,
     pub(crate) reported_failed: u64,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
 
 impl WireCounts {
@@ -60,7 +68,7 @@ impl WireCounts {
         }
         add!(connections bootstrap_connections lost_connections responses served metadata_requests metadata_request_bytes);
         add!(metadata_response_bytes acknowledged sent_without_acks fetched rejected_batches unanswered_batches retried_batches);
-        add!(commits failed_commits injected_faults reported_acknowledged reported_failed);
+        add!(commits failed_commits injected_faults short_delays reported_acknowledged reported_failed);
         for (sums, more) in [(&mut self.requests, &other.requests), (&mut self.errors, &other.errors)] {
             more.iter().for_each(|(name, count)| *sums.entry(name.clone()).or_default() += count);
         }

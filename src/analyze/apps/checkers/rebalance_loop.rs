@@ -6,7 +6,8 @@ use crate::model::thresholds::{FAILOVER_TIME, REPEATS_MIN, RESUME_TIME, STALE_AF
 
 pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
     let (evidence, facts) = (instance.evidence, instance.evidence.processes?);
-    let disturbed = evidence.seconds.iter().filter(|one| one.counts.lost_connections + one.counts.injected_faults > 0);
+    let disturbed =
+        evidence.seconds.iter().filter(|one| one.counts.lost_connections + one.counts.injected_faults > one.counts.short_delays);
     let mut changes_us: Vec<i64> = disturbed.map(|one| one.second * SECOND_US).collect();
     changes_us.extend(evidence.steps_us.iter().chain(&facts.changes_us).chain(&facts.end_us));
     changes_us.sort_unstable();

@@ -4,7 +4,7 @@ use super::*;
 use crate::analyze::incident::model::Cause;
 use crate::analyze::layers::path::{Origin, Reason, Why};
 use crate::ids::PartitionIndex;
-use crate::record::apps::{ProcessState, Resources};
+use crate::record::apps::{ProcessState, Resources, WireCounts};
 use crate::record::layer_events::Layer;
 
 /// A run of 60 s with its first step at 10 s, and optionally a stall from 20 s to 50 s.
@@ -139,7 +139,12 @@ fn of_process(used: impl Fn(u64) -> (Resources, bool), others: &[(i64, AppEvent)
         facts.fold(at_us, &AppEvent::Resources { instance: 0, used: Resources { cpu_us, ..used } }, None);
         seconds.push(counts);
     }
-    others.iter().for_each(|(second, event)| facts.fold(second * SECOND_US, event, None));
+    for (second, event) in others {
+        match event {
+            AppEvent::Second(more) => seconds[*second as usize].counts.add(&more.counts),
+            _ => facts.fold(second * SECOND_US, event, None),
+        }
+    }
     facts.fold(60 * SECOND_US, &AppEvent::Recovered, Some(60 * SECOND_US));
     let (faults, steps_us) = (Some(10 * SECOND_US..60 * SECOND_US), &[10 * SECOND_US]);
     let evidence = BugEvidence {
@@ -187,6 +192,17 @@ fn a_busy_process_spins_only_if_it_moves_no_records_and_was_not_always_busy() {
         let used =
             |second| if busy.contains(&second) { (Resources { cpu_us: 950_000, ..USUAL }, works || second < 10) } else { (USUAL, true) };
         assert_eq!(of_process(used, &[]), Vec::from_iter(is_spin.then_some(BugKind::Spin)), "{busy:?}");
+    }
+}
+
+#[test]
+fn an_injected_fault_explains_a_rebalance_unless_it_is_a_short_delay() {
+    for (short_delays, is_loop) in [(0, false), (1, true)] {
+        let times = [30, 36, 42, 48, 54];
+        let counts = WireCounts { injected_faults: 1, short_delays, ..WireCounts::default() };
+        let second = |second| AppEvent::Second(Box::new(AppSecond { second, counts: counts.clone(), ..AppSecond::default() }));
+        let events = times.map(|at| [(at, AppEvent::Rebalance { instance: 0, took_us: 0 }), (at, second(at))]);
+        assert_eq!(of_process(|_| (USUAL, true), events.as_flattened()).contains(&BugKind::RebalanceLoop), is_loop);
     }
 }
 

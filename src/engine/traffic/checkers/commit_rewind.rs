@@ -14,9 +14,15 @@ pub(in crate::engine::traffic) struct Rewinds {
     /// The first rewind, with its instance.
     rewind: Option<(Moment, u32, Range<i64>)>,
     is_read_again: bool,
+    /// The member may have committed its position in a deleted topic of this name, and must then go back once.
+    may_go_back: bool,
 }
 
 impl Rewinds {
+    pub(in crate::engine::traffic) fn of_recreated_topic() -> Self {
+        Self { may_go_back: true, ..Self::default() }
+    }
+
     pub(in crate::engine::traffic) fn requested(&mut self, offset: i64) {
         self.is_read_again |= self.rewind.as_ref().is_some_and(|(.., offsets)| offset < offsets.end);
         self.lowest_fetch = Some(self.lowest_fetch.map_or(offset, |lowest| lowest.min(offset)));
@@ -26,6 +32,7 @@ impl Rewinds {
     pub(in crate::engine::traffic) fn committed(&mut self, at: Moment, before: Option<i64>, offset: i64, member: Option<u32>) {
         let has_gone_back = self.lowest_fetch.is_some_and(|lowest| lowest <= offset);
         match before.zip(member) {
+            Some((before, _)) if offset < before && self.may_go_back => self.may_go_back = false,
             Some((before, instance)) if offset < before && !has_gone_back && self.rewind.is_none() => {
                 self.rewind = Some((at, instance, offset..before));
             }
@@ -41,5 +48,21 @@ impl Rewinds {
     pub(in crate::engine::traffic) fn finish(&mut self, partition: &TopicPartition) -> Option<(Moment, AppEvent)> {
         let (at, instance, offsets) = self.rewind.take()?;
         Some((at, AppEvent::CommitRewound { instance, partition: partition.clone(), from: offsets.end, to: offsets.start }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ids::PartitionIndex;
+
+    #[test]
+    fn only_the_first_rewind_in_a_recreated_topic_is_necessary() {
+        let partition = TopicPartition { topic: "orders".into(), partition: PartitionIndex(0) };
+        let (mut rewinds, at) = (Rewinds::of_recreated_topic(), Moment::default());
+        rewinds.committed(at, Some(22), 0, Some(0));
+        assert!(rewinds.finish(&partition).is_none());
+        rewinds.committed(at, Some(40), 30, Some(0));
+        assert!(matches!(rewinds.finish(&partition), Some((_, AppEvent::CommitRewound { from: 40, to: 30, .. }))));
     }
 }
