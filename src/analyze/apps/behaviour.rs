@@ -96,8 +96,15 @@ pub(super) fn loops(app: &App) -> Vec<RequestLoop> {
             let can_repeat = !DATA_APIS.contains(&api.as_str()) && !api.ends_with("Heartbeat") && api != "ApiVersions";
             let limits = [Some((LOOP_PER_SECOND, REPEATS_MIN)), can_repeat.then_some((RETRIES_PER_SECOND, SUSTAINED.as_secs() as usize))];
             for (per_second, length) in limits.into_iter().flatten() {
+                // The coordinator tells a client to retry until another member's transaction has ended.
+                let awaits_transaction = |one: &AppSecond| {
+                    api == "OffsetFetch"
+                        && per_second < LOOP_PER_SECOND
+                        && one.counts.errors.contains_key("OffsetFetch UNSTABLE_OFFSET_COMMIT")
+                };
                 let is_looping = |one: &&AppSecond| {
-                    requests(one) >= per_second && !is_working(one) && !awaits_failover(one) && one.counts.sent_without_acks == 0
+                    let must_wait = awaits_failover(one) || awaits_transaction(one);
+                    requests(one) >= per_second && !is_working(one) && !must_wait && one.counts.sent_without_acks == 0
                 };
                 all.extend(seconds.split(|one| !is_looping(one)).filter(|run| run.len() >= length).map(|run| RequestLoop {
                     instance,
@@ -288,4 +295,26 @@ fn responses(at_us: i64, all: &[Response]) -> Vec<String> {
     };
     let errors = list(true).map(|text| format!("last errors: {text}"));
     errors.into_iter().chain(list(false).map(|text| format!("last successful responses: {text}"))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retries_with_a_backoff_are_no_loop_while_a_transaction_holds_the_offsets() {
+        for (per_second, error, is_loop) in
+            [(10, "UNSTABLE_OFFSET_COMMIT", false), (200, "UNSTABLE_OFFSET_COMMIT", true), (10, "NOT_COORDINATOR", true)]
+        {
+            let mut app = App::default();
+            for second in 0..20 {
+                let mut one = AppSecond { second, ..AppSecond::default() };
+                one.counts.requests.insert("OffsetFetch".to_owned(), per_second);
+                one.counts.errors.insert(format!("OffsetFetch {error}"), per_second);
+                app.counts.add(&one.counts);
+                app.seconds.push(one);
+            }
+            assert_eq!(!loops(&app).is_empty(), is_loop, "{per_second} {error}");
+        }
+    }
 }
