@@ -47,7 +47,9 @@ async fn the_consumers() {
 
 #[tokio::test]
 async fn the_generator() {
-    check("generator", "--consumers 0 -X compression.type=zstd -X compression.zstd.level=15", &["cluster.nodes=1"]).await;
+    // The rate is so low that the broker leaves a core for a second producer.
+    let sets = ["cluster.nodes=1", "producers.writer.record.compression-ratio=0.5"];
+    check("generator", "--consumers 0 -X compression.type=zstd -X compression.zstd.level=22", &sets).await;
 }
 
 #[tokio::test]
