@@ -6,6 +6,7 @@
 
 use std::collections::HashMap;
 use std::fmt;
+use std::path::Path;
 use std::pin::Pin;
 use std::time::Duration;
 
@@ -93,8 +94,14 @@ impl GuestHost {
 
     /// Starts an application as a guest. `command` replaces the image's entry point and arguments, unless it is empty. An init process
     /// forwards signals, which a program with PID 1 would ignore by default.
-    pub(crate) async fn start_application(&self, request: &GuestRequest, command: &[String]) -> Result<Guest, ClusterError> {
+    pub(crate) async fn start_application(
+        &self,
+        request: &GuestRequest,
+        command: &[String],
+        shared: Option<&Path>,
+    ) -> Result<Guest, ClusterError> {
         let mut body = self.body(request);
+        share(&mut body, shared);
         body.entrypoint = Some(command.to_vec()).filter(|command| !command.is_empty());
         body.host_config.get_or_insert_default().init = Some(true);
         self.create(request, body, None).await
@@ -200,6 +207,13 @@ impl GuestHost {
             }),
             ..ContainerCreateBody::default()
         }
+    }
+}
+
+/// Lets the container read a directory of this machine, at the same path.
+pub(super) fn share(body: &mut ContainerCreateBody, directory: Option<&Path>) {
+    if let Some(directory) = directory.map(Path::display) {
+        body.host_config.get_or_insert_default().binds.get_or_insert_default().push(format!("{directory}:{directory}:ro"));
     }
 }
 

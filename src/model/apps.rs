@@ -31,6 +31,25 @@ pub(crate) struct ComposeService {
     pub(crate) shared_mounts: Vec<String>,
 }
 
+/// What the proxy offers an application. It then authenticates to the cluster itself.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct AppSecurity {
+    pub(crate) has_tls: bool,
+    pub(crate) has_sasl: bool,
+    /// PEM files with the proxy's certificate chain and key, relative to the plan. If empty, they are generated.
+    pub(crate) certificate: Vec<String>,
+    /// The lifetime of SASL sessions.
+    pub(crate) session: Option<Duration>,
+}
+
+impl AppSecurity {
+    pub(crate) const PROTOCOLS: [&str; 4] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
+
+    pub(crate) fn protocol(&self) -> &'static str {
+        Self::PROTOCOLS[2 * usize::from(self.has_sasl) + usize::from(self.has_tls)]
+    }
+}
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct AppSpec {
     pub(crate) name: String,
@@ -40,6 +59,8 @@ pub(crate) struct AppSpec {
     pub(crate) compose: Option<ComposeService>,
     /// The port of its first bootstrap server.
     pub(crate) listen: Option<u16>,
+    /// `None`: plaintext, with the SASL of the cluster.
+    pub(crate) security: Option<AppSecurity>,
     pub(crate) start_within: Duration,
     /// It exits by itself when its work is done.
     pub(crate) is_job: bool,

@@ -32,7 +32,7 @@ mod topic_change;
 pub mod units;
 mod window;
 
-pub(crate) use apps::{AppSpec, ComposeService, Feature, Program, Usage};
+pub(crate) use apps::{AppSecurity, AppSpec, ComposeService, Feature, Program, Usage};
 pub(crate) use bootstrap::BootstrapServer;
 pub use client_links::ClientLinks;
 pub(crate) use cluster::{ClusterConfig, Release, supports_zookeeper};

@@ -7,7 +7,7 @@ use crate::clock::millis;
 use crate::model::describe::join;
 use crate::model::secret::{mask_command, mask_properties};
 use crate::model::units::show_duration;
-use crate::model::{AppSpec, BootstrapServer, ComposeService, GroupSpec, NodeControl, NodeMap, TransactionSpec};
+use crate::model::{AppSecurity, AppSpec, BootstrapServer, ComposeService, GroupSpec, NodeControl, NodeMap, TransactionSpec};
 
 pub(crate) fn text(group: &GroupSpec) -> Vec<String> {
     let GroupSpec { name, count, engine, commit, .. } = group;
@@ -60,6 +60,9 @@ pub(crate) fn app_text(app: &AppSpec) -> Vec<String> {
     lines.extend(app.compose.iter().flat_map(compose_paths).map(|(key, paths)| format!("  {} {paths:?}", key.replace('_', "-"))));
     lines.extend(super::show_effects::program("command", &app.program));
     lines.extend(app.listen.map(|port| format!("  bootstrap server on port {port}")));
+    lines.extend(
+        app.security.as_ref().map(|security| format!("  {} to its proxy, which authenticates to the cluster", security.protocol())),
+    );
     lines
 }
 
@@ -88,7 +91,12 @@ pub(super) fn app_json(app: &AppSpec) -> Value {
         compose_paths(of).for_each(|(key, paths)| compose[key] = json!(paths));
         compose
     });
-    for (key, entry) in [("compose", json!(compose)), ("directory", json!(app.program.directory)), ("listen", json!(app.listen))] {
+    for (key, entry) in [
+        ("compose", json!(compose)),
+        ("directory", json!(app.program.directory)),
+        ("listen", json!(app.listen)),
+        ("security", json!(app.security.as_ref().map(AppSecurity::protocol))),
+    ] {
         if !entry.is_null() {
             value[key] = entry;
         }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use crate::cluster::ClusterError;
 use crate::engine::EngineError;
 use crate::kafka::admin::AdminError;
+use crate::kafka::wire::error::ErrorCode;
 use crate::record::error::RecordError;
 
 /// Why a run could not be completed. Failed records, steps and expectations are results, not errors.
@@ -20,7 +21,7 @@ pub enum RunError {
     #[error(transparent)]
     Engine(#[from] EngineError),
     /// The plan's topics could not be created.
-    #[error("cannot create the plan's topics: {0}")]
+    #[error("cannot create the plan's topics: {0}{hint}", hint = topics_hint(.0))]
     Topics(#[source] AdminError),
     /// Not every broker served the new topics, or dropped the deleted ones, in time.
     #[error("the brokers did not agree on the plan's topics within {} s: {problem}", within.as_secs())]
@@ -49,6 +50,16 @@ pub enum RunError {
     /// A task or thread panicked.
     #[error("internal error, please report it: {0}")]
     Panicked(String),
+}
+
+/// Managed services prescribe the replication factor, and say so with one of these errors.
+fn topics_hint(error: &AdminError) -> &'static str {
+    match error.code().map(ErrorCode::name).as_deref() {
+        Some("POLICY_VIOLATION" | "INVALID_REPLICATION_FACTOR") => {
+            "\n  if the cluster requires another replication factor, as Confluent Cloud does, add --set 'topic.*.replication=3'"
+        }
+        _ => "",
+    }
 }
 
 impl RunError {

@@ -39,6 +39,8 @@ pub(crate) async fn run_at(options: &RunOptions<'_>, screen: &Screen, clock: &Cl
     let id = existing.run_id()?;
     let (plan, runtime) = existing.runtime(&options.plan, &id)?;
     let mut warnings = options.warnings.clone();
+    let proxied = |(name, _)| format!("`{name}` connects through the proxy, which has the OAuth tokens, as with `observe = \"wire\"`");
+    warnings.extend(existing.needing_tokens(&options.plan).into_iter().map(proxied));
     let addresses = [existing.endpoint.bootstrap.clone(), existing.survey.listeners()].concat();
     warnings.extend(existing::unfinished(&runtime.journals, Some((&existing.survey.cluster_id, &addresses)))?);
     run_on(ClusterSource::Runtime(&runtime), id, &RunOptions { plan, warnings, ..options.clone() }, screen, clock, stop).await
@@ -91,10 +93,23 @@ impl Existing {
         existing::with_checksum(&RunId::fresh(&self.endpoint.clock), &self.survey.cluster_id)
     }
 
+    /// The groups of other clients than chaos's own, for which the proxy authenticates, and whether each has its own `bootstrap`.
+    fn needing_tokens(&self, plan: &Scenario) -> Vec<(String, bool)> {
+        if !self.endpoint.security.uses_oauth() {
+            return Vec::new();
+        }
+        let producers = plan.producers.iter().filter(|group| group.engine != EngineKind::Native);
+        let producers = producers.map(|group| (group.name.clone(), group.bootstrap.is_some()));
+        let groups = plan.groups.iter().map(|group| (group.name.clone(), group.bootstrap.is_some()));
+        producers.chain(groups).filter(|(name, _)| !plan.observed.contains(name)).collect()
+    }
+
     /// The plan with the run's prefix, and the runtime for it.
     fn runtime(&self, plan: &Scenario, id: &RunId) -> Result<(Scenario, ExistingRuntime<'_>), ClusterError> {
         let prefix = existing::prefix_of(id.as_str());
-        let plan = with_prefix(plan, &prefix).map_err(|problems| ClusterError::misuse(problems.to_string()))?;
+        let mut plan = with_prefix(plan, &prefix).map_err(|problems| ClusterError::misuse(problems.to_string()))?;
+        let proxied = self.needing_tokens(&plan);
+        plan.observed.extend(proxied.into_iter().map(|(name, _)| name));
         let topics = Vec::from_iter(scope::topics(&plan));
         if plan.prefix() != prefix || topics.iter().any(|topic| !topic.as_str().starts_with(&prefix)) {
             return Err(ClusterError::misuse("the plan's topics cannot be given the run's prefix; remove its [existing] table".to_owned()));
@@ -133,10 +148,9 @@ impl Existing {
             return Err(ClusterError::misuse(reason.to_owned()));
         }
         check_steps(plan)?;
-        let has_other_engine = !plan.groups.is_empty() || plan.producers.iter().any(|group| group.engine != EngineKind::Native);
-        if has_other_engine && self.endpoint.security.uses_oauth() {
-            let reason = "the Java and librdkafka engines do not support OAUTHBEARER; use native producers, or another SASL mechanism";
-            return Err(ClusterError::misuse(reason.to_owned()));
+        if let Some((name, _)) = self.needing_tokens(plan).into_iter().find(|(_, has_own_bootstrap)| *has_own_bootstrap) {
+            let reason = format!("with OAUTHBEARER, `{name}` connects through the proxy, which has the tokens; remove its `bootstrap`");
+            return Err(ClusterError::misuse(reason));
         }
         existing::check_mapping(&self.faults(plan), &plan.node_map, &self.survey.broker_ids())
     }

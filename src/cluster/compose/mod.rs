@@ -10,6 +10,7 @@ mod mounts;
 mod program;
 
 use std::collections::{BTreeMap, HashMap};
+use std::path::Path;
 use std::time::Duration;
 
 use bollard::models::{ContainerCreateBody, ContainerInspectResponse, EndpointSettings, HealthStatusEnum, HostConfig, NetworkingConfig};
@@ -19,7 +20,7 @@ pub(crate) use self::definition::{Definition, Unusable};
 use self::inline::InlineFile;
 use self::program::COMMAND_TIMEOUT;
 use super::daemon::{Daemon, engine_error};
-use super::guest::{Guest, GuestRequest};
+use super::guest::{Guest, GuestRequest, share};
 use super::proxy::{AppSubnet, KafkaProxy};
 use super::remove::LastResort;
 use super::{ClusterError, GuestHost, RunId, inventory};
@@ -105,6 +106,11 @@ impl Project {
         Ok(Self { host, template, inline_files, subnet, _cleanup: cleanup, _proxy: proxy })
     }
 
+    /// A variable of the service's environment.
+    pub(crate) fn variable(&self, name: &str) -> Option<&str> {
+        self.template.env.iter().flatten().find_map(|variable| variable.strip_prefix(name)?.strip_prefix('='))
+    }
+
     pub(crate) fn secrets(&self) -> Vec<String> {
         let variables = self.template.env.iter().flatten().filter_map(|variable| variable.split_once('='));
         let env: BTreeMap<String, String> = variables.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
@@ -117,9 +123,11 @@ impl Project {
         &self,
         request: &GuestRequest,
         command: &[String],
+        shared: Option<&Path>,
         fill: &(dyn Fn(&str) -> String + Sync),
     ) -> Result<Guest, ClusterError> {
         let (mut body, guest) = (self.template.clone(), self.host.body(request));
+        share(&mut body, shared);
         for words in [&mut body.env, &mut body.cmd, &mut body.entrypoint] {
             words.iter_mut().flatten().for_each(|word| *word = fill(word));
         }

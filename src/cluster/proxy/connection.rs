@@ -26,12 +26,13 @@ use tokio_util::sync::CancellationToken;
 
 use super::decoder::Decoder;
 use super::flow::{Directive, Flow, Side};
+use super::handshakes::{self, BrokerSession, ClientStream, socket_of};
 use super::identify::{ClientIdentifier, Identification};
 use super::pace::Lane;
 use super::pipe::{Due, StreamEnd};
 use crate::clock::{Clock, Moment};
 use crate::ids::{BrokerId, HostPort};
-use crate::kafka::net::security::{HandshakeError, Security, Stream};
+use crate::kafka::net::security::Stream;
 use crate::kafka::proxy::ProxyEvent;
 use crate::model::{ClientFault, ClientLinks};
 
@@ -108,6 +109,11 @@ struct Session {
     flow: Flow,
     directive: Directive,
     lanes: Rc<Lanes>,
+    login: Option<BrokerSession>,
+    /// A request has been written to the broker in part.
+    is_within_request: bool,
+    /// A request waits until the proxy has authenticated again.
+    awaits_login: bool,
 }
 
 impl Connection {
@@ -120,7 +126,7 @@ impl Connection {
         }
     }
 
-    pub(super) async fn serve(mut self, mut client: TcpStream) {
+    pub(super) async fn serve(mut self, client: TcpStream) {
         let group = self.decoder.as_ref().map(|decoder| decoder.group().to_owned());
         let mut identifier = ClientIdentifier::default();
         let fault = if group.is_some() {
@@ -130,12 +136,23 @@ impl Connection {
             self.fault_until_identified()
         };
         let (flow, directive) = Flow::begin(fault, self.thread.clock.now());
-        let mut session = Session { connection: self, identifier, group, flow, directive, lanes: Rc::new(Lanes::default()) };
+        let mut session = Session {
+            connection: self,
+            identifier,
+            group,
+            flow,
+            directive,
+            lanes: Rc::default(),
+            login: None,
+            is_within_request: false,
+            awaits_login: false,
+        };
         session.choose_lanes();
         // Disable Nagle's algorithm, which would delay small requests.
         if client.set_nodelay(true).is_err() {
             return;
         }
+        let Some(mut client) = session.accept(client).await else { return };
         let Some(mut broker) = session.connect_to_broker(&mut client).await else { return };
         if session.pump(&mut client, &mut broker).await == Directive::CloseBroker {
             drop(broker);
@@ -156,21 +173,30 @@ async fn deliver(broker: &mut Stream<TcpStream>, request: &[u8]) -> io::Result<u
     tokio::io::copy(broker, &mut tokio::io::sink()).await
 }
 
-async fn connect(target: HostPort, tls: Security) -> io::Result<Stream<TcpStream>> {
-    let stream = TcpStream::connect((&*target.host, target.port)).await?;
-    stream.set_nodelay(true)?;
-    Ok(tls.secure(stream, &target.host, &Default::default()).await.map_err(io::Error::other)?.stream)
-}
-
 impl Session {
+    /// `None`: the connection has ended.
+    async fn accept(&mut self, client: TcpStream) -> Option<ClientStream> {
+        if self.directive != Directive::Continue {
+            reset(&client);
+            return None;
+        }
+        let tls = self.connection.decoder.as_ref().and_then(|decoder| decoder.config().tls.clone());
+        match (handshakes::accept(client, tls.as_ref()).await, &mut self.connection.decoder) {
+            (Ok(client), _) => return Some(client),
+            (Err(Some(why)), Some(decoder)) => decoder.observe(ProxyEvent::Violation(&why)),
+            (Err(_), decoder) => decoder.iter_mut().for_each(|decoder| decoder.closed(Side::Client)),
+        }
+        None
+    }
+
     /// Connects to the broker once the link is not a black hole. `None`: the client's connection ended first.
-    async fn connect_to_broker(&mut self, client: &mut TcpStream) -> Option<Stream<TcpStream>> {
-        let tls = self.connection.decoder.as_ref().map(Decoder::tls).unwrap_or_default();
-        let mut connecting = Box::pin(connect(self.connection.target.clone(), tls));
+    async fn connect_to_broker(&mut self, client: &mut ClientStream) -> Option<Stream<TcpStream>> {
+        let security = self.connection.decoder.as_ref().map(|decoder| decoder.config().security.clone()).unwrap_or_default();
+        let mut connecting = Box::pin(handshakes::connect(self.connection.target.clone(), security, self.connection.thread.clock.clone()));
         loop {
             self.reload_fault_if_changed();
             if self.directive != Directive::Continue {
-                reset(client);
+                reset(socket_of(client));
                 return None;
             }
             if self.flow.is_finished(Side::Client) {
@@ -181,11 +207,9 @@ impl Session {
             let mut links = self.connection.links.clone();
             tokio::select! {
                 connected = &mut connecting, if may_pass => {
-                    return connected.inspect_err(|error| {
-                        self.connection.thread.count_fd_error(error);
-                        self.report_tls_failure(error);
-                        reset(client);
-                    }).ok();
+                    let (broker, login) = connected.inspect_err(|error| self.fail(client, error)).ok()?;
+                    self.login = login;
+                    return Some(broker);
                 }
                 () = poll_fn(|context| progress(self.read(context, client, Side::Client))) => {}
                 open = links.changed() => open.ok()?,
@@ -193,23 +217,41 @@ impl Session {
         }
     }
 
-    /// A broker that is stopping also closes connections during the handshake, which says nothing about TLS.
-    fn report_tls_failure(&self, error: &io::Error) {
-        let failure = error.get_ref().and_then(|error| error.downcast_ref::<HandshakeError>());
-        if let Some((decoder, failure)) = self.connection.decoder.as_ref().zip(failure)
-            && !matches!(failure, HandshakeError::TlsClosed(_))
-        {
-            decoder.observe(ProxyEvent::TlsFailed(&failure.to_string()));
+    fn fail(&self, client: &ClientStream, error: &io::Error) {
+        self.connection.thread.count_fd_error(error);
+        if let Some((decoder, failure)) = self.connection.decoder.as_ref().zip(handshakes::failure_in(error)) {
+            decoder.observe(ProxyEvent::TlsFailed(&failure));
+        }
+        reset(socket_of(client));
+    }
+
+    /// Authenticates to the broker again, if a request waits for that and no response has been read in part.
+    async fn renew_login(&mut self, client: &ClientStream, broker: &mut Stream<TcpStream>) {
+        let is_ready = self.connection.decoder.as_mut().is_some_and(|decoder| decoder.framer(Side::Broker).is_between_frames());
+        let Some(login) = self.login.take_if(|_| is_ready) else { return };
+        let mut earlier = Vec::new();
+        let renewed = login.renew(broker, &self.connection.thread.clock, &mut earlier).await;
+        let now = self.now();
+        earlier.into_iter().for_each(|frame| self.on_received(Side::Broker, frame, now));
+        match renewed {
+            Ok(login) => (self.login, self.awaits_login) = (login, false),
+            Err(error) => {
+                self.fail(client, &error);
+                self.directive = Directive::Reset;
+            }
         }
     }
 
     /// Moves bytes until the connection has ended (`Continue`), is reset, or is half open.
-    async fn pump(&mut self, client: &mut TcpStream, broker: &mut Stream<TcpStream>) -> Directive {
+    async fn pump(&mut self, client: &mut ClientStream, broker: &mut Stream<TcpStream>) -> Directive {
         let clock = self.connection.thread.clock.clone();
         loop {
+            if self.awaits_login {
+                self.renew_login(client, broker).await;
+            }
             self.reload_fault_if_changed();
             if self.directive == Directive::Reset {
-                reset(client);
+                reset(socket_of(client));
                 reset(broker.socket());
             }
             if self.directive != Directive::Continue || self.flow.is_over() {
@@ -234,7 +276,7 @@ impl Session {
     }
 
     /// Simulates a half-open connection after the broker's side is closed: discards the client's bytes and sends nothing.
-    async fn serve_half_open(&mut self, client: &mut TcpStream) {
+    async fn serve_half_open(&mut self, client: &mut ClientStream) {
         self.directive = Directive::Continue;
         while self.directive == Directive::Continue && !self.flow.is_finished(Side::Client) {
             let mut links = self.connection.links.clone();
@@ -244,7 +286,7 @@ impl Session {
             }
         }
         if self.directive == Directive::Reset {
-            reset(client);
+            reset(socket_of(client));
         }
     }
 
@@ -358,6 +400,7 @@ impl Session {
         let now = self.now();
         let mut stream = Pin::new(stream);
         let mut has_changed = false;
+        let is_login_due = self.login.as_ref().is_some_and(|login| login.is_due(now));
         while self.directive == Directive::Continue {
             let mut decoder = self.connection.decoder.as_mut().filter(|_| to == Side::Client && !self.flow.is_black_hole());
             let due = match &mut decoder {
@@ -366,15 +409,22 @@ impl Session {
             };
             let written = match due {
                 None => break,
-                Some(Due::Bytes(bytes)) => stream.as_mut().poll_write(context, bytes).map_ok(Some),
+                Some(Due::Bytes(_)) if to == Side::Broker && !self.is_within_request && is_login_due => {
+                    has_changed |= !std::mem::replace(&mut self.awaits_login, true);
+                    break;
+                }
+                Some(Due::Bytes(bytes)) => stream.as_mut().poll_write(context, bytes).map_ok(|count| Some((count, count < bytes.len()))),
                 // Ignore the error if the peer is already gone.
                 Some(Due::StreamEnd(StreamEnd::Closed)) => stream.as_mut().poll_shutdown(context).map(|_| Ok(None)),
                 Some(Due::StreamEnd(StreamEnd::Reset)) => Poll::Ready(Err(io::ErrorKind::ConnectionReset.into())),
             };
             match (written, decoder) {
                 (Poll::Pending, _) => return has_changed,
-                (Poll::Ready(Ok(Some(count))), Some(decoder)) => decoder.advance(count),
-                (Poll::Ready(Ok(Some(count))), None) => self.flow.advance(to, count),
+                (Poll::Ready(Ok(Some((count, _)))), Some(decoder)) => decoder.advance(count),
+                (Poll::Ready(Ok(Some((count, is_partial)))), None) => {
+                    self.is_within_request = is_partial;
+                    self.flow.advance(to, count);
+                }
                 (Poll::Ready(Ok(None)), decoder) => {
                     decoder.into_iter().for_each(|decoder| decoder.closed(Side::Broker));
                     self.flow.ended(to);

@@ -10,12 +10,11 @@ use rand_chacha::ChaCha12Rng;
 use tokio_util::sync::CancellationToken;
 
 use super::flow::{Flow, Side};
-use super::kafka_proxy::{ConnectionSource, ProxyState, Trigger};
+use super::kafka_proxy::{ConnectionSource, ProxyConfig, ProxyState, Trigger};
 use super::listeners::Listener;
 use super::pipe::{Due, StreamEnd};
 use crate::clock::Moment;
-use crate::kafka::net::security::Security;
-use crate::kafka::proxy::{CloseReason, Fault, Framer, ProxyEvent, Tap, TapContext};
+use crate::kafka::proxy::{CloseReason, Fault, Framer, Login, ProxyEvent, Tap, TapContext};
 use crate::kafka::wire::frame::FRAME_BYTES_MAX;
 
 /// The default of the brokers' `socket.request.max.bytes`.
@@ -40,12 +39,15 @@ pub(super) struct Decoder {
 impl Decoder {
     pub(super) fn new(listener: Rc<Listener>, source: ConnectionSource, retired: CancellationToken) -> Self {
         let (requests, responses) = (Framer::new(REQUEST_BYTES_MAX), Framer::new(FRAME_BYTES_MAX));
+        let ProxyConfig { login, security, .. } = &listener.owner.shared.config;
+        // A client's SASL requests must not reach a broker to which the proxy has authenticated.
+        let login = login.clone().or_else(|| security.has_sasl().then(Default::default)).map(Login::new);
         let this = Self {
             listener,
             source,
             requests,
             responses,
-            tap: Tap::default(),
+            tap: Tap::new(login),
             outgoing: Bytes::new(),
             is_closed: false,
             retired,
@@ -63,8 +65,8 @@ impl Decoder {
         &self.shared().config.group
     }
 
-    pub(super) fn tls(&self) -> Security {
-        self.shared().config.tls.clone()
+    pub(super) fn config(&self) -> &ProxyConfig {
+        &self.shared().config
     }
 
     pub(super) fn is_full(&self) -> bool {

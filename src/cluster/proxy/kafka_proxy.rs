@@ -22,8 +22,8 @@ use super::{AppSubnet, LinkProxy, listen};
 use crate::clock::{Clock, Moment};
 use crate::cluster::{Cluster, Node};
 use crate::ids::{BrokerId, ClientPhase, HostPort};
-use crate::kafka::net::security::Security;
-use crate::kafka::proxy::{Fault, Namespace, ProxyEvent, ProxyView, Rule, Rules};
+use crate::kafka::net::security::{Security, ServerTls};
+use crate::kafka::proxy::{Fault, LoginPolicy, Namespace, ProxyEvent, ProxyView, Rule, Rules};
 use crate::model::ClientLinks;
 
 /// Larger than any application's instance count.
@@ -63,7 +63,12 @@ pub(crate) struct ProxyConfig {
     pub(crate) bootstrap: Vec<(BrokerId, HostPort)>,
     /// Brokers that are not reached at the address that they advertise.
     pub(crate) direct: BTreeMap<BrokerId, HostPort>,
-    pub(crate) tls: Security,
+    /// For the connections to the brokers.
+    pub(crate) security: Security,
+    /// For its clients.
+    pub(crate) tls: Option<ServerTls>,
+    /// `None`: its clients authenticate to the brokers, unless `security` does.
+    pub(crate) login: Option<Arc<LoginPolicy>>,
     pub(crate) links: Option<watch::Receiver<Arc<ClientLinks>>>,
     pub(crate) seed: u64,
     /// It listens on the gateway of this network, and serves only its containers. `None`: on loopback.
@@ -79,7 +84,7 @@ pub(crate) struct ProxyConfig {
 }
 
 impl ProxyConfig {
-    pub(super) fn host(&self) -> Ipv4Addr {
+    pub(crate) fn host(&self) -> Ipv4Addr {
         self.subnet.map_or(Ipv4Addr::LOCALHOST, |subnet| subnet.gateway)
     }
 
@@ -90,11 +95,20 @@ impl ProxyConfig {
             bootstrap: listeners().filter(|(node, _)| !node.joins_later).map(|(node, listener)| (node.id, listener)).collect(),
             // These advertise the cluster's proxy. This proxy bypasses it and applies its faults itself.
             direct: listeners().filter(|(node, _)| node.relay_listener.is_some()).map(|(node, listener)| (node.id, listener)).collect(),
-            tls: cluster.access().clients.split().0,
+            security: cluster.access().clients.split().0,
             links: cluster.relay().map(|proxy: &LinkProxy| proxy.links.subscribe()),
             seed,
             ..Self::default()
         }
+    }
+
+    /// For a program of the user's, which can get its own tokens from a token endpoint.
+    pub(crate) fn of_program(cluster: &dyn Cluster, name: &str, seed: u64) -> Self {
+        let mut config = Self::of(cluster, name, seed);
+        if config.security.uses_token_endpoint() {
+            config.security = config.security.without_sasl();
+        }
+        config
     }
 }
 

@@ -15,6 +15,7 @@
 mod connection;
 mod decoder;
 mod flow;
+mod handshakes;
 mod identify;
 mod kafka_proxy;
 mod listeners;
@@ -22,6 +23,8 @@ mod pace;
 mod pipe;
 #[cfg(test)]
 mod proxy_tests;
+#[cfg(test)]
+mod security_tests;
 mod sentinel;
 mod subnet;
 #[cfg(test)]

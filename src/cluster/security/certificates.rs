@@ -49,10 +49,18 @@ impl Authority {
     fn sign(&self, mut params: CertificateParams, name: &str) -> Result<ClientCertificate, ClusterError> {
         params.distinguished_name.push(DnType::CommonName, name);
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+        // Python 3.13 requires it.
+        params.use_authority_key_identifier_extension = true;
         let key = KeyPair::generate().map_err(failed)?;
         let chain = params.signed_by(&key, &self.issuer).map_err(failed)?.pem();
         Ok(ClientCertificate { chain, key: Secret::new(key.serialize_pem()) })
     }
+}
+
+/// A new CA as PEM, and a server certificate from it for these names and addresses.
+pub(crate) fn server_certificate(names: &[String]) -> Result<(String, ClientCertificate), ClusterError> {
+    let authority = Authority::new()?;
+    Ok((authority.pem(), authority.node(names, None)?))
 }
 
 #[allow(clippy::needless_pass_by_value, reason = "what `map_err` takes")]

@@ -13,6 +13,7 @@ use std::time::Duration;
 pub(super) use tarball::tarball;
 
 use self::certificates::Authority;
+pub(crate) use self::certificates::server_certificate;
 use super::{ClusterError, RunId};
 use crate::ids::BrokerId;
 use crate::kafka::net::security::{self, ClientCertificate, ClientFiles, Credentials, Mechanism, Secret, Security, TlsSettings};
@@ -64,7 +65,7 @@ impl Access {
         self.clients.source().cloned().unwrap_or_else(|| ClientFiles::inline(properties.collect()))
     }
 
-    /// For clients of the proxy, which adds TLS itself.
+    /// For clients of the proxy, which adds TLS and tokens itself.
     pub(crate) fn behind_proxy(&self) -> Self {
         let parts = self.parts.clone().map(|parts| AccessParts { authority: None, certificate: None, ..parts });
         Self { clients: self.clients.split().1, controllers: self.controllers.clone(), parts }

@@ -8,11 +8,13 @@ pub(super) mod output;
 mod outside_state;
 pub(super) mod process;
 mod resources;
+mod security;
 pub(super) mod settle;
 mod verifiable;
 mod witness;
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
@@ -23,6 +25,7 @@ use tokio::sync::mpsc;
 use self::actions::RuleExecutor;
 use self::app::App;
 use self::process::LaunchEnv;
+use self::security::ProgramAccess;
 use self::settle::SharedState;
 use super::dedicated::TaskThread;
 use super::effects::Effects;
@@ -106,7 +109,8 @@ impl Apps<'_> {
         let definition = Definition::read(Some(host.daemon()), &run, compose, &self.plan.directory()).await;
         let definition = definition.map_err(|why| unusable(spec, why))?;
         // On an existing cluster, a schema registry among the services must not reach the topic of the real one.
-        let (namespace, config) = (Some(self.plan.prefix()).filter(|prefix| !prefix.is_empty()), ProxyConfig::of(context.cluster, "", 0));
+        let (namespace, config) =
+            (Some(self.plan.prefix()).filter(|prefix| !prefix.is_empty()), ProxyConfig::of_program(context.cluster, "", 0));
         let start_proxy = |subnet| KafkaProxy::unobserved(ProxyConfig { subnet, ..config.clone() }, namespace.clone(), context.clock);
         let host = GuestHost::new(host.daemon().clone(), run.clone());
         let project = Project::create(host, &run, (compose, definition), spec.listen.is_some(), &start_proxy).await;
@@ -129,15 +133,27 @@ impl Apps<'_> {
         // The trials of a hunt have a namespace. Those without rules show where rules can fire.
         let follows_rules = !rules.is_empty() || self.plan.namespace.is_some();
         let (triggers, triggered) = mpsc::unbounded_channel();
-        let config = ProxyConfig {
+        let mut config = ProxyConfig {
             subnet: project.as_ref().and_then(|project| project.subnet),
             port: spec.listen,
             namespace: self.plan.namespace.clone().map(Namespace),
             rules: traffic::proxy_rules(&rules).ok_or_else(|| failed(spec, "one of its rules is invalid".to_owned(), true))?,
             triggers: Some(triggers),
             follows_rules,
-            ..ProxyConfig::of(cluster, &spec.name, self.plan.seed)
+            ..ProxyConfig::of_program(cluster, &spec.name, self.plan.seed)
         };
+        let mut env = LaunchEnv { guests, project, ..LaunchEnv::of(self.plan, context) };
+        if let Some(security) = &spec.security {
+            let inherited = |name: &str| match &env.project {
+                Some(project) => project.variable(name).map(str::to_owned),
+                None if spec.is_container() => None,
+                None => std::env::var(name).ok(),
+            };
+            let own = |name: &str| spec.program.env.get(name).cloned().or_else(|| inherited(name));
+            config.security = cluster.access().clients;
+            let access = ProgramAccess::of_proxy((spec, security), &env.directory, &own, &mut config);
+            env.access = access.map_err(|reason| failed(spec, reason, false))?;
+        }
         let namespace = self.plan.namespace.as_deref().unwrap_or_default();
         let settings = Settings {
             is_job: spec.is_job,
@@ -150,7 +166,6 @@ impl Apps<'_> {
         let wire = Wire::of_app(config, settings, context.folder, clock)?;
         // Failing to bind an address is an error of the run, not a crash of the application.
         wire.bootstrap(Some(0))?;
-        let env = LaunchEnv { guests, project, ..LaunchEnv::of(self.plan, context) };
         let app = Arc::new(App::new(spec.clone(), wire, env, output, clock, &thread.runtime));
         let executor = RuleExecutor {
             app: Arc::clone(&app),
@@ -168,7 +183,17 @@ impl Apps<'_> {
 impl Workload for Apps<'_> {
     fn check(&self) -> Result<Vec<String>, EngineError> {
         let directory = self.plan.directory();
+        let mut warnings = Vec::new();
         for spec in &self.plan.apps {
+            let certificate = spec.security.as_ref().map_or(Ok(None), |security| security::own_certificate(security, &directory));
+            let certificate = certificate.map_err(|reason| failed(spec, reason, true))?;
+            if certificate.is_some_and(|own| spec.compose.is_some() || !own.is_valid_for(Ipv4Addr::LOCALHOST)) {
+                let address = if spec.compose.is_some() { "the gateway of a new network" } else { "127.0.0.1" };
+                let name = &spec.name;
+                warnings.push(format!(
+                    "`{name}`: the proxy is at {address}, so a client that verifies host names will reject its `certificate`"
+                ));
+            }
             if !spec.is_container() {
                 process::check_program(&spec.program, &directory).map_err(|reason| failed(spec, reason, true))?;
             }
@@ -180,7 +205,7 @@ impl Workload for Apps<'_> {
                 ));
             }
         }
-        Ok(Vec::new())
+        Ok(warnings)
     }
 
     fn inspect(&self) -> BoxFuture<'_, Result<Remarks, EngineError>> {

@@ -18,13 +18,13 @@ use tokio::io::AsyncWrite;
 use tokio::process::{Child, Command};
 use tokio_util::io::ReaderStream;
 
+use super::security::ProgramAccess;
 use crate::cluster::GuestHost;
 use crate::cluster::compose::Project;
 use crate::cluster::guest::{Guest, GuestEnd, GuestOutput, GuestRequest};
 use crate::digits::joined;
 use crate::engine::workload::SetupContext;
 use crate::ids::HostPort;
-use crate::kafka::net::security::{Credentials, protocol};
 use crate::member::control::Act;
 use crate::member::launch::{exit_code_of, has_changed_state, pid_of};
 use crate::model::{AppSpec, Program};
@@ -55,7 +55,7 @@ pub(in crate::engine) struct LaunchEnv {
     pub(in crate::engine) project: Option<Arc<Project>>,
     /// The first Compose project of the run, so that commands can reach its services.
     pub(in crate::engine) project_name: Option<String>,
-    pub(in crate::engine) login: Option<Credentials>,
+    pub(in crate::engine) access: ProgramAccess,
 }
 
 impl LaunchEnv {
@@ -69,13 +69,13 @@ impl LaunchEnv {
             topics: joined(topics, ","),
             directory: plan.directory(),
             project_name: plan.apps.iter().position(|app| app.compose.is_some()).map(|index| Project::name(run, index)),
-            login: cluster.access().parts.and_then(|parts| parts.credentials),
+            access: ProgramAccess::of_cluster(&cluster.access()),
             ..Self::default()
         }
     }
 
     pub(in crate::engine) fn secrets(&self, program: &Program) -> Vec<String> {
-        let password = self.login.iter().map(|login| login.password.expose().to_owned());
+        let password = self.access.password().map(str::to_owned);
         program.secrets.iter().cloned().chain(password).chain(self.project.iter().flat_map(|project| project.secrets())).collect()
     }
 }
@@ -121,7 +121,9 @@ pub(in crate::engine) fn check_program(spec: &Program, plan_directory: &Path) ->
 fn substituter<'a>(env: &'a LaunchEnv, instance: u32, bootstrap: &[HostPort]) -> impl Fn(&str) -> String + use<'a> {
     let servers = joined(bootstrap, ",");
     let instance = instance.to_string();
-    move |text| text.replace("{bootstrap}", &servers).replace("{instance}", &instance).replace("{prefix}", &env.prefix)
+    move |text| {
+        env.access.substitute(text.replace("{bootstrap}", &servers).replace("{instance}", &instance).replace("{prefix}", &env.prefix))
+    }
 }
 
 /// The variables of an instance, and its command, with the placeholders filled in.
@@ -133,9 +135,8 @@ fn invocation(spec: &Program, env: &LaunchEnv, instance: u32, bootstrap: &[HostP
     own.extend((!bootstrap.is_empty()).then_some(("KAFKA_BOOTSTRAP_SERVERS", servers.as_str())));
     own.extend(env.project_name.as_deref().map(|name| ("COMPOSE_PROJECT_NAME", name)));
     own.extend([("CHAOS_PREFIX", env.prefix.as_str()), ("CHAOS_TOPICS", &env.topics)]);
-    if let Some(Credentials { mechanism, user, password }) = env.login.as_ref().filter(|_| !bootstrap.is_empty()) {
-        own.extend([("KAFKA_SECURITY_PROTOCOL", protocol(false, true)), ("KAFKA_SASL_MECHANISM", mechanism.name())]);
-        own.extend([("KAFKA_SASL_USERNAME", user.as_str()), ("KAFKA_SASL_PASSWORD", password.expose())]);
+    if !bootstrap.is_empty() {
+        own.extend(env.access.variables());
     }
     let own = own.into_iter().filter(|(name, _)| !spec.env.contains_key(*name)).map(|(name, value)| (name.to_owned(), value.to_owned()));
     (
@@ -159,8 +160,8 @@ impl AppProcess {
             environment: environment.iter().map(|(name, value)| format!("{name}={value}")).collect(),
         };
         let guest = match (&env.project, &env.guests) {
-            (Some(project), _) => project.start(&request, &command, &substituter(env, instance, bootstrap)).await,
-            (None, Some(host)) => host.start_application(&request, &command).await,
+            (Some(project), _) => project.start(&request, &command, env.access.directory(), &substituter(env, instance, bootstrap)).await,
+            (None, Some(host)) => host.start_application(&request, &command, env.access.directory()).await,
             (None, None) => return Self::local(&spec.program, env, &command, environment).await,
         };
         let Guest { input, output, end } = guest.map_err(io::Error::other)?;

@@ -20,6 +20,10 @@ impl Framer {
         Self { bytes_max, partial: BytesMut::new(), length: None }
     }
 
+    pub(crate) fn is_between_frames(&self) -> bool {
+        self.partial.is_empty()
+    }
+
     /// Room for the rest of an incomplete frame. Call [`Self::push`] after filling it.
     pub(crate) fn rest(&mut self) -> Option<Limit<&mut BytesMut>> {
         let missing = self.length? - self.partial.len();
@@ -56,7 +60,9 @@ impl Framer {
         let declared = i32::from_be_bytes(*prefix);
         match usize::try_from(declared).ok().filter(|length| *length <= self.bytes_max) {
             Some(length) => Ok(Some(PREFIX_BYTES + length)),
-            None if matches!(prefix, [0x16, 3, ..]) => Err("it began a TLS handshake; the proxy's listeners are plaintext".to_owned()),
+            None if matches!(prefix, [0x16, 3, ..]) => {
+                Err("it began a TLS handshake; add --security SSL or --security SASL_SSL".to_owned())
+            }
             None if matches!(prefix, [0x15, 3, ..]) => Err("it sent a TLS alert; the listener requires TLS".to_owned()),
             None => Err(format!("a frame declares {declared} bytes; the limit is {}", self.bytes_max)),
         }

@@ -12,6 +12,7 @@ mod coordination;
 pub(crate) mod errors;
 mod fault;
 mod framer;
+mod login;
 mod model;
 mod namespace;
 mod preconditions;
@@ -29,6 +30,7 @@ use rand_chacha::rand_core::SeedableRng;
 
 pub(crate) use self::fault::Fault;
 pub(crate) use self::framer::Framer;
+pub(crate) use self::login::{Login, LoginPolicy};
 pub(crate) use self::model::*;
 pub(crate) use self::namespace::Namespace;
 pub(crate) use self::rules::{Rule, Rules};

@@ -12,6 +12,7 @@ use rand_chacha::ChaCha12Rng;
 
 use super::errors::{Effect, Reaction, broker_error};
 use super::fault::Fault;
+use super::login::Login;
 use super::model::{Body, Call, Content, PartitionReply, Produce, ProxyEvent, ProxyView};
 use super::preconditions;
 use super::request::{self, Header};
@@ -73,9 +74,15 @@ pub(crate) struct Tap {
     is_cut: bool,
     /// See [`Fault::Hold`].
     held: Option<(Bytes, Duration)>,
+    /// `None`: SASL requests go to the broker.
+    login: Option<Login>,
 }
 
 impl Tap {
+    pub(crate) fn new(login: Option<Login>) -> Self {
+        Self { login, ..Self::default() }
+    }
+
     pub(crate) fn is_full(&self) -> bool {
         self.pending.len() >= IN_FLIGHT_MAX
     }
@@ -93,8 +100,10 @@ impl Tap {
     pub(crate) fn request(&mut self, mut frame: Bytes, context: &mut TapContext<'_>) -> Result<Option<Bytes>, CloseReason> {
         if self.tokens > 0 {
             self.tokens -= 1;
-            self.pending.push_back(PendingRequest { call: None, fault: None, response: None, replacement: None, frame: None });
-            return Ok(Some(frame));
+            let response = self.login.as_mut().map(|login| login.respond_to_token(&frame[4..], context.now));
+            let response = response.transpose().map_err(CloseReason::Violation)?;
+            self.pending.push_back(PendingRequest { call: None, fault: None, response, replacement: None, frame: None });
+            return Ok(self.login.is_none().then_some(frame));
         }
         let mut header = request::header(frame.slice(4..)).map_err(CloseReason::Violation)?;
         let Header { api, version, correlation_id, .. } = header;
@@ -119,6 +128,12 @@ impl Tap {
         let (bytes, sent_at) = (frame.len(), context.now);
         let call = Call { api, version, correlation_id, client_id, bytes, sent_at, expects_response, body, preconditions };
         (context.observe)(ProxyEvent::Request(&call));
+        if !self.is_lost && self.login.as_ref().is_some_and(|login| login.has_expired(&call)) {
+            self.is_cut = true;
+            self.lose(Duration::ZERO, context);
+        }
+        let sasl_response = self.login.as_mut().map_or(Ok(None), |login| login.respond(&call, &header));
+        let sasl_response = sasl_response.map_err(CloseReason::Violation)?;
         let fault = self.choose(&call, &frame, context);
         let own = fault.and_then(|fault| fault.respond(&call, decoded, context.view)).transpose().map_err(CloseReason::Violation)?;
         let kept = (fault.is_some() || matches!(call.body, Body::Produce(_))).then(|| frame.slice(4..));
@@ -131,7 +146,7 @@ impl Tap {
                 (context.observe)(ProxyEvent::Injected(Duration::ZERO));
                 (pending.fault, pending.response) = (None, own);
             }
-            (_, None) => pending.response = unsupported_version(&call).transpose().map_err(CloseReason::Violation)?,
+            (_, None) => pending.response = sasl_response.or(unsupported_version(&call).transpose().map_err(CloseReason::Violation)?),
         }
         let is_forwarded = pending.response.is_none() && !self.is_cut;
         if expects_response {
@@ -156,7 +171,11 @@ impl Tap {
         let silence = match fault {
             Fault::LoseRequest(silence) => silence,
             Fault::Hold(delay) => {
-                self.held = Some((frame.clone(), delay));
+                // The broker has not seen the rest of a SASL exchange that the proxy answers.
+                let is_sasl = matches!(ApiKey::try_from(call.api), Ok(ApiKey::SaslHandshake | ApiKey::SaslAuthenticate));
+                if !is_sasl || self.login.is_none() {
+                    self.held = Some((frame.clone(), delay));
+                }
                 Duration::ZERO
             }
             _ => return Some(fault),

@@ -46,6 +46,10 @@ pub(crate) struct ContentError {
 }
 
 impl ContentError {
+    pub(crate) fn problem(&self) -> &str {
+        &self.problem
+    }
+
     fn new(place: impl std::fmt::Display, problem: impl std::fmt::Display, hint: &'static str) -> Self {
         Self { place: place.to_string(), problem: problem.to_string(), hint }
     }

@@ -1,10 +1,11 @@
 //! `[[apps]]`, and the groups with `observe = "wire"`.
 
 use super::group_names::GroupNames;
+use super::security::reject_unless;
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::{At, Fields};
 use crate::grammar::words;
-use crate::model::{AppSpec, ComposeService, Program, secret};
+use crate::model::{AppSecurity, AppSpec, ComposeService, Program, secret};
 use crate::step::scene::Scene;
 
 /// The command under this key, with the table's `env` and `directory`.
@@ -54,6 +55,7 @@ pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, scene: &Scene<'_
         image: image.map(|image| image.value.to_owned()),
         compose: fields.table("compose").and_then(|compose| compose_service(&compose)),
         listen,
+        security: fields.table("security").and_then(|security| app_security(&security)),
         start_within: fields.duration("start-within").unwrap_or_default(),
         is_job: fields.choice("kind") == Some("job"),
         is_supervised: fields.choice("restart") == Some("always"),
@@ -64,6 +66,20 @@ pub(super) fn read(fields: &Fields<'_>, names: &mut GroupNames, scene: &Scene<'_
             .collect(),
         grace: fields.duration("grace").unwrap_or_default(),
     }
+}
+
+fn app_security(fields: &Fields<'_>) -> Option<AppSecurity> {
+    let protocol = fields.choice("protocol")?;
+    let (has_tls, has_sasl) = (protocol.ends_with("SSL"), protocol.starts_with("SASL"));
+    reject_unless(fields, has_tls, &["certificate"], &format!("{protocol} does not use certificates"));
+    reject_unless(fields, has_sasl, &["session"], &format!("{protocol} does not use SASL"));
+    let session = fields.duration("session");
+    if session.is_some_and(|session| session.as_secs() == 0) {
+        let problem = Problem::error(fields.span_of("session"), "`session` must be at least 1s");
+        fields.problems.push(problem.hint("a broker allows one authentication per second on a connection"));
+    }
+    let certificate = fields.texts("certificate").iter().flatten().map(|path| path.value.to_owned()).collect();
+    Some(AppSecurity { has_tls, has_sasl, certificate, session })
 }
 
 fn compose_service(fields: &Fields<'_>) -> Option<ComposeService> {

@@ -27,7 +27,7 @@ pub(super) fn read(cluster: &Fields<'_>) -> Option<SecuritySpec> {
     Some(SecuritySpec { tls, login, valid: fields.duration("valid").filter(|_| fields.has("valid")) })
 }
 
-fn reject_unless(fields: &Fields<'_>, applies: bool, keys: &[&str], reason: &str) {
+pub(super) fn reject_unless(fields: &Fields<'_>, applies: bool, keys: &[&str], reason: &str) {
     for key in keys.iter().filter(|key| !applies && fields.has(key)) {
         fields.problems.push(Problem::error(fields.key_span(key), format!("`{key}` does not apply: {reason}")).hint("remove this key"));
     }

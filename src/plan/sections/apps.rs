@@ -2,7 +2,7 @@
 
 use crate::grammar::Presence::{Default, Optional, Required};
 use crate::grammar::{Key, Kind, NAME, OneOf, PATH, Table, arguments, key};
-use crate::model::MEMBERS_MAX;
+use crate::model::{AppSecurity, MEMBERS_MAX};
 
 pub(super) const TEXT: Kind = Kind::Text { what: "a string", pattern: "" };
 pub(super) const PORT: Kind = Kind::Integer { min: 1, max: u16::MAX as u64 };
@@ -35,6 +35,13 @@ pub(super) static APPS: Table = arguments(
         ENV,
         DIRECTORY,
         key("listen", PORT, Optional, "listen = 9092", "Fixed port of a bootstrap server, for an address in the code. One instance only."),
+        key(
+            "security",
+            Kind::Table(&SECURITY),
+            Optional,
+            "security = { protocol = \"SASL_SSL\" }",
+            "TLS and SASL between the application and its proxy. Default: plaintext, with the SASL of the cluster.",
+        ),
         key("count", Kind::Integer { min: 0, max: MEMBERS_MAX }, Default("1"), "count = 3", "Initial number of instances."),
         key(
             "start-within",
@@ -80,6 +87,36 @@ pub(super) static APPS: Table = arguments(
         ),
     ],
     &[OneOf { keys: &["image", "compose", "directory"], required: false }],
+);
+
+static SECURITY: Table = arguments(
+    "`security` of `[[apps]]`",
+    "app-security",
+    "What the proxy offers the application. The proxy then authenticates to the cluster itself.",
+    &[
+        key(
+            "protocol",
+            Kind::Choice { words: &AppSecurity::PROTOCOLS },
+            Required,
+            "protocol = \"SASL_SSL\"",
+            "The application's `security.protocol`.",
+        ),
+        key(
+            "certificate",
+            Kind::List(&PATH),
+            Optional,
+            "certificate = [\"tls.crt\", \"tls.key\"]",
+            "PEM files with the proxy's certificate and key. By default they are generated, and the application gets the CA.",
+        ),
+        key(
+            "session",
+            Kind::Duration,
+            Optional,
+            "session = \"30s\"",
+            "Lifetime of SASL sessions, as `connections.max.reauth.ms`. Default: unlimited.",
+        ),
+    ],
+    &[],
 );
 
 static COMPOSE: Table = arguments(

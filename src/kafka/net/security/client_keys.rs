@@ -38,7 +38,7 @@ impl ResolvesClientCert for ClientKeys {
     }
 }
 
-fn load(KeyEntry { chain, key }: KeyEntry, provider: &CryptoProvider) -> Result<CertifiedKey, Error> {
+pub(super) fn load(KeyEntry { chain, key }: KeyEntry, provider: &CryptoProvider) -> Result<CertifiedKey, Error> {
     let leaf = chain.first().and_then(|leaf| Certificate::from_der(leaf).ok());
     let public = leaf.map(|leaf| leaf.tbs_certificate.subject_public_key_info);
     let key = public.as_ref().and_then(|public| with_public_key(&key, public)).unwrap_or(key);

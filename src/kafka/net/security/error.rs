@@ -87,7 +87,7 @@ pub enum HandshakeError {
     #[error("presented {0}")]
     UnsupportedCertificate(String),
     /// No OAuth token could be obtained.
-    #[error("requires an OAuth token, but the token endpoint {0}")]
+    #[error("requires an OAuth token, but {0}")]
     Token(String),
 }
 

@@ -13,12 +13,14 @@ mod oauth;
 mod sasl;
 mod scram;
 mod secret;
+mod server;
 mod session;
 mod store;
 mod stream;
 #[cfg(test)]
 mod tests;
 mod tls;
+mod token_command;
 mod verifier;
 
 use std::sync::Arc;
@@ -37,6 +39,7 @@ pub use java::PropertiesError;
 pub use sasl::{Credentials, Mechanism};
 pub use scram::{ScramError, ScramVerifier};
 pub use secret::Secret;
+pub(crate) use server::{ServerTls, TRUSTSTORE_PASSWORD, Truststores};
 pub(crate) use session::Session;
 pub use stream::Stream;
 pub use tls::{ClientCertificate, TlsSettings};
@@ -92,9 +95,25 @@ impl Security {
         Ok(Self { tls, sasl: credentials.map(|credentials| Arc::new(Sasl::password(credentials))), ..Self::default() })
     }
 
-    /// Splits the settings into TLS and SASL. The proxy handles TLS, and its clients handle SASL.
+    /// The settings of the proxy, and those of its clients. The proxy handles TLS and tokens, and its clients handle passwords.
     pub(crate) fn split(&self) -> (Self, Self) {
-        (Self { sasl: None, ..self.clone() }, Self { sasl: self.sasl.clone(), ..Self::default() })
+        if self.uses_oauth() {
+            return (self.clone(), Self::default());
+        }
+        (self.without_sasl(), Self { sasl: self.sasl.clone(), ..Self::default() })
+    }
+
+    pub(crate) fn without_sasl(&self) -> Self {
+        Self { sasl: None, ..self.clone() }
+    }
+
+    pub(crate) fn has_sasl(&self) -> bool {
+        self.sasl.is_some()
+    }
+
+    /// Whether tokens come from a token endpoint, which other programs can ask too.
+    pub(crate) fn uses_token_endpoint(&self) -> bool {
+        matches!(self.sasl.as_deref(), Some(Sasl::OAuth(source)) if source.is_grant())
     }
 
     /// The TLS settings of a properties file, in a form that other Kafka clients accept.

@@ -25,7 +25,7 @@ const READ_BYTES: usize = 2 * 1024;
 #[derive(Debug)]
 pub(super) enum Sasl {
     Password(Credentials, SaltedCache),
-    OAuth(Box<TokenSource>),
+    OAuth(Arc<TokenSource>),
 }
 
 impl Sasl {

@@ -2,7 +2,7 @@
 //!
 //! The `jks` crate is not used: it allocates by unchecked lengths and panics on truncated keys.
 
-use bytes::{Buf, TryGetError};
+use bytes::{Buf, BufMut, TryGetError};
 use der::Decode;
 use pkcs12::pbe_params::EncryptedPrivateKeyInfo;
 use ring::digest::{Context, Digest, SHA1_FOR_LEGACY_USE_ONLY, SHA1_OUTPUT_LEN};
@@ -10,6 +10,7 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::{KeyEntry, StoreError};
 
+const MAGIC: u32 = 0xfeed_feed;
 const VERSION: u32 = 2;
 const KEY_TAG: u32 = 1;
 const CERTIFICATE_TAG: u32 = 2;
@@ -68,6 +69,26 @@ impl<'a> Store<'a> {
         let entry = |(key, chain)| Ok(KeyEntry { chain: Vec::from(&self.certificates[chain]), key: decrypt(key, password)? });
         self.keys.into_iter().map(entry).collect()
     }
+}
+
+/// A store with these trusted certificates.
+pub(in super::super) fn truststore(certificates: &[CertificateDer<'_>], password: &str) -> Vec<u8> {
+    let mut store = [MAGIC, VERSION, certificates.len() as u32].map(u32::to_be_bytes).concat();
+    for (alias, certificate) in certificates.iter().enumerate() {
+        store.put_u32(CERTIFICATE_TAG);
+        put_field(&mut store, 2, alias.to_string().as_bytes());
+        // The time of its creation.
+        store.put_u64(0);
+        put_field(&mut store, 2, b"X.509");
+        put_field(&mut store, 4, certificate);
+    }
+    let hash = sha1(password, &[WHITENER, &store]);
+    [&store, hash.as_ref()].concat()
+}
+
+fn put_field(store: &mut Vec<u8>, length_bytes: usize, field: &[u8]) {
+    store.put_uint(field.len() as u64, length_bytes);
+    store.put_slice(field);
 }
 
 /// Reads a field with a length prefix of `length_bytes` bytes.

@@ -2,7 +2,7 @@
 //!
 //! The format is detected from the content, because Java reads JKS and PKCS12 whichever of the two `ssl.*.type` names.
 
-mod jks;
+pub(super) mod jks;
 mod pbe;
 pub(super) mod pem;
 mod pkcs12;

@@ -62,6 +62,40 @@ async fn a_token_is_shared_until_most_of_its_lifetime_has_passed() {
     }
 }
 
+#[tokio::test]
+async fn a_token_comes_from_a_command_or_a_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("token");
+    std::fs::write(&file, "\u{feff}t0ken\r\n").unwrap();
+    let head = "security.protocol=SASL_PLAINTEXT\nsasl.jaas.config=module required extension_logicalCluster='lkc-1';\nsasl.mechanism";
+    let msk = "AWS_MSK_IAM\nsasl.client.callback.handler.class=software.amazon.msk.auth.iam.IAMClientCallbackHandler";
+    for rest in [
+        format!("OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=file://{}", file.display()),
+        "OAUTHBEARER\nsasl.oauthbearer.token.command=echo t0ken".to_owned(),
+        format!("{msk}\nsasl.oauthbearer.token.command=echo t0ken"),
+    ] {
+        let security = configured(&format!("{head}={rest}")).unwrap();
+        log_in(&security).await.unwrap();
+        assert!(!format!("{security:?}").contains("t0ken"));
+    }
+    let failing = configured(&format!("{head}=OAUTHBEARER\nsasl.oauthbearer.token.command=exit 7")).unwrap();
+    assert_eq!(log_in(&failing).await.unwrap_err().to_string(), "requires an OAuth token, but the token command failed (exit status: 7)");
+}
+
+#[test]
+fn the_login_class_of_a_managed_service_is_answered_with_its_command() {
+    let handler = "OAUTHBEARER\nsasl.login.callback.handler.class";
+    for (rest, command) in [
+        ("AWS_MSK_IAM".to_owned(), "python3 -c \"from aws_msk_iam_sasl_signer"),
+        (format!("{handler}=software.amazon.msk.auth.iam.IAMOAuthBearerLoginCallbackHandler"), "python3"),
+        (format!("{handler}=com.google.cloud.hosted.kafka.auth.GcpLoginCallbackHandler"), "curl"),
+        (format!("{handler}=io.conduktor.kafka.security.oauthbearer.azure.AzureManagedIdentityCallbackHandler"), "az account"),
+    ] {
+        let error = configured(&format!("security.protocol=SASL_PLAINTEXT\nsasl.mechanism={rest}")).unwrap_err().to_string();
+        assert!(error.contains(&format!("\n  sasl.oauthbearer.token.command={command}")), "{error}");
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn properties_override_jaas_options() {
     let more = "sasl.oauthbearer.client.credentials.client.id=a:b\nsasl.oauthbearer.header.urlencode=TRUE";

@@ -75,7 +75,7 @@ fn errors_name_the_property_and_show_no_secret() {
         (ssl("config.providers=env\nssl.key.password=${env:pencil}"), "`ssl.key.password` uses a config provider"),
         (sasl(""), "`sasl.mechanism` is missing: Java's default, GSSAPI"),
         (sasl("sasl.mechanism=gssapi"), &format!("{mechanisms} GSSAPI is not supported")),
-        (sasl("sasl.mechanism=AWS_MSK_IAM\nsasl.client.callback.handler.class=x"), &format!("{mechanisms} AWS_MSK_IAM is not supported")),
+        (sasl("sasl.mechanism=AWS_MSK_IAM\nsasl.client.callback.handler.class=x"), "`sasl.mechanism` needs a Java login class"),
         (sasl("sasl.mechanism=pencil"), &format!("{mechanisms} this mechanism is not supported")),
         (sasl("sasl.mechanism=PLAIN"), "`sasl.jaas.config` is missing"),
         (format!("{LOGIN}module required username=pencil;"), "`sasl.jaas.config` has no password"),
@@ -86,7 +86,7 @@ fn errors_name_the_property_and_show_no_secret() {
             format!("{OAUTH}sasl.login.callback.handler.class=io.strimzi.Handler"),
             "`sasl.login.callback.handler.class` names an unsupported",
         ),
-        (endpoint("file:///token"), "`sasl.oauthbearer.token.endpoint.url` must be an http or https URL"),
+        (endpoint("ftp://host/token"), "`sasl.oauthbearer.token.endpoint.url` must be an http or https URL"),
         (endpoint("http://a:pencil@127.0.0.1/"), "`sasl.oauthbearer.token.endpoint.url` must be an http or https URL"),
         (endpoint("http://127.0.0.1/\nsasl.jaas.config=module required;"), "`sasl.oauthbearer.client.credentials.client.id` is missing"),
     ];

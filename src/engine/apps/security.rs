@@ -1,0 +1,162 @@
+//! The TLS and SASL between a program and its proxy: what the proxy offers, and what the program is told.
+
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use tempfile::TempDir;
+
+use crate::cluster::proxy::ProxyConfig;
+use crate::cluster::{Access, server_certificate};
+use crate::kafka::net::security::{Credentials, Secret, ServerTls, TRUSTSTORE_PASSWORD, Truststores, protocol};
+use crate::kafka::proxy::LoginPolicy;
+use crate::load::content::PlanFiles;
+use crate::model::{AppSecurity, AppSpec};
+
+const PROTOCOL: &str = "KAFKA_SECURITY_PROTOCOL";
+const MECHANISM: &str = "KAFKA_SASL_MECHANISM";
+const USER: &str = "KAFKA_SASL_USERNAME";
+const PASSWORD: &str = "KAFKA_SASL_PASSWORD";
+
+/// Unlike `JAVA_TOOL_OPTIONS`, it overrides the command line, and images rarely set it.
+const JAVA_OPTIONS: &str = "_JAVA_OPTIONS";
+
+const CA_FILE: &str = "ca.pem";
+const TRUSTSTORE_FILE: &str = "truststore.jks";
+
+/// How a program is to connect.
+#[derive(Debug, Default)]
+pub(in crate::engine) struct ProgramAccess {
+    variables: Vec<(&'static str, Secret)>,
+    /// Holds a generated CA.
+    directory: Option<TempDir>,
+}
+
+impl ProgramAccess {
+    /// For a program that authenticates to the cluster, unless its proxy has the tokens.
+    pub(super) fn of_cluster(access: &Access) -> Self {
+        let mut this = Self::default();
+        if let Some(Credentials { mechanism, user, password }) = access.parts.as_ref().and_then(|parts| parts.credentials.as_ref()) {
+            this.set([(PROTOCOL, protocol(false, true)), (MECHANISM, mechanism.name()), (USER, user), (PASSWORD, password.expose())]);
+        } else if access.clients.uses_token_endpoint() {
+            this.set([(PROTOCOL, protocol(false, true)), (MECHANISM, "OAUTHBEARER")]);
+        } else if access.clients.uses_oauth() {
+            this.set([(PROTOCOL, protocol(false, false))]);
+        }
+        this
+    }
+
+    /// Makes the proxy offer the application's own protocol. `own` returns a variable that the application would have without chaos.
+    pub(super) fn of_proxy(
+        (spec, security): (&AppSpec, &AppSecurity),
+        directory: &Path,
+        own: &dyn Fn(&str) -> Option<String>,
+        proxy: &mut ProxyConfig,
+    ) -> Result<Self, String> {
+        let mut this = Self::default();
+        this.set([(PROTOCOL, security.protocol())]);
+        if security.has_sasl {
+            let generated = || Secret::made_up().map_err(|error| error.to_string());
+            let password = own(PASSWORD).map_or_else(generated, |password| Ok(Secret::new(password)))?;
+            let [mechanism, user] = [(MECHANISM, "PLAIN"), (USER, "chaos")].map(|(name, default)| own(name).unwrap_or(default.to_owned()));
+            this.set([(MECHANISM, mechanism.as_str()), (USER, &user), (PASSWORD, password.expose())]);
+            proxy.login = Some(Arc::new(LoginPolicy::required(password.expose(), security.session)));
+        }
+        proxy.tls = own_certificate(security, directory)?;
+        if security.has_tls && proxy.tls.is_none() {
+            let host_name = spec.compose.as_ref().map_or("localhost", |compose| &compose.kafka_host);
+            let (authority, certificate) =
+                server_certificate(&[proxy.host().to_string(), host_name.to_owned()]).map_err(|error| error.to_string())?;
+            proxy.tls = Some(ServerTls::of_pem(&(certificate.chain + certificate.key.expose()))?);
+            this.trust(&Truststores::with(&authority)?, own).map_err(|error| format!("cannot write the proxy's CA: {error}"))?;
+        }
+        Ok(this)
+    }
+
+    fn set<const N: usize>(&mut self, variables: [(&'static str, &str); N]) {
+        self.variables.extend(variables.map(|(name, value)| (name, Secret::new(value))));
+    }
+
+    /// Names the CA in the variables of chaos, and in those from which Java, Go, OpenSSL and Node take their defaults.
+    fn trust(&mut self, stores: &Truststores, own: &dyn Fn(&str) -> Option<String>) -> std::io::Result<()> {
+        let directory = tempfile::Builder::new().prefix("chaos-ca-").tempdir()?;
+        let [ca, truststore] = [CA_FILE, TRUSTSTORE_FILE].map(|name| directory.path().join(name).display().to_string());
+        std::fs::write(&ca, &stores.pem)?;
+        std::fs::write(&truststore, &stores.jks)?;
+        // A container can run as any user.
+        for (path, mode) in [(directory.path(), 0o755), (ca.as_ref(), 0o644), (truststore.as_ref(), 0o644)] {
+            std::fs::set_permissions(path, PermissionsExt::from_mode(mode))?;
+        }
+        let java = [("", truststore.as_str()), ("Type", "JKS"), ("Password", TRUSTSTORE_PASSWORD)];
+        let java = java.map(|(suffix, value)| format!("-Djavax.net.ssl.trustStore{suffix}={value}"));
+        self.set([(JAVA_OPTIONS, &Vec::from_iter(own(JAVA_OPTIONS).into_iter().chain(java)).join(" "))]);
+        self.set([("KAFKA_SSL_CA_LOCATION", &ca), ("SSL_CERT_FILE", &ca), ("NODE_EXTRA_CA_CERTS", &ca)]);
+        self.set([("KAFKA_SSL_TRUSTSTORE_LOCATION", &truststore), ("KAFKA_SSL_TRUSTSTORE_PASSWORD", TRUSTSTORE_PASSWORD)]);
+        self.directory = Some(directory);
+        Ok(())
+    }
+
+    pub(super) fn variables(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        self.variables.iter().map(|(name, value)| (*name, value.expose()))
+    }
+
+    pub(super) fn password(&self) -> Option<&str> {
+        self.variables().find(|(name, _)| *name == PASSWORD).map(|(_, value)| value)
+    }
+
+    /// The directory that a container needs, at the same path.
+    pub(super) fn directory(&self) -> Option<&Path> {
+        self.directory.as_ref().map(TempDir::path)
+    }
+
+    /// Replaces `{ca}` and `{truststore}`, if there is a generated CA.
+    pub(super) fn substitute(&self, text: String) -> String {
+        let Some(directory) = self.directory() else { return text };
+        let [ca, truststore] = [CA_FILE, TRUSTSTORE_FILE].map(|name| directory.join(name).display().to_string());
+        text.replace("{ca}", &ca).replace("{truststore}", &truststore)
+    }
+}
+
+/// The user's certificate, if the plan names one.
+pub(super) fn own_certificate(security: &AppSecurity, directory: &Path) -> Result<Option<ServerTls>, String> {
+    if security.certificate.is_empty() {
+        return Ok(None);
+    }
+    let files = PlanFiles { directory: PathBuf::from(directory), ..PlanFiles::default() };
+    let unusable = |why: &str| {
+        format!("{}: {why}; `certificate` needs PEM files with a certificate and its unencrypted key", security.certificate.join(", "))
+    };
+    let texts = security.certificate.iter().map(|path| files.text(path).map_err(|error| unusable(error.problem())));
+    ServerTls::of_pem(&texts.collect::<Result<String, _>>()?).map(Some).map_err(|why| unusable(&why))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kafka::net::security::Security;
+
+    #[test]
+    fn the_applications_own_login_is_kept_and_both_truststores_can_be_read() {
+        let security = AppSecurity { has_tls: true, has_sasl: true, ..AppSecurity::default() };
+        let own = |name: &str| {
+            [(MECHANISM, "SCRAM-SHA-512"), (PASSWORD, "pencil"), (JAVA_OPTIONS, "-Xmx1g")]
+                .into_iter()
+                .find(|(own, _)| *own == name)
+                .map(|(_, value)| value.to_owned())
+        };
+        let mut proxy = ProxyConfig::default();
+        let access = ProgramAccess::of_proxy((&AppSpec::default(), &security), Path::new(""), &own, &mut proxy).unwrap();
+        let variables = std::collections::BTreeMap::from_iter(access.variables());
+        assert_eq!([PROTOCOL, MECHANISM, USER, PASSWORD].map(|name| variables[name]), ["SASL_SSL", "SCRAM-SHA-512", "chaos", "pencil"]);
+        assert!(variables[JAVA_OPTIONS].starts_with("-Xmx1g -Djavax.net.ssl.trustStore=/"));
+        assert!(proxy.tls.is_some() && proxy.login.is_some());
+        let authorities = ["{ca}", "{truststore}\nssl.truststore.password=changeit"].map(|store| {
+            let properties = access.substitute(format!("security.protocol=SSL\nssl.truststore.location={store}"));
+            Security::of_client_properties(&properties, &|path| std::fs::read(path)).unwrap().stores().unwrap().authorities.clone()
+        });
+        assert_eq!(authorities[0], authorities[1]);
+        let directory = access.directory().unwrap().to_owned();
+        drop(access);
+        assert!(!directory.exists());
+    }
+}
