@@ -102,7 +102,7 @@ test-long: live-setup ## test every shipped plan and older Kafka versions; run t
 	scripts/setup clock
 	scripts/setup examples
 	scripts/setup flows $(COMPOSE)
-	examples/build confluent-kafka avro spring streams connect
+	examples/build confluent-kafka avro schemas spring streams connect
 	$(if $(SKIP_ROOT),@echo 'not root: leaving out the tests named as_root_*')
 	PATH='$(COMPOSE)/bin':"$$PATH" $(LIVE) full::$(ONLY) $(if $(ONLY),,$(LONG))
 

@@ -19,6 +19,9 @@ const BUFFERED_MS: i64 = 45_000;
 /// Inputs can be affected for this long after an incident's outage.
 const AFTERMATH_MS: i64 = 5_000;
 
+const FILTER_HINT: &str =
+    "had no output, even without a fault; if the application is a filter, state its condition, as in --when '/amount > 100' or `when`";
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Effects {
     flows: Vec<FlowResult>,
@@ -29,7 +32,7 @@ pub(super) struct Effects {
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Flow {
     pub(crate) name: String,
-    pub(crate) from: TopicName,
+    pub(crate) from: Option<TopicName>,
     pub(crate) to: Option<TopicName>,
     dead_letter: Option<TopicName>,
     pub(crate) guarantee: &'static str,
@@ -98,6 +101,7 @@ impl FindingKind {
     pub(crate) fn label(self) -> &'static str {
         match self {
             Self::Missing => "missing",
+            Self::Unexpected => "unexpected",
             Self::Duplicated => "duplicated",
             Self::OutOfOrder => "out of order",
             Self::DeadLettered => "dead-lettered",
@@ -128,14 +132,15 @@ fn closest<'a>(finding: &FlowFinding, incidents: impl Iterator<Item = &'a Incide
 }
 
 fn flow(result: FlowResult, incidents: &[Incident]) -> Flow {
-    let FlowResult { name, from, to, dead_letter, is_exactly_once, keeps_order, apps, outcome, took_ms } = result;
+    let FlowResult { name, from, to, dead_letter, is_exactly_once, keeps_order, apps, may_be_filter, outcome, took_ms } = result;
     let FlowOutcome { counts, latency, findings, unknown } = outcome;
     let findings = Vec::from_iter(
         findings.into_iter().map(|records| AttributedFinding { incident: incident_of(&records, &apps, incidents), records }),
     );
     let mut broken = Vec::new();
     for (count, is_required, what) in [
-        (counts.missing, true, "had no output"),
+        (counts.missing, true, if may_be_filter { FILTER_HINT } else { "had no output" }),
+        (counts.unexpected, true, "had an output, although they do not meet `when`"),
         (counts.duplicated, is_exactly_once, "had more than one output"),
         (counts.out_of_order, keeps_order, "had an output out of order for its key"),
     ] {
@@ -177,6 +182,8 @@ fn counts_text(counts: &FlowCounts) -> String {
         text += &count.map_or_else(|| format!(", {name} unknown"), |count| format!(", {} {name}", grouped(count)));
     }
     for (count, name) in [
+        (counts.unexpected, "unexpected"),
+        (counts.filtered, "filtered out"),
         (counts.dead_lettered, "dead-lettered"),
         (counts.out_of_order, "out of order"),
         (counts.without_input, "without input"),

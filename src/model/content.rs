@@ -7,7 +7,7 @@ pub(crate) struct ContentSpec {
     pub(crate) value: ValueSpec,
     pub(crate) key: Option<Template>,
     pub(crate) headers: Vec<(String, Template)>,
-    pub(crate) avro: Option<AvroSpec>,
+    pub(crate) schema: Option<SchemaSpec>,
     /// Each record gets the header that the audit and end-to-end latency need.
     pub(crate) has_id_header: bool,
 }
@@ -47,9 +47,29 @@ impl FileFormat {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct AvroSpec {
+pub(crate) enum SchemaFormat {
+    Avro,
+    /// With the name of the message. `None`: the first of the file.
+    Protobuf(Option<String>),
+    Json,
+}
+
+impl SchemaFormat {
+    pub(crate) fn name(&self) -> &'static str {
+        match self {
+            Self::Avro => "Avro",
+            Self::Protobuf(_) => "Protobuf",
+            Self::Json => "JSON",
+        }
+    }
+}
+
+/// JSON values are encoded with this schema, in Confluent's framing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct SchemaSpec {
+    pub(crate) format: SchemaFormat,
     pub(crate) schema_file: String,
-    /// The files that define the named types which the schema only uses.
+    /// The files that define the types which the schema only uses.
     pub(crate) imports: Vec<String>,
     pub(crate) id: SchemaId,
 }
@@ -71,10 +91,13 @@ pub(crate) struct RegistrySpec {
 impl ContentSpec {
     pub(crate) fn paths(&self) -> impl Iterator<Item = &str> {
         let value = if let ValueSpec::TemplateFile(path) | ValueSpec::File(path, _) = &self.value { Some(path) } else { None };
-        value.into_iter().chain(self.avro.iter().flat_map(|avro| avro.imports.iter().chain([&avro.schema_file]))).map(String::as_str)
+        value
+            .into_iter()
+            .chain(self.schema.iter().flat_map(|schema| schema.imports.iter().chain([&schema.schema_file])))
+            .map(String::as_str)
     }
 
     pub(crate) fn registry(&self) -> Option<&RegistrySpec> {
-        if let SchemaId::Registry(registry) = &self.avro.as_ref()?.id { Some(registry) } else { None }
+        if let SchemaId::Registry(registry) = &self.schema.as_ref()?.id { Some(registry) } else { None }
     }
 }

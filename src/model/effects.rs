@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::Program;
+use super::{InputCondition, Program};
 use crate::ids::TopicName;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -21,8 +21,9 @@ impl Effects {
 
     /// Every program, with the name of its table.
     pub(crate) fn programs(&self) -> impl Iterator<Item = (&str, &Program)> {
-        let of_flows =
-            self.flows.iter().flat_map(|flow| flow.before.iter().chain(flow.command()).map(|program| (flow.name.as_str(), program)));
+        let of_flows = self.flows.iter().flat_map(|flow| {
+            flow.before.iter().chain(flow.from.command()).chain(flow.to.command()).map(|program| (flow.name.as_str(), program))
+        });
         let of_checks = self.checks.iter().map(|check| (check.name.as_str(), &check.program));
         of_flows.chain(of_checks).chain(self.helpers.iter().map(|helper| (helper.name.as_str(), &helper.program)))
     }
@@ -31,12 +32,14 @@ impl Effects {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FlowSpec {
     pub(crate) name: String,
-    pub(crate) from: TopicName,
-    pub(crate) to: Sink,
+    pub(crate) from: FlowEnd,
+    pub(crate) to: FlowEnd,
     pub(crate) dead_letter: Option<TopicName>,
     pub(crate) guarantee: Guarantee,
     /// Outputs that are out of order for their key break the guarantee.
     pub(crate) keeps_order: bool,
+    /// Inputs that meet it must have an output, and the others must not.
+    pub(crate) condition: Option<InputCondition>,
     pub(crate) input_id: IdSource,
     pub(crate) output_id: IdSource,
     /// `None` means every application that reads `from`.
@@ -47,21 +50,26 @@ pub(crate) struct FlowSpec {
     pub(crate) within: Duration,
 }
 
-impl FlowSpec {
-    pub(crate) fn command(&self) -> Option<&Program> {
-        if let Sink::Command(program) = &self.to { Some(program) } else { None }
-    }
-
-    pub(crate) fn output_topic(&self) -> Option<&TopicName> {
-        if let Sink::Topic(topic) = &self.to { Some(topic) } else { None }
-    }
+/// Where the inputs or the outputs of a flow are.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum FlowEnd {
+    Topic(TopicName),
+    /// It prints one line for each.
+    Command(Program),
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Sink {
-    Topic(TopicName),
-    /// It prints one line for each output.
-    Command(Program),
+impl FlowEnd {
+    pub(crate) fn command(&self) -> Option<&Program> {
+        if let Self::Command(program) = self { Some(program) } else { None }
+    }
+
+    pub(crate) fn topic(&self) -> Option<&TopicName> {
+        if let Self::Topic(topic) = self { Some(topic) } else { None }
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        self.topic().map_or("a command", TopicName::as_str)
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -114,7 +122,7 @@ pub(crate) struct CheckSpec {
     pub(crate) within: Duration,
 }
 
-/// A process that does not use Kafka.
+/// A process that is not measured.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct HelperSpec {
     pub(crate) name: String,

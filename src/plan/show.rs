@@ -126,9 +126,9 @@ fn group(group: &ProducerSpec, content: Option<&ContentSpec>) -> Vec<String> {
         Some(ValueSpec::File(path, _)) => format!("replayed from {path:?}"),
     };
     lines.push(format!("  to {}{more}, records {records}", topics.join(", ")));
-    if let Some(registry) = content.and_then(ContentSpec::registry) {
+    if let Some((registry, schema)) = content.and_then(|content| content.registry().zip(content.schema.as_ref())) {
         let action = if registry.may_register { "registered if it is missing" } else { "looked up" };
-        lines.push(format!("  the Avro schema is {action} under {:?} at {}", registry.subject, registry.url));
+        lines.push(format!("  the {} schema is {action} under {:?} at {}", schema.format.name(), registry.subject, registry.url));
     }
     if let Some(share) = group.share {
         lines.push(format!("  {share} producers per client"));

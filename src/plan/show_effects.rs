@@ -15,11 +15,13 @@ pub(super) fn program(label: &str, program: &Program) -> Vec<String> {
 pub(crate) fn text(effects: &Effects) -> Vec<String> {
     let mut lines = Vec::new();
     for flow in &effects.flows {
-        let to = flow.output_topic().map_or("a command", |topic| topic.as_str());
+        let to = flow.to.name();
         let dead_letter = flow.dead_letter.as_ref().map(|topic| format!(", dead letters in {topic}")).unwrap_or_default();
-        lines.push(format!("flow {}: from {} to {to}, {}{dead_letter}", flow.name, flow.from, flow.guarantee.name()));
+        lines.push(format!("flow {}: from {} to {to}, {}{dead_letter}", flow.name, flow.from.name(), flow.guarantee.name()));
+        lines.extend(flow.condition.as_ref().map(|condition| format!("  when {:?}", condition.to_string())));
+        lines.extend(flow.from.command().into_iter().flat_map(|source| program("source", source)));
         lines.extend(flow.before.iter().flat_map(|before| program("before", before)));
-        lines.extend(flow.command().into_iter().flat_map(|command| program("command", command)));
+        lines.extend(flow.to.command().into_iter().flat_map(|command| program("command", command)));
     }
     for check in &effects.checks {
         lines.push(format!("check {}", check.name));
@@ -41,15 +43,18 @@ pub(crate) fn text(effects: &Effects) -> Vec<String> {
 pub(super) fn add_json(effects: &Effects, plan: &mut Value) {
     let command = |program: &Program| mask_command(&program.command);
     let flows = effects.flows.iter().map(|flow| {
-        json!({
+        let mut entry = json!({
             "name": flow.name,
-            "from": flow.from,
-            "to": flow.output_topic(),
-            "command": flow.command().map(command),
+            "from": flow.from.topic(),
+            "to": flow.to.topic(),
+            "command": flow.to.command().map(command),
             "before": flow.before.as_ref().map(command),
             "dead_letter": flow.dead_letter,
             "guarantee": flow.guarantee.name(),
-        })
+        });
+        flow.from.command().into_iter().for_each(|source| entry["source"] = json!(command(source)));
+        flow.condition.iter().for_each(|condition| entry["when"] = condition.to_string().into());
+        entry
     });
     let checks = effects.checks.iter().map(|of| json!({ "name": of.name, "command": command(&of.program), "topics": of.topics }));
     let helpers = effects.helpers.iter().map(|of| json!({ "name": of.name, "command": command(&of.program) }));

@@ -7,13 +7,17 @@ use crate::ids::TopicName;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FlowResult {
     pub(crate) name: String,
-    pub(crate) from: TopicName,
+    /// `None`: a command prints the inputs.
+    pub(crate) from: Option<TopicName>,
     /// `None`: a command prints the outputs.
     pub(crate) to: Option<TopicName>,
     pub(crate) dead_letter: Option<TopicName>,
     pub(crate) is_exactly_once: bool,
     pub(crate) keeps_order: bool,
     pub(crate) apps: Vec<String>,
+    /// It has no condition, and inputs from before any fault are missing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) may_be_filter: bool,
     #[serde(flatten)]
     pub(crate) outcome: FlowOutcome,
     pub(crate) took_ms: u64,
@@ -63,6 +67,11 @@ pub(crate) struct FlowCounts {
     pub(crate) repeated_inputs: Option<u64>,
     /// Input records of `poison` steps, which need no output.
     pub(crate) poison: Option<u64>,
+    /// Inputs that do not meet the flow's condition and have no output, and those that have one. Both are absent without a condition.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) filtered: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) unexpected: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,6 +85,7 @@ pub(crate) struct FlowLatency {
 #[serde(rename_all = "snake_case")]
 pub(crate) enum FindingKind {
     Missing,
+    Unexpected,
     Duplicated,
     OutOfOrder,
     DeadLettered,

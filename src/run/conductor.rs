@@ -106,7 +106,7 @@ pub(super) async fn run_on(
     if options.site.existing.is_some() {
         DiskUse::of(&options.plan, &contents, options.site.existing).await.refuse_shortage()?;
     }
-    if !contents::awaits_services(&options.plan, options.site.workers.is_some()) {
+    if !contents::awaits_services(&options.plan) {
         contents::resolve_schema_ids(&options.plan, &contents).await?;
     }
     let fleet = options.site.workers.map(|workers| Fleet::new(workers, &options.plan, &contents, &id, clock)).transpose()?;
@@ -289,9 +289,9 @@ impl Run<'_> {
         let plan = &self.options.plan;
         cluster.topology().iter().for_each(|line| self.screen.note(Tone::Plain, line));
         cluster.identify_nodes().await?;
-        if let Some(fleet) = &self.fleet {
-            self.screen.stage(&format!("starting {}", counted(fleet.len(), "worker")));
-            fleet.launch(plan, cluster).await?;
+        // Workers need the schema IDs.
+        if !contents::awaits_services(plan) {
+            self.launch_workers(cluster).await?;
         }
         self.screen.stage("creating topics");
         let admin = Admin::new(cluster::bootstrap(cluster.nodes()), cluster.access().clients.named("chaos-admin"), self.clock.clone());
@@ -318,11 +318,18 @@ impl Run<'_> {
         for workload in &self.workloads {
             workload.set_up(setting).await?;
         }
-        if contents::awaits_services(plan, self.fleet.is_some()) {
+        if contents::awaits_services(plan) {
             contents::resolve_schema_ids(plan, &self.contents).await?;
+            self.launch_workers(cluster).await?;
         }
         try_join_all(self.workloads.iter().map(|workload| workload.prepare(setting))).await?;
         Ok([&self.warnings[..], &found].concat())
+    }
+
+    async fn launch_workers(&self, cluster: &dyn Deployment) -> Result<(), ClusterError> {
+        let Some(fleet) = &self.fleet else { return Ok(()) };
+        self.screen.stage(&format!("starting {}", counted(fleet.len(), "worker")));
+        fleet.launch(&self.options.plan, cluster).await
     }
 
     fn setting<'a>(&'a self, cluster: &'a dyn Deployment) -> SetupContext<'a> {

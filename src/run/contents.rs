@@ -9,7 +9,7 @@ use crate::ids::ProducerIndex;
 use crate::load::content::{Content, Contents, PlanFiles, SAMPLE_UNIX_MS, Writer};
 use crate::load::payload;
 use crate::model::template::Template;
-use crate::model::{FileFormat, IdSource, ProducerSpec, ValueSpec};
+use crate::model::{FileFormat, HelperRole, IdSource, ProducerSpec, ValueSpec};
 use crate::plan::Scenario;
 
 const SAMPLES: u64 = 3;
@@ -20,11 +20,19 @@ const SAMPLE_CHARS_MAX: usize = 300;
 pub(super) fn load(plan: &Scenario) -> Result<Contents, RunError> {
     let loaded = contents::load(plan, &contents::files(plan))?;
     for (flow, group) in plan.effects.flows.iter().flat_map(|flow| plan.producers.iter().map(move |group| (flow, group))) {
-        let missing = group.topics.contains(&flow.from).then(|| missing_id(&flow.input_id, group, loaded.get(&group.name), plan.seed));
-        if let Some(hint) = missing.flatten() {
-            let reason = format!("the flow `{}` cannot find an ID in these records\n  {hint}", flow.name);
-            return Err(EngineError::Config { group: group.name.clone(), source: reason.into() }.into());
+        if flow.from.topic().is_none_or(|from| !group.topics.contains(from)) {
+            continue;
         }
+        let content = loaded.get(&group.name);
+        let has_pointer = flow.condition.as_ref().is_some_and(|condition| matches!(condition.place, IdSource::Pointer(_)));
+        let problem = match missing_id(&flow.input_id, group, content, plan.seed) {
+            Some(hint) => format!("cannot find an ID in these records\n  {hint}"),
+            None if has_pointer && content.is_none_or(Content::is_binary) => {
+                "cannot apply `when` to these records\n  a JSON pointer needs JSON values; name the key or a header".to_owned()
+            }
+            None => continue,
+        };
+        return Err(EngineError::Config { group: group.name.clone(), source: format!("the flow `{}` {problem}", flow.name).into() }.into());
     }
     Ok(loaded.into_iter().map(|(group, content)| (group, Arc::new(content))).collect())
 }
@@ -44,7 +52,7 @@ fn missing_id(source: &IdSource, group: &ProducerSpec, content: Option<&Content>
         },
     };
     let hint = match source {
-        IdSource::Pointer(_) if content.is_none_or(|content| content.schema().is_some()) => {
+        IdSource::Pointer(_) if content.is_none_or(Content::is_binary) => {
             "a JSON pointer needs JSON values, and these are binary; remove `id`, or name the key or a header"
         }
         IdSource::Generated => "give them `{id}`, the header `chaos-id` or a `size` of at least 20 B, or set the flow's `id`",
@@ -53,15 +61,17 @@ fn missing_id(source: &IdSource, group: &ProducerSpec, content: Option<&Content>
     (!is_found).then_some(hint)
 }
 
-/// Whether a registry may be among the Compose services, which start after the cluster. Workers need the schema IDs before that.
-pub(super) fn awaits_services(plan: &Scenario, has_workers: bool) -> bool {
-    !has_workers && plan.apps.iter().filter_map(|app| app.compose.as_ref()).any(|compose| !compose.with.is_empty())
+/// Whether a registry may be among the helpers or the Compose services, which start after the cluster.
+pub(super) fn awaits_services(plan: &Scenario) -> bool {
+    let has_helper = plan.effects.helpers.iter().any(|helper| matches!(helper.role, HelperRole::Service(_)));
+    let has_service = plan.apps.iter().filter_map(|app| app.compose.as_ref()).any(|compose| !compose.with.is_empty());
+    (has_helper || has_service) && plan.contents.values().any(|content| content.registry().is_some())
 }
 
 pub(super) async fn resolve_schema_ids(plan: &Scenario, loaded: &Contents) -> Result<(), RunError> {
     for (group, content) in loaded {
-        if let Some((spec, schema)) = plan.contents[group].registry().zip(content.schema()) {
-            let id = registry::schema_id(spec, schema).await;
+        if let Some((spec, schema)) = plan.contents[group].registry().zip(plan.contents[group].schema.as_ref()) {
+            let id = registry::schema_id(spec, &schema.format, content.schema_files()).await;
             content.set_schema_id(id.map_err(|reason| EngineError::Process { group: group.clone(), source: reason.into() })?);
         }
     }
@@ -82,7 +92,7 @@ pub(crate) fn is_template_file(path: &str) -> bool {
     PlanFiles::default().text(path).is_ok_and(|text| Template::is_in(&text))
 }
 
-/// The first records of a group's first producer, before any Avro encoding.
+/// The first records of a group's first producer, before any encoding with a schema.
 #[derive(Debug, serde::Serialize)]
 pub(crate) struct Samples {
     pub(crate) group: String,

@@ -1,5 +1,6 @@
 //! Looks up a schema's ID in the user's schema registry, through Confluent's REST API.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -10,7 +11,8 @@ use hyper::{Request, StatusCode, Uri};
 use serde_json::{Value, json};
 
 use crate::kafka::net::security::http::{exchange, system_tls};
-use crate::model::{RegistrySpec, secret};
+use crate::load::content::SchemaFile;
+use crate::model::{RegistrySpec, SchemaFormat, secret};
 
 /// The environment variable with `USER:PASSWORD`. Its name is fixed, or a plan could send any variable to a server of its choice.
 const USER_INFO: &str = "CHAOS_REGISTRY_USER_INFO";
@@ -20,19 +22,56 @@ const MESSAGE_CHARS_MAX: usize = 300;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Looks the schema up first, so that an existing one is never registered again.
-pub(super) async fn schema_id(registry: &RegistrySpec, schema: &str) -> Result<u32, String> {
-    let RegistrySpec { url, subject, may_register } = registry;
-    let failed = |why: String| format!("the schema registry at {url} {why}");
-    let mut response = post(registry, "", schema).await.map_err(failed)?;
-    if response.0 == StatusCode::NOT_FOUND && *may_register {
-        response = post(registry, "/versions", schema).await.map_err(failed)?;
+/// A schema for the registry, under one subject.
+struct Entry<'a> {
+    registry: &'a RegistrySpec,
+    subject: &'a str,
+    body: Value,
+}
+
+/// `files` ends with the schema. Each file before it has its name as its subject, as with Confluent's serializers.
+pub(super) async fn schema_id(registry: &RegistrySpec, format: &SchemaFormat, files: &[SchemaFile]) -> Result<u32, String> {
+    let mut versions = BTreeMap::new();
+    let mut id = 0;
+    for (position, file) in (1..).zip(files) {
+        let mut body = json!({ "schema": file.text });
+        if *format != SchemaFormat::Avro {
+            let reference = |name: &String| {
+                let version = versions
+                    .get(name)
+                    .ok_or_else(|| format!("{} and {name} refer to each other, which no registry can store", file.path))?;
+                Ok(json!({ "name": name, "subject": name, "version": version }))
+            };
+            body["references"] = file.references.iter().map(reference).collect::<Result<_, String>>()?;
+            body["schemaType"] = format.name().to_uppercase().into();
+        }
+        if position == files.len() {
+            id = number(&Entry { registry, subject: &registry.subject, body }, "id").await?;
+        } else {
+            versions.insert(&file.name, number(&Entry { registry, subject: &file.name, body }, "version").await?);
+        }
     }
-    let id = response.1["id"].as_u64().and_then(|id| id.try_into().ok());
+    Ok(id)
+}
+
+/// The ID or the version of a schema. It is looked up first, so that an existing one is never registered again.
+async fn number(entry @ &Entry { registry, subject, .. }: &Entry<'_>, field: &str) -> Result<u32, String> {
+    let RegistrySpec { url, may_register, .. } = registry;
+    let failed = |why: String| format!("the schema registry at {url} {why}");
+    let mut response = post(entry, "").await.map_err(failed)?;
+    if response.0 == StatusCode::NOT_FOUND && *may_register {
+        response = post(entry, "/versions").await.map_err(failed)?;
+        // The response to a registration may have only the ID.
+        if response.0.is_success() && response.1[field].is_null() {
+            response = post(entry, "").await.map_err(failed)?;
+        }
+    }
+    let id = response.1[field].as_u64().and_then(|id| id.try_into().ok());
     Err(failed(match (response.0, id) {
         (status, Some(id)) if status.is_success() => return Ok(id),
         (StatusCode::NOT_FOUND, _) if !may_register => {
-            format!("does not have this schema under the subject {subject:?}; set `subject`, or allow it with `register = \"if-missing\"`")
+            let other = if subject == registry.subject { "set `subject`" } else { "set the schema's `id`" };
+            format!("does not have this schema under the subject {subject:?}; {other}, or allow it with `register = \"if-missing\"`")
         }
         (status @ (StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN), _) => {
             format!("returned HTTP {status}; set {USER_INFO}=USER:PASSWORD")
@@ -49,9 +88,9 @@ fn one_line(message: &str) -> String {
     secret::mask_text(&String::from_iter(message.chars().take(MESSAGE_CHARS_MAX))).replace(char::is_control, " ")
 }
 
-async fn post(registry: &RegistrySpec, ending: &str, schema: &str) -> Result<(StatusCode, Value), String> {
+async fn post(Entry { registry, subject, body }: &Entry<'_>, ending: &str) -> Result<(StatusCode, Value), String> {
     let url: Uri = registry.url.parse().map_err(|error| format!("is not a valid URL: {error}"))?;
-    let subject = String::from_iter(form_urlencoded::byte_serialize(registry.subject.as_bytes())).replace('+', "%20");
+    let subject = String::from_iter(form_urlencoded::byte_serialize(subject.as_bytes())).replace('+', "%20");
     let mut request = Request::post(format!("{}/subjects/{subject}{ending}", url.path().trim_end_matches('/')))
         .header(HOST, url.authority().map_or("", |authority| authority.as_str()))
         .header(CONTENT_TYPE, "application/vnd.schemaregistry.v1+json");
@@ -59,7 +98,7 @@ async fn post(registry: &RegistrySpec, ending: &str, schema: &str) -> Result<(St
         request = request.header(AUTHORIZATION, format!("Basic {}", BASE64.encode(user_info)));
     }
     let tls = system_tls(&url)?;
-    let request = request.body(Full::from(json!({ "schema": schema }).to_string()));
+    let request = request.body(Full::from(body.to_string()));
     let response = tokio::time::timeout(REQUEST_TIMEOUT, exchange(&url, tls.as_ref(), request)).await;
     let (status, body) = response.map_err(|_| format!("did not respond within {} s", REQUEST_TIMEOUT.as_secs()))??;
     Ok((status, serde_json::from_slice(&body).unwrap_or_default()))

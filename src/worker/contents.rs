@@ -25,11 +25,17 @@ impl Delivery {
     pub(super) fn of(plan: &Scenario, loaded: &Contents, is_remote: bool) -> Result<Self, String> {
         let files = contents::files(plan);
         let mut copies = BTreeMap::new();
-        for path in plan.contents.values().flat_map(ContentSpec::paths).filter(|_| is_remote) {
-            copies.insert(path.to_owned(), BASE64.encode(files.copy(path).map_err(|error| error.to_string())?).into());
+        if is_remote {
+            let imported = loaded.values().flat_map(|content| content.schema_files()).map(|file| file.path.as_str());
+            for path in plan.contents.values().flat_map(ContentSpec::paths).chain(imported) {
+                copies.insert(path.to_owned(), BASE64.encode(files.copy(path).map_err(|error| error.to_string())?).into());
+            }
         }
-        let schema_ids = loaded.iter().map(|(group, content)| (group.clone(), content.schema_id())).collect();
-        Ok(Self { directory: files.directory, copies, schema_ids })
+        Ok(Self { directory: files.directory, copies, schema_ids: BTreeMap::new() })
+    }
+
+    pub(super) fn with_schema_ids(&self, loaded: &Contents) -> Self {
+        Self { schema_ids: loaded.iter().map(|(group, content)| (group.clone(), content.schema_id())).collect(), ..self.clone() }
     }
 
     /// Blocks while it reads the files.

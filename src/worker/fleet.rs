@@ -37,6 +37,8 @@ pub(crate) struct Fleet {
     undivided: Vec<String>,
     platform: Arc<dyn Platform>,
     contents: Delivery,
+    /// Their schema IDs are known only at the launch.
+    loaded: Contents,
     tasks: Mutex<JoinSet<()>>,
 }
 
@@ -53,16 +55,17 @@ impl Fleet {
             Some(settings) => Arc::new(Job::new(settings.clone(), workers.count, plan, run, clock)),
             None => Arc::new(Processes::new(workers.count)),
         };
-        let contents = Delivery::of(plan, contents, workers.job.is_some());
-        let contents = contents.map_err(|reason| ClusterError::Existing { reason, is_request_fault: true })?;
-        Ok(Self { contents, ..Self::on(platform, workers.divide(plan)?, clock) })
+        let loaded = contents.clone();
+        let contents = Delivery::of(plan, contents, workers.job.is_some())
+            .map_err(|reason| ClusterError::Existing { reason, is_request_fault: true })?;
+        Ok(Self { contents, loaded, ..Self::on(platform, workers.divide(plan)?, clock) })
     }
 
     pub(super) fn on(platform: Arc<dyn Platform>, Division { coordinator, workers, undivided }: Division, clock: &Clock) -> Self {
         let links = WorkerLinks(
             workers.into_iter().zip(1..).map(|(share, worker)| Arc::new(WorkerLink::new(worker, share, clock.clone()))).collect(),
         );
-        Self { links, coordinator, undivided, platform, contents: Delivery::default(), tasks: Mutex::default() }
+        Self { links, coordinator, undivided, platform, contents: Delivery::default(), loaded: Contents::new(), tasks: Mutex::default() }
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -93,7 +96,7 @@ impl Fleet {
                 plan: plan.source.text.clone(),
                 seed: plan.seed,
                 share: link.share.clone(),
-                contents: self.contents.clone(),
+                contents: self.contents.with_schema_ids(&self.loaded),
                 brokers: brokers.clone().collect(),
                 credentials: (!self.platform.delivers_credentials()).then(|| credentials.clone()),
             }))));

@@ -59,8 +59,8 @@ impl FlowFindings {
         span
     }
 
-    pub(super) fn add(&mut self, kind: FindingKind, at_ms: i32, slot: u32) {
-        let slots = &mut self.count(kind, Some(at_ms)).slots;
+    pub(super) fn add(&mut self, kind: FindingKind, at_ms: Option<i32>, slot: u32) {
+        let slots = &mut self.count(kind, at_ms).slots;
         slots.extend((slots.len() < EXAMPLES_MAX).then_some(slot));
     }
 
@@ -126,5 +126,13 @@ impl PendingExamples {
             findings[finding].examples.push(Example { id, place: location(partition, entry) });
         }
         if self.is_empty() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    }
+
+    /// The same for a line of a command's output.
+    pub(crate) fn input_line(&mut self, number: u64, line: &[u8], findings: &mut [FlowFinding]) {
+        let slot = ids::of_input_line(&self.source, line).and_then(|id| self.inputs.find(id));
+        for finding in slot.and_then(|slot| self.wanted.remove(&slot)).unwrap_or_default() {
+            findings[finding].examples.push(Example { id: ids::text_of_line(&self.source, line), place: format!("line {number}") });
+        }
     }
 }

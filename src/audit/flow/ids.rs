@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::ids::TopicPartition;
 use crate::kafka::wire::log::RecordEntry;
-use crate::load::content::Written;
+use crate::load::content::{FRAMING_BYTES, Written};
 use crate::load::id::{ID_HEADER, RecordId};
 use crate::load::payload;
 use crate::model::IdSource;
@@ -54,6 +54,8 @@ pub(crate) fn generated_id(seed: u64, entry: &RecordEntry<'_>) -> Option<RecordI
 
 /// A number and the same number in quotes are one ID.
 fn pointed<'a>(pointer: &str, json: &[u8]) -> Option<Cow<'a, [u8]>> {
+    // JSON with a schema follows Confluent's framing.
+    let json = if json.starts_with(&[0]) { json.get(FRAMING_BYTES..)? } else { json };
     match serde_json::from_slice::<Value>(json).ok()?.pointer_mut(pointer)?.take() {
         Value::Null => None,
         Value::String(text) => Some(text.into_bytes().into()),
@@ -61,7 +63,7 @@ fn pointed<'a>(pointer: &str, json: &[u8]) -> Option<Cow<'a, [u8]>> {
     }
 }
 
-fn named<'a>(source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'a>) -> Option<Cow<'a, [u8]>> {
+pub(super) fn named<'a>(source: &IdSource, partition: &TopicPartition, entry: &RecordEntry<'a>) -> Option<Cow<'a, [u8]>> {
     match source {
         IdSource::Generated => None,
         IdSource::Key => entry.record.key.map(Cow::from),
@@ -101,16 +103,27 @@ pub(super) fn of_output(source: &IdSource, seed: u64, partition: &TopicPartition
     }
 }
 
-/// A named ID is the whole line, unless the line is a JSON object and the source a pointer.
-pub(super) fn of_line(source: &IdSource, line: &[u8], found: &mut dyn FnMut(Id)) {
+/// The whole line, unless the line is a JSON object and the source a pointer.
+pub(super) fn named_in_line<'a>(source: &IdSource, line: &'a [u8]) -> Option<Cow<'a, [u8]>> {
     let line = line.trim_ascii();
     match source {
-        IdSource::Generated => RecordId::all_in(line).map(Id::Generated).for_each(found),
-        IdSource::Pointer(pointer) if line.starts_with(b"{") => {
-            pointed(pointer, line).map(|id| Id::Named(hash(&id))).into_iter().for_each(found);
-        }
-        _ => found(Id::Named(hash(line))),
+        IdSource::Pointer(pointer) if line.starts_with(b"{") => pointed(pointer, line),
+        _ => Some(line.into()),
     }
+}
+
+pub(super) fn of_line(source: &IdSource, line: &[u8], found: &mut dyn FnMut(Id)) {
+    match source {
+        IdSource::Generated => RecordId::all_in(line).map(Id::Generated).for_each(found),
+        _ => named_in_line(source, line).into_iter().for_each(|id| found(Id::Named(hash(&id)))),
+    }
+}
+
+/// The ID of an input that a command has printed.
+pub(super) fn of_input_line(source: &IdSource, line: &[u8]) -> Option<Id> {
+    let mut first = None;
+    of_line(source, line, &mut |id| _ = first.get_or_insert(id));
+    first
 }
 
 /// Processes a line that a command printed before the run. Returns whether it has an ID that this run can generate.
@@ -127,7 +140,17 @@ pub(super) fn text(source: &IdSource, seed: u64, partition: &TopicPartition, ent
     if *source == IdSource::Generated {
         return generated_id(seed, entry).map(|id| id.to_string());
     }
-    let id = named(source, partition, entry)?;
+    named(source, partition, entry).as_deref().map(printable)
+}
+
+pub(super) fn text_of_line(source: &IdSource, line: &[u8]) -> Option<String> {
+    if *source == IdSource::Generated {
+        return RecordId::all_in(line).next().map(|id| id.to_string());
+    }
+    named_in_line(source, line).as_deref().map(printable)
+}
+
+fn printable(id: &[u8]) -> String {
     let printable = |character: char| if character.is_control() { char::REPLACEMENT_CHARACTER } else { character };
-    Some(String::from_utf8_lossy(&id).chars().take(TEXT_CHARS_MAX).map(printable).collect())
+    String::from_utf8_lossy(id).chars().take(TEXT_CHARS_MAX).map(printable).collect()
 }

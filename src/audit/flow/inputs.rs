@@ -9,6 +9,9 @@ use super::readers::{ReadPosition, Readers};
 use crate::ids::TopicPartition;
 use crate::load::id::{ProducerKey, RecordId};
 
+/// The time of an input that a command has printed.
+pub(super) const NO_TIME: i32 = i32::MIN;
+
 pub(super) const INPUTS_MAX: usize = 200_000_000;
 
 /// Generated IDs are counters, so pages of consecutive ones are full.
@@ -27,11 +30,13 @@ pub(super) enum InputState {
     /// No reader of its partition was seen on the wire.
     Unseen,
     DeadLettered,
+    /// It does not meet the flow's condition.
+    Filtered,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Input {
-    pub(super) at_ms: i32,
+    at_ms: i32,
     key: u16,
     /// Saturates; the overflow is in [`Inputs::more_outputs`].
     outputs: u8,
@@ -39,6 +44,10 @@ pub(super) struct Input {
 }
 
 impl Input {
+    pub(super) fn time_ms(self) -> Option<i32> {
+        (self.at_ms != NO_TIME).then_some(self.at_ms)
+    }
+
     /// `None` if it has no key, or one that is not tracked.
     pub(super) fn key(self) -> Option<u16> {
         Some(self.key).filter(|key| *key != NO_KEY)
@@ -121,7 +130,10 @@ impl Inputs {
             self.list.push(Input { at_ms, key, outputs: 0, state });
         } else {
             self.repeated += 1;
-            if !is_copy {
+            let first = &mut self.list[*slot as usize];
+            if first.state == InputState::Filtered {
+                first.state = state;
+            } else if !is_copy && state != InputState::Filtered {
                 let sends = self.sends.entry(*slot).or_insert(Sends::one(self.list[*slot as usize].state));
                 sends.all += 1;
                 sends.passed += u64::from(state == InputState::Passed);
@@ -168,7 +180,10 @@ impl Inputs {
     }
 
     pub(super) fn set_state(&mut self, slot: u32, state: InputState) {
-        self.list[slot as usize].state = state;
+        let input = &mut self.list[slot as usize];
+        if input.state != InputState::Filtered {
+            input.state = state;
+        }
     }
 
     /// Without committed offsets, an output shows that the reader has got past the earlier inputs of the partition.

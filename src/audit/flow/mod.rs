@@ -9,6 +9,7 @@ mod readers;
 #[cfg(test)]
 mod tests;
 
+use std::borrow::Cow;
 use std::ops::ControlFlow;
 
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -17,13 +18,13 @@ use self::findings::FlowFindings;
 pub(crate) use self::findings::PendingExamples;
 use self::ids::Id;
 pub(crate) use self::ids::{generated_id, has_id, stale_ids};
-use self::inputs::{InputState, Inputs};
+use self::inputs::{InputState, Inputs, NO_TIME};
 pub(crate) use self::readers::{AppProgress, ReadPosition, Readers};
 use crate::digits::counted;
-use crate::ids::TopicPartition;
+use crate::ids::{TopicName, TopicPartition};
 use crate::kafka::wire::log::RecordEntry;
 use crate::kafka::wire::step_marker::StepMarker;
-use crate::model::{FlowSpec, IdSource};
+use crate::model::{FlowSpec, IdSource, InputCondition};
 use crate::record::effects::{Example, FindingKind, FlowCounts, FlowLatency, FlowOutcome};
 use crate::record::histogram::LatencyHistogram;
 
@@ -58,6 +59,8 @@ pub(crate) struct FlowCheck {
 struct FlowTally {
     poison: u64,
     without_id: u64,
+    /// Inputs with a value at the place of the condition.
+    with_condition_value: u64,
     stale: u64,
     outputs: u64,
     hidden: u64,
@@ -87,7 +90,7 @@ impl FlowCheck {
     }
 
     fn time_ms(&self, entry: &RecordEntry<'_>) -> i32 {
-        entry.record.timestamp_ms.saturating_sub(self.setup.origin_ms).clamp(i32::MIN.into(), i32::MAX.into()) as i32
+        entry.record.timestamp_ms.saturating_sub(self.setup.origin_ms).clamp((NO_TIME + 1).into(), i32::MAX.into()) as i32
     }
 
     /// Ends the read at the input limit.
@@ -103,9 +106,36 @@ impl FlowCheck {
         };
         self.tally.stale += u64::from(matches!(id, Id::Named(hash) if self.setup.stale.contains(&hash)));
         let state = self.inputs.state_at(&self.setup.readers, partition, entry.record.offset);
+        let state = self.unless_filtered(state, |place| ids::named(place, partition, entry));
         // User data can reuse an ID for several events, but a generated ID belongs to one record.
         let is_copy = mark.is_some() || matches!(id, Id::Generated(_));
         self.inputs.add(id, self.time_ms(entry), entry.record.key, state, is_copy)
+    }
+
+    /// Processes one line of the command that prints the inputs. No offset shows how far the application is, so each needs its output.
+    pub(crate) fn input_line(&mut self, line: &[u8]) {
+        if line.trim_ascii().is_empty() || self.inputs.is_full() {
+            return;
+        }
+        let Some(id) = ids::of_input_line(&self.setup.spec.input_id, line) else {
+            self.tally.without_id += 1;
+            return;
+        };
+        self.tally.stale += u64::from(matches!(id, Id::Named(hash) if self.setup.stale.contains(&hash)));
+        let state = self.unless_filtered(InputState::Passed, |place| ids::named_in_line(place, line));
+        let _ = self.inputs.add(id, NO_TIME, None, state, matches!(id, Id::Generated(_)));
+    }
+
+    fn unless_filtered<'a>(&mut self, state: InputState, value_at: impl FnOnce(&IdSource) -> Option<Cow<'a, [u8]>>) -> InputState {
+        let Some(condition) = &self.setup.spec.condition else { return state };
+        let value = value_at(&condition.place);
+        self.tally.with_condition_value += u64::from(value.is_some());
+        if condition.holds(value.as_deref()) { state } else { InputState::Filtered }
+    }
+
+    /// The condition, unless it names a place that no input has, which is probably a mistake.
+    fn usable_condition(&self) -> Option<&InputCondition> {
+        self.setup.spec.condition.as_ref().filter(|condition| self.tally.with_condition_value > 0 || condition.tests_absence())
     }
 
     /// Fills `named`.
@@ -136,15 +166,13 @@ impl FlowCheck {
         }
         for &slot in &self.named {
             let (input, is_first) = self.inputs.count_output(slot);
-            if !is_first {
-                continue;
-            }
-            self.tally.copied_timestamps += u64::from(at_ms <= input.at_ms);
-            self.latency.record(u64::from(at_ms.max(input.at_ms).abs_diff(input.at_ms)) * 1_000);
+            let (true, Some(input_ms)) = (is_first, input.time_ms()) else { continue };
+            self.tally.copied_timestamps += u64::from(at_ms <= input_ms);
+            self.latency.record(u64::from(at_ms.max(input_ms).abs_diff(input_ms)) * 1_000);
             let Some(latest) = input.key().map(|key| self.latest.entry(key).or_insert(slot)) else { continue };
             if slot < *latest {
                 self.tally.out_of_order += 1;
-                self.findings.add(FindingKind::OutOfOrder, input.at_ms, slot);
+                self.findings.add(FindingKind::OutOfOrder, Some(input_ms), slot);
             }
             *latest = slot.max(*latest);
         }
@@ -191,7 +219,14 @@ impl FlowCheck {
             self.gaps.push(format!("inputs have no output, but records still waited in {topic}; raise `phases.settle`, or lower the rate"));
         }
         if has_no_match && self.inputs.len() > 0 {
-            self.gaps.push("no output has the ID of an input; put {id} into a field that reaches the output, or set `id`".to_owned());
+            let hint = match self.setup.spec.from.topic() {
+                Some(_) => "put {id} into a field that reaches the output, or set `id`",
+                None => "set `output-id` to its place in the outputs",
+            };
+            self.gaps.push(format!("no output has the ID of an input; {hint}"));
+        }
+        if let Some(condition) = self.setup.spec.condition.as_ref().filter(|_| self.usable_condition().is_none() && self.inputs.len() > 0) {
+            self.gaps.push(format!("no input has a value for the condition `{condition}`; compare its place with the records"));
         }
         let (counts, ambiguous) = self.count();
         let unknown = self.unknown_reasons(&counts, ambiguous);
@@ -207,14 +242,17 @@ impl FlowCheck {
     /// Also returns how many IDs have some outputs, but fewer than inputs.
     fn count(&mut self) -> (FlowCounts, u64) {
         let [mut delivered, mut missing, mut duplicated, mut surplus, mut ambiguous] = [0; 5];
-        let [mut dead_lettered, mut unread, mut unconfirmed, mut before_start] = [0; 4];
+        let [mut dead_lettered, mut unread, mut unconfirmed, mut before_start, mut filtered, mut unexpected] = [0; 6];
+        let has_condition = self.usable_condition().is_some();
         for (slot, input, outputs, sends) in self.inputs.all() {
             let mut find = |kind, count: &mut u64| {
                 *count += 1;
-                self.findings.add(kind, input.at_ms, slot);
+                self.findings.add(kind, input.time_ms(), slot);
             };
             delivered += u64::from(outputs > 0);
             match (outputs, input.state) {
+                (0, InputState::Filtered) => filtered += 1,
+                (_, InputState::Filtered) if has_condition => find(FindingKind::Unexpected, &mut unexpected),
                 (0, InputState::DeadLettered) => find(FindingKind::DeadLettered, &mut dead_lettered),
                 (0, InputState::Passed) if self.gaps.is_empty() => find(FindingKind::Missing, &mut missing),
                 (0, InputState::Passed | InputState::Fetched) => unconfirmed += 1,
@@ -228,7 +266,7 @@ impl FlowCheck {
             }
         }
         let if_certain = |count: u64, is_complete: bool| Some(count).filter(|count| *count > 0 || is_complete);
-        let has_order = self.setup.spec.output_topic().is_some() && self.inputs.has_all_keys();
+        let has_order = self.setup.spec.from.topic().and(self.setup.spec.to.topic()).is_some() && self.inputs.has_all_keys();
         let counts = FlowCounts {
             inputs: Some(self.inputs.len()),
             outputs: Some(self.tally.outputs),
@@ -244,12 +282,15 @@ impl FlowCheck {
             before_start: Some(before_start),
             repeated_inputs: Some(self.inputs.repeated),
             poison: Some(self.tally.poison),
+            filtered: has_condition.then_some(filtered),
+            unexpected: has_condition.then_some(unexpected),
         };
         (counts, ambiguous)
     }
 
     fn unknown_reasons(&self, counts: &FlowCounts, ambiguous: u64) -> Vec<String> {
-        let FlowSpec { from, keeps_order, .. } = &self.setup.spec;
+        let (from, keeps_order) = (self.setup.spec.from.topic().map_or("`source`", TopicName::as_str), self.setup.spec.keeps_order);
+        let feed_hint = if self.setup.spec.from.topic().is_some() { "feed it with a producer or --feed" } else { "check its query" };
         let of = |count: u64, noun, rest: &str| (count > 0).then(|| format!("{} {rest}", counted(count as usize, noun)));
         let when = |holds: bool, text: String| holds.then_some(text);
         let is_explained = !self.gaps.is_empty() || counts.missing > Some(0) || self.tally.without_id > 0;
@@ -265,9 +306,9 @@ impl FlowCheck {
             ),
             of(unconfirmed, "input", "had been fetched and had no output; the application commits no offsets, so that can be lag or loss"),
             when(self.inputs.is_full(), format!("{from} exceeds the limit of {} inputs", inputs::INPUTS_MAX)),
-            when(self.inputs.len() == 0 && !is_explained, format!("{from} has no input; feed it with a producer or --feed")),
+            when(self.inputs.len() == 0 && !is_explained, format!("{from} has no input; {feed_hint}")),
             when(self.inputs.len() > 0 && counts.delivered == Some(0) && !is_explained, format!("no input had an output{hint}")),
-            when(*keeps_order && !self.inputs.has_all_keys(), format!("the order was checked for only {} keys", u16::MAX)),
+            when(keeps_order && !self.inputs.has_all_keys(), format!("the order was checked for only {} keys", u16::MAX)),
         ];
         self.gaps.iter().cloned().chain(unknown_reasons.into_iter().flatten()).collect()
     }

@@ -6,7 +6,7 @@ use crate::ids::{PartitionIndex, ProducerIndex};
 use crate::kafka::wire::headers::HeaderBuffer;
 use crate::kafka::wire::log::LogRecord;
 use crate::load::id::{ProducerKey, RecordId};
-use crate::model::{Guarantee, Sink};
+use crate::model::{FlowEnd, Guarantee};
 
 const SEED: u64 = 7;
 
@@ -51,8 +51,9 @@ fn setup(source: &str, position: Option<ReadPosition>) -> FlowSetup {
     let source = IdSource::parse(source).unwrap();
     let spec = FlowSpec {
         name: "f".to_owned(),
-        from: "in".into(),
-        to: Sink::Topic("out".into()),
+        from: FlowEnd::Topic("in".into()),
+        condition: None,
+        to: FlowEnd::Topic("out".into()),
         dead_letter: None,
         guarantee: Guarantee::AtLeastOnce,
         keeps_order: false,
@@ -181,4 +182,45 @@ fn the_lines_of_a_command_are_matched_and_never_quoted() {
     let outcome = check.finish().0;
     assert_eq!(counts(&outcome), "delivered=2 duplicated=1 missing=2 surplus_outputs=299 without_input=1");
     assert_eq!(outcome.findings[2].examples, [Example { id: None, place: "line 1".to_owned() }]);
+}
+
+#[test]
+fn a_condition_divides_the_inputs_into_those_with_and_without_an_output() {
+    let inputs = r#"a {"n":1}; b {"n":5}; c {"n":7}; d {"n":2}"#;
+    let rows = [
+        ("/n > 2", "b x; c x", "delivered=2 filtered=2"),
+        ("/n > 2", "c x", "delivered=1 filtered=2 missing=1"),
+        ("/n > 2", "a x; b x; c x", "delivered=3 filtered=1 unexpected=1"),
+    ];
+    let with = |condition| {
+        let mut setup = setup("key", committed(4));
+        setup.spec.condition = InputCondition::parse(condition);
+        setup
+    };
+    for (condition, outputs, expected) in rows {
+        let outcome = check(with(condition), inputs, outputs, "");
+        assert_eq!((counts(&outcome).as_str(), outcome.unknown.len()), (expected, 0), "{outputs}");
+    }
+    for misspelt in ["/m > 2", "/m != 2"] {
+        let outcome = check(with(misspelt), inputs, "b x; c x", "");
+        assert!(outcome.unknown[0].starts_with("no input has a value") && outcome.findings.is_empty(), "{outcome:?}");
+    }
+    // One of the two records with this ID needs an output.
+    assert_eq!(counts(&check(with("/n > 2"), r#"a {"n":1}; a {"n":5}"#, "a x", "")), "delivered=1 repeated_inputs=1");
+}
+
+#[test]
+fn the_lines_of_a_command_are_inputs_without_a_time() {
+    let mut setup = setup("value", None);
+    setup.spec.from = FlowEnd::Command(crate::model::Program::default());
+    let (lines, mut check) = (["1\n", "2\r\n", "\n", "3"], FlowCheck::new(setup));
+    lines.iter().for_each(|line| check.input_line(line.as_bytes()));
+    let source = IdSource::parse("/after/id").unwrap();
+    Log::of(r#"k {"after":{"id":1}}; k {"after":{"id":1}}; k {"after":{"id":2}}"#)
+        .visit(0, |entry| check.output(&source, &partition("out"), entry));
+    let (mut outcome, mut examples) = check.finish();
+    (1..).zip(lines).for_each(|(number, line)| examples.input_line(number, line.as_bytes(), &mut outcome.findings));
+    assert_eq!(counts(&outcome), "delivered=2 duplicated=1 missing=1 out_of_order=null surplus_outputs=1");
+    assert_eq!((outcome.latency, outcome.findings[0].first_ms), (None, None));
+    assert_eq!(outcome.findings[0].examples, [Example { id: Some("3".to_owned()), place: "line 4".to_owned() }]);
 }

@@ -6,6 +6,7 @@ use std::sync::Mutex;
 use rustc_hash::FxHashSet;
 
 use super::command::{Command, limit};
+use super::source::SourceLines;
 use crate::audit::committed::{CommittedReader, Extent};
 use crate::audit::flow::{FlowCheck, FlowSetup, stale_ids};
 use crate::digits::{counted, grouped};
@@ -13,7 +14,7 @@ use crate::engine::recorder::lock;
 use crate::engine::workload::Progress;
 use crate::ids::{TopicName, TopicPartition};
 use crate::kafka::wire::log::RecordEntry;
-use crate::model::{FlowSpec, Guarantee};
+use crate::model::{FlowEnd, FlowSpec, Guarantee};
 use crate::record::effects::{FlowOutcome, FlowResult};
 
 /// Limit of a command's standard output: about 200 million IDs.
@@ -24,12 +25,13 @@ const PROGRESS_EVERY: u64 = 500_000;
 pub(super) fn result(spec: &FlowSpec, apps: Vec<String>, outcome: FlowOutcome, took_ms: u64) -> FlowResult {
     FlowResult {
         name: spec.name.clone(),
-        from: spec.from.clone(),
-        to: spec.output_topic().cloned(),
+        from: spec.from.topic().cloned(),
+        to: spec.to.topic().cloned(),
         dead_letter: spec.dead_letter.clone(),
         is_exactly_once: spec.guarantee == Guarantee::ExactlyOnce,
         keeps_order: spec.keeps_order,
         apps,
+        may_be_filter: false,
         outcome,
         took_ms,
     }
@@ -88,21 +90,41 @@ fn gap(topic: &TopicName, read: Result<Extent, String>) -> Option<String> {
     }
 }
 
-pub(super) async fn check(setup: FlowSetup, reader: &CommittedReader, sink: Option<&Command>, progress: Progress<'_>) -> FlowOutcome {
+/// `source` has the inputs of a flow with a command, if the run got as far as reading them.
+pub(super) async fn check(
+    setup: FlowSetup,
+    source: Option<&SourceLines>,
+    reader: &CommittedReader,
+    sink: Option<&Command>,
+    progress: Progress<'_>,
+) -> FlowOutcome {
     let spec = &setup.spec.clone();
     let mut check = FlowCheck::new(setup);
-    let mut counter = Counter::new(spec, &spec.from, progress);
-    let mut take = |partition: &TopicPartition, entry: &RecordEntry<'_>| {
-        counter.count();
-        check.input(partition, entry)
-    };
-    let read = reader.read(&spec.from, &mut take).await;
-    let is_read = matches!(read, Ok(Extent::Complete | Extent::Trimmed));
-    let input_gap = match gap(&spec.from, read) {
-        Some(reason) if !is_read => return FlowOutcome::unknown(reason),
-        other => other,
-    };
-    if let Some(topic) = spec.output_topic() {
+    let mut input_gap = None;
+    match (&spec.from, source) {
+        (FlowEnd::Topic(topic), _) => {
+            let mut counter = Counter::new(spec, topic, progress);
+            let mut take = |partition: &TopicPartition, entry: &RecordEntry<'_>| {
+                counter.count();
+                check.input(partition, entry)
+            };
+            let read = reader.read(topic, &mut take).await;
+            let is_read = matches!(read, Ok(Extent::Complete | Extent::Trimmed));
+            input_gap = match gap(topic, read) {
+                Some(reason) if !is_read => return FlowOutcome::unknown(reason),
+                other => other,
+            };
+        }
+        (FlowEnd::Command(_), Some(SourceLines { failure: Some(reason), .. })) => return FlowOutcome::unknown(reason),
+        (FlowEnd::Command(_), Some(source)) => {
+            source.lines().for_each(|(_, line)| check.input_line(line));
+            if source.is_lagging {
+                check.note_gap("outputs were still arriving when the run ended; raise `phases.settle`, or lower the rate".to_owned());
+            }
+        }
+        (FlowEnd::Command(_), None) => return FlowOutcome::unknown("the run ended before its inputs were read"),
+    }
+    if let Some(topic) = spec.to.topic() {
         let mut counter = Counter::new(spec, topic, progress);
         let shared = Mutex::new(&mut check);
         let mut take = |partition: &TopicPartition, entry: &RecordEntry<'_>| {
@@ -143,7 +165,10 @@ pub(super) async fn check(setup: FlowSetup, reader: &CommittedReader, sink: Opti
     if !unnamed.is_empty() {
         progress(&format!("checking the flow {}: finding examples", spec.name));
         // The counts are valid without examples.
-        let _ = reader.read(&spec.from, &mut |partition, entry| unnamed.input(partition, entry, &mut outcome.findings)).await;
+        if let Some(topic) = spec.from.topic() {
+            let _ = reader.read(topic, &mut |partition, entry| unnamed.input(partition, entry, &mut outcome.findings)).await;
+        }
+        source.into_iter().flat_map(SourceLines::lines).for_each(|(number, line)| unnamed.input_line(number, line, &mut outcome.findings));
     }
     outcome
 }

@@ -8,6 +8,7 @@ mod checks;
 mod command;
 mod flows;
 mod helpers;
+mod source;
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, TcpStream};
@@ -20,6 +21,7 @@ use rustc_hash::FxHashSet;
 
 use self::command::{Command, STOP_GRACE};
 use self::helpers::Helper;
+use self::source::{SourceFlow, SourceLines};
 use super::apps::process::{LaunchEnv, check_program};
 use super::apps::settle::SharedState;
 use super::dedicated::TaskThread;
@@ -35,7 +37,7 @@ use crate::model::{CheckSpec, FlowSpec, HelperRole, Program, Readiness};
 use crate::plan::Scenario;
 use crate::record::channel::EventSink;
 use crate::record::course::RunEvent;
-use crate::record::effects::{CommandKind, CommandResult, FlowOutcome};
+use crate::record::effects::{CommandKind, CommandResult, FindingKind, FlowOutcome, FlowResult};
 use crate::record::event::RunStarted;
 
 /// The directory of the programs' output, in the run's directory.
@@ -50,6 +52,8 @@ pub(super) struct Effects<'a> {
     drivers: Mutex<Vec<Helper>>,
     /// The IDs that each flow's sink held before the run.
     stale: Mutex<BTreeMap<String, FxHashSet<u64>>>,
+    /// The inputs of the flows with a `source`, once the load has ended.
+    sources: Arc<Mutex<BTreeMap<String, SourceLines>>>,
 }
 
 #[derive(Debug)]
@@ -57,6 +61,9 @@ struct CommandContext {
     env: Arc<LaunchEnv>,
     output: PathBuf,
     clock: Clock,
+    reader: CommittedReader,
+    /// For the helpers that use Kafka.
+    proxy: Option<KafkaProxy>,
     /// Supervises the helpers.
     thread: TaskThread,
 }
@@ -66,6 +73,10 @@ impl CommandContext {
         let log = self.output.join(format!("{log}.log"));
         Command { program: program.clone(), env: Arc::clone(&self.env), bootstrap: Vec::new(), log, clock: self.clock.clone() }
     }
+}
+
+fn uses_kafka(program: &Program) -> bool {
+    program.command.iter().chain(program.env.values()).any(|text| text.contains("{bootstrap}"))
 }
 
 fn failed(name: &str, reason: impl std::fmt::Display, is_plan_fault: bool) -> EngineError {
@@ -78,16 +89,65 @@ fn emit(events: &EventSink, clock: &Clock, event: RunEvent) {
 
 impl<'a> Effects<'a> {
     pub(super) fn new(plan: &'a Scenario, shared: Arc<SharedState>) -> Self {
-        Self { plan, shared, commands: OnceLock::new(), services: Mutex::default(), drivers: Mutex::default(), stale: Mutex::default() }
+        Self {
+            plan,
+            shared,
+            commands: OnceLock::new(),
+            services: Mutex::default(),
+            drivers: Mutex::default(),
+            stale: Mutex::default(),
+            sources: Arc::default(),
+        }
     }
 
     async fn start_helpers(&self, is_due: fn(&HelperRole) -> bool, started: &Mutex<Vec<Helper>>) -> Result<(), EngineError> {
         let Some(commands) = self.commands.get() else { return Ok(()) };
         for spec in self.plan.effects.helpers.iter().filter(|spec| is_due(&spec.role)) {
-            let helper = Helper::start(spec, commands.command(&spec.name, &spec.program), &commands.thread.runtime).await;
+            let mut command = commands.command(&spec.name, &spec.program);
+            if let Some(proxy) = commands.proxy.as_ref().filter(|_| uses_kafka(&spec.program)) {
+                command.bootstrap = proxy.bootstrap(None).map_err(|error| failed(&spec.name, error, false))?;
+            }
+            let helper = Helper::start(spec, command, &commands.thread.runtime).await;
             lock(started).push(helper.map_err(|reason| failed(&spec.name, reason, false))?);
         }
         Ok(())
+    }
+
+    fn reader(&self, SetupContext { cluster, clock, .. }: SetupContext<'_>) -> CommittedReader {
+        CommittedReader {
+            clock: clock.clone(),
+            security: cluster.access().clients,
+            brokers: cluster.nodes().iter().filter_map(|node| Some((node.id, node.client_listener.clone()?))).collect(),
+            stall_timeout: self.plan.audit.within,
+        }
+    }
+
+    /// On an existing cluster, a schema registry among the helpers must not reach the topic of the real one.
+    fn helper_proxy(&self, context: SetupContext<'_>) -> std::io::Result<Option<KafkaProxy>> {
+        if !self.plan.effects.helpers.iter().any(|spec| uses_kafka(&spec.program)) {
+            return Ok(None);
+        }
+        let namespace = Some(self.plan.prefix()).filter(|prefix| !prefix.is_empty());
+        KafkaProxy::unobserved(ProxyConfig::of_program(context.cluster, "", 0), namespace, context.clock).map(Some)
+    }
+
+    fn source_flow(&self, spec: &FlowSpec) -> Option<SourceFlow> {
+        let commands = self.commands.get()?;
+        Some(SourceFlow {
+            spec: spec.clone(),
+            seed: self.plan.seed,
+            source: commands.command(&format!("{}.source", spec.name), spec.from.command()?),
+            sink: spec.to.command().map(|program| commands.command(&format!("{}.settle", spec.name), program)),
+            reader: commands.reader.clone(),
+        })
+    }
+
+    /// Whether inputs are missing that no fault can explain. Those from before `steady` precede every step.
+    fn may_be_filter(&self, spec: &FlowSpec, outcome: &FlowOutcome) -> bool {
+        let mut missing = outcome.findings.iter().filter(|finding| finding.kind == FindingKind::Missing);
+        spec.condition.is_none()
+            && self.plan.rules.is_empty()
+            && missing.any(|finding| self.plan.steps.is_empty() || finding.first_ms.is_some_and(|ms| ms < 0))
     }
 
     /// If no application has read the input, the flow is attributed to all of them.
@@ -105,17 +165,20 @@ impl<'a> Effects<'a> {
         progress: Progress<'_>,
     ) {
         let is_fed = |topic: &TopicName| self.plan.producers.iter().any(|group| group.topics.contains(topic));
-        let is_end = |topic: &TopicName| is_fed(topic) || [spec.output_topic(), spec.dead_letter.as_ref()].contains(&Some(topic));
-        let readers = Readers::of(&spec.from, spec.app.as_deref(), &lock(&self.shared.readings), is_end);
+        let is_end = |topic: &TopicName| is_fed(topic) || [spec.to.topic(), spec.dead_letter.as_ref()].contains(&Some(topic));
+        let readers = spec.from.topic().map(|from| Readers::of(from, spec.app.as_deref(), &lock(&self.shared.readings), is_end));
+        let readers = readers.unwrap_or_default();
         let apps = self.apps_of(spec, &readers.apps);
         let began = commands.clock.now();
         let origin_ms = commands.clock.unix_us_of(events.origin()) / 1_000;
         let stale = lock(&self.stale).remove(&spec.name).unwrap_or_default();
         let setup = FlowSetup { spec: spec.clone(), seed: self.plan.seed, origin_ms, readers, stale };
-        let sink = spec.command().map(|program| commands.command(&spec.name, program));
+        let sink = spec.to.command().map(|program| commands.command(&spec.name, program));
         let reader = CommittedReader { stall_timeout: spec.within, ..reader.clone() };
-        let outcome = flows::check(setup, &reader, sink.as_ref(), progress).await;
-        let result = flows::result(spec, apps, outcome, millis(commands.clock.now().since(began)));
+        let source = lock(&self.sources).remove(&spec.name);
+        let outcome = flows::check(setup, source.as_ref(), &reader, sink.as_ref(), progress).await;
+        let may_be_filter = self.may_be_filter(spec, &outcome);
+        let result = FlowResult { may_be_filter, ..flows::result(spec, apps, outcome, millis(commands.clock.now().since(began))) };
         emit(events, &commands.clock, RunEvent::Flow(Box::new(result)));
     }
 
@@ -127,7 +190,8 @@ impl<'a> Effects<'a> {
         context: SetupContext<'_>,
         reader: &CommittedReader,
     ) -> CommandResult {
-        let proxy = KafkaProxy::unobserved(ProxyConfig::of(context.cluster, &spec.name, 0), self.plan.namespace.clone(), context.clock);
+        let proxy =
+            KafkaProxy::unobserved(ProxyConfig::of_program(context.cluster, &spec.name, 0), self.plan.namespace.clone(), context.clock);
         let proxy = proxy.and_then(|proxy| Ok((proxy.bootstrap(None)?, proxy)));
         let (bootstrap, _proxy) = match proxy {
             Ok(proxy) => proxy,
@@ -172,14 +236,16 @@ impl Workload for Effects<'_> {
             }
             let env = Arc::new(LaunchEnv::of(self.plan, context));
             let thread = TaskThread::start("chaos-helpers").map_err(of_run)?;
-            let commands = self.commands.get_or_init(|| CommandContext { env, output, clock: context.clock.clone(), thread });
+            let (reader, proxy) = (self.reader(context), self.helper_proxy(context).map_err(of_run)?);
+            let commands =
+                self.commands.get_or_init(|| CommandContext { env, output, clock: context.clock.clone(), reader, proxy, thread });
             self.start_helpers(|role| matches!(role, HelperRole::Service(_)), &self.services).await?;
             for spec in &self.plan.effects.flows {
                 let of_flow = |reason| failed(&spec.name, reason, true);
                 if let Some(program) = &spec.before {
                     flows::run_before(spec, &commands.command(&format!("{}.before", spec.name), program)).await.map_err(of_flow)?;
                 }
-                if let Some(program) = spec.command() {
+                if let Some(program) = spec.to.command() {
                     let sink = commands.command(&format!("{}.before", spec.name), program);
                     let stale = flows::stale_sink_ids(spec, &sink, self.plan.seed).await.map_err(of_flow)?;
                     lock(&self.stale).insert(spec.name.clone(), stale);
@@ -217,24 +283,29 @@ impl Workload for Effects<'_> {
                     finished.cancel();
                 });
             }
-            Ok(Box::new(RunningDrivers { drivers, shared: Arc::clone(&self.shared), events: events.clone(), clock: clock.clone() }) as _)
+            Ok(Box::new(RunningDrivers {
+                drivers,
+                flows: effects.flows.iter().filter_map(|spec| self.source_flow(spec)).collect(),
+                settle: effects.settle,
+                sources: Arc::clone(&self.sources),
+                shared: Arc::clone(&self.shared),
+                events: events.clone(),
+                clock: clock.clone(),
+            }) as _)
         })
     }
 
     fn longer_drain(&self) -> Duration {
         let has_driver = self.plan.effects.helpers.iter().any(|spec| matches!(spec.role, HelperRole::Driver(_)));
-        self.plan.effects.settle + if has_driver { STOP_GRACE } else { Duration::ZERO }
+        let with_source = self.plan.effects.flows.iter().filter(|spec| spec.from.command().is_some());
+        let of_sources = with_source.map(|spec| spec.within + self.plan.effects.settle).max().unwrap_or_default();
+        of_sources + self.plan.effects.settle + if has_driver { STOP_GRACE } else { Duration::ZERO }
     }
 
     fn verify<'b>(&'b self, context: SetupContext<'b>, events: &'b EventSink, progress: Progress<'b>) -> BoxFuture<'b, ()> {
         Box::pin(async move {
             let Some(commands) = self.commands.get() else { return };
-            let reader = CommittedReader {
-                clock: commands.clock.clone(),
-                security: context.cluster.access().clients,
-                brokers: context.cluster.nodes().iter().filter_map(|node| Some((node.id, node.client_listener.clone()?))).collect(),
-                stall_timeout: self.plan.audit.within,
-            };
+            let reader = self.reader(context);
             for spec in &self.plan.effects.flows {
                 self.verify_flow(spec, commands, &reader, events, progress).await;
             }
@@ -253,6 +324,9 @@ impl Workload for Effects<'_> {
 #[derive(Debug)]
 struct RunningDrivers {
     drivers: Vec<Helper>,
+    flows: Vec<SourceFlow>,
+    settle: Duration,
+    sources: Arc<Mutex<BTreeMap<String, SourceLines>>>,
     shared: Arc<SharedState>,
     events: EventSink,
     clock: Clock,
@@ -261,13 +335,17 @@ struct RunningDrivers {
 impl GroupHandle for RunningDrivers {
     fn stop_sending(&self, _: Moment) {}
 
-    fn finish(self: Box<Self>, _: Duration) -> BoxFuture<'static, ()> {
-        let Self { drivers, shared, events, clock } = *self;
+    fn finish(self: Box<Self>, drain: Duration) -> BoxFuture<'static, ()> {
+        let Self { drivers, flows, settle, sources, shared, events, clock } = *self;
         Box::pin(async move {
             join_all(drivers.into_iter().map(Helper::stop))
                 .await
                 .into_iter()
                 .for_each(|result| emit(&events, &clock, RunEvent::Command(result)));
+            if !drain.is_zero() {
+                let inputs = join_all(flows.iter().map(|flow| flow.settle(settle))).await;
+                lock(&sources).extend(flows.into_iter().map(|flow| flow.spec.name).zip(inputs));
+            }
             shared.drivers_stopped.cancel();
         })
     }

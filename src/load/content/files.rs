@@ -71,6 +71,10 @@ impl PlanFiles {
         self.source(name).map_err(|error| ContentError::new(self.directory.join(name).display(), format!("cannot be read: {error}"), hint))
     }
 
+    pub(super) fn exists(&self, name: &str) -> bool {
+        self.copies.contains_key(name) || self.directory.join(name).is_file()
+    }
+
     fn source(&self, name: &str) -> io::Result<FileSource> {
         if let Some(copy) = self.copies.get(name) {
             return Ok(FileSource::Memory(Arc::clone(copy)));

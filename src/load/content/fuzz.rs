@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{Content, PlanFiles, SAMPLE_UNIX_MS, Writer};
 use crate::ids::ProducerIndex;
-use crate::model::{Active, AvroSpec, ContentSpec, EngineKind, FileFormat, Load, ProducerGroup, RecordSpec, SchemaId, ValueSpec};
+use crate::model::{Active, ContentSpec, EngineKind, FileFormat, Load, ProducerGroup, RecordSpec, SchemaId, SchemaSpec, ValueSpec};
 
 pub(super) fn group(producers: u32) -> ProducerGroup {
     ProducerGroup {
@@ -37,9 +37,15 @@ pub fn fuzz(data: &[u8]) -> usize {
         Some(format) => ValueSpec::File("values".to_owned(), *format),
         None => ValueSpec::TemplateFile("values".to_owned()),
     };
-    let avro = AvroSpec { schema_file: "schema".to_owned(), imports: Vec::new(), id: SchemaId::Fixed(1) };
+    let avro = SchemaSpec {
+        format: crate::model::SchemaFormat::Avro,
+        schema_file: "schema".to_owned(),
+        imports: Vec::new(),
+        id: SchemaId::Fixed(1),
+    };
     let avro = Some(avro).filter(|_| files.copies.contains_key("schema"));
-    let Ok(content) = Content::load(&group(2), &ContentSpec { value, key: None, headers: Vec::new(), avro, has_id_header: true }, &files)
+    let Ok(content) =
+        Content::load(&group(2), &ContentSpec { value, key: None, headers: Vec::new(), schema: avro, has_id_header: true }, &files)
     else {
         return 0;
     };

@@ -2,14 +2,20 @@
 
 mod avro;
 mod compression;
+mod encoder;
 mod files;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod fuzz;
+mod imports;
 mod json;
+mod json_schema;
 mod kcat;
+mod protobuf;
 mod render;
 mod replay;
 mod scan;
+#[cfg(test)]
+mod schema_tests;
 #[cfg(test)]
 mod tests;
 mod writer;
@@ -19,8 +25,10 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use self::avro::Encoder;
+pub(crate) use self::encoder::FRAMING_BYTES;
+use self::encoder::{Encoder, FormatEncoder};
 pub(crate) use self::files::PlanFiles;
+pub(crate) use self::imports::SchemaFile;
 use self::replay::Replay;
 pub(crate) use self::writer::{Writer, Written};
 use crate::ids::ProducerIndex;
@@ -72,21 +80,21 @@ pub(crate) struct Content {
     keys: Option<NonZeroU32>,
     spec: ContentSpec,
     values: ValueSource,
-    avro: Option<Encoder>,
+    encoder: Option<Encoder>,
     /// Zero until it is fetched from a schema registry, unless the plan fixes it.
     schema_id: AtomicU32,
 }
 
 impl Content {
     pub(crate) fn load(group: &ProducerGroup, spec: &ContentSpec, files: &PlanFiles) -> Result<Self, ContentError> {
-        let avro = spec.avro.as_ref().map(|avro| Encoder::load(avro, files)).transpose()?;
+        let encoder = spec.schema.as_ref().map(|schema| Encoder::load(schema, files)).transpose()?;
         let template = |location: &str, text: &str| {
             let template = Template::parse(text).map_err(|error| {
                 let before = &text[..error.span.start];
                 let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
                 ContentError::new(format!("{location}:{}:{column}", before.matches('\n').count() + 1), error.message, error.hint)
             })?;
-            let is_json = avro.is_some() || location.to_ascii_lowercase().ends_with(".json") || looks_like_json(text);
+            let is_json = encoder.is_some() || location.to_ascii_lowercase().ends_with(".json") || looks_like_json(text);
             Ok::<_, ContentError>((ValueSource::Template(template), is_json.then(|| location.to_owned())))
         };
         let (values, json_location) = match &spec.value {
@@ -94,12 +102,12 @@ impl Content {
             ValueSpec::TemplateFile(path) => template(path, files.text(path)?.trim_end_matches('\n'))?,
             ValueSpec::File(path, format) => (ValueSource::Replay(Replay::open(path, *format, files.open(path)?)?), Some(path.clone())),
         };
-        let schema_id = spec.avro.as_ref().map_or(0, |avro| if let SchemaId::Fixed(id) = avro.id { id } else { 0 }).into();
+        let schema_id = spec.schema.as_ref().map_or(0, |schema| if let SchemaId::Fixed(id) = schema.id { id } else { 0 }).into();
         let (producers, topics, keys) = (group.count, group.topics.len().max(1) as u64, group.record.keys);
-        let mut content = Self { group: group.name.clone(), producers, topics, keys, spec: spec.clone(), values, avro: None, schema_id };
+        let mut content = Self { group: group.name.clone(), producers, topics, keys, spec: spec.clone(), values, encoder: None, schema_id };
         if let Some(location) = json_location {
             content.check_template(&location)?;
-            content.avro = avro.map(|avro| content.checked_encoder(&location, avro)).transpose()?;
+            content.encoder = encoder.map(|encoder| content.checked_encoder(&location, encoder)).transpose()?;
         }
         Ok(content)
     }
@@ -118,8 +126,14 @@ impl Content {
         if let ValueSource::Replay(replay) = &self.values { Some(replay.format) } else { None }
     }
 
-    pub(crate) fn schema(&self) -> Option<&str> {
-        self.avro.as_ref().map(Encoder::text)
+    /// The files that the schema refers to, and then the schema. Empty without one.
+    pub(crate) fn schema_files(&self) -> &[SchemaFile] {
+        self.encoder.as_ref().map_or(&[], |encoder| &encoder.files)
+    }
+
+    /// Whether its values are encoded as Avro or Protobuf.
+    pub(crate) fn is_binary(&self) -> bool {
+        self.encoder.as_ref().is_some_and(|encoder| !matches!(encoder.format, FormatEncoder::Json(_)))
     }
 
     pub(crate) fn records(&self) -> Option<u64> {
@@ -127,11 +141,16 @@ impl Content {
     }
 
     /// Calls `check` with every value of a file, or with samples of a template.
-    fn check_values(&self, location: &str, mut check: impl FnMut(&[u8]) -> Result<usize, String>) -> Result<(), ContentError> {
+    fn check_values(
+        &self,
+        location: &str,
+        hint: &'static str,
+        mut check: impl FnMut(&[u8]) -> Result<usize, String>,
+    ) -> Result<(), ContentError> {
         match &self.values {
-            ValueSource::Replay(replay) => replay.check_values(location, avro::HINT, |value| check(value).map(drop)),
+            ValueSource::Replay(replay) => replay.check_values(location, hint, |value| check(value).map(drop)),
             ValueSource::Template(_) => {
-                self.check_samples(location, |text| check(text).map_err(|why| ContentError::new(location, why, avro::HINT)))
+                self.check_samples(location, |text| check(text).map_err(|why| ContentError::new(location, why, hint)))
             }
         }
     }
@@ -160,20 +179,23 @@ impl Content {
         }
     }
 
-    /// Finds out how the values write their decimals, and checks that they match the schema.
-    fn checked_encoder(&self, location: &str, mut avro: Encoder) -> Result<Encoder, ContentError> {
-        let mut are_bytes = false;
-        if avro.has_decimals() {
+    /// Finds out how the values write Avro's decimals, and checks that they match the schema.
+    fn checked_encoder(&self, location: &str, mut encoder: Encoder) -> Result<Encoder, ContentError> {
+        let hint = encoder.hint();
+        if let FormatEncoder::Avro(avro) = &mut encoder.format
+            && avro.has_decimals()
+        {
+            let mut are_bytes = false;
             // An error ends this pass early. The next one reports it, unless it is only that of reading a number as bytes.
-            let _ = self.check_values(location, |value| {
+            let _ = self.check_values(location, hint, |value| {
                 are_bytes = are_bytes || avro.has_decimal_bytes(value)?;
                 Ok(value.len())
             });
+            avro.decimal_strings_are_bytes = are_bytes;
         }
-        avro.decimal_strings_are_bytes = are_bytes;
         let mut encoded = Vec::new();
-        self.check_values(location, |value| avro.encode(value, 0, &mut encoded).map(|()| encoded.len().max(value.len())))?;
-        Ok(avro)
+        self.check_values(location, hint, |value| encoder.check(value, &mut encoded).map(|()| encoded.len().max(value.len())))?;
+        Ok(encoder)
     }
 }
 

@@ -5,10 +5,10 @@ use serde_json::Value;
 
 use super::*;
 use crate::kafka::wire::headers::Headers;
-use crate::model::AvroSpec;
+use crate::model::SchemaSpec;
 
 fn spec(value: ValueSpec) -> ContentSpec {
-    ContentSpec { value, key: None, headers: Vec::new(), avro: None, has_id_header: true }
+    ContentSpec { value, key: None, headers: Vec::new(), schema: None, has_id_header: true }
 }
 
 fn load(spec: &ContentSpec, producers: u32, files: &[(&str, &[u8])]) -> Result<Content, String> {
@@ -117,9 +117,14 @@ fn a_bad_file_is_named_with_its_line_and_without_its_content() {
 
 #[test]
 fn avro_has_confluents_framing_and_a_mismatch_names_its_field() {
-    let avro = Some(AvroSpec { schema_file: "s.avsc".to_owned(), imports: Vec::new(), id: SchemaId::Fixed(258) });
+    let avro = Some(SchemaSpec {
+        format: crate::model::SchemaFormat::Avro,
+        schema_file: "s.avsc".to_owned(),
+        imports: Vec::new(),
+        id: SchemaId::Fixed(258),
+    });
     let schema = include_bytes!("../../../tests/data/flows/order.avsc");
-    let with = |text: String| load(&ContentSpec { avro: avro.clone(), ..spec(ValueSpec::Template(text)) }, 1, &[("s.avsc", schema)]);
+    let with = |text: String| load(&ContentSpec { schema: avro.clone(), ..spec(ValueSpec::Template(text)) }, 1, &[("s.avsc", schema)]);
     let good = r#"{"id":"{id}","price":-1.28,"at":1,"tier":"BASIC","former":{"shop.Tier":"GOLD"},"items":[{"count":-2}]}"#;
     let content = with(good.to_owned()).unwrap();
     let mut writer = Writer::new(&content, 1, ProducerIndex(0));
@@ -188,8 +193,13 @@ fn only_what_kcat_can_have_written_is_detected_as_its_dump() {
 
 #[test]
 fn one_binary_decimal_shows_that_all_decimal_strings_of_a_file_are_bytes() {
-    let avro = Some(AvroSpec { schema_file: "s".to_owned(), imports: Vec::new(), id: SchemaId::Fixed(0) });
-    let spec = ContentSpec { avro, ..spec(ValueSpec::File("f.json".to_owned(), None)) };
+    let avro = Some(SchemaSpec {
+        format: crate::model::SchemaFormat::Avro,
+        schema_file: "s".to_owned(),
+        imports: Vec::new(),
+        id: SchemaId::Fixed(0),
+    });
+    let spec = ContentSpec { schema: avro, ..spec(ValueSpec::File("f.json".to_owned(), None)) };
     let schema = br#"{"type": "bytes", "logicalType": "decimal", "precision": 4, "scale": 0}"#;
     let first =
         |file: &str| load(&spec, 1, &[("s", schema), ("f.json", file.as_bytes())]).map(|content| values(&content, 1, 0, 1)[0].clone());

@@ -84,9 +84,9 @@ impl<C: Deref<Target = Content>> Writer<C> {
     #[inline]
     pub(crate) fn write(&mut self, sequence: u64, unix_ms: i64, due_us: Option<i64>) -> Result<(), String> {
         self.text(sequence, unix_ms)?;
-        let (Content { spec, avro, .. }, record) = (&*self.content, &mut self.record);
-        if let Some(avro) = avro.as_ref().filter(|_| !record.is_tombstone) {
-            avro.encode(&record.value, self.content.schema_id(), &mut self.encoded)?;
+        let (Content { spec, encoder, .. }, record) = (&*self.content, &mut self.record);
+        if let Some(encoder) = encoder.as_ref().filter(|_| !record.is_tombstone) {
+            encoder.encode(&record.value, self.content.schema_id(), &mut self.encoded)?;
             std::mem::swap(&mut record.value, &mut self.encoded);
         }
         let due_us = due_us.filter(|_| spec.has_id_header);

@@ -5,7 +5,7 @@ use std::ops::Range;
 use crate::grammar::problem::Problem;
 use crate::grammar::raw::Fields;
 use crate::model::template::{Piece, Template};
-use crate::model::{AvroSpec, ContentSpec, FileFormat, ProducerGroup, RegistrySpec, SchemaId, ValueSpec};
+use crate::model::{ContentSpec, FileFormat, ProducerGroup, RegistrySpec, SchemaFormat, SchemaId, SchemaSpec, ValueSpec};
 
 /// `None` for binary values. `prefix` begins the topics on an existing cluster.
 pub(super) fn read(group: &ProducerGroup, producers: &Fields<'_>, prefix: &str, text: &str) -> Option<ContentSpec> {
@@ -29,7 +29,7 @@ pub(super) fn read(group: &ProducerGroup, producers: &Fields<'_>, prefix: &str, 
     let value = inline.map(|inline| ValueSpec::Template(inline.value.to_owned()));
     let value = value.or(path("template-file").map(ValueSpec::TemplateFile)).or(path("file").map(|path| ValueSpec::File(path, format)));
     if !["template", "template-file", "file"].iter().any(|key| fields.has(key)) {
-        for key in ["key", "headers", "avro", "id-header"].into_iter().filter(|key| fields.has(key)) {
+        for key in ["key", "headers", "avro", "protobuf", "json-schema", "id-header"].into_iter().filter(|key| fields.has(key)) {
             reject(key, format!("`{key}` requires `template`, `template-file` or `file`"), "for example `template = '{\"id\":\"{id}\"}'`");
         }
     }
@@ -49,20 +49,27 @@ pub(super) fn read(group: &ProducerGroup, producers: &Fields<'_>, prefix: &str, 
     Some(ContentSpec {
         key,
         headers: headers.into_iter().map(|header| (header.key, template(&header.value, header.value_span))).collect(),
-        avro: fields.table("avro").and_then(|avro| read_avro(&avro, topic)),
+        schema: read_schema(&fields, topic),
         has_id_header,
         value: value?,
     })
 }
 
-fn read_avro(fields: &Fields<'_>, topic: &str) -> Option<AvroSpec> {
+fn read_schema(record: &Fields<'_>, topic: &str) -> Option<SchemaSpec> {
+    let (format, fields) = if let Some(fields) = record.table("protobuf") {
+        (SchemaFormat::Protobuf(fields.text("message").map(|name| name.value.to_owned())), fields)
+    } else if let Some(fields) = record.table("json-schema") {
+        (SchemaFormat::Json, fields)
+    } else {
+        (SchemaFormat::Avro, record.table("avro")?)
+    };
     let schema_file = fields.text("schema")?.value.to_owned();
     let imports = fields.texts("imports").iter().flatten().map(|path| path.value.to_owned()).collect();
     let Some(url) = fields.text("registry") else {
         for key in ["subject", "register"].into_iter().filter(|key| fields.has(key)) {
             fields.problems.push(Problem::error(fields.key_span(key), format!("`{key}` requires `registry`")).hint("remove it"));
         }
-        return Some(AvroSpec { schema_file, imports, id: SchemaId::Fixed(fields.integer("id")? as u32) });
+        return Some(SchemaSpec { format, schema_file, imports, id: SchemaId::Fixed(fields.integer("id")? as u32) });
     };
     let parsed = url.value.parse::<hyper::Uri>().ok().filter(|url| matches!(url.scheme_str(), Some("http" | "https")));
     if parsed.is_none_or(|parsed| parsed.query().is_some() || url.value.contains('@')) {
@@ -71,5 +78,10 @@ fn read_avro(fields: &Fields<'_>, topic: &str) -> Option<AvroSpec> {
     }
     let subject = fields.text("subject").map_or_else(|| format!("{topic}-value"), |subject| subject.value.to_owned());
     let may_register = fields.choice("register") == Some("if-missing");
-    Some(AvroSpec { schema_file, imports, id: SchemaId::Registry(RegistrySpec { url: url.value.to_owned(), subject, may_register }) })
+    Some(SchemaSpec {
+        format,
+        schema_file,
+        imports,
+        id: SchemaId::Registry(RegistrySpec { url: url.value.to_owned(), subject, may_register }),
+    })
 }

@@ -8,12 +8,14 @@ use crate::grammar::problem::Problem;
 use crate::grammar::raw::Fields;
 use crate::grammar::words;
 use crate::ids::TopicName;
-use crate::model::{AppSpec, CheckSpec, Effects, FlowSpec, Guarantee, HelperRole, HelperSpec, IdSource, ProducerSpec, Readiness, Sink};
+use crate::model::{
+    AppSpec, CheckSpec, Effects, FlowEnd, FlowSpec, Guarantee, HelperRole, HelperSpec, IdSource, InputCondition, ProducerSpec, Readiness,
+};
 
 pub(super) fn read(root: &Fields<'_>, phases: &Fields<'_>, producers: &[ProducerSpec], apps: &[AppSpec], prefix: &str) -> Effects {
     let mut names = Names(BTreeSet::new());
     let flows: Vec<FlowSpec> = root.tables("flow").iter().filter_map(|fields| flow(fields, &mut names, apps, prefix)).collect();
-    let fed = producers.iter().flat_map(|group| &group.topics).chain(flows.iter().map(|flow| &flow.from));
+    let fed = producers.iter().flat_map(|group| &group.topics).chain(flows.iter().filter_map(|flow| flow.from.topic()));
     let fed = Vec::from_iter(BTreeSet::from_iter(fed.cloned()));
     let checks: Vec<CheckSpec> = (1..).zip(root.tables("check")).map(|(number, fields)| check(&fields, number, &mut names, &fed)).collect();
     let helpers = root.tables("helper").iter().map(|fields| helper(fields, &mut names)).collect();
@@ -54,7 +56,18 @@ fn flow(fields: &Fields<'_>, names: &mut Names, apps: &[AppSpec], prefix: &str) 
     let from = topic(fields, "from");
     let to = topic(fields, "to");
     let dead_letter = topic(fields, "dead-letter");
-    let (input_id, output_id) = (id_source(fields, "id"), id_source(fields, "output-id"));
+    let has_source = fields.has("source");
+    let default_id = if has_source { IdSource::Value } else { IdSource::Generated };
+    let (input_id, output_id) = (if fields.has("id") { id_source(fields, "id") } else { Some(default_id) }, id_source(fields, "output-id"));
+    let condition = fields.text("when").and_then(|text| InputCondition::parse(text.value));
+    if fields.text("when").is_some() && condition.is_none() {
+        reject("when", "`when` is not a condition", InputCondition::HINT);
+    }
+    for (key, place) in [("id", input_id.as_ref()), ("when", condition.as_ref().map(|condition| &condition.place))] {
+        if has_source && matches!(place, Some(IdSource::Key | IdSource::Header(_) | IdSource::Offset)) {
+            reject(key, "the lines of `source` have no key, header or offset", "write `value` for the whole line, or a JSON pointer");
+        }
+    }
     let keeps_order = fields.choice("order") == Some("per-key");
     if from.is_some() && from == to {
         reject("to", "`to` is the same topic as `from`", "name the topic that the application writes to");
@@ -62,7 +75,7 @@ fn flow(fields: &Fields<'_>, names: &mut Names, apps: &[AppSpec], prefix: &str) 
     if dead_letter.is_some() && [&from, &to].contains(&&dead_letter) {
         reject("dead-letter", "`dead-letter` is the same topic as `from` or `to`", "name a topic of its own");
     }
-    if keeps_order && fields.has("command") {
+    if keeps_order && (has_source || fields.has("command")) {
         reject("order", "the lines of a command have no order", "remove `order`, or check it with [[check]]");
     }
     let (input_id, output_id) = (input_id.clone()?, output_id.or(input_id)?);
@@ -87,11 +100,13 @@ fn flow(fields: &Fields<'_>, names: &mut Names, apps: &[AppSpec], prefix: &str) 
         fields.problems.push(problem.did_you_mean(app, apps.iter().map(|app| app.name.as_str())));
     }
     let plain = |topic: &TopicName| topic.as_str().strip_prefix(prefix).unwrap_or_default().to_owned();
-    let from = from?;
+    let name = Vec::from_iter(from.iter().chain(&to).map(plain)).join("-to-");
+    let from = if has_source { FlowEnd::Command(program(fields, "source")) } else { FlowEnd::Topic(from?) };
     Some(FlowSpec {
-        name: names.read(fields, to.as_ref().map_or_else(|| plain(&from), |to| format!("{}-to-{}", plain(&from), plain(to)))),
+        name: names.read(fields, if name.is_empty() { "flow".to_owned() } else { name }),
         from,
-        to: to.map_or_else(|| Sink::Command(program(fields, "command")), Sink::Topic),
+        condition,
+        to: to.map_or_else(|| FlowEnd::Command(program(fields, "command")), FlowEnd::Topic),
         dead_letter,
         guarantee: if fields.choice("guarantee") == Some("exactly-once") { Guarantee::ExactlyOnce } else { Guarantee::AtLeastOnce },
         keeps_order,

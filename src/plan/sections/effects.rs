@@ -10,10 +10,24 @@ const ID: Kind = Kind::Text { what: "the place of an ID in quotes", pattern: "^(
 pub(super) static FLOW: Table = arguments(
     "[[flow]]",
     "flow",
-    "Requires that every record of a topic has its effect in another topic, or in a sink that a command prints.",
+    "Requires that every input has an output. Both are the records of a topic, or the lines that a command prints.",
     &[
-        key("name", NAME, Optional, "name = \"billing\"", "Name in reports. Default: `FROM-to-TO`, or `FROM` with a command."),
-        key("from", TOPIC_NAME, Required, "from = \"orders\"", "Input topic."),
+        key("name", NAME, Optional, "name = \"billing\"", "Name in reports. Default: `FROM-to-TO`, or its only topic."),
+        key("from", TOPIC_NAME, Optional, "from = \"orders\"", "Input topic."),
+        key(
+            "source",
+            COMMAND,
+            Optional,
+            "source = [\"psql\", \"-Atc\", \"select id from orders\"]",
+            "Prints one line with an ID for each input, after the load. Requires `--allow-exec`.",
+        ),
+        key(
+            "when",
+            TEXT,
+            Optional,
+            "when = \"/amount > 100\"",
+            "Inputs that meet this condition must have an output, and the others must not.",
+        ),
         key("to", TOPIC_NAME, Optional, "to = \"invoices\"", "Output topic."),
         key(
             "command",
@@ -40,9 +54,9 @@ pub(super) static FLOW: Table = arguments(
         key(
             "id",
             ID,
-            Default("generated"),
+            Optional,
             "id = \"/orderId\"",
-            "Where an input has its ID: `generated` by chaos, `key`, `value`, `header:NAME`, a JSON pointer, or `offset` for PARTITION/OFFSET.",
+            "Where an input has its ID: `generated` by chaos, `key`, `value`, `header:NAME`, a JSON pointer, or `offset` for PARTITION/OFFSET. Default: `generated`, or `value` with `source`.",
         ),
         key("output-id", ID, Optional, "output-id = \"key\"", "Where an output has that ID. Default: as `id`."),
         key("app", NAME, Optional, "app = \"billing\"", "The application that processes the flow. Default: all that read `from`."),
@@ -57,7 +71,7 @@ pub(super) static FLOW: Table = arguments(
             "Time limit of each command, and of a read that does not advance.",
         ),
     ],
-    &[OneOf { keys: &["to", "command"], required: true }],
+    &[OneOf { keys: &["from", "source"], required: true }, OneOf { keys: &["to", "command"], required: true }],
 );
 
 pub(super) static CHECK: Table = arguments(
@@ -90,10 +104,16 @@ pub(super) static CHECK: Table = arguments(
 pub(super) static HELPER: Table = arguments(
     "[[helper]]",
     "helper",
-    "A process that does not use Kafka, such as a database or an HTTP load driver. Its exit code counts. Requires `--allow-exec`.",
+    "A process that is not measured, such as a database, a schema registry or an HTTP load driver. Its exit code counts. Requires `--allow-exec`.",
     &[
         key("name", NAME, Required, "name = \"driver\"", "Name in reports."),
-        key("command", COMMAND, Required, "command = [\"python\", \"driver.py\"]", "Program and arguments, without a shell."),
+        key(
+            "command",
+            COMMAND,
+            Required,
+            "command = [\"python\", \"driver.py\"]",
+            "Program and arguments, without a shell. With `{bootstrap}` here or in `env`, it can use Kafka.",
+        ),
         key(
             "ready",
             Kind::Table(&READY),

@@ -1,7 +1,7 @@
 //! The keys of a producer group's `record`.
 
 use crate::grammar::Presence::{Default, Optional, Required};
-use crate::grammar::{Kind, OneOf, PATH, Table, arguments, key};
+use crate::grammar::{Key, Kind, OneOf, PATH, Table, arguments, key};
 
 const TEMPLATE: Kind = Kind::Text { what: "a template in quotes", pattern: "" };
 const TEXT: Kind = Kind::Text { what: "a string", pattern: "" };
@@ -60,6 +60,20 @@ pub(super) static RECORD: Table = arguments(
         key("headers", Kind::Config { producer: false }, Optional, "headers = { trace = \"{uuid}\" }", "Templates of headers."),
         key("avro", Kind::Table(&AVRO), Optional, "avro = { schema = \"order.avsc\", id = 1 }", "Encodes the JSON values as Avro."),
         key(
+            "protobuf",
+            Kind::Table(&PROTOBUF),
+            Optional,
+            "protobuf = { schema = \"order.proto\", id = 1 }",
+            "Encodes the JSON values as Protobuf.",
+        ),
+        key(
+            "json-schema",
+            Kind::Table(&JSON_SCHEMA),
+            Optional,
+            "json-schema = { schema = \"order.schema.json\", id = 1 }",
+            "Checks the JSON values against a JSON Schema, and adds its ID.",
+        ),
+        key(
             "id-header",
             Kind::Choice { words: &["on", "off"] },
             Default("on"),
@@ -67,32 +81,87 @@ pub(super) static RECORD: Table = arguments(
             "`off` omits the header `chaos-id` from a template or file. Losses and end-to-end latency are then unknown.",
         ),
     ],
-    &[OneOf { keys: &["size", "template", "template-file", "file"], required: false }, OneOf { keys: &["keys", "key"], required: false }],
+    &[
+        OneOf { keys: &["size", "template", "template-file", "file"], required: false },
+        OneOf { keys: &["keys", "key"], required: false },
+        OneOf { keys: &["avro", "protobuf", "json-schema"], required: false },
+    ],
 );
+
+const SCHEMA: Key = key("schema", PATH, Required, "schema = \"order.avsc\"", "File with the schema.");
+const ID: Key = key("id", Kind::Integer { min: 0, max: i32::MAX as u64 }, Optional, "id = 1", "Schema ID.");
+const REGISTRY: Key = key(
+    "registry",
+    Kind::Text { what: "a URL in quotes", pattern: "^https?://" },
+    Optional,
+    "registry = \"http://localhost:8081\"",
+    "Registry that has the schema. The variable CHAOS_REGISTRY_USER_INFO may hold `USER:PASSWORD`.",
+);
+const SUBJECT: Key =
+    key("subject", TEXT, Optional, "subject = \"orders-value\"", "Subject in the registry. Default: the first topic, with `-value`.");
+const REGISTER: Key = key(
+    "register",
+    Kind::Choice { words: &["never", "if-missing"] },
+    Default("never"),
+    "register = \"if-missing\"",
+    "`if-missing` adds the schema to the subject, where it stays. It requires `--allow-exec`.",
+);
+const ID_OR_REGISTRY: &[OneOf] = &[OneOf { keys: &["id", "registry"], required: true }];
 
 static AVRO: Table = arguments(
     "`avro`",
     "avro",
     "Avro in Confluent's framing, with a fixed schema ID or one from a schema registry.",
     &[
-        key("schema", PATH, Required, "schema = \"order.avsc\"", "File with the schema."),
+        SCHEMA,
         key("imports", Kind::List(&PATH), Optional, "imports = [\"address.avsc\"]", "Files that define the other types that it names."),
-        key("id", Kind::Integer { min: 0, max: i32::MAX as u64 }, Optional, "id = 1", "Schema ID."),
-        key(
-            "registry",
-            Kind::Text { what: "a URL in quotes", pattern: "^https?://" },
-            Optional,
-            "registry = \"http://localhost:8081\"",
-            "Registry that has the schema. The variable CHAOS_REGISTRY_USER_INFO may hold `USER:PASSWORD`.",
-        ),
-        key("subject", TEXT, Optional, "subject = \"orders-value\"", "Subject in the registry. Default: the first topic, with `-value`."),
-        key(
-            "register",
-            Kind::Choice { words: &["never", "if-missing"] },
-            Default("never"),
-            "register = \"if-missing\"",
-            "`if-missing` adds the schema to the subject, where it stays. It requires `--allow-exec`.",
-        ),
+        ID,
+        REGISTRY,
+        SUBJECT,
+        REGISTER,
     ],
-    &[OneOf { keys: &["id", "registry"], required: true }],
+    ID_OR_REGISTRY,
+);
+
+static PROTOBUF: Table = arguments(
+    "`protobuf`",
+    "protobuf",
+    "Protobuf in Confluent's framing, with a fixed schema ID or one from a schema registry.",
+    &[
+        key("schema", PATH, Required, "schema = \"order.proto\"", "File with the schema."),
+        key("message", TEXT, Optional, "message = \"shop.Order\"", "The message of the records. Default: the first of the file."),
+        key(
+            "imports",
+            Kind::List(&PATH),
+            Optional,
+            "imports = [\"lib/money.proto\"]",
+            "Imported files that are not found from the schema's path.",
+        ),
+        ID,
+        REGISTRY,
+        SUBJECT,
+        REGISTER,
+    ],
+    ID_OR_REGISTRY,
+);
+
+static JSON_SCHEMA: Table = arguments(
+    "`json-schema`",
+    "json-schema",
+    "JSON in Confluent's framing, with a fixed schema ID or one from a schema registry.",
+    &[
+        key("schema", PATH, Required, "schema = \"order.schema.json\"", "File with the schema."),
+        key(
+            "imports",
+            Kind::List(&PATH),
+            Optional,
+            "imports = [\"lib/money.json\"]",
+            "Files of `$ref` that are not found from the schema's path.",
+        ),
+        ID,
+        REGISTRY,
+        SUBJECT,
+        REGISTER,
+    ],
+    ID_OR_REGISTRY,
 );

@@ -17,6 +17,7 @@ mod operations;
 mod progress;
 mod properties;
 mod safety;
+mod schemas;
 mod security;
 mod services;
 mod shipped;

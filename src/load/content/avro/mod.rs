@@ -1,4 +1,4 @@
-//! Encodes JSON as Avro in Confluent's framing: a zero byte, the schema ID, and the datum.
+//! Encodes JSON as an Avro datum.
 //!
 //! The library parses the schema. Its encoder is not used, because it rounds numbers, drops unknown fields and has no limits.
 
@@ -11,7 +11,7 @@ mod tests;
 use self::datum::DatumWriter;
 use self::schema::LinkedSchema;
 use super::{ContentError, PlanFiles, json, json_problem};
-use crate::model::AvroSpec;
+use crate::model::SchemaSpec;
 
 pub(super) const HINT: &str = "make the record match the schema; dates and timestamps are numbers";
 
@@ -23,7 +23,7 @@ pub(super) struct Encoder {
 }
 
 impl Encoder {
-    pub(super) fn load(spec: &AvroSpec, files: &PlanFiles) -> Result<Self, ContentError> {
+    pub(super) fn load(spec: &SchemaSpec, files: &PlanFiles) -> Result<Self, ContentError> {
         Ok(Self { schema: LinkedSchema::load(spec, files)?, decimal_strings_are_bytes: false })
     }
 
@@ -41,11 +41,7 @@ impl Encoder {
         self.write(json, true, &mut Vec::new())
     }
 
-    /// Replaces the content of `out`.
-    pub(super) fn encode(&self, json: &[u8], id: u32, out: &mut Vec<u8>) -> Result<(), String> {
-        out.clear();
-        out.push(0);
-        out.extend(id.to_be_bytes());
+    pub(super) fn encode(&self, json: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
         self.write(json, self.decimal_strings_are_bytes, out).map(drop)
     }
 

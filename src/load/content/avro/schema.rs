@@ -10,7 +10,7 @@ use crate::load::content::files::TEXT_BYTES_MAX;
 use crate::load::content::json::without_comments;
 use crate::load::content::scan::RECORD_BYTES_MAX;
 use crate::load::content::{ContentError, PlanFiles, json_problem};
-use crate::model::AvroSpec;
+use crate::model::SchemaSpec;
 
 /// The attribute that holds a field's default. The library would expand every default, without a limit, and rejects those of decimals.
 pub(super) const DEFAULT: &str = "chaos-default";
@@ -29,7 +29,7 @@ pub(super) struct LinkedSchema {
 }
 
 impl LinkedSchema {
-    pub(super) fn load(spec: &AvroSpec, files: &PlanFiles) -> Result<Self, ContentError> {
+    pub(super) fn load(spec: &SchemaSpec, files: &PlanFiles) -> Result<Self, ContentError> {
         let path = &spec.schema_file;
         let (text, mut json) = read(path, files)?;
         let (mut linker, mut bytes) = (Linker::default(), text.len());

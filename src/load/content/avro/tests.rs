@@ -10,14 +10,19 @@ use crate::model::SchemaId;
 fn load(texts: &[&str]) -> Result<Encoder, String> {
     let names = Vec::from_iter((0..texts.len()).map(|index| format!("{index}.avsc")));
     let copies = names.iter().zip(texts).map(|(name, text)| (name.clone(), text.as_bytes().into())).collect();
-    let spec = AvroSpec { schema_file: names[0].clone(), imports: names[1..].to_vec(), id: SchemaId::Fixed(1) };
+    let spec = SchemaSpec {
+        format: crate::model::SchemaFormat::Avro,
+        schema_file: names[0].clone(),
+        imports: names[1..].to_vec(),
+        id: SchemaId::Fixed(1),
+    };
     Encoder::load(&spec, &PlanFiles { copies, ..PlanFiles::default() }).map_err(|error| error.to_string())
 }
 
 /// The datum in hexadecimal, or the error.
 fn encoded(encoder: &Encoder, json: &str) -> String {
     let mut out = Vec::new();
-    encoder.encode(json.as_bytes(), 1, &mut out).map_or_else(|error| error, |()| hex(&out[5..]))
+    encoder.encode(json.as_bytes(), &mut out).map_or_else(|error| error, |()| hex(&out))
 }
 
 #[track_caller]

@@ -435,7 +435,8 @@ fn flow() -> FlowResult {
     };
     FlowResult {
         name: "copy".to_owned(),
-        from: "orders".into(),
+        from: Some("orders".into()),
+        may_be_filter: false,
         to: Some("out".into()),
         dead_letter: None,
         is_exactly_once: false,

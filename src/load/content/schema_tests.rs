@@ -1,0 +1,108 @@
+//! Protobuf and JSON Schema. The expected bytes follow from Protobuf's encoding and Confluent's framing.
+
+use super::encoder::Encoder;
+use super::*;
+use crate::model::{SchemaFormat, SchemaSpec};
+
+const ORDER: &str = r#"syntax = "proto3";
+package shop;
+import "common/money.proto";
+import "google/protobuf/timestamp.proto";
+message Order {
+  map<string, int32> tags = 4;
+  message Item { sint32 count = 1; }
+  string order_id = 1;
+  common.Money price = 2;
+  google.protobuf.Timestamp at = 3;
+}
+message Refund { Order.Item item = 1; }
+"#;
+const MONEY: &str = "syntax = \"proto3\";\npackage common;\nmessage Money { int64 cents = 1; }\n";
+
+/// The first file is the schema.
+fn load(format: SchemaFormat, files: &[(&str, &str)]) -> Result<Encoder, String> {
+    let spec = SchemaSpec { format, schema_file: files[0].0.to_owned(), imports: Vec::new(), id: SchemaId::Fixed(1) };
+    let copies = files.iter().map(|(name, text)| ((*name).to_owned(), text.as_bytes().into())).collect();
+    Encoder::load(&spec, &PlanFiles { directory: "/nowhere".into(), copies }).map_err(|error| error.to_string())
+}
+
+fn protobuf(message: Option<&str>, order: &str, money: &str) -> Result<Encoder, String> {
+    load(SchemaFormat::Protobuf(message.map(str::to_owned)), &[("proto/shop/order.proto", order), ("proto/common/money.proto", money)])
+}
+
+fn checked(encoder: &Encoder, json: &str) -> Result<Vec<u8>, String> {
+    let mut out = Vec::new();
+    encoder.check(json.as_bytes(), &mut out).map(|()| out)
+}
+
+#[test]
+fn a_message_follows_its_indexes() {
+    let rows: [(Option<&str>, &str, &[u8]); 4] = [
+        (
+            None,
+            r#"{"orderId":"a","price":{"cents":"300"},"at":"1970-01-01T00:00:01Z"}"#,
+            b"\0\x0a\x01a\x12\x03\x08\xac\x02\x1a\x02\x08\x01",
+        ),
+        (Some("shop.Order"), r#"{"order_id":"a"}"#, b"\0\x0a\x01a"),
+        (Some("Refund"), r#"{"item":{"count":-2}}"#, b"\x02\x02\x0a\x02\x08\x03"),
+        (Some("Order.Item"), r#"{"count":1}"#, b"\x04\0\0\x08\x02"),
+    ];
+    for (message, json, expected) in rows {
+        assert_eq!(checked(&protobuf(message, ORDER, MONEY).unwrap(), json).unwrap(), [&[0; 5], expected].concat(), "{json}");
+    }
+    let files = protobuf(None, ORDER, MONEY).unwrap().files;
+    let names = Vec::from_iter(files.iter().map(|file| (file.name.as_str(), file.references.join(","))));
+    assert_eq!(names, [("common/money.proto", String::new()), ("order.proto", "common/money.proto".to_owned())]);
+}
+
+#[test]
+fn a_bad_proto_file_is_named_with_its_place() {
+    let rows = [
+        (protobuf(None, &ORDER.replace("= 1; }\n  string", "= ; }\n  string"), MONEY), "proto/shop/order.proto:7:"),
+        (protobuf(None, &ORDER.replace("common.Money", "common.Cash"), MONEY), "proto/shop/order.proto:9:3: "),
+        (protobuf(None, ORDER, &MONEY.replace("int64", "Long")), "proto/common/money.proto:3:17: "),
+        (protobuf(None, &ORDER.replace("common/", "other/"), MONEY), "proto/shop/order.proto:3: \"other/money.proto\" is not found"),
+        (
+            protobuf(Some("der"), ORDER, MONEY),
+            "proto/shop/order.proto: it has no message \"der\", only: shop.Order, shop.Refund, shop.Order.Item",
+        ),
+        (protobuf(None, &"message A {".repeat(50_000), MONEY), "proto/shop/order.proto: the schema exceeds the limit of 64 levels"),
+    ];
+    for (loaded, expected) in rows {
+        let error = loaded.unwrap_err();
+        assert!(error.starts_with(expected), "{error}");
+    }
+}
+
+#[test]
+fn a_mismatch_names_its_field_and_not_its_value() {
+    let encoder = protobuf(None, ORDER, MONEY).unwrap();
+    for (json, expected) in [
+        (r#"{"price":{"cents":"pencil"}}"#, "price.cents does not match shop.Order"),
+        (r#"{"price":"pencil"}"#, "price does not match shop.Order: expected"),
+        (r#"{"prize":"pencil"}"#, "unrecognized field name 'prize'"),
+        (r#"{} pencil"#, "invalid JSON"),
+    ] {
+        let error = checked(&encoder, json).unwrap_err();
+        assert!(error.contains(expected) && !error.contains("pencil"), "{error}");
+    }
+}
+
+#[test]
+fn json_is_checked_against_its_schema_and_those_that_it_refers_to() {
+    let order =
+        r##"{"type":"object","required":["price"],"properties":{"price":{"$ref":"money.json#/definitions/cents"},"next":{"$ref":"#"}}}"##;
+    let money = r#"{"definitions":{"cents":{"type":"integer"}}}"#;
+    let encoder = load(SchemaFormat::Json, &[("s/order.json", order), ("s/money.json", money)]).unwrap();
+    assert_eq!(checked(&encoder, r#"{"price":1}"#).unwrap(), b"\0\0\0\0\0{\"price\":1}");
+    let error = checked(&encoder, r#"{"price":1,"next":{"price":"pencil"}}"#).unwrap_err();
+    assert_eq!(error, "/next/price does not match the JSON Schema: value is not of type \"integer\"");
+    for (files, expected) in [
+        (&[("o.json", order)][..], "o.json:1: \"money.json\" is not found"),
+        (&[("o.json", order), ("money.json", "{\n,")], "money.json:2:1: invalid JSON"),
+        (&[("o.json", r#"{"properties":{"a":{"type":"text"}}}"#)], "o.json: invalid JSON Schema at #/properties/a/type"),
+    ] {
+        let error = load(SchemaFormat::Json, files).unwrap_err();
+        assert!(error.starts_with(expected), "{error}");
+    }
+}
