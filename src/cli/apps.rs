@@ -2,20 +2,20 @@
 
 use std::path::Path;
 
+use super::command::CommandArgs;
 use crate::plan::command::{command_app, command_topic, declared_topics, extendable};
 use crate::plan::{self, PlanError, Scenario};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct AppArgs {
     /// Also create this topic, with 6 partitions and up to 3 replicas; repeat for more
-    #[arg(long = "topic", value_name = "NAME", value_parser = topic_name)]
+    #[arg(long = "create-topic", alias = "topic", value_name = "NAME", value_parser = topic_name)]
     topics: Vec<String>,
     /// Allow the plan to run its own commands and images on this machine
     #[arg(long)]
     pub(super) allow_exec: bool,
-    /// Give the command a bootstrap server on this port of localhost, for an address in its code
-    #[arg(long, value_name = "PORT", requires = "command", value_parser = clap::value_parser!(u16).range(1..))]
-    listen: Option<u16>,
+    #[command(flatten)]
+    described: CommandArgs,
     /// An application to test, named `app`; it gets KAFKA_BOOTSTRAP_SERVERS, and {bootstrap} in its arguments is replaced
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<String>,
@@ -35,8 +35,7 @@ impl AppArgs {
     pub(super) fn text(&self, path: &Path, brokers: Option<usize>) -> Result<String, PlanError> {
         let mut text = plan::text_of(path)?;
         if !self.command.is_empty() {
-            text = extendable(&text, "apps") + &command_app(&self.command);
-            text.extend(self.listen.map(|port| format!("listen = {port}\n")));
+            text = extendable(&text, "apps") + &command_app(&self.command) + &self.described.keys(None);
         }
         if !self.topics.is_empty() {
             let written: toml::Table = text.parse().unwrap_or_default();
@@ -55,7 +54,7 @@ impl AppArgs {
 
     /// The first option that needs a plan, if any is given.
     pub(super) fn addition(&self) -> Option<&'static str> {
-        [("--topic", &self.topics), ("a command after --", &self.command)]
+        [("--create-topic", &self.topics), ("a command after --", &self.command)]
             .into_iter()
             .find(|(_, given)| !given.is_empty())
             .map(|(name, _)| name)

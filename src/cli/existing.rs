@@ -1,10 +1,10 @@
-//! The options that select an existing cluster, for `run`, `compare`, `suite`, `watch` and `clean`.
+//! The options that select an existing cluster, for every command that can use one.
 
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 
-use super::kubernetes::{self, KUBERNETES, KubernetesArgs};
+use super::kubernetes::{self, KubernetesArgs};
 use super::{UsageError, command_config};
 use crate::clock::Clock;
 use crate::cluster::existing::ClusterEndpoint;
@@ -15,16 +15,14 @@ use crate::plan::existing::{Additions, node_tables};
 use crate::plan::{self, PlanError};
 use crate::run::{Existing, Permissions};
 
-const HEADING: &str = "Existing cluster";
-
 /// How the cluster is reached.
 #[derive(Debug, clap::Args)]
 pub(super) struct BootstrapArgs {
     /// Use the existing cluster that these brokers belong to
-    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = super::host_port, help_heading = HEADING)]
+    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = super::host_port)]
     bootstrap: Vec<HostPort>,
     /// Client properties file with TLS and SASL settings, as for Kafka's tools
-    #[arg(long, value_name = "FILE", requires = "bootstrap", help_heading = HEADING)]
+    #[arg(long, value_name = "FILE", requires = "bootstrap")]
     command_config: Option<PathBuf>,
 }
 
@@ -35,7 +33,7 @@ pub(super) struct ObservedArgs {
     brokers: BootstrapArgs,
     /// All controller listeners, for reading the KRaft metadata log
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = super::host_port)]
-    #[arg(requires = "bootstrap", help_heading = HEADING)]
+    #[arg(requires = "bootstrap")]
     controller: Vec<HostPort>,
 }
 
@@ -45,22 +43,22 @@ pub(super) struct ExistingArgs {
     #[command(flatten)]
     observed: ObservedArgs,
     /// Allow node faults and changes of broker properties
-    #[arg(long, requires = "bootstrap", help_heading = HEADING)]
+    #[arg(long, requires = "bootstrap")]
     allow_faults: bool,
     /// Allow producers to write to topics that the cluster already has
-    #[arg(long, requires = "bootstrap", help_heading = HEADING)]
+    #[arg(long, requires = "bootstrap")]
     allow_writes: bool,
     /// Apply node faults to the containers of this Compose project
-    #[arg(long, value_name = "PROJECT", requires = "bootstrap", help_heading = HEADING)]
+    #[arg(long, value_name = "PROJECT", requires = "bootstrap")]
     compose: Option<String>,
     /// Apply node faults through the [[node]] tables in this TOML file
-    #[arg(long, value_name = "FILE", requires = "bootstrap", help_heading = HEADING)]
+    #[arg(long = "node-map", alias = "nodes", value_name = "FILE", requires = "bootstrap")]
     nodes: Option<PathBuf>,
     /// Apply node faults to the Kubernetes pods that match this label selector
-    #[arg(long, value_name = "SELECTOR", requires = "bootstrap", conflicts_with_all = ["compose", "nodes"], help_heading = KUBERNETES)]
+    #[arg(long, value_name = "SELECTOR", requires = "bootstrap", conflicts_with_all = ["compose", "nodes"])]
     broker_pods: Option<String>,
     /// The namespace of those pods [default: --namespace]
-    #[arg(long, value_name = "NAME", requires = "broker_pods", value_parser = kubernetes::name, help_heading = KUBERNETES)]
+    #[arg(long, value_name = "NAME", requires = "broker_pods", value_parser = kubernetes::name)]
     broker_namespace: Option<String>,
     #[command(flatten)]
     pub(super) kubernetes: KubernetesArgs,
@@ -118,7 +116,7 @@ impl ExistingArgs {
         let kubernetes = self.kubernetes.target();
         options.extend(to_arguments([
             ("--compose", self.compose.clone()),
-            ("--nodes", self.nodes.as_deref().map(path_text)),
+            ("--node-map", self.nodes.as_deref().map(path_text)),
             ("--broker-pods", self.broker_pods.clone()),
             ("--broker-namespace", self.broker_namespace.clone()),
             ("--kubeconfig", kubernetes.kubeconfig.as_deref().map(path_text)),

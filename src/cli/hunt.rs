@@ -7,8 +7,9 @@ use std::time::Duration;
 use anyhow::Context;
 use serde::{Deserialize, Serialize};
 
+use super::command::CommandArgs;
+use super::existing::ObservedArgs;
 use super::flows::FlowArgs;
-use super::suite::AppArgs;
 use super::{Exit, Globals, Output, UsageError, junit};
 use crate::clock::Clock;
 use crate::hunt::{Search, Settings, Summary, Trial};
@@ -17,7 +18,7 @@ use crate::model::units::{self, show_duration};
 use crate::plan::suite::{Options, TrialPlan, build};
 use crate::plan::{Parsed, PlanError};
 use crate::report::hunt as report;
-use crate::run::{Hunt, Stop, results_folder};
+use crate::run::{Existing, Hunt, Stop, results_folder};
 
 const NAME: &str = "hunt";
 const STATE: &str = "state.json";
@@ -30,13 +31,16 @@ Examples:
   chaos hunt -- python producer.py
   chaos hunt --feed orders --parallel 4 -- python consumer.py
   chaos hunt --feed orders=order.json --flow orders:invoices --for 30m -- java -jar billing.jar
+  chaos hunt --feed orders --security SASL_SSL -- python consumer.py
+  chaos hunt --feed orders --bootstrap staging:9092 -- python consumer.py
   chaos hunt --feed orders --resume results/my-hunt -- python consumer.py
 
 The application gets the address in KAFKA_BOOTSTRAP_SERVERS and through {bootstrap} in its arguments.
+With --bootstrap, no fault changes the cluster, and the proxy keeps the application within topics and groups of its own.
 Ctrl-C reports the findings so far and exits with code 130.")]
 pub(super) struct Arguments {
     /// Create this topic; repeatable [default: orders]
-    #[arg(long, value_name = "NAME", value_parser = super::apps::topic_name)]
+    #[arg(long = "create-topic", alias = "topic", value_name = "NAME", value_parser = super::apps::topic_name)]
     topic: Vec<String>,
     #[command(flatten)]
     flows: FlowArgs,
@@ -49,16 +53,16 @@ pub(super) struct Arguments {
     /// Make the verdict UNKNOWN instead of PASS if faults are left
     #[arg(long)]
     require_complete: bool,
-    /// Run this many trials at once. Only for an application that keeps no state outside Kafka
+    /// Run this many trials at once, if the application keeps no state outside Kafka
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=PARALLEL_MAX))]
     parallel: u8,
     /// A shell command that resets the application's outside state before each trial
     #[arg(long, value_name = "COMMAND")]
     reset: Option<String>,
     #[command(flatten)]
-    app: AppArgs,
+    app: CommandArgs,
     /// Let the brokers create the topics that clients ask for
-    #[arg(long)]
+    #[arg(long, conflicts_with = "bootstrap")]
     auto_create_topics: bool,
     /// Kafka version
     #[arg(long, value_name = "VERSION", env = "CHAOS_KAFKA", value_parser = super::kafka_version)]
@@ -84,6 +88,8 @@ pub(super) struct Arguments {
     /// Show no progress
     #[arg(long, short)]
     quiet: bool,
+    #[command(flatten)]
+    cluster: ObservedArgs,
     /// The application to test, with its arguments
     #[arg(last = true, required = true, value_name = "COMMAND")]
     command: Vec<String>,
@@ -108,15 +114,17 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
 }
 
 async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
-    let has_outside_state = arguments.reset.is_some() || arguments.app.listen.is_some() || arguments.flows.has_sink();
+    let has_outside_state = arguments.reset.is_some() || arguments.app.listen.is_some() || arguments.flows.has_command();
     if arguments.parallel > 1 && has_outside_state {
-        return Err(UsageError("with --reset, --sink or --listen, trials run one at a time; remove --parallel".to_owned()).into());
+        return Err(UsageError("with --reset, --source, --sink or --listen, trials run one at a time; remove --parallel".to_owned()).into());
     }
     if arguments.flows.has_sink() && arguments.reset.is_none() {
         return Err(UsageError("--sink would show the outputs of earlier trials; add --reset COMMAND to remove them".to_owned()).into());
     }
     // Invalid options must not leave a directory behind.
-    let base = arguments.plan(None, None, "")?;
+    let existing = arguments.cluster.connect().await?;
+    let existing = existing.as_ref();
+    let base = arguments.plan(existing, None, None, "")?;
     crate::run::samples(&base.plan)?;
     crate::run::warnings(&base.plan)?;
     let clock = Clock::real();
@@ -126,7 +134,13 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
         None => {
             let out = arguments.out.as_deref();
             let folder = results_folder(out, NAME, &clock).map_err(|error| super::suite::folder_error(error, out))?;
-            let settings = Settings { seed: arguments.seed, may_scale: arguments.app.listen.is_none(), is_random: arguments.random_order };
+            let settings = Settings {
+                seed: arguments.seed,
+                may_scale: arguments.app.listen.is_none(),
+                is_random: arguments.random_order,
+                has_sasl: arguments.app.has_sasl(),
+                is_existing_cluster: existing.is_some(),
+            };
             (folder.path().to_owned(), Search::new(settings))
         }
     };
@@ -140,11 +154,12 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
         if arguments.require_complete {
             summary.require_complete();
         }
-        arguments.write_results(&summary, &folder).map(|()| summary)
+        arguments.write_results(existing, &summary, &folder).map(|()| summary)
     };
     let hunt = Hunt {
-        plan: &|trial, namespace| arguments.plan(Some(trial), Some(namespace), ""),
+        plan: &|trial, namespace| arguments.plan(existing, Some(trial), Some(namespace), ""),
         base: &base,
+        existing,
         // If the process is killed, the files say that the hunt did not end.
         save: &|search| save(search, true).map(drop),
         folder: &folder,
@@ -188,10 +203,10 @@ fn resumed(folder: &Path, plan: &str) -> Result<Search, UsageError> {
 
 impl Arguments {
     /// `about` is empty except in the plan of a finding.
-    fn plan(&self, trial: Option<&Trial>, namespace: Option<&str>, about: &str) -> anyhow::Result<Parsed> {
-        let mut app_keys = self.app.keys();
+    fn plan(&self, existing: Option<&Existing>, trial: Option<&Trial>, namespace: Option<&str>, about: &str) -> anyhow::Result<Parsed> {
+        let mut app_keys = self.app.keys(trial.and_then(Trial::session));
         app_keys.extend(trial.and_then(|trial| trial.grace).map(|grace| format!("grace = \"{}\"\n", show_duration(grace))));
-        let (feeds, flow_topics, tables) = (self.flows.feeds()?, self.flows.topics(), self.flows.tables()?);
+        let (feeds, flow_topics, tables) = (self.flows.feeds(), self.flows.topics(), self.flows.tables()?);
         let (phases, faults) = trial.map(|trial| (trial.phases(), trial.tables())).unwrap_or_default();
         let options = Options {
             topics: &self.topic,
@@ -203,16 +218,19 @@ impl Arguments {
             app_keys: &app_keys,
             kafka: self.kafka.as_deref(),
             seed: Some(self.seed),
+            existing: existing.map(|existing| &existing.additions),
             trial: Some(TrialPlan { about, namespace, phases: &phases, faults: &faults }),
             ..Options::default()
         };
         Ok(build("hunt.toml", options).map_err(PlanError::from)?)
     }
 
-    fn write_results(&self, summary: &Summary, folder: &Path) -> anyhow::Result<()> {
+    fn write_results(&self, existing: Option<&Existing>, summary: &Summary, folder: &Path) -> anyhow::Result<()> {
         for finding in summary.findings.iter().chain(&summary.unconfirmed) {
             let reset = if self.reset.is_some() { " Run the command of --reset first." } else { "" };
-            let plan = self.plan(Some(&finding.reproduction), None, &format!("The application {}.{reset}", finding.description))?.plan;
+            let about = format!("The application {}.{reset}", finding.description);
+            // Without a namespace, the application would use the cluster's real topics.
+            let plan = self.plan(existing, Some(&finding.reproduction), existing.map(|_| "app-"), &about)?.plan;
             replace(&folder.join(&finding.plan), &mask_plan(&plan.source.text))?;
         }
         for (name, count) in [("finding", summary.findings.len()), ("unconfirmed", summary.unconfirmed.len())] {

@@ -8,8 +8,6 @@ use crate::cluster::kubernetes::KubeTarget;
 use crate::model::{check_kubernetes_name, units};
 use crate::worker::{JobSettings, Toleration, Workers};
 
-const WORKERS: &str = "Workers";
-pub(super) const KUBERNETES: &str = "Kubernetes";
 const WORKERS_MAX: i64 = 1_000;
 
 /// The image that was published with this binary. The release workflow sets it through `make dist`.
@@ -18,13 +16,13 @@ const RELEASED_WORKER_IMAGE: Option<&str> = option_env!("CHAOS_DEFAULT_WORKER_IM
 #[derive(Debug, clap::Args)]
 pub(super) struct KubernetesArgs {
     /// The kubeconfig file [default: $KUBECONFIG, ~/.kube/config, or the pod's service account]
-    #[arg(long, value_name = "FILE", help_heading = KUBERNETES)]
+    #[arg(long, value_name = "FILE")]
     kubeconfig: Option<PathBuf>,
     /// The kubeconfig context [default: the current one]
-    #[arg(long, value_name = "NAME", help_heading = KUBERNETES)]
+    #[arg(long, value_name = "NAME")]
     context: Option<String>,
     /// The namespace [default: the context's]
-    #[arg(long, value_name = "NAME", value_parser = name, help_heading = KUBERNETES)]
+    #[arg(long, value_name = "NAME", value_parser = name)]
     namespace: Option<String>,
 }
 
@@ -43,34 +41,34 @@ enum WorkerLocation {
 #[derive(Debug, clap::Args)]
 pub(super) struct WorkerArgs {
     /// Divide the producers, requesters and group members among N worker processes
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=WORKERS_MAX), help_heading = WORKERS)]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=WORKERS_MAX))]
     workers: Option<u32>,
     /// Where the workers run [default: local]
-    #[arg(long, value_name = "PLACE", value_enum, requires = "workers", help_heading = WORKERS)]
+    #[arg(long, value_name = "PLACE", value_enum, requires = "workers")]
     on: Option<WorkerLocation>,
     /// The pods' image: this version of chaos, with chaos as its entry point [default in a release archive: its published image]
-    #[arg(long, value_name = "IMAGE", env = "CHAOS_WORKER_IMAGE", help_heading = WORKERS)]
+    #[arg(long, value_name = "IMAGE", env = "CHAOS_WORKER_IMAGE")]
     worker_image: Option<String>,
     /// Each pod's CPU request [default: 1]
-    #[arg(long, value_name = "QUANTITY", value_parser = quantity, help_heading = WORKERS)]
+    #[arg(long, value_name = "QUANTITY", value_parser = quantity)]
     worker_cpu: Option<String>,
     /// Each pod's memory request and limit [default: 1Gi]
-    #[arg(long, value_name = "QUANTITY", value_parser = quantity, help_heading = WORKERS)]
+    #[arg(long, value_name = "QUANTITY", value_parser = quantity)]
     worker_memory: Option<String>,
     /// Run the pods on nodes with this label; repeat for more
-    #[arg(long, value_name = "KEY=VALUE", value_delimiter = ',', value_parser = label, help_heading = WORKERS)]
+    #[arg(long, value_name = "KEY=VALUE", value_delimiter = ',', value_parser = label)]
     node_selector: Vec<(String, String)>,
     /// Let the pods run on nodes with this taint; repeat for more
-    #[arg(long, value_name = "KEY[=VALUE][:EFFECT]", value_parser = toleration, help_heading = WORKERS)]
+    #[arg(long, value_name = "KEY[=VALUE][:EFFECT]", value_parser = toleration)]
     toleration: Vec<Toleration>,
     /// An annotation of the pods; repeat for more
-    #[arg(long, value_name = "KEY=VALUE", value_parser = label, help_heading = WORKERS)]
+    #[arg(long, value_name = "KEY=VALUE", value_parser = label)]
     worker_annotation: Vec<(String, String)>,
     /// A Secret for pulling the image; repeat for more
-    #[arg(long, value_name = "NAME", help_heading = WORKERS)]
+    #[arg(long, value_name = "NAME")]
     image_pull_secret: Vec<String>,
     /// How long a pod may be unschedulable, such as 5m with an autoscaler [default: 10s]
-    #[arg(long, value_name = "DURATION", value_parser = units::duration, help_heading = WORKERS)]
+    #[arg(long, value_name = "DURATION", value_parser = units::duration)]
     schedule_within: Option<Duration>,
 }
 

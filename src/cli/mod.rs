@@ -7,6 +7,7 @@ mod bench;
 mod capacity;
 mod clean;
 mod cluster;
+mod command;
 mod command_config;
 mod compare;
 mod completions;
@@ -16,6 +17,7 @@ mod exit;
 mod flows;
 mod forecast;
 mod gate;
+mod help;
 mod hunt;
 mod junit;
 mod kubernetes;
@@ -36,7 +38,7 @@ use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
 use std::thread::available_parallelism;
 
-use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 
 use crate::clock::Clock;
 use crate::cluster::ClusterError;
@@ -69,7 +71,8 @@ pub fn main() -> ExitCode {
         return worker(&location.to_string_lossy());
     }
     // clap prints its own errors (exit code 2) and help (exit code 0).
-    let arguments = Arguments::parse();
+    let arguments =
+        Arguments::from_arg_matches(&command_line().get_matches()).unwrap_or_else(|error| error.format(&mut command_line()).exit());
     let globals = arguments.globals;
     globals.start_tracing();
     open_files::raise();
@@ -85,7 +88,11 @@ pub fn main() -> ExitCode {
     exit.into()
 }
 
-/// Kafka load generator and chaos runner: injects faults into real brokers and reports client outages, data loss and their causes.
+fn command_line() -> clap::Command {
+    help::arranged(Arguments::command())
+}
+
+/// Kafka load generator and chaos runner: shows what clients lose in a fault, for how long, and why
 #[derive(Debug, Parser)]
 #[command(name = "chaos", version, propagate_version = true, after_help = EXAMPLES)]
 struct Arguments {
@@ -97,19 +104,17 @@ struct Arguments {
 
 const EXAMPLES: &str = "\
 Examples:
-  chaos doctor                                 check prerequisites and suggest fixes
-  chaos setup                                  prepare the Kafka image
-  chaos plan list                              list the plans
-  chaos run rolling-restart                    start a cluster, generate load, inject faults and report the impact
-  chaos bench --bootstrap 10.0.0.1:9092        find the highest sustained rate, and what limits it
-  chaos suite -- python my_service.py          test an application against the standard faults
-  chaos hunt -- python my_service.py           search for the fault that breaks it
-  chaos compare broker-kill --vary cluster.kafka=3.9.2,4.3.0
-                                               compare two variants of a plan over repeated runs
-  chaos watch --bootstrap 10.0.0.1:9092        measure the impact of maintenance on your own cluster
-  chaos trace --bootstrap 10.0.0.1:9092        diagnose a live cluster
+  chaos doctor                             check prerequisites and suggest fixes
+  chaos suite -- python my_service.py      test an application against the standard faults
+  chaos hunt -- python my_service.py       search for the fault that breaks it
+  chaos plan list                          list the plans
+  chaos run rolling-restart                start a cluster, generate load and inject faults
+  chaos bench --bootstrap 10.0.0.1:9092    find the highest sustained rate, and what limits it
+  chaos watch --bootstrap 10.0.0.1:9092    measure the impact of maintenance on your own cluster
+  chaos trace --bootstrap 10.0.0.1:9092    diagnose a live cluster
 
-Exit codes: 0 pass, 1 fail or hang, 2 invalid plan or arguments, 3 environment error, 4 unknown, 130 interrupted.";
+Exit codes: 0 pass, 1 fail or hang, 2 invalid plan or arguments, 3 environment error, 4 unknown,
+130 interrupted.";
 
 /// Options of every command.
 #[derive(Clone, Copy, Debug, clap::Args)]
@@ -259,8 +264,8 @@ fn execute(command: Command, globals: Globals) -> anyhow::Result<Exit> {
             Command::Setup(arguments) => setup::run(&arguments, &mut output).await,
             Command::Doctor(arguments) => doctor::run(&arguments, &mut output, colours).await,
             Command::Clean(arguments) => clean::run(&arguments, &mut output).await,
-            Command::Completions(arguments) => completions::run(&arguments, Arguments::command(), &mut output),
-            Command::Man(arguments) => man::run(&arguments, Arguments::command(), &mut output),
+            Command::Completions(arguments) => completions::run(&arguments, command_line(), &mut output),
+            Command::Man(arguments) => man::run(&arguments, command_line(), &mut output),
         }
     });
     if is_trace {

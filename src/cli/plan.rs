@@ -17,7 +17,7 @@ use crate::plan::{self, Problems, reference, schema, show};
 #[command(after_help = "\
 Examples:
   chaos plan list
-  chaos plan new my-kill --from kill
+  chaos plan new my-kill --template kill
   chaos plan check plans/*.toml
   chaos plan show broker-kill
   chaos plan schema > plans/plan.schema.json")]

@@ -1,6 +1,6 @@
 //! The options of `run` and `capacity` that select a plan, override its keys and choose where it runs.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use super::UsageError;
 use super::apps::{AppArgs, planned_brokers};
@@ -18,7 +18,7 @@ pub(super) struct PlanArgs {
     #[arg(long, value_name = "PATH=VALUE")]
     set: Vec<String>,
     /// Override the plan's random seed
-    #[arg(long)]
+    #[arg(long, value_name = "N")]
     seed: Option<u64>,
     /// Override the plan's Kafka version
     #[arg(long, value_name = "VERSION", env = "CHAOS_KAFKA", value_parser = super::kafka_version)]
@@ -50,6 +50,18 @@ impl Prepared {
     }
 }
 
+/// The plan's text with the values of `--set`, and the paths that they set.
+pub(super) fn with_assignments(path: &Path, text: String, assignments: &[String]) -> anyhow::Result<(String, Vec<String>)> {
+    if assignments.is_empty() {
+        return Ok((text, Vec::new()));
+    }
+    // Report a syntax error with its location.
+    if text.parse::<toml::Table>().is_err() {
+        plan::read(&path.display().to_string(), &text).map_err(PlanError::from)?;
+    }
+    Ok(vary::set(&text, assignments)?)
+}
+
 impl PlanArgs {
     /// A dry run needs no cluster that pods can reach.
     pub(super) fn workers(&self, is_dry: bool) -> Result<Option<Workers>, UsageError> {
@@ -66,17 +78,9 @@ impl PlanArgs {
                 [("auto.create.topics.enable", "true".to_owned()), ("default.replication.factor", brokers.unwrap_or(1).min(3).to_string())];
             let creation =
                 creation.iter().filter(|_| self.auto_create_topics).map(|(name, value)| format!("cluster.config.\"{name}\"={value}"));
-            let sets = [&Vec::from_iter(creation), &self.set, more, &strict].concat();
-            if sets.is_empty() {
-                return Ok((text, Vec::new()));
-            }
-            // Report a syntax error with its location.
-            if text.parse::<toml::Table>().is_err() {
-                plan::read(&name, &text).map_err(PlanError::from)?;
-            }
-            Ok(vary::set(&text, &sets)?)
+            with_assignments(path, text, &[&Vec::from_iter(creation), &self.set, more, &strict].concat())
         };
-        // The replication factor of `--topic` depends on the final number of brokers.
+        // The replication factor of `--create-topic` depends on the final number of brokers.
         let planned = planned_brokers(&with_overrides(None)?.0.parse().unwrap_or_default());
         let existing = self.cluster.connect().await?;
         let (mut text, set) = with_overrides(Some(existing.as_ref().map_or(planned, |existing| existing.survey.brokers.len())))?;

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use clap::builder::PossibleValuesParser;
 
+use super::command::CommandArgs;
 use super::existing::ExistingArgs;
 use super::flows::FlowArgs;
 use super::gate::{Baseline, GateArgs};
@@ -30,6 +31,7 @@ Examples:
   chaos suite -- python my_service.py
   chaos suite --feed payments -- ./consumer --brokers {bootstrap}
   chaos suite --feed orders=order.json --flow orders:invoices -- java -jar billing.jar
+  chaos suite --security SASL_SSL -- python my_service.py
   chaos suite --faults cluster -- python my_service.py
   chaos suite --apps apps.toml --allow-exec --repeat 3 --junit target/chaos.xml
   chaos suite --baseline results/main --tolerance outage.max=25% -- python my_service.py
@@ -40,21 +42,24 @@ about 8 minutes for one application.
 Ctrl-C reports the finished runs and exits with code 130.")]
 pub(super) struct Arguments {
     /// Create this topic; repeatable [default with a command: orders]
-    #[arg(long, value_name = "NAME", value_parser = super::apps::topic_name)]
+    #[arg(long = "create-topic", alias = "topic", value_name = "NAME", value_parser = super::apps::topic_name)]
     topic: Vec<String>,
     #[command(flatten)]
     flows: FlowArgs,
     /// Test the applications in this TOML file, which may also define topics, producers, flows, checks and helpers
     #[arg(long, value_name = "FILE")]
     apps: Option<PathBuf>,
-    /// Allow the commands and images in the --apps and --nodes files to run
+    /// Allow the commands and images in the --apps and --node-map files to run
     #[arg(long)]
     allow_exec: bool,
     /// Inject only these faults or sets of faults, separated by commas [default: all]
-    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = PossibleValuesParser::new(crate::model::suite::words()))]
+    ///
+    /// The sets are all, cluster, app and coordinators. The faults are restart, kill, pause, election, black-hole, drop-ack, error,
+    /// addresses, app-restart, app-kill, app-scale, group-coord and txn-coord.
+    #[arg(long, value_name = "NAME", hide_possible_values = true, value_delimiter = ',', value_parser = PossibleValuesParser::new(crate::model::suite::words()))]
     faults: Vec<String>,
     #[command(flatten)]
-    app: AppArgs,
+    app: CommandArgs,
     /// Let the brokers create the topics that clients ask for
     #[arg(long, conflicts_with = "bootstrap")]
     auto_create_topics: bool,
@@ -97,33 +102,6 @@ pub(super) struct Arguments {
     command: Vec<String>,
 }
 
-/// The options of `chaos suite` and `chaos hunt` that describe the command.
-#[derive(Debug, clap::Args)]
-pub(super) struct AppArgs {
-    /// The command is a job, which may exit with 0 while input waits
-    #[arg(long, requires = "command")]
-    job: bool,
-    /// The command may fall silent after it has written regularly
-    #[arg(long, requires = "command")]
-    irregular: bool,
-    /// Start the command again when it exits, as a supervisor would
-    #[arg(long, requires = "command")]
-    restart: bool,
-    /// Give the command a bootstrap server on this port of localhost, for an address in its code
-    #[arg(long, value_name = "PORT", requires = "command", value_parser = clap::value_parser!(u16).range(1..))]
-    pub(super) listen: Option<u16>,
-}
-
-impl AppArgs {
-    /// The keys that these options add to the command's `[[apps]]` table.
-    pub(super) fn keys(&self) -> String {
-        let keys = [(self.job, "kind = \"job\"\n"), (self.irregular, "writes = \"irregular\"\n"), (self.restart, "restart = \"always\"\n")];
-        let mut text: String = keys.into_iter().filter_map(|(is_set, key)| is_set.then_some(key)).collect();
-        text.extend(self.listen.map(|port| format!("listen = {port}\n")));
-        text
-    }
-}
-
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let suite = async {
         let baseline = baseline(&arguments.gate)?;
@@ -148,8 +126,8 @@ async fn measure(arguments: &Arguments, baseline: Option<&Baseline>, globals: Gl
     if let Some(brokers) = existing.as_ref().map(|existing| existing.survey.brokers.len()).filter(|brokers| *brokers < 3) {
         return Err(UsageError(format!("the suite needs three brokers, but the cluster has {brokers}; use `chaos run` with a plan")).into());
     }
-    let app_keys = arguments.app.keys();
-    let feeds = arguments.flows.feeds()?;
+    let app_keys = arguments.app.keys(None);
+    let feeds = arguments.flows.feeds();
     let flow_topics = arguments.flows.topics();
     let tables = arguments.flows.tables()?;
     let options = Options {
@@ -180,6 +158,7 @@ async fn measure(arguments: &Arguments, baseline: Option<&Baseline>, globals: Gl
         return found.rejection.map_or(Ok(Exit::Success), |error| Err(error.into()));
     }
     crate::run::samples(&plan)?;
+    crate::run::warnings(&plan)?;
     let clock = Clock::real();
     let out = arguments.out.as_deref();
     let results = results_folder(out, NAME, &clock).map_err(|error| folder_error(error, out))?;

@@ -72,7 +72,7 @@ const WRITE_RESETS: u64 = 16;
 const READ_RESETS: u64 = 4;
 
 /// The rank of the first fault of each kind that takes a trial of its own.
-const STEP_RANK: u32 = 1;
+pub(super) const STEP_RANK: u32 = 1;
 
 /// What the clean run has shown of the application.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

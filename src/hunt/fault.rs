@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::steps::{StepFault, quoted, step_table};
+use super::steps::{SESSION, StepFault, quoted, step_table};
 use crate::digits::joined;
 use crate::ids::ClientPhase;
 use crate::kafka::proxy::errors::{Reaction, broker_error};
@@ -79,6 +79,16 @@ impl Fault {
 
     pub(super) fn kills_broker(&self) -> bool {
         self.0.iter().any(|injection| matches!(injection, Injection::Broker { .. }))
+    }
+
+    /// It needs more than the proxy, the application's processes and a record in its input.
+    pub(super) fn changes_cluster(&self) -> bool {
+        self.0.iter().any(|injection| match injection {
+            Injection::Request(request) => request.action == RuleAction::MoveLeaders,
+            Injection::Steps { steps } => matches!(steps, StepFault::RecreateTopic(_) | StepFault::Retention(_)),
+            Injection::Broker { .. } => true,
+            Injection::Poison { .. } => false,
+        })
     }
 
     /// It is a `[[step]]`, and not a `[[rule]]`.
@@ -207,6 +217,12 @@ impl Trial {
 
     pub(super) fn is_long(&self) -> bool {
         self.purpose == Purpose::Search && self.parts.iter().any(|part| part.fault.needs_own_trial())
+    }
+
+    /// The lifetime of the application's SASL sessions, if it is limited.
+    pub(crate) fn session(&self) -> Option<Duration> {
+        let expiry = Injection::Steps { steps: StepFault::SessionExpiry };
+        self.parts.iter().any(|part| part.fault.0.contains(&expiry)).then_some(SESSION)
     }
 
     pub(crate) fn is_clean_run(&self) -> bool {

@@ -43,6 +43,9 @@ pub(super) struct Pace {
 
 impl Search {
     pub(super) fn add(&mut self, mut faults: Vec<Ranked>) {
+        if self.settings.is_existing_cluster {
+            faults.retain(|(_, fault)| !fault.changes_cluster());
+        }
         faults.sort_by_key(|(rank, _)| *rank);
         for (rank, fault) in faults {
             let is_variant = self.entries.iter().any(|entry| entry.fault.is_like(&fault));

@@ -34,7 +34,7 @@ fn note(suspect: &Suspect) -> Option<(Cause<'_>, String)> {
             Some((Cause::Timeout(seconds), text))
         }
         SuspectStage::Excused => {
-            let has_retried = !suspect.injections().any(Injection::is_fatal);
+            let has_retried = !suspect.injections().any(Injection::is_fatal) && !suspect.only_scales();
             let why = if has_retried { "so it may have used its retries" } else { "which can be by design" };
             Some((Cause::Stop(&suspect.symptom.title, has_retried), format!("{}, {why}", suspect.describe())))
         }

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::catalog::Profile;
+use super::catalog::{Profile, STEP_RANK};
 use super::fault::{Fault, Injection, Purpose, Trial, TrialFault};
 use super::list::Pace;
 use super::outcome::{Fired, Outcome, Symptom, SymptomKind};
+use super::steps::StepFault;
 use super::suspect::{REPEATS_MAX, REPEATS_MIN, Suspect, SuspectStage, is_excused};
 
 /// A fault is abandoned after this many trials in which it did not fire, or which proved nothing.
@@ -33,6 +34,12 @@ pub(crate) struct Settings {
     pub(crate) may_scale: bool,
     /// The ranks are ignored. This is the baseline of the benchmark.
     pub(crate) is_random: bool,
+    /// The application authenticates to the proxy, which can therefore limit its sessions.
+    #[serde(default)]
+    pub(crate) has_sasl: bool,
+    /// The cluster is the user's, so no fault may change it.
+    #[serde(default)]
+    pub(crate) is_existing_cluster: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -249,7 +256,11 @@ impl Search {
             return None;
         }
         self.controls.push(Vec::new());
-        self.add(outcome.profile.singles(self.settings.may_scale));
+        let mut faults = outcome.profile.singles(self.settings.may_scale);
+        if self.settings.has_sasl {
+            faults.push((STEP_RANK, Fault(vec![Injection::Steps { steps: StepFault::SessionExpiry }])));
+        }
+        self.add(faults);
         self.profile = Some(outcome.profile.clone());
         Some(format!("the clean run is healthy; {} single faults to try", self.entries.len()))
     }

@@ -1,4 +1,6 @@
-//! The faults of a hunt that are sequences of `[[step]]`s.
+//! The faults of a hunt that are longer than a request. Most are sequences of `[[step]]`s.
+
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -17,7 +19,12 @@ pub(crate) enum StepFault {
     /// Without any latency, a member that leaves its group is back before the others have noticed.
     #[display("another instance joins while FindCoordinator takes 300ms")]
     SlowJoin,
+    #[display("every SASL session expires after 4s")]
+    SessionExpiry,
 }
+
+/// The lifetime of SASL sessions in [`StepFault::SessionExpiry`].
+pub(super) const SESSION: Duration = Duration::from_secs(4);
 
 impl StepFault {
     pub(super) fn label(&self) -> &'static str {
@@ -27,6 +34,7 @@ impl StepFault {
             Self::RepeatedOutage => "repeated outage",
             Self::Quota => "quota",
             Self::SlowJoin => "slow join",
+            Self::SessionExpiry => "session expiry",
         }
     }
 
@@ -41,6 +49,7 @@ impl StepFault {
             Self::Quota => [2, 4, 2],
             // Enough heartbeats to tell a loop of rebalances from a group that settles.
             Self::SlowJoin => [2, 24, 2],
+            Self::SessionExpiry => [2, 0, 12],
         }
     }
 
@@ -62,6 +71,8 @@ impl StepFault {
                 (0, r#"protocol = { fault = "delay", api = "FindCoordinator", delay = "300ms" }"#.to_owned()),
                 (24, r#"scale = { group = "app", to = 1 }"#.to_owned()),
             ],
+            // It is a setting of the application's proxy.
+            Self::SessionExpiry => Vec::new(),
         };
         steps.iter().map(|(second, action)| step_table(*second, action)).collect()
     }

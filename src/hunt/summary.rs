@@ -20,7 +20,7 @@ const NAMED_MAX: usize = 2;
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Summary {
-    pub(super) format: u32,
+    format: u32,
     pub(crate) verdict: Verdict,
     /// Why the hunt stopped early, or why its verdict is unknown.
     pub(crate) reasons: Vec<String>,

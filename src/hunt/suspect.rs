@@ -212,18 +212,21 @@ impl Suspect {
         }
     }
 
-    /// A second instance can fail for reasons of its own, such as a port or a transactional ID that is taken.
-    fn is_by_design(&self) -> bool {
-        let injections: Vec<&Injection> = self.injections().collect();
-        let only_scales = match injections[..] {
+    /// Whether its only fault is the start of a second instance.
+    pub(super) fn only_scales(&self) -> bool {
+        match Vec::from_iter(self.injections())[..] {
             [Injection::Request(only)] => only.action == RuleAction::AddInstance,
             [Injection::Steps { steps }] => *steps == StepFault::SlowJoin,
             _ => false,
-        };
+        }
+    }
+
+    /// A second instance can fail for reasons of its own, such as a port or a transactional ID that is taken.
+    fn is_by_design(&self) -> bool {
         // Without a second trial, nothing ties the symptom to the other faults.
         let only_culprit = self.culprit.as_ref().filter(|_| !self.has_recurred).map(|culprit| vec![culprit]);
         is_excused(self.symptom.kind, &only_culprit.unwrap_or_else(|| self.best.iter().map(|part| &part.fault).collect()))
-            || (only_scales && self.symptom.kind == SymptomKind::Crash)
+            || (self.only_scales() && self.symptom.kind == SymptomKind::Crash)
     }
 
     pub(super) fn injections(&self) -> impl DoubleEndedIterator<Item = &Injection> {

@@ -97,7 +97,7 @@ fn continue_hunt(search: &mut Search, total: Duration, mut run: impl FnMut(&Tria
 }
 
 fn new_search(seed: u64) -> Search {
-    Search::new(Settings { seed, may_scale: true, is_random: false })
+    Search::new(Settings { seed, may_scale: true, ..Settings::default() })
 }
 
 fn hunt_with(total: Duration, run: impl FnMut(&Trial) -> (Outcome, Duration)) -> Summary {

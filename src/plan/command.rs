@@ -1,4 +1,4 @@
-//! Adds the application after `--` and `--topic` options to a plan. They are appended as text, so the stored plan is complete.
+//! Adds the application after `--` and `--create-topic` options to a plan. They are appended as text, so the stored plan is complete.
 
 use std::collections::BTreeSet;
 
@@ -31,7 +31,7 @@ pub(crate) fn command_app(command: &[String]) -> String {
 /// Starts the comment that records one `--set`.
 pub(crate) const SET_MARK: &str = "# From --set: ";
 
-/// Marks the tables of `--topic`.
+/// Marks the tables of `--create-topic`.
 pub(crate) const TOPIC_MARK: &str = "# From --topic.";
 
 pub(crate) fn command_topic(name: &str, brokers: usize) -> String {

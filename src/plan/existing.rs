@@ -56,9 +56,9 @@ impl Additions {
     }
 }
 
-/// The text of a `--nodes` file, ready to be appended to a plan. It is checked alone, so that problems refer to its own lines.
+/// The text of a `--node-map` file, ready to be appended to a plan. It is checked alone, so that problems refer to its own lines.
 pub(crate) fn node_tables(path: &str, text: &str) -> Result<String, Problems> {
-    let text = super::suite::only_tables(path, text, "--nodes", &["node"])?;
+    let text = super::suite::only_tables(path, text, "--node-map", &["node"])?;
     let problems = super::check::of_node_tables(super::syntax::parse(&text).tree.get_ref());
     if problems.is_empty() { Ok(text) } else { Err(Problems::new(path, &text, problems)) }
 }
@@ -80,8 +80,11 @@ pub(crate) fn with_prefix(plan: &Scenario, prefix: &str) -> Result<Scenario, Pro
 
 /// Puts `existing.prefix` or `namespace` before every topic name that the grammar knows.
 pub(super) fn prefix_topics(root: &mut DeTable<'_>) {
-    let prefix = root.get("existing").and_then(|table| table.get_ref().as_table()?.get("prefix")?.get_ref().as_str());
-    let prefix = prefix.or_else(|| root.get("namespace")?.get_ref().as_str()).map(str::to_owned);
+    let prefix = match root.get("existing") {
+        Some(existing) => existing.get_ref().as_table().and_then(|table| table.get("prefix")),
+        None => root.get("namespace"),
+    };
+    let prefix = prefix.and_then(|prefix| prefix.get_ref().as_str()).map(str::to_owned);
     prefix.iter().for_each(|prefix| in_table(root, &PLAN, prefix));
 }
 

@@ -65,7 +65,7 @@ pub(crate) struct Options<'a> {
     pub(crate) faults: &'a [String],
     pub(crate) kafka: Option<&'a str>,
     pub(crate) seed: Option<u64>,
-    /// An existing cluster, with at least three brokers.
+    /// An existing cluster. The suite needs three brokers there.
     pub(crate) existing: Option<&'a Additions>,
     /// The plan is for `chaos hunt`, and has this in place of the suite's faults.
     pub(crate) trial: Option<TrialPlan<'a>>,
@@ -174,7 +174,8 @@ fn head(options: Options<'_>, declared: &BTreeSet<&str>) -> String {
     let (identity, trial_properties, phases) = match options.trial {
         Some(TrialPlan { about, namespace, phases, .. }) => {
             let namespace = namespace.map(|prefix| format!("namespace = {}\n", quoted(prefix))).unwrap_or_default();
-            (format!("name = \"hunt\"\nabout = {}\n{namespace}", quoted(about)), TRIAL_PROPERTIES, phases)
+            let properties = if options.existing.is_some() { "" } else { TRIAL_PROPERTIES };
+            (format!("name = \"hunt\"\nabout = {}\n{namespace}", quoted(about)), properties, phases)
         }
         None => (IDENTITY.to_owned(), "", PHASES),
     };
@@ -187,6 +188,7 @@ checks = "strict"
 {kafka}{nodes}{trial_properties}{creation}
 {phases}"#
     );
+    let brokers = options.existing.map_or(3, |existing| existing.cluster.brokers.len());
     let reference = options.trial.is_none().then_some(REFERENCE_TOPIC);
     let named = options.topics.iter().chain(options.feeds.iter().map(|feed| &feed.topic));
     let named = Vec::from_iter(named.chain(options.flow_topics.iter().map(|(topic, _)| topic)).map(String::as_str));
@@ -195,7 +197,10 @@ checks = "strict"
         if !declared.contains(name) {
             // Kafka Streams gives an output the timestamp of its input, which would hide the latency of a flow.
             let is_output = options.flow_topics.contains(&(name.to_owned(), true));
-            text += &format!("\n{}", topic_table(name, 3, if is_output { r#", "message.timestamp.type" = "LogAppendTime""# } else { "" }));
+            text += &format!(
+                "\n{}",
+                topic_table(name, brokers, if is_output { r#", "message.timestamp.type" = "LogAppendTime""# } else { "" })
+            );
         }
     }
     text.extend(reference.map(|topic| producers("reference", &[topic], KEYS, "") + "observe = \"wire\"\n"));

@@ -259,8 +259,9 @@ fn command_lines(command: &str) -> Vec<String> {
     let (options, application) = changes.split_at(changes.find(" -- ").unwrap_or(changes.len()));
     let next = format!(" \\\n{:LABEL_WIDTH$}  ", "");
     let continued = |text: String, option: &&str| text.replace(&format!(" {option} "), &format!("{next}{option} "));
-    let options =
-        ["--along", "--bootstrap", "--controller", "--compose", "--nodes", "--broker-pods"].iter().fold(options.to_owned(), continued);
+    let options = ["--along", "--bootstrap", "--controller", "--compose", "--nodes", "--node-map", "--broker-pods"]
+        .iter()
+        .fold(options.to_owned(), continued);
     format!("{start}{next}--vary {options}{application}").lines().map(str::to_owned).collect()
 }
 

@@ -36,7 +36,18 @@ pub(crate) async fn run_at(options: &RunOptions<'_>, screen: &Screen, clock: &Cl
         let source = options.lent.clone().map_or(ClusterSource::Runtime(runtime::DEFAULT), ClusterSource::Lent);
         return run_on(source, RunId::fresh(clock), options, screen, clock, stop).await;
     };
-    let id = existing.run_id()?;
+    run_on_existing(existing, existing.run_id()?, options, screen, clock, stop).await
+}
+
+/// The plan has passed [`check`].
+pub(super) async fn run_on_existing(
+    existing: &Existing,
+    id: RunId,
+    options: &RunOptions<'_>,
+    screen: &Screen,
+    clock: &Clock,
+    stop: &Stop,
+) -> Result<Ended, RunError> {
     let (plan, runtime) = existing.runtime(&options.plan, &id)?;
     let mut warnings = options.warnings.clone();
     let proxied = |(name, _)| format!("`{name}` connects through the proxy, which has the OAuth tokens, as with `observe = \"wire\"`");
@@ -89,7 +100,7 @@ fn check_steps(plan: &Scenario) -> Result<(), ClusterError> {
 }
 
 impl Existing {
-    fn run_id(&self) -> Result<RunId, ClusterError> {
+    pub(super) fn run_id(&self) -> Result<RunId, ClusterError> {
         existing::with_checksum(&RunId::fresh(&self.endpoint.clock), &self.survey.cluster_id)
     }
 

@@ -9,6 +9,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 
 use super::conductor::up_options;
+use super::existing::{self, Existing, run_on_existing};
 use super::logs::LOGS;
 use super::{Permissions, RunError, RunOptions, Site, Stop, StopCause, run_at, topics};
 use crate::clock::{Clock, Moment};
@@ -38,6 +39,8 @@ pub(crate) struct Hunt<'a> {
     pub(crate) plan: &'a dyn Fn(&Trial, &str) -> anyhow::Result<Parsed>,
     /// A plan with the `[cluster]` of all trials.
     pub(crate) base: &'a Parsed,
+    /// `None`: the hunt starts a cluster.
+    pub(crate) existing: Option<&'a Existing>,
     /// Saves the results so far.
     pub(crate) save: &'a dyn Fn(&Search) -> anyhow::Result<()>,
     pub(crate) folder: &'a Path,
@@ -51,6 +54,13 @@ pub(crate) struct Hunt<'a> {
     pub(crate) stop: &'a Stop,
 }
 
+#[derive(Clone, Copy)]
+enum TrialCluster<'a> {
+    Own(&'a Arc<dyn Deployment>),
+    /// Each trial is a run with a prefix and a journal of its own, and removes what it has created.
+    Existing(&'a Existing),
+}
+
 impl Hunt<'_> {
     /// Returns when the time is up, nothing is left to try, or a signal has come. The cluster is removed in any case.
     pub(crate) async fn run(&self, search: &mut Search) -> anyhow::Result<()> {
@@ -58,6 +68,10 @@ impl Hunt<'_> {
         let workloads = super::started::workloads(&self.base.plan, &mut Vec::new())?;
         workloads.iter().try_for_each(|workload| workload.check_ports()).map_err(RunError::from)?;
         self.stop.catch_panics();
+        if let Some(existing) = self.existing {
+            let outcome = self.trials(TrialCluster::Existing(existing), search, began).await;
+            return self.ended(outcome);
+        }
         let mut options = up_options(self.screen, self.clock);
         options.logs_on_failure = Some(self.folder.join(LOGS));
         let id = RunId::fresh(self.clock);
@@ -66,18 +80,22 @@ impl Hunt<'_> {
             () = self.stop.requested() => return Ok(()),
             cluster = runtime::DEFAULT.start(&self.base.plan.cluster, &id, &options) => cluster.map_err(RunError::from)?,
         };
-        let outcome = self.trials(&cluster, search, began).await;
+        let outcome = self.trials(TrialCluster::Own(&cluster), search, began).await;
         self.screen.stage("removing the cluster");
         let removed = cluster.teardown().await;
+        self.ended(outcome.and(removed.map_err(|error| RunError::from(error).into())))
+    }
+
+    fn ended(&self, outcome: anyhow::Result<()>) -> anyhow::Result<()> {
         self.screen.clear();
         if let Some(StopCause::Panic(text)) = self.stop.cause() {
             return Err(RunError::Panicked(text.clone()).into());
         }
-        outcome.and(removed.map_err(|error| RunError::from(error).into()))
+        outcome
     }
 
     /// After an error, the running trials are stopped in order, so that their processes end.
-    async fn trials(&self, cluster: &Arc<dyn Deployment>, search: &mut Search, began: Moment) -> anyhow::Result<()> {
+    async fn trials(&self, cluster: TrialCluster<'_>, search: &mut Search, began: Moment) -> anyhow::Result<()> {
         let earlier = search.elapsed;
         let total = self.time.unwrap_or(UNLIMITED);
         let deadline = began + total;
@@ -114,14 +132,26 @@ impl Hunt<'_> {
     }
 
     /// `None`: it was cut short.
-    async fn trial(&self, cluster: &Arc<dyn Deployment>, trial: &Trial, deadline: Moment) -> anyhow::Result<Option<Outcome>> {
-        let namespace = format!("trial-{}-", trial.number);
+    async fn trial(&self, cluster: TrialCluster<'_>, trial: &Trial, deadline: Moment) -> anyhow::Result<Option<Outcome>> {
+        let mut namespace = format!("trial-{}-", trial.number);
         let folder = self.folder.join(trial_folder(trial.number));
         // A hunt that was killed may have begun a trial with this number.
         let _ = std::fs::remove_dir_all(&folder);
         let permissions = Permissions { programs: true, ..Permissions::default() };
-        let mut options = RunOptions::new(&(self.plan)(trial, &namespace)?, Site::default(), permissions, Some(folder.clone()));
-        options.lent = Some(Arc::clone(cluster));
+        let site = Site { existing: self.existing, workers: None };
+        let mut options = RunOptions::new(&(self.plan)(trial, &namespace)?, site, permissions, Some(folder.clone()));
+        let on_existing = match cluster {
+            TrialCluster::Own(cluster) => {
+                options.lent = Some(Arc::clone(cluster));
+                None
+            }
+            TrialCluster::Existing(cluster) => {
+                let id =
+                    existing::check(Some(cluster), permissions, &options.plan).and_then(|()| cluster.run_id()).map_err(RunError::from)?;
+                namespace = cluster::existing::prefix_of(id.as_str());
+                Some((cluster, id))
+            }
+        };
         let stop = Stop::without_panic_hook();
         let screen = Screen::new(Style::Quiet, false, self.clock.clone());
         let cut_short = || async {
@@ -131,16 +161,25 @@ impl Hunt<'_> {
             () = cut_short() => return Ok(None),
             reset = self.reset_state() => reset?,
         }
-        let mut run = std::pin::pin!(run_at(&options, &screen, self.clock, &stop));
-        let ended = tokio::select! {
+        let mut run = std::pin::pin!(async {
+            let mut ended = match on_existing {
+                Some((cluster, id)) => Box::pin(run_on_existing(cluster, id, &options, &screen, self.clock, &stop)).await?,
+                None => Box::pin(run_at(&options, &screen, self.clock, &stop)).await?,
+            };
+            Ok::<_, RunError>((ended.left_behind.take(), ended))
+        });
+        let (left_behind, ended) = tokio::select! {
             ended = &mut run => ended?,
             () = cut_short() => {
                 stop.abort(EndCause::Error, "the hunt has ended".to_owned());
-                let _ = run.await;
+                let left_behind = run.await.ok().and_then(|(left_behind, _)| left_behind);
                 let _ = std::fs::remove_dir_all(&folder);
-                return Ok(None);
+                return left_behind.map_or(Ok(None), |error| Err(RunError::from(error).into()));
             }
         };
+        if let Some(error) = left_behind {
+            return Err(RunError::from(error).into());
+        }
         // A process that printed nothing has an empty file, and one that did not start has none.
         let log = String::from_utf8_lossy(&std::fs::read(folder.join("apps/app-0.log")).unwrap_or_default()).into_owned();
         let fed = Vec::from_iter(self.base.plan.producers.iter().flat_map(|group| &group.topics).map(TopicName::as_str));
@@ -155,7 +194,8 @@ impl Hunt<'_> {
         Ok(Some(outcome))
     }
 
-    async fn clean_up(&self, cluster: &Arc<dyn Deployment>, trial: &Trial, namespace: &str) -> anyhow::Result<()> {
+    async fn clean_up(&self, cluster: TrialCluster<'_>, trial: &Trial, namespace: &str) -> anyhow::Result<()> {
+        let TrialCluster::Own(cluster) = cluster else { return Ok(()) };
         if trial.kills_broker() {
             cluster.reset(&self.base.plan.cluster, &up_options(&self.screen.of_a_part(), self.clock)).await.map_err(RunError::from)?;
         }

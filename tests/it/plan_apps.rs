@@ -55,7 +55,7 @@ fn the_command_line_extends_inline_lists_and_may_repeat_a_topic() {
     let (exit, output) = outcome_of_whole("run", &plan.replace("events", "other"), &more);
     assert!(exit == Some(2) && output.contains("p.toml:8:"), "{output}");
     let (exit, output) = outcome("run", APP, &["--dry-run", "--topic", "a b"]);
-    assert!(exit == Some(2) && output.contains("--topic") && !output.contains("p.toml"), "{output}");
+    assert!(exit == Some(2) && output.contains("--create-topic") && !output.contains("p.toml"), "{output}");
 }
 
 #[test]

@@ -29,8 +29,9 @@ fn run_with_input(program: &str, arguments: &[&str], text: &str) -> Option<Outpu
 
 fn commands_of(path: &[&str]) -> Vec<String> {
     let help = stdout(&chaos(&[path, &["--help"]].concat()).output().unwrap());
-    let Some((_, listed)) = help.split_once("\nCommands:\n") else { return Vec::new() };
-    let rows = listed.lines().take_while(|line| line.starts_with("  "));
+    // The program lists its commands under several headings.
+    let Some((_, listed)) = help.split_once(if path.is_empty() { "\nUsage: " } else { "\nCommands:\n" }) else { return Vec::new() };
+    let rows = listed.lines().take_while(|line| *line != "Options:").filter(|line| line.starts_with("  "));
     let names = rows.filter(|row| !row.starts_with("   ")).filter_map(|row| row.split_whitespace().next());
     names.filter(|name| *name != "help").map(str::to_owned).collect()
 }

@@ -321,7 +321,10 @@ impl Analysis {
             }
             let missing = app.missing_topics().filter(|_| !app.topics.is_empty() && !app.lacks_topic());
             warnings.extend(missing.map(|topic| {
-                format!("`{name}` asked for the topic {topic:?}, which did not exist; create it with --topic", topic = topic.as_str())
+                format!(
+                    "`{name}` asked for the topic {topic:?}, which did not exist; create it with --create-topic",
+                    topic = topic.as_str()
+                )
             }));
             let unplanned = app.topics.iter().filter(|topic| !self.layers.has_observed(topic) && !topic.as_str().starts_with("__"));
             warnings.extend(

@@ -58,17 +58,29 @@ fn additions(settings: &Settings, text: &str) -> String {
     let tables = |key| settings.written.get(key).and_then(toml::Value::as_array).map_or(&[][..], Vec::as_slice);
     let added = |key, mark| tables(key).split_at(tables(key).len().saturating_sub(text.lines().filter(|line| *line == mark).count()));
     let ((planned, typed), (_, topics)) = (added("apps", COMMAND_MARK), added("topic", TOPIC_MARK));
-    let mut words: Vec<&str> = topics.iter().filter_map(|topic| Some(["--topic", topic.get("name")?.as_str()?])).flatten().collect();
+    let mut words: Vec<&str> = topics.iter().filter_map(|topic| Some(["--create-topic", topic.get("name")?.as_str()?])).flatten().collect();
     // The user must add the permissions for an existing cluster, so that a pasted command never grants them unnoticed.
     words.extend(settings.existing().iter().flat_map(|cluster| &cluster.options).map(String::as_str));
     let has_program = settings.plan.as_ref().is_some_and(|plan| plan.cluster.own_image().is_some() || plan.other_program().is_some());
     words.extend((has_program || !planned.is_empty()).then_some("--allow-exec"));
-    let listen = typed.last().and_then(|app| Some(format!("--listen={}", app.get("listen")?)));
-    words.extend(listen.as_deref());
+    let described = typed.last().map(command_options).unwrap_or_default();
+    words.extend(described.iter().map(String::as_str));
     if let Some(command) = typed.last().and_then(|app| app.get("command")?.as_array()) {
         words.extend(std::iter::once("--").chain(command.iter().filter_map(toml::Value::as_str)));
     }
     words.iter().map(|word| format!(" {}", shell_quote(word))).collect()
+}
+
+/// The options that gave the application after `--` its keys.
+fn command_options(app: &toml::Value) -> Vec<String> {
+    let flags = [("kind", "--job"), ("writes", "--irregular"), ("restart", "--restart")];
+    let mut options = Vec::from_iter(flags.into_iter().filter(|(key, _)| app.get(key).is_some()).map(|(_, flag)| flag.to_owned()));
+    options.extend(app.get("listen").map(|port| format!("--listen={port}")));
+    let security = |key| app.get("security")?.get(key);
+    options.extend(security("protocol").and_then(toml::Value::as_str).map(|protocol| format!("--security={protocol}")));
+    let files = security("certificate").and_then(toml::Value::as_array).into_iter().flatten().filter_map(toml::Value::as_str);
+    options.extend(files.map(|file| format!("--certificate={file}")));
+    options
 }
 
 pub(in crate::analyze) fn change(path: &str, from: impl Display, to: impl Display) -> String {

@@ -20,7 +20,8 @@ pub(super) fn never_connected(app @ App { name, counts, .. }: &App) -> Vec<Strin
 
 pub(super) fn unknown_topic(app @ App { name, .. }: &App) -> Vec<String> {
     let Some(topic) = app.missing_topics().next() else { return Vec::new() };
-    let text = format!("`{name}` asked for the topic {:?}, which does not exist; create it with --topic or [[topic]]", topic.as_str());
+    let text =
+        format!("`{name}` asked for the topic {:?}, which does not exist; create it with --create-topic or [[topic]]", topic.as_str());
     reason_if(app.lacks_topic(), text)
 }
 

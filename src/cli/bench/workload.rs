@@ -10,13 +10,11 @@ use crate::model::{EngineKind, units};
 use crate::plan::bench::{TotalRate, Workload};
 use crate::plan::{omb, read_text};
 
-const HEADING: &str = "Workload";
 const TOTAL_RATE_MAX: f64 = 1e9;
 /// Fewer seconds cannot show whether a queue grows.
 const DURATION_MIN: Duration = Duration::from_secs(3);
 
 #[derive(Debug, clap::Args)]
-#[command(next_help_heading = HEADING)]
 pub(super) struct WorkloadArgs {
     /// The size of each value [default: 1KiB]
     #[arg(long, value_parser = size)]
@@ -25,7 +23,7 @@ pub(super) struct WorkloadArgs {
     #[arg(long, value_parser = rate)]
     rate: Option<TotalRate>,
     /// The measured time of each run
-    #[arg(long, value_parser = duration)]
+    #[arg(long = "for", alias = "duration", value_parser = duration)]
     duration: Option<Duration>,
     /// Send this many records, without a warm-up
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=i64::MAX as u64))]

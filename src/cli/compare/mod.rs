@@ -19,6 +19,7 @@ use super::apps::AppArgs;
 use super::existing::ExistingArgs;
 use super::gate::{Baseline, GateArgs};
 use super::kubernetes::WorkerArgs;
+use super::plan_args::with_assignments;
 use super::{Exit, Globals, Output, UsageError};
 use crate::analyze::compare::gate::GateSubject;
 use crate::analyze::compare::runs::VariantRuns;
@@ -34,8 +35,8 @@ use crate::worker::Workers;
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
-  chaos compare refresh-rate --vary 'producers.slow.config.\"metadata.max.age.ms\"=5s,60s' --repeat 7
   chaos compare broker-kill --vary cluster.kafka=3.9.2,4.3.0 --dry-run
+  chaos compare refresh-rate --vary 'producers.slow.config.\"metadata.max.age.ms\"=5s,60s' --repeat 7
   chaos compare partition-expansion --vary 'producers.*.config.\"metadata.max.age.ms\"=2s,60s' --along phases.recovery=12s,70s
   chaos compare --resume results/2026-11-29T21-48-16Z-compare-refresh-rate --again
   chaos compare results/2026-11-29T21-48-16Z-compare-refresh-rate
@@ -51,11 +52,14 @@ pub(super) struct Arguments {
     targets: Vec<PathBuf>,
     #[command(flatten)]
     changes: Changes,
+    /// Override a key of the plan in every variant, such as phases.steady=30s; repeat for more
+    #[arg(long, value_name = "PATH=VALUE")]
+    set: Vec<String>,
     /// Runs per variant, excluding control runs [default: 6]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=REPEATS_MAX))]
     repeat: Option<u32>,
     /// Seed for the run order [default: the plan's seed]
-    #[arg(long)]
+    #[arg(long, value_name = "N")]
     seed: Option<u64>,
     /// Output directory; resumes a comparison started there with the same arguments [default: results/<UTC time>-compare-<plan>]
     #[arg(long, value_name = "DIR")]
@@ -69,7 +73,7 @@ pub(super) struct Arguments {
     #[arg(long)]
     again: bool,
     /// Name a variant and its run directories; repeat for each variant, starting with the baseline
-    #[arg(long = "cell", value_name = "NAME=DIR,DIR", conflicts_with_all = ["targets", "vary", "along", "repeat", "seed", "dry_run"])]
+    #[arg(long = "variant", alias = "cell", value_name = "NAME=DIR,DIR", conflicts_with_all = ["targets", "vary", "along", "repeat", "seed", "dry_run"])]
     cells: Vec<CellOfFolders>,
     #[command(flatten)]
     gate: GateArgs,
@@ -85,7 +89,7 @@ pub(super) struct Arguments {
     /// Print the report as Markdown, for pull requests and CI summaries
     #[arg(long, conflicts_with_all = ["json", "dry_run"])]
     markdown: bool,
-    /// Do not show progress
+    /// Show no progress
     #[arg(long, short)]
     quiet: bool,
     #[command(flatten)]
@@ -116,6 +120,9 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     let stored = arguments.resume.as_ref().or_else(first_variant_folder).or(arguments.targets.iter().find(|target| target.is_dir()));
     if let Some((option, folder)) = arguments.apps.addition().zip(stored) {
         return Err(ArgumentsError::NeedsPlan { option, folder: folder.display().to_string() }.into());
+    }
+    if let Some(folder) = stored.filter(|_| !arguments.set.is_empty()) {
+        return Err(ArgumentsError::NeedsPlan { option: "--set", folder: folder.display().to_string() }.into());
     }
     if let Some(folder) = stored.filter(|_| arguments.cluster.is_given() && arguments.resume.is_none()) {
         return Err(ArgumentsError::NeedsPlan { option: "--bootstrap", folder: folder.display().to_string() }.into());
@@ -156,6 +163,10 @@ fn stored_subjects(folder: &Path) -> anyhow::Result<Vec<GateSubject>> {
 async fn run_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyhow::Result<Finished> {
     let existing = arguments.cluster.connect().await?;
     let text = arguments.apps.text(path, existing.as_ref().map(|existing| existing.survey.brokers.len()))?;
+    let (mut text, set) = with_assignments(path, text, &arguments.set)?;
+    if !set.is_empty() {
+        text = config_files::embed(path, &text).map_err(PlanError::from)?;
+    }
     let text = existing.iter().fold(text, |text, existing| existing.additions.apply(&text));
     let loaded = plan::read(&path.display().to_string(), &text).map_err(PlanError::from)?;
     let mut permissions = arguments.cluster.permissions(arguments.apps.allow_exec);
@@ -164,7 +175,8 @@ async fn run_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyho
         super::plan::print_notes(&loaded.warnings);
     }
     let source = loaded.plan.source;
-    let changes = arguments.kafka.with(&arguments.changes.0)?;
+    let has_version = set.iter().any(|path| path == "cluster.kafka");
+    let changes = if has_version { arguments.changes.0.clone() } else { arguments.kafka.with(&arguments.changes.0)? };
     let varies_cluster = |change: &&Change| {
         let (Change::Vary(text) | Change::Along(text)) = change;
         text.split(['.', '=']).next().is_some_and(|table| ["cluster", "existing"].contains(&table.trim().trim_matches(['"', '\''])))
@@ -363,7 +375,7 @@ fn compare_folders(folders: &[PathBuf], arguments: &Arguments, globals: Globals)
     report_recorded(&compare::of_folders(folders)?, arguments, globals, None, Destination::None)
 }
 
-/// Reports on recorded runs, grouped into variants by `--cell`.
+/// Reports on recorded runs, grouped into variants by `--variant`.
 fn compare_variants(variants: &[CellOfFolders], arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     report_recorded(&compare::of_cells(variants)?, arguments, globals, None, Destination::None)
 }

@@ -24,14 +24,14 @@ Templates:
 Examples:
   chaos plan new
   chaos plan new my-kill
-  chaos plan new upgrade --from roll --out plans/upgrade.toml
-  chaos plan new churn-2 --from churn")]
+  chaos plan new upgrade --template roll --out plans/upgrade.toml
+  chaos plan new churn-2 --template churn")]
 pub(super) struct NewArgs {
     /// Name of the new plan [default: the name of the source plan]
     #[arg(value_name = "NAME")]
     name: Option<String>,
     /// Template, built-in plan or plan file to copy
-    #[arg(long, value_name = "PLAN", default_value = "kill")]
+    #[arg(long = "template", alias = "from", value_name = "PLAN", default_value = "kill")]
     from: String,
     /// The file to write; `-` is standard output [default: NAME.toml]
     #[arg(long, value_name = "FILE")]

@@ -71,7 +71,7 @@ pub(super) struct TraceArgs {
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,
     /// Show all partitions of this topic [default: unhealthy or inconsistent partitions of all topics]
-    #[arg(long)]
+    #[arg(long, value_name = "NAME")]
     topic: Option<String>,
     /// Show only this partition of --topic
     #[arg(long, value_name = "N", requires = "topic", value_parser = clap::value_parser!(i32).range(0..))]

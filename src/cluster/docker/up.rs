@@ -265,7 +265,7 @@ fn check(spec: &ClusterConfig, run: &RunId) -> Result<(), ClusterError> {
     if spec.uses_zookeeper && !supports_zookeeper(&spec.kafka) {
         return Err(ClusterError::NoZooKeeperMode(spec.kafka.clone()));
     }
-    // Plan validation ensures this, but `chaos cluster up --set` can also select the mode.
+    // Plan validation ensures this, but `chaos cluster up --broker-config` can also select the mode.
     if spec.uses_zookeeper && spec.layout.brokers() == spec.layout.controllers() {
         return Err(ClusterError::Unsupported("run ZooKeeper on combined nodes".to_owned()));
     }

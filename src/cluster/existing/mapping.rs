@@ -20,7 +20,7 @@ use crate::model::{NodeControl, NodeMap};
 const MARKER_TIMEOUT: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-const ADVICE: &str = "check --bootstrap against --compose, --nodes, or --context, --namespace and --broker-pods";
+const ADVICE: &str = "check --bootstrap against --compose, --node-map, or --context, --namespace and --broker-pods";
 
 /// The cluster and nodes that a run acts on, shown for the user to verify.
 #[derive(Clone, Debug, Default, Serialize)]

@@ -119,7 +119,7 @@ pub(crate) fn check_mapping(faults: &BTreeSet<(BrokerId, NodeAction)>, map: &Nod
         let why = match map.nodes.get(node) {
             _ if map.pods.is_some() && matches!(action, NodeAction::Pause | NodeAction::Unpause) => "Kubernetes cannot pause a pod",
             None if map.compose.is_none() && map.pods.is_none() => {
-                "it is not mapped; use --compose PROJECT or --broker-pods SELECTOR, or map it with [[node]] in the plan or in --nodes FILE"
+                "it is not mapped; use --compose PROJECT or --broker-pods SELECTOR, or map it with [[node]] in the plan or in --node-map FILE"
             }
             Some(NodeControl::Commands { commands, .. }) if !commands.contains_key(action) => "its [[node]] has no such command; add one",
             Some(NodeControl::Commands { .. }) if !brokers.contains(node) => {

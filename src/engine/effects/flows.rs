@@ -85,7 +85,9 @@ fn gap(topic: &TopicName, read: Result<Extent, String>) -> Option<String> {
     match read {
         Ok(Extent::Complete) => None,
         Ok(Extent::Trimmed) => Some(format!("retention, compaction or a deletion has removed records of {topic}")),
-        Ok(Extent::NoTopic) => Some(format!("the topic {topic} does not exist; check its name, or create it with --topic or [[topic]]")),
+        Ok(Extent::NoTopic) => {
+            Some(format!("the topic {topic} does not exist; check its name, or create it with --create-topic or [[topic]]"))
+        }
         Err(reason) => Some(reason),
     }
 }

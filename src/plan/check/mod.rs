@@ -89,7 +89,8 @@ pub(super) fn check(root: &Fields<'_>, source: PlanSource) -> Scenario {
     let apps: Vec<_> = app_fields.iter().map(|fields| apps::read(fields, &mut group_names, &scene)).collect();
     apps::check_ports(&apps, &app_fields);
     let rules = rules::read(&root.tables("rule"), &apps, &scene);
-    let namespace = rules::namespace(root);
+    // On an existing cluster, only the run's own prefix proves that its topics are its own.
+    let namespace = rules::namespace(root).map(|own| existing.as_ref().map_or(own, |existing| existing.prefix.clone()));
     let prefix = existing.as_ref().map(|existing| existing.prefix.as_str()).or(namespace.as_deref()).unwrap_or_default();
     let content = |(group, fields): (&ProducerSpec, _)| Some((group.name.clone(), content::read(group, fields, prefix, &source.text)?));
     let contents = producers.iter().zip(&producer_fields).filter_map(content).collect();

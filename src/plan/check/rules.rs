@@ -126,17 +126,10 @@ fn warn_if_unrealistic(RequestFault { api, action, error, .. }: &RequestFault, f
 pub(super) fn namespace(root: &Fields<'_>) -> Option<String> {
     let name = root.text("namespace")?;
     let is_allowed = |one: char| one.is_ascii_alphanumeric() || one == '-' || one == '_';
-    let problem = if root.has("existing") {
-        Problem::error(name.span, "`namespace` is not available on an existing cluster").hint("remove it; each run has a prefix there")
-    } else if !name.value.starts_with(char::is_alphanumeric)
-        || !name.value.chars().all(is_allowed)
-        || name.value.len() > NAMESPACE_BYTES_MAX
-    {
-        let hint = format!("use up to {NAMESPACE_BYTES_MAX} letters, digits, `-` and `_`, beginning with a letter or digit");
-        Problem::error(name.span, format!("`namespace` = {:?} is not a valid prefix", name.value)).hint(hint)
-    } else {
+    if name.value.starts_with(char::is_alphanumeric) && name.value.chars().all(is_allowed) && name.value.len() <= NAMESPACE_BYTES_MAX {
         return Some(name.value.to_owned());
-    };
-    root.problems.push(problem);
+    }
+    let hint = format!("use up to {NAMESPACE_BYTES_MAX} letters, digits, `-` and `_`, beginning with a letter or digit");
+    root.problems.push(Problem::error(name.span, format!("`namespace` = {:?} is not a valid prefix", name.value)).hint(hint));
     None
 }

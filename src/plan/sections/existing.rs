@@ -15,7 +15,7 @@ pub(super) const PODS_KEY: Key = key("pods", Kind::Table(&PODS), Optional, "[pod
 pub(super) const NODE_KEY: Key =
     key("node", Kind::Tables(&NODE), Optional, "[[node]]", "Containers or commands for the nodes of an existing cluster.");
 
-/// The file of `--nodes`.
+/// The file of `--node-map`.
 pub(in super::super) static NODES_FILE: Table = arguments("the file", "nodes", "", &[COMPOSE_KEY, PODS_KEY, NODE_KEY], &[]);
 
 static NODE: Table = arguments(

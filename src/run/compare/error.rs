@@ -61,7 +61,7 @@ pub enum CompareError {
         folder: PathBuf,
     },
     /// Two variants have the same name. A usage error: exit code 2.
-    #[error("two variants are named `{name}`; give each --cell a different name")]
+    #[error("two variants are named `{name}`; give each --variant a different name")]
     CellTwice {
         /// The duplicate name.
         name: String,
@@ -101,7 +101,7 @@ pub enum CompareError {
         known: u32,
     },
     /// The manifest parses, but is inconsistent.
-    #[error("{} is damaged: {what}\n  the runs are unaffected; compare them with: chaos compare --cell NAME=DIR,DIR", path.display())]
+    #[error("{} is damaged: {what}\n  the runs are unaffected; compare them with: chaos compare --variant NAME=DIR,DIR", path.display())]
     Flawed {
         /// The manifest file.
         path: PathBuf,
@@ -117,7 +117,7 @@ pub enum CompareError {
         chaos: String,
     },
     /// The manifest cannot be read or written as JSON.
-    #[error("{} is not a valid comparison manifest: {source}\n  the runs are unaffected; compare them with: chaos compare --cell NAME=DIR,DIR", path.display())]
+    #[error("{} is not a valid comparison manifest: {source}\n  the runs are unaffected; compare them with: chaos compare --variant NAME=DIR,DIR", path.display())]
     Manifest {
         /// The manifest file.
         path: PathBuf,
