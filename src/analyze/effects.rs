@@ -23,7 +23,7 @@ const FILTER_HINT: &str =
     "had no output, even without a fault; if the application is a filter, state its condition, as in --when '/amount > 100' or `when`";
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Effects {
+pub(super) struct FlowResults {
     flows: Vec<FlowResult>,
     commands: Vec<CommandResult>,
 }
@@ -75,7 +75,7 @@ fn replace<T: Clone>(all: &mut Vec<T>, new: &T, name: fn(&T) -> &str) {
     }
 }
 
-impl Effects {
+impl FlowResults {
     pub(super) fn fold(&mut self, event: &Event) {
         match RunEvent::of(event) {
             Some(RunEvent::Flow(flow)) => replace(&mut self.flows, flow, |flow| &flow.name),

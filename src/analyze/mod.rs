@@ -103,7 +103,7 @@ pub struct Analysis {
     consumers: consumers::Consumers,
     groups: groups::Groups,
     apps: apps::Apps,
-    effects: effects::Effects,
+    effects: effects::FlowResults,
     storm: storm::Storm,
     growth: growth::Growth,
     first_acks: first_ack::FirstAcks,

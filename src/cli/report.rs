@@ -48,7 +48,7 @@ pub(super) fn run(args: &ReportArgs, out: &mut dyn Write, warnings: &mut dyn Wri
             files.push(run.json()?);
         } else {
             let gap = if at == 0 { "" } else { "\n\n" };
-            write!(out, "{gap}{}", run.view(args.view.view(), !args.no_html && has_page(&run, warnings), colour))?;
+            write!(out, "{gap}{}", run.view(args.view.view(), !args.no_html && write_page(&run, warnings), colour))?;
         }
     }
     if let Some(file) = &args.junit {
@@ -65,7 +65,7 @@ fn worst(verdicts: Vec<Verdict>) -> Exit {
 }
 
 /// Writes the HTML report. Returns whether that succeeded.
-fn has_page(run: &Replay, warnings: &mut dyn Write) -> bool {
+fn write_page(run: &Replay, warnings: &mut dyn Write) -> bool {
     let written = run.write_page();
     if let Err(error) = &written {
         // A failure to write the warning cannot be reported.

@@ -64,10 +64,12 @@ impl Division {
     /// Each worker gets a contiguous range of each group. Remainders are assigned round-robin, so that small groups spread too.
     pub(crate) fn of(plan: &Scenario, workers: u32) -> Result<Self, String> {
         let Scenario { groups, apps, observed, .. } = plan;
-        let producers =
-            plan.producers.iter().map(|of| (&of.name, ClientKind::Producers, of.engine, of.count, schedule::senders_per_client(of)));
-        let requesters = plan.requesters.iter().map(|of| (&of.name, ClientKind::Requesters, EngineKind::Native, of.count, 1));
-        let members = groups.iter().map(|of| (&of.name, ClientKind::Members, of.engine, of.count, 1));
+        let producers = plan
+            .producers
+            .iter()
+            .map(|group| (&group.name, ClientKind::Producers, group.engine, group.count, schedule::senders_per_client(group)));
+        let requesters = plan.requesters.iter().map(|group| (&group.name, ClientKind::Requesters, EngineKind::Native, group.count, 1));
+        let members = groups.iter().map(|group| (&group.name, ClientKind::Members, group.engine, group.count, 1));
         let mut division = Self { workers: vec![Share::default(); workers as usize], ..Self::default() };
         let mut assigned = 0;
         for (name, kind, engine, count, per_client) in producers.chain(requesters).chain(members) {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::fault::{Fault, Injection, JOINING};
+use super::fault::{HuntFault, Injection, JOINING};
 use super::steps::StepFault;
 use crate::ids::{ClientPhase, Precondition};
 use crate::kafka::proxy::errors::{BrokerError, Effect, Origin, Reaction, errors_of};
@@ -100,7 +100,7 @@ pub(super) struct Profile {
     pub(super) blind_spots: Vec<String>,
 }
 
-pub(super) type Ranked = (u32, Fault);
+pub(super) type Ranked = (u32, HuntFault);
 
 impl Profile {
     fn is_routine(&self, api: &str) -> bool {
@@ -119,7 +119,7 @@ impl Profile {
     }
 
     /// Roughly the time that a fault adds to a trial.
-    pub(super) fn cost(&self, fault: &Fault) -> Duration {
+    pub(super) fn cost(&self, fault: &HuntFault) -> Duration {
         let cost = |request: &RequestFault| {
             let action = match request.action {
                 RuleAction::AddInstance => 6,
@@ -168,7 +168,7 @@ impl Profile {
             let outage =
                 RequestFault { error: Some(error.name.to_owned()), for_ms: Some(wait_ms + after_ms), ..at(point, RuleAction::Error, None) };
             let action = RequestFault { phase: Some(ClientPhase::Recovery), wait_ms: Some(wait_ms), ..at(point, action, None) };
-            Fault(vec![Injection::Request(outage), Injection::Request(action)])
+            HuntFault(vec![Injection::Request(outage), Injection::Request(action)])
         };
         // Only a client whose timeouts fit into the grace period has promised to stop without the brokers.
         let grace_ms = STOP_GRACE.as_millis() as u64;
@@ -199,7 +199,7 @@ impl Profile {
                 (5, RuleAction::Pause, Some(DELAY_MS), true),
             ];
             let possible = events.into_iter().filter(|(.., is_possible)| *is_possible);
-            faults.extend(possible.map(|(rank, action, delay_ms, _)| (rank, Fault::of(at(anchor, action, delay_ms)))));
+            faults.extend(possible.map(|(rank, action, delay_ms, _)| (rank, HuntFault::of(at(anchor, action, delay_ms)))));
         }
         // What a shutdown breaks shows only after the next start, so those points are tried in pairs with a restart.
         for point in self.points.iter().filter(|point| point.phase != ClientPhase::Shutdown) {
@@ -214,7 +214,7 @@ impl Profile {
             // Faults at the first start take a trial each, and the routine requests get theirs later anyway.
             let extra = extra + if !is_routine && self.is_routine(&point.api) { 4 } else { 0 };
             faults.extend(
-                at_point(point, &self.errors_in_clean_run(point)).into_iter().map(|(rank, request)| (rank + extra, Fault::of(request))),
+                at_point(point, &self.errors_in_clean_run(point)).into_iter().map(|(rank, request)| (rank + extra, HuntFault::of(request))),
             );
         }
         let roles = [
@@ -222,10 +222,10 @@ impl Profile {
             self.uses_group.then(|| "coordinator-of(app)".to_owned()),
             self.partition.as_ref().map(|partition| format!("leader-of({partition})")),
         ];
-        let kills = roles.into_iter().flatten().map(|kill_broker| Fault(vec![Injection::Broker { kill_broker }]));
+        let kills = roles.into_iter().flatten().map(|kill_broker| HuntFault(vec![Injection::Broker { kill_broker }]));
         faults.extend((STEP_RANK..).step_by(2).zip(kills));
-        faults.extend(self.inputs.iter().map(|topic| (STEP_RANK, Fault(vec![Injection::Poison { poison: topic.clone() }]))));
-        faults.extend(self.steps(may_scale).map(|steps| (STEP_RANK, Fault(vec![Injection::Steps { steps }]))));
+        faults.extend(self.inputs.iter().map(|topic| (STEP_RANK, HuntFault(vec![Injection::Poison { poison: topic.clone() }]))));
+        faults.extend(self.steps(may_scale).map(|steps| (STEP_RANK, HuntFault(vec![Injection::Steps { steps }]))));
         faults
     }
 
@@ -257,7 +257,7 @@ impl Profile {
         let first = Injection::Request(RequestFault { times: 1, for_ms: None, delay_ms, ..first.clone() });
         let pair = |(rank, second)| {
             let rank = if is_rare { RARE_API_RANK } else { rank };
-            (rank + extra, Fault(vec![first.clone(), Injection::Request(second)]))
+            (rank + extra, HuntFault(vec![first.clone(), Injection::Request(second)]))
         };
         let mut faults = Vec::from_iter(at_point(&point, &self.errors_at(&point, &[&point])).into_iter().map(pair));
         // A client's timeouts can be longer than the grace period.

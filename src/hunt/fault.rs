@@ -44,7 +44,7 @@ pub(crate) enum Injection {
 /// One injection, or two, of which the second is aimed at the recovery from the first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
 #[display("{}", joined(_0, ", and then "))]
-pub(crate) struct Fault(pub(crate) Vec<Injection>);
+pub(crate) struct HuntFault(pub(crate) Vec<Injection>);
 
 impl Injection {
     pub(super) fn request(&self) -> Option<&RequestFault> {
@@ -68,7 +68,7 @@ impl Injection {
     }
 }
 
-impl Fault {
+impl HuntFault {
     pub(super) fn of(request: RequestFault) -> Self {
         Self(vec![Injection::Request(request)])
     }
@@ -182,7 +182,7 @@ impl fmt::Display for Injection {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct TrialFault {
     pub(super) entry: usize,
-    pub(super) fault: Fault,
+    pub(super) fault: HuntFault,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

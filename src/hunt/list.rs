@@ -8,7 +8,7 @@ use rand_chacha::ChaCha12Rng;
 use serde::{Deserialize, Serialize};
 
 use super::catalog::Ranked;
-use super::fault::{Fault, Injection, Purpose, TrialFault};
+use super::fault::{HuntFault, Injection, Purpose, TrialFault};
 use super::search::{CatalogEntry, Search, Status};
 use super::suspect::{Suspect, SuspectStage};
 use crate::model::RequestFault;
@@ -77,7 +77,7 @@ impl Search {
         entry.status == Status::Pending && !self.suspects.iter().any(|suspect| explains(suspect, &entry.fault))
     }
 
-    pub(super) fn expected_time(&self, fault: &Fault) -> Duration {
+    pub(super) fn expected_time(&self, fault: &HuntFault) -> Duration {
         self.profile.as_ref().map(|profile| profile.cost(fault)).unwrap_or_default() + OVERHEAD
     }
 
@@ -136,7 +136,7 @@ impl Search {
     }
 }
 
-fn explains(suspect: &Suspect, fault: &Fault) -> bool {
+fn explains(suspect: &Suspect, fault: &HuntFault) -> bool {
     let [TrialFault { fault: known, .. }] = &suspect.best[..] else { return false };
     // A client that mishandles a fault does so in every phase, and an action does not depend on the request at which it comes.
     let has = |lone: &RequestFault| {

@@ -7,12 +7,12 @@ use serde::{Deserialize, Serialize};
 
 use super::catalog::{Profile, outwaits_trial};
 use super::evidence::Evidence;
-use super::fault::{Fault, Injection, Purpose, Trial, TrialFault, rule_name};
+use super::fault::{HuntFault, Injection, Purpose, Trial, TrialFault, rule_name};
 use crate::analyze::apps::model::{App, AppHang, Bug, BugKind};
 use crate::analyze::findings::{Findings, Verdict};
 use crate::analyze::incident::model::Diagnosis;
 use crate::analyze::verdict::{Class, Damage, classes};
-use crate::record::apps::{Exchange, Point, Symptom as Stall};
+use crate::record::apps::{Exchange, Point, StallKind};
 
 /// If chaos itself got no CPU time for this long, the application may have got none either.
 const STARVED_US: u64 = 2_000_000;
@@ -196,7 +196,7 @@ fn fired(trial: &Trial, app: &App, has_symptoms: bool) -> Vec<Fired> {
         let count = (0..fault.0.len()).take_while(has_fired).count();
         if count > 0 {
             all.push(Fired {
-                part: TrialFault { entry: *entry, fault: Fault(fault.0[..count].to_vec()) },
+                part: TrialFault { entry: *entry, fault: HuntFault(fault.0[..count].to_vec()) },
                 is_complete: count == fault.0.len(),
                 times: firings(0).count() as u64,
                 first_ms: firings(0).next().map_or(0, |firing| firing.at_ms),
@@ -256,13 +256,13 @@ fn symptoms(app: &App, reasons: &[(Class, String)]) -> Vec<Symptom> {
 
 fn stall_title(stall: &AppHang, app: &App) -> &'static str {
     match stall.symptom {
-        Stall::NeverFetched | Stall::FetchesNothing | Stall::FetchesStopped => "stops reading",
-        Stall::CommitsStopped => "stops committing",
-        Stall::InTransaction => "stops committing its transactions",
+        StallKind::NeverFetched | StallKind::FetchesNothing | StallKind::FetchesStopped => "stops reading",
+        StallKind::CommitsStopped => "stops committing",
+        StallKind::InTransaction => "stops committing its transactions",
         // Any request can be the one without a response.
-        Stall::Unacknowledged if !app.counts.requests.contains_key("Produce") => "stops working",
-        Stall::Unacknowledged | Stall::CannotWrite | Stall::Silent => "stops writing",
-        Stall::NotResumed => "stops working",
+        StallKind::Unacknowledged if !app.counts.requests.contains_key("Produce") => "stops working",
+        StallKind::Unacknowledged | StallKind::CannotWrite | StallKind::Silent => "stops writing",
+        StallKind::NotResumed => "stops working",
     }
 }
 

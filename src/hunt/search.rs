@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::catalog::{Profile, STEP_RANK};
-use super::fault::{Fault, Injection, Purpose, Trial, TrialFault};
+use super::fault::{HuntFault, Injection, Purpose, Trial, TrialFault};
 use super::list::Pace;
 use super::outcome::{Fired, Outcome, Symptom, SymptomKind};
 use super::steps::StepFault;
@@ -64,7 +64,7 @@ pub(super) enum Status {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct CatalogEntry {
-    pub(super) fault: Fault,
+    pub(super) fault: HuntFault,
     /// The rank, and a seeded number that orders equal ranks.
     pub(super) order: (u32, u32),
     pub(super) status: Status,
@@ -258,7 +258,7 @@ impl Search {
         self.controls.push(Vec::new());
         let mut faults = outcome.profile.singles(self.settings.may_scale);
         if self.settings.has_sasl {
-            faults.push((STEP_RANK, Fault(vec![Injection::Steps { steps: StepFault::SessionExpiry }])));
+            faults.push((STEP_RANK, HuntFault(vec![Injection::Steps { steps: StepFault::SessionExpiry }])));
         }
         self.add(faults);
         self.profile = Some(outcome.profile.clone());

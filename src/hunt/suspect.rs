@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::evidence::Evidence;
-use super::fault::{Fault, Injection, TrialFault};
+use super::fault::{HuntFault, Injection, TrialFault};
 use super::outcome::{Fired, Outcome, Symptom, SymptomKind};
 use super::steps::StepFault;
 use crate::ids::ClientPhase;
@@ -61,7 +61,7 @@ pub(super) struct Suspect {
     pub(super) evidence: Evidence,
     /// The likeliest of the faults in the trial that first showed the symptom.
     #[serde(default)]
-    pub(super) culprit: Option<Fault>,
+    pub(super) culprit: Option<HuntFault>,
 }
 
 impl Suspect {
@@ -248,28 +248,29 @@ impl Suspect {
 }
 
 /// A client may stop after a fatal error. It may also give up when failures in a row have used its retries, but it may not hang then.
-pub(super) fn is_excused(kind: SymptomKind, faults: &[&Fault]) -> bool {
+pub(super) fn is_excused(kind: SymptomKind, faults: &[&HuntFault]) -> bool {
     let injections = || faults.iter().flat_map(|fault| &fault.0);
     let is_repeated = injections().any(Injection::lasts) || faults.iter().filter(|fault| fault.needs_first_start()).count() > 1;
     kind.is_stopping() && (injections().any(Injection::is_fatal) || (is_repeated && kind != SymptomKind::Hang))
 }
 
 /// A fault that needed several firings is a race, and keeps them.
-fn shorter(fault: &Fault, times: u64) -> Vec<Fault> {
+fn shorter(fault: &HuntFault, times: u64) -> Vec<HuntFault> {
     let mut variants = Vec::new();
     if let [_, Injection::Request(second)] = &fault.0[..]
         && second.phase == Some(ClientPhase::StartUp)
     {
-        variants.push(Fault::of(second.clone()).with_times(1));
+        variants.push(HuntFault::of(second.clone()).with_times(1));
     }
     match &fault.0[..] {
         [Injection::Request(outage), Injection::Request(action)] if action.wait_ms.is_some() => {
-            variants.push(Fault::of(RequestFault { phase: outage.phase, wait_ms: None, ..action.clone() }));
-            variants.push(Fault::of(outage.clone()));
+            variants.push(HuntFault::of(RequestFault { phase: outage.phase, wait_ms: None, ..action.clone() }));
+            variants.push(HuntFault::of(outage.clone()));
         }
         // Giving up after one error is a defect.
         _ if !fault.is_step() => {
-            variants.push(Fault(fault.requests().map(|one| Injection::Request(RequestFault { for_ms: None, ..one.clone() })).collect()));
+            variants
+                .push(HuntFault(fault.requests().map(|one| Injection::Request(RequestFault { for_ms: None, ..one.clone() })).collect()));
         }
         _ => {}
     }

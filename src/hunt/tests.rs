@@ -5,7 +5,7 @@ mod list;
 use std::time::Duration;
 
 use super::catalog::Profile;
-use super::fault::{Fault, Injection, Purpose, TrialFault};
+use super::fault::{HuntFault, Injection, Purpose, TrialFault};
 use super::outcome::{Fired, Symptom, SymptomKind};
 use super::*;
 use crate::analyze::findings::Verdict;
@@ -58,7 +58,7 @@ fn symptom(kind: SymptomKind) -> Symptom {
 }
 
 /// What a fault does to the application in a trial.
-type Bug<'a> = &'a dyn Fn(&Trial, &Fault) -> Option<SymptomKind>;
+type Bug<'a> = &'a dyn Fn(&Trial, &HuntFault) -> Option<SymptomKind>;
 
 fn simulate(trial: &Trial, bug: Bug<'_>) -> (Outcome, Duration) {
     let mut outcome = Outcome { profile: profile(), ..Outcome::default() };
@@ -110,7 +110,7 @@ fn hunt(bug: Bug<'_>) -> Summary {
     hunt_with(TEN_MINUTES, |trial| simulate(trial, bug))
 }
 
-fn on(words: &'static str, kind: SymptomKind) -> impl Fn(&Trial, &Fault) -> Option<SymptomKind> {
+fn on(words: &'static str, kind: SymptomKind) -> impl Fn(&Trial, &HuntFault) -> Option<SymptomKind> {
     move |_, fault| fault.to_string().contains(words).then_some(kind)
 }
 
@@ -167,8 +167,9 @@ fn a_broken_guarantee_is_first_blamed_on_a_kill() {
 
 #[test]
 fn a_race_gets_a_fault_that_fires_often() {
-    let race =
-        |_: &Trial, fault: &Fault| (fault.to_string().contains("reset at one Fetch,") && fault.times() >= 4).then_some(SymptomKind::Hang);
+    let race = |_: &Trial, fault: &HuntFault| {
+        (fault.to_string().contains("reset at one Fetch,") && fault.times() >= 4).then_some(SymptomKind::Hang)
+    };
     assert_eq!(descriptions(&hunt(&race).findings), ["Hang after the connection is reset at one Fetch, up to 48 times"]);
 }
 
@@ -177,7 +178,7 @@ fn faults_with_one_cause_are_one_finding() {
     let summary = hunt(&on("one Heartbeat gets", SymptomKind::Crash));
     assert!(summary.findings.len() == 1 && !summary.findings[0].also.is_empty(), "{:?}", summary.findings);
 
-    let never_times_out = |_: &Trial, fault: &Fault| {
+    let never_times_out = |_: &Trial, fault: &HuntFault| {
         fault.requests().any(|one| one.action == RuleAction::LoseRequest && one.delay_ms.is_none()).then_some(SymptomKind::Hang)
     };
     let summary = hunt_with(10 * TEN_MINUTES, |trial| simulate(trial, &never_times_out));
@@ -241,7 +242,7 @@ fn where_a_wait_holds_nothing_up_a_single_slow_recovery_is_a_note_on_its_own_fau
     for (parallel, uses_spare_time, verdict) in [(4, true, Verdict::Pass), (1, false, Verdict::Pass), (1, true, Verdict::Unknown)] {
         let (mut search, mut has_stalled) = (new_search(1), false);
         while let Some(trial) = search.start(Budget { total: TEN_MINUTES, remaining: TEN_MINUTES, parallel, uses_spare_time }) {
-            let is_slow = |fault: &Fault| !has_stalled && fault.to_string() == "the leaders move at one Fetch";
+            let is_slow = |fault: &HuntFault| !has_stalled && fault.to_string() == "the leaders move at one Fetch";
             let (mut outcome, took) =
                 simulate(&trial, &|trial, fault| (is_slow(fault) && trial.grace.is_some()).then_some(SymptomKind::Hang));
             let slow = outcome.fired.iter().find(|fired| is_slow(&fired.part.fault));
@@ -397,7 +398,7 @@ fn every_fault_is_one_that_a_broker_can_cause_and_makes_a_valid_plan() {
     }
     let command = ["true".to_owned()];
     let feeds = [Feed { topic: "orders".to_owned(), record: None }];
-    let (steps, rules): (Vec<_>, Vec<_>) = search.entries.iter().map(|entry| entry.fault.clone()).partition(Fault::is_step);
+    let (steps, rules): (Vec<_>, Vec<_>) = search.entries.iter().map(|entry| entry.fault.clone()).partition(HuntFault::is_step);
     for faults in rules.chunks(90).chain(steps.chunks(1)) {
         let trial =
             search.trial(Purpose::Search, faults.iter().map(|fault| TrialFault { entry: 0, fault: fault.clone() }).collect(), false);

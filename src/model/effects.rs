@@ -6,7 +6,7 @@ use super::{InputCondition, Program};
 use crate::ids::TopicName;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Effects {
+pub(crate) struct FlowsAndCommands {
     pub(crate) flows: Vec<FlowSpec>,
     pub(crate) checks: Vec<CheckSpec>,
     pub(crate) helpers: Vec<HelperSpec>,
@@ -14,7 +14,7 @@ pub(crate) struct Effects {
     pub(crate) settle: Duration,
 }
 
-impl Effects {
+impl FlowsAndCommands {
     pub(crate) fn is_empty(&self) -> bool {
         self.flows.is_empty() && self.checks.is_empty() && self.helpers.is_empty()
     }

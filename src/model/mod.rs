@@ -41,7 +41,7 @@ pub use cluster::{Layout, NODES_MAX, NetworkMode, SmallDisk};
 pub use consumers::ConsumerGroup;
 pub(crate) use consumers::{ConsumerEngine, ConsumerOptions};
 pub(crate) use content::{ContentSpec, FileFormat, RegistrySpec, SchemaFormat, SchemaId, SchemaSpec, ValueSpec};
-pub(crate) use effects::{CheckSpec, Effects, FlowEnd, FlowSpec, Guarantee, HelperRole, HelperSpec, IdSource, Readiness};
+pub(crate) use effects::{CheckSpec, FlowEnd, FlowSpec, FlowsAndCommands, Guarantee, HelperRole, HelperSpec, IdSource, Readiness};
 pub use engine::EngineKind;
 pub use estimate::Estimate;
 pub(crate) use estimate::StepDuration;

@@ -5,17 +5,17 @@ use std::ops::Range;
 use serde::Serialize;
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Fault {
+pub(crate) struct SuiteFault {
     pub(crate) name: &'static str,
     pub(crate) description: &'static str,
 }
 
-const fn fault(name: &'static str, description: &'static str) -> Fault {
-    Fault { name, description }
+const fn fault(name: &'static str, description: &'static str) -> SuiteFault {
+    SuiteFault { name, description }
 }
 
 /// In the order of the scorecard's columns.
-pub(crate) static FAULTS: [Fault; 13] = [
+pub(crate) static FAULTS: [SuiteFault; 13] = [
     fault("restart", "Broker 1 shuts down cleanly and stays down for 5 s."),
     fault("kill", "Broker 2 is killed and stays down for 15 s."),
     fault("pause", "Broker 3 freezes for 15 s with its connections open."),
@@ -45,7 +45,7 @@ pub(crate) fn words() -> impl Iterator<Item = &'static str> {
 }
 
 /// The faults that these names select, or all faults if no name is given.
-pub(crate) fn selected(words: &[String]) -> Vec<&'static Fault> {
+pub(crate) fn selected(words: &[String]) -> Vec<&'static SuiteFault> {
     let selects = |word: &String, at: usize| word == FAULTS[at].name || SETS.iter().any(|(name, set)| name == word && set.contains(&at));
     (0..FAULTS.len()).filter(|at| words.is_empty() || words.iter().any(|word| selects(word, *at))).map(|at| &FAULTS[at]).collect()
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::fault::operation::{Operation, Timed};
 use crate::ids::TopicName;
 use crate::model::{
-    AppSpec, AuditSpec, ClusterConfig, ConsumerGroup, ConsumerOptions, ContentSpec, Effects, ExistingSpec, Expectation, GroupSpec,
+    AppSpec, AuditSpec, ClusterConfig, ConsumerGroup, ConsumerOptions, ContentSpec, ExistingSpec, Expectation, FlowsAndCommands, GroupSpec,
     LoadProfile, NodeMap, Phases, PlanSource, ProducerSpec, RequesterGroup, RuleSpec, TopicSpec, TransactionSpec, WatchSpec,
 };
 
@@ -36,7 +36,7 @@ pub(crate) struct Scenario {
     pub(crate) namespace: Option<String>,
     /// Templates and files, by producer group name. Other groups send binary values.
     pub(crate) contents: BTreeMap<String, ContentSpec>,
-    pub(crate) effects: Effects,
+    pub(crate) effects: FlowsAndCommands,
     /// The producer and consumer groups with `observe = "wire"`.
     pub(crate) observed: Vec<String>,
     /// By the name of the producer group.

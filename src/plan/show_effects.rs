@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::model::secret::{mask_command, mask_properties};
-use crate::model::{Effects, HelperRole, Program, Readiness};
+use crate::model::{FlowsAndCommands, HelperRole, Program, Readiness};
 
 pub(super) fn program(label: &str, program: &Program) -> Vec<String> {
     let mut lines = Vec::from_iter((!program.command.is_empty()).then(|| format!("  {label} {:?}", mask_command(&program.command))));
@@ -12,7 +12,7 @@ pub(super) fn program(label: &str, program: &Program) -> Vec<String> {
     lines
 }
 
-pub(crate) fn text(effects: &Effects) -> Vec<String> {
+pub(crate) fn text(effects: &FlowsAndCommands) -> Vec<String> {
     let mut lines = Vec::new();
     for flow in &effects.flows {
         let to = flow.to.name();
@@ -40,7 +40,7 @@ pub(crate) fn text(effects: &Effects) -> Vec<String> {
     lines
 }
 
-pub(super) fn add_json(effects: &Effects, plan: &mut Value) {
+pub(super) fn add_json(effects: &FlowsAndCommands, plan: &mut Value) {
     let command = |program: &Program| mask_command(&program.command);
     let flows = effects.flows.iter().map(|flow| {
         let mut entry = json!({

@@ -1,7 +1,7 @@
 //! The steps of `chaos suite`. Each has its fault's name as its `label`, by which the scorecard finds it.
 
 use crate::model::AppSpec;
-use crate::model::suite::{CLUSTER_FAULTS, FAULTS, Fault};
+use crate::model::suite::{CLUSTER_FAULTS, FAULTS, SuiteFault};
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Targets<'a> {
@@ -22,10 +22,11 @@ fn wait(seconds: u32) -> String {
 
 /// The steps follow each other without fixed times. The application's own faults come first, so that no restart ends a later hang, and new
 /// addresses last, because a client that does not find them cannot be tested further.
-pub(super) fn steps(faults: &[&Fault], targets: Targets<'_>) -> String {
-    let (of_cluster, others): (Vec<&Fault>, Vec<&Fault>) = faults.iter().partition(|fault| FAULTS[..CLUSTER_FAULTS].contains(fault));
+pub(super) fn steps(faults: &[&SuiteFault], targets: Targets<'_>) -> String {
+    let (of_cluster, others): (Vec<&SuiteFault>, Vec<&SuiteFault>) =
+        faults.iter().partition(|fault| FAULTS[..CLUSTER_FAULTS].contains(fault));
     let mut text = String::new();
-    for Fault { name, .. } in others.into_iter().chain(of_cluster) {
+    for SuiteFault { name, .. } in others.into_iter().chain(of_cluster) {
         text.extend(actions(name, targets).iter().map(|action| format!("\n[[step]]\nat = \"0s\"\nlabel = \"{name}\"\n{action}\n")));
     }
     text

@@ -67,8 +67,8 @@ impl LayerSnapshot {
             ControllerChange::BrokerRegistered(after) | ControllerChange::BrokerChanged(after) => {
                 let before = image.brokers.insert(after.broker, after.clone());
                 if let Some(broker) = self.brokers.get_mut(&after.broker) {
-                    let is_unfenced = before.is_some_and(|before| before.is_fenced);
-                    broker.is_awaited = !after.is_fenced && broker.metadata.is_none() && (is_unfenced || broker.is_awaited);
+                    let was_fenced = before.is_some_and(|before| before.is_fenced);
+                    broker.is_awaited = !after.is_fenced && broker.metadata.is_none() && (was_fenced || broker.is_awaited);
                 }
             }
             ControllerChange::BrokerUnregistered { broker } => _ = image.brokers.remove(broker),

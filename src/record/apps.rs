@@ -422,7 +422,7 @@ pub(crate) struct Progress {
 /// Reading or writing that had not resumed when the grace period ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Stall {
-    pub(crate) symptom: Symptom,
+    pub(crate) symptom: StallKind,
     pub(crate) instance: Option<u32>,
     pub(crate) for_us: i64,
     pub(crate) partitions: Vec<TopicPartition>,
@@ -433,14 +433,14 @@ pub(crate) struct Stall {
 }
 
 impl Stall {
-    pub(crate) fn new(symptom: Symptom, instance: Option<u32>, for_us: i64) -> Self {
+    pub(crate) fn new(symptom: StallKind, instance: Option<u32>, for_us: i64) -> Self {
         Self { symptom, instance, for_us, partitions: Vec::new(), unread: Some(0), responses: Vec::new() }
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Symptom {
+pub(crate) enum StallKind {
     NeverFetched,
     /// It has fetched records that it does not commit.
     CommitsStopped,
@@ -457,7 +457,7 @@ pub(crate) enum Symptom {
     NotResumed,
 }
 
-impl Symptom {
+impl StallKind {
     pub(crate) fn is_of_reads(self) -> bool {
         self <= Self::FetchesStopped
     }

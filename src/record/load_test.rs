@@ -34,9 +34,9 @@ pub(crate) struct ProduceCounts {
     /// Each broker's ID, with the sum of the round trips that ended. Divided by the time, it is the mean number of requests in flight.
     #[serde(with = "pairs")]
     pub(crate) round_trips_us: BTreeMap<i32, u64>,
-    /// The sum of the time in which the clients built requests and handled responses.
+    /// The sum of the time in which the clients built requests and handled responses. Only the native producer reports it.
     #[serde(default)]
-    pub(crate) busy_us: u64,
+    pub(crate) busy_us: Option<u64>,
 }
 
 impl ProduceCounts {
@@ -44,7 +44,7 @@ impl ProduceCounts {
         self.requests += other.requests;
         self.batches += other.batches;
         self.bytes += other.bytes;
-        self.busy_us += other.busy_us;
+        self.busy_us = self.busy_us.into_iter().chain(other.busy_us).reduce(u64::saturating_add);
         other.round_trips_us.iter().for_each(|(node, us)| *self.round_trips_us.entry(*node).or_default() += us);
     }
 }

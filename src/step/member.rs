@@ -58,7 +58,9 @@ fn named(arguments: &Fields<'_>, acts: &[Act], scene: &mut Scene<'_>) -> Option<
 }
 
 pub(super) fn apply(Member { group, index }: &Member, act: Act, span: &Range<usize>, scene: &mut Scene<'_>) {
-    scene.members.killed.extend((act == Act::Kill).then(|| group.clone()));
+    if act == Act::Kill {
+        scene.members.killed.insert(group.clone());
+    }
     let Some(state) = scene.members.groups.get_mut(group).and_then(|states| states.get_mut(*index as usize)) else { return };
     let (found, hint) = match (act, std::mem::replace(state, kind_of(act).effect.on_nodes())) {
         (Act::Start, NodeEffect::Exited) | (Act::Unpause | Act::Kill, NodeEffect::Paused) => return,

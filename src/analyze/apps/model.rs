@@ -15,7 +15,7 @@ use crate::ids::{BrokerId, TopicName, TopicPartition};
 use crate::model::thresholds::{COMMIT_INTERVAL, RESUME_TIME};
 use crate::record::apps::{
     AppAudit, AppKind, AppSecond, Capped, Client, ConnectionProblem, Exchange, Exit, Firing, GroupUse, Point, Progress, QUOTED_LINES,
-    Resumed, SkipReason, Symptom, WireCounts,
+    Resumed, SkipReason, StallKind, WireCounts,
 };
 
 const PARTITIONS_NAMED_MAX: usize = 4;
@@ -161,7 +161,7 @@ impl Default for AppWork {
 /// A stall that never ended, with its evidence.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct AppHang {
-    pub(crate) symptom: Symptom,
+    pub(crate) symptom: StallKind,
     pub(crate) instance: Option<u32>,
     pub(crate) start_ms: i64,
     pub(crate) duration_ms: i64,
@@ -373,15 +373,15 @@ impl AppHang {
     /// `` `app` stopped committing at 3.0 s and had not resumed 52.1 s later; 2,650 records of orders/0 and orders/1 were waiting ``.
     pub(crate) fn describe(&self, app: &str) -> String {
         let what = match self.symptom {
-            Symptom::NeverFetched => "had subscribed, but did not fetch new input from",
-            Symptom::CommitsStopped => "stopped committing what it fetched at",
-            Symptom::FetchesNothing => "kept fetching, but stopped advancing at",
-            Symptom::FetchesStopped => "stopped reading at",
-            Symptom::Unacknowledged => "stopped getting acknowledgements at",
-            Symptom::InTransaction => "stopped committing its transactions at",
-            Symptom::CannotWrite => "kept trying to write without success from",
-            Symptom::Silent => "had written regularly, but fell silent at",
-            Symptom::NotResumed => "did no more work after a rule had fired at",
+            StallKind::NeverFetched => "had subscribed, but did not fetch new input from",
+            StallKind::CommitsStopped => "stopped committing what it fetched at",
+            StallKind::FetchesNothing => "kept fetching, but stopped advancing at",
+            StallKind::FetchesStopped => "stopped reading at",
+            StallKind::Unacknowledged => "stopped getting acknowledgements at",
+            StallKind::InTransaction => "stopped committing its transactions at",
+            StallKind::CannotWrite => "kept trying to write without success from",
+            StallKind::Silent => "had written regularly, but fell silent at",
+            StallKind::NotResumed => "did no more work after a rule had fired at",
         };
         let [start, duration] = [self.start_ms, self.duration_ms].map(|ms| seconds(ms * 1_000));
         let mut text = format!("`{app}` {what} {start} s, and had not resumed {duration} s later");
@@ -391,7 +391,7 @@ impl AppHang {
             let named = self.partitions[..self.partitions.len() - more].join(", ");
             let unread = self.unread.map_or_else(|| "an unknown number of records".to_owned(), |count| counted(count as usize, "record"));
             text += &format!("; {unread} unread on {named}{rest}");
-        } else if matches!(self.symptom, Symptom::Silent | Symptom::NotResumed) {
+        } else if matches!(self.symptom, StallKind::Silent | StallKind::NotResumed) {
             text += "; if it may pause, declare `writes = \"irregular\"`";
         }
         text

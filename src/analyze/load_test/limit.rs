@@ -182,7 +182,8 @@ impl Evidence<'_> {
         let cores = observed.generators.values().filter_map(|time| time.cores()).reduce(f64::max).filter(|cores| *cores >= BUSY_PROCESS)?;
         let blocked = observed.is_blocked.values().filter(|is_blocked| **is_blocked).count() as f64;
         // A producer that is busy reads its responses late, so its requests only seem to wait for the broker.
-        let busy = self.requests(group).map(|requests| requests.busy_us as f64 / 1e6 / self.test.seconds / clients(group));
+        let busy =
+            self.requests(group).and_then(|requests| requests.busy_us).map(|us| us as f64 / 1e6 / self.test.seconds / clients(group));
         let sign = match (busy, self.in_flight(group)) {
             (Some(share), _) if share >= EXHAUSTED => format!("the producers were busy for {} of the time", percent(share.min(1.0))),
             (_, Some((_, share))) if share < FEW_IN_FLIGHT => format!("only {} of the allowed requests were in flight", percent(share)),

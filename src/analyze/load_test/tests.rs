@@ -52,7 +52,7 @@ fn limit(seconds: Seconds) -> (LimitKind, bool, Vec<String>) {
     sample = sample.at(0, LoadEvent::Started.into_event());
     for (second, elapsed) in (0..10).zip(1..) {
         let round_trips_us = [(1, (seconds.requests_in_flight * 1e6) as u64)].into();
-        let requests = ProduceCounts { requests: 62, batches: 62, bytes: 1_000_000, round_trips_us, busy_us: seconds.busy_us };
+        let requests = ProduceCounts { requests: 62, batches: 62, bytes: 1_000_000, round_trips_us, busy_us: Some(seconds.busy_us) };
         let cpu_us_total = (seconds.generator_cores * 1e6) as u64 * elapsed;
         let behind = Some(u64::from(seconds.has_lag) * (1_000 - seconds.read) * elapsed);
         sample = sample.second("g", second, |row| {

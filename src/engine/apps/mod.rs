@@ -28,7 +28,7 @@ use self::process::LaunchEnv;
 use self::security::ProgramAccess;
 use self::settle::SharedState;
 use super::dedicated::TaskThread;
-use super::effects::Effects;
+use super::effects::FlowWorkload;
 use super::recorder::lock;
 use super::traffic::{self, Input, Settings, Wire};
 use super::witness::Witness;
@@ -84,7 +84,7 @@ pub(super) fn workloads(plan: &Scenario) -> Workloads<'_> {
     if plan.effects.is_empty() {
         shared.drivers_stopped.cancel();
     } else {
-        workloads.push(Ok(Box::new(Effects::new(plan, shared))));
+        workloads.push(Ok(Box::new(FlowWorkload::new(plan, shared))));
     }
     workloads
 }

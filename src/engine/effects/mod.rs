@@ -44,7 +44,7 @@ use crate::record::event::RunStarted;
 const OUTPUT: &str = "commands";
 
 #[derive(Debug)]
-pub(super) struct Effects<'a> {
+pub(super) struct FlowWorkload<'a> {
     plan: &'a Scenario,
     shared: Arc<SharedState>,
     commands: OnceLock<CommandContext>,
@@ -87,7 +87,7 @@ fn emit(events: &EventSink, clock: &Clock, event: RunEvent) {
     events.emit(clock.now(), event.into_event());
 }
 
-impl<'a> Effects<'a> {
+impl<'a> FlowWorkload<'a> {
     pub(super) fn new(plan: &'a Scenario, shared: Arc<SharedState>) -> Self {
         Self {
             plan,
@@ -204,7 +204,7 @@ impl<'a> Effects<'a> {
     }
 }
 
-impl Workload for Effects<'_> {
+impl Workload for FlowWorkload<'_> {
     fn check(&self) -> Result<Vec<String>, EngineError> {
         for (name, program) in self.plan.effects.programs() {
             check_program(program, &self.plan.directory()).map_err(|reason| failed(name, reason, true))?;

@@ -34,7 +34,7 @@ pub(crate) struct ClientStatus {
     /// The throttle time of a broker that has throttled it within the last second; otherwise 0.
     pub(crate) throttle_ms: u64,
     /// The time that it has spent on requests and responses since the last status. Only the native engine counts it.
-    pub(crate) busy_us: u64,
+    pub(crate) busy_us: Option<u64>,
     /// Per partition with records that wait for an outcome: topic, partition, mark of the oldest.
     pub(crate) unserved: Vec<(TopicName, PartitionIndex, u64)>,
 }

@@ -155,7 +155,7 @@ impl Client for Fake {
             partition_counts: Some(vec![(TopicName::from("orders"), if *self.behaviour.borrow() == Behaviour::Blocks { 0 } else { 1 })]),
             buffer_free_bytes: Some(1_000),
             throttle_ms: 0,
-            busy_us: 0,
+            busy_us: None,
             unserved: in_flight.first().map(|(topic, tag)| (topic.clone(), PartitionIndex(0), tag.mark)).into_iter().collect(),
         }
     }

@@ -288,7 +288,7 @@ impl LineCollector {
             cached: self.uses_all_topics.then(|| client.cached.clone()),
             buffer_free_bytes: client.buffer_free_bytes,
             throttle_ms: self.throttle_ms,
-            busy_us: 0,
+            busy_us: None,
             waiting: Vec::new(),
         };
         ClientSnapshot { index, recorder: Arc::clone(&client.recorder), metrics }

@@ -124,7 +124,7 @@ impl Context {
             ),
             buffer_free_bytes: Some(statistics.queue_free_bytes),
             throttle_ms: statistics.throttle_ms,
-            busy_us: 0,
+            busy_us: None,
             unserved: Vec::new(),
         }
     }

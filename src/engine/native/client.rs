@@ -35,7 +35,7 @@ impl Client for Producer {
             partition_counts: Some(view.partition_counts),
             buffer_free_bytes: Some(view.buffer_free_bytes as u64),
             throttle_ms: self.throttle_ms().into(),
-            busy_us: self.take_busy_us(),
+            busy_us: Some(self.take_busy_us()),
             unserved: view.unserved.into_iter().map(|(topic, partition, oldest, _)| (topic, partition, oldest)).collect(),
         }
     }

@@ -27,7 +27,7 @@ pub(crate) struct ClientMetrics {
     /// The throttle time of a broker that has recently throttled the client; otherwise 0.
     pub(crate) throttle_ms: u64,
     /// The time that it has spent on requests and responses since the last snapshot. Only the native engine counts it.
-    pub(crate) busy_us: u64,
+    pub(crate) busy_us: Option<u64>,
     /// The oldest record of each partition that has records without an outcome.
     pub(crate) waiting: Vec<Unserved>,
 }

@@ -13,7 +13,7 @@ use crate::clock::Moment;
 use crate::ids::TopicPartition;
 use crate::kafka::proxy::Commit;
 use crate::model::thresholds::{MARGIN, PERSISTENT, RESUME_TIME, RETRIES_PER_SECOND, SAMPLES_MIN};
-use crate::record::apps::Symptom;
+use crate::record::apps::StallKind;
 
 const TRANSACTIONS_MAX: usize = 1_000;
 
@@ -136,7 +136,7 @@ impl Pace {
     }
 
     /// Since when its next progress has been due, and why. A transaction from before the last progress is an abandoned producer's.
-    pub(super) fn due_since(&self) -> Option<(Moment, Symptom)> {
+    pub(super) fn due_since(&self) -> Option<(Moment, StallKind)> {
         let expected = match &self.input {
             _ if self.is_irregular || !self.rhythm.is_settled() || self.wrote_only_at_start() => None,
             _ if !self.depends_on_input() => self.since.filter(|_| self.rhythm.is_regular()),
@@ -144,7 +144,7 @@ impl Pace {
         };
         let open = self.transactions.values().map(|open| open.since).filter(|since| Some(*since) >= self.since).min();
         let from = expected.into_iter().chain(open).min()?;
-        Some((from, if open.is_some() { Symptom::InTransaction } else { Symptom::Silent }))
+        Some((from, if open.is_some() { StallKind::InTransaction } else { StallKind::Silent }))
     }
 
     /// The start of a transaction that has been through a stall, and has not ended.

@@ -8,7 +8,7 @@ use crate::clock::Moment;
 use crate::engine::workload::Ending;
 use crate::ids::{TopicName, TopicPartition};
 use crate::model::thresholds::{MARGIN, REQUEST_TIMEOUT};
-use crate::record::apps::Symptom;
+use crate::record::apps::StallKind;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Work {
@@ -24,7 +24,7 @@ pub(super) enum Work {
 #[derive(Clone, Debug)]
 pub(super) struct Pending {
     pub(super) work: Work,
-    pub(super) symptom: Symptom,
+    pub(super) symptom: StallKind,
     /// It has not advanced since then.
     pub(super) since: Moment,
     /// How long such work waits when the application is healthy.
@@ -63,11 +63,11 @@ impl Tracker {
             // An application that reads is judged by its input.
             let must_work = !self.settings.is_job && !self.may_be_silent() && !self.reads.has_inputs();
             let usual = if must_work { self.settings.grace.min(REQUEST_TIMEOUT) } else { Duration::MAX };
-            all.push(Pending { work: Work::AfterRule, symptom: Symptom::NotResumed, since, usual });
+            all.push(Pending { work: Work::AfterRule, symptom: StallKind::NotResumed, since, usual });
         }
         all.extend(self.resends.pending_since().map(|since| Pending {
             work: Work::Retry,
-            symptom: Symptom::Unacknowledged,
+            symptom: StallKind::Unacknowledged,
             since,
             usual: MARGIN,
         }));
@@ -82,25 +82,25 @@ impl Tracker {
         let (pace, mut all) = (&instance.pace, Vec::new());
         let mut add = |symptom, since, usual| all.push(Pending { work: Work::Write(instance.index), symptom, since, usual });
         for (_, since, is_sent) in instance.stalls(now).filter(|(_, since, _)| now.since(*since) >= MARGIN || *since < after) {
-            add(if is_sent { Symptom::Unacknowledged } else { Symptom::Silent }, since, MARGIN);
+            add(if is_sent { StallKind::Unacknowledged } else { StallKind::Silent }, since, MARGIN);
         }
         // Until a transaction has committed, only its timeout says how long one may take.
         let for_commit = if pace.rhythm.has_begun() { pace.allowed() } else { self.transaction_timeout.max(pace.allowed()) };
         match pace.due_since().filter(|_| instance.silent_since(now).is_some() || !pace.has_advanced(after)) {
-            Some((since, Symptom::InTransaction)) if !pace.is_ending_transaction(now) => add(Symptom::InTransaction, since, for_commit),
+            Some((since, StallKind::InTransaction)) if !pace.is_ending_transaction(now) => add(StallKind::InTransaction, since, for_commit),
             Some((since, symptom)) => add(symptom, since, pace.allowed()),
             None => {}
         }
         if let Some(since) = pace.unfinished_since() {
-            add(Symptom::InTransaction, since, for_commit);
+            add(StallKind::InTransaction, since, for_commit);
         }
         if let Some(since) = pace.trying_since().filter(|_| !pace.is_irregular) {
-            add(Symptom::CannotWrite, since, pace.allowed());
+            add(StallKind::CannotWrite, since, pace.allowed());
         }
         // A reader's overdue requests are judged by its partitions.
         for request in self.connections_of(instance).filter_map(|connection| connection.in_flight.unanswered(now)) {
             if !self.reads.has_inputs() && !pace.has_advanced(request.due) {
-                add(Symptom::Unacknowledged, request.due, pace.allowed());
+                add(StallKind::Unacknowledged, request.due, pace.allowed());
             }
         }
         all

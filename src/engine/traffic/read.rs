@@ -13,7 +13,7 @@ use crate::clock::Moment;
 use crate::engine::workload::Ending;
 use crate::ids::{BrokerId, TopicPartition};
 use crate::model::thresholds::{COMMIT_INTERVAL, SUSTAINED};
-use crate::record::apps::Symptom;
+use crate::record::apps::StallKind;
 use crate::record::groups::{GroupEvent, Pause};
 
 /// The application's observed behaviour across all its partitions.
@@ -148,25 +148,25 @@ impl PartitionRead {
             unavailable_us: part(self.unavailable_until),
             blocked_us: part(self.blocked_until),
             busy_us: 0,
-            was_polling: self.symptom(at) == Symptom::FetchesNothing,
+            was_polling: self.symptom(at) == StallKind::FetchesNothing,
             resumed,
         };
         outbox.group(stall.end, GroupEvent::Pause(pause));
     }
 
-    pub(super) fn symptom(&self, now: Moment) -> Symptom {
+    pub(super) fn symptom(&self, now: Moment) -> StallKind {
         let has_read_on = self.wait.since.is_some_and(|since| self.received_at.since(since) > SUSTAINED);
         if self.reader.is_none() {
-            Symptom::NeverFetched
+            StallKind::NeverFetched
         } else if self.backlog.is_decided_by_commits() && self.backlog.unfinished() > 0 && (has_read_on || !self.backlog.has_undelivered())
         {
-            Symptom::CommitsStopped
+            StallKind::CommitsStopped
         } else if now > self.active_until || self.wait.trouble.is_some() {
-            Symptom::FetchesStopped
+            StallKind::FetchesStopped
         } else if self.backlog.is_decided_by_commits() && now.since(self.received_at) < COMMIT_INTERVAL {
-            Symptom::CommitsStopped
+            StallKind::CommitsStopped
         } else {
-            Symptom::FetchesNothing
+            StallKind::FetchesNothing
         }
     }
 

@@ -50,7 +50,7 @@ fn a_start_gets_one_fault_at_each_api_and_a_timeout_is_awaited_once_for_each() {
     });
     let at_start = |trial: &Trial| {
         let faults = trial.parts.iter().map(|part| &part.fault).filter(|fault| fault.needs_first_start());
-        Vec::from_iter(faults.flat_map(Fault::requests).map(|request| request.api.clone()))
+        Vec::from_iter(faults.flat_map(HuntFault::requests).map(|request| request.api.clone()))
     };
     assert!(trials.iter().map(at_start).all(|apis| std::collections::BTreeSet::from_iter(&apis).len() == apis.len()));
     assert!(at_start(&trials[1]).len() >= 4 && summary.faults_left == 0);

@@ -9,10 +9,11 @@ use crate::grammar::raw::Fields;
 use crate::grammar::words;
 use crate::ids::TopicName;
 use crate::model::{
-    AppSpec, CheckSpec, Effects, FlowEnd, FlowSpec, Guarantee, HelperRole, HelperSpec, IdSource, InputCondition, ProducerSpec, Readiness,
+    AppSpec, CheckSpec, FlowEnd, FlowSpec, FlowsAndCommands, Guarantee, HelperRole, HelperSpec, IdSource, InputCondition, ProducerSpec,
+    Readiness,
 };
 
-pub(super) fn read(root: &Fields<'_>, phases: &Fields<'_>, producers: &[ProducerSpec], apps: &[AppSpec], prefix: &str) -> Effects {
+pub(super) fn read(root: &Fields<'_>, phases: &Fields<'_>, producers: &[ProducerSpec], apps: &[AppSpec], prefix: &str) -> FlowsAndCommands {
     let mut names = Names(BTreeSet::new());
     let flows: Vec<FlowSpec> = root.tables("flow").iter().filter_map(|fields| flow(fields, &mut names, apps, prefix)).collect();
     let fed = producers.iter().flat_map(|group| &group.topics).chain(flows.iter().filter_map(|flow| flow.from.topic()));
@@ -20,7 +21,7 @@ pub(super) fn read(root: &Fields<'_>, phases: &Fields<'_>, producers: &[Producer
     let checks: Vec<CheckSpec> = (1..).zip(root.tables("check")).map(|(number, fields)| check(&fields, number, &mut names, &fed)).collect();
     let helpers = root.tables("helper").iter().map(|fields| helper(fields, &mut names)).collect();
     let settle = phases.duration("settle").filter(|_| !flows.is_empty() || !checks.is_empty()).unwrap_or(Duration::ZERO);
-    Effects { flows, checks, helpers, settle }
+    FlowsAndCommands { flows, checks, helpers, settle }
 }
 
 /// The names of flows, checks and helpers. They must be unique, because each names a log file.

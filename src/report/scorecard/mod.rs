@@ -22,7 +22,7 @@ use serde::Serialize;
 
 pub(crate) use self::input::Run;
 use crate::analyze::findings::Verdict;
-use crate::model::suite::{FAULTS, Fault};
+use crate::model::suite::{FAULTS, SuiteFault};
 
 /// The content of `scorecard.json`. Field names are an interface.
 #[derive(Debug, Serialize)]
@@ -38,7 +38,7 @@ pub(crate) struct Scorecard {
     /// Runs excluded from the scores.
     unfinished_runs: Vec<String>,
     /// The faults that were selected and applied to at least one application.
-    faults: Vec<&'static Fault>,
+    faults: Vec<&'static SuiteFault>,
     apps: Vec<AppScore>,
     /// A sentence for each flow of each run.
     #[serde(skip_serializing_if = "Vec::is_empty")]

@@ -11,7 +11,7 @@ use crate::engine::traffic::rhythm::Rhythm;
 use crate::engine::traffic::tracker::{Tracker, instance_of};
 use crate::engine::workload::Ending;
 use crate::model::thresholds::{MARGIN, REQUEST_TIMEOUT, RESUME_TIME};
-use crate::record::apps::{AppEvent, Stall, Symptom};
+use crate::record::apps::{AppEvent, Stall, StallKind};
 
 const PARTITIONS_MAX: usize = 1_000;
 
@@ -107,7 +107,7 @@ impl Tracker {
         let hung: BTreeMap<_, _> =
             hung.iter().filter_map(|one| if let Work::Read(name) = &one.work { Some((name, one)) } else { None }).collect();
         let has_process = self.has_process();
-        let mut stalls: BTreeMap<Symptom, Stall> = BTreeMap::new();
+        let mut stalls: BTreeMap<StallKind, Stall> = BTreeMap::new();
         for (name, read) in &mut self.reads.all {
             let hung = hung.get(name);
             read.is_abandoned |= hung.is_some() || !has_process;

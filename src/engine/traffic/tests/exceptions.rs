@@ -6,7 +6,7 @@ use super::*;
 use crate::ids::GroupProtocol;
 use crate::kafka::admin::GroupView;
 use crate::kafka::proxy::Membership;
-use crate::record::apps::Symptom;
+use crate::record::apps::StallKind;
 
 const REBALANCE_IN_PROGRESS: ErrorCode = ErrorCode(27);
 
@@ -39,7 +39,7 @@ fn pipeline(end: fn(u64) -> i64, commits: impl Fn(u64) -> Option<i64>, writes: i
 
 #[test]
 fn a_reader_that_writes_only_at_its_start_may_then_be_silent() {
-    for (until_ms, expected) in [(4_000, vec![]), (20_000, vec![Symptom::Silent])] {
+    for (until_ms, expected) in [(4_000, vec![]), (20_000, vec![StallKind::Silent])] {
         assert_eq!(symptoms(&pipeline(input, |ms| Some(input(ms)), |ms| ms <= until_ms)), expected);
     }
 }
@@ -94,7 +94,7 @@ fn a_commit_on_giving_up_partitions_does_not_show_that_it_commits_as_it_works() 
 
 #[test]
 fn a_partition_may_belong_to_a_member_outside_the_application() {
-    for (members, expected) in [(&["member", "other"][..], vec![]), (&["member"], vec![Symptom::NeverFetched])] {
+    for (members, expected) in [(&["member", "other"][..], vec![]), (&["member"], vec![StallKind::NeverFetched])] {
         let members = members.iter().map(|id| ((*id).to_owned(), String::new())).collect();
         let view = GroupView { state: "Stable".to_owned(), epoch: None, members };
         let outcome = member().run(60_000, |script, ms| {
@@ -133,7 +133,7 @@ fn a_poll_of_the_coordinator_does_not_undo_a_later_commit() {
 fn a_writer_hangs_on_a_request_that_never_gets_its_response() {
     let mut script = Script::new(Role::App);
     script.request(2, call(100, ApiKey::InitProducerId as i16, Body::Other));
-    assert_eq!(symptoms(&script.run(20_000, |_, _| {})), [Symptom::Unacknowledged]);
+    assert_eq!(symptoms(&script.run(20_000, |_, _| {})), [StallKind::Unacknowledged]);
 }
 
 #[test]

@@ -4,9 +4,9 @@ use super::reading::input;
 use super::*;
 use crate::engine::traffic::{LeaderPoll, LogOffsets};
 use crate::ids::{TopicId, orders};
-use crate::record::apps::{SkipReason, Symptom};
+use crate::record::apps::{SkipReason, StallKind};
 
-pub(super) fn symptoms(outcome: &Outcome) -> Vec<Symptom> {
+pub(super) fn symptoms(outcome: &Outcome) -> Vec<StallKind> {
     outcome.stalls.iter().map(|stall| stall.symptom).collect()
 }
 
@@ -26,7 +26,7 @@ impl Script {
 
 #[test]
 fn a_partition_that_a_sticky_partitioner_has_left_is_not_pending_but_one_of_a_keyed_producer_is() {
-    for (is_keyed, expected) in [(false, vec![]), (true, vec![Symptom::Silent])] {
+    for (is_keyed, expected) in [(false, vec![]), (true, vec![StallKind::Silent])] {
         let outcome = Script::new(Role::App).run(20_000, |script, ms| {
             if ms == 10_000 {
                 script.lose(ms, 1);
@@ -79,7 +79,7 @@ fn a_topic_that_it_reads_back_is_its_work_only_if_it_has_no_other() {
 
 #[test]
 fn the_allowance_covers_a_timeout_and_the_retry_after_it() {
-    for (retries, expected) in [(true, vec![]), (false, vec![Symptom::Unacknowledged])] {
+    for (retries, expected) in [(true, vec![]), (false, vec![StallKind::Unacknowledged])] {
         let mut sent = None;
         let outcome = Script::new(Role::App).run(1_000, |script, ms| match ms {
             1_000 => sent = Some(script.send(ms, 1, 1_000)),
@@ -96,7 +96,7 @@ fn the_allowance_covers_a_timeout_and_the_retry_after_it() {
 
 #[test]
 fn a_first_transaction_may_stay_open_until_its_timeout() {
-    for (timeout_s, expected) in [(600, vec![]), (20, vec![Symptom::InTransaction])] {
+    for (timeout_s, expected) in [(600, vec![]), (20, vec![StallKind::InTransaction])] {
         let mut script = Script::new(Role::App);
         let id = || "job".to_owned();
         script.exchange(0, ApiKey::InitProducerId, Body::InitTransactions { id: id(), timeout: Duration::from_secs(timeout_s) }, None);

@@ -4,7 +4,7 @@ use super::*;
 use crate::engine::traffic::{LeaderPoll, LogOffsets};
 use crate::ids::GroupProtocol;
 use crate::kafka::proxy::Membership;
-use crate::record::apps::Symptom;
+use crate::record::apps::StallKind;
 
 const UNKNOWN_MEMBER_ID: ErrorCode = ErrorCode(25);
 
@@ -136,9 +136,9 @@ fn healthy_consumers_do_not_stall() {
 #[test]
 fn a_consumer_that_stops_for_good_hangs_with_its_symptom() {
     let consumers = [
-        (Consumer { commits: |ms| (ms % 5_000 == 0 && ms <= 50_000).then(|| input(ms)), ..HEALTHY }, Symptom::CommitsStopped, 50_250),
-        (Consumer { fetches: |ms| Some(input(ms.min(50_000))), commits: |_| None, ..HEALTHY }, Symptom::FetchesNothing, 50_250),
-        (Consumer { fetches: |ms| (ms <= 50_000).then(|| input(ms)), commits: |_| None, ..HEALTHY }, Symptom::FetchesStopped, 50_000),
+        (Consumer { commits: |ms| (ms % 5_000 == 0 && ms <= 50_000).then(|| input(ms)), ..HEALTHY }, StallKind::CommitsStopped, 50_250),
+        (Consumer { fetches: |ms| Some(input(ms.min(50_000))), commits: |_| None, ..HEALTHY }, StallKind::FetchesNothing, 50_250),
+        (Consumer { fetches: |ms| (ms <= 50_000).then(|| input(ms)), commits: |_| None, ..HEALTHY }, StallKind::FetchesStopped, 50_000),
         // It reads on for 40 s after its last commit, as rsyslog does when it has lost its coordinator.
         (
             Consumer {
@@ -146,10 +146,10 @@ fn a_consumer_that_stops_for_good_hangs_with_its_symptom() {
                 commits: |ms| (ms % 5_000 == 0 && ms <= 50_000).then(|| input(ms)),
                 ..HEALTHY
             },
-            Symptom::CommitsStopped,
+            StallKind::CommitsStopped,
             50_250,
         ),
-        (Consumer { partitions: |ms| if ms < 50_000 { 1 } else { 2 }, ..HEALTHY }, Symptom::NeverFetched, 50_000),
+        (Consumer { partitions: |ms| if ms < 50_000 { 1 } else { 2 }, ..HEALTHY }, StallKind::NeverFetched, 50_000),
     ];
     for (consumer, symptom, from_ms) in consumers {
         let outcome = consumer.run();
@@ -169,7 +169,7 @@ fn the_unread_records_of_a_stalled_consumer_include_those_that_it_prefetched() {
 #[test]
 fn a_consumer_none_of_whose_commits_succeeds_hangs() {
     let outcome = Consumer { commit_fails: |_| true, ..HEALTHY }.run();
-    assert_eq!(Vec::from_iter(outcome.stalls.iter().map(|stall| stall.symptom)), [Symptom::CommitsStopped]);
+    assert_eq!(Vec::from_iter(outcome.stalls.iter().map(|stall| stall.symptom)), [StallKind::CommitsStopped]);
 }
 
 #[test]
@@ -191,7 +191,7 @@ fn a_commit_that_goes_back_is_recorded_unless_the_consumer_went_back_first() {
 #[test]
 fn a_member_that_keeps_going_back_to_one_record_hangs_although_it_never_commits() {
     let stuck = Consumer { fetches: |ms| Some(if ms > 10_000 && ms % 1_000 == 0 { 200 } else { input(ms) }), commits: |_| None, ..HEALTHY };
-    assert_eq!(Vec::from_iter(stuck.run().stalls.iter().map(|stall| stall.symptom)), [Symptom::FetchesNothing]);
+    assert_eq!(Vec::from_iter(stuck.run().stalls.iter().map(|stall| stall.symptom)), [StallKind::FetchesNothing]);
 
     let fetches = |ms| Some(if (10_001..20_000).contains(&ms) && ms % 1_000 == 0 { 200 } else { input(ms) });
     assert_eq!(Consumer { fetches, ..stuck }.run().stalls, []);

@@ -4,7 +4,7 @@ use super::*;
 use crate::engine::traffic::input::OnWire;
 use crate::ids::ClientPhase;
 use crate::model::{RequestFault, RuleAction, RuleSpec};
-use crate::record::apps::Symptom;
+use crate::record::apps::StallKind;
 
 const REBALANCE_IN_PROGRESS: ErrorCode = ErrorCode(27);
 
@@ -82,7 +82,7 @@ fn a_process_that_never_works_after_a_rule_hangs_unless_it_may_be_silent() {
         });
         Vec::from_iter(outcome.stalls.iter().map(|stall| stall.symptom))
     };
-    assert_eq!(run(service(), u64::MAX), [Symptom::NotResumed]);
+    assert_eq!(run(service(), u64::MAX), [StallKind::NotResumed]);
     assert_eq!(run(service(), 31_000), []);
     assert_eq!(run(Settings { writes_irregularly: true, ..service() }, u64::MAX), []);
 }

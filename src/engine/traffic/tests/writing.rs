@@ -1,7 +1,7 @@
 //! Whole runs that compare broken producers with healthy ones.
 
 use super::*;
-use crate::record::apps::Symptom;
+use crate::record::apps::StallKind;
 
 const COORDINATOR_NOT_AVAILABLE: ErrorCode = ErrorCode(15);
 
@@ -32,7 +32,7 @@ fn transactional(first_ms: u64, failing: std::ops::Range<u64>) -> Outcome {
 #[test]
 fn a_regular_writer_that_falls_silent_hangs_after_the_grace_period() {
     let silent = writer(&service(), |ms| ms <= 10_000);
-    assert_eq!((silent.gaps, silent.stalls[0].symptom, silent.ended_ms), (vec![(10_000, None)], Symptom::Silent, 55_250));
+    assert_eq!((silent.gaps, silent.stalls[0].symptom, silent.ended_ms), (vec![(10_000, None)], StallKind::Silent, 55_250));
 
     let declared = writer(&Settings { writes_irregularly: true, ..service() }, |ms| ms <= 10_000);
     assert_eq!((declared.gaps, declared.stalls, declared.ended_ms), (vec![], vec![], 25_250));
@@ -108,12 +108,12 @@ fn a_transaction_that_cannot_end_is_a_stall_even_if_it_is_the_first() {
     assert_eq!(transactional(5_000, 5_000..20_000).gaps, [(5_250, Some(20_000))]);
 
     let stuck = transactional(1_000, 5_000..u64::MAX);
-    assert_eq!((stuck.gaps, stuck.stalls[0].symptom), (vec![(5_000, None)], Symptom::InTransaction));
+    assert_eq!((stuck.gaps, stuck.stalls[0].symptom), (vec![(5_000, None)], StallKind::InTransaction));
 }
 
 #[test]
 fn a_late_acknowledgement_is_no_recovery_until_its_transaction_ends() {
-    for (ends, expected) in [(false, &[Symptom::InTransaction][..]), (true, &[])] {
+    for (ends, expected) in [(false, &[StallKind::InTransaction][..]), (true, &[])] {
         let id = || "copier".to_owned();
         let mut pending = None;
         let outcome = Script::new(Role::App).run(5_000, |script, ms| {
@@ -158,7 +158,7 @@ fn a_different_batch_at_an_acknowledged_offset_is_no_retry() {
 
 #[test]
 fn a_producer_that_never_gets_its_id_hangs_although_it_has_no_rhythm() {
-    for (retries, expected) in [(false, &[Symptom::CannotWrite][..]), (true, &[])] {
+    for (retries, expected) in [(false, &[StallKind::CannotWrite][..]), (true, &[])] {
         let outcome = Script::new(Role::App).run(20_000, |script, ms| match ms {
             1_000 => script.exchange(ms, ApiKey::InitProducerId, Body::Other, Some(ErrorCode::REQUEST_TIMED_OUT)),
             2_000 if retries => script.exchange(ms, ApiKey::InitProducerId, Body::Other, None),
@@ -170,7 +170,7 @@ fn a_producer_that_never_gets_its_id_hangs_although_it_has_no_rhythm() {
 
 #[test]
 fn a_producer_that_keeps_looking_for_a_broker_hangs_although_it_has_no_rhythm() {
-    for (every_ms, expected) in [(250, &[Symptom::CannotWrite][..]), (1_000, &[])] {
+    for (every_ms, expected) in [(250, &[StallKind::CannotWrite][..]), (1_000, &[])] {
         let outcome = Script::new(Role::App).run(20_000, |script, ms| {
             if ms == 250 {
                 script.write(ms, 1, 0);
