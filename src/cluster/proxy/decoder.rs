@@ -105,14 +105,17 @@ impl Decoder {
         })
     }
 
-    /// The next bytes or end of stream to write to the client. Sets `has_changed` if a frame has left the flow.
+    /// The next bytes or end of stream to write to the client. Sets `has_changed` if a frame has left the flow, or a delay has
+    /// begun, which needs a timer.
     pub(super) fn due(&mut self, flow: &mut Flow, now: Moment, rng: &mut ChaCha12Rng, has_changed: &mut bool) -> Option<Due<'_>> {
         if self.outgoing.is_empty() {
+            let timer = self.tap.next_at(now);
             let arrived = || flow.pop(Side::Client, now).inspect(|_| *has_changed = true);
             let Some(next) = self.with_tap(now, rng, |tap, context| tap.next_response(arrived, context)) else {
                 return Some(Due::StreamEnd(StreamEnd::Reset));
             };
             self.outgoing = next.unwrap_or_default();
+            *has_changed |= self.tap.next_at(now) != timer;
         }
         match flow.due(Side::Client, now) {
             _ if !self.outgoing.is_empty() => Some(Due::Bytes(&self.outgoing)),

@@ -17,6 +17,7 @@ use crate::clock::{Clock, Moment};
 use crate::ids::BrokerId;
 use crate::kafka::proxy::{Fault, ProxyEvent, Rule};
 use crate::kafka::wire::frame::{decode_response, encode_request, encode_response};
+use crate::model::{ClientFault, ClientLinks};
 
 /// Only turns a hang into a failure.
 const HANG_TIMEOUT: Duration = Duration::from_secs(60);
@@ -204,4 +205,20 @@ async fn a_request_waits_for_the_action_that_it_triggers() {
     assert!(timeout(Duration::from_millis(100), &mut requested).await.is_err());
     drop(trigger);
     assert_eq!(frame(&mut requested.await).await, metadata_request()[4..]);
+}
+
+/// The request is there before the proxy has reached the broker, so nothing else happens on the connection when the delay begins.
+#[tokio::test]
+async fn a_delayed_response_of_the_proxy_itself_arrives() {
+    let (links, reader) = tokio::sync::watch::channel(Arc::default());
+    let set_link = |fault| links.send_modify(|links: &mut Arc<ClientLinks>| Arc::make_mut(links).set(BrokerId(1), None, fault));
+    set_link(ClientFault::BlackHole);
+    let rules = vec![Rule::always(Fault::Delay { api: 18, delay: Duration::from_millis(50) })];
+    let harness = Harness::with(ProxyConfig { rules, links: Some(reader), ..Default::default() }).await;
+    let mut client = harness.client().await;
+    // ApiVersions of version 99, with the correlation ID 7.
+    client.write_all(&[0, 0, 0, 10, 0, 18, 0, 99, 0, 0, 0, 7, 0, 0]).await.unwrap();
+    sleep(Duration::from_millis(100)).await;
+    set_link(ClientFault::None);
+    assert_eq!(frame(&mut client).await[..6], [0, 0, 0, 7, 0, 35]);
 }
