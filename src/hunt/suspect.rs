@@ -18,7 +18,7 @@ pub(super) const REPEATS_MIN: u32 = 3;
 /// With time to spare, it gets this many.
 pub(super) const REPEATS_MAX: u32 = 10;
 
-/// Up to this many faults are removed one at a time. More are halved.
+/// Up to this many faults are removed one at a time. More are halved, and then removed by quarters.
 const FEW: usize = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -136,6 +136,7 @@ impl Suspect {
             if symptom.is_some() {
                 self.best = outcome.fired.iter().map(|fired| fired.part.clone()).collect();
                 self.candidates.clear();
+                (self.repeats, self.reproduced, self.has_waited) = (1, 1, false);
             }
             return self.add_candidates(outcome.fired.last().filter(|_| symptom.is_some()).map_or(0, |fired| fired.times));
         }
@@ -151,6 +152,10 @@ impl Suspect {
         if symptom.is_some() {
             self.reproduced += 1;
             self.has_waited |= is_full_wait;
+            if self.best.len() > FEW && self.smaller(0).iter().any(|candidate| !self.tried.contains(candidate)) {
+                self.stage = SuspectStage::Isolating;
+                return self.add_candidates(0);
+            }
         } else if is_full_wait && !self.has_waited && outcome.waited >= recovery_limit {
             (self.stage, self.recoveries) = (SuspectStage::Slow(outcome.waited.as_secs()), 1);
             return;
@@ -186,17 +191,27 @@ impl Suspect {
         std::mem::replace(&mut only.fault, stronger) != only.fault
     }
 
-    /// Adds the smaller variants of `best`, and ends the isolation if there are none. A lone fault has just fired `times` times.
-    fn add_candidates(&mut self, times: u64) {
-        let smaller: Vec<Vec<TrialFault>> = match &self.best[..] {
+    /// The smaller variants of `best`. A lone fault has just fired `times` times.
+    fn smaller(&self, times: u64) -> Vec<Vec<TrialFault>> {
+        match &self.best[..] {
             [only] => shorter(&only.fault, times).into_iter().map(|fault| vec![TrialFault { fault, ..only.clone() }]).collect(),
             few if few.len() <= FEW => (0..few.len()).map(|left_out| [&few[..left_out], &few[left_out + 1..]].concat()).collect(),
             many => {
                 let (first, second) = many.split_at(many.len() / 2);
-                vec![second.to_vec(), first.to_vec()]
+                let mut variants = vec![second.to_vec(), first.to_vec()];
+                // The symptom can need a fault from each half. That search is worth its trials only for a symptom that recurs.
+                if self.has_recurred {
+                    let bound = |quarter: usize| quarter * many.len() / 4;
+                    variants.extend((0..4).map(|quarter| [&many[..bound(quarter)], &many[bound(quarter + 1)..]].concat()));
+                }
+                variants
             }
-        };
-        self.candidates.extend(smaller);
+        }
+    }
+
+    /// Adds the smaller variants of `best`, and ends the isolation if there are none.
+    fn add_candidates(&mut self, times: u64) {
+        self.candidates.extend(self.smaller(times));
         let mut seen = self.tried.clone();
         self.candidates.retain(|candidate| {
             let is_new = !seen.contains(candidate);

@@ -123,3 +123,38 @@ fn the_search_goes_on_while_a_suspect_keeps_a_broker_kill_waiting() {
     let left = Vec::from_iter(search.entries.iter().filter(|entry| search.is_left(entry)).map(|entry| entry.fault.kills_broker()));
     assert_eq!(left, [true, true]);
 }
+
+#[test]
+fn an_existing_cluster_is_not_changed_and_only_an_application_with_sasl_has_sessions() {
+    let words = ["leaders move", "the broker coordinator-of", "created again", "unread records", "SASL session", "is restarted"];
+    let listed = |settings| {
+        let mut search = Search::new(settings);
+        continue_hunt(&mut search, 10 * TEN_MINUTES, |trial| simulate(trial, &|_, _| None));
+        let coverage = search.summary(false).coverage;
+        words.map(|words| coverage.iter().any(|fault| fault.description.contains(words)))
+    };
+    assert_eq!(listed(Settings::default()), [true, true, true, true, false, true]);
+    assert_eq!(
+        listed(Settings { is_existing_cluster: true, has_sasl: true, ..Settings::default() }),
+        [false, false, false, false, true, true]
+    );
+}
+
+#[test]
+fn a_crash_at_the_start_of_a_second_instance_is_not_blamed_on_retries() {
+    let remarks = hunt(&on("another instance joins", SymptomKind::Crash)).remarks;
+    assert!(!remarks.is_empty() && remarks.iter().all(|remark| remark.contains("which can be by design")), "{remarks:?}");
+}
+
+#[test]
+fn a_symptom_that_needs_the_first_and_the_last_fault_of_a_trial_is_reduced_to_those() {
+    let mut needed: Vec<HuntFault> = Vec::new();
+    let summary = hunt_with(3 * TEN_MINUTES, |trial| {
+        if needed.is_empty() && trial.parts.len() >= 8 {
+            needed = [0, trial.parts.len() - 1].map(|at| trial.parts[at].fault.clone()).into();
+        }
+        let has_both = needed.iter().all(|fault| trial.parts.iter().any(|part| part.fault == *fault));
+        simulate(trial, &|_, fault| (has_both && needed.last() == Some(fault)).then_some(SymptomKind::RequestLoop))
+    });
+    assert_eq!(descriptions(&summary.findings), [format!("RequestLoop after {}; {}", needed[0], needed[1])]);
+}
