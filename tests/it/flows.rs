@@ -157,3 +157,18 @@ fn a_stored_flow_opens_without_its_files_and_its_ids_stay_text() {
     }
     assert!(!run.to_string().contains("private-customer"));
 }
+
+#[test]
+fn a_condition_or_a_source_that_cannot_work_is_rejected() {
+    let avro = feeding("{ template-file = 't.json', avro = { schema = 'o.avsc', id = 1 } }");
+    let rows = [
+        (feeding("{}"), "from = 'orders'\nwhen = 'amount > 1'", "`when` is not a condition"),
+        (avro, "from = 'orders'\nwhen = '/amount > 1'", "a JSON pointer needs JSON values"),
+        (feeding("{}"), "source = ['true']\nid = 'key'", "the lines of `source` have no key"),
+        (feeding("{}"), "source = ['true']", "--allow-exec"),
+    ];
+    for (plan, keys, expected) in rows {
+        let (code, output) = outcome(&["run", "in/p.toml"], &format!("{plan}[[flow]]\nto = 'out'\n{keys}\n"));
+        assert!(code == Some(2) && output.contains(expected), "{keys}: {output}");
+    }
+}

@@ -142,3 +142,24 @@ fn a_hunt_rejects_bad_options_before_it_creates_anything() {
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0, "{arguments:?}");
     }
 }
+
+#[test]
+fn compare_sets_a_key_in_every_variant() {
+    let (exit, output) = outcome("compare", APP, &["--vary", "seed=1,2", "--set", "apps.a.count=many", "--dry-run"]);
+    assert!(exit == Some(2) && output.contains("count"), "{output}");
+    assert_eq!(outcome("compare", APP, &["--vary", "seed=1,2", "--set", "apps.a.count=2", "--dry-run"]).0, Some(0));
+}
+
+#[test]
+fn unusable_security_is_rejected_before_a_cluster_starts() {
+    let rows: [(&[&str], i32, &str); 4] = [
+        (&["--security", "sasl_ssl"], 3, "container engine"),
+        (&["--security", "TLS"], 2, "SASL_SSL"),
+        (&["--security", "SASL_PLAINTEXT", "--certificate", "p.toml"], 2, "SASL_PLAINTEXT does not use certificates"),
+        (&["--security", "SSL", "--certificate", "p.toml"], 2, "p.toml: no CERTIFICATE section found"),
+    ];
+    for (options, code, expected) in rows {
+        let (exit, output) = outcome("run", "", &[options, &["--", "sleep", "1"]].concat());
+        assert!(exit == Some(code) && output.contains(expected), "{options:?}: {output}");
+    }
+}
