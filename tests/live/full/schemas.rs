@@ -3,7 +3,8 @@
 use serde_json::{Value, json};
 
 use super::flows::path;
-use crate::program::{Results, run_once};
+use crate::program::run_once;
+use crate::results::Results;
 use crate::support;
 
 /// The orders that the application has logged.
