@@ -1,5 +1,7 @@
 //! Checks JSON values against a JSON Schema.
 
+use std::panic::AssertUnwindSafe;
+
 use jsonschema::{Retrieve, Uri};
 use serde_json::Value;
 
@@ -12,8 +14,9 @@ const HINT: &str = "give a JSON Schema of draft 4 to 2020-12";
 /// The values of these keywords are data, in which `$ref` has no meaning.
 const DATA_KEYWORDS: [&str; 4] = ["const", "default", "enum", "examples"];
 
+/// A released type that is unwind safe holds this one. A check does not change the schema.
 #[derive(Debug)]
-pub(super) struct Validator(jsonschema::Validator);
+pub(super) struct Validator(AssertUnwindSafe<jsonschema::Validator>);
 
 /// The schemas that have been read, by their names.
 struct Imported(Vec<(String, Value)>);
@@ -71,7 +74,7 @@ impl Validator {
         let validator = options.build(&own).map_err(|error| {
             ContentError::new(&spec.schema_file, format!("invalid JSON Schema at #{}: {error}", error.instance_path), HINT)
         })?;
-        Ok((Self(validator), files))
+        Ok((Self(AssertUnwindSafe(validator)), files))
     }
 
     pub(super) fn check(&self, json: &[u8]) -> Result<(), String> {
