@@ -6,6 +6,13 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+/// The values of `security.protocol`.
+pub(crate) const SECURITY_PROTOCOLS: [&str; 4] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
+
+pub(crate) fn security_protocol(has_tls: bool, has_sasl: bool) -> &'static str {
+    SECURITY_PROTOCOLS[2 * usize::from(has_sasl) + usize::from(has_tls)]
+}
+
 /// `node.id` of a Kafka node: a broker, a controller or both. Bootstrap entries have negative ids (-1, -2, ...), as in the Java client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display)]
 #[serde(transparent)]

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::model::AppSecurity;
+use crate::ids::SECURITY_PROTOCOLS;
 use crate::model::units::show_duration;
 
 #[derive(Debug, clap::Args)]
@@ -23,7 +23,7 @@ pub(super) struct CommandArgs {
     /// The command's security.protocol, such as SASL_SSL
     ///
     /// Its proxy offers this, and authenticates to the cluster itself. With TLS, {ca} in its arguments names the CA's file.
-    #[arg(long, value_name = "PROTOCOL", requires = "command", ignore_case = true, hide_possible_values = true, value_parser = AppSecurity::PROTOCOLS)]
+    #[arg(long, value_name = "PROTOCOL", requires = "command", ignore_case = true, hide_possible_values = true, value_parser = SECURITY_PROTOCOLS)]
     security: Option<String>,
     /// PEM files with the proxy's certificate and key, separated by commas [default: generated]
     #[arg(long, value_name = "FILE", requires = "security", value_delimiter = ',', value_parser = absolute)]

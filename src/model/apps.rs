@@ -43,10 +43,8 @@ pub(crate) struct AppSecurity {
 }
 
 impl AppSecurity {
-    pub(crate) const PROTOCOLS: [&str; 4] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
-
     pub(crate) fn protocol(&self) -> &'static str {
-        Self::PROTOCOLS[2 * usize::from(self.has_sasl) + usize::from(self.has_tls)]
+        crate::ids::security_protocol(self.has_tls, self.has_sasl)
     }
 }
 

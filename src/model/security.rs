@@ -49,11 +49,6 @@ impl SecuritySpec {
     /// Kafka's name of the protocol.
     #[must_use]
     pub fn protocol(&self) -> &'static str {
-        match (self.tls, self.login.is_some()) {
-            (true, false) => "SSL",
-            (true, true) => "SASL_SSL",
-            (false, true) => "SASL_PLAINTEXT",
-            (false, false) => "PLAINTEXT",
-        }
+        crate::ids::security_protocol(self.tls, self.login.is_some())
     }
 }

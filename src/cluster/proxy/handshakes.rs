@@ -10,7 +10,7 @@ use tokio_util::either::Either;
 use crate::clock::{Clock, Moment};
 use crate::ids::HostPort;
 use crate::kafka::net::security::{HandshakeError, Security, ServerTls, Session, Stream};
-use crate::kafka::wire::frame::FrameReader;
+use crate::kafka::wire::frame::{FrameReader, with_length};
 
 pub(super) type ClientStream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 
@@ -56,7 +56,7 @@ impl BrokerSession {
 
     /// Authenticates again, between two requests and between two responses. Responses to earlier requests go to `earlier`.
     pub(super) async fn renew(self, broker: &mut Stream<TcpStream>, clock: &Clock, earlier: &mut Vec<Bytes>) -> io::Result<Option<Self>> {
-        let with_prefix = |frame: Bytes| earlier.push([&(frame.len() as u32).to_be_bytes()[..], &frame].concat().into());
+        let with_prefix = |frame: Bytes| earlier.push(with_length(&frame));
         let began = clock.now();
         let session = self.session.renew(broker, &mut FrameReader::default(), with_prefix).await.map_err(io::Error::other)?;
         Ok(session.map(|session| Self::new(session, began)))

@@ -1,4 +1,4 @@
-//! The TLS and SASL between a program and its proxy: what the proxy offers, and what the program is told.
+//! The TLS and SASL between a program and its proxy: what the proxy offers, and the settings that the program gets.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};

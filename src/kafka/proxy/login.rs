@@ -11,21 +11,20 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use kafka_protocol::messages::{ApiKey, SaslAuthenticateResponse, SaslHandshakeResponse};
 use kafka_protocol::protocol::StrBytes;
-use ring::{digest, hmac, pbkdf2};
 
 use super::model::Call;
 use super::reader::FieldReader;
 use super::request::{Header, has_version};
 use crate::clock::Moment;
 use crate::kafka::wire::error::ErrorCode;
-use crate::kafka::wire::frame::encode_response;
+use crate::kafka::wire::frame::{encode_response, with_length};
 use crate::kafka::wire::names::api_name;
+use crate::kafka::wire::scram::{ScramHash, ScramKeys};
 
 /// The mechanisms with one message, and the response to it.
 const SIMPLE: [(&str, &str); 3] = [("PLAIN", ""), ("OAUTHBEARER", ""), ("AWS_MSK_IAM", r#"{"version":"2020_10_22","request-id":"chaos"}"#)];
 
-const SCRAM: [(&str, hmac::Algorithm, pbkdf2::Algorithm); 2] =
-    [("SCRAM-SHA-256", hmac::HMAC_SHA256, pbkdf2::PBKDF2_HMAC_SHA256), ("SCRAM-SHA-512", hmac::HMAC_SHA512, pbkdf2::PBKDF2_HMAC_SHA512)];
+const SCRAM: [(&str, ScramHash); 2] = [("SCRAM-SHA-256", ScramHash::Sha256), ("SCRAM-SHA-512", ScramHash::Sha512)];
 
 /// The proxy protects nothing, so its salt and its part of the nonce need not be random.
 const SALT: &str = "chaos";
@@ -39,33 +38,14 @@ pub(crate) struct LoginPolicy {
     is_required: bool,
     /// As `connections.max.reauth.ms`.
     session: Option<Duration>,
-    scram: Vec<ScramKeys>,
-}
-
-#[derive(derive_more::Debug)]
-#[debug("ScramKeys({mechanism})")]
-struct ScramKeys {
-    mechanism: &'static str,
-    client_key: hmac::Tag,
-    stored_key: hmac::Key,
-    server_key: hmac::Key,
+    /// The keys of each mechanism.
+    scram: Vec<(&'static str, ScramKeys)>,
 }
 
 impl LoginPolicy {
     pub(crate) fn required(password: &str, session: Option<Duration>) -> Self {
-        let keys = |(mechanism, algorithm, derivation): (&'static str, hmac::Algorithm, pbkdf2::Algorithm)| {
-            let mut salted = vec![0; algorithm.digest_algorithm().output_len()];
-            pbkdf2::derive(derivation, ITERATIONS, SALT.as_bytes(), password.as_bytes(), &mut salted);
-            let salted = hmac::Key::new(algorithm, &salted);
-            let client_key = hmac::sign(&salted, b"Client Key");
-            let stored_key = hmac::Key::new(algorithm, digest::digest(algorithm.digest_algorithm(), client_key.as_ref()).as_ref());
-            ScramKeys {
-                mechanism,
-                client_key,
-                stored_key,
-                server_key: hmac::Key::new(algorithm, hmac::sign(&salted, b"Server Key").as_ref()),
-            }
-        };
+        let keys =
+            |(mechanism, hash): (_, ScramHash)| (mechanism, ScramKeys::new(hash, &hash.salted(password, SALT.as_bytes(), ITERATIONS)));
         Self { is_required: true, session, scram: SCRAM.map(keys).into() }
     }
 }
@@ -132,16 +112,15 @@ impl Login {
 
     /// The frame that answers a token without a request header, as clients send them after a SaslHandshake of version 0.
     pub(super) fn respond_to_token(&mut self, token: &[u8], now: Moment) -> Result<Bytes, String> {
-        let response = self.exchange(token, now)?;
-        Ok([&(response.len() as u32).to_be_bytes()[..], response.as_bytes()].concat().into())
+        Ok(with_length(self.exchange(token, now)?.as_bytes()))
     }
 
     fn handshake(&mut self, mechanism: &str) -> SaslHandshakeResponse {
         let simple = SIMPLE.iter().find(|(name, _)| *name == mechanism).map(|(_, response)| LoginStage::Simple(response));
-        let stage = simple.or_else(|| self.policy.scram.iter().position(|keys| keys.mechanism == mechanism).map(LoginStage::ScramFirst));
+        let stage = simple.or_else(|| self.policy.scram.iter().position(|(name, _)| *name == mechanism).map(LoginStage::ScramFirst));
         let error_code = if stage.is_some() { 0 } else { ErrorCode::UNSUPPORTED_SASL_MECHANISM.0 };
         self.stage = stage.unwrap_or(LoginStage::Anonymous);
-        let offered = SIMPLE.iter().map(|(name, _)| *name).chain(self.policy.scram.iter().map(|keys| keys.mechanism));
+        let offered = SIMPLE.iter().map(|(name, _)| *name).chain(self.policy.scram.iter().map(|(name, _)| *name));
         SaslHandshakeResponse::default().with_error_code(error_code).with_mechanisms(offered.map(StrBytes::from_static_str).collect())
     }
 
@@ -159,14 +138,12 @@ impl Login {
                 return Ok(first);
             }
             LoginStage::ScramLast(index, earlier) => {
-                let (keys, (without_proof, proof)) = (&self.policy.scram[index], token.rsplit_once(",p=").ok_or(MALFORMED)?);
+                let (keys, (without_proof, proof)) = (&self.policy.scram[index].1, token.rsplit_once(",p=").ok_or(MALFORMED)?);
                 let messages = format!("{earlier},{without_proof}");
-                let signature = hmac::sign(&keys.stored_key, messages.as_bytes());
-                let expected = Vec::from_iter(keys.client_key.as_ref().iter().zip(signature.as_ref()).map(|(key, byte)| key ^ byte));
-                if BASE64.encode(expected) != proof {
+                if BASE64.encode(keys.client_proof(&messages)) != proof {
                     return Err(WRONG_PASSWORD);
                 }
-                format!("v={}", BASE64.encode(hmac::sign(&keys.server_key, messages.as_bytes())))
+                format!("v={}", BASE64.encode(keys.server_signature(&messages)))
             }
         };
         self.stage = LoginStage::Authenticated(self.policy.session.map(|session| now + session));

@@ -95,6 +95,11 @@ pub(crate) fn encode_response<R: Encodable + HeaderVersion>(correlation_id: i32,
     Ok(frame.freeze())
 }
 
+/// Puts the 4 bytes of length before a frame's content.
+pub(crate) fn with_length(content: &[u8]) -> Bytes {
+    [&(content.len() as u32).to_be_bytes()[..], content].concat().into()
+}
+
 /// Cuts a byte stream into response frames.
 #[derive(Debug, Default)]
 pub struct FrameReader {

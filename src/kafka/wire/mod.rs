@@ -20,6 +20,7 @@ pub(crate) mod producer_messages;
 mod proxy_layouts;
 pub mod records;
 mod request_layouts;
+pub(crate) mod scram;
 pub(crate) mod step_marker;
 pub(crate) mod validate;
 pub mod versions;

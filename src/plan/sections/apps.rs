@@ -2,7 +2,8 @@
 
 use crate::grammar::Presence::{Default, Optional, Required};
 use crate::grammar::{Key, Kind, NAME, OneOf, PATH, Table, arguments, key};
-use crate::model::{AppSecurity, MEMBERS_MAX};
+use crate::ids::SECURITY_PROTOCOLS;
+use crate::model::MEMBERS_MAX;
 
 pub(super) const TEXT: Kind = Kind::Text { what: "a string", pattern: "" };
 pub(super) const PORT: Kind = Kind::Integer { min: 1, max: u16::MAX as u64 };
@@ -96,7 +97,7 @@ static SECURITY: Table = arguments(
     &[
         key(
             "protocol",
-            Kind::Choice { words: &AppSecurity::PROTOCOLS },
+            Kind::Choice { words: &SECURITY_PROTOCOLS },
             Required,
             "protocol = \"SASL_SSL\"",
             "The application's `security.protocol`.",

@@ -62,12 +62,7 @@ pub struct Security {
 /// Kafka's name of a protocol (`security.protocol`).
 #[must_use]
 pub fn protocol(tls: bool, sasl: bool) -> &'static str {
-    match (tls, sasl) {
-        (false, false) => "PLAINTEXT",
-        (true, false) => "SSL",
-        (false, true) => "SASL_PLAINTEXT",
-        (true, true) => "SASL_SSL",
-    }
+    crate::ids::security_protocol(tls, sasl)
 }
 
 /// A stream that is ready for requests.

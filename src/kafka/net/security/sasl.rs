@@ -10,11 +10,12 @@ use kafka_protocol::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
 use kafka_protocol::protocol::{Request, StrBytes};
 
 use super::error::HandshakeError;
-use super::scram::{Hash, SaltedCache, Scram, ScramError, nonce};
+use super::scram::{SaltedCache, Scram, ScramError, nonce};
 use super::secret::Secret;
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::frame::{WireError, correlation_id_of, decode_response, encode_request};
 use crate::kafka::wire::producer_messages::{API_VERSIONS_VERSION_MAX, DecodedApiVersions, decode_api_versions, encode_api_versions};
+use crate::kafka::wire::scram::ScramHash;
 
 /// The only version that wraps tokens in Kafka requests. Supported since Kafka 1.0.
 const HANDSHAKE_VERSION: i16 = 1;
@@ -207,8 +208,8 @@ impl<'a> Login<'a> {
                 self.stage = LoginStage::Plain;
                 return self.send_token(&format!("\0{user}\0{}", password.expose()));
             }
-            Mechanism::ScramSha256 => Hash::Sha256,
-            Mechanism::ScramSha512 => Hash::Sha512,
+            Mechanism::ScramSha256 => ScramHash::Sha256,
+            Mechanism::ScramSha512 => ScramHash::Sha512,
         };
         let scram = Scram::new(hash, user, password, salted, nonce()?);
         let first = scram.client_first();

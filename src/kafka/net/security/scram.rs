@@ -8,10 +8,10 @@ use std::sync::{Mutex, PoisonError};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use ring::rand::SecureRandom;
-use ring::{digest, hmac, pbkdf2};
 
 use super::sasl::{Credentials, Mechanism};
 use super::secret::Secret;
+use crate::kafka::wire::scram::{ScramHash, ScramKeys};
 
 /// As in Java, fewer iterations are rejected.
 const ITERATIONS_MIN: u32 = 4096;
@@ -45,12 +45,6 @@ pub enum ScramError {
     NoRandomness,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Hash {
-    Sha256,
-    Sha512,
-}
-
 /// Caches the salted password, as RFC 5802 allows. It is expensive by design and the same for all connections, so computing it for each
 /// would slow down the load generator. The Java client does not cache it.
 #[derive(Default, derive_more::Debug)]
@@ -65,12 +59,12 @@ struct SaltedPassword {
 
 impl SaltedCache {
     /// Returns the salted password. Concurrent callers wait for a single computation.
-    fn get(&self, hash: Hash, password: &Secret, salt: &[u8], iterations: NonZeroU32) -> Vec<u8> {
+    fn get(&self, hash: ScramHash, password: &Secret, salt: &[u8], iterations: NonZeroU32) -> Vec<u8> {
         let mut cached = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         match &*cached {
             Some(cached) if cached.salt == salt && cached.iterations == iterations => cached.salted.clone(),
             _ => {
-                let salted = hash.salted(password, salt, iterations);
+                let salted = hash.salted(password.expose(), salt, iterations);
                 *cached = Some(SaltedPassword { salt: salt.to_vec(), iterations, salted: salted.clone() });
                 salted
             }
@@ -80,7 +74,7 @@ impl SaltedCache {
 
 #[derive(Debug)]
 pub(super) struct Scram<'a> {
-    hash: Hash,
+    hash: ScramHash,
     password: &'a Secret,
     salted: &'a SaltedCache,
     client_nonce: String,
@@ -92,7 +86,7 @@ pub(super) struct Scram<'a> {
 #[derive(derive_more::Debug)]
 #[debug("[hidden]")]
 struct ServerProof {
-    server_key: hmac::Key,
+    keys: ScramKeys,
     auth_message: String,
 }
 
@@ -117,12 +111,12 @@ impl ScramVerifier {
     /// The mechanism is not SCRAM, or the random number generator failed.
     pub fn of(credentials: &Credentials) -> Result<Self, ScramError> {
         let (mechanism, hash) = match credentials.mechanism {
-            Mechanism::ScramSha256 => (1, Hash::Sha256),
-            Mechanism::ScramSha512 => (2, Hash::Sha512),
+            Mechanism::ScramSha256 => (1, ScramHash::Sha256),
+            Mechanism::ScramSha512 => (2, ScramHash::Sha512),
             Mechanism::Plain => return Err(ScramError::OtherMechanism(Mechanism::Plain.name())),
         };
         let salt = nonce()?.into_bytes();
-        let salted_password = hash.salted(&credentials.password, &salt, NonZeroU32::MIN.saturating_add(ITERATIONS_MIN - 1));
+        let salted_password = hash.salted(credentials.password.expose(), &salt, NonZeroU32::MIN.saturating_add(ITERATIONS_MIN - 1));
         Ok(Self { mechanism, iterations: ITERATIONS_MIN.cast_signed(), salt, salted_password })
     }
 }
@@ -136,7 +130,7 @@ pub(super) fn nonce() -> Result<String, ScramError> {
 
 impl<'a> Scram<'a> {
     /// `salted` must be used with this password only.
-    pub(super) fn new(hash: Hash, user: &str, password: &'a Secret, salted: &'a SaltedCache, client_nonce: String) -> Self {
+    pub(super) fn new(hash: ScramHash, user: &str, password: &'a Secret, salted: &'a SaltedCache, client_nonce: String) -> Self {
         let user = user.replace('=', "=3D").replace(',', "=2C");
         let client_first_bare = format!("n={user},r={client_nonce}");
         Self { hash, password, salted, client_nonce, client_first_bare, expected: None }
@@ -158,16 +152,12 @@ impl<'a> Scram<'a> {
         let iterations: u32 = field(server_first, 'i').and_then(|count| count.parse().ok()).ok_or(ScramError::Malformed('i'))?;
         let accepted = Some(iterations).filter(|count| (ITERATIONS_MIN..=ITERATIONS_MAX).contains(count)).and_then(NonZeroU32::new);
         let salted = self.salted.get(self.hash, self.password, &salt, accepted.ok_or(ScramError::Iterations(iterations))?);
-        let salted = self.hash.key(&salted);
+        let keys = ScramKeys::new(self.hash, &salted);
 
         let without_proof = format!("c=biws,r={nonce}");
         let auth_message = format!("{},{server_first},{without_proof}", self.client_first_bare);
-        let client_key = hmac::sign(&salted, b"Client Key");
-        let stored_key = self.hash.key(digest::digest(self.hash.digest(), client_key.as_ref()).as_ref());
-        let signature = hmac::sign(&stored_key, auth_message.as_bytes());
-        let proof: Vec<u8> = client_key.as_ref().iter().zip(signature.as_ref()).map(|(key, signature)| key ^ signature).collect();
-        let server_key = self.hash.key(hmac::sign(&salted, b"Server Key").as_ref());
-        self.expected = Some(ServerProof { server_key, auth_message });
+        let proof = keys.client_proof(&auth_message);
+        self.expected = Some(ServerProof { keys, auth_message });
         Ok(format!("{without_proof},p={}", BASE64.encode(proof)))
     }
 
@@ -178,35 +168,7 @@ impl<'a> Scram<'a> {
         }
         let signature = field(server_final, 'v').and_then(|signature| BASE64.decode(signature).ok()).ok_or(ScramError::Malformed('v'))?;
         let expected = self.expected.as_ref().ok_or(ScramError::NotProven)?;
-        // Compares in constant time.
-        hmac::verify(&expected.server_key, expected.auth_message.as_bytes(), &signature).map_err(|_| ScramError::NotProven)
-    }
-}
-
-impl Hash {
-    fn salted(self, password: &Secret, salt: &[u8], iterations: NonZeroU32) -> Vec<u8> {
-        let (algorithm, length) = match self {
-            Self::Sha256 => (pbkdf2::PBKDF2_HMAC_SHA256, digest::SHA256_OUTPUT_LEN),
-            Self::Sha512 => (pbkdf2::PBKDF2_HMAC_SHA512, digest::SHA512_OUTPUT_LEN),
-        };
-        let mut salted = vec![0; length];
-        pbkdf2::derive(algorithm, iterations, salt, password.expose().as_bytes(), &mut salted);
-        salted
-    }
-
-    fn key(self, bytes: &[u8]) -> hmac::Key {
-        let algorithm = match self {
-            Self::Sha256 => hmac::HMAC_SHA256,
-            Self::Sha512 => hmac::HMAC_SHA512,
-        };
-        hmac::Key::new(algorithm, bytes)
-    }
-
-    fn digest(self) -> &'static digest::Algorithm {
-        match self {
-            Self::Sha256 => &digest::SHA256,
-            Self::Sha512 => &digest::SHA512,
-        }
+        if expected.keys.is_server_signature(&expected.auth_message, &signature) { Ok(()) } else { Err(ScramError::NotProven) }
     }
 }
 
@@ -228,7 +190,7 @@ mod tests {
     }
 
     fn conversation((password, salted): &(Secret, SaltedCache)) -> Scram<'_> {
-        Scram::new(Hash::Sha256, "user", password, salted, CLIENT_NONCE.to_owned())
+        Scram::new(ScramHash::Sha256, "user", password, salted, CLIENT_NONCE.to_owned())
     }
 
     #[test]
@@ -274,7 +236,7 @@ mod tests {
     #[test]
     fn names_are_escaped_nonces_differ_and_nothing_secret_is_shown() {
         let (password, salted) = pencil();
-        let scram = Scram::new(Hash::Sha512, "a,b=c", &password, &salted, "x".to_owned());
+        let scram = Scram::new(ScramHash::Sha512, "a,b=c", &password, &salted, "x".to_owned());
         assert_eq!(scram.client_first(), "n,,n=a=2Cb=3Dc,r=x");
         let nonces = [nonce().unwrap(), nonce().unwrap()];
         assert!(nonces[0] != nonces[1] && !nonces[0].contains(','), "{nonces:?}");
@@ -287,8 +249,8 @@ mod tests {
     #[test]
     fn a_salted_password_is_cached_until_its_salt_or_iterations_change() {
         let (password, salted) = pencil();
-        let of = |salt: &[u8], iterations| salted.get(Hash::Sha256, &password, salt, NonZeroU32::new(iterations).unwrap());
-        let fresh = |salt: &[u8], iterations| Hash::Sha256.salted(&password, salt, NonZeroU32::new(iterations).unwrap());
+        let of = |salt: &[u8], iterations| salted.get(ScramHash::Sha256, &password, salt, NonZeroU32::new(iterations).unwrap());
+        let fresh = |salt: &[u8], iterations| ScramHash::Sha256.salted(password.expose(), salt, NonZeroU32::new(iterations).unwrap());
         for (salt, iterations) in [(b"one", 1), (b"one", 1), (b"two", 1), (b"two", 2), (b"one", 1)] {
             assert_eq!(of(salt, iterations), fresh(salt, iterations));
         }
