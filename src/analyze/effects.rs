@@ -117,23 +117,41 @@ fn incident_of(finding: &FlowFinding, apps: &[String], incidents: &[Incident]) -
     closest(finding, of_steps().filter(is_own)).or_else(|| closest(finding, of_steps()))
 }
 
+/// The later of the incident's repair and the end of its outage.
+fn recovered_ms(incident: &Incident) -> i64 {
+    incident.end_ms.unwrap_or(incident.start_ms).max(incident.start_ms + incident.longest_outage_ms)
+}
+
 /// Inputs are affected during an incident, or just before it if they are still in the application's memory at the fault. Findings that
 /// extend long before or after the incident have another cause.
-fn closest<'a>(finding: &FlowFinding, incidents: impl Iterator<Item = &'a Incident>) -> Option<u32> {
+fn closest<'a>(finding: &FlowFinding, incidents: impl Iterator<Item = &'a Incident> + Clone) -> Option<u32> {
     let (first_ms, last_ms) = finding.first_ms.zip(finding.last_ms)?;
-    let spans = Vec::from_iter(incidents.map(|incident| {
-        let end_ms = incident.end_ms.unwrap_or(i64::MAX - AFTERMATH_MS).max(incident.start_ms + incident.longest_outage_ms);
-        (incident.incident, incident.start_ms, end_ms)
-    }));
-    let is_near = |ms: i64| spans.iter().any(|(_, start_ms, end_ms)| (start_ms - BUFFERED_MS..=end_ms + AFTERMATH_MS).contains(&ms));
+    let end_ms = |incident: &Incident| if incident.end_ms.is_some() { recovered_ms(incident) } else { i64::MAX - AFTERMATH_MS };
+    let is_near =
+        |ms: i64| incidents.clone().any(|incident| (incident.start_ms - BUFFERED_MS..=end_ms(incident) + AFTERMATH_MS).contains(&ms));
+    if !is_near(first_ms) || !is_near(last_ms) {
+        return None;
+    }
     // The overlap, or the distance as a negative number.
-    let closest = spans.iter().max_by_key(|(_, start_ms, end_ms)| last_ms.min(*end_ms) - first_ms.max(*start_ms));
-    closest.filter(|_| is_near(first_ms) && is_near(last_ms)).map(|(incident, ..)| *incident)
+    let closest = incidents.max_by_key(|incident| match finding.repeated_ms {
+        // Inputs can wait in the topic through one incident, and be repeated by the next.
+        Some(ms) => ms.min(recovered_ms(incident)) - ms.max(incident.start_ms),
+        None => last_ms.min(end_ms(incident)) - first_ms.max(incident.start_ms),
+    });
+    closest.map(|incident| incident.incident)
+}
+
+/// Whether inputs are missing from before the first step until well after the last. A fault can lose earlier inputs, but not later ones.
+fn is_unrelated_to_steps(findings: &[FlowFinding], incidents: &[Incident]) -> bool {
+    let Some(end_ms) = incidents.iter().filter(|incident| !incident.steps.is_empty()).map(recovered_ms).max() else { return true };
+    let mut missing = findings.iter().filter(|finding| finding.kind == FindingKind::Missing);
+    missing.any(|finding| finding.first_ms.is_some_and(|ms| ms < 0) && finding.last_ms > Some(end_ms + AFTERMATH_MS))
 }
 
 fn flow(result: FlowResult, incidents: &[Incident]) -> Flow {
     let FlowResult { name, from, to, dead_letter, is_exactly_once, keeps_order, apps, may_be_filter, outcome, took_ms } = result;
     let FlowOutcome { counts, latency, findings, unknown } = outcome;
+    let may_be_filter = may_be_filter && is_unrelated_to_steps(&findings, incidents);
     let findings = Vec::from_iter(
         findings.into_iter().map(|records| AttributedFinding { incident: incident_of(&records, &apps, incidents), records }),
     );
@@ -215,4 +233,49 @@ fn command(result: CommandResult) -> Command {
     };
     let last = result.last_output.last().map(|line| format!(": {}", line.trim())).unwrap_or_default();
     Command { summary: format!("the {} `{}` {how}{last}", result.kind.label(), result.name), verdict, result }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A restart with an outage from 10 to 29 s, a kill with one from 30 to 57 s, and a fault from 70 s that is never repaired.
+    fn incidents() -> [Incident; 3] {
+        [(1, 10_000, Some(12_000), 19_000), (2, 30_000, Some(31_000), 27_000), (3, 70_000, None, 5_000)].map(
+            |(incident, start_ms, end_ms, longest_outage_ms)| Incident {
+                incident,
+                steps: vec![incident],
+                start_ms,
+                end_ms,
+                longest_outage_ms,
+                ..Incident::default()
+            },
+        )
+    }
+
+    fn finding(kind: FindingKind, (first_ms, last_ms): (i64, i64), repeated_ms: Option<i64>) -> FlowFinding {
+        FlowFinding { kind, count: 1, first_ms: Some(first_ms), last_ms: Some(last_ms), repeated_ms, examples: Vec::new() }
+    }
+
+    #[test]
+    fn duplicates_belong_to_the_incident_in_which_they_were_repeated() {
+        for (inputs_ms, repeated_ms, expected) in [
+            ((10_000, 25_000), Some(57_300), 2),
+            ((10_000, 25_000), Some(29_100), 1),
+            ((10_000, 25_000), None, 1),
+            // A producer's retry keeps the timestamp of its first attempt.
+            ((69_900, 69_950), Some(69_960), 3),
+        ] {
+            let duplicates = finding(FindingKind::Duplicated, inputs_ms, repeated_ms);
+            assert_eq!(incident_of(&duplicates, &[], &incidents()), Some(expected), "{duplicates:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_loss_that_outlasts_every_step_suggests_a_filter() {
+        let is_unrelated =
+            |inputs_ms, incidents: &[Incident]| is_unrelated_to_steps(&[finding(FindingKind::Missing, inputs_ms, None)], incidents);
+        assert!(is_unrelated((-2_000, 90_000), &incidents()) && is_unrelated((1_000, 2_000), &[]));
+        assert!(!is_unrelated((-2_000, 10_000), &incidents()) && !is_unrelated((11_000, 90_000), &incidents()));
+    }
 }

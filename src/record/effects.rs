@@ -15,7 +15,7 @@ pub(crate) struct FlowResult {
     pub(crate) is_exactly_once: bool,
     pub(crate) keeps_order: bool,
     pub(crate) apps: Vec<String>,
-    /// It has no condition, and inputs from before any fault are missing.
+    /// It has no condition, and inputs from before any step are missing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) may_be_filter: bool,
     #[serde(flatten)]
@@ -68,6 +68,7 @@ pub(crate) struct FlowCounts {
     /// Input records of `poison` steps, which need no output.
     pub(crate) poison: Option<u64>,
     /// Inputs that do not meet the flow's condition and have no output, and those that have one. Both are absent without a condition.
+    /// The second is also absent if it is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) filtered: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -100,6 +101,9 @@ pub(crate) struct FlowFinding {
     /// The timestamps of the first and last input, or output if there is no input. `None`: a command's lines have none.
     pub(crate) first_ms: Option<i64>,
     pub(crate) last_ms: Option<i64>,
+    /// The timestamp of the last surplus output of duplicated inputs, unless the outputs have no time of their own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) repeated_ms: Option<i64>,
     pub(crate) examples: Vec<Example>,
 }
 

@@ -42,16 +42,20 @@ impl FindingSpan {
     }
 }
 
-/// By kind and second.
 #[derive(Debug, Default)]
-pub(super) struct FlowFindings(BTreeMap<FindingKind, BTreeMap<i32, FindingSpan>>);
+pub(super) struct FlowFindings {
+    /// By kind and second.
+    spans: BTreeMap<FindingKind, BTreeMap<i32, FindingSpan>>,
+    /// The time of the last surplus output, by the second of its input.
+    repeats: BTreeMap<i64, i32>,
+}
 
 /// For each input slot, the findings that use it as an example.
 pub(super) type ExampleSlots = BTreeMap<u32, Vec<usize>>;
 
 impl FlowFindings {
     fn count(&mut self, kind: FindingKind, at_ms: Option<i32>) -> &mut FindingSpan {
-        let seconds = self.0.entry(kind).or_default();
+        let seconds = self.spans.entry(kind).or_default();
         let own = at_ms.unwrap_or(0).div_euclid(1_000);
         let earlier = seconds.range(..=own).next_back().filter(|_| seconds.len() >= SECONDS_MAX).map(|(second, _)| *second);
         let span = seconds.entry(earlier.unwrap_or(own)).or_default();
@@ -64,6 +68,11 @@ impl FlowFindings {
         slots.extend((slots.len() < EXAMPLES_MAX).then_some(slot));
     }
 
+    pub(super) fn add_repeat(&mut self, input_ms: i32, output_ms: i32) {
+        let last_ms = self.repeats.entry(input_ms.div_euclid(1_000).into()).or_insert(output_ms);
+        *last_ms = output_ms.max(*last_ms);
+    }
+
     pub(super) fn add_output(&mut self, at_ms: Option<i32>, example: impl FnOnce() -> Example) {
         let outputs = &mut self.count(FindingKind::WithoutInput, at_ms).outputs;
         outputs.extend((outputs.len() < EXAMPLES_MAX).then(example));
@@ -72,7 +81,7 @@ impl FlowFindings {
     pub(super) fn finish(self) -> (Vec<FlowFinding>, ExampleSlots) {
         let mut findings = Vec::new();
         let mut wanted = ExampleSlots::new();
-        for (kind, seconds) in self.0 {
+        for (kind, seconds) in self.spans {
             let mut spans = merged(seconds.into_values(), GAP_MS);
             let mut gap_ms = GAP_MS;
             while spans.len() > FINDINGS_MAX {
@@ -82,7 +91,13 @@ impl FlowFindings {
             for FindingSpan { count, times_ms, slots, outputs } in spans {
                 slots.into_iter().for_each(|slot| wanted.entry(slot).or_default().push(findings.len()));
                 let (first_ms, last_ms) = times_ms.unzip();
-                findings.push(FlowFinding { kind, count, first_ms, last_ms, examples: outputs });
+                let repeated_ms = match times_ms {
+                    Some((first_ms, last_ms)) if kind == FindingKind::Duplicated => {
+                        self.repeats.range(first_ms.div_euclid(1_000)..=last_ms.div_euclid(1_000)).map(|(_, ms)| i64::from(*ms)).max()
+                    }
+                    _ => None,
+                };
+                findings.push(FlowFinding { kind, count, first_ms, last_ms, repeated_ms, examples: outputs });
             }
         }
         (findings, wanted)

@@ -179,6 +179,11 @@ impl Inputs {
         (*input, input.outputs == 1)
     }
 
+    /// Whether the input has more outputs so far than records with its ID.
+    pub(super) fn has_surplus(&self, slot: u32) -> bool {
+        u64::from(self.list[slot as usize].outputs) > self.sends.get(&slot).map_or(1, |sends| sends.all)
+    }
+
     pub(super) fn set_state(&mut self, slot: u32, state: InputState) {
         let input = &mut self.list[slot as usize];
         if input.state != InputState::Filtered {

@@ -166,7 +166,13 @@ impl FlowCheck {
         }
         for &slot in &self.named {
             let (input, is_first) = self.inputs.count_output(slot);
-            let (true, Some(input_ms)) = (is_first, input.time_ms()) else { continue };
+            let Some(input_ms) = input.time_ms() else { continue };
+            if !is_first {
+                if at_ms > input_ms && self.inputs.has_surplus(slot) {
+                    self.findings.add_repeat(input_ms, at_ms);
+                }
+                continue;
+            }
             self.tally.copied_timestamps += u64::from(at_ms <= input_ms);
             self.latency.record(u64::from(at_ms.max(input_ms).abs_diff(input_ms)) * 1_000);
             let Some(latest) = input.key().map(|key| self.latest.entry(key).or_insert(slot)) else { continue };
@@ -283,7 +289,7 @@ impl FlowCheck {
             repeated_inputs: Some(self.inputs.repeated),
             poison: Some(self.tally.poison),
             filtered: has_condition.then_some(filtered),
-            unexpected: has_condition.then_some(unexpected),
+            unexpected: if_certain(unexpected, self.gaps.is_empty()).filter(|_| has_condition),
         };
         (counts, ambiguous)
     }

@@ -108,6 +108,17 @@ fn each_outcome_of_an_input_is_counted_once() {
 }
 
 #[test]
+fn duplicates_have_the_time_of_their_last_surplus_output() {
+    let repeated = |source, inputs, outputs| {
+        let findings = check(setup(source, committed(4)), inputs, outputs, "").findings;
+        Vec::from_iter(findings.iter().map(|finding| finding.repeated_ms))
+    };
+    assert_eq!(repeated("generated", FOUR, "x #0; x #1; x #0; x #1; x #2"), [None, Some(1_300)]);
+    // The second output of `b` belongs to its second input.
+    assert_eq!(repeated("key", "a 1; b 1; b 2", "a x; a x; b x; b x"), [Some(1_100)]);
+}
+
+#[test]
 fn an_input_whose_output_is_behind_an_open_transaction_is_lag() {
     let mut check = FlowCheck::new(setup("generated", committed(4)));
     let source = IdSource::parse("generated").unwrap();
@@ -205,6 +216,10 @@ fn a_condition_divides_the_inputs_into_those_with_and_without_an_output() {
         let outcome = check(with(misspelt), inputs, "b x; c x", "");
         assert!(outcome.unknown[0].starts_with("no input has a value") && outcome.findings.is_empty(), "{outcome:?}");
     }
+    let mut incomplete = FlowCheck::new(with("/n > 2"));
+    Log::of(inputs).visit(0, |entry| _ = incomplete.input(&partition("in"), entry));
+    incomplete.note_gap("the outputs could not be read".to_owned());
+    assert_eq!(incomplete.finish().0.counts.unexpected, None);
     // One of the two records with this ID needs an output.
     assert_eq!(counts(&check(with("/n > 2"), r#"a {"n":1}; a {"n":5}"#, "a x", "")), "delivered=1 repeated_inputs=1");
 }

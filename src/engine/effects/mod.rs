@@ -142,7 +142,7 @@ impl<'a> FlowWorkload<'a> {
         })
     }
 
-    /// Whether inputs are missing that no fault can explain. Those from before `steady` precede every step.
+    /// Whether inputs are missing that precede every step. The analysis decides whether a step can have lost them.
     fn may_be_filter(&self, spec: &FlowSpec, outcome: &FlowOutcome) -> bool {
         let mut missing = outcome.findings.iter().filter(|finding| finding.kind == FindingKind::Missing);
         spec.condition.is_none()
@@ -156,14 +156,7 @@ impl<'a> FlowWorkload<'a> {
         apps.filter(|app| spec.app.as_ref().map_or(readers.is_empty() || readers.contains(app), |named| named == app)).collect()
     }
 
-    async fn verify_flow(
-        &self,
-        spec: &FlowSpec,
-        commands: &CommandContext,
-        reader: &CommittedReader,
-        events: &EventSink,
-        progress: Progress<'_>,
-    ) {
+    async fn verify_flow(&self, spec: &FlowSpec, commands: &CommandContext, events: &EventSink, progress: Progress<'_>) {
         let is_fed = |topic: &TopicName| self.plan.producers.iter().any(|group| group.topics.contains(topic));
         let is_end = |topic: &TopicName| is_fed(topic) || [spec.to.topic(), spec.dead_letter.as_ref()].contains(&Some(topic));
         let readers = spec.from.topic().map(|from| Readers::of(from, spec.app.as_deref(), &lock(&self.shared.readings), is_end));
@@ -174,7 +167,7 @@ impl<'a> FlowWorkload<'a> {
         let stale = lock(&self.stale).remove(&spec.name).unwrap_or_default();
         let setup = FlowSetup { spec: spec.clone(), seed: self.plan.seed, origin_ms, readers, stale };
         let sink = spec.to.command().map(|program| commands.command(&spec.name, program));
-        let reader = CommittedReader { stall_timeout: spec.within, ..reader.clone() };
+        let reader = CommittedReader { stall_timeout: spec.within, ..commands.reader.clone() };
         let source = lock(&self.sources).remove(&spec.name);
         let outcome = flows::check(setup, source.as_ref(), &reader, sink.as_ref(), progress).await;
         let may_be_filter = self.may_be_filter(spec, &outcome);
@@ -183,13 +176,7 @@ impl<'a> FlowWorkload<'a> {
     }
 
     /// The check reaches the cluster as an application does, so it needs no certificates.
-    async fn run_check(
-        &self,
-        spec: &CheckSpec,
-        commands: &CommandContext,
-        context: SetupContext<'_>,
-        reader: &CommittedReader,
-    ) -> CommandResult {
+    async fn run_check(&self, spec: &CheckSpec, commands: &CommandContext, context: SetupContext<'_>) -> CommandResult {
         let proxy =
             KafkaProxy::unobserved(ProxyConfig::of_program(context.cluster, &spec.name, 0), self.plan.namespace.clone(), context.clock);
         let proxy = proxy.and_then(|proxy| Ok((proxy.bootstrap(None)?, proxy)));
@@ -200,7 +187,7 @@ impl<'a> FlowWorkload<'a> {
         let command = Command { bootstrap, ..commands.command(&spec.name, &spec.program) };
         let readings = lock(&self.shared.readings).clone();
         let namespace = self.plan.namespace.as_deref().unwrap_or_default();
-        checks::run(spec, command, reader, checks::InputContext { seed: self.plan.seed, namespace, readings: &readings }).await
+        checks::run(spec, command, &commands.reader, checks::InputContext { seed: self.plan.seed, namespace, readings: &readings }).await
     }
 }
 
@@ -305,13 +292,12 @@ impl Workload for FlowWorkload<'_> {
     fn verify<'b>(&'b self, context: SetupContext<'b>, events: &'b EventSink, progress: Progress<'b>) -> BoxFuture<'b, ()> {
         Box::pin(async move {
             let Some(commands) = self.commands.get() else { return };
-            let reader = self.reader(context);
             for spec in &self.plan.effects.flows {
-                self.verify_flow(spec, commands, &reader, events, progress).await;
+                self.verify_flow(spec, commands, events, progress).await;
             }
             for spec in &self.plan.effects.checks {
                 progress(&format!("running the check {}", spec.name));
-                emit(events, &commands.clock, RunEvent::Command(self.run_check(spec, commands, context, &reader).await));
+                emit(events, &commands.clock, RunEvent::Command(self.run_check(spec, commands, context).await));
             }
             let services = std::mem::take(&mut *lock(&self.services));
             for service in services.into_iter().rev() {

@@ -71,6 +71,7 @@ impl SourceFlow {
         let setup =
             FlowSetup { spec: self.spec.clone(), seed: self.seed, origin_ms: 0, readers: Readers::default(), stale: Default::default() };
         let counts = flows::check(setup, Some(inputs), &self.reader, self.sink.as_ref(), &|_| {}).await.counts;
+        // `missing` is unknown only if none was found.
         Some(counts.missing.unwrap_or(0) + counts.unconfirmed? + counts.unread?)
     }
 }

@@ -160,5 +160,6 @@ async fn the_tutorial_finds_a_loss_and_fixes_it() {
         let rows: u64 = String::from_utf8(rows).unwrap().trim().parse().unwrap();
         let expected = json!([verdict, run["totals"]["ok"].as_u64().unwrap() - rows]);
         assert_eq!(json!([run["apps"][0]["verdict"], run["flows"][0]["missing"]]), expected, "{}", run["flows"]);
+        assert!(!run["reasons"].to_string().contains("filter"), "{}", run["reasons"]);
     }
 }

@@ -32,4 +32,8 @@ async fn records_are_decoded_and_a_filter_is_judged_by_its_condition() {
     let results = run_once(&plan, &["--allow-exec", "--set", "flow.filter.when=/price/cents > 50"]);
     let flow = &results.run["flows"][1];
     assert_eq!(json!([flow["verdict"], flow["missing"]]), json!(["FAIL", count_between(&decoded(&results, "json"), 50, 100)]));
+
+    let results = run_once(&plan, &["--allow-exec", "--set", "flow.filter.when=/price/cents > 150"]);
+    let flow = &results.run["flows"][1];
+    assert_eq!(json!([flow["verdict"], flow["unexpected"]]), json!(["FAIL", count_between(&decoded(&results, "json"), 100, 150)]));
 }
