@@ -114,9 +114,8 @@ impl Outcome {
         let Some(app) = diagnosis.apps.iter().find(|app| app.is_process()) else {
             return Self { inconclusive: Some("the application did not start".to_owned()), problems, is_failure, ..Self::default() };
         };
-        let has_input_failed = findings.groups.iter().any(|group| group.name != app.name && group.totals.ok < group.totals.sent);
         // The producer that feeds the application can hang too.
-        if has_input_failed && app.stalls().is_empty() {
+        if !app.work.as_ref().is_some_and(|work| classes(&work.reason_codes).contains(&Class::Hang)) {
             reasons.iter_mut().filter(|(class, _)| *class == Class::Hang).for_each(|(class, _)| *class = Class::Unreliable);
         }
         let mut symptoms = symptoms(app, &reasons);
