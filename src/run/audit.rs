@@ -62,5 +62,6 @@ fn stage(index: &Index, progress: &reader::Progress) -> String {
     let all = progress.partitions.load(Ordering::Relaxed);
     // The index counts only the plan's producers, not applications.
     let expected = if sent > 0 && sent >= records { format!(" of about {}", grouped(sent)) } else { String::new() };
-    format!("auditing topics: {}{expected} records, {read} of {all} partitions", grouped(records))
+    let partitions = if all > 0 { format!(", {read} of {all} partitions") } else { String::new() };
+    format!("auditing topics: {}{expected} records{partitions}", grouped(records))
 }
