@@ -50,8 +50,15 @@ impl Analysis {
         };
         let only_consumers_are_behind = queue_growth.is_none() && lag_growth.is_some() && !is_max;
         let evidence = Evidence { analysis: self, plan, test: &test, only_consumers_are_behind };
-        test.limit = (is_max || test.is_sustained == Some(false)).then(|| evidence.limit()).flatten();
+        if (is_max || test.is_sustained == Some(false)) && !plan.producers.iter().any(|group| self.has_only_failures(&group.name)) {
+            test.limit = evidence.limit();
+        }
         Some(test)
+    }
+
+    /// Such a group has met an error, such as a missing topic, and more capacity would not help it.
+    fn has_only_failures(&self, group: &str) -> bool {
+        self.loads.get(group).is_some_and(|load| load.seconds.ok == 0 && load.seconds.failed > 0)
     }
 }
 

@@ -47,7 +47,8 @@ pub(in crate::report) fn per_second(records: f64, bytes_per_second: Option<u64>)
 }
 
 pub(in crate::report) fn shortfall(test: &LoadTest) -> Option<HeadlineRow> {
-    Some(HeadlineRow { label: "Overload", text: format!("the rate was not sustained: {}", test.shortfall.as_ref()?), is_alarming: true })
+    let label = if test.limit.is_some() { "Overload" } else { "Shortfall" };
+    Some(HeadlineRow { label, text: format!("the rate was not sustained: {}", test.shortfall.as_ref()?), is_alarming: true })
 }
 
 pub(in crate::report) fn backlog(backlog: &Backlog) -> HeadlineRow {

@@ -29,6 +29,10 @@ fn checked(name: &str, results: Results) -> Results {
         "acks-1-loss" => losses::assert_lost_with_acks_1(&results),
         "unclean-election" => losses::assert_lost_in_an_unclean_election(&results, 2),
         "disk-full" => losses::assert_stalled_by_a_full_disk(&results, 30e3, 30e3),
+        "missing-topic" => {
+            let test = &results.run["load_test"];
+            assert!(test["is_sustained"] == false && test["limit"].is_null() && !results.stdout.contains("Overload"), "{test}");
+        }
         "partition-expansion" => refresh::assert_growth(&results),
         "refresh-rate" => {
             refresh::assert_refreshes(&results, 2e3);
