@@ -28,7 +28,9 @@ async fn the_demo_has_three_incidents_and_interruptions_are_undone() {
         let mut running = project.spawn("run stop.toml --allow-faults --allow-exec --nodes nodes.toml");
         running.wait_for("stop node 1");
         let is_journalled = |state: String| state.contains("\"stop\"");
-        let journals = || std::fs::read_dir(project.folder.path().join("chaos/journal")).unwrap().flatten();
+        // A temporary file is not yet the journal.
+        let files = || std::fs::read_dir(project.folder.path().join("chaos/journal")).unwrap().flatten();
+        let journals = || files().filter(|file| file.path().extension().is_some_and(|ending| ending == "json"));
         support::until("the stop is journalled", || journals().any(|file| std::fs::read_to_string(file.path()).is_ok_and(is_journalled)))
             .await;
         running.signal(signal);

@@ -82,16 +82,16 @@ async fn a_hunt_is_interrupted_and_resumed_and_its_plan_reproduces_a_planted_bug
 
     assert_eq!(hunt("fixed", &["--resume", out]).end().0.code(), Some(2));
     let mut second = hunt("bug", &["--resume", out]);
-    second.wait_for(", 1 found,");
+    // The hunt can find a defect of the client library first.
+    let planted = || result(folder.path())["findings"].as_array().unwrap().iter().find(|one| one["symptom"] == "broken_guarantee").cloned();
+    while planted().is_none() {
+        second.wait_for(" trial ");
+    }
     second.signal("INT");
     second.end();
-    let resumed = result(folder.path());
-    let finding = &resumed["findings"][0];
+    let (resumed, finding) = (result(folder.path()), planted().unwrap());
     assert!(resumed["trials"].as_u64() > interrupted["trials"].as_u64() && !second.stderr.contains("clean run"));
-    assert_eq!(
-        json!([finding["symptom"], finding["rules"].as_array().unwrap().len(), finding["rules"][0]["api"]]),
-        json!(["broken_guarantee", 1, "Produce"])
-    );
+    assert_eq!(json!([finding["rules"].as_array().unwrap().len(), finding["rules"][0]["api"]]), json!([1, "Produce"]));
     let repeated = run_once(&folder.path().join(finding["plan"].as_str().unwrap()), &["--allow-exec"]);
     repeated.assert_verdict("FAIL", 1);
     assert!(repeated.run["flows"][0]["missing"].as_u64() > Some(0));

@@ -64,7 +64,13 @@ async fn a_secured_cluster_is_rolled_back_upgraded_and_replaced() {
     let log = results.text("logs/controller-3.log");
     assert!(log.contains("Kafka version: 3.9.2") && log.contains("Kafka version: 4.3.0"), "the log of the first container is kept");
     assert_eq!(leftovers(&results.run), [""; 0]);
-    results.assert_passed();
+    // In a race within Kafka, the empty replica leads again by itself. Its election then changes nothing, and must be the only reason.
+    let last = results.run["steps"].as_array().unwrap().last().unwrap();
+    if last["target"] == "unreplicated (preferred)" && last["outcome"] == "no_op" {
+        assert_eq!(results.run["reason_codes"], serde_json::json!(["step_no_op"]));
+    } else {
+        results.assert_passed();
+    }
 }
 
 #[tokio::test]
