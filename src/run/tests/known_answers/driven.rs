@@ -259,6 +259,18 @@ pub(super) fn failures_and_damage() -> Case {
     }
 }
 
+/// The broker has capacity to spare, so the summary must not call this an overload.
+pub(super) fn every_record_is_rejected() -> Case {
+    Case {
+        record: || {
+            let faults = vec![(i64::MIN..i64::MAX, Fault::Reject(INVALID_RECORD))];
+            experiment(&[&phases("1s", "3s", "0s"), &producers("g", "rate = '100/s'", "")], Program { faults, ..delayed(3) }).record()
+        },
+        answers: vec![is("records.failed", 400), is("records.ok", 0)],
+        summary: &["Shortfall the rate was not sustained: 300 records failed or are indeterminate"],
+    }
+}
+
 pub(super) fn corrupt_and_foreign_records() -> Case {
     Case {
         record: || {

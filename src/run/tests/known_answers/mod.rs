@@ -158,6 +158,7 @@ cases![
     driven::an_overload,
     driven::a_stall,
     driven::failures_and_damage,
+    driven::every_record_is_rejected,
     driven::corrupt_and_foreign_records,
     driven::a_ramp_without_warm_up_or_recovery,
     driven::a_baseline_of_zero_length,
