@@ -54,9 +54,7 @@ fn clients(group: &ProducerSpec) -> f64 {
 }
 
 impl Evidence<'_> {
-    /// `None` without producers.
-    pub(super) fn limit(&self) -> Option<Limit> {
-        let group = self.plan.producers.iter().find(|group| group.load == Load::Max).or(self.plan.producers.first())?;
+    pub(super) fn limit(&self, group: &ProducerSpec) -> Limit {
         let (machine_cpu, link) = (self.machine_cpu(), self.link(group));
         // On a busy machine the probe may have measured the CPU, and a process may only have waited for a core.
         let is_idle = machine_cpu.is_none();
@@ -65,8 +63,8 @@ impl Evidence<'_> {
             .or_else(|| link.clone().filter(|_| is_idle))
             .or_else(|| self.consumers())
             .or_else(|| self.generator(group).filter(|_| is_idle));
-        if observed.is_some() {
-            return observed;
+        if let Some(limit) = observed {
+            return limit;
         }
         let or_link = link.as_ref().map_or(String::new(), |link| format!("; it could also be the link, since {}", link.evidence));
         let link = link.filter(|link| !link.changes.is_empty());
@@ -80,7 +78,7 @@ impl Evidence<'_> {
             (None, Some(first)) if self.in_flight(group).is_some() => first.clone(),
             (None, first) => Limit { advice: first.and_then(|first| first.advice.clone()), ..self.unknown() },
         };
-        Some(Limit { suspects, ..limit })
+        Limit { suspects, ..limit }
     }
 
     fn observed(&self) -> &Observed {

@@ -36,6 +36,7 @@ pub(super) struct LoadTestFold {
     /// The seconds that are measured, as far as the load lasts.
     window: Range<i64>,
     recovery_us: Option<i64>,
+    producers: Vec<String>,
     /// The consumers that follow the producers, each with the number of times that it reads a record.
     followers: Vec<(String, u32)>,
     seconds: BTreeMap<i64, Second>,
@@ -50,7 +51,8 @@ pub(super) struct LoadTestFold {
 /// One second under load, over all groups and workers.
 #[derive(Clone, Debug, Default)]
 struct Second {
-    due: u64,
+    /// By the index of the producer group: the records that became due, and those that got an outcome.
+    queues: Vec<(u64, u64)>,
     ok: u64,
     /// Failed or indeterminate.
     bad: u64,
@@ -72,6 +74,7 @@ impl LoadTestFold {
         Self {
             window: 0..if has_steps { 0 } else { plan.phases.steady.as_secs().cast_signed() },
             recovery_us: has_steps.then_some(plan.phases.recovery.as_micros() as i64),
+            producers: plan.producers.iter().map(|group| group.name.clone()).collect(),
             followers: plan.consumers.iter().filter_map(follower).collect(),
             backlogs: Backlogs::of(plan),
             ..Self::default()
@@ -100,7 +103,11 @@ impl LoadTestFold {
         match &timed.fact {
             Event::Second(of_group) => {
                 let sum = self.seconds.entry(second).or_default();
-                sum.due += of_group.counts.due;
+                if let Some(at) = self.producers.iter().position(|name| *name == of_group.group) {
+                    sum.queues.resize(self.producers.len(), (0, 0));
+                    sum.queues[at].0 += of_group.counts.due;
+                    sum.queues[at].1 += of_group.counts.ok + of_group.counts.failed + of_group.counts.indeterminate;
+                }
                 sum.ok += of_group.counts.ok;
                 sum.bad += of_group.counts.failed + of_group.counts.indeterminate;
                 sum.latency_p99_us = sum.latency_p99_us.max(histograms.response_ok.as_ref().and_then(|times| times.quantile_us(0.99)));

@@ -1,6 +1,7 @@
 //! The rates and curves of a load test, and whether its load was sustained.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use super::limit::Evidence;
 use super::model::{Curves, LoadTest, TimePoint};
@@ -18,6 +19,8 @@ use crate::record::histogram::LatencyHistogram;
 const GROWTH_MAX: f64 = 0.02;
 /// A queue of a few records varies by chance.
 const GROWTH_RECORDS_MIN: f64 = 10.0;
+/// The errors of records that waited too long, as Java and librdkafka name them.
+const TIMEOUTS: [&str; 5] = ["TimeoutException", "BufferExhaustedException", "MessageTimedOut", "RequestTimedOut", "QueueFull"];
 const POINTS_MAX: usize = 300;
 const PERCENTILES: [f64; 13] = [0.0, 25.0, 50.0, 75.0, 90.0, 95.0, 98.0, 99.0, 99.5, 99.9, 99.95, 99.99, 99.999];
 
@@ -32,7 +35,7 @@ impl Analysis {
         let written = measured().map(|(_, second)| second.ok).sum::<u64>() as f64;
         let read = (0..fold.followers.len()).map(|at| measured().map(|(_, second)| fold.read_in(second, at)).sum()).reduce(f64::min);
         let is_max = plan.producers.iter().any(|group| group.load == Load::Max);
-        let [queue_growth, lag_growth] = fold.growth();
+        let (queue_growth, lag_growth) = (fold.queue_growth(|_| true), fold.lag_growth());
         let shortfall = shortfall(measured().map(|(_, second)| second.bad).sum(), queue_growth, lag_growth);
         let is_judged = !is_max && !plan.producers.is_empty() && (shortfall.is_some() || measured().count() >= 3);
         let mut test = LoadTest {
@@ -48,17 +51,22 @@ impl Analysis {
             settings: settings(plan),
             curves: fold.curves(!plan.producers.is_empty()),
         };
-        let only_consumers_are_behind = queue_growth.is_none() && lag_growth.is_some() && !is_max;
-        let evidence = Evidence { analysis: self, plan, test: &test, only_consumers_are_behind };
-        if (is_max || test.is_sustained == Some(false)) && !plan.producers.iter().any(|group| self.has_only_failures(&group.name)) {
-            test.limit = evidence.limit();
-        }
+        // A group without any acknowledgement, such as one with a missing topic, shows nothing about the capacity.
+        let is_served = |group: &str| self.loads.get(group).is_some_and(|load| load.seconds.ok > 0);
+        let served = || plan.producers.iter().filter(|group| is_served(&group.name));
+        let at_max = served().find(|group| group.load == Load::Max);
+        let is_queueing = at_max.is_some() || fold.queue_growth(is_served).is_some();
+        // Records that a broker rejects would fail at any rate.
+        let is_waiting = is_queueing || lag_growth.is_some() || served().any(|group| self.has_timeouts(&group.name, from_us..until_us));
+        let is_limited = is_waiting && (is_max || test.is_sustained == Some(false));
+        let evidence = Evidence { analysis: self, plan, test: &test, only_consumers_are_behind: !is_queueing && lag_growth.is_some() };
+        test.limit = at_max.or(served().next()).filter(|_| is_limited).map(|group| evidence.limit(group));
         Some(test)
     }
 
-    /// Such a group has met an error, such as a missing topic, and more capacity would not help it.
-    fn has_only_failures(&self, group: &str) -> bool {
-        self.loads.get(group).is_some_and(|load| load.seconds.ok == 0 && load.seconds.failed > 0)
+    fn has_timeouts(&self, group: &str, during_us: Range<i64>) -> bool {
+        let mut timeouts = self.errors.sums().filter(|(key, _)| key.group == group && TIMEOUTS.contains(&&*key.kind));
+        timeouts.any(|(_, sum)| sum.first_us < during_us.end && sum.last_us >= during_us.start)
     }
 }
 
@@ -74,12 +82,22 @@ impl LoadTestFold {
         second.read.get(follower).copied().unwrap_or(0) as f64 / f64::from(self.followers[follower].1)
     }
 
-    /// The records per second by which the producers' queue and the consumers' lag grew, if they did.
-    fn growth(&self) -> [Option<f64>; 2] {
-        let measured = || self.seconds.range(self.window.clone()).map(|(_, second)| second);
-        let queue = growth(measured().map(|second| (second.due as f64, (second.ok + second.bad) as f64)));
-        let lag = |at| growth(measured().map(|second| (second.ok as f64, self.read_in(second, at))));
-        [queue, (0..self.followers.len()).filter_map(lag).reduce(f64::max)]
+    fn measured(&self) -> impl Iterator<Item = &Second> {
+        self.seconds.range(self.window.clone()).map(|(_, second)| second)
+    }
+
+    /// The records per second by which the queue of these producer groups grew, if it did.
+    fn queue_growth(&self, includes: impl Fn(&str) -> bool) -> Option<f64> {
+        growth(self.measured().map(|second| {
+            let queues = second.queues.iter().zip(&self.producers).filter(|(_, name)| includes(name));
+            queues.fold((0.0, 0.0), |sum, ((entered, left), _)| (sum.0 + *entered as f64, sum.1 + *left as f64))
+        }))
+    }
+
+    /// The same for the lag of the slowest consumers.
+    fn lag_growth(&self) -> Option<f64> {
+        let of_follower = |at| growth(self.measured().map(|second| (second.ok as f64, self.read_in(second, at))));
+        (0..self.followers.len()).filter_map(of_follower).reduce(f64::max)
     }
 
     fn curves(&self, has_producers: bool) -> Curves {

@@ -98,3 +98,38 @@ fn each_limit_is_named_only_with_its_own_evidence() {
         assert_eq!((kind, is_confirmed, changes.first().map(String::as_str)), expected);
     }
 }
+
+/// Each of two groups has 1,000 records due per second. `outcomes` are its acknowledged and failed records per second, and their error.
+fn names_a_limit(outcomes: [(u64, u64, &str); 2]) -> bool {
+    let plan = "name = 'p'\nphases = { warmup = '0s', steady = '10s', recovery = '0s' }\n\
+                topic = [{ name = 't', partitions = 6, replication = 3 }]\n\
+                producers = [{ name = 'a', topics = ['t'], rate = '1000/s' }, { name = 'b', topics = ['t'], rate = '1000/s' }]\n";
+    let mut sample = Sample::new(&[("a", 1), ("b", 1)]).started(|run| {
+        (run.plan_text, run.phases_us) = (plan.to_owned(), [0, 10_000_000, 0]);
+    });
+    sample = sample.at(0, LoadEvent::Started.into_event());
+    for second in 0..10 {
+        for (group, (ok, failed, kind)) in ["a", "b"].into_iter().zip(outcomes) {
+            sample = sample.second(group, second, |row| row.counts = Totals { due: 1_000, sent: 1_000, ok, failed, ..Totals::default() });
+            if failed > 0 {
+                let [group, outcome, kind, text] = [group, "failed", kind, ""].map(str::to_owned);
+                let at_us = second * 1_000_000;
+                let errors = Event::RecordErrors { group, outcome, kind, code: None, text, count: failed, first_us: at_us, last_us: at_us };
+                sample = sample.at((second + 1) * 1_000, errors);
+            }
+        }
+    }
+    let test = Analysis::of_sample(&sample).load_test().unwrap();
+    assert_eq!(test.is_sustained, Some(false));
+    test.limit.is_some()
+}
+
+#[test]
+fn only_records_that_wait_for_a_working_topic_show_a_limit() {
+    let (healthy, queueing, missing_topic) = ((1_000, 0, ""), (700, 0, ""), (0, 1, "TimeoutException"));
+    assert!(names_a_limit([healthy, queueing]));
+    assert!(names_a_limit([healthy, (700, 300, "TimeoutException")]));
+    assert!(names_a_limit([missing_topic, queueing]));
+    assert!(!names_a_limit([missing_topic, healthy]));
+    assert!(!names_a_limit([healthy, (700, 300, "RecordTooLargeException")]));
+}
