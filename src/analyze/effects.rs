@@ -141,11 +141,12 @@ fn closest<'a>(finding: &FlowFinding, incidents: impl Iterator<Item = &'a Incide
     closest.map(|incident| incident.incident)
 }
 
-/// Whether inputs are missing from before the first step until well after the last. A fault can lose earlier inputs, but not later ones.
+/// Whether inputs are missing both before the first step and well after the last. A fault can lose earlier inputs, but not later ones.
 fn is_unrelated_to_steps(findings: &[FlowFinding], incidents: &[Incident]) -> bool {
     let Some(end_ms) = incidents.iter().filter(|incident| !incident.steps.is_empty()).map(recovered_ms).max() else { return true };
-    let mut missing = findings.iter().filter(|finding| finding.kind == FindingKind::Missing);
-    missing.any(|finding| finding.first_ms.is_some_and(|ms| ms < 0) && finding.last_ms > Some(end_ms + AFTERMATH_MS))
+    let missing = || findings.iter().filter(|finding| finding.kind == FindingKind::Missing);
+    missing().any(|finding| finding.first_ms.is_some_and(|ms| ms < 0))
+        && missing().any(|finding| finding.last_ms > Some(end_ms + AFTERMATH_MS))
 }
 
 fn flow(result: FlowResult, incidents: &[Incident]) -> Flow {
@@ -277,5 +278,7 @@ mod tests {
             |inputs_ms, incidents: &[Incident]| is_unrelated_to_steps(&[finding(FindingKind::Missing, inputs_ms, None)], incidents);
         assert!(is_unrelated((-2_000, 90_000), &incidents()) && is_unrelated((1_000, 2_000), &[]));
         assert!(!is_unrelated((-2_000, 10_000), &incidents()) && !is_unrelated((11_000, 90_000), &incidents()));
+        let seldom = [(-2_000, -2_000), (90_000, 90_000)].map(|inputs_ms| finding(FindingKind::Missing, inputs_ms, None));
+        assert!(is_unrelated_to_steps(&seldom, &incidents()));
     }
 }

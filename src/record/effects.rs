@@ -15,7 +15,7 @@ pub(crate) struct FlowResult {
     pub(crate) is_exactly_once: bool,
     pub(crate) keeps_order: bool,
     pub(crate) apps: Vec<String>,
-    /// It has no condition, and inputs from before any step are missing.
+    /// It has no condition, and the plan has no rule that could lose inputs.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) may_be_filter: bool,
     #[serde(flatten)]

@@ -37,7 +37,7 @@ use crate::model::{CheckSpec, FlowSpec, HelperRole, Program, Readiness};
 use crate::plan::Scenario;
 use crate::record::channel::EventSink;
 use crate::record::course::RunEvent;
-use crate::record::effects::{CommandKind, CommandResult, FindingKind, FlowOutcome, FlowResult};
+use crate::record::effects::{CommandKind, CommandResult, FlowOutcome, FlowResult};
 use crate::record::event::RunStarted;
 
 /// The directory of the programs' output, in the run's directory.
@@ -142,14 +142,6 @@ impl<'a> FlowWorkload<'a> {
         })
     }
 
-    /// Whether inputs are missing that precede every step. The analysis decides whether a step can have lost them.
-    fn may_be_filter(&self, spec: &FlowSpec, outcome: &FlowOutcome) -> bool {
-        let mut missing = outcome.findings.iter().filter(|finding| finding.kind == FindingKind::Missing);
-        spec.condition.is_none()
-            && self.plan.rules.is_empty()
-            && missing.any(|finding| self.plan.steps.is_empty() || finding.first_ms.is_some_and(|ms| ms < 0))
-    }
-
     /// If no application has read the input, the flow is attributed to all of them.
     fn apps_of(&self, spec: &FlowSpec, readers: &[String]) -> Vec<String> {
         let apps = self.plan.apps.iter().map(|app| app.name.clone());
@@ -170,7 +162,7 @@ impl<'a> FlowWorkload<'a> {
         let reader = CommittedReader { stall_timeout: spec.within, ..commands.reader.clone() };
         let source = lock(&self.sources).remove(&spec.name);
         let outcome = flows::check(setup, source.as_ref(), &reader, sink.as_ref(), progress).await;
-        let may_be_filter = self.may_be_filter(spec, &outcome);
+        let may_be_filter = spec.condition.is_none() && self.plan.rules.is_empty();
         let result = FlowResult { may_be_filter, ..flows::result(spec, apps, outcome, millis(commands.clock.now().since(began))) };
         emit(events, &commands.clock, RunEvent::Flow(Box::new(result)));
     }
