@@ -45,7 +45,7 @@ impl FindingSpan {
 #[derive(Debug, Default)]
 pub(super) struct FlowFindings {
     /// By kind and second.
-    spans: BTreeMap<FindingKind, BTreeMap<i32, FindingSpan>>,
+    spans: BTreeMap<FindingKind, BTreeMap<i64, FindingSpan>>,
     /// The time of the last surplus output, by the second of its input.
     repeats: BTreeMap<i64, i32>,
 }
@@ -56,9 +56,8 @@ pub(super) type ExampleSlots = BTreeMap<u32, Vec<usize>>;
 impl FlowFindings {
     fn count(&mut self, kind: FindingKind, at_ms: Option<i32>) -> &mut FindingSpan {
         let seconds = self.spans.entry(kind).or_default();
-        let own = at_ms.unwrap_or(0).div_euclid(1_000);
-        let earlier = seconds.range(..=own).next_back().filter(|_| seconds.len() >= SECONDS_MAX).map(|(second, _)| *second);
-        let span = seconds.entry(earlier.unwrap_or(own)).or_default();
+        let second = second_in(seconds, at_ms.unwrap_or(0));
+        let span = seconds.entry(second).or_default();
         span.widen(1, at_ms.map(|ms| (ms.into(), ms.into())));
         span
     }
@@ -69,7 +68,8 @@ impl FlowFindings {
     }
 
     pub(super) fn add_repeat(&mut self, input_ms: i32, output_ms: i32) {
-        let last_ms = self.repeats.entry(input_ms.div_euclid(1_000).into()).or_insert(output_ms);
+        let second = second_in(&self.repeats, input_ms);
+        let last_ms = self.repeats.entry(second).or_insert(output_ms);
         *last_ms = output_ms.max(*last_ms);
     }
 
@@ -102,6 +102,12 @@ impl FlowFindings {
         }
         (findings, wanted)
     }
+}
+
+/// The key under which a time is counted.
+fn second_in<T>(seconds: &BTreeMap<i64, T>, at_ms: i32) -> i64 {
+    let own = i64::from(at_ms).div_euclid(1_000);
+    seconds.range(..=own).next_back().filter(|_| seconds.len() >= SECONDS_MAX).map_or(own, |(earlier, _)| *earlier)
 }
 
 fn merged(spans: impl IntoIterator<Item = FindingSpan>, gap_ms: i64) -> Vec<FindingSpan> {

@@ -179,9 +179,13 @@ impl Inputs {
         (*input, input.outputs == 1)
     }
 
+    fn outputs(&self, slot: u32) -> u64 {
+        u64::from(self.list[slot as usize].outputs) + self.more_outputs.get(&slot).copied().unwrap_or(0)
+    }
+
     /// Whether the input has more outputs so far than records with its ID.
     pub(super) fn has_surplus(&self, slot: u32) -> bool {
-        u64::from(self.list[slot as usize].outputs) > self.sends.get(&slot).map_or(1, |sends| sends.all)
+        self.outputs(slot) > self.sends.get(&slot).map_or(1, |sends| sends.all)
     }
 
     pub(super) fn set_state(&mut self, slot: u32, state: InputState) {
@@ -209,9 +213,7 @@ impl Inputs {
 
     /// Each input with its slot and its number of outputs.
     pub(super) fn all(&self) -> impl Iterator<Item = (u32, Input, u64, Sends)> {
-        (0..).zip(&self.list).map(|(slot, input)| {
-            let outputs = u64::from(input.outputs) + self.more_outputs.get(&slot).copied().unwrap_or(0);
-            (slot, *input, outputs, self.sends.get(&slot).copied().unwrap_or(Sends::one(input.state)))
-        })
+        let sends = |slot, input: &Input| self.sends.get(&slot).copied().unwrap_or(Sends::one(input.state));
+        (0..).zip(&self.list).map(move |(slot, input)| (slot, *input, self.outputs(slot), sends(slot, input)))
     }
 }
