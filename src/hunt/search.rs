@@ -21,7 +21,7 @@ const INCONCLUSIVE_MAX: u32 = 5;
 /// The time to keep for each suspect: the full wait, and two repeats.
 const CONFIRMATION: Duration = Duration::from_secs(80);
 
-/// No search trial starts in this last share of the time. It is for the last suspect, and for further repeats of the findings.
+/// This last share of the time is for confirming the last suspect, as long as the verdict depends on it.
 const RESERVE_SHARE: u32 = 8;
 
 /// A client learns that a killed broker is gone when the controller fences it.
@@ -164,7 +164,8 @@ impl Search {
         let controls = self.controls.len() + self.running.iter().filter(|trial| trial.purpose == Purpose::Control).count();
         let control = |wanted: u32| (has_findings && controls < wanted as usize).then(|| (Purpose::Control, Vec::new(), false));
         let confirm = || control(REPEATS_MIN).or_else(|| in_stage(SuspectStage::Confirming).find_map(investigate));
-        let reserved = CONFIRMATION * in_stage(SuspectStage::Confirming).count() as u32 + total / RESERVE_SHARE;
+        let for_verdict = if has_findings { Duration::ZERO } else { total / RESERVE_SHARE };
+        let reserved = CONFIRMATION * in_stage(SuspectStage::Confirming).count() as u32 + for_verdict;
         let is_confirmation_due = parallel > 1 || self.confirmed_for <= self.searched_for || remaining <= reserved;
         let search = || {
             let parts = Some(self.next_faults(parallel)).filter(|parts| !parts.is_empty())?;

@@ -169,7 +169,8 @@ impl Suspect {
         let has_waited = self.has_waited || !self.symptom.kind.needs_full_wait();
         if self.reproduced >= REPEATS_MIN && has_waited {
             self.stage = SuspectStage::Reproduced;
-        } else if self.repeats - self.reproduced >= REPEATS_MIN {
+        } else if self.repeats - self.reproduced >= REPEATS_MIN * self.reproduced.max(1) {
+            // A race shows in only some trials, so each reproduction allows more attempts.
             self.stage = SuspectStage::NotReproduced;
         }
     }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::catalog::Profile;
 use super::fault::{HuntFault, Injection, Purpose, TrialFault};
 use super::outcome::{Fired, Symptom, SymptomKind};
+use super::suspect::SuspectStage;
 use super::*;
 use crate::analyze::findings::Verdict;
 use crate::ids::ClientPhase::{self, Rebalance, Recovery, Shutdown, StartUp, Steady};
@@ -171,6 +172,37 @@ fn a_race_gets_a_fault_that_fires_often() {
         (fault.to_string().contains("reset at one Fetch,") && fault.times() >= 4).then_some(SymptomKind::Hang)
     };
     assert_eq!(descriptions(&hunt(&race).findings), ["Hang after the connection is reset at one Fetch, up to 48 times"]);
+}
+
+#[test]
+fn a_race_that_has_shown_twice_gets_more_attempts() {
+    for (shows_in, expected) in [([1, 2, 8], (1, 0)), ([1, 0, 0], (0, 1))] {
+        let (mut search, mut attempts) = (new_search(1), 0);
+        let bug = on("one OffsetCommit gets ILLEGAL_GENERATION", SymptomKind::Crash);
+        // It shows in every trial until its fault is isolated, and then only in these attempts with the most firings.
+        let mut is_race = false;
+        while let Some(trial) = search.start(Budget { total: TEN_MINUTES, remaining: TEN_MINUTES, parallel: 1, uses_spare_time: false }) {
+            let is_repeat = trial.purpose == Purpose::Suspect(0) && search.suspects[0].stage == SuspectStage::Confirming;
+            let is_strongest = is_repeat && trial.parts[0].fault.stronger() == trial.parts[0].fault;
+            is_race |= is_repeat;
+            attempts += u32::from(is_strongest);
+            let shows = !is_race || (is_strongest && shows_in.contains(&attempts));
+            let (outcome, took) = simulate(&trial, &|trial, fault| bug(trial, fault).filter(|_| shows));
+            search.record(&trial, &outcome, took);
+        }
+        let summary = search.summary(false);
+        assert_eq!((summary.findings.len(), summary.unconfirmed.len()), expected, "{shows_in:?}");
+    }
+}
+
+#[test]
+fn after_a_finding_the_search_goes_on_until_the_time_is_up() {
+    let (mut last, bug) = (Purpose::Clean, on("one OffsetFetch at start-up gets COORDINATOR_NOT_AVAILABLE", SymptomKind::Crash));
+    let summary = hunt_with(TEN_MINUTES / 2, |trial| {
+        last = trial.purpose;
+        simulate(trial, &bug)
+    });
+    assert!(summary.findings.len() == 1 && summary.faults_not_tried > 0 && last == Purpose::Search, "{last:?} {summary:?}");
 }
 
 #[test]
