@@ -6,6 +6,7 @@ use kafka_chaos::cluster::image;
 use crate::operations::details;
 use crate::plans::{one_node, steps};
 use crate::program::{leftovers, run_command, run_text_once};
+use crate::results::Results;
 use crate::{repeats, support};
 
 async fn image_of(kafka: &str) -> String {
@@ -54,7 +55,13 @@ async fn a_secured_cluster_is_rolled_back_upgraded_and_replaced() {
         "elect-leaders = { topic = 'orders' }",
     ];
     let plan = UPGRADED.replace("IMAGE", &old) + &steps(actions);
-    let results = repeats::until_on_time(&["records.lost"], |_| run_text_once(&plan, &["--allow-exec", "--request-log"]));
+    let run = || repeats::until_on_time(&["records.lost"], |_| run_text_once(&plan, &["--allow-exec", "--request-log"]));
+    // In a race within Kafka, the empty replica leads again by itself. Its election then changes nothing, which ends the run.
+    let needs_election = |results: &Results| {
+        let last = results.run["steps"].as_array().unwrap().last().unwrap();
+        last["target"] != "unreplicated (preferred)" || last["outcome"] != "no_op"
+    };
+    let results = std::iter::repeat_with(run).take(4).find(needs_election).expect("one of four runs needs the election");
     let starts = details(&results, "start");
     let levels =
         [(1, 30), (1, 21), (3, 30), (1, 30), (2, 30)].map(|(node, level)| format!("node {node} supports metadata.version up to {level}"));
@@ -64,13 +71,7 @@ async fn a_secured_cluster_is_rolled_back_upgraded_and_replaced() {
     let log = results.text("logs/controller-3.log");
     assert!(log.contains("Kafka version: 3.9.2") && log.contains("Kafka version: 4.3.0"), "the log of the first container is kept");
     assert_eq!(leftovers(&results.run), [""; 0]);
-    // In a race within Kafka, the empty replica leads again by itself. Its election then changes nothing, and must be the only reason.
-    let last = results.run["steps"].as_array().unwrap().last().unwrap();
-    if last["target"] == "unreplicated (preferred)" && last["outcome"] == "no_op" {
-        assert_eq!(results.run["reason_codes"], serde_json::json!(["step_no_op"]));
-    } else {
-        results.assert_passed();
-    }
+    results.assert_passed();
 }
 
 #[tokio::test]
