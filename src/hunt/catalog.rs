@@ -331,8 +331,9 @@ fn at_point(point: &Point, errors: &[&BrokerError]) -> Vec<(u32, RequestFault)> 
     if real.iter().any(|error| error.origin == Origin::LeaderMove) {
         faults.push((2, at(point, RuleAction::MoveLeaders, None)));
     }
-    // A member has no ID before its first JoinGroup.
-    if real.iter().any(|error| error.origin == Origin::Eviction) && (point.phase != ClientPhase::StartUp || api == "SyncGroup") {
+    // At its start, only these requests show that it has joined.
+    let has_joined = point.phase != ClientPhase::StartUp || ["SyncGroup", "OffsetFetch"].contains(&api);
+    if has_joined && real.iter().any(|error| error.origin == Origin::Eviction) {
         faults.push((3, at(point, RuleAction::Evict, None)));
     }
     let extra = match api {

@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn the_list_has_only_the_errors_that_the_requests_can_get() {
-    let rows: [(&[&str], &[Precondition], &str, bool); 10] = [
+    let rows: [(&[&str], &[Precondition], &str, bool); 12] = [
         (&["InitProducerId"], &[TransactionalId], "reaches the broker 500ms after", false),
         (&["InitProducerId"], &[], "COORDINATOR_NOT_AVAILABLE", false),
         (&["InitProducerId"], &[TransactionalId], "COORDINATOR_NOT_AVAILABLE", true),
@@ -13,6 +13,8 @@ fn the_list_has_only_the_errors_that_the_requests_can_get() {
         (&["OffsetCommit"], &[Member, ConsumerMember], "STALE_MEMBER_EPOCH", true),
         (&["OffsetCommit"], &[Member, ConsumerMember], "evicted", true),
         (&["OffsetCommit"], &[], "evicted", false),
+        (&["OffsetFetch"], &[ConsumerMember], "evicted", true),
+        (&["OffsetFetch"], &[], "evicted", false),
         (&["OffsetFetch"], &[StableOffsets], "UNSTABLE_OFFSET_COMMIT", false),
         (&["OffsetFetch", "TxnOffsetCommit"], &[StableOffsets], "UNSTABLE_OFFSET_COMMIT", true),
     ];

@@ -167,6 +167,13 @@ pub(super) fn generation(header: &Header) -> Option<i32> {
     reader.i32()
 }
 
+/// The member epoch of an OffsetFetch request for one group, if its version has one. Only KIP-848 members set it.
+pub(super) fn epoch_of_offset_fetch(header: &Header) -> Option<i32> {
+    let mut reader = FieldReader::new(header.rest.clone(), true).filter(|_| header.version >= 9)?;
+    let _count_group_and_member = (reader.skip(1)?, reader.text()?, reader.text()?);
+    reader.i32()
+}
+
 /// A TxnOffsetCommit request of any version, and its topics.
 pub(super) fn transactional_commit(header: &Header, view: &ProxyView) -> Option<(Commit, Vec<OffsetCommitRequestTopic>)> {
     let version = header.version;

@@ -65,6 +65,7 @@ const STORAGE: BrokerError = row("KAFKA_STORAGE_ERROR", NotApplied, Refresh);
 const UNKNOWN_TOPIC: BrokerError = row("UNKNOWN_TOPIC_OR_PARTITION", NotApplied, Refresh);
 const UNKNOWN_ID: BrokerError = row("UNKNOWN_TOPIC_ID", NotApplied, Refresh).only(TopicId);
 const FENCED_MEMBER: BrokerError = row("FENCED_MEMBER_EPOCH", NotApplied, Rejoin).only(Member);
+const STALE_MEMBER: BrokerError = row("STALE_MEMBER_EPOCH", NotApplied, Rejoin).only(ConsumerMember);
 const NO_SHARE_SESSION: BrokerError = row("SHARE_SESSION_NOT_FOUND", NotApplied, NewSession);
 const UNKNOWN_MEMBER: BrokerError = BrokerError { origin: Eviction, ..row("UNKNOWN_MEMBER_ID", NotApplied, Rejoin) };
 const OLD_GENERATION: BrokerError = row("ILLEGAL_GENERATION", NotApplied, Rejoin);
@@ -128,7 +129,7 @@ const TABLE: &[(&str, &[BrokerError])] = &[
         &[
             UNKNOWN_MEMBER.only(Member),
             OLD_GENERATION.only(ClassicMember),
-            row("STALE_MEMBER_EPOCH", NotApplied, Rejoin).only(ConsumerMember),
+            STALE_MEMBER,
             after_write(MOVED),
             REBALANCING.only(ClassicMember),
             after_write(UNAVAILABLE),
@@ -136,7 +137,18 @@ const TABLE: &[(&str, &[BrokerError])] = &[
             after_write(UNEXPECTED),
         ],
     ),
-    ("OffsetFetch", &[UNAVAILABLE, MOVED, LOADING, row("UNSTABLE_OFFSET_COMMIT", NotApplied, Retry).only(StableOffsets), UNEXPECTED]),
+    (
+        "OffsetFetch",
+        &[
+            UNAVAILABLE,
+            MOVED,
+            LOADING,
+            row("UNSTABLE_OFFSET_COMMIT", NotApplied, Retry).only(StableOffsets),
+            UNKNOWN_MEMBER.only(ConsumerMember),
+            STALE_MEMBER,
+            UNEXPECTED,
+        ],
+    ),
     ("JoinGroup", &[UNKNOWN_MEMBER.only(Member), MOVED, LOADING, UNAVAILABLE]),
     ("SyncGroup", &[UNKNOWN_MEMBER, REBALANCING, MOVED, OLD_GENERATION, UNAVAILABLE]),
     ("Heartbeat", &[UNKNOWN_MEMBER, MOVED, REBALANCING, OLD_GENERATION, UNAVAILABLE]),

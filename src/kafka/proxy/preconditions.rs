@@ -43,8 +43,11 @@ pub(super) fn of(frame: &Bytes, header: &Header, body: &Body, view: &mut ProxyVi
             let topics = decode::<OffsetForLeaderEpochRequest>(frame, api, version).map(|request| request.topics).unwrap_or_default();
             vec![(LeaderEpoch, topics.iter().flat_map(|topic| &topic.partitions).any(|one| one.current_leader_epoch >= 0))]
         }
-        // The flag is the last field, before the empty list of tagged fields.
-        (ApiKey::OffsetFetch, _) => vec![(StableOffsets, version >= REQUIRE_STABLE_SINCE && frame.ends_with(&[1, 0]))],
+        (ApiKey::OffsetFetch, _) => vec![
+            // The flag is the last field, before the empty list of tagged fields.
+            (StableOffsets, version >= REQUIRE_STABLE_SINCE && frame.ends_with(&[1, 0])),
+            (ConsumerMember, coordination::epoch_of_offset_fetch(header).is_some_and(|epoch| epoch > 0)),
+        ],
         (_, Body::InitTransactions { .. }) => vec![(TransactionalId, true)],
         (_, Body::Commit(commit)) => {
             let is_member = coordination::generation(header).is_some_and(|generation| generation >= 0);

@@ -41,6 +41,17 @@ fn the_errors_of_a_commit_depend_on_the_group_protocol() {
 }
 
 #[test]
+fn the_coordinator_validates_an_offset_fetch_only_with_a_member_epoch() {
+    let connection = &mut connection();
+    for (version, member, epoch, is_possible) in [(8, None, -1, false), (9, None, -1, false), (9, Some("m"), 3, true)] {
+        let group =
+            offset_fetch_request::OffsetFetchRequestGroup::default().with_member_id(member.map(Into::into)).with_member_epoch(epoch);
+        let request = OffsetFetchRequest::default().with_groups(vec![group]);
+        assert_eq!(["UNKNOWN_MEMBER_ID", "STALE_MEMBER_EPOCH"].map(|error| connection.can_get(error, version, &request)), [is_possible; 2]);
+    }
+}
+
+#[test]
 fn the_errors_of_producers_depend_on_acks_versions_and_transactions() {
     let connection = &mut connection();
     assert_eq!(
