@@ -142,6 +142,8 @@ pub(crate) struct Bench {
     pub(crate) goal: Goal,
     /// The measured time of every run, if the user chose one.
     pub(crate) duration: Option<Duration>,
+    /// The plan sets a quota. New brokers can be too slow to reach it in the first run, and a short run could then exceed it.
+    pub(crate) has_quota: bool,
     /// In the order in which they ran.
     pub(crate) runs: Vec<BenchRun>,
 }
@@ -153,7 +155,7 @@ impl Bench {
         let limit = first.limit().filter(|_| self.goal != Goal::Run)?;
         let is_throttled = limit.kind == LimitKind::Quota;
         let variation = |purpose, rate, duration, changes| {
-            let is_long = is_throttled && !matches!(purpose, Purpose::Level(_));
+            let is_long = (is_throttled || self.has_quota) && !matches!(purpose, Purpose::Level(_));
             let [warmup, duration] = if is_long { THROTTLED_PHASES } else { [WARMUP, duration] };
             Variation { purpose, rate, phases: Some([warmup, self.duration.unwrap_or(duration)]), changes }
         };

@@ -15,7 +15,7 @@ fn run(goal: Goal, observed: LimitKind, sustains: u64, gains: &[(LimitKind, f64)
 
 /// Each run also multiplies the maximum by `warming`.
 fn run_warming(goal: Goal, observed: LimitKind, sustains: u64, gains: &[(LimitKind, f64)], warming: f64) -> Bench {
-    let mut bench = Bench { plan: "p".to_owned(), goal, duration: None, runs: Vec::new() };
+    let mut bench = Bench { plan: "p".to_owned(), goal, duration: None, has_quota: false, runs: Vec::new() };
     while let Some(variation) = bench.next() {
         let gain = gains.iter().find(|(kind, _)| variation.purpose == Purpose::Trial(*kind)).map_or(1.0, |(_, gain)| *gain);
         let is_warm = bench.of(Purpose::Search).is_some();
@@ -77,6 +77,19 @@ fn only_a_faster_trial_confirms_a_suspect() {
         let bench = run(Goal::Limit, observed, 0, &gains);
         let limit = bench.limit().unwrap();
         assert_eq!((limit.kind, limit.is_confirmed, bench.runs.len()), expected, "{gains:?}");
+    }
+}
+
+#[test]
+fn runs_outlast_the_window_of_a_planned_quota_that_the_first_run_did_not_reach() {
+    let quota_window = Duration::from_secs(11);
+    for has_quota in [false, true] {
+        let mut bench = Bench { has_quota, ..run(Goal::Limit, LimitKind::MachineCpu, 0, &[(LimitKind::Replication, 2.0)]) };
+        while bench.runs.len() > 1 {
+            bench.runs.pop();
+            let [warmup, duration] = bench.next().unwrap().phases.unwrap();
+            assert_eq!([warmup > quota_window, duration > quota_window], [has_quota; 2]);
+        }
     }
 }
 

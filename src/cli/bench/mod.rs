@@ -137,8 +137,8 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         _ if is_max => Goal::Limit,
         _ => Goal::Run,
     };
-    let mut bench =
-        Bench { plan: workload.name.clone(), goal, duration: workload.duration.filter(|_| goal == Goal::SustainedRate), runs: Vec::new() };
+    let duration = workload.duration.filter(|_| goal == Goal::SustainedRate);
+    let mut bench = Bench { plan: workload.name.clone(), goal, duration, has_quota: first.plan.sets_quota(), runs: Vec::new() };
     let (output, style) = (RefCell::new(String::new()), Style { colour: globals.colours_on(&std::io::stdout()) });
     let save = |bench: &Bench, first: &_| {
         let report = report::Report { bench, first, warnings: &warnings };
