@@ -27,7 +27,8 @@ async fn check(kind: &str, options: &str, sets: &[&str]) {
 
 #[tokio::test]
 async fn a_quota() {
-    check("quota", "--duration 22s", &["step=[{ at = '0s', quota = { produce = '1 MB/s' } }]"]).await;
+    // Slow brokers can also take four times this quota, and the buffer empties before its records expire.
+    check("quota", "--duration 22s -X buffer.memory=2000000", &["step=[{ at = '0s', quota = { produce = '100 kB/s' } }]"]).await;
 }
 
 #[tokio::test]
@@ -49,7 +50,7 @@ async fn the_consumers() {
 async fn the_generator() {
     // The rate is so low that the broker leaves a core for a second producer.
     let sets = ["cluster.nodes=1", "producers.writer.record.compression-ratio=0.5"];
-    check("generator", "--consumers 0 -X compression.type=zstd -X compression.zstd.level=22", &sets).await;
+    check("generator", "--consumers 0 -X compression.type=zstd -X compression.zstd.level=18", &sets).await;
 }
 
 #[tokio::test]
