@@ -1,4 +1,4 @@
-//! Every stored run gives the reports that `chaos report` of `0c850cb` gives for it, or of `0cbd7b34` if that recorded it. Only the
+//! Every stored run gives the reports that `chaos report` of `0c850cb` gives for it, or of a later release that recorded it. Only the
 //! corrected throughput differs, and `run.json` has more fields.
 //!
 //! A run before `0cbd7b34` with applications or with damage keeps every value. Its text, which begins with the applications or the damage,
@@ -10,6 +10,11 @@ use std::path::{Path, PathBuf};
 use super::{CORRECTED, assert_stored, assert_superset, chaos_in, read_json, rewritten, runs_in, unpack};
 
 const THIRD_RELEASE: &str = "0cbd7b34";
+
+/// The release whose reports are stored for an archive or a file in it, unless that is `0c850cb`.
+fn later_release(name: &str) -> Option<&'static str> {
+    [THIRD_RELEASE, "5fcbe246"].into_iter().find(|release| name.starts_with(release))
+}
 
 fn has_applications(run_json: &Path) -> bool {
     read_json(run_json)["apps"].as_array().is_some_and(|apps| apps.iter().any(|app| app["kind"] == "process"))
@@ -33,7 +38,7 @@ fn assert_same(name: &str, stored: &Path, found: &[u8]) {
     const NO_PART: &str = " metadata.max.age.ms played no part.";
     let texts = || (fs::read_to_string(stored).unwrap(), str::from_utf8(found).unwrap());
     let run_json = stored.with_file_name("run.json");
-    let is_reworded = !name.starts_with(THIRD_RELEASE) && (has_applications(&run_json) || has_damage(&run_json));
+    let is_reworded = later_release(name).is_none() && (has_applications(&run_json) || has_damage(&run_json));
     match stored.extension().and_then(|end| end.to_str()).filter(|end| is_reworded || *end == "json") {
         Some("json") => {
             let unpinned = [&CORRECTED[..], if is_reworded { &PROSE } else { &[] }].concat();
@@ -61,7 +66,7 @@ fn assert_same(name: &str, stored: &Path, found: &[u8]) {
 /// Compares each report of each of an archive's `count` runs with the stored one.
 fn assert_reports(archive: &str, count: usize) {
     let folder = unpack(archive);
-    let reports = unpack(if archive.starts_with(THIRD_RELEASE) { "0cbd7b34/reports" } else { "0c850cb/reports" });
+    let reports = unpack(&format!("{}/reports", later_release(archive).unwrap_or("0c850cb")));
     let runs = runs_in(folder.path());
     assert_eq!(runs.len(), count, "runs in {archive}");
     for run in runs {
@@ -208,4 +213,13 @@ fn runs_of_the_third_release() {
         assert_files(&archive);
     }
     assert_reports("0cbd7b34/loads", 2);
+}
+
+#[test]
+fn a_benchmark_and_a_run_with_histories_of_the_fourth_release() {
+    for (archive, count) in [("5fcbe246/bench", 13), ("5fcbe246/history", 1)] {
+        assert_reports(archive, count);
+        assert_files(archive);
+    }
+    assert!(chaos_in(unpack("5fcbe246/bench").path(), &["plan", "check", "plan.toml"]).status.success());
 }
