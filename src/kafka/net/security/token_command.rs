@@ -17,8 +17,12 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 
 const OUTPUT_BYTES_MAX: u64 = 1 << 20;
 
-/// Runs the command in `$0`, and kills its process group when standard input closes, which also happens if chaos is killed.
-const SUPERVISOR: &str = r#"exec 3<&0 </dev/null; { read -r _ <&3; kill -KILL 0; } >/dev/null 2>&1 & exec /bin/sh -c "$0" 3<&-"#;
+/// Runs the command in [`VARIABLE`], and kills its process group when standard input closes, which also happens if chaos is killed.
+const SUPERVISOR: &str = r#"exec 3<&0 </dev/null; { read -r _ <&3; kill -KILL 0; } >/dev/null 2>&1 &
+exec /bin/sh -c 'eval "unset CHAOS_TOKEN_COMMAND; $CHAOS_TOKEN_COMMAND"' 3<&-"#;
+
+/// Every user can read the arguments of a process, but not its environment.
+const VARIABLE: &str = "CHAOS_TOKEN_COMMAND";
 
 /// A longer word of an error message could be a token or a key.
 const WORD_CHARS_MAX: usize = 32;
@@ -30,7 +34,8 @@ pub(super) type Token = (Secret, Option<Duration>);
 /// Errors read as the predicate of a sentence about the command.
 pub(super) async fn run(script: &Secret, now: Timestamp) -> Result<Token, String> {
     let mut command = Command::new("/bin/sh");
-    command.args(["-c", SUPERVISOR, script.expose()]).process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command.args(["-c", SUPERVISOR]).env(VARIABLE, script.expose());
+    command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().map_err(|error| format!("could not be started: {error}"))?;
     let (input, out, err) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
     let status = async {
@@ -44,7 +49,7 @@ pub(super) async fn run(script: &Secret, now: Timestamp) -> Result<Token, String
     if status.success() {
         return parse(&out, now).ok_or_else(|| format!("printed no token; {EXPECTED}"));
     }
-    let last_line = err.lines().rfind(|line| !line.trim().is_empty()).map(|line| format!(": {}", masked(line, &out)));
+    let last_line = err.lines().rfind(|line| !line.trim().is_empty()).map(|line| format!(": {}", masked(line, script.expose(), &out)));
     Err(format!("failed ({status}){}", last_line.unwrap_or_default()))
 }
 
@@ -72,9 +77,20 @@ async fn read_output(pipe: Option<impl AsyncRead + Unpin>) -> std::io::Result<St
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
-/// An error message without long words, and without those that the command has also printed as its result.
-fn masked(message: &str, result: &str) -> String {
-    let is_secret = |word: &str| word.chars().count() > WORD_CHARS_MAX || result.split_whitespace().any(|printed| word.contains(printed));
+/// An error message without long words, and without those in the command's text or result. The name of its program stays.
+fn masked(message: &str, script: &str, result: &str) -> String {
+    let parts =
+        |text: &str| Vec::from_iter(text.split(|one: char| !one.is_alphanumeric()).filter(|part| !part.is_empty()).map(str::to_owned));
+    let program = script.split_whitespace().next().filter(|word| !word.contains('=')).unwrap_or_default();
+    let arguments = &script.trim_start()[program.len()..];
+    // The shell removes quotes, and a program may repeat only the value of an option such as `-pSECRET`.
+    let of_script = [parts(arguments), parts(&arguments.replace(['"', '\'', '\\'], ""))].concat();
+    let is_of_script = |part: &String| of_script.iter().any(|own| own == part || own.get(1..) == Some(part));
+    let is_secret = |word: &str| {
+        word.chars().count() > WORD_CHARS_MAX
+            || result.split_whitespace().any(|printed| word.contains(printed))
+            || parts(word).iter().any(is_of_script)
+    };
     let words = Vec::from_iter(message.split_whitespace().map(|word| if is_secret(word) { "[hidden]" } else { word }));
     words.join(" ").chars().filter(|character| !character.is_control()).take(MESSAGE_CHARS_MAX).collect()
 }
@@ -146,8 +162,9 @@ mod tests {
     #[tokio::test]
     async fn a_failure_is_reported_without_the_token() {
         let rows = [
-            ("echo s3cret; echo denied for s3cret >&2; exit 3", "failed (exit status: 3): denied for [hidden]"),
-            ("echo bad key AKIA0123456789012345678901234567890123 >&2; false", "failed (exit status: 1): bad key [hidden]"),
+            ("echo $((6*7)); echo DENIED $((6*7)) | tr A-Z a-z >&2; exit 3", "failed (exit status: 3): denied [hidden]"),
+            ("printf 'BAD %040d' 7 | tr A-Z a-z >&2; false", "failed (exit status: 1): bad [hidden]"),
+            ("set -x; false --secret=Pen-cil 'pen'cil", "failed (exit status: 1): + [hidden] [hidden] [hidden]"),
             ("echo two words", "printed no token; expected the token alone, or JSON with `access_token`"),
             ("yes", "printed more than 1 MiB, and was killed"),
         ];
@@ -156,6 +173,15 @@ mod tests {
         }
         // A process that it leaves behind keeps the output open until it is killed.
         assert_eq!(run(&Secret::new("sleep 600 & echo t0ken"), Timestamp::UNIX_EPOCH).await.unwrap().0.expose(), "t0ken");
+    }
+
+    #[tokio::test]
+    async fn the_text_is_in_no_argument_and_not_in_the_environment_of_its_programs() {
+        let script = ": marker-$0; { cat /proc/[0-9]*/cmdline; env; } | grep -ac 'marker-[$]0'; true";
+        assert_eq!(run(&Secret::new(script), Timestamp::UNIX_EPOCH).await.unwrap().0.expose(), "0");
+        let error = run(&Secret::new("no-such-signer -pPencil"), Timestamp::UNIX_EPOCH).await.unwrap_err();
+        assert!(error.contains("no-such-signer") && error.ends_with("not found"), "{error}");
+        assert_eq!(masked("wrong password Pencil", "signer -pPencil", ""), "wrong password [hidden]");
     }
 
     #[tokio::test(start_paused = true)]

@@ -33,10 +33,17 @@ const SERVICES: [(&str, &str, &str); 3] = [
     (
         "software.amazon.msk.auth.iam.",
         "Amazon MSK",
-        r#"python3 -c "from aws_msk_iam_sasl_signer import MSKAuthTokenProvider as P; print(P.generate_auth_token('REGION')[0])""#,
+        // Without a fixed session name, each token of an assumed role has another principal, and MSK rejects the re-authentication.
+        r#"AWS_ROLE_SESSION_NAME=chaos python3 -c "from aws_msk_iam_sasl_signer import MSKAuthTokenProvider as P; print(P.generate_auth_token('REGION')[0])""#,
     ),
     ("com.google.cloud.hosted.kafka.", "Google Cloud, with its kafka-auth-local-server,", "curl -fsS http://localhost:14293"),
     (".azure.", "Event Hubs", "az account get-access-token --resource https://NAMESPACE.servicebus.windows.net"),
+];
+
+/// The JAAS options that select an identity for Amazon MSK, and the signer's function for each.
+const MSK_IDENTITIES: [(&str, &str); 2] = [
+    ("awsRoleArn", "generate_auth_token_from_role_arn('REGION', 'ROLE_ARN')"),
+    ("awsProfileName", "generate_auth_token_from_profile('REGION', 'PROFILE')"),
 ];
 
 /// Properties for brokers, Kerberos, Java's login thread or token validation, by prefix.
@@ -117,9 +124,17 @@ fn with_tokens(origin: TokenOrigin, options: &Properties) -> Sasl {
 
 /// The login classes of managed services run only in a JVM.
 fn reject_service_classes(properties: &Properties) -> Result<(), PropertiesError> {
+    let options = jaas_options(properties).ok();
+    let identity = MSK_IDENTITIES.iter().find(|(option, _)| options.as_ref().is_some_and(|options| options.get(option).is_some()));
+    let with_identity =
+        |command: &str| identity.map_or(command.to_owned(), |(_, call)| command.replace("generate_auth_token('REGION')", call));
     let needs_command = |name, (_, service, command): (&str, &str, &str)| PropertiesError::Property {
         name,
-        wrong: format!("needs a Java login class (line {}); for {service} add this line:\n  {COMMAND}={command}", properties.line(name)),
+        wrong: format!(
+            "needs a Java login class (line {}); for {service} add this line:\n  {COMMAND}={}",
+            properties.line(name),
+            with_identity(command)
+        ),
     };
     if properties.is(MECHANISM, MSK_IAM) {
         return Err(needs_command(MECHANISM, SERVICES[0]));

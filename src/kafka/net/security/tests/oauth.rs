@@ -86,13 +86,17 @@ async fn a_token_comes_from_a_command_or_a_file() {
 fn the_login_class_of_a_managed_service_is_answered_with_its_command() {
     let handler = "OAUTHBEARER\nsasl.login.callback.handler.class";
     for (rest, command) in [
-        ("AWS_MSK_IAM".to_owned(), "python3 -c \"from aws_msk_iam_sasl_signer"),
-        (format!("{handler}=software.amazon.msk.auth.iam.IAMOAuthBearerLoginCallbackHandler"), "python3"),
+        ("AWS_MSK_IAM".to_owned(), "AWS_ROLE_SESSION_NAME=chaos python3 -c \"from aws_msk_iam_sasl_signer"),
+        (format!("{handler}=software.amazon.msk.auth.iam.IAMOAuthBearerLoginCallbackHandler"), "AWS_ROLE_SESSION_NAME=chaos python3"),
         (format!("{handler}=com.google.cloud.hosted.kafka.auth.GcpLoginCallbackHandler"), "curl"),
         (format!("{handler}=io.conduktor.kafka.security.oauthbearer.azure.AzureManagedIdentityCallbackHandler"), "az account"),
     ] {
         let error = configured(&format!("security.protocol=SASL_PLAINTEXT\nsasl.mechanism={rest}")).unwrap_err().to_string();
         assert!(error.contains(&format!("\n  sasl.oauthbearer.token.command={command}")), "{error}");
+    }
+    for (option, function) in [("awsRoleArn", "from_role_arn("), ("awsProfileName", "from_profile(")] {
+        let file = format!("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=AWS_MSK_IAM\nsasl.jaas.config=m required {option}=x;");
+        assert!(configured(&file).unwrap_err().to_string().contains(function), "{option}");
     }
 }
 
