@@ -28,6 +28,7 @@
 
 pub mod analyze;
 pub mod audit;
+mod bounded;
 pub mod cli;
 pub mod clock;
 pub mod cluster;

@@ -24,6 +24,7 @@ mod kubernetes;
 mod man;
 mod open_files;
 mod output;
+mod parse;
 pub mod plan;
 mod plan_args;
 mod report;
@@ -40,6 +41,7 @@ use std::thread::available_parallelism;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 
+use crate::bounded;
 use crate::clock::Clock;
 use crate::cluster::ClusterError;
 use crate::ids::HostPort;
@@ -62,8 +64,11 @@ pub fn main() -> ExitCode {
     if std::env::args_os().skip(1).take(2).eq(["member", "--"]) {
         return exit_of_internal(crate::member::program::run());
     }
+    if std::env::args_os().skip(1).take(3).eq(bounded::COMMAND) {
+        return exit_of_internal(bounded::serve(parse::work));
+    }
     if let Ok(program) = std::env::current_exe() {
-        crate::member::launch::OWN_PROGRAM.get_or_init(|| program);
+        bounded::OWN_PROGRAM.get_or_init(|| program);
     }
     if let [command, separator, location] = &std::env::args_os().skip(1).take(4).collect::<Vec<_>>()[..]
         && (command, separator) == (&"worker".into(), &"--".into())

@@ -9,7 +9,7 @@ use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 use std::pin::Pin;
 use std::process::Stdio;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use futures_util::stream::{BoxStream, select};
 use futures_util::{StreamExt, TryStreamExt};
@@ -20,11 +20,9 @@ use tokio::sync::oneshot;
 use tokio_util::io::ReaderStream;
 
 use super::protocol::Settings;
+use crate::bounded::OWN_PROGRAM;
 use crate::cluster::GuestHost;
 use crate::cluster::guest::{Guest, GuestEnd, GuestOutput, GuestRequest};
-
-/// The running executable, if it is `chaos`. A program that uses the library has no `member` command.
-pub(crate) static OWN_PROGRAM: OnceLock<PathBuf> = OnceLock::new();
 
 /// The shell in a container writes this to standard error once /proc shows that SIGSTOP or SIGCONT took effect.
 pub(crate) const SIGNAL_CONFIRMED: &[u8] = b"chaos: signal confirmed";

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::{RunError, registry};
 use crate::audit::flow::has_id;
+use crate::bounded::{self, Failure, Task};
 use crate::engine::{EngineError, contents};
 use crate::ids::ProducerIndex;
 use crate::load::content::{Content, Contents, PlanFiles, SAMPLE_UNIX_MS, Writer};
@@ -18,7 +19,7 @@ const SAMPLE_CHARS_MAX: usize = 300;
 
 /// Loads the record contents, and checks that the flows can find their IDs in them.
 pub(super) fn load(plan: &Scenario) -> Result<Contents, RunError> {
-    let loaded = contents::load(plan, &contents::files(plan))?;
+    let loaded = contents::load(plan, &PlanFiles { are_records_valid: try_schemas(plan)?, ..contents::files(plan) })?;
     for (flow, group) in plan.effects.flows.iter().flat_map(|flow| plan.producers.iter().map(move |group| (flow, group))) {
         if flow.from.topic().is_none_or(|from| !group.topics.contains(from)) {
             continue;
@@ -35,6 +36,30 @@ pub(super) fn load(plan: &Scenario) -> Result<Contents, RunError> {
         return Err(EngineError::Config { group: group.name.clone(), source: format!("the flow `{}` {problem}", flow.name).into() }.into());
     }
     Ok(loaded.into_iter().map(|(group, content)| (group, Arc::new(content))).collect())
+}
+
+/// Returns whether a child process has validated the records of every group with a schema.
+fn try_schemas(plan: &Scenario) -> Result<bool, EngineError> {
+    let mut are_valid = true;
+    for (group, schema) in plan.contents.iter().filter_map(|(group, content)| Some((group, content.schema.as_ref()?))) {
+        let directory = plan.directory().into_os_string().into_encoded_bytes();
+        are_valid &=
+            bounded::try_first(&Task::Records { plan: plan.source.text.clone(), directory, group: group.clone() }).map_err(|failure| {
+                let reason = match failure {
+                    Failure::Invalid(reason) => reason,
+                    Failure::Exceeded(why) => format!("{}: {why}", schema.schema_file),
+                };
+                EngineError::Config { group: group.clone(), source: reason.into() }
+            })?;
+    }
+    Ok(are_valid)
+}
+
+/// The work of that child.
+pub(crate) fn validate_records(plan: &Scenario, group: &str) -> Result<(), String> {
+    let found = plan.producers.iter().find(|spec| spec.name == group).zip(plan.contents.get(group));
+    let (producers, content) = found.ok_or("the plan's text has no such group")?;
+    Content::load(producers, content, &contents::files(plan)).map(drop).map_err(|error| error.to_string())
 }
 
 /// What to do, if none of the group's first records has an ID at this place.

@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD as BASE64;
 use http_body_util::Full;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
-use hyper::{Request, StatusCode, Uri};
+use hyper::{Method, Request, StatusCode, Uri};
 use serde_json::{Value, json};
 
 use crate::kafka::net::security::http::{exchange, system_tls};
@@ -34,6 +34,10 @@ pub(super) async fn schema_id(registry: &RegistrySpec, format: &SchemaFormat, fi
     let mut versions = BTreeMap::new();
     let mut id = 0;
     for (position, file) in (1..).zip(files) {
+        // The user's copy of a file that the registry has built in.
+        if position < files.len() && files.iter().all(|other| !other.references.contains(&file.name)) {
+            continue;
+        }
         let mut body = json!({ "schema": file.text });
         if *format != SchemaFormat::Avro {
             let reference = |name: &String| {
@@ -59,6 +63,10 @@ async fn number(entry @ &Entry { registry, subject, .. }: &Entry<'_>, field: &st
     let RegistrySpec { url, may_register, .. } = registry;
     let failed = |why: String| format!("the schema registry at {url} {why}");
     let mut response = post(entry, "").await.map_err(failed)?;
+    // A serializer registers the text that it derives from its classes, in which type names are fully qualified.
+    if response.0 == StatusCode::NOT_FOUND && entry.body["schemaType"].is_string() {
+        response = post(entry, "?normalize=true").await.map_err(failed)?;
+    }
     if response.0 == StatusCode::NOT_FOUND && *may_register {
         response = post(entry, "/versions").await.map_err(failed)?;
         // The response to a registration may have only the ID.
@@ -71,7 +79,8 @@ async fn number(entry @ &Entry { registry, subject, .. }: &Entry<'_>, field: &st
         (status, Some(id)) if status.is_success() => return Ok(id),
         (StatusCode::NOT_FOUND, _) if !may_register => {
             let other = if subject == registry.subject { "set `subject`" } else { "set the schema's `id`" };
-            format!("does not have this schema under the subject {subject:?}; {other}, or allow it with `register = \"if-missing\"`")
+            let hint = latest_hint(registry).await.unwrap_or_else(|| format!("{other}, or allow it with `register = \"if-missing\"`"));
+            format!("does not have this schema under the subject {subject:?}; {hint}")
         }
         (status @ (StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN), _) => {
             format!("returned HTTP {status}; set {USER_INFO}=USER:PASSWORD")
@@ -84,21 +93,34 @@ async fn number(entry @ &Entry { registry, subject, .. }: &Entry<'_>, field: &st
     }))
 }
 
+/// `None` if the records' subject has no version. If it has, registering would change what its other users get as the latest.
+async fn latest_hint(registry: &RegistrySpec) -> Option<String> {
+    let (_, latest) = send(registry, &registry.subject, "/versions/latest", None).await.ok()?;
+    let (subject, version, id) = (&registry.subject, latest["version"].as_u64()?, latest["id"].as_u64()?);
+    Some(format!("the latest version of {subject:?} is {version}; if that is the same schema, replace `registry` with `id = {id}`"))
+}
+
 fn one_line(message: &str) -> String {
     secret::mask_text(&String::from_iter(message.chars().take(MESSAGE_CHARS_MAX))).replace(char::is_control, " ")
 }
 
 async fn post(Entry { registry, subject, body }: &Entry<'_>, ending: &str) -> Result<(StatusCode, Value), String> {
+    send(registry, subject, ending, Some(body)).await
+}
+
+async fn send(registry: &RegistrySpec, subject: &str, ending: &str, body: Option<&Value>) -> Result<(StatusCode, Value), String> {
     let url: Uri = registry.url.parse().map_err(|error| format!("is not a valid URL: {error}"))?;
     let subject = String::from_iter(form_urlencoded::byte_serialize(subject.as_bytes())).replace('+', "%20");
-    let mut request = Request::post(format!("{}/subjects/{subject}{ending}", url.path().trim_end_matches('/')))
+    let mut request = Request::builder()
+        .method(if body.is_some() { Method::POST } else { Method::GET })
+        .uri(format!("{}/subjects/{subject}{ending}", url.path().trim_end_matches('/')))
         .header(HOST, url.authority().map_or("", |authority| authority.as_str()))
         .header(CONTENT_TYPE, "application/vnd.schemaregistry.v1+json");
     if let Ok(user_info) = std::env::var(USER_INFO) {
         request = request.header(AUTHORIZATION, format!("Basic {}", BASE64.encode(user_info)));
     }
     let tls = system_tls(&url)?;
-    let request = request.body(Full::from(body.to_string()));
+    let request = request.body(Full::from(body.map(Value::to_string).unwrap_or_default()));
     let response = tokio::time::timeout(REQUEST_TIMEOUT, exchange(&url, tls.as_ref(), request)).await;
     let (status, body) = response.map_err(|_| format!("did not respond within {} s", REQUEST_TIMEOUT.as_secs()))??;
     Ok((status, serde_json::from_slice(&body).unwrap_or_default()))

@@ -41,7 +41,8 @@ impl Delivery {
     /// Blocks while it reads the files.
     pub(super) fn load(self, plan: &Scenario) -> Result<Contents, String> {
         let decoded = |(path, text): (String, Arc<str>)| Ok((path, BASE64.decode(&*text).map_err(|error| error.to_string())?.into()));
-        let files = PlanFiles { directory: self.directory, copies: self.copies.into_iter().map(decoded).collect::<Result<_, String>>()? };
+        let copies = self.copies.into_iter().map(decoded).collect::<Result<_, String>>()?;
+        let files = PlanFiles { directory: self.directory, copies, are_records_valid: true };
         let mut loaded = Contents::new();
         for (group, content) in contents::load(plan, &files).map_err(|error| error.to_string())? {
             content.set_schema_id(*self.schema_ids.get(&group).ok_or("a schema ID is missing")?);

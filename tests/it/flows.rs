@@ -111,21 +111,31 @@ fn the_suite_distinguishes_templates_from_records_and_builds_the_flows() {
 
 /// Runs a plan against a schema registry that sends these responses. Returns the requested paths and the command's output.
 fn run_with_registry(more_keys: &str, more: &[&str], responses: &'static [(u16, &str)]) -> (Vec<String>, String) {
+    run_with_schema(("avro", "o.avsc", json!({ "schema": SCHEMA })), more_keys, more, responses)
+}
+
+/// `posted` is the body that the registry must get.
+fn run_with_schema(
+    (format, file, posted): (&str, &str, serde_json::Value),
+    more_keys: &str,
+    more: &[&str],
+    responses: &'static [(u16, &str)],
+) -> (Vec<String>, String) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}/base/", listener.local_addr().unwrap());
     let serve = move |(status, body): &(u16, &str)| {
         let mut stream = BufReader::new(listener.accept().unwrap().0);
         let head = Vec::from_iter((&mut stream).lines().map(Result::unwrap).take_while(|line| !line.is_empty()));
-        let length = head.iter().find_map(|line| line.strip_prefix("content-length: ")).unwrap().parse().unwrap();
+        let length = head.iter().find_map(|line| line.strip_prefix("content-length: ")).map_or(0, |length| length.parse().unwrap());
         let mut request = vec![0; length];
         stream.read_exact(&mut request).unwrap();
-        assert_eq!(serde_json::from_slice::<serde_json::Value>(&request).unwrap(), json!({ "schema": SCHEMA }));
+        assert_eq!(serde_json::from_slice::<serde_json::Value>(&request).ok().as_ref(), head[0].starts_with("POST").then_some(&posted));
         assert!(head.contains(&"authorization: Basic YW5uOnBlbmNpbA==".to_owned()), "{head:?}");
         write!(stream.get_mut(), "HTTP/1.1 {status} -\r\ncontent-length: {}\r\n\r\n{body}", body.len()).unwrap();
         head[0].split(' ').nth(1).unwrap().to_owned()
     };
     let server = std::thread::spawn(move || Vec::from_iter(responses.iter().map(serve)));
-    let plan = feeding(&format!("{{ template-file = 't.json', avro = {{ schema = 'o.avsc', registry = '{url}'{more_keys} }} }}"));
+    let plan = feeding(&format!("{{ template-file = 't.json', {format} = {{ schema = '{file}', registry = '{url}'{more_keys} }} }}"));
     let output = outcome(&[&["run", "in/p.toml"], more].concat(), &plan).1;
     (server.join().unwrap(), output)
 }
@@ -140,6 +150,19 @@ fn a_schema_is_registered_only_on_request() {
     let (requested, output) = run_with_registry(REGISTER, &["--allow-exec"], &[(404, "{}"), (200, r#"{"id":4}"#)]);
     assert!(requested == [LOOKUP.to_owned(), format!("{LOOKUP}/versions")] && output.contains("container engine"), "{output}");
     assert!(run_with_registry(REGISTER, &["--allow-exec"], &[(200, r#"{"id":4}"#)]).1.contains("container engine"));
+}
+
+#[test]
+fn a_protobuf_schema_is_also_looked_up_in_its_normal_form_and_the_latest_version_is_offered() {
+    const PROTO: &str = "syntax = 'proto3'; import 'google/type/date.proto'; message M { string id = 1; google.type.Date on = 2; }";
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, PROTO).unwrap();
+    let schema = || ("protobuf", file.path().to_str().unwrap(), json!({ "schema": PROTO, "schemaType": "PROTOBUF", "references": [] }));
+    let (requested, output) =
+        run_with_schema(schema(), ", register = 'if-missing'", &["--allow-exec"], &[(404, "{}"), (200, r#"{"id":4}"#)]);
+    assert!(requested[1].ends_with("/orders-value?normalize=true") && output.contains("container engine"), "{output}");
+    let (_, output) = run_with_schema(schema(), "", &[], &[(404, "{}"), (404, "{}"), (200, r#"{"id":4,"version":2}"#)]);
+    assert!(output.contains("`id = 4`") && !output.contains("if-missing"), "{output}");
 }
 
 /// The recording replayed a file that no longer exists, whose IDs look like markup and formulas.

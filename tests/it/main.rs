@@ -11,6 +11,7 @@ mod command_line;
 mod compare;
 mod damage;
 mod documents;
+mod extreme_files;
 mod figures;
 mod fleet;
 mod flows;

@@ -11,10 +11,11 @@ use std::path::{Path, PathBuf};
 const LINES_MAX: usize = 500;
 
 /// Modules that every module may use.
-const COMMON: [&str; 5] = ["clock", "ids", "digits", "sorted_map", "varint"];
+const COMMON: [&str; 6] = ["bounded", "clock", "ids", "digits", "sorted_map", "varint"];
 
 /// Module -> paths that it may use besides its own and [`COMMON`]. An entry allows everything below it. A module uses only earlier ones.
-const ALLOWED: [(&str, &[&str]); 30] = [
+const ALLOWED: [(&str, &[&str]); 31] = [
+    ("bounded", &[]),
     ("clock", &[]),
     ("ids", &[]),
     ("digits", &[]),

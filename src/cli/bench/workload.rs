@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 
+use crate::bounded::{self, Failure, Task};
 use crate::cli::UsageError;
 use crate::model::{EngineKind, units};
 use crate::plan::bench::{TotalRate, Workload};
@@ -60,14 +61,16 @@ pub(super) struct WorkloadArgs {
     omb_driver: Option<PathBuf>,
 }
 
-type OmbReader = fn(&str, &mut Workload) -> Result<Vec<String>, String>;
+/// The task that tries a file, and the function that reads it.
+type OmbReader = (fn(String) -> Task, fn(&str, &mut Workload) -> Result<Vec<String>, String>);
 
 impl WorkloadArgs {
     /// Also returns what has no effect.
     pub(super) fn workload(&self) -> anyhow::Result<(Workload, Vec<String>)> {
         let (mut workload, mut warnings) = (Workload::default(), Vec::new());
         workload.engine = EngineKind::of_name(&self.engine).unwrap_or(workload.engine);
-        for (path, read) in [(&self.omb, omb::read_workload as OmbReader), (&self.omb_driver, omb::read_driver)] {
+        let readers: [OmbReader; 2] = [(Task::OmbWorkload, omb::read_workload), (Task::OmbDriver, omb::read_driver)];
+        for (path, read) in [&self.omb, &self.omb_driver].into_iter().zip(readers) {
             warnings.extend(path.as_deref().map(|path| read_omb(path, read, &mut workload)).transpose()?.into_iter().flatten());
         }
         workload.producers = self.producers.unwrap_or(workload.producers);
@@ -111,10 +114,11 @@ fn usage(text: &str) -> UsageError {
     UsageError(text.to_owned())
 }
 
-fn read_omb(path: &Path, read: OmbReader, workload: &mut Workload) -> anyhow::Result<Vec<String>> {
+fn read_omb(path: &Path, (task, read): OmbReader, workload: &mut Workload) -> anyhow::Result<Vec<String>> {
     let name = path.display();
     let text = read_text(path).with_context(|| UsageError(format!("{name}: cannot be read")))?;
-    let remarks = read(&text, workload).map_err(|why| UsageError(format!("{name}: {why}")))?;
+    let exceeded = bounded::try_first(&task(text.clone())).err().and_then(Failure::exceeded);
+    let remarks = exceeded.map_or_else(|| read(&text, workload), Err).map_err(|why| UsageError(format!("{name}: {why}")))?;
     Ok(remarks.iter().map(|remark| format!("{name}: {remark}")).collect())
 }
 

@@ -19,6 +19,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 use tokio::time::timeout;
 
 use super::ClusterError;
+use crate::bounded::{self, Failure, Task};
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
@@ -85,6 +86,27 @@ fn unusable_config(error: &KubeconfigError) -> ClusterError {
     ClusterError::misuse(format!("cannot use the kubeconfig: {why}; check --kubeconfig, KUBECONFIG and --context"))
 }
 
+/// Tries the files that the client library will read. A pipe can be read only once, so it is left out.
+fn try_kubeconfigs(target: &KubeTarget) -> Result<(), ClusterError> {
+    let paths = match (&target.kubeconfig, std::env::var_os("KUBECONFIG").filter(|paths| !paths.is_empty())) {
+        (Some(path), _) => vec![path.clone()],
+        (None, Some(paths)) => std::env::split_paths(&paths).collect(),
+        (None, None) => Vec::from_iter(std::env::home_dir().map(|home| home.join(".kube/config"))),
+    };
+    for path in paths.iter().filter(|path| path.is_file()) {
+        if let Some(why) =
+            bounded::try_first(&Task::Kubeconfig(path.as_os_str().as_encoded_bytes().to_vec())).err().and_then(Failure::exceeded)
+        {
+            return Err(ClusterError::misuse(format!("cannot use the kubeconfig {}: {why}", path.display())));
+        }
+    }
+    Ok(())
+}
+
+pub(crate) fn parse_kubeconfig(path: &std::path::Path) -> Result<(), String> {
+    Kubeconfig::read_from(path).map(drop).map_err(|error| unusable_config(&error).to_string())
+}
+
 fn describe(error: &kube_client::Error) -> String {
     match error {
         kube_client::Error::Api(status) => status.message.clone(),
@@ -97,6 +119,7 @@ fn describe(error: &kube_client::Error) -> String {
 impl Kube {
     /// Connects and checks `rules`. The error lists every missing permission.
     pub(crate) async fn connect(target: &KubeTarget, rules: &[RbacRule]) -> Result<Self, ClusterError> {
+        try_kubeconfigs(target)?;
         let (mut config, context) = Self::config(target).await.map_err(|error| unusable_config(&error))?;
         // A stream may be idle for longer than any request.
         (config.connect_timeout, config.read_timeout) = (Some(CONNECT_TIMEOUT), None);

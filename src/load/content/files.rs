@@ -22,6 +22,8 @@ pub(crate) struct PlanFiles {
     pub(crate) directory: PathBuf,
     /// In-memory copies that replace the files, by their path in the plan.
     pub(crate) copies: BTreeMap<String, Arc<[u8]>>,
+    /// Another process has checked the records against their schemas.
+    pub(crate) are_records_valid: bool,
 }
 
 /// The bytes of a file, without a byte order mark.

@@ -15,17 +15,24 @@ pub(crate) struct SchemaFile {
     /// Relative to the plan.
     pub(crate) path: String,
     pub(crate) text: String,
-    /// The names of the files that it refers to.
+    /// The names of the files that it refers to, except those that a registry has built in.
     pub(crate) references: Vec<String>,
 }
 
-/// Returns the names that a file refers to, from its path and its text.
-pub(super) type References<'a> = &'a dyn Fn(&str, &str) -> Result<Vec<String>, ContentError>;
+/// What the importer needs to know of a schema language.
+pub(super) struct Language {
+    /// Returns the names that a file refers to, from its path and its text.
+    pub(super) references: fn(&str, &str) -> Result<Vec<String>, ContentError>,
+    /// Whether a file with this text declares this name as its own.
+    pub(super) declares: fn(&str, &str) -> bool,
+    /// Whether a registry has the file of this name without a subject. The user need not have it.
+    pub(super) is_built_in: fn(&str) -> bool,
+}
 
 struct Importer<'a> {
     spec: &'a SchemaSpec,
     files: &'a PlanFiles,
-    references: References<'a>,
+    language: &'a Language,
     /// The names and paths of the files that have been begun, so that a cycle ends.
     begun: Vec<(String, String)>,
     read: Vec<SchemaFile>,
@@ -33,8 +40,8 @@ struct Importer<'a> {
 }
 
 /// Each file follows those that it refers to, unless they form a cycle.
-pub(super) fn read(spec: &SchemaSpec, files: &PlanFiles, references: References<'_>) -> Result<Vec<SchemaFile>, ContentError> {
-    let mut importer = Importer { spec, files, references, begun: Vec::new(), read: Vec::new(), bytes: 0 };
+pub(super) fn read(spec: &SchemaSpec, files: &PlanFiles, language: &Language) -> Result<Vec<SchemaFile>, ContentError> {
+    let mut importer = Importer { spec, files, language, begun: Vec::new(), read: Vec::new(), bytes: 0 };
     let name = Path::new(&spec.schema_file).file_name().unwrap_or_default().to_string_lossy();
     importer.import(&name, spec.schema_file.clone())?;
     Ok(importer.read)
@@ -52,7 +59,7 @@ impl Importer<'_> {
                 "use a smaller schema",
             ));
         }
-        let references = (self.references)(&path, &text)?;
+        let mut references = (self.language.references)(&path, &text)?;
         for reference in &references {
             let found = self.find(reference, &path);
             match (self.begun.iter().find(|(name, _)| name == reference), found) {
@@ -62,6 +69,7 @@ impl Importer<'_> {
                 }
                 (Some(_), _) => {}
                 (None, Some(found)) => self.import(reference, found)?,
+                (None, None) if (self.language.is_built_in)(reference) => {}
                 (None, None) => {
                     let line = text.lines().position(|line| line.contains(reference.as_str())).unwrap_or(0) + 1;
                     let hint = "put that file beside the schema, or list it in `imports`";
@@ -69,6 +77,7 @@ impl Importer<'_> {
                 }
             }
         }
+        references.retain(|reference| !(self.language.is_built_in)(reference));
         self.read.push(SchemaFile { name: name.to_owned(), path, text, references });
         Ok(())
     }
@@ -78,6 +87,8 @@ impl Importer<'_> {
         let name = if reference.contains("://") { reference.rsplit('/').next()? } else { reference };
         let listed = self.spec.imports.iter().find(|path| Path::new(path).ends_with(name)).cloned();
         let nearby = Path::new(referrer).ancestors().skip(1).map(|directory| directory.join(name).to_string_lossy().into_owned());
-        listed.or_else(|| { nearby }.find(|path| self.files.exists(path)))
+        let declares = |path: &&String| self.files.text(path).is_ok_and(|text| (self.language.declares)(&text, reference));
+        let by_id = self.spec.imports.iter().chain([&self.spec.schema_file]).find(declares).cloned();
+        by_id.or(listed).or_else(|| { nearby }.find(|path| self.files.exists(path)))
     }
 }

@@ -5,11 +5,22 @@ use std::panic::AssertUnwindSafe;
 use jsonschema::{Retrieve, Uri};
 use serde_json::Value;
 
-use super::imports::{self, SchemaFile};
+use super::imports::{self, Language, SchemaFile};
 use super::{ContentError, PlanFiles, json_problem};
 use crate::model::SchemaSpec;
 
 const HINT: &str = "give a JSON Schema of draft 4 to 2020-12";
+
+const LANGUAGE: Language = Language { references: referenced, declares: has_id, is_built_in: |_| false };
+
+/// The digits in the name of each draft, and the only spelling of its `$schema` that the library knows.
+const DRAFTS: [(&str, &str); 5] = [
+    ("4", "http://json-schema.org/draft-04/schema#"),
+    ("6", "http://json-schema.org/draft-06/schema#"),
+    ("7", "http://json-schema.org/draft-07/schema#"),
+    ("201909", "https://json-schema.org/draft/2019-09/schema"),
+    ("202012", "https://json-schema.org/draft/2020-12/schema"),
+];
 
 /// The values of these keywords are data, in which `$ref` has no meaning.
 const DATA_KEYWORDS: [&str; 4] = ["const", "default", "enum", "examples"];
@@ -33,7 +44,39 @@ fn parse(path: &str, text: &str) -> Result<Value, ContentError> {
     let invalid = |error: serde_json::Error| {
         ContentError::new(format!("{path}:{}:{}", error.line(), error.column()), format!("invalid JSON: {}", json_problem(&error)), HINT)
     };
-    serde_json::from_str(text).map_err(invalid)
+    let mut schema = serde_json::from_str(text).map_err(invalid)?;
+    respell_drafts(&mut schema);
+    Ok(schema)
+}
+
+/// A `$schema` that names no draft means draft 7, as it does for Confluent's registry. An unknown draft stays, and is an error.
+fn respell_drafts(schema: &mut Value) {
+    if let Some(Value::String(uri)) = schema.get_mut("$schema") {
+        let digits =
+            String::from_iter(uri.to_lowercase().split_once("/draft").map_or("7", |(_, name)| name).chars().filter(char::is_ascii_digit));
+        if let Some((_, known)) = DRAFTS.iter().find(|(name, _)| *name == digits.trim_start_matches('0')) {
+            *uri = (*known).to_owned();
+        }
+    }
+    match schema {
+        Value::Object(fields) => {
+            fields.iter_mut().filter(|(name, _)| !DATA_KEYWORDS.contains(&name.as_str())).for_each(|(_, inner)| respell_drafts(inner))
+        }
+        Value::Array(items) => items.iter_mut().for_each(respell_drafts),
+        _ => {}
+    }
+}
+
+/// Whether a reference, which may be relative, leads to this `$id`.
+fn leads_to(reference: &str, id: &str) -> bool {
+    let ending = reference.trim_start_matches(['.', '/']);
+    id.trim_end_matches('#').strip_suffix(ending).is_some_and(|base| base.is_empty() || base.ends_with('/'))
+}
+
+/// Draft 4 calls it `id`.
+fn has_id(text: &str, reference: &str) -> bool {
+    let schema: Value = serde_json::from_str(text).unwrap_or_default();
+    ["$id", "id"].iter().filter_map(|keyword| schema[keyword].as_str()).any(|id| leads_to(reference, id))
 }
 
 /// Adds the values of a keyword, at any depth and without their fragments.
@@ -54,7 +97,7 @@ fn referenced(path: &str, text: &str) -> Result<Vec<String>, ContentError> {
     let (schema, mut names, mut own) = (parse(path, text)?, Vec::new(), Vec::new());
     collect(&schema, "$ref", &mut names);
     collect(&schema, "$id", &mut own);
-    names.retain(|name| !name.is_empty() && !name.contains("://json-schema.org/") && !own.contains(name));
+    names.retain(|name| !name.is_empty() && !name.contains("://json-schema.org/") && !own.iter().any(|id| leads_to(name, id)));
     names.sort();
     names.dedup();
     Ok(names)
@@ -62,7 +105,7 @@ fn referenced(path: &str, text: &str) -> Result<Vec<String>, ContentError> {
 
 impl Validator {
     pub(super) fn load(spec: &SchemaSpec, files: &PlanFiles) -> Result<(Self, Vec<SchemaFile>), ContentError> {
-        let files = imports::read(spec, files, &referenced)?;
+        let files = imports::read(spec, files, &LANGUAGE)?;
         let schemas = files.iter().map(|file| Ok((file.name.clone(), parse(&file.path, &file.text)?)));
         let schemas = schemas.collect::<Result<Vec<_>, ContentError>>()?;
         let own = schemas[schemas.len() - 1].1.clone();

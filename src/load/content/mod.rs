@@ -31,6 +31,7 @@ pub(crate) use self::files::PlanFiles;
 pub(crate) use self::imports::SchemaFile;
 use self::replay::Replay;
 pub(crate) use self::writer::{Writer, Written};
+use crate::bounded::{allow_record, limited};
 use crate::ids::ProducerIndex;
 use crate::model::template::Template;
 use crate::model::{ContentSpec, FileFormat, ProducerGroup, SchemaId, ValueSpec};
@@ -87,7 +88,7 @@ pub(crate) struct Content {
 
 impl Content {
     pub(crate) fn load(group: &ProducerGroup, spec: &ContentSpec, files: &PlanFiles) -> Result<Self, ContentError> {
-        let encoder = spec.schema.as_ref().map(|schema| Encoder::load(schema, files)).transpose()?;
+        let encoder = spec.schema.as_ref().map(|schema| limited(|| Encoder::load(schema, files))).transpose()?;
         let template = |location: &str, text: &str| {
             let template = Template::parse(text).map_err(|error| {
                 let before = &text[..error.span.start];
@@ -107,7 +108,7 @@ impl Content {
         let mut content = Self { group: group.name.clone(), producers, topics, keys, spec: spec.clone(), values, encoder: None, schema_id };
         if let Some(location) = json_location {
             content.check_template(&location)?;
-            content.encoder = encoder.map(|encoder| content.checked_encoder(&location, encoder)).transpose()?;
+            content.encoder = encoder.map(|encoder| limited(|| content.checked_encoder(&location, encoder, files))).transpose()?;
         }
         Ok(content)
     }
@@ -159,7 +160,9 @@ impl Content {
     fn check_samples(&self, location: &str, mut check: impl FnMut(&[u8]) -> Result<usize, ContentError>) -> Result<(), ContentError> {
         let (mut writer, mut bytes) = (Writer::new(self, 1, ProducerIndex(0)), 0);
         for sequence in 0..SAMPLES {
-            bytes += check(writer.text(sequence, SAMPLE_UNIX_MS).map_err(|why| ContentError::new(location, why, "check the template"))?)?;
+            let text = writer.text(sequence, SAMPLE_UNIX_MS).map_err(|why| ContentError::new(location, why, "check the template"))?;
+            allow_record(text.len());
+            bytes += check(text)?;
             if bytes > SAMPLE_BYTES_MAX {
                 break;
             }
@@ -180,7 +183,7 @@ impl Content {
     }
 
     /// Finds out how the values write Avro's decimals, and checks that they match the schema.
-    fn checked_encoder(&self, location: &str, mut encoder: Encoder) -> Result<Encoder, ContentError> {
+    fn checked_encoder(&self, location: &str, mut encoder: Encoder, files: &PlanFiles) -> Result<Encoder, ContentError> {
         let hint = encoder.hint();
         if let FormatEncoder::Avro(avro) = &mut encoder.format
             && avro.has_decimals()
@@ -192,6 +195,9 @@ impl Content {
                 Ok(value.len())
             });
             avro.decimal_strings_are_bytes = are_bytes;
+        }
+        if files.are_records_valid {
+            return Ok(encoder);
         }
         let mut encoded = Vec::new();
         self.check_values(location, hint, |value| encoder.check(value, &mut encoded).map(|()| encoded.len().max(value.len())))?;

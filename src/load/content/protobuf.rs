@@ -2,25 +2,26 @@
 
 use prost_reflect::prost::Message as _;
 use prost_reflect::prost::encoding::encode_varint;
-use prost_reflect::{DynamicMessage, FileDescriptor, MessageDescriptor};
+use prost_reflect::{Cardinality, DynamicMessage, FileDescriptor, MessageDescriptor, ReflectMessage, Value};
 use protox::file::{File, FileResolver, GoogleFileResolver};
 use serde::de::DeserializeSeed as _;
 
-use super::imports::{self, SchemaFile};
+use super::imports::{self, Language, SchemaFile};
+use super::json::without_comments;
 use super::{ContentError, PlanFiles, json_problem};
 use crate::digits::joined;
 use crate::model::SchemaSpec;
 
 const HINT: &str = "give a .proto file that protoc accepts";
 
-/// The parser calls itself for each level of braces.
-const DEPTH_MAX: usize = 64;
+const LANGUAGE: Language = Language { references: imported, declares: |_, _| false, is_built_in: |name| built_in(name).is_some() };
 
 #[derive(Debug)]
 pub(super) struct Encoder {
     message: MessageDescriptor,
     /// Encoded.
     indexes: Vec<u8>,
+    has_required_fields: bool,
 }
 
 struct Resolver(Vec<SchemaFile>);
@@ -29,8 +30,32 @@ impl FileResolver for Resolver {
     fn open_file(&self, name: &str) -> Result<File, protox::Error> {
         match self.0.iter().find(|file| file.name == name) {
             Some(file) => File::from_source(name, &file.text),
-            None => GoogleFileResolver::new().open_file(name),
+            None => built_in(name).map_or_else(|| GoogleFileResolver::new().open_file(name), |text| File::from_source(name, &text)),
         }
+    }
+}
+
+/// The text of a file in `google/type` or `confluent`.
+fn built_in(name: &str) -> Option<String> {
+    let mut files = include_str!("registry_types.txt").split("\n== ").skip(1);
+    let body = files.find_map(|file| file.strip_prefix(name)?.strip_prefix('\n'))?;
+    Some(format!("syntax = \"proto3\";\npackage {};\n{body}", name.rsplit_once('/')?.0.replace('/', ".")))
+}
+
+/// The path of the first `required` field that a message, or one within it, lacks.
+fn missing_field(message: &DynamicMessage) -> Option<String> {
+    let descriptor = message.descriptor();
+    let own = descriptor.fields().find(|field| field.cardinality() == Cardinality::Required && !message.has_field(field));
+    let within = || message.fields().find_map(|(field, value)| Some(format!("{}.{}", field.name(), missing_within(value)?)));
+    own.map(|field| field.name().to_owned()).or_else(within)
+}
+
+fn missing_within(value: &Value) -> Option<String> {
+    match value {
+        Value::Message(message) => missing_field(message),
+        Value::List(items) => items.iter().find_map(missing_within),
+        Value::Map(entries) => entries.values().find_map(missing_within),
+        _ => None,
     }
 }
 
@@ -43,14 +68,13 @@ fn invalid(error: &protox::Error, path: &str) -> ContentError {
 
 /// Google's well-known types are built in, as they are in a registry.
 fn imported(path: &str, text: &str) -> Result<Vec<String>, ContentError> {
-    let mut depths = text.bytes().scan(0_usize, |depth, byte| {
-        *depth = (*depth + usize::from(byte == b'{')).saturating_sub(usize::from(byte == b'}'));
-        Some(*depth)
-    });
-    if depths.any(|depth| depth > DEPTH_MAX) {
-        return Err(ContentError::new(path, format!("the schema exceeds the limit of {DEPTH_MAX} levels"), "use a smaller schema"));
-    }
-    let file = File::from_source(path, text).map_err(|error| invalid(&error, path))?;
+    let file = File::from_source(path, text).map_err(|error| {
+        if without_comments(text).trim_start().starts_with("edition") {
+            let hint = "use a copy with `syntax = \"proto3\"` and the same field numbers, and set `id` to the ID of the real schema";
+            return ContentError::new(path, "Protobuf editions are not supported", hint);
+        }
+        invalid(&error, path)
+    })?;
     let names = file.file_descriptor_proto().dependency.iter();
     Ok(names.filter(|name| GoogleFileResolver::new().open_file(name).is_err()).cloned().collect())
 }
@@ -70,7 +94,7 @@ fn messages(file: &FileDescriptor) -> Vec<(MessageDescriptor, Vec<u64>)> {
 
 impl Encoder {
     pub(super) fn load(spec: &SchemaSpec, name: Option<&str>, files: &PlanFiles) -> Result<(Self, Vec<SchemaFile>), ContentError> {
-        let files = imports::read(spec, files, &imported)?;
+        let files = imports::read(spec, files, &LANGUAGE)?;
         let own = &files[files.len() - 1];
         let mut compiler = protox::Compiler::with_file_resolver(Resolver(files.clone()));
         compiler.open_file(&own.name).map_err(|error| {
@@ -88,13 +112,18 @@ impl Encoder {
         let path: &[u64] = if *path == [0] { &[] } else { path };
         let mut indexes = Vec::new();
         [path.len() as u64].iter().chain(path).for_each(|number| encode_varint(2 * number, &mut indexes));
-        Ok((Self { message: message.clone(), indexes }, files))
+        let requires = |message: MessageDescriptor| message.fields().any(|field| field.cardinality() == Cardinality::Required);
+        let has_required_fields = message.parent_pool().all_messages().any(requires);
+        Ok((Self { message: message.clone(), indexes, has_required_fields }, files))
     }
 
     pub(super) fn encode(&self, json: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
         let mut deserializer = serde_json::Deserializer::from_slice(json);
         let message = DynamicMessage::deserialize(self.message.clone(), &mut deserializer).map_err(|_| self.mismatch(json))?;
         deserializer.end().map_err(|error| format!("invalid JSON: {}", json_problem(&error)))?;
+        if let Some(field) = self.has_required_fields.then(|| missing_field(&message)).flatten() {
+            return Err(format!("the record does not match {}: the required field `{field}` is missing", self.message.full_name()));
+        }
         out.extend_from_slice(&self.indexes);
         message.encode(out).map_err(|error| error.to_string())
     }

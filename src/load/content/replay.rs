@@ -53,7 +53,7 @@ impl FileFormat {
 fn detect(path: &str, source: &FileSource) -> FileFormat {
     let first = |is_json| {
         let mut record = Vec::new();
-        Scanner::new(source.clone(), is_json, ScanPosition::default()).next(&mut record).map_or(Vec::new(), |_| record)
+        Scanner::new(source.clone(), is_json, ScanPosition::start_of(source)).next(&mut record).map_or(Vec::new(), |_| record)
     };
     let name = path.to_ascii_lowercase();
     let name = [".gz", ".zst", ".lz4"].iter().find_map(|ending| name.strip_suffix(ending)).unwrap_or(&name);
@@ -131,7 +131,7 @@ impl Replay {
         hint: &'static str,
         mut visit: impl FnMut(ScanPosition, &mut FileRecord) -> Result<(), String>,
     ) -> Result<(), ContentError> {
-        let mut scanner = Scanner::new(self.source.clone(), self.format.is_json(), ScanPosition::default());
+        let mut scanner = Scanner::new(self.source.clone(), self.format.is_json(), ScanPosition::start_of(&self.source));
         let mut stored = FileRecord::default();
         loop {
             let position = scanner.position;
@@ -140,6 +140,7 @@ impl Replay {
             if !found.map_err(invalid)? {
                 return Ok(());
             }
+            crate::bounded::allow_record(stored.value.len());
             visit(position, &mut stored).map_err(invalid)?;
         }
     }

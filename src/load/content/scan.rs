@@ -27,6 +27,16 @@ enum State {
     AfterArray,
 }
 
+impl ScanPosition {
+    /// If the first of several lines is a whole array, each array is a record. Otherwise, an array at the start holds the records.
+    pub(super) fn start_of(source: &FileSource) -> Self {
+        let (mut lines, mut line) = (Scanner::new(source.clone(), false, Self::default()), Vec::new());
+        let is_array = lines.next(&mut line) == Ok(true) && serde_json::from_slice::<Vec<serde::de::IgnoredAny>>(&line).is_ok();
+        let state = if is_array && lines.next(&mut line) != Ok(false) { State::Values } else { State::Start };
+        Self { state, ..Self::default() }
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct Scanner {
     reader: BufReader<Reader>,

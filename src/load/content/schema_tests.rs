@@ -21,9 +21,14 @@ const MONEY: &str = "syntax = \"proto3\";\npackage common;\nmessage Money { int6
 
 /// The first file is the schema.
 fn load(format: SchemaFormat, files: &[(&str, &str)]) -> Result<Encoder, String> {
-    let spec = SchemaSpec { format, schema_file: files[0].0.to_owned(), imports: Vec::new(), id: SchemaId::Fixed(1) };
+    let spec = SchemaSpec {
+        format,
+        schema_file: files[0].0.to_owned(),
+        imports: files.iter().map(|(name, _)| (*name).to_owned()).filter(|name| name.starts_with("listed/")).collect(),
+        id: SchemaId::Fixed(1),
+    };
     let copies = files.iter().map(|(name, text)| ((*name).to_owned(), text.as_bytes().into())).collect();
-    Encoder::load(&spec, &PlanFiles { directory: "/nowhere".into(), copies }).map_err(|error| error.to_string())
+    Encoder::load(&spec, &PlanFiles { directory: "/nowhere".into(), copies, are_records_valid: false }).map_err(|error| error.to_string())
 }
 
 fn protobuf(message: Option<&str>, order: &str, money: &str) -> Result<Encoder, String> {
@@ -66,7 +71,7 @@ fn a_bad_proto_file_is_named_with_its_place() {
             protobuf(Some("der"), ORDER, MONEY),
             "proto/shop/order.proto: it has no message \"der\", only: shop.Order, shop.Refund, shop.Order.Item",
         ),
-        (protobuf(None, &"message A {".repeat(50_000), MONEY), "proto/shop/order.proto: the schema exceeds the limit of 64 levels"),
+        (protobuf(None, "// New.\nedition = \"2023\";", MONEY), "proto/shop/order.proto: Protobuf editions are not supported"),
     ];
     for (loaded, expected) in rows {
         let error = loaded.unwrap_err();
@@ -105,4 +110,66 @@ fn json_is_checked_against_its_schema_and_those_that_it_refers_to() {
         let error = load(SchemaFormat::Json, files).unwrap_err();
         assert!(error.starts_with(expected), "{error}");
     }
+}
+
+#[test]
+fn the_files_of_a_registry_are_built_in_and_are_no_references() {
+    let names = Vec::from_iter(include_str!("registry_types.txt").lines().filter_map(|line| line.strip_prefix("== ")));
+    let imports = String::from_iter(names.iter().map(|name| format!("import {name:?};")));
+    let order = format!(
+        "syntax = 'proto3'; {imports} message M {{ google.type.Date on = 1; \
+         confluent.type.Decimal sum = 2 [(confluent.field_meta) = {{ params: [{{ key: 'scale', value: '2' }}] }}]; }}"
+    );
+    let own_date = ("google/type/date.proto", "syntax = 'proto3'; package google.type; message Date { int32 day = 3; }");
+    for files in [&[("o.proto", order.as_str())][..], &[("o.proto", &order), own_date]] {
+        let encoder = load(SchemaFormat::Protobuf(None), files).unwrap();
+        assert_eq!(checked(&encoder, r#"{"on":{"day":9},"sum":{"scale":2}}"#).unwrap()[6..], *b"\x0a\x02\x18\x09\x12\x02\x18\x02");
+        assert!(names.len() == 20 && encoder.files.iter().all(|file| file.references.is_empty()));
+    }
+}
+
+#[test]
+fn a_required_field_is_required_at_any_depth() {
+    let order = "syntax = 'proto2'; message M { required int32 id = 1; repeated M items = 2; map<string, M> named = 3; }";
+    let encoder = protobuf(None, order, MONEY).unwrap();
+    assert_eq!(checked(&encoder, r#"{"id":0}"#).unwrap()[6..], *b"\x08\0");
+    for (json, field) in
+        [("{}", "`id`"), (r#"{"id":1,"items":[{"id":2},{}]}"#, "`items.id`"), (r#"{"id":1,"named":{"a":{}}}"#, "`named.id`")]
+    {
+        assert!(checked(&encoder, json).unwrap_err().ends_with(&format!("{field} is missing")), "{json}");
+    }
+}
+
+#[test]
+fn a_listed_schema_is_found_by_its_id() {
+    for (reference, id) in [
+        ("https://example.com/s/cents", "https://example.com/s/cents"),
+        ("cents", "https://example.com/s/cents#"),
+        ("/other/cents", "https://example.com/other/cents"),
+        ("urn:shop:cents", "urn:shop:cents"),
+    ] {
+        let order = format!(r#"{{"$id":"https://example.com/s/order","items":{{"$ref":"{reference}"}}}}"#);
+        let money = format!(
+            r#"{{"$id":"{id}","anyOf":[{{"type":"integer"}},{{"allOf":[{{"type":"array"}},{{"$ref":"https://example.com/s/order"}}]}}]}}"#
+        );
+        let encoder = load(SchemaFormat::Json, &[("o.json", &order), ("listed/money.json", &money)]).unwrap();
+        assert_eq!(["[1,[2]]", "[1.5]", "[[1.5]]"].map(|json| checked(&encoder, json).is_ok()), [true, false, false], "{reference}");
+    }
+}
+
+#[test]
+fn each_spelling_of_a_draft_selects_its_keywords() {
+    // `const` came with draft 6, and `prefixItems` with 2020-12.
+    for (uri, accepted) in [
+        ("https://json-schema.org/draft-04/schema", [true, true]),
+        ("https://json-schema.org/draft-07/schema#", [false, true]),
+        ("http://json-schema.org/schema#", [false, true]),
+        ("http://iglucentral.com/schemas/com.snowplowanalytics.self-desc/schema/jsonschema/1-0-0#", [false, true]),
+        ("http://json-schema.org/draft/2020-12/schema#", [false, false]),
+    ] {
+        let schema = format!(r#"{{"$schema":"{uri}","properties":{{"a":{{"const":1}}}},"prefixItems":[{{"type":"string"}}]}}"#);
+        let encoder = load(SchemaFormat::Json, &[("o.json", &schema)]).unwrap();
+        assert_eq!([r#"{"a":2}"#, "[1]"].map(|json| checked(&encoder, json).is_ok()), accepted, "{uri}");
+    }
+    load(SchemaFormat::Json, &[("o.json", r#"{"$schema":"http://json-schema.org/draft-03/schema#"}"#)]).unwrap_err();
 }

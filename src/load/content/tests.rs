@@ -51,6 +51,12 @@ fn a_template_depends_only_on_the_seed_and_covers_its_ranges() {
 }
 
 #[test]
+fn an_array_on_each_line_is_a_record() {
+    assert_eq!(values(&replayed("f.jsonl", b"[1,{}]\r\n\r\n[2]").unwrap(), 1, 0, 3), ["[1,{}]", "[2]", "[1,{}]"]);
+    assert_eq!(values(&replayed("f.jsonl", b"[1,{}]\n\n").unwrap(), 1, 0, 3), ["1", "{}", "1"]);
+}
+
+#[test]
 fn encodings_line_ends_and_json_layouts_give_the_same_records() {
     let lines = "{\"a\":1,\"b\":\"x ]} \\\" y\"}\n{\"a\":[2]}\n";
     let utf16 = Vec::from_iter("\u{feff}".encode_utf16().chain(lines.encode_utf16()).flat_map(u16::to_le_bytes));
@@ -103,7 +109,7 @@ fn a_bad_file_is_named_with_its_line_and_without_its_content() {
             "f.jsonl:2: the record that begins here is invalid JSON: expected `,` or `}` on its line 2",
         ),
         (b"{\"a\":\"secret\n{\"a\":3}\n", "f.jsonl:1: the record that begins here is invalid JSON: EOF while parsing a string"),
-        (b"[{\"a\":1}]\n[{\"a\":2}]", "f.jsonl:2: there is more after the array that holds the records"),
+        (b"[{\"a\":1}\n] [{\"a\":2}]", "f.jsonl:2: there is more after the array that holds the records"),
         (b"[{\"a\":1},", "f.jsonl:1: the array has no closing `]`"),
         (b"{\"topic\":\"t\",\"offset\":0,\"key\":null,\"payload\":null}\n{}", "f.jsonl:2: this is not a record of a kcat dump"),
         (b"\xef\xbb\xbf\r\n", "f.jsonl: the file has no records"),
