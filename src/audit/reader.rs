@@ -2,8 +2,8 @@
 //! undone.
 //!
 //! There is one task per leader, reading one partition at a time, so a partition's contents are in memory only during its read. A log is
-//! complete when its high watermark equals its log end offset and it does not grow while the others are read. A partition that cannot be
-//! read in time is reported as unread, with the reason.
+//! complete when its high watermark equals its log end offset and it gains only foreign records while the others are read. A partition
+//! that cannot be read in time is reported as unread, with the reason.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -159,9 +159,11 @@ impl AuditRead<'_> {
             Ok(None) => false,
             Ok(Some(findings)) => {
                 self.reading.unread.remove(&partition);
+                // The others may have grown while this one was read. A service that still runs would make it grow forever.
+                let own = |read: &PartitionFindings| read.partition.end_offset.saturating_sub_unsigned(read.partition.foreign);
+                let has_grown = self.reading.read.get(&partition).map(own) != Some(own(&findings));
                 self.reading.read.insert(partition, findings);
-                // The others may have grown while this one was read.
-                true
+                has_grown
             }
             Err(error) => {
                 self.reading.read.remove(&partition);
