@@ -35,6 +35,8 @@ pub(super) enum LogReadError {
     Uncommitted { from: i64, to: i64 },
     #[error("the audit timed out at offset {offset}")]
     TimedOut { offset: i64 },
+    #[error("the audit timed out at offset {offset}, because a quota throttled it; raise `audit.within`")]
+    Throttled { offset: i64 },
 }
 
 impl LogReadError {
@@ -42,7 +44,7 @@ impl LogReadError {
         match self {
             Self::Rejected(code) => !matches!(*code, ErrorCode::TOPIC_AUTHORIZATION_FAILED | ErrorCode::CLUSTER_AUTHORIZATION_FAILED),
             Self::Corrupt(_) => false,
-            Self::Request(_) | Self::NoRecords { .. } | Self::Uncommitted { .. } | Self::TimedOut { .. } => true,
+            Self::Request(_) | Self::NoRecords { .. } | Self::Uncommitted { .. } | Self::TimedOut { .. } | Self::Throttled { .. } => true,
         }
     }
 }
@@ -59,6 +61,7 @@ pub(super) struct LeaderReader {
     caller: Caller,
     clock: Clock,
     deadline: Moment,
+    is_throttled: bool,
 }
 
 /// The ledger index that logs are compared with, and the shared progress counters.
@@ -71,7 +74,7 @@ pub(super) struct CheckContext {
 
 impl LeaderReader {
     pub(super) fn new(listener: HostPort, client: Identity, clock: Clock, traffic: Traffic, deadline: Moment) -> Self {
-        Self { caller: Caller::new(listener, client, REQUEST_TIMEOUT, clock.clone(), traffic), clock, deadline }
+        Self { caller: Caller::new(listener, client, REQUEST_TIMEOUT, clock.clone(), traffic), clock, deadline, is_throttled: false }
     }
 
     /// Reads a log from its start. Returns `None` if it still ends at `known_end`.
@@ -90,12 +93,17 @@ impl LeaderReader {
         loop {
             let offset = check.next_offset();
             if self.clock.now() >= self.deadline {
-                return Err(LogReadError::TimedOut { offset });
+                return Err(if self.is_throttled { LogReadError::Throttled { offset } } else { LogReadError::TimedOut { offset } });
             }
             let ReadTarget { partition, topic, leader_epoch } = target;
             let from = FetchFrom { topic: *topic, partition: partition.partition, leader_epoch: *leader_epoch, offset };
             let position = FetchPosition { name: partition.topic.clone(), from, last_epoch: None };
-            let (fetched, _) = self.caller.fetch_validated(&[position], FETCH_LIMITS).await?.pop().unwrap_or_default();
+            let (mut results, throttle) = self.caller.fetch_at_least(1, &[position], FETCH_LIMITS).await?;
+            if !throttle.is_zero() {
+                self.is_throttled = true;
+                self.clock.sleep_until(Some(self.deadline.min(self.clock.now() + throttle))).await;
+            }
+            let Some((fetched, _)) = results.pop() else { continue };
             if let Some(code) = fetched.error {
                 return Err(LogReadError::Rejected(code));
             }

@@ -19,6 +19,9 @@ pub(crate) const NO_TOPIC_ID: TopicId = TopicId(Uuid::nil());
 /// The last version that names topics, and the first that validates a position.
 const LAST_BY_NAME: i16 = 12;
 
+/// A batch that is larger than a whole quota window is never returned.
+const THROTTLE_MAX: Duration = Duration::from_secs(60);
+
 /// The position from which to read a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FetchFrom {
@@ -84,25 +87,37 @@ pub(crate) struct FetchedBatches {
 
 impl Caller {
     /// Fetches from all these partitions in one request and returns the results in the same order. A partition that is missing from the
-    /// response gets an error code.
+    /// response gets an error code. Under a quota, it waits.
     ///
     /// # Errors
     /// No response, or a top-level error code.
     pub async fn fetch(&mut self, from: &[FetchFrom], bounds: FetchBounds) -> Result<Vec<Fetched>, AdminError> {
         let positions: Vec<_> = from.iter().map(|from| FetchPosition { name: "".into(), from: *from, last_epoch: None }).collect();
-        Ok(self.fetch_validated(&positions, bounds).await?.into_iter().map(|(fetched, _)| fetched).collect())
+        let response = self.send_within_quota(&request(&positions, bounds, false), version_max(&positions)).await?;
+        Ok(read(response, &positions).map_err(AttemptError::into_error)?.into_iter().map(|(fetched, _)| fetched).collect())
     }
 
-    /// Like [`Caller::fetch`], but a partition that was truncated below its position returns a divergence and no records.
-    pub(crate) async fn fetch_validated(
-        &mut self,
-        from: &[FetchPosition],
-        bounds: FetchBounds,
-    ) -> Result<Vec<(Fetched, Option<Divergence>)>, AdminError> {
-        Ok(self.fetch_at_least(1, from, bounds).await?.0)
+    /// Waits for each throttle time, and repeats a request that the quota has left without partitions.
+    async fn send_within_quota(&mut self, request: &FetchRequest, version_max: i16) -> Result<FetchResponse, AdminError> {
+        let mut waited = Duration::ZERO;
+        loop {
+            let response = self.send_up_to(request, version_max).await?;
+            waited += throttle_time(&response);
+            if waited > THROTTLE_MAX {
+                let message = Some(format!("a quota allows no records within {} s", THROTTLE_MAX.as_secs()));
+                return Err(AdminError::Refused { asked: "Fetch", code: ErrorCode::THROTTLING_QUOTA_EXCEEDED, message });
+            }
+            if response.throttle_time_ms > 0 {
+                tokio::time::sleep(throttle_time(&response)).await;
+            }
+            if !is_over_quota(&response) {
+                return Ok(response);
+            }
+        }
     }
 
-    /// The same, but the broker waits for `min_bytes`. Also returns the throttle time.
+    /// Like [`Caller::fetch`], but the broker waits for `min_bytes`, and a partition that was truncated below its position returns a
+    /// divergence. The caller must wait for the returned throttle time. Over a quota, there are no results.
     pub(crate) async fn fetch_at_least(
         &mut self,
         min_bytes: i32,
@@ -115,7 +130,10 @@ impl Caller {
             Err(RpcError::Unsendable { .. }) => self.send_up_to(&request(false), version_max).await,
             other => other,
         }?;
-        let throttle = Duration::from_millis(u64::try_from(response.throttle_time_ms).unwrap_or(0));
+        let throttle = throttle_time(&response);
+        if is_over_quota(&response) {
+            return Ok((Vec::new(), throttle));
+        }
         Ok((read(response, from).map_err(AttemptError::into_error)?, throttle))
     }
 
@@ -127,7 +145,8 @@ impl Caller {
         is_committed: bool,
     ) -> Result<FetchedBatches, AdminError> {
         let from = std::slice::from_ref(from);
-        let response = self.send_up_to(&request(from, bounds, false).with_isolation_level(is_committed.into()), version_max(from)).await?;
+        let response =
+            self.send_within_quota(&request(from, bounds, false).with_isolation_level(is_committed.into()), version_max(from)).await?;
         AttemptError::check("Fetch", response.error_code, None).map_err(AttemptError::into_error)?;
         let partition = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
         let partition = partition.ok_or(AdminError::Incomplete { asked: "Fetch", missing: "partition" })?;
@@ -141,6 +160,15 @@ impl Caller {
         let offset = offset.ok_or(AdminError::Incomplete { asked: "ListOffsets", missing: "partition" })?;
         offset.map_err(|code| AdminError::Refused { asked: "ListOffsets", code, message: None })
     }
+}
+
+fn throttle_time(response: &FetchResponse) -> Duration {
+    Duration::from_millis(u64::try_from(response.throttle_time_ms).unwrap_or(0))
+}
+
+/// A broker sends a client that is over its quota a throttle time in place of the partitions (KIP-219).
+fn is_over_quota(response: &FetchResponse) -> bool {
+    response.throttle_time_ms > 0 && response.error_code == 0 && response.responses.is_empty()
 }
 
 fn version_max(from: &[FetchPosition]) -> i16 {
@@ -197,4 +225,42 @@ fn read(response: FetchResponse, from: &[FetchPosition]) -> Result<Vec<(Fetched,
         by_id.or_else(|| results.remove(&(Uuid::nil(), name.clone(), from.partition.0))).unwrap_or_else(missing)
     };
     Ok(from.iter().map(take).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use kafka_protocol::messages::ApiKey;
+    use kafka_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
+
+    use super::*;
+    use crate::clock::Clock;
+    use crate::kafka::wire::fake_broker::messages::api_versions;
+    use crate::kafka::wire::fake_broker::{Call, Listener};
+
+    /// Runs in virtual time. Only the fourth Fetch is within the quota.
+    #[tokio::test(start_paused = true)]
+    async fn a_throttled_fetch_is_no_error_and_is_repeated_after_its_throttle_time() {
+        crate::clock::loopback::pace_time();
+        let mut fetches = 0;
+        let handler = move |call: Call| {
+            if call.api == ApiKey::ApiVersions {
+                return call.negotiate(&api_versions(&[(ApiKey::ApiVersions, 0, 4), (ApiKey::Fetch, 4, 12)]));
+            }
+            assert_eq!(call.request::<FetchRequest>().topics[0].partitions[0].fetch_offset, 7);
+            fetches += 1;
+            let topic = FetchableTopicResponse::default().with_partitions(vec![PartitionData::default().with_records(Some("log".into()))]);
+            let response = FetchResponse::default();
+            call.reply(&if fetches == 4 { response.with_responses(vec![topic]) } else { response.with_throttle_time_ms(20_000) })
+        };
+        let (broker, clock) = (Listener::start(0, move || handler).await, Clock::real());
+        let mut caller = Caller::new(broker.address.into(), "test", Duration::from_secs(5), clock.clone(), Default::default());
+        let from = FetchFrom { topic: NO_TOPIC_ID, partition: PartitionIndex(0), leader_epoch: None, offset: 7 };
+        let position = [FetchPosition { name: "t".into(), from, last_epoch: None }];
+        let bounds = FetchBounds { partition_bytes: 9, bytes: 9, wait: Duration::ZERO };
+        assert_eq!(caller.fetch_at_least(1, &position, bounds).await.unwrap(), (Vec::new(), Duration::from_secs(20)));
+        let began = clock.now();
+        assert_eq!(caller.fetch_one(&position[0], bounds, true).await.unwrap().log, "log");
+        assert!(clock.now().since(began) >= Duration::from_secs(40));
+        assert_eq!(caller.fetch_one(&position[0], bounds, true).await.unwrap_err().code(), Some(ErrorCode::THROTTLING_QUOTA_EXCEEDED));
+    }
 }

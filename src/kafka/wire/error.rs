@@ -25,6 +25,8 @@ impl ErrorCode {
     /// 6
     pub const NOT_LEADER_OR_FOLLOWER: Self = Self(6);
     pub(crate) const NOT_ENOUGH_REPLICAS: Self = Self(19);
+    pub(crate) const GROUP_AUTHORIZATION_FAILED: Self = Self(30);
+    pub(crate) const THROTTLING_QUOTA_EXCEEDED: Self = Self(89);
     /// 7. The client also uses it for requests that time out.
     pub const REQUEST_TIMED_OUT: Self = Self(7);
     /// 10
