@@ -113,10 +113,14 @@ impl BenchRun {
         let reasons = || diagnosis.reason_codes.iter().zip(&findings.reasons).filter(|_| findings.verdict != Verdict::Pass);
         let is_measured = diagnosis.load_test.is_some() || diagnosis.backlogs.iter().any(|backlog| backlog.drained.is_some());
         let unmeasured = (!is_measured).then(|| "the load ended before a whole second was measured".to_owned());
+        let problem = reasons().find(|(code, _)| !is_late(code.class)).map(|(_, reason)| reason.clone()).or(unmeasured);
+        // A shortfall names the error itself.
+        let error = diagnosis.main_error.as_ref().filter(|_| diagnosis.load_test.as_ref().is_none_or(|test| test.shortfall.is_none()));
+        let error = error.map(|error| format!("; the most frequent error was {error}")).unwrap_or_default();
         Self {
             run,
             variation,
-            problem: reasons().find(|(code, _)| !is_late(code.class)).map(|(_, reason)| reason.clone()).or(unmeasured),
+            problem: problem.map(|problem| problem + &error),
             is_late: reasons().any(|(code, _)| is_late(code.class)),
             load_test: diagnosis.load_test.clone(),
             backlogs: diagnosis.backlogs.clone(),

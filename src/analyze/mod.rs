@@ -308,6 +308,7 @@ impl Analysis {
             commands,
             incidents,
             traffic,
+            main_error: self.main_error(i64::MIN..i64::MAX),
             consumer_errors: self.consumers.errors(),
             consumer_groups: self.consumer_groups().to_vec(),
             transactions: self.groups.transactions.clone(),

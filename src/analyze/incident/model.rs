@@ -160,6 +160,9 @@ pub(crate) struct Diagnosis {
     pub(crate) load_test: Option<LoadTest>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) backlogs: Vec<Backlog>,
+    /// The most frequent error of the records that failed or are indeterminate.
+    #[serde(skip)]
+    pub(crate) main_error: Option<String>,
     /// The plan's producers write what an application reads.
     #[serde(skip)]
     pub(crate) has_feeder: bool,

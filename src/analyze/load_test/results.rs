@@ -36,7 +36,8 @@ impl Analysis {
         let read = (0..fold.followers.len()).map(|at| measured().map(|(_, second)| fold.read_in(second, at)).sum()).reduce(f64::min);
         let is_max = plan.producers.iter().any(|group| group.load == Load::Max);
         let (queue_growth, lag_growth) = (fold.queue_growth(|_| true), fold.lag_growth());
-        let shortfall = shortfall(measured().map(|(_, second)| second.bad).sum(), queue_growth, lag_growth);
+        let shortfall =
+            shortfall(self.failures(measured().map(|(_, second)| second.bad).sum(), from_us..until_us), queue_growth, lag_growth);
         let is_judged = !is_max && !plan.producers.is_empty() && (shortfall.is_some() || measured().count() >= 3);
         let mut test = LoadTest {
             seconds: if plan.producers.is_empty() { reading } else { writing }.max(0.0),
@@ -64,15 +65,28 @@ impl Analysis {
         Some(test)
     }
 
+    /// The kind and the message of the error that most records had in this time.
+    pub(in crate::analyze) fn main_error(&self, during_us: Range<i64>) -> Option<String> {
+        let of_records = self.errors.sums().filter(|(key, _)| ["failed", "indeterminate"].contains(&key.outcome.as_str()));
+        let during = of_records.filter(|(_, sum)| sum.first_us < during_us.end && sum.last_us >= during_us.start);
+        let (key, sum) = during.max_by_key(|(_, sum)| sum.count)?;
+        let message = sum.text.strip_prefix(&format!("{}: ", key.outcome)).unwrap_or(&sum.text);
+        Some(format!("{}: {}", key.kind, message.trim_end_matches('.').replace(char::is_control, " ")))
+    }
+
+    fn failures(&self, count: u64, during_us: Range<i64>) -> Option<String> {
+        let error = self.main_error(during_us).map(|error| format!(", most often with {error}")).unwrap_or_default();
+        (count > 0).then(|| format!("{} records failed or are indeterminate{error}", grouped(count)))
+    }
+
     fn has_timeouts(&self, group: &str, during_us: Range<i64>) -> bool {
         let mut timeouts = self.errors.sums().filter(|(key, _)| key.group == group && TIMEOUTS.contains(&&*key.kind));
         timeouts.any(|(_, sum)| sum.first_us < during_us.end && sum.last_us >= during_us.start)
     }
 }
 
-fn shortfall(failed: u64, queue_growth: Option<f64>, lag_growth: Option<f64>) -> Option<String> {
+fn shortfall(failures: Option<String>, queue_growth: Option<f64>, lag_growth: Option<f64>) -> Option<String> {
     let growing = |what: &str, growth: Option<f64>| Some(format!("{what} grew by {} records/s", grouped(growth?.round() as u64)));
-    let failures = (failed > 0).then(|| format!("{} records failed or are indeterminate", grouped(failed)));
     failures.or_else(|| growing("the producers' queue", queue_growth)).or_else(|| growing("the consumers' lag", lag_growth))
 }
 

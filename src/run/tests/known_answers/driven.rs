@@ -267,7 +267,9 @@ pub(super) fn every_record_is_rejected() -> Case {
             experiment(&[&phases("1s", "3s", "0s"), &producers("g", "rate = '100/s'", "")], Program { faults, ..delayed(3) }).record()
         },
         answers: vec![is("records.failed", 400), is("records.ok", 0)],
-        summary: &["Shortfall the rate was not sustained: 300 records failed or are indeterminate"],
+        summary: &[
+            "Shortfall the rate was not sustained: 300 records failed or are indeterminate, most often with InvalidRecordException:",
+        ],
     }
 }
 
