@@ -116,6 +116,7 @@ pub struct Analysis {
     series: series::Series,
     errors: ErrorLedger,
     group_warnings: BTreeMap<String, BTreeSet<String>>,
+    program_warnings: Vec<String>,
     facts_lost: u64,
     relay_refused: u64,
     last_us: i64,
@@ -179,11 +180,11 @@ impl Analysis {
             Event::GroupStarted { group, warnings } => {
                 self.group_warnings.entry(group.clone()).or_default().extend(warnings.iter().cloned());
             }
-            Event::Run(run) => {
-                if let RunEvent::Criteria(criteria) = &run.event {
-                    self.settings.criteria = Some(criteria.clone());
-                }
-            }
+            Event::Run(run) => match &run.event {
+                RunEvent::Criteria(criteria) => self.settings.criteria = Some(criteria.clone()),
+                RunEvent::ProgramWarning { text } => self.program_warnings.push(text.clone()),
+                _ => {}
+            },
             Event::FactsLost { count } => self.facts_lost += count,
             Event::RelayRefused { connections } => self.relay_refused += connections,
             Event::PhaseStarted { phase: Phase::End } => self.load_ended_us = Some(timed.time_us),
@@ -302,6 +303,7 @@ impl Analysis {
         findings.checks = decision.checks;
         let diagnosis = Diagnosis {
             reason_codes: decision.of_run.reason_codes,
+            program_warnings: self.program_warnings.clone(),
             damage: incident::damage::of(self, &incidents, &apps, &flows),
             apps,
             flows,

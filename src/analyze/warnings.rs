@@ -13,7 +13,8 @@ const CLOCK_ERROR_MAX_US: u64 = 50_000;
 
 pub(super) fn of(analysis: &Analysis) -> Vec<String> {
     let Analysis { generator, layers, .. } = analysis;
-    let mut warnings = analysis.run().map_or_else(Vec::new, |run| run.warnings.clone());
+    let mut warnings = analysis.program_warnings.clone();
+    warnings.extend(analysis.run().into_iter().flat_map(|run| run.warnings.clone()));
     if let Some(step_us) = Some(generator.clock_step_max_us).filter(|us| *us > CLOCK_STEP_MAX_US) {
         let by = format!("{}.{} s", step_us / 1_000_000, step_us / 100_000 % 10);
         warnings.push(format!("the system clock jumped by {by}: measurements use a monotonic clock, but times in broker logs are shifted"));

@@ -13,7 +13,7 @@ use crate::plan::scaling::Scaling;
 use crate::report::capacity as report;
 use crate::report::text::style::Style as TextStyle;
 use crate::run::compare::RUNS;
-use crate::run::{self, DryRun, Stop, results_folder, run_at};
+use crate::run::{self, DiskBudget, DryRun, Stop, results_folder, run_at};
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
 use crate::worker::Workers;
@@ -131,17 +131,24 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
 
 async fn dry_run(arguments: &Arguments, search: &Search, scaling: &Scaling, globals: Globals) -> anyhow::Result<Exit> {
     let prepared = arguments.plan.load(&scaling.assignments(search.from)).await?;
-    let mut found = DryRun::of(&prepared.checked.plan, prepared.existing.as_ref()).await?;
+    let mut found = DryRun::of(&prepared.checked.plan, prepared.existing.as_ref(), prepared.permissions).await?;
     let (from, to) = (search.raised.describe(search.from), search.raised.describe(search.to));
     found.notes.push(format!("This is the first run of the search, at {from}."));
     found.notes.push(format!("The load doubles until a run does not pass, up to {to}. --to lowers that limit."));
     if prepared.existing.is_some() {
         found.warnings.push("the search overloads the cluster on purpose, which affects all its users".to_owned());
     }
-    let fitting = found.disk.free_bytes.map(|free| (search.from as f64 * free as f64 / found.disk.needed_bytes as f64) as u64);
+    let fitting = found.disk.headroom().map(|factor| (search.from as f64 * factor) as u64);
     let filling = fitting.filter(|load| (search.from..search.to).contains(load)).map(|load| search.raised.describe(load));
     found.warnings.extend(filling.map(|load| format!("above about {load}, a run would fill the brokers' disks")));
-    super::run::print_dry_run(&arguments.plan, &prepared, found, arguments.json, globals)
+    super::run::print_dry_run(
+        arguments.plan.workers(true)?.as_ref(),
+        &arguments.plan.cluster.kubernetes.target(),
+        &prepared,
+        found,
+        arguments.json,
+        globals,
+    )
 }
 
 struct SearchRunner<'a> {
@@ -157,12 +164,14 @@ struct SearchRunner<'a> {
 impl SearchRunner<'_> {
     /// The files are rewritten after every run. A signal or an `[[abort-if]]` ends the search.
     async fn until_found(&self, search: &mut Search) -> anyhow::Result<()> {
+        let disk_budget = DiskBudget::default();
         while let Some(load) = search.next().filter(|_| self.stop.cause().is_none()) {
             let number = search.runs.len() + 1;
             let head = format!("run {number} ({})", search.raised.describe(load));
             let name = format!("{RUNS}/{number:02}-{load}");
             self.screen.note(Tone::Plain, &format!("{head}: starting"));
-            let prepared = self.plan.load(&self.scaling.assignments(load)).await?;
+            let mut prepared = self.plan.load(&self.scaling.assignments(load)).await?;
+            prepared.existing.iter_mut().for_each(|existing| existing.disk_budget = disk_budget.clone());
             let options = prepared.options(self.workers.as_ref(), Some(self.folder.join(&name)));
             let ended = run_at(&options, &self.screen.of_a_part(), self.clock, self.stop).await?;
             if ended.taken.findings.verdict != Verdict::Interrupted {

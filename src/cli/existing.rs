@@ -13,7 +13,7 @@ use crate::ids::HostPort;
 use crate::model::{ClusterConfig, ExistingSpec, PodSelector};
 use crate::plan::existing::{Additions, node_tables};
 use crate::plan::{self, PlanError};
-use crate::run::{Existing, Permissions};
+use crate::run::{DiskBudget, Existing, Permissions};
 
 /// How the cluster is reached.
 #[derive(Debug, clap::Args)]
@@ -94,7 +94,7 @@ impl ObservedArgs {
             survey.brokers.iter().map(|broker| broker.rack.clone().filter(|rack| !rack.contains(','))).collect();
         let config = ClusterConfig { racks: racks.unwrap_or_default(), ..survey.config.clone() };
         let additions = Additions { cluster, config, ..Additions::default() };
-        Ok(Some(Existing { endpoint, survey, additions, kubernetes: KubeTarget::default() }))
+        Ok(Some(Existing { endpoint, survey, additions, kubernetes: KubeTarget::default(), disk_budget: DiskBudget::default() }))
     }
 }
 

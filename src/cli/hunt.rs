@@ -18,9 +18,12 @@ use crate::model::units::{self, show_duration};
 use crate::plan::suite::{Options, TrialPlan, build};
 use crate::plan::{Parsed, PlanError};
 use crate::report::hunt as report;
-use crate::run::{Existing, Hunt, Stop, results_folder};
+use crate::run::{DryRun, Existing, Hunt, Permissions, Stop, results_folder};
+use crate::ui::colour::Tone;
 
 const NAME: &str = "hunt";
+/// For the plans that the user gets. Without a namespace, the application would use an existing cluster's real topics.
+const NAMESPACE: &str = "app-";
 const STATE: &str = "state.json";
 const STATE_FORMAT: u32 = 1;
 const PARALLEL_MAX: i64 = 32;
@@ -85,6 +88,9 @@ pub(super) struct Arguments {
     /// Print the result as JSON
     #[arg(long)]
     json: bool,
+    /// Make the checks and print the plan without faults, without starting anything
+    #[arg(long, conflicts_with_all = ["junit", "json", "resume"])]
+    dry_run: bool,
     /// Show no progress
     #[arg(long, short)]
     quiet: bool,
@@ -125,8 +131,12 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let existing = arguments.cluster.connect().await?;
     let existing = existing.as_ref();
     let base = arguments.plan(existing, None, None, "")?;
-    crate::run::samples(&base.plan)?;
-    crate::run::warnings(&base.plan)?;
+    let found = DryRun::of(&base.plan, existing, Permissions::default()).await?;
+    if arguments.dry_run {
+        let shown = arguments.plan(existing, None, existing.map(|_| NAMESPACE), "")?.plan;
+        return super::run::print_generated_plan(&mask_plan(&shown.source.text), found);
+    }
+    found.rejection.map_or(Ok(()), Err)?;
     let clock = Clock::real();
     let plan = mask_plan(&base.plan.source.text);
     let (folder, mut search) = match &arguments.resume {
@@ -146,6 +156,7 @@ async fn hunt(arguments: &Arguments, globals: Globals) -> anyhow::Result<Exit> {
     };
     let stop = Stop::default();
     let screen = globals.screen(arguments.quiet, &clock);
+    found.warnings.iter().for_each(|warning| screen.note(Tone::Warning, warning));
     stop.listen_to_signals()?;
     let save = |search: &Search, is_interrupted| {
         let state = State { format: STATE_FORMAT, plan: plan.clone(), search };
@@ -229,8 +240,7 @@ impl Arguments {
         for finding in summary.findings.iter().chain(&summary.unconfirmed) {
             let reset = if self.reset.is_some() { " Run the command of --reset first." } else { "" };
             let about = format!("The application {}.{reset}", finding.description);
-            // Without a namespace, the application would use the cluster's real topics.
-            let plan = self.plan(existing, Some(&finding.reproduction), existing.map(|_| "app-"), &about)?.plan;
+            let plan = self.plan(existing, Some(&finding.reproduction), existing.map(|_| NAMESPACE), &about)?.plan;
             replace(&folder.join(&finding.plan), &mask_plan(&plan.source.text))?;
         }
         for (name, count) in [("finding", summary.findings.len()), ("unconfirmed", summary.unconfirmed.len())] {
@@ -266,7 +276,7 @@ mod tests {
         let state: State<Search> = serde_json::from_str(&released(STATE)).unwrap();
         let summary = state.search.summary(false);
         let mut json = serde_json::to_value(&summary).unwrap();
-        json.as_object_mut().unwrap().retain(|field, _| !["faults_left", "time_left_ms"].contains(&field.as_str()));
+        json.as_object_mut().unwrap().retain(|field, _| !["faults_left", "time_left_ms", "warnings"].contains(&field.as_str()));
         // That release named each of the faults.
         let mut stored: serde_json::Value = serde_json::from_str(&released("hunt.json")).unwrap();
         let short = &summary.unconfirmed[0].description;

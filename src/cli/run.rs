@@ -12,6 +12,8 @@ use super::plan_args::{PlanArgs, Prepared};
 use super::view::ViewArgs;
 use super::{Exit, Globals, Output, UsageError, junit};
 use crate::clock::Clock;
+use crate::cluster::existing::Topology;
+use crate::cluster::kubernetes::KubeTarget;
 use crate::plan::Parsed;
 use crate::report::junit::{document, unfinished};
 use crate::run::{DryRun, Ended, RunOptions, Stop, run_at};
@@ -66,7 +68,7 @@ pub(super) struct OutputArgs {
     junit: Option<PathBuf>,
     /// Print run.json on standard output instead of the summary
     #[arg(long)]
-    json: bool,
+    pub(super) json: bool,
     #[command(flatten)]
     view: ViewArgs,
     /// Show no progress
@@ -89,17 +91,35 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     if !output.quiet {
         super::plan::print_notes(&prepared.checked.warnings);
     }
-    let found = DryRun::of(&prepared.checked.plan, prepared.existing.as_ref()).await?;
-    print_dry_run(plan, &prepared, found, output.json, globals)
+    let found = DryRun::of(&prepared.checked.plan, prepared.existing.as_ref(), prepared.permissions).await?;
+    print_dry_run(workers.as_ref(), &plan.cluster.kubernetes.target(), &prepared, found, output.json, globals)
 }
 
 /// Prints the page, and then returns the reason for which the run would not start.
-pub(super) fn print_dry_run(plan: &PlanArgs, prepared: &Prepared, mut found: DryRun, json: bool, globals: Globals) -> anyhow::Result<Exit> {
+pub(super) fn print_dry_run(
+    workers: Option<&Workers>,
+    kubernetes: &KubeTarget,
+    prepared: &Prepared,
+    mut found: DryRun,
+    json: bool,
+    globals: Globals,
+) -> anyhow::Result<Exit> {
     let Parsed { plan: scenario, warnings } = &prepared.checked;
     found.warnings.splice(..0, warnings.lines());
-    let mut fleet = dry_fleet::Preview::of(scenario, plan.workers(true)?.as_ref(), &plan.cluster.kubernetes.target())?;
+    let mut fleet = dry_fleet::Preview::of(scenario, workers, kubernetes)?;
     fleet.topology = found.topology.take();
     dry_run::print(scenario, &found, &fleet, json, &mut Output::stdout(), globals.colours_on(&std::io::stdout()))?;
+    found.rejection.map_or(Ok(Exit::Success), |error| Err(error.into()))
+}
+
+/// For a command that generates its plan: prints that, with the findings as comments.
+pub(super) fn print_generated_plan(text: &str, found: DryRun) -> anyhow::Result<Exit> {
+    let mut out = Output::stdout();
+    write!(out, "{text}")?;
+    let warnings = found.warnings.iter().map(|warning| format!("warning: {warning}"));
+    let topology = found.topology.iter().flat_map(Topology::lines);
+    let comments = topology.chain(sample_lines(&found.samples)).chain(found.notes).chain(warnings);
+    comments.flat_map(|comment| Vec::from_iter(comment.lines().map(str::to_owned))).try_for_each(|line| writeln!(out, "# {line}"))?;
     found.rejection.map_or(Ok(Exit::Success), |error| Err(error.into()))
 }
 

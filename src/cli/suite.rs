@@ -149,13 +149,8 @@ async fn measure(arguments: &Arguments, baseline: Option<&Baseline>, globals: Gl
     let plan = build(PLAN, options).map_err(PlanError::from)?.plan;
     let text = mask_plan(&plan.source.text);
     if arguments.dry_run {
-        let found = DryRun::of(&plan, existing.as_ref()).await?;
-        let mut out = Output::stdout();
-        write!(out, "{text}")?;
-        let warnings = found.warnings.iter().map(|warning| format!("warning: {warning}"));
-        let comments = super::run::sample_lines(&found.samples).into_iter().chain(found.notes).chain(warnings);
-        comments.flat_map(|comment| Vec::from_iter(comment.lines().map(str::to_owned))).try_for_each(|line| writeln!(out, "# {line}"))?;
-        return found.rejection.map_or(Ok(Exit::Success), |error| Err(error.into()));
+        let permissions = arguments.cluster.permissions(arguments.allow_exec);
+        return super::run::print_generated_plan(&text, DryRun::of(&plan, existing.as_ref(), permissions).await?);
     }
     crate::run::samples(&plan)?;
     crate::run::warnings(&plan)?;

@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use super::existing::ObservedArgs;
 use super::plan_args::Prepared;
-use super::run::{OutputArgs, execute};
+use super::run::{OutputArgs, execute, print_dry_run};
 use super::{Exit, Globals, UsageError};
+use crate::cluster::kubernetes::KubeTarget;
 use crate::model::units;
 use crate::plan::{self, PlanError, canary};
-use crate::run::Permissions;
+use crate::run::{DryRun, Permissions};
 
 const NAME: &str = "chaos watch";
 
@@ -24,6 +25,9 @@ pub(super) struct Arguments {
     /// How long to watch, from 1s to 24h [default: until Ctrl-C]
     #[arg(long = "for", value_name = "DURATION", value_parser = length)]
     lasts: Option<Duration>,
+    /// Make the checks and print the timeline, without starting anything
+    #[arg(long, conflicts_with_all = ["details", "markdown", "junit"])]
+    dry_run: bool,
     #[command(flatten)]
     output: OutputArgs,
     #[command(flatten)]
@@ -39,7 +43,12 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         let existing = arguments.cluster.connect().await?.ok_or_else(|| UsageError("--bootstrap is required".to_owned()))?;
         let brokers: Vec<_> = existing.survey.brokers.iter().map(|broker| (broker.id, broker.rack.as_deref())).collect();
         let checked = plan::read(NAME, &existing.additions.apply(&canary::text(&brokers, arguments.lasts))).map_err(PlanError::from)?;
-        Ok(Prepared { checked, existing: Some(existing), permissions: Permissions::default() })
+        anyhow::Ok(Prepared { checked, existing: Some(existing), permissions: Permissions::default() })
     };
+    if arguments.dry_run {
+        let prepared = prepare.await?;
+        let found = DryRun::of(&prepared.checked.plan, prepared.existing.as_ref(), prepared.permissions).await?;
+        return print_dry_run(None, &KubeTarget::default(), &prepared, found, arguments.output.json, globals);
+    }
     execute(NAME, prepare, &arguments.output, None, |_| {}, globals).await
 }

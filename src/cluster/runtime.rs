@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
+use super::existing::GroupJournal;
 use super::{Cluster, ClusterError, GuestHost, RunId, SavedLogs, UpOptions};
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::model::{ClusterConfig, NodeAction};
@@ -74,8 +75,8 @@ pub(crate) trait Runtime: Send + Sync {
     fn start<'a>(&'a self, spec: &'a ClusterConfig, run: &'a RunId, options: &'a UpOptions) -> Operation<'a, Arc<dyn Deployment>>;
     /// Attaches to a running cluster that matches `spec`, if there is one, and waits until it is ready.
     fn attach<'a>(&'a self, spec: &'a ClusterConfig, options: &'a UpOptions) -> Operation<'a, Option<Arc<dyn Deployment>>>;
-    /// The free space on the disk that the brokers of a new cluster would share, if it can be read.
-    fn free_bytes(&self) -> BoxFuture<'_, Option<u64>> {
+    /// The total and the free bytes of the disk that the brokers of a new cluster would share, if they can be read.
+    fn volume(&self) -> BoxFuture<'_, Option<(u64, u64)>> {
         Box::pin(async { None })
     }
 }
@@ -96,6 +97,14 @@ pub(crate) trait Deployment: Cluster {
     /// Verifies that the nodes which the plan may act on belong to this cluster. [`Self::teardown`] removes what it leaves behind.
     fn identify_nodes(&self) -> Operation<'_, ()> {
         Box::pin(async { Ok(()) })
+    }
+    /// Returns the reason once the cluster has stopped responding without a fault of the run. `None`: its nodes are observed directly.
+    fn until_lost(&self) -> BoxFuture<'_, Option<String>> {
+        Box::pin(async { None })
+    }
+    /// `None` if chaos has started the cluster.
+    fn group_journal(&self) -> Option<GroupJournal> {
+        None
     }
     /// How long a new connection to a healthy broker takes, where the network makes that noticeable.
     fn connect_time(&self) -> Duration {

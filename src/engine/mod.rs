@@ -20,6 +20,7 @@ pub mod librdkafka;
 mod members;
 pub mod native;
 mod producers;
+mod program_proxy;
 pub mod recorder;
 pub mod registry;
 pub(crate) mod remote;

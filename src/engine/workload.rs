@@ -2,14 +2,16 @@
 //!
 //! `run` drives it without knowing the kinds. A kind is a module that implements [`Workload`], and one entry in [`KINDS`].
 
+use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
+use super::recorder::lock;
 use super::{EngineContext, EngineError, GroupHandle, apps, consumers, members, producers, requesters};
 use crate::clock::{Clock, Moment, as_micros};
 use crate::cluster::RunId;
@@ -42,6 +44,25 @@ pub(crate) struct SetupContext<'a> {
     pub(crate) folder: &'a Path,
     /// Runs group members, if the run has workers.
     pub(crate) workers: Option<&'a Arc<dyn Remote>>,
+    pub(crate) warnings: &'a Warnings,
+}
+
+/// Distinct warnings about the user's programs. They can arise before the event stream exists, so the run records them at its end.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Warnings(Arc<Mutex<BTreeSet<String>>>);
+
+impl Warnings {
+    const MAX: usize = 200;
+
+    pub(crate) fn add(&self, warning: String) {
+        let mut all = lock(&self.0);
+        let is_kept = all.len() < Self::MAX || all.contains(&warning);
+        all.insert(if is_kept { warning } else { format!("only the first {} warnings about programs are listed", Self::MAX) });
+    }
+
+    pub(crate) fn take(&self) -> BTreeSet<String> {
+        std::mem::take(&mut lock(&self.0))
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
@@ -126,6 +147,11 @@ pub(crate) trait Workload: Debug + Send + Sync {
 
     /// Verifies results after the audit, while the cluster is up. May be cancelled.
     fn verify<'a>(&'a self, _context: SetupContext<'a>, _events: &'a EventSink, _progress: Progress<'a>) -> BoxFuture<'a, ()> {
+        Box::pin(async {})
+    }
+
+    /// Disconnects what `set_up` has started, so that it creates no topic or group while those of the run are deleted.
+    fn tear_down<'a>(&'a self, _context: SetupContext<'a>) -> BoxFuture<'a, ()> {
         Box::pin(async {})
     }
 }

@@ -99,6 +99,7 @@ pub(crate) struct Outcome {
     pub(super) is_failure: bool,
     pub(super) profile: Profile,
     pub(super) evidence: Evidence,
+    pub(super) warnings: Vec<String>,
 }
 
 impl Outcome {
@@ -141,6 +142,7 @@ impl Outcome {
             is_failure,
             profile: profile(app, diagnosis, namespace, fed),
             evidence: Evidence::of(app, log),
+            warnings: diagnosis.program_warnings.clone(),
         }
     }
 

@@ -97,6 +97,9 @@ pub(crate) struct Search {
     pub(crate) elapsed: Duration,
     #[serde(default)]
     pub(super) pace: Pace,
+    /// Of all trials.
+    #[serde(default)]
+    pub(super) warnings: BTreeSet<String>,
     searched_for: Duration,
     confirmed_for: Duration,
     #[serde(skip)]
@@ -204,6 +207,7 @@ impl Search {
     pub(crate) fn record(&mut self, trial: &Trial, outcome: &Outcome, took: Duration) -> Option<String> {
         self.cancel(trial);
         self.trials += 1;
+        self.warnings.extend(outcome.warnings.iter().cloned());
         let is_isolating = matches!(trial.purpose, Purpose::Suspect(at) if self.suspects[at].stage == SuspectStage::Isolating);
         *(if trial.purpose == Purpose::Search || is_isolating { &mut self.searched_for } else { &mut self.confirmed_for }) += took;
         if let Some(reason) = &outcome.inconclusive {

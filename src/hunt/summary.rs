@@ -38,6 +38,8 @@ pub(crate) struct Summary {
     pub(crate) unconfirmed: Vec<Finding>,
     /// Slow recoveries, and stops that are by design.
     pub(crate) remarks: Vec<String>,
+    /// Requests that the namespace or a broker denied.
+    pub(crate) warnings: Vec<String>,
     pub(crate) not_judged: Vec<String>,
     pub(crate) coverage: Vec<FaultCoverage>,
 }
@@ -176,6 +178,7 @@ impl Search {
             findings,
             unconfirmed,
             remarks: self.notes(),
+            warnings: self.warnings.iter().cloned().collect(),
             not_judged: self.profile.iter().flat_map(|profile| profile.blind_spots.clone()).collect(),
             coverage,
         }

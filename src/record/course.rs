@@ -52,6 +52,10 @@ pub(crate) enum RunEvent {
     /// The same, for a check or a helper.
     Command(CommandResult),
     Load(LoadEvent),
+    /// A request of one of the user's programs was denied, or a service that it depends on has exited.
+    ProgramWarning {
+        text: String,
+    },
 }
 
 impl RunEvent {

@@ -32,6 +32,8 @@ pub(crate) struct Report<'a> {
     pub(crate) first: &'a RunStarted,
     /// What the options or files asked for without effect.
     pub(crate) warnings: &'a [String],
+    /// The records of one run that fit on the brokers' disks.
+    pub(crate) record_limit: Option<u64>,
 }
 
 fn p99_us(run: &BenchRun, latency: Latency) -> Option<u64> {
@@ -91,7 +93,9 @@ impl Report<'_> {
         let overloaded = self.bench.levels().filter_map(|(percent, run)| {
             Some(format!("at {percent} %, {}", run.problem.as_ref().or(run.load_test.as_ref()?.shortfall.as_ref())?))
         });
-        late.into_iter().chain(overloaded).chain(self.bench.next().map(|_| "the benchmark is incomplete".to_owned())).collect()
+        let limit = self.record_limit.filter(|_| self.bench.runs.iter().any(|run| run.load_test.is_none()));
+        let limit = limit.map(|records| format!("the brokers' free disk space limits each run to {} records", grouped(records)));
+        late.into_iter().chain(overloaded).chain(limit).chain(self.bench.next().map(|_| "the benchmark is incomplete".to_owned())).collect()
     }
 
     pub(crate) fn text(&self, folder: &Path, style: Style) -> String {
@@ -108,7 +112,7 @@ impl Report<'_> {
     }
 
     pub(crate) fn json(&self) -> String {
-        let Self { bench, first, warnings } = self;
+        let Self { bench, first, warnings, .. } = self;
         let level = |(percent, run): (u64, &BenchRun)| {
             let [produce, end_to_end] = LATENCIES.map(|(_, latency)| p99_us(run, latency));
             json!({ "percent": percent, "rate": run.variation.rate, "latency_p99_us": produce, "end_to_end_p99_us": end_to_end })

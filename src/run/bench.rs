@@ -14,13 +14,12 @@ use crate::clock::Clock;
 use crate::cluster::RunId;
 use crate::cluster::runtime::{self, Deployment};
 use crate::digits::grouped;
-use crate::load::content::Contents;
 use crate::plan::{Parsed, Scenario};
 use crate::record::run::RunStarted;
 use crate::ui::Screen;
 use crate::ui::colour::Tone;
 
-/// A run may fill this share of the free space. The brokers delete the topics of the one before it with a delay.
+/// A run may fill this share of the space above the reserve. The brokers delete the topics of the one before it with a delay.
 const DISK_SHARE: f64 = 0.4;
 
 pub(crate) struct BenchRunner<'a> {
@@ -47,12 +46,9 @@ impl BenchRunner<'_> {
     }
 
     /// The number of records that a run may write without filling the brokers' disks, if their free space is known.
-    pub(crate) async fn records_that_fit(plan: &Scenario, site: Site<'_>) -> Option<u64> {
-        let free_bytes = DiskUse::of(plan, &Contents::new(), site.existing).await.free_bytes?;
-        let group = plan.producers.first().filter(|_| plan.contents.is_empty())?;
-        let replicas = plan.topics.first().map_or_else(|| plan.cluster.layout.brokers().len(), |topic| topic.replication.count());
-        let bytes = plan.profile(&group.name).mean_size_bytes(group.record.size_bytes) * replicas as f64;
-        Some(((DISK_SHARE * free_bytes as f64 / bytes) as u64).max(1))
+    pub(crate) async fn records_that_fit(plan: &Scenario, site: Site<'_>) -> Result<Option<u64>, RunError> {
+        let disk = DiskUse::of(plan, &super::contents::load(plan)?, site.existing).await;
+        Ok(disk.records_that_fit().map(|records| ((DISK_SHARE * records) as u64).max(1)))
     }
 
     /// Returns when the benchmark is complete, or a signal has come. The cluster is removed in any case.

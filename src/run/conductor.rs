@@ -6,6 +6,7 @@
 //!
 //! The cluster is always torn down: normally here, or by its own guard if this future is dropped or panics.
 
+mod guarding;
 mod loading;
 #[cfg(test)]
 mod tests;
@@ -18,7 +19,6 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::try_join_all;
 
-use super::disk::DiskUse;
 use super::intake::{Intake, RunResults};
 use super::logs::{LOGS, LogCollector, REUSED_CLUSTER_NOTE};
 use super::metrics::MetricsEndpoint;
@@ -26,14 +26,14 @@ use super::phases::PhaseMachine;
 use super::requests::REQUESTS;
 use super::stop::{Stop, StopCause};
 use super::supervisor::Supervisor;
-use super::{RunError, RunOptions, audit, broker_config, capabilities, contents, started, topics, workers};
+use super::{RunError, RunOptions, audit, broker_config, capabilities, contents, disk, started, topics, workers};
 use crate::audit::Ledger;
 use crate::audit::ledger::RECORDS_MAX;
 use crate::clock::{Clock, Moment};
 use crate::cluster::runtime::{Deployment, Runtime};
 use crate::cluster::{self, ClusterError, Progress, RunId, UpOptions};
 use crate::digits::counted;
-use crate::engine::workload::{SetupContext, Workload};
+use crate::engine::workload::{SetupContext, Warnings, Workload};
 use crate::kafka::admin::Admin;
 use crate::load::content::Contents;
 use crate::record::channel::{self, EventSink};
@@ -103,8 +103,11 @@ pub(super) async fn run_on(
         warnings.extend(remarks.warnings);
     }
     notes.iter().for_each(|note| screen.note(Tone::Plain, note));
-    if options.site.existing.is_some() {
-        DiskUse::of(&options.plan, &contents, options.site.existing).await.refuse_shortage()?;
+    if let Some(existing) = options.site.existing {
+        tokio::select! {
+            admitted = disk::admit(&options.plan, &contents, existing, screen) => warnings.extend(admitted?),
+            () = stop.requested() => {}
+        }
     }
     if !contents::awaits_services(&options.plan) {
         contents::resolve_schema_ids(&options.plan, &contents).await?;
@@ -127,8 +130,23 @@ pub(super) async fn run_on(
     stop.catch_panics();
     let is_existing = options.plan.existing.is_some();
     let is_healed = AtomicBool::new(true);
-    let run =
-        Run { source, options, screen, clock, stop, workloads, contents, fleet, warnings, metrics, folder, id, is_existing, is_healed };
+    let run = Run {
+        source,
+        options,
+        screen,
+        clock,
+        stop,
+        workloads,
+        contents,
+        fleet,
+        warnings,
+        program_warnings: Warnings::default(),
+        metrics,
+        folder,
+        id,
+        is_existing,
+        is_healed,
+    };
     tracing::info!(run = %run.id, folder = %run.folder.path().display(), "run started");
     let outcome = run.execute().await;
     if outcome.is_err() {
@@ -165,6 +183,7 @@ struct Run<'a> {
     contents: Contents,
     fleet: Option<Fleet>,
     warnings: Vec<String>,
+    program_warnings: Warnings,
     metrics: Option<MetricsEndpoint>,
     folder: RunFolder,
     id: RunId,
@@ -180,7 +199,7 @@ impl Run<'_> {
             return self.ended(measured, None);
         };
         let cluster = cluster?;
-        let measured = AssertUnwindSafe(self.measure(&cluster)).catch_unwind().await;
+        let measured = AssertUnwindSafe(self.measure_guarded(&cluster)).catch_unwind().await;
         // The panic hook has recorded the panic message.
         let measured = measured.unwrap_or_else(|_| Err(RunError::Panicked("the run's main task panicked".to_owned())));
         let left_workers = workers::remove(self.fleet.as_ref(), self.screen).await;
@@ -264,8 +283,12 @@ impl Run<'_> {
 
     async fn measure(&self, cluster: &Arc<dyn Deployment>) -> Result<RunResults, RunError> {
         let warnings = match self.unless_stopped(self.prepare(&**cluster)).await {
-            Some(prepared) => prepared?,
-            None => return self.empty_results(Some(&**cluster)).await,
+            Some(Ok(warnings)) => warnings,
+            unprepared => {
+                self.tear_down(&**cluster).await.iter().for_each(|warning| self.screen.note(Tone::Warning, warning));
+                unprepared.transpose()?;
+                return self.empty_results(Some(&**cluster)).await;
+            }
         };
         let load_start = self.clock.now() + if self.fleet.is_some() { Fleet::LEAD } else { LOAD_LEAD };
         let plan = &self.options.plan;
@@ -276,6 +299,9 @@ impl Run<'_> {
         if loaded.is_ok() {
             self.audit(&**cluster, &ledger, &events).await;
             self.unless_stopped(self.verify(&**cluster, &events)).await;
+        }
+        for text in self.tear_down(&**cluster).await {
+            events.emit(self.clock.now(), RunEvent::ProgramWarning { text }.into_event());
         }
         self.close(&events, loaded.as_ref().err());
         drop(events);
@@ -302,6 +328,10 @@ impl Run<'_> {
         }
         topics::require_existing(&admin, plan).await?;
         topics::create(&admin, cluster.nodes(), &plan.topics).await?;
+        let first_topic = plan.topics.first().map(|topic| &topic.name).or(plan.existing_topics.first());
+        if let Some((existing, topic)) = self.options.site.existing.zip(first_topic) {
+            existing.endpoint.check_lists(&existing.survey, topic).await?;
+        }
         let mut found = cluster.warnings();
         if self.is_existing {
             self.screen.note(Tone::Plain, &format!("the run's topics and groups begin with {}", plan.prefix()));
@@ -333,7 +363,14 @@ impl Run<'_> {
     }
 
     fn setting<'a>(&'a self, cluster: &'a dyn Deployment) -> SetupContext<'a> {
-        SetupContext { cluster, clock: self.clock, run: &self.id, folder: self.folder.path(), workers: None }
+        SetupContext {
+            cluster,
+            clock: self.clock,
+            run: &self.id,
+            folder: self.folder.path(),
+            workers: None,
+            warnings: &self.program_warnings,
+        }
     }
 
     async fn verify(&self, cluster: &dyn Deployment, events: &EventSink) {

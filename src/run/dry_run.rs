@@ -2,9 +2,8 @@
 
 use super::contents::{self, Samples};
 use super::disk::DiskUse;
-use super::{Existing, RunError, started};
+use super::{Existing, Permissions, RunError, check_cluster, started};
 use crate::cluster::existing::Topology;
-use crate::digits::bytes;
 use crate::plan::Scenario;
 
 #[derive(Debug, Default)]
@@ -20,24 +19,27 @@ pub(crate) struct DryRun {
 }
 
 impl DryRun {
+    /// It does not need `--allow-exec`, because it is how the user reviews the commands.
+    ///
     /// # Errors
     /// The plan is invalid, wherever it runs.
-    pub(crate) async fn of(plan: &Scenario, existing: Option<&Existing>) -> Result<Self, RunError> {
+    pub(crate) async fn of(plan: &Scenario, existing: Option<&Existing>, permissions: Permissions) -> Result<Self, RunError> {
         let mut found = Self::default();
         let workloads = started::workloads(plan, &mut found.warnings)?;
         let contents = contents::load(plan)?;
         found.samples = contents::samples_of(&contents, plan.seed);
         found.disk = DiskUse::of(plan, &contents, existing).await;
+        found.warnings.extend(found.disk.warnings());
         if let Some(existing) = existing {
             let preflight = existing.preflight(plan).await?;
             found.warnings.extend(preflight.warnings);
             found.topology = Some(preflight.topology);
-            found.rejection = preflight.rejection.or(found.disk.refuse_shortage().err()).map(RunError::from);
-            let unlimited = |free| format!("`rate = \"max\"` has no limit but the run's length, and the brokers have {} free", bytes(free));
-            found.warnings.extend(found.disk.free_bytes.filter(|_| found.disk.is_unlimited).map(unlimited));
-        } else {
-            // The brokers may never accept this load, and they are removed afterwards.
-            found.warnings.extend(found.disk.shortage());
+            let forbidden = check_cluster(Some(existing), Permissions { node_commands: true, ..permissions }, plan).err();
+            // In the order of a run.
+            found.rejection = match forbidden.or(found.disk.rejection()).or(preflight.rejection) {
+                Some(error) => Some(error.into()),
+                None => existing.check_topics(plan).await.err(),
+            };
         }
         for workload in &workloads {
             match workload.inspect().await {

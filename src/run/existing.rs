@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::conductor::{ClusterSource, run_on};
-use super::{Ended, Permissions, RunError, RunOptions, Stop, capabilities, overlaps, scope};
+use super::disk::DiskBudget;
+use super::{Ended, Permissions, RunError, RunOptions, Stop, capabilities, overlaps, scope, topics};
 use crate::clock::Clock;
 use crate::cluster::existing::{self, ApiUse, ClusterEndpoint, ClusterNeeds, ExistingRuntime, Preflight, Survey};
 use crate::cluster::runtime::{self, Capability};
@@ -27,6 +28,7 @@ pub(crate) struct Existing {
     pub(crate) additions: Additions,
     /// Where the plan's `[pods]` are.
     pub(crate) kubernetes: kubernetes::KubeTarget,
+    pub(crate) disk_budget: DiskBudget,
 }
 
 /// Runs a plan on the existing cluster, or else on one that it starts.
@@ -132,7 +134,8 @@ impl Existing {
             property_changes: flatten(&plan.steps).iter().filter_map(|step| self.property_change(&step.operation)).collect(),
             topics,
             keeps_topics: !plan.topics.is_empty() && !deletes_topic,
-            has_groups: !plan.groups.is_empty() || !plan.apps.is_empty(),
+            groups: plan.groups.iter().map(|group| format!("{prefix}{}", group.name)).collect(),
+            has_groups: !plan.groups.is_empty() || !plan.apps.is_empty() || plan.effects.programs().next().is_some(),
             has_client_containers: workload::of(&plan).iter().flatten().any(|one| one.needs().contains(&Capability::ClientContainers)),
             uses: uses(&plan),
         };
@@ -149,6 +152,17 @@ impl Existing {
         self.check(plan)?;
         let id = self.run_id()?;
         Ok(self.runtime(plan, &id)?.1.preflight(&id).await)
+    }
+
+    /// What a run finds out while it creates its topics, for a dry run. It changes nothing.
+    pub(super) async fn check_topics(&self, plan: &Scenario) -> Result<(), RunError> {
+        let (plan, _) = self.runtime(plan, &self.run_id()?)?;
+        let admin = self.endpoint.admin(self.survey.listeners());
+        topics::require_existing(&admin, &plan).await?;
+        if let Some(topic) = plan.existing_topics.first() {
+            self.endpoint.check_lists(&self.survey, topic).await?;
+        }
+        topics::validate(&admin, &plan.topics).await
     }
 
     /// Rejects a plan that cannot run on this cluster, regardless of permissions.
@@ -243,7 +257,7 @@ mod tests {
             Additions { cluster: ExistingSpec { cluster_id, brokers, controllers, ..Default::default() }, ..Default::default() };
         let endpoint =
             ClusterEndpoint { bootstrap: Vec::new(), controllers: Vec::new(), security: Default::default(), clock: Clock::real() };
-        Existing { endpoint, survey, additions, kubernetes: Default::default() }
+        Existing { endpoint, survey, additions, kubernetes: Default::default(), disk_budget: Default::default() }
     }
 
     #[test]

@@ -65,7 +65,7 @@ pub(super) fn topics(plan: &Scenario) -> BTreeSet<TopicName> {
 }
 
 /// Every topic that the plan names, with its highest partition count.
-fn sizes(plan: &Scenario) -> Vec<(TopicName, u32)> {
+pub(super) fn sizes(plan: &Scenario) -> Vec<(TopicName, u32)> {
     let mut sizes = Sizes::default();
     for topic in &plan.topics {
         sizes.add(&topic.name, topic.partitions);

@@ -48,6 +48,16 @@ pub(super) async fn create(admin: &Admin, nodes: &[Node], topics: &[TopicSpec]) 
     .await
 }
 
+/// Asks the controller whether it would create the topics. One of those that differ only in their names stands for all.
+pub(super) async fn validate(admin: &Admin, topics: &[TopicSpec]) -> Result<(), RunError> {
+    let mut new: Vec<NewTopic> = topics.iter().map(new_topic).collect();
+    new.dedup_by(|one, other| (&one.placement, &one.config) == (&other.placement, &other.config));
+    for topic in &new {
+        admin.validate_topic(topic).await.map_err(RunError::Topics)?;
+    }
+    Ok(())
+}
+
 /// Rejects a plan whose `existing-topics` do not exist, before a producer can make the brokers create them.
 pub(super) async fn require_existing(admin: &Admin, plan: &Scenario) -> Result<(), RunError> {
     if plan.existing_topics.is_empty() {

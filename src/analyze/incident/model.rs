@@ -166,6 +166,9 @@ pub(crate) struct Diagnosis {
     /// The plan's producers write what an application reads.
     #[serde(skip)]
     pub(crate) has_feeder: bool,
+    /// Those of the run's warnings that a hunt repeats.
+    #[serde(skip)]
+    pub(crate) program_warnings: Vec<String>,
     #[serde(skip)]
     pub(crate) deleted_topics: BTreeMap<TopicName, u32>,
 }

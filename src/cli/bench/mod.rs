@@ -15,13 +15,14 @@ use super::kubernetes::WorkerArgs;
 use super::{Exit, Globals, Output, UsageError};
 use crate::analyze::bench::{Bench, Goal, Variation};
 use crate::clock::Clock;
+use crate::cluster::existing::Topology;
 use crate::plan::bench::{TotalRate, Workload, record_limit};
 use crate::plan::command::SET_MARK;
 use crate::plan::{self, Parsed, PlanError, vary};
 use crate::report::bench as report;
 use crate::report::text::style::Style;
 use crate::run::compare::RUNS;
-use crate::run::{BenchRunner, Existing, Site, Stop, results_folder};
+use crate::run::{BenchRunner, DryRun, Existing, Permissions, Site, Stop, results_folder};
 use crate::ui::colour::Tone;
 
 const PLAN: &str = "plan.toml";
@@ -51,7 +52,7 @@ pub(super) struct Arguments {
     /// Print bench.json on standard output instead of the summary
     #[arg(long)]
     json: bool,
-    /// Print the plan without starting anything
+    /// Make the checks and print the plan, without starting anything
     #[arg(long, conflicts_with = "json")]
     dry_run: bool,
     /// Show no progress
@@ -116,17 +117,22 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
         let reason = "a benchmark has no faults or applications; save its plan with --dry-run, add them there, and use `chaos run`";
         return Err(UsageError(reason.to_owned()).into());
     }
-    if arguments.dry_run {
-        super::plan::print_notes(&first.warnings);
-        first.warnings.lines().iter().try_for_each(|warning| writeln!(&stderr, "warning: {warning}"))?;
-        write!(Output::stdout(), "{}", plans.text(&Variation::PLAN)?)?;
-        return Ok(Exit::Success);
-    }
     let permissions = arguments.cluster.permissions(false);
-    BenchRunner::check(&first.plan, site, permissions)?;
+    // A dry run is how the user gets a plan that needs `--allow-exec`.
+    BenchRunner::check(&first.plan, site, Permissions { programs: arguments.dry_run, ..permissions })?;
     let is_max = first.plan.producers.iter().any(|group| group.load == crate::model::Load::Max) && !workload.ends_with_its_work();
-    let fitting = if is_max { BenchRunner::records_that_fit(&first.plan, site).await } else { None };
+    let fitting = if is_max { BenchRunner::records_that_fit(&first.plan, site).await? } else { None };
+    // The printed plan does not depend on today's free space.
+    let printed = plans.text(&Variation::PLAN)?;
     plans.sets.splice(..0, fitting.map(record_limit));
+    if arguments.dry_run {
+        let found = DryRun::of(&plans.parsed(&Variation::PLAN)?.plan, site.existing, permissions).await?;
+        super::plan::print_notes(&first.warnings);
+        found.topology.iter().flat_map(Topology::lines).try_for_each(|line| writeln!(&stderr, "{line}"))?;
+        first.warnings.lines().iter().chain(&found.warnings).try_for_each(|warning| writeln!(&stderr, "warning: {warning}"))?;
+        write!(Output::stdout(), "{printed}")?;
+        return found.rejection.map_or(Ok(Exit::Success), |error| Err(error.into()));
+    }
     let stop = Stop::default();
     stop.listen_to_signals()?;
     let folder = results_folder(arguments.out.as_deref(), &workload.name, &clock)?.path().to_owned();
@@ -141,7 +147,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     let mut bench = Bench { plan: workload.name.clone(), goal, duration, has_quota: first.plan.sets_quota(), runs: Vec::new() };
     let (output, style) = (RefCell::new(String::new()), Style { colour: globals.colours_on(&std::io::stdout()) });
     let save = |bench: &Bench, first: &_| {
-        let report = report::Report { bench, first, warnings: &warnings };
+        let report = report::Report { bench, first, warnings: &warnings, record_limit: fitting };
         output.replace(if arguments.json { report.json() } else { report.text(&folder, style) });
         Ok(report.write(&folder)?)
     };

@@ -197,7 +197,7 @@ async fn run_plan(path: &Path, arguments: &Arguments, globals: Globals) -> anyho
     if arguments.dry_run {
         let started = arguments.out.as_deref().map(|out| compare::begun(out, &manifest)).transpose()?;
         let finished = dry_run(&manifest, &variants, &started.unwrap_or_default(), false)?;
-        return check_variants(&variants, existing.as_ref()).await.map(|()| finished);
+        return check_variants(&variants, existing.as_ref(), permissions).await.map(|()| finished);
     }
     variants.iter().try_for_each(|variant| permissions.check_programs(&variant.checked.plan))?;
     variants.iter().try_for_each(|variant| crate::run::check_cluster(existing.as_ref(), permissions, &variant.checked.plan))?;
@@ -210,7 +210,12 @@ async fn resume(folder: &Path, arguments: &Arguments, globals: Globals) -> anyho
     if arguments.dry_run {
         // Do not lock or write to the directory: another process may be using it.
         let manifest = Manifest::read(folder)?.ok_or_else(|| CompareError::NoComparison { folder: folder.to_owned() })?;
-        return dry_run(&manifest, &manifest.variants(folder)?, &compare::states(folder, &manifest)?, arguments.again);
+        let variants = manifest.variants(folder)?;
+        let finished = dry_run(&manifest, &variants, &compare::states(folder, &manifest)?, arguments.again)?;
+        if let Some(existing) = arguments.cluster.connect().await? {
+            check_variants(&variants, Some(&existing), arguments.cluster.permissions(false)).await?;
+        }
+        return Ok(finished);
     }
     let opened = Opened::resume(folder)?;
     let variants = opened.manifest.variants(&opened.path)?;
@@ -221,10 +226,10 @@ async fn resume(folder: &Path, arguments: &Arguments, globals: Globals) -> anyho
 }
 
 /// Prints each remark of the variants' dry runs once.
-async fn check_variants(variants: &[Variant], existing: Option<&Existing>) -> anyhow::Result<()> {
+async fn check_variants(variants: &[Variant], existing: Option<&Existing>, permissions: Permissions) -> anyhow::Result<()> {
     let mut printed = std::collections::BTreeSet::new();
     for variant in variants {
-        let found = crate::run::DryRun::of(&variant.checked.plan, existing).await?;
+        let found = crate::run::DryRun::of(&variant.checked.plan, existing, permissions).await?;
         let lines = found.notes.into_iter().chain(found.warnings.iter().map(|warning| format!("warning: {warning}")));
         lines.filter(|line| printed.insert(line.clone())).try_for_each(|line| writeln!(Output::stdout(), "{line}"))?;
         found.rejection.map_or(Ok(()), Err)?;

@@ -39,7 +39,7 @@ pub(super) fn print(
             value["samples"] = json!(samples);
         }
         value["notes"] = json!(notes);
-        value["disk"] = json!({ "needed_bytes_min": disk.needed_bytes, "free_bytes": disk.free_bytes });
+        value["disk"] = json!({ "needed_bytes_min": disk.needed_bytes(), "free_bytes": disk.free_bytes() });
         return writeln!(out, "{value:#}");
     }
     write!(out, "{}{}", text(plan, warnings, Style { colour }), fleet.text(Style { colour }))?;

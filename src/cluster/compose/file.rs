@@ -95,7 +95,7 @@ pub(super) fn connect_to_kafka(model: &mut Value, spec: &ComposeService, servers
     configs.filter_map(|config| config.get_mut("content")).for_each(|content| change_strings(content, &fill));
 }
 
-fn change_strings(value: &mut Value, change: &dyn Fn(&str) -> String) {
+pub(super) fn change_strings(value: &mut Value, change: &dyn Fn(&str) -> String) {
     match value {
         Value::String(text) => *text = change(text),
         Value::Array(items) => items.iter_mut().for_each(|item| change_strings(item, change)),

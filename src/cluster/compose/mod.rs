@@ -8,29 +8,28 @@ mod file;
 mod inline;
 mod mounts;
 mod program;
+mod services;
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
-use std::time::Duration;
 
-use bollard::models::{ContainerCreateBody, ContainerInspectResponse, EndpointSettings, HealthStatusEnum, HostConfig, NetworkingConfig};
-use bollard::query_parameters::{InspectContainerOptions, InspectNetworkOptions};
+use bollard::models::{ContainerCreateBody, ContainerInspectResponse, EndpointSettings, HostConfig, NetworkingConfig};
+use bollard::query_parameters::InspectNetworkOptions;
 
 pub(crate) use self::definition::{Definition, Unusable};
 use self::inline::InlineFile;
 use self::program::COMMAND_TIMEOUT;
+pub(crate) use self::services::ServiceAccess;
+use self::services::{inspect, until_ready};
 use super::daemon::{Daemon, engine_error};
 use super::guest::{Guest, GuestRequest, share};
 use super::proxy::{AppSubnet, KafkaProxy};
 use super::remove::LastResort;
-use super::{ClusterError, GuestHost, RunId, inventory};
-use crate::model::{ComposeService, secret};
-
-const SERVICE_LABEL: &str = "com.docker.compose.service";
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
+use super::{ClusterError, GuestHost, RunId};
+use crate::model::ComposeService;
 
 /// Starts the proxy through which the other services reach Kafka, on the gateway of their network or on loopback.
-pub(crate) type StartProxy<'a> = &'a (dyn Fn(Option<AppSubnet>) -> std::io::Result<KafkaProxy> + Sync);
+pub(crate) type StartProxy<'a> = &'a (dyn Fn(Option<AppSubnet>) -> std::io::Result<(KafkaProxy, Box<dyn ServiceAccess>)> + Sync);
 
 #[derive(Debug)]
 struct Cleanup(LastResort);
@@ -51,8 +50,11 @@ pub(crate) struct Project {
     inline_files: Vec<InlineFile>,
     /// `None`: the service is on the host's network.
     pub(crate) subnet: Option<AppSubnet>,
+    run: RunId,
+    /// The other services, except those that only run once.
+    services: Vec<String>,
     _cleanup: Cleanup,
-    _proxy: Option<KafkaProxy>,
+    proxy: Option<(KafkaProxy, Box<dyn ServiceAccess>)>,
 }
 
 impl Project {
@@ -85,9 +87,10 @@ impl Project {
         };
         let no_proxy = |error| format!("cannot give the other services a bootstrap server: {error}");
         let proxy = (!spec.with.is_empty()).then(|| start_proxy(subnet)).transpose().map_err(no_proxy)?;
-        if let Some(proxy) = &proxy {
+        if let Some((proxy, access)) = &proxy {
             let servers = Vec::from_iter(proxy.bootstrap(None).map_err(no_proxy)?.iter().map(ToString::to_string));
             file::connect_to_kafka(&mut private, spec, &servers);
+            services::give_access(&mut private, spec, &**access);
             // Compose would replace their containers by itself, but the new ones would not own their anonymous volumes.
             for command in [&["rm", "--force", "--volumes", "--"][..], &["up", "--detach", "--"]] {
                 let command = Vec::from_iter(command.iter().copied().chain(spec.with.iter().map(String::as_str)));
@@ -103,7 +106,18 @@ impl Project {
         let address = subnet.map_or(std::net::Ipv4Addr::LOCALHOST, |subnet| subnet.gateway);
         let hosts = template.host_config.get_or_insert_default().extra_hosts.get_or_insert_default();
         hosts.extend(listens.then(|| format!("{}:{address}", spec.kafka_host)));
-        Ok(Self { host, template, inline_files, subnet, _cleanup: cleanup, _proxy: proxy })
+        let services = spec.with.iter().filter(|other| !file::is_one_off(&original, other)).cloned().collect();
+        Ok(Self { host, template, inline_files, subnet, run: run.clone(), services, _cleanup: cleanup, proxy })
+    }
+
+    /// Closes the proxy of the other services, and describes each one that has exited by now.
+    pub(crate) async fn disconnect_services(&self) -> Vec<String> {
+        let mut exits = Vec::new();
+        for service in &self.services {
+            exits.extend(services::exit_of(self.host.daemon(), &self.run, service).await);
+        }
+        self.proxy.iter().for_each(|(proxy, _)| proxy.close());
+        exits
     }
 
     /// A variable of the service's environment.
@@ -112,10 +126,8 @@ impl Project {
     }
 
     pub(crate) fn secrets(&self) -> Vec<String> {
-        let variables = self.template.env.iter().flatten().filter_map(|variable| variable.split_once('='));
-        let env: BTreeMap<String, String> = variables.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         let inline = self.inline_files.iter().filter(|file| file.is_secret && !file.content.is_empty()).map(|file| file.content.clone());
-        secret::of_invocation(&self.template.cmd.clone().unwrap_or_default(), &env).into_iter().chain(inline).collect()
+        services::secrets(self.template.cmd.as_deref(), self.template.env.as_deref()).into_iter().chain(inline).collect()
     }
 
     /// The request's environment overrides the service's. `command` replaces its entry point, and `fill` replaces the placeholders.
@@ -154,29 +166,6 @@ async fn subnet_of(daemon: &Daemon, network: &str) -> Result<AppSubnet, String> 
     let configs = found.map_err(|error| format!("cannot inspect the network {network}: {error}"))?.ipam.and_then(|ipam| ipam.config);
     let subnet = configs.iter().flatten().find_map(|config| AppSubnet::parse(config.subnet.as_deref()?, config.gateway.as_deref()));
     subnet.ok_or_else(|| format!("the network {network} has no IPv4 subnet"))
-}
-
-/// The container that Compose has created for a service.
-async fn inspect(daemon: &Daemon, run: &RunId, service: &str) -> Result<ContainerInspectResponse, String> {
-    let all = inventory::of_run(daemon, run.as_str()).await.map_err(|error| error.to_string())?.containers;
-    let own = all.iter().find(|container| container.labels.get(SERVICE_LABEL).is_some_and(|name| name == service));
-    let id = &own.ok_or_else(|| format!("Compose created no container for `{service}`"))?.id;
-    daemon.client().inspect_container(id, None::<InspectContainerOptions>).await.map_err(|error| error.to_string())
-}
-
-/// Waits until a service has exited with 0, or else runs and is healthy. `compose up --wait` would fail at any exit.
-async fn until_ready(daemon: &Daemon, run: &RunId, service: &str, is_one_off: bool) -> Result<(), String> {
-    loop {
-        let state = inspect(daemon, run, service).await?.state.unwrap_or_default();
-        let failed = |what: String| Err(format!("the service `{service}` {what}; `docker compose up {service}` may show why"));
-        match (state.running == Some(true), state.health.and_then(|health| health.status)) {
-            (false, _) if state.exit_code == Some(0) => return Ok(()),
-            (false, _) => return failed(format!("exited with code {}", state.exit_code.unwrap_or(-1))),
-            (true, Some(HealthStatusEnum::UNHEALTHY)) if !is_one_off => return failed("is unhealthy".to_owned()),
-            (true, health) if !is_one_off && health != Some(HealthStatusEnum::STARTING) => return Ok(()),
-            (true, _) => tokio::time::sleep(POLL_INTERVAL).await,
-        }
-    }
 }
 
 /// The request that creates a container like this one.

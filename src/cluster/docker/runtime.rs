@@ -39,11 +39,11 @@ impl Runtime for DockerRuntime {
         Box::pin(async { Ok(DockerCluster::find_kept(spec, options).await?.map(|cluster| Arc::new(cluster) as _)) })
     }
 
-    fn free_bytes(&self) -> BoxFuture<'_, Option<u64>> {
+    fn volume(&self) -> BoxFuture<'_, Option<(u64, u64)>> {
         Box::pin(async {
             let root = Daemon::connect().await.ok()?.client().info().await.ok()?.docker_root_dir?;
             let volume = rustix::fs::statvfs(root).ok()?;
-            Some(volume.f_bavail.saturating_mul(volume.f_frsize))
+            Some([volume.f_blocks, volume.f_bavail].map(|blocks| blocks.saturating_mul(volume.f_frsize)).into())
         })
     }
 }

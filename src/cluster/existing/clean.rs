@@ -180,6 +180,9 @@ async fn remove(
     let (topics, groups) = (leftovers.topics.len(), leftovers.groups.len());
     report(format!("{run}: {} {topics} topics and {groups} groups", scope.verb("deleting", "would delete")));
     report_names(leftovers, report);
+    for group in journal.iter().flat_map(|journal| &journal.configured_groups) {
+        report(format!("  configuration of the group {}", group.escape_debug()));
+    }
     match journal {
         _ if scope.dry_run => Ok(()),
         Some(journal) => Restorer::new(endpoint).finish(journal).await,

@@ -6,8 +6,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use futures_util::future::ready;
+use futures_util::future::{BoxFuture, ready};
 
+use super::contact::Contact;
 use super::guard::SafetyCheck;
 use super::journal::{ConfigRestore, FaultStage, Journal, NodeFault};
 use super::mapping::Mapping;
@@ -31,6 +32,7 @@ use crate::model::{ClusterConfig, NodeAction, NodeControl};
 pub(super) struct ExistingCluster {
     endpoint: ClusterEndpoint,
     survey: Survey,
+    contact: Contact,
     needs: ClusterNeeds,
     run: RunId,
     nodes: Vec<Node>,
@@ -56,6 +58,21 @@ struct FaultState {
     /// Nodes whose fault has passed the guard but is not in the journal yet.
     admitted: BTreeSet<BrokerId>,
     repaired_at: BTreeMap<BrokerId, Moment>,
+}
+
+/// Records the groups whose configuration must be removed at the end of the run.
+#[derive(Debug)]
+pub(crate) struct GroupJournal(Arc<ActionContext>);
+
+impl GroupJournal {
+    const GROUPS_MAX: usize = 1_000;
+
+    /// Returns whether the group is in the journal.
+    pub(crate) fn add(&self, group: &str) -> bool {
+        let journal = &mut self.0.state().journal;
+        let has_room = journal.configured_groups.len() < Self::GROUPS_MAX || journal.configured_groups.contains(group);
+        has_room && journal.update(|journal| _ = journal.configured_groups.insert(group.to_owned())).is_ok()
+    }
 }
 
 impl ActionContext {
@@ -105,7 +122,19 @@ impl ExistingCluster {
         let node_locks = mapping.controls.keys().map(|node| (*node, Arc::default())).collect();
         let state = Mutex::new(FaultState { journal, admitted: BTreeSet::new(), repaired_at: BTreeMap::new() });
         let shared = Arc::new(ActionContext { mapping, has_topics: needs.keeps_topics, state });
-        Self { endpoint, nodes: survey.nodes(), survey, needs, run, proxy, admission: tokio::sync::Mutex::default(), node_locks, shared }
+        let contact = Contact::new(&endpoint.with_brokers(&survey.listeners()));
+        Self {
+            endpoint,
+            contact,
+            nodes: survey.nodes(),
+            survey,
+            needs,
+            run,
+            proxy,
+            admission: tokio::sync::Mutex::default(),
+            node_locks,
+            shared,
+        }
     }
 
     fn is_broker(&self, node: BrokerId) -> bool {
@@ -149,14 +178,19 @@ impl ExistingCluster {
             drop(lock.lock().await);
         }
         let mut journal = self.shared.state().journal.clone();
-        let endpoint = self.endpoint.with_brokers(&self.survey.listeners());
+        // The advertised brokers come first: they have the run's topics even if a bootstrap server is in another cluster.
+        let endpoint =
+            ClusterEndpoint { bootstrap: self.survey.listeners(), ..self.endpoint.clone() }.with_brokers(&self.endpoint.bootstrap);
         let repaired = repair_nodes(&endpoint, &mut journal).await;
         // The run's client containers carry its label; the nodes' containers do not.
         let removed = match &self.shared.mapping.clients.daemon {
             Some(daemon) => remove::run(daemon, self.run.as_str()).await.map(drop),
             None => Ok(()),
         };
-        let restored = Restorer::new(&endpoint).finish(&mut journal).await;
+        let restored = match self.contact.until_reached().await {
+            Ok(()) => Restorer::new(&endpoint).finish(&mut journal).await,
+            Err(why) => Err(ClusterError::unusable(format!("cannot restore the cluster: {why}"))),
+        };
         self.shared.state().journal = journal;
         repaired.and(restored).and(removed)
     }
@@ -297,6 +331,15 @@ impl Deployment for ExistingCluster {
         // The run ID keeps the name distinct from the plan's topics.
         let marker = format!("{}marker-{}", prefix_of(self.run.as_str()), self.run).as_str().into();
         Box::pin(async { self.shared.mapping.verify_identity(&self.endpoint, &self.survey, marker, &self.needs.targets()).await })
+    }
+
+    fn until_lost(&self) -> BoxFuture<'_, Option<String>> {
+        let are_all_faulted = || self.survey.brokers.iter().all(|broker| self.shared.state().journal.disturbed.contains(&broker.id));
+        self.contact.until_lost(are_all_faulted).map(Some).boxed()
+    }
+
+    fn group_journal(&self) -> Option<GroupJournal> {
+        Some(GroupJournal(Arc::clone(&self.shared)))
     }
 
     fn connect_time(&self) -> Duration {

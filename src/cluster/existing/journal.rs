@@ -37,6 +37,9 @@ pub(super) struct Journal {
     /// In the order of injection.
     pub(super) faults: Vec<NodeFault>,
     pub(super) configs: Vec<ConfigRestore>,
+    /// The run's groups whose configuration a program has changed. Deleting a group does not remove that.
+    #[serde(default)]
+    pub(super) configured_groups: BTreeSet<String>,
     /// The brokers that have a fault. In older journals, also those whose repair was not confirmed.
     pub(super) disturbed: BTreeSet<BrokerId>,
     /// Time since the file was last written.
@@ -111,6 +114,7 @@ impl Journal {
             is_deleted: false,
             faults: Vec::new(),
             configs: Vec::new(),
+            configured_groups: BTreeSet::new(),
             disturbed: BTreeSet::new(),
             path: folder.join(format!("{run}.json")),
         };
@@ -187,7 +191,8 @@ impl Journal {
             format!("kafka-configs.sh --bootstrap-server {server} --alter --broker {broker} {change}")
         });
         let names = (!self.is_deleted).then(|| format!("delete the topics and groups that begin with {}", prefix_of(&self.run)));
-        let lines = String::from_iter(nodes.chain(properties).chain(names).map(|line| format!("\n    {line}")));
+        let groups = self.configured_groups.iter().map(|group| format!("delete the configuration of the group {}", group.escape_debug()));
+        let lines = String::from_iter(nodes.chain(properties).chain(groups).chain(names).map(|line| format!("\n    {line}")));
         if lines.is_empty() { lines } else { format!("\n  or undo what run {} has left by hand:{lines}", self.run) }
     }
 

@@ -7,7 +7,9 @@
 //!
 //! It changes only the topics and groups that have the run's prefix, and the nodes that the plan maps. It never removes a node's container.
 
+mod acls;
 mod clean;
+mod contact;
 mod control;
 mod deployment;
 mod guard;
@@ -26,9 +28,11 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+pub(crate) use self::acls::missing_acl;
 pub(crate) use self::clean::{CleanScope, clean, unfinished};
 use self::control::RuntimeClients;
 use self::deployment::ExistingCluster;
+pub(crate) use self::deployment::GroupJournal;
 use self::guard::SafetyCheck;
 use self::journal::Journal;
 pub(crate) use self::journal::directory as journal_directory;
@@ -57,6 +61,9 @@ pub(crate) struct ClusterNeeds {
     pub(crate) topics: Vec<TopicName>,
     /// Whether one of its topics exists for the whole run.
     pub(crate) keeps_topics: bool,
+    /// The IDs of its `[[consumer-groups]]`.
+    pub(crate) groups: Vec<String>,
+    /// Also true if one of its programs could create a group.
     pub(crate) has_groups: bool,
     pub(crate) has_client_containers: bool,
     pub(crate) uses: BTreeSet<ApiUse>,
@@ -168,7 +175,11 @@ impl ExistingRuntime<'_> {
         }
         let admin = self.endpoint.admin(survey.listeners());
         thread_pools::check(&admin, &survey.brokers, &self.needs.property_changes).await?;
-        survey::check_acls(&admin, &self.needs.topics).await
+        acls::check_topics(&admin, &self.needs.topics).await?;
+        for group in &self.needs.groups {
+            acls::check_group(&admin, &survey.brokers[0].listener, group).await?;
+        }
+        Ok(())
     }
 
     async fn map(&self, clients: RuntimeClients, survey: &Survey) -> Result<Mapping, ClusterError> {

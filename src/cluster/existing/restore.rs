@@ -71,12 +71,22 @@ impl<'a> Restorer<'a> {
         for broker in BTreeSet::from_iter(journal.configs.iter().map(|restore| restore.broker)) {
             outcome = outcome.and(self.restore_properties(journal, broker).await);
         }
+        outcome = outcome.and(self.remove_group_configs(journal).await);
         let deleted = async {
             journal.update(|journal| journal.has_topics = false)?;
             self.delete(&journal.run, journal.has_groups).await.inspect(|()| journal.is_deleted = true)
         };
         outcome.and(deleted.await)?;
         if journal.faults.is_empty() { journal.remove() } else { Ok(()) }
+    }
+
+    async fn remove_group_configs(&self, journal: &mut Journal) -> Result<(), ClusterError> {
+        for group in journal.configured_groups.iter().filter(|group| run_of(group) == Some(&journal.run)) {
+            let attempt = || async { Ok(self.admin.remove_group_config(group).await?) };
+            self.retry(&format!("remove the configuration of the group {group:?}"), attempt).await?;
+        }
+        journal.configured_groups.clear();
+        Ok(())
     }
 
     /// The latest change first.

@@ -11,7 +11,7 @@ use futures_util::{FutureExt, StreamExt};
 
 use crate::clock::Clock;
 use crate::cluster::{ClusterError, Node};
-use crate::ids::{BrokerId, HostPort, TopicName};
+use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::{Admin, AdminError, BrokerView, ClusterView, ConfigResource, RpcError, Security};
 use crate::kafka::wire::versions::BrokerVersions;
 use crate::model::ClusterConfig;
@@ -37,9 +37,6 @@ const CONTROLLER_PROPERTIES: [&str; 3] =
 /// The first is set only in ZooKeeper mode.
 const ZOOKEEPER_PROPERTIES: [&str; 2] = ["zookeeper.connect", "zookeeper.session.timeout.ms"];
 
-/// The operations that a run needs on its topics, with their bits. Create is left to Kafka, because it can also be granted on the cluster.
-const OPERATIONS: [(&str, u8); 4] = [("Describe", 8), ("Write", 4), ("Read", 3), ("Delete", 6)];
-
 #[derive(Clone, Debug)]
 pub(crate) struct ClusterEndpoint {
     pub(crate) bootstrap: Vec<HostPort>,
@@ -63,7 +60,7 @@ pub(crate) struct Survey {
 
 impl ClusterEndpoint {
     /// A client that tries each request once.
-    pub(super) fn admin(&self, brokers: Vec<HostPort>) -> Admin {
+    pub(crate) fn admin(&self, brokers: Vec<HostPort>) -> Admin {
         let admin = Admin::new(brokers, self.security.named("chaos-admin"), self.clock.clone());
         admin.with_call_timeout(RESPONSE_TIMEOUT).with_patience(Duration::ZERO)
     }
@@ -117,13 +114,6 @@ impl ClusterEndpoint {
         };
         let checks = Vec::from_iter(advertised.chain(others).map(check));
         join_all(checks).await.into_iter().flatten().next().map_or(Ok(()), Err)
-    }
-
-    /// The free space of all brokers' log directories. `None` if one does not report it to this client.
-    pub(crate) async fn usable_bytes(&self, survey: &Survey) -> Option<u64> {
-        let admin = self.admin(Vec::new());
-        let responses = join_all(survey.brokers.iter().map(|broker| admin.log_dirs_of(&broker.listener, false))).await;
-        responses.into_iter().map(|directories| directories.ok()?.iter().map(|one| one.usable_bytes).sum::<Option<u64>>()).sum()
     }
 
     /// # Errors
@@ -200,31 +190,10 @@ impl Survey {
     }
 }
 
-/// Checks the ACLs of the run's topics before they exist: without Delete, they could not be removed again.
-pub(super) async fn check_acls(admin: &Admin, topics: &[TopicName]) -> Result<(), ClusterError> {
-    let allowed = admin.authorized_operations(topics).await;
-    let allowed = allowed.map_err(|error| ClusterError::unusable(format!("cannot check the ACLs of the run's topics: {error}")))?;
-    allowed.iter().find_map(|(topic, bits)| missing_acls(topic, *bits)).map_or(Ok(()), |reason| Err(ClusterError::unusable(reason)))
-}
-
-fn missing_acls(topic: &TopicName, bits: i32) -> Option<String> {
-    let missing: Vec<&str> = OPERATIONS.iter().filter(|(_, bit)| bits & (1 << bit) == 0).map(|(name, _)| *name).collect();
-    let hint = format!("allow the user all operations on topics and groups with the prefix `{}`", super::ownership::PREFIX_START);
-    (!missing.is_empty()).then(|| format!("an ACL is missing: {} on the topic {topic}\n  {hint}", missing.join(", ")))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::kafka::admin::fake::{FakeBroker, one_broker, shared};
-
-    #[test]
-    fn missing_acls_are_named() {
-        let missing = |bits| missing_acls(&"t".into(), bits).map(|reason| reason.lines().next().unwrap().to_owned());
-        assert_eq!(missing(0b1101_1111_1000), None);
-        assert_eq!(missing(0b1_0001_1000).unwrap(), "an ACL is missing: Delete on the topic t");
-        assert_eq!(missing(0).unwrap(), "an ACL is missing: Describe, Write, Read, Delete on the topic t");
-    }
 
     #[tokio::test(start_paused = true)]
     async fn a_broker_or_bootstrap_server_of_another_cluster_is_refused() {

@@ -180,8 +180,8 @@ impl Session {
             reset(&client);
             return None;
         }
-        let tls = self.connection.decoder.as_ref().and_then(|decoder| decoder.config().tls.clone());
-        match (handshakes::accept(client, tls.as_ref()).await, &mut self.connection.decoder) {
+        let accepted = handshakes::accept(client, self.connection.decoder.as_ref().map(Decoder::config)).await;
+        match (accepted, &mut self.connection.decoder) {
             (Ok(client), _) => return Some(client),
             (Err(Some(why)), Some(decoder)) => decoder.observe(ProxyEvent::Violation(&why)),
             (Err(_), decoder) => decoder.iter_mut().for_each(|decoder| decoder.closed(Side::Client)),

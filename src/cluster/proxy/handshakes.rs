@@ -7,9 +7,10 @@ use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
 
+use super::ProxyConfig;
 use crate::clock::{Clock, Moment};
 use crate::ids::HostPort;
-use crate::kafka::net::security::{HandshakeError, Security, ServerTls, Session, Stream};
+use crate::kafka::net::security::{HandshakeError, Security, Session, Stream};
 use crate::kafka::wire::frame::{FrameReader, with_length};
 
 pub(super) type ClientStream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
@@ -22,8 +23,14 @@ pub(super) fn socket_of(client: &ClientStream) -> &TcpStream {
 }
 
 /// The error says what to change. `None`: the client has closed the connection.
-pub(super) async fn accept(client: TcpStream, tls: Option<&ServerTls>) -> Result<ClientStream, Option<String>> {
-    let Some(tls) = tls else { return Ok(Either::Left(client)) };
+pub(super) async fn accept(client: TcpStream, config: Option<&ProxyConfig>) -> Result<ClientStream, Option<String>> {
+    /// The first byte of a TLS handshake. A request that begins with it would exceed 300 MB.
+    const HANDSHAKE: u8 = 22;
+    let Some(ProxyConfig { tls: Some(tls), allows_plaintext, .. }) = config else { return Ok(Either::Left(client)) };
+    let mut first = [0];
+    if *allows_plaintext && client.peek(&mut first).await.is_ok() && first != [HANDSHAKE] {
+        return Ok(Either::Left(client));
+    }
     let advice = |error: io::Error| {
         let hint = match HandshakeError::of_tls(error) {
             HandshakeError::TlsClosed(_) => return None,

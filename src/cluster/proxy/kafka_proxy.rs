@@ -23,7 +23,7 @@ use crate::clock::{Clock, Moment};
 use crate::cluster::{Cluster, Node};
 use crate::ids::{BrokerId, ClientPhase, HostPort};
 use crate::kafka::net::security::{Security, ServerTls};
-use crate::kafka::proxy::{Fault, LoginPolicy, Namespace, ProxyEvent, ProxyView, Rule, Rules};
+use crate::kafka::proxy::{Fault, LoginPolicy, ProxyEvent, ProxyOwner, ProxyView, Rule, Rules};
 use crate::model::ClientLinks;
 
 /// Larger than any application's instance count.
@@ -67,6 +67,8 @@ pub(crate) struct ProxyConfig {
     pub(crate) security: Security,
     /// For its clients.
     pub(crate) tls: Option<ServerTls>,
+    /// Its clients may also connect without `tls` and `login`.
+    pub(crate) allows_plaintext: bool,
     /// `None`: its clients authenticate to the brokers, unless `security` does.
     pub(crate) login: Option<Arc<LoginPolicy>>,
     pub(crate) links: Option<watch::Receiver<Arc<ClientLinks>>>,
@@ -75,7 +77,9 @@ pub(crate) struct ProxyConfig {
     pub(crate) subnet: Option<AppSubnet>,
     /// The port of the first bootstrap server, for a single instance.
     pub(crate) port: Option<u16>,
-    pub(crate) namespace: Option<Namespace>,
+    /// The prefix of its clients' namespace.
+    pub(crate) namespace: Option<String>,
+    pub(crate) owner: Option<Arc<dyn ProxyOwner>>,
     /// Active from the first connection.
     pub(crate) rules: Vec<Rule>,
     pub(crate) triggers: Option<mpsc::UnboundedSender<Trigger>>,
@@ -100,15 +104,6 @@ impl ProxyConfig {
             seed,
             ..Self::default()
         }
-    }
-
-    /// For a program of the user's, which can get its own tokens from a token endpoint.
-    pub(crate) fn of_program(cluster: &dyn Cluster, name: &str, seed: u64) -> Self {
-        let mut config = Self::of(cluster, name, seed);
-        if config.security.uses_token_endpoint() {
-            config.security = config.security.without_sasl();
-        }
-        config
     }
 }
 
@@ -214,7 +209,7 @@ impl KafkaProxy {
             let (_sender, no_faults) = watch::channel(Arc::default());
             let links = config.links.clone().unwrap_or(no_faults);
             let thread = Rc::new(ThreadState::new(clock, refused, watch::channel(BTreeSet::new()).1));
-            let view = RefCell::new(ProxyView::new(config.host(), config.namespace.clone(), config.follows_rules));
+            let view = RefCell::new(ProxyView::new(config.host(), config.namespace.clone(), config.owner.clone(), config.follows_rules));
             let shared =
                 ProxyState { config, links, observer, faults, thread, view, connections: Cell::default(), sentinels: RefCell::default() };
             LocalSet::new().block_on(&runtime, end.run_until_cancelled(handle_commands(Rc::new(shared), received)));
@@ -225,7 +220,7 @@ impl KafkaProxy {
 
     /// For a program that is not measured.
     pub(crate) fn unobserved(config: ProxyConfig, namespace: Option<String>, clock: &Clock) -> io::Result<Self> {
-        Self::start(ProxyConfig { namespace: namespace.map(Namespace), ..config }, Arc::new(Unobserved), clock)
+        Self::start(ProxyConfig { namespace, ..config }, Arc::new(Unobserved), clock)
     }
 
     /// Whether `localhost` would lead to a proxy on this port, and to nothing else.
@@ -270,6 +265,11 @@ impl KafkaProxy {
         self.faults.closed_listeners.load(Ordering::Relaxed) > 0
     }
 
+    /// Ends all its connections, and accepts no more.
+    pub(crate) fn close(&self) {
+        self.end.cancel();
+    }
+
     /// See [`LinkProxy::refused`].
     pub(crate) fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
@@ -282,7 +282,7 @@ impl KafkaProxy {
 
 impl Drop for KafkaProxy {
     fn drop(&mut self) {
-        self.end.cancel();
+        self.close();
         // The panic hook has reported any panic.
         let _ = self.thread.take().map(JoinHandle::join);
     }

@@ -33,7 +33,7 @@ use super::recorder::lock;
 use super::traffic::{self, Input, Settings, Wire};
 use super::witness::Witness;
 use super::workload::{Awaited, Ending, Remarks, SetupContext, Starting, Workload, Workloads};
-use super::{EngineContext, EngineError, GroupHandle};
+use super::{EngineContext, EngineError, GroupHandle, program_proxy};
 use crate::clock::{Clock, Moment};
 use crate::cluster::compose::{Definition, Project, Unusable};
 use crate::cluster::daemon::Daemon;
@@ -42,7 +42,6 @@ use crate::cluster::runtime::Capability;
 use crate::cluster::{GuestHost, RunId, bootstrap};
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::admin::Admin;
-use crate::kafka::proxy::Namespace;
 use crate::member::control::Control;
 use crate::model::AppSpec;
 use crate::plan::Scenario;
@@ -109,9 +108,20 @@ impl Apps<'_> {
         let definition = Definition::read(Some(host.daemon()), &run, compose, &self.plan.directory()).await;
         let definition = definition.map_err(|why| unusable(spec, why))?;
         // On an existing cluster, a schema registry among the services must not reach the topic of the real one.
-        let (namespace, config) =
-            (Some(self.plan.prefix()).filter(|prefix| !prefix.is_empty()), ProxyConfig::of_program(context.cluster, "", 0));
-        let start_proxy = |subnet| KafkaProxy::unobserved(ProxyConfig { subnet, ..config.clone() }, namespace.clone(), context.clock);
+        let namespace = Some(self.plan.prefix()).filter(|prefix| !prefix.is_empty());
+        let password = definition.variable_of_any(&compose.with, security::PASSWORD);
+        let start_proxy = |subnet| {
+            let config = program_proxy::config(context, format!("a service beside `{}`", spec.name), "", 0);
+            let mut config = ProxyConfig { subnet, allows_plaintext: true, ..config };
+            let mut access = ProgramAccess::default();
+            if let Some(security) = &spec.security {
+                config.security = context.cluster.access().clients;
+                let own = |name: &str| password.clone().filter(|_| name == security::PASSWORD);
+                access =
+                    ProgramAccess::of_proxy((spec, security), &self.plan.directory(), &own, &mut config).map_err(std::io::Error::other)?;
+            }
+            Ok((KafkaProxy::unobserved(config, namespace.clone(), context.clock)?, Box::new(access) as _))
+        };
         let host = GuestHost::new(host.daemon().clone(), run.clone());
         let project = Project::create(host, &run, (compose, definition), spec.listen.is_some(), &start_proxy).await;
         project.map(Some).map_err(|reason| failed(spec, reason, false))
@@ -136,11 +146,11 @@ impl Apps<'_> {
         let mut config = ProxyConfig {
             subnet: project.as_ref().and_then(|project| project.subnet),
             port: spec.listen,
-            namespace: self.plan.namespace.clone().map(Namespace),
+            namespace: self.plan.namespace.clone(),
             rules: traffic::proxy_rules(&rules).ok_or_else(|| failed(spec, "one of its rules is invalid".to_owned(), true))?,
             triggers: Some(triggers),
             follows_rules,
-            ..ProxyConfig::of_program(cluster, &spec.name, self.plan.seed)
+            ..program_proxy::config(context, format!("`{}`", spec.name), &spec.name, self.plan.seed)
         };
         let mut env = LaunchEnv { guests, project, ..LaunchEnv::of(self.plan, context) };
         if let Some(security) = &spec.security {
@@ -287,6 +297,16 @@ impl Workload for Apps<'_> {
             self.launched.get_or_init(|| apps);
             *lock(&self.thread) = Some(thread);
             Ok(())
+        })
+    }
+
+    fn tear_down<'a>(&'a self, context: SetupContext<'a>) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let projects = lock(&self.projects).clone();
+            for (index, project) in projects {
+                let name = &self.plan.apps[index].name;
+                project.disconnect_services().await.iter().for_each(|exit| context.warnings.add(format!("`{name}`: {exit}")));
+            }
         })
     }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use tempfile::TempDir;
 
+use crate::cluster::compose::ServiceAccess;
 use crate::cluster::proxy::ProxyConfig;
 use crate::cluster::{Access, server_certificate};
 use crate::kafka::net::security::{Credentials, Secret, ServerTls, TRUSTSTORE_PASSWORD, Truststores, protocol};
@@ -16,7 +17,7 @@ use crate::model::{AppSecurity, AppSpec};
 const PROTOCOL: &str = "KAFKA_SECURITY_PROTOCOL";
 const MECHANISM: &str = "KAFKA_SASL_MECHANISM";
 const USER: &str = "KAFKA_SASL_USERNAME";
-const PASSWORD: &str = "KAFKA_SASL_PASSWORD";
+pub(super) const PASSWORD: &str = "KAFKA_SASL_PASSWORD";
 
 /// Unlike `JAVA_TOOL_OPTIONS`, it overrides the command line, and images rarely set it.
 const JAVA_OPTIONS: &str = "_JAVA_OPTIONS";
@@ -60,7 +61,8 @@ impl ProgramAccess {
             let password = own(PASSWORD).map_or_else(generated, |password| Ok(Secret::new(password)))?;
             let [mechanism, user] = [(MECHANISM, "PLAIN"), (USER, "chaos")].map(|(name, default)| own(name).unwrap_or(default.to_owned()));
             this.set([(MECHANISM, mechanism.as_str()), (USER, &user), (PASSWORD, password.expose())]);
-            proxy.login = Some(Arc::new(LoginPolicy::required(password.expose(), security.session)));
+            let policy = LoginPolicy::required(password.expose(), security.session);
+            proxy.login = Some(Arc::new(if proxy.allows_plaintext { policy.optional() } else { policy }));
         }
         proxy.tls = own_certificate(security, directory)?;
         if security.has_tls && proxy.tls.is_none() {
@@ -114,6 +116,26 @@ impl ProgramAccess {
         let Some(directory) = self.directory() else { return text };
         let [ca, truststore] = [CA_FILE, TRUSTSTORE_FILE].map(|name| directory.join(name).display().to_string());
         text.replace("{ca}", &ca).replace("{truststore}", &truststore)
+    }
+}
+
+impl ServiceAccess for ProgramAccess {
+    /// A service keeps its own protocol and credentials.
+    fn environment(&self, own: &dyn Fn(&str) -> Option<String>) -> Vec<(&'static str, String)> {
+        let merged = |(name, value): (&'static str, &str)| match (name, own(name)) {
+            (PROTOCOL | MECHANISM | USER | PASSWORD, Some(own)) => (name, own),
+            (JAVA_OPTIONS, Some(own)) => (name, format!("{own} {value}")),
+            _ => (name, value.to_owned()),
+        };
+        self.variables().map(merged).collect()
+    }
+
+    fn shared_directory(&self) -> Option<&Path> {
+        self.directory()
+    }
+
+    fn with_paths(&self, text: String) -> String {
+        self.substitute(text)
     }
 }
 

@@ -25,13 +25,14 @@ use self::source::{SourceFlow, SourceLines};
 use super::apps::process::{LaunchEnv, check_program};
 use super::apps::settle::SharedState;
 use super::dedicated::TaskThread;
+use super::program_proxy;
 use super::recorder::lock;
 use super::workload::{Progress, SetupContext, Starting, Workload};
 use super::{EngineContext, EngineError, GroupHandle};
 use crate::audit::committed::CommittedReader;
 use crate::audit::flow::{FlowSetup, Readers};
 use crate::clock::{Clock, Moment, millis};
-use crate::cluster::proxy::{KafkaProxy, ProxyConfig};
+use crate::cluster::proxy::KafkaProxy;
 use crate::ids::{BrokerId, HostPort, TopicName};
 use crate::model::{CheckSpec, FlowSpec, HelperRole, Program, Readiness};
 use crate::plan::Scenario;
@@ -128,7 +129,7 @@ impl<'a> FlowWorkload<'a> {
             return Ok(None);
         }
         let namespace = Some(self.plan.prefix()).filter(|prefix| !prefix.is_empty());
-        KafkaProxy::unobserved(ProxyConfig::of_program(context.cluster, "", 0), namespace, context.clock).map(Some)
+        KafkaProxy::unobserved(program_proxy::config(context, "a helper".to_owned(), "", 0), namespace, context.clock).map(Some)
     }
 
     fn source_flow(&self, spec: &FlowSpec) -> Option<SourceFlow> {
@@ -169,8 +170,8 @@ impl<'a> FlowWorkload<'a> {
 
     /// The check reaches the cluster as an application does, so it needs no certificates.
     async fn run_check(&self, spec: &CheckSpec, commands: &CommandContext, context: SetupContext<'_>) -> CommandResult {
-        let proxy =
-            KafkaProxy::unobserved(ProxyConfig::of_program(context.cluster, &spec.name, 0), self.plan.namespace.clone(), context.clock);
+        let config = program_proxy::config(context, format!("`{}`", spec.name), &spec.name, 0);
+        let proxy = KafkaProxy::unobserved(config, self.plan.namespace.clone(), context.clock);
         let proxy = proxy.and_then(|proxy| Ok((proxy.bootstrap(None)?, proxy)));
         let (bootstrap, _proxy) = match proxy {
             Ok(proxy) => proxy,
@@ -279,6 +280,11 @@ impl Workload for FlowWorkload<'_> {
         let with_source = self.plan.effects.flows.iter().filter(|spec| spec.from.command().is_some());
         let of_sources = with_source.map(|spec| spec.within + self.plan.effects.settle).max().unwrap_or_default();
         of_sources + self.plan.effects.settle + if has_driver { STOP_GRACE } else { Duration::ZERO }
+    }
+
+    fn tear_down<'a>(&'a self, _: SetupContext<'a>) -> BoxFuture<'a, ()> {
+        self.commands.get().iter().flat_map(|commands| &commands.proxy).for_each(KafkaProxy::close);
+        Box::pin(async {})
     }
 
     fn verify<'b>(&'b self, context: SetupContext<'b>, events: &'b EventSink, progress: Progress<'b>) -> BoxFuture<'b, ()> {

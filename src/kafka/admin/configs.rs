@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::{
-    DescribeConfigsRequest, DescribeConfigsResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
+    AlterConfigsRequest, DescribeConfigsRequest, DescribeConfigsResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
+    alter_configs_request,
 };
 use kafka_protocol::protocol::StrBytes;
 
@@ -20,6 +21,7 @@ const TOPICS_PER_REQUEST: usize = 1_000;
 /// Resource types in the protocol.
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
+const GROUP: i8 = 32;
 /// Operations in the protocol.
 const SET: i8 = 0;
 const DELETE: i8 = 1;
@@ -121,6 +123,20 @@ impl Admin {
             }
         }
         Ok(values)
+    }
+
+    /// AlterConfigs replaces all properties, so it needs no DescribeConfigs ACL. A broker that denies it, or that has no configurations
+    /// for groups, has rejected every change by this user too.
+    pub(crate) async fn remove_group_config(&self, group: &str) -> Result<(), AdminError> {
+        const INVALID_REQUEST: ErrorCode = ErrorCode(42);
+        let resource = alter_configs_request::AlterConfigsResource::default().with_resource_type(GROUP).with_resource_name(text(group));
+        self.send_any(&AlterConfigsRequest::default().with_resources(vec![resource]), |response| {
+            response.responses.iter().try_for_each(|result| match ErrorCode(result.error_code) {
+                ErrorCode::GROUP_AUTHORIZATION_FAILED | INVALID_REQUEST => Ok(()),
+                _ => AttemptError::check("AlterConfigs", result.error_code, result.error_message.as_ref()),
+            })
+        })
+        .await
     }
 
     /// Undoes a change of a broker's properties. A broker that rejected the change can reject this too, and then has nothing to undo.

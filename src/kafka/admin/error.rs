@@ -54,7 +54,7 @@ pub enum AdminError {
 impl AdminError {
     /// Whether an ACL is missing: for a topic, a group, the cluster or a transactional ID.
     pub(crate) fn is_authorization(&self) -> bool {
-        matches!(self.code(), Some(ErrorCode(29..=31 | 53)))
+        self.code().is_some_and(ErrorCode::is_authorization)
     }
 
     /// The error code of the request, or the one shared by all failed topics or partitions. `None` if no broker responded or the codes

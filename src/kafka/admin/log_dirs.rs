@@ -1,9 +1,11 @@
 //! DescribeLogDirs: a broker's log directories, and the topics in them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kafka_protocol::messages::DescribeLogDirsRequest;
+use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 
+use super::describe::wire_name;
 use super::{Admin, AdminError, AttemptError, ErrorCode};
 use crate::ids::{HostPort, TopicName};
 
@@ -14,12 +16,24 @@ pub(crate) struct LogDir {
     pub(crate) topics: BTreeSet<TopicName>,
     /// The free space of its volume. Reported since Kafka 3.3.
     pub(crate) usable_bytes: Option<u64>,
+    pub(crate) total_bytes: Option<u64>,
+    /// The bytes of each replica, by topic and partition.
+    pub(crate) sizes: BTreeMap<(TopicName, i32), u64>,
 }
 
 impl Admin {
     /// Requires the Describe permission on the cluster.
     pub(crate) async fn log_dirs_of(&self, broker: &HostPort, with_topics: bool) -> Result<Vec<LogDir>, AdminError> {
-        let response = self.send(broker, &DescribeLogDirsRequest::default().with_topics((!with_topics).then(Vec::new))).await?;
+        self.log_dirs_with(broker, (!with_topics).then_some(&[])).await
+    }
+
+    /// Lists only these topics, each with its number of partitions. `None`: all.
+    pub(crate) async fn log_dirs_with(&self, broker: &HostPort, topics: Option<&[(TopicName, u32)]>) -> Result<Vec<LogDir>, AdminError> {
+        let topic = |(name, partitions): &(TopicName, u32)| {
+            DescribableLogDirTopic::default().with_topic(wire_name(name)).with_partitions((0..partitions.cast_signed()).collect())
+        };
+        let request = DescribeLogDirsRequest::default().with_topics(topics.map(|topics| topics.iter().map(topic).collect()));
+        let response = self.send(broker, &request).await?;
         // Before version 3, a denial is an empty response.
         let is_denied = response.error_code == 0 && response.results.is_empty();
         let code = if is_denied { ErrorCode::CLUSTER_AUTHORIZATION_FAILED.0 } else { response.error_code };
@@ -28,6 +42,11 @@ impl Admin {
             path: result.log_dir.to_string(),
             topics: result.topics.iter().map(|topic| topic.name.as_str().into()).collect(),
             usable_bytes: result.usable_bytes.try_into().ok(),
+            total_bytes: result.total_bytes.try_into().ok(),
+            sizes: BTreeMap::from_iter(result.topics.iter().flat_map(|topic| {
+                let name = TopicName::from(topic.name.as_str());
+                topic.partitions.iter().map(move |one| ((name.clone(), one.partition_index), one.partition_size.try_into().unwrap_or(0)))
+            })),
         });
         Ok(directories.collect())
     }

@@ -46,6 +46,7 @@ pub(crate) use features::{Features, METADATA_VERSION};
 pub(crate) use fetch::{Divergence, FetchPosition, FetchedBatches, NO_TOPIC_ID};
 pub use fetch::{FetchBounds, FetchFrom, Fetched};
 pub(crate) use groups::{GroupView, KeyType};
+pub(crate) use log_dirs::LogDir;
 pub use offsets::{End, InEpoch};
 pub use partitions::{Election, Replicas};
 pub(crate) use quotas::Quotas;

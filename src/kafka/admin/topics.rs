@@ -89,6 +89,13 @@ impl Admin {
         self.change(topics).await.map(|_| ())
     }
 
+    /// Returns the error that creating the topic would, and creates nothing.
+    pub(crate) async fn validate_topic(&self, topic: &NewTopic) -> Result<(), AdminError> {
+        let request = NewTopic::request(&[topic], to_wire_ms(self.call_timeout), 0).with_validate_only(true);
+        let check = |result: &CreatableTopicResult| AttemptError::check(NewTopic::API, result.error_code, result.error_message.as_ref());
+        self.send_any(&request, |response| response.topics.iter().try_for_each(check)).await
+    }
+
     /// Deletes topics.
     ///
     /// # Errors

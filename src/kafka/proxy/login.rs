@@ -48,6 +48,10 @@ impl LoginPolicy {
             |(mechanism, hash): (_, ScramHash)| (mechanism, ScramKeys::new(hash, &hash.salted(password, SALT.as_bytes(), ITERATIONS)));
         Self { is_required: true, session, scram: SCRAM.map(keys).into() }
     }
+
+    pub(crate) fn optional(self) -> Self {
+        Self { is_required: false, ..self }
+    }
 }
 
 #[derive(Debug)]

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::Ipv4Addr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
@@ -17,6 +18,22 @@ use crate::clock::{Moment, as_micros};
 use crate::ids::{BrokerId, GroupProtocol, LeaderEpoch, PartitionIndex, Precondition, TopicId, TopicName, TopicPartition};
 pub(crate) use crate::kafka::wire::batch_header::BatchHeader;
 use crate::kafka::wire::error::ErrorCode;
+
+/// The run in which a user's program has a proxy. Called on the proxy's thread.
+pub(crate) trait ProxyOwner: std::fmt::Debug + Send + Sync {
+    /// The namespace has denied a request. `what` is an API, with the resource if only that was denied.
+    fn denied(&self, _what: &str) {}
+
+    /// A broker has returned this authorization error.
+    fn unauthorized(&self, _api: i16, _code: ErrorCode) {}
+
+    /// The configuration of a group outlives the group. Returns whether it will be removed; if not, the namespace denies the change.
+    fn will_remove_group_config(&self, _group: &str) -> bool {
+        false
+    }
+}
+
+impl ProxyOwner for () {}
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ProxyEvent<'a> {
@@ -172,6 +189,18 @@ pub(crate) struct Reply {
     pub(crate) content: Content,
 }
 
+impl Reply {
+    pub(super) fn authorization_error(&self) -> Option<ErrorCode> {
+        let authorization = |error: Option<ErrorCode>| error.filter(|code| code.is_authorization());
+        authorization(self.error).or_else(|| match &self.content {
+            Content::Partitions(partitions) => partitions.iter().find_map(|one| authorization(one.error)),
+            // The namespace gives this error to the IDs of other topics.
+            Content::Metadata(topics) => topics.iter().filter(|topic| topic.id.is_none()).find_map(|topic| authorization(topic.error)),
+            _ => None,
+        })
+    }
+}
+
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Content {
@@ -253,6 +282,7 @@ pub(crate) struct ProxyView {
     /// The address of the proxy's listeners, or `None` for loopback.
     pub(super) host: Option<Ipv4Addr>,
     pub(super) namespace: Option<Namespace>,
+    pub(super) owner: Option<Arc<dyn ProxyOwner>>,
     /// Requests get the hashes of their records, and their preconditions.
     pub(super) follows_rules: bool,
     /// The groups with the consumer protocol (KIP-848).
@@ -262,8 +292,9 @@ pub(crate) struct ProxyView {
 }
 
 impl ProxyView {
-    pub(crate) fn new(host: Ipv4Addr, namespace: Option<Namespace>, follows_rules: bool) -> Self {
-        Self { host: Some(host), namespace, follows_rules, ..Self::default() }
+    pub(crate) fn new(host: Ipv4Addr, namespace: Option<String>, owner: Option<Arc<dyn ProxyOwner>>, follows_rules: bool) -> Self {
+        let namespace = namespace.map(|prefix| Namespace::new(prefix, owner.clone().unwrap_or_else(|| Arc::new(()))));
+        Self { host: Some(host), namespace, owner, follows_rules, ..Self::default() }
     }
 
     /// A topic in a subscription or an assignment, which the namespace has not renamed.
@@ -273,7 +304,7 @@ impl ProxyView {
 
     /// Newer versions name a topic by its ID.
     pub(super) fn topic(&self, name: &str, id: Uuid) -> TopicName {
-        if name.is_empty() { self.names.get(&id).cloned().unwrap_or_else(|| id.to_string().as_str().into()) } else { name.into() }
+        if name.is_empty() { self.names.get(&id).cloned().unwrap_or_else(|| self.embedded_topic(&id.to_string())) } else { name.into() }
     }
 }
 

@@ -249,8 +249,11 @@ impl Rewrite<'_, '_> {
             }
         }
         if self.context.view.namespace.is_some() {
-            let offered = |api: &api_versions_response::ApiVersion| Namespace::highest_version(api.api_key).unwrap_or(-1);
-            response.api_keys.iter_mut().for_each(|api| api.max_version = api.max_version.min(offered(api)));
+            response.api_keys.retain_mut(|api| {
+                let Some(offered) = Namespace::versions(api.api_key) else { return false };
+                api.max_version = api.max_version.min(*offered.end());
+                offered.contains(&api.max_version)
+            });
             self.is_changed = true;
         }
         response.api_keys.retain(|api| api.min_version <= api.max_version);
@@ -260,10 +263,6 @@ impl Rewrite<'_, '_> {
     fn metadata(&mut self, response: &mut MetadataResponse) -> EditResult {
         if let Some(code) = self.top_level_error(&[ErrorCode::REBOOTSTRAP_REQUIRED.0], REBOOTSTRAP_SINCE) {
             *response = MetadataResponse::default().with_error_code(code);
-        }
-        if let Some(namespace) = &self.context.view.namespace {
-            response.topics.retain(|topic| topic.name.as_ref().is_none_or(|name| name.is_empty() || namespace.contains(name)));
-            self.is_changed = true;
         }
         let is_stale = self.fault == Some(Fault::StaleMetadata);
         if is_stale {

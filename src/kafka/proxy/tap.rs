@@ -14,6 +14,7 @@ use super::errors::{Effect, Reaction, broker_error};
 use super::fault::Fault;
 use super::login::Login;
 use super::model::{Body, Call, Content, PartitionReply, Produce, ProxyEvent, ProxyView};
+use super::namespace::{Admission, Placeholders};
 use super::preconditions;
 use super::request::{self, Header};
 use super::response::{REWRITTEN, Rewrite};
@@ -47,9 +48,9 @@ pub(crate) enum CloseReason {
     Violation(String),
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct PendingRequest {
-    /// `None`: a SASL token outside the Kafka protocol.
+    /// `None`: a SASL token outside the Kafka protocol, or a request that the namespace denies.
     call: Option<Call>,
     fault: Option<Fault>,
     /// The response, if it has arrived or the proxy generated it.
@@ -58,6 +59,9 @@ struct PendingRequest {
     replacement: Option<Bytes>,
     /// Of a request with a fault, and of a Produce request, whose records are decoded only if the broker rejects them.
     frame: Option<Bytes>,
+    placeholders: Placeholders,
+    /// Neither a fault nor the namespace adds an error to the response.
+    has_brokers_errors: bool,
 }
 
 #[derive(Debug, Default)]
@@ -99,10 +103,14 @@ impl Tap {
     /// Handles a request frame and returns the frame to forward now, if any.
     pub(crate) fn request(&mut self, mut frame: Bytes, context: &mut TapContext<'_>) -> Result<Option<Bytes>, CloseReason> {
         if self.tokens > 0 {
+            // A broker that rejects the handshake would take this frame for a request.
+            if context.view.namespace.is_some() && self.in_flight().any(|call| call.api == ApiKey::SaslHandshake as i16) {
+                return Err(CloseReason::Violation("it did not wait for the response to its SaslHandshake".to_owned()));
+            }
             self.tokens -= 1;
             let response = self.login.as_mut().map(|login| login.respond_to_token(&frame[4..], context.now));
             let response = response.transpose().map_err(CloseReason::Violation)?;
-            self.pending.push_back(PendingRequest { call: None, fault: None, response, replacement: None, frame: None });
+            self.pending.push_back(PendingRequest { response, ..PendingRequest::default() });
             return Ok(self.login.is_none().then_some(frame));
         }
         let mut header = request::header(frame.slice(4..)).map_err(CloseReason::Violation)?;
@@ -111,8 +119,15 @@ impl Tap {
         if let Some((_, max)) = REWRITTEN.iter().find(|(key, max)| *key as i16 == api && version > *max) {
             return Err(invalid(format!("the proxy offers versions up to {max}")));
         }
+        let mut placeholders = Placeholders::default();
         if let Some(namespace) = &context.view.namespace {
-            frame = namespace.request(frame, api, version).map_err(invalid)?;
+            (frame, placeholders) = match namespace.request(frame, &header).map_err(invalid)? {
+                Admission::Forward(frame, placeholders) => (frame, placeholders),
+                Admission::Respond(response) => {
+                    self.pending.push_back(PendingRequest { response: Some(response), ..PendingRequest::default() });
+                    return Ok(None);
+                }
+            };
             header = request::header(frame.slice(4..)).map_err(invalid)?;
         }
         let (mut body, decoded) = request::body(&frame.slice(4..), &header, context.view).map_err(invalid)?;
@@ -137,7 +152,8 @@ impl Tap {
         let fault = self.choose(&call, &frame, context);
         let own = fault.and_then(|fault| fault.respond(&call, decoded, context.view)).transpose().map_err(CloseReason::Violation)?;
         let kept = (fault.is_some() || matches!(call.body, Body::Produce(_))).then(|| frame.slice(4..));
-        let mut pending = PendingRequest { call: None, fault, response: None, replacement: None, frame: kept };
+        let has_brokers_errors = fault.is_none() && placeholders.is_empty();
+        let mut pending = PendingRequest { fault, frame: kept, placeholders, has_brokers_errors, ..PendingRequest::default() };
         match (fault, own) {
             (Some(Fault::ErrorAfter { .. }), own @ Some(_)) => pending.replacement = own,
             // The request changes nothing, so it makes no difference that the broker gets it.
@@ -233,9 +249,15 @@ impl Tap {
             frame = replacement;
         }
         let bytes = frame.len();
+        if let Some(namespace) = &context.view.namespace {
+            frame = namespace.filter(frame, call, &first.placeholders).map_err(CloseReason::Violation)?;
+        }
         let fault = first.fault;
         let mut rewrite = Rewrite { call, request: first.frame.as_ref(), context, fault, is_changed: false, is_injected: false };
         let (mut frame, mut reply) = rewrite.response(frame).map_err(CloseReason::Violation)?;
+        if call.api == ApiKey::SaslHandshake as i16 && reply.error.is_some() {
+            self.tokens = 0;
+        }
         if rewrite.is_injected {
             // A broker that throttles a client reads nothing from it for that time (KIP-219).
             let muted = if let Some(Fault::Throttle(time)) = fault { time } else { Duration::ZERO };
@@ -246,8 +268,13 @@ impl Tap {
             note_rejected(request, call.version, replies, context.view);
         }
         (context.observe)(ProxyEvent::Response { call, reply: &reply, bytes });
-        if let Some(namespace) = &context.view.namespace {
-            frame = namespace.response(frame, call.api, call.version).map_err(CloseReason::Violation)?;
+        if let Some(owner) = context.view.owner.as_ref().filter(|_| first.has_brokers_errors)
+            && let Some(code) = reply.authorization_error()
+        {
+            owner.unauthorized(call.api, code);
+        }
+        if let Some(namespace) = &mut context.view.namespace {
+            frame = namespace.response(frame, call, &first.placeholders).map_err(CloseReason::Violation)?;
         }
         self.pending.pop_front();
         Ok(Some(frame))

@@ -91,6 +91,11 @@ impl ErrorCode {
         }
     }
 
+    /// Whether an ACL is missing on a topic, a group, the cluster or a transactional ID.
+    pub(crate) fn is_authorization(self) -> bool {
+        matches!(self.0, 29..=31 | 53)
+    }
+
     /// Whether the Java client's exception for it is an `InvalidMetadataException`: metadata is refreshed, and the request may be retried.
     #[must_use]
     pub fn invalidates_metadata(self) -> bool {

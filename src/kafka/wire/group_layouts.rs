@@ -1,6 +1,6 @@
 //! The layouts of the group coordinator's responses; see `layouts`.
 
-use crate::kafka::wire::validate::FieldKind::{Array, Bytes, Fixed, Name, Struct, Text};
+use crate::kafka::wire::validate::FieldKind::{Array, Bytes, Code, Fixed, Name, Struct, Text, TopicId};
 use crate::kafka::wire::validate::{Field, since, within};
 
 const COORDINATORS: &[Field] = &[
@@ -77,10 +77,10 @@ const FETCHED_PARTITIONS: &[Field] = &[
     since(0, Fixed(12)), // index, committed offset
     since(5, Fixed(4)),  // committed leader epoch
     since(0, Text),      // metadata
-    since(0, Fixed(2)),  // error code
+    since(0, Code),
 ];
 
-const FETCHED_TOPICS: &[Field] = &[within(0, 9, Name), since(10, Fixed(16)), since(0, Array(&Struct(FETCHED_PARTITIONS)))];
+const FETCHED_TOPICS: &[Field] = &[within(0, 9, Name), since(10, TopicId), since(0, Array(&Struct(FETCHED_PARTITIONS)))];
 
 const FETCHED_GROUPS: &[Field] = &[since(8, Name), since(8, Array(&Struct(FETCHED_TOPICS))), since(8, Fixed(2))];
 
@@ -92,9 +92,9 @@ pub(super) const OFFSET_FETCH: &[Field] = &[
 ];
 
 const COMMITTED_TOPICS: &[Field] = &[
-    within(0, 9, Name),                              // name
-    since(10, Fixed(16)),                            // topic id
-    since(0, Array(&Struct(&[since(0, Fixed(6))]))), // partitions: index, error code
+    within(0, 9, Name), // name
+    since(10, TopicId),
+    since(0, Array(&Struct(&[since(0, Fixed(4)), since(0, Code)]))), // partitions: index, error code
 ];
 
 pub(super) const OFFSET_COMMIT: &[Field] = &[since(3, Fixed(4)), since(0, Array(&Struct(COMMITTED_TOPICS)))];

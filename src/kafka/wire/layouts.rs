@@ -12,7 +12,7 @@ use crate::kafka::wire::group_layouts::{
     CONSUMER_GROUP_DESCRIBE, DELETE_GROUPS, DESCRIBE_GROUPS, FIND_COORDINATOR, LIST_GROUPS, OFFSET_COMMIT, OFFSET_FETCH,
 };
 use crate::kafka::wire::proxy_layouts::response_layout_of;
-use crate::kafka::wire::validate::FieldKind::{Array, Bytes, Fixed, Name, Optional, Resource, Struct, Text};
+use crate::kafka::wire::validate::FieldKind::{Array, Bytes, Code, Fixed, Message, Name, Optional, Resource, Struct, Text, TopicId};
 use crate::kafka::wire::validate::{Field, Layout, since, tagged, within};
 
 /// The layout of an API's response, or `None` if neither the client nor the proxy decodes it.
@@ -35,6 +35,7 @@ pub(super) fn layout_of(api: ApiKey) -> Option<Layout> {
         ApiKey::ListPartitionReassignments => (0, LIST_PARTITION_REASSIGNMENTS),
         ApiKey::DescribeConfigs => (4, DESCRIBE_CONFIGS),
         ApiKey::IncrementalAlterConfigs => (1, INCREMENTAL_ALTER_CONFIGS),
+        ApiKey::AlterConfigs => (2, INCREMENTAL_ALTER_CONFIGS),
         ApiKey::Fetch => (12, FETCH),
         ApiKey::FetchSnapshot => (0, FETCH_SNAPSHOT),
         ApiKey::AlterUserScramCredentials => (0, ALTER_USER_SCRAM_CREDENTIALS),
@@ -61,9 +62,9 @@ pub(super) fn layout_of(api: ApiKey) -> Option<Layout> {
 
 /// The result for one user, topic or feature.
 pub(super) const NAMED_RESULTS: &[Field] = &[
-    since(0, Name),     // name
-    since(0, Fixed(2)), // error code
-    since(0, Text),     // error message
+    since(0, Name), // name
+    since(0, Code),
+    since(0, Message),
 ];
 
 const ALTER_USER_SCRAM_CREDENTIALS: &[Field] = &[
@@ -123,9 +124,9 @@ const METADATA_PARTITIONS: &[Field] = &[
 ];
 
 const METADATA_TOPICS: &[Field] = &[
-    since(0, Fixed(2)),                            // error code
-    since(0, Name),                                // name
-    since(10, Fixed(16)),                          // topic id
+    since(0, Code),
+    since(0, Name), // name
+    since(10, TopicId),
     since(1, Fixed(1)),                            // is internal
     since(0, Array(&Struct(METADATA_PARTITIONS))), // partitions
     since(8, Fixed(4)),                            // topic authorized operations
@@ -151,17 +152,19 @@ const PRODUCE_CURRENT_LEADER: &[Field] = &[
 ];
 
 const PRODUCE_PARTITIONS: &[Field] = &[
-    since(0, Fixed(14)),                             // index, error code, base offset
+    since(0, Fixed(4)), // index
+    since(0, Code),
+    since(0, Fixed(8)),                              // base offset
     since(2, Fixed(8)),                              // log append time ms
     since(5, Fixed(8)),                              // log start offset
     since(8, Array(&Struct(PRODUCE_RECORD_ERRORS))), // record errors
-    since(8, Text),                                  // error message
-    tagged(0, 10, Struct(PRODUCE_CURRENT_LEADER)),   // current leader
+    since(8, Message),
+    tagged(0, 10, Struct(PRODUCE_CURRENT_LEADER)), // current leader
 ];
 
 const PRODUCE_TOPICS: &[Field] = &[
-    within(0, 12, Name),                          // name
-    since(13, Fixed(16)),                         // topic id
+    within(0, 12, Name), // name
+    since(13, TopicId),
     since(0, Array(&Struct(PRODUCE_PARTITIONS))), // partition responses
 ];
 
@@ -190,10 +193,10 @@ const CREATE_TOPICS_CONFIGS: &[Field] = &[
 ];
 
 const CREATE_TOPICS_RESULTS: &[Field] = &[
-    since(0, Name),                                  // name
-    since(7, Fixed(16)),                             // topic id
-    since(0, Fixed(2)),                              // error code
-    since(1, Text),                                  // error message
+    since(0, Name), // name
+    since(7, TopicId),
+    since(0, Code),
+    since(1, Message),
     tagged(0, 5, Fixed(2)),                          // topic config error code
     since(5, Fixed(6)),                              // num partitions, replication factor
     since(5, Array(&Struct(CREATE_TOPICS_CONFIGS))), // configs
@@ -205,10 +208,10 @@ const CREATE_TOPICS: &[Field] = &[
 ];
 
 const DELETE_TOPICS_RESULTS: &[Field] = &[
-    since(0, Name),      // name
-    since(6, Fixed(16)), // topic id
-    since(0, Fixed(2)),  // error code
-    since(5, Text),      // error message
+    since(0, Name), // name
+    since(6, TopicId),
+    since(0, Code),
+    since(5, Message),
 ];
 
 const DELETE_TOPICS: &[Field] = &[
@@ -217,8 +220,8 @@ const DELETE_TOPICS: &[Field] = &[
 ];
 
 const DELETE_RECORDS_TOPICS: &[Field] = &[
-    since(0, Name),                                   // name
-    since(0, Array(&Struct(&[since(0, Fixed(14))]))), // partitions: index, low watermark, error code
+    since(0, Name),                                                   // name
+    since(0, Array(&Struct(&[since(0, Fixed(12)), since(0, Code)]))), // partitions: index, low watermark, error code
 ];
 
 const DELETE_RECORDS: &[Field] = &[
@@ -288,7 +291,8 @@ const DESCRIBE_QUORUM: &[Field] = &[
 ];
 
 const LIST_OFFSETS_PARTITIONS: &[Field] = &[
-    since(0, Fixed(6)),  // partition index, error code
+    since(0, Fixed(4)), // partition index
+    since(0, Code),
     since(1, Fixed(16)), // timestamp, offset
     since(4, Fixed(4)),  // leader epoch
 ];
@@ -313,9 +317,10 @@ const TOPIC_PARTITIONS: &[Field] = &[
 ];
 
 const TOPIC_PARTITIONS_TOPICS: &[Field] = &[
-    since(0, Fixed(2)),                         // error code
-    since(0, Name),                             // name
-    since(0, Fixed(17)),                        // topic id, is internal
+    since(0, Code),
+    since(0, Name), // name
+    since(0, TopicId),
+    since(0, Fixed(1)),                         // is internal
     since(0, Array(&Struct(TOPIC_PARTITIONS))), // partitions
     since(0, Fixed(4)),                         // topic authorized operations
 ];
@@ -348,7 +353,9 @@ const FETCH_ABORTED_TRANSACTIONS: &[Field] = &[
 ];
 
 const FETCH_PARTITIONS: &[Field] = &[
-    since(0, Fixed(14)),                                  // partition index, error code, high watermark
+    since(0, Fixed(4)), // partition index
+    since(0, Code),
+    since(0, Fixed(8)),                                   // high watermark
     since(4, Fixed(8)),                                   // last stable offset
     since(5, Fixed(8)),                                   // log start offset
     tagged(0, 12, Struct(EPOCH_END_OFFSET)),              // diverging epoch
@@ -360,8 +367,8 @@ const FETCH_PARTITIONS: &[Field] = &[
 ];
 
 const FETCH_TOPICS: &[Field] = &[
-    within(0, 12, Name),                        // topic
-    since(13, Fixed(16)),                       // topic id
+    within(0, 12, Name), // topic
+    since(13, TopicId),
     since(0, Array(&Struct(FETCH_PARTITIONS))), // partitions
 ];
 
@@ -466,8 +473,8 @@ const CONFIG_ENTRIES: &[Field] = &[
 ];
 
 const CONFIG_RESULTS: &[Field] = &[
-    since(0, Fixed(2)), // error code
-    since(0, Text),     // error message
+    since(0, Code),
+    since(0, Message),
     since(0, Resource),
     since(0, Array(&Struct(CONFIG_ENTRIES))), // configs
 ];
@@ -477,11 +484,7 @@ const DESCRIBE_CONFIGS: &[Field] = &[
     since(0, Array(&Struct(CONFIG_RESULTS))), // results
 ];
 
-const ALTERED_RESOURCES: &[Field] = &[
-    since(0, Fixed(2)), // error code
-    since(0, Text),     // error message
-    since(0, Resource),
-];
+const ALTERED_RESOURCES: &[Field] = &[since(0, Code), since(0, Message), since(0, Resource)];
 
 const INCREMENTAL_ALTER_CONFIGS: &[Field] = &[
     since(0, Fixed(4)),                          // throttle time ms

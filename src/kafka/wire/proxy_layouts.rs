@@ -3,7 +3,7 @@
 use kafka_protocol::messages::ApiKey;
 
 use crate::kafka::wire::request_layouts;
-use crate::kafka::wire::validate::FieldKind::{Array, Bytes, Fixed, Name, Optional, Struct, Text};
+use crate::kafka::wire::validate::FieldKind::{Array, Bytes, Code, Fixed, Group, Name, Optional, Struct, Text, TopicId, TransactionalId};
 use crate::kafka::wire::validate::{Field, FieldKind, Layout, since, tagged, within};
 
 pub(super) fn request_layout_of(api: ApiKey) -> Option<Layout> {
@@ -50,12 +50,12 @@ const METADATA_REQUEST: &[Field] = &[
 
 const PRODUCED_TOPICS: &[Field] = &[
     within(0, 12, Name),                                              // name
-    since(13, Fixed(16)),                                             // topic id
+    since(13, TopicId),                                               // topic id
     since(0, Array(&Struct(&[since(0, Fixed(4)), since(0, Bytes)]))), // partitions: index, records
 ];
 
 const PRODUCE_REQUEST: &[Field] = &[
-    since(3, Name),     // transactional id
+    since(3, TransactionalId),
     since(0, Fixed(6)), // acks, timeout ms
     since(0, Array(&Struct(PRODUCED_TOPICS))),
 ];
@@ -71,9 +71,9 @@ const FETCH_PARTITIONS: &[Field] = &[
     tagged(1, 18, Fixed(8)),  // high watermark
 ];
 
-const FETCH_TOPICS: &[Field] = &[within(0, 12, Name), since(13, Fixed(16)), since(0, Array(&Struct(FETCH_PARTITIONS)))];
+const FETCH_TOPICS: &[Field] = &[within(0, 12, Name), since(13, TopicId), since(0, Array(&Struct(FETCH_PARTITIONS)))];
 
-const FORGOTTEN_TOPICS: &[Field] = &[within(7, 12, Name), since(13, Fixed(16)), since(7, Array(&Fixed(4)))];
+const FORGOTTEN_TOPICS: &[Field] = &[within(7, 12, Name), since(13, TopicId), since(7, Array(&Fixed(4)))];
 
 const FETCH_REQUEST: &[Field] = &[
     tagged(0, 12, Text),                            // cluster id
@@ -93,10 +93,10 @@ const COMMITTED_PARTITIONS: &[Field] = &[
     since(0, Text),         // metadata
 ];
 
-const COMMITTED_TOPICS: &[Field] = &[within(0, 9, Name), since(10, Fixed(16)), since(0, Array(&Struct(COMMITTED_PARTITIONS)))];
+const COMMITTED_TOPICS: &[Field] = &[within(0, 9, Name), since(10, TopicId), since(0, Array(&Struct(COMMITTED_PARTITIONS)))];
 
 const OFFSET_COMMIT_REQUEST: &[Field] = &[
-    since(0, Name),         // group id
+    since(0, Group),
     since(1, Fixed(4)),     // generation or member epoch
     since(1, Text),         // member id
     since(7, Text),         // group instance id
@@ -137,12 +137,12 @@ const LEAVE_GROUP: &[Field] = &[
 ];
 
 /// Error code, partition, leader epoch and end offset.
-const EPOCH_ENDS: &[Field] = &[since(0, Name), since(0, Array(&Struct(&[since(0, Fixed(18))])))];
+const EPOCH_ENDS: &[Field] = &[since(0, Name), since(0, Array(&Struct(&[since(0, Code), since(0, Fixed(16))])))];
 
 const OFFSET_FOR_LEADER_EPOCH: &[Field] = &[since(2, Fixed(4)), since(0, Array(&Struct(EPOCH_ENDS)))];
 
 /// Index and error code.
-const PARTITION_ERRORS: FieldKind = Array(&Struct(&[since(0, Fixed(6))]));
+const PARTITION_ERRORS: FieldKind = Array(&Struct(&[since(0, Fixed(4)), since(0, Code)]));
 
 const ADDED_TOPICS: &[Field] = &[since(0, Name), since(0, PARTITION_ERRORS)];
 
@@ -154,7 +154,7 @@ const ADD_PARTITIONS_TO_TXN: &[Field] = &[
 ];
 
 const TXN_OFFSET_COMMIT: &[Field] =
-    &[since(0, Fixed(4)), since(0, Array(&Struct(&[within(0, 5, Name), since(6, Fixed(16)), since(0, PARTITION_ERRORS)])))];
+    &[since(0, Fixed(4)), since(0, Array(&Struct(&[within(0, 5, Name), since(6, TopicId), since(0, PARTITION_ERRORS)])))];
 
 const ASSIGNED_TOPICS: &[Field] = &[since(0, Fixed(16)), since(0, Array(&Fixed(4)))];
 

@@ -2,7 +2,9 @@
 
 use kafka_protocol::messages::ApiKey;
 
-use crate::kafka::wire::validate::FieldKind::{Array, Bytes, ChangedResource, Fixed, Name, Optional, Pattern, Resource, Struct, Text};
+use crate::kafka::wire::validate::FieldKind::{
+    Array, Bytes, ChangedResource, Fixed, Group, Name, Optional, Pattern, Resource, Struct, Text, TopicId, TransactionalId,
+};
 use crate::kafka::wire::validate::{Field, FieldKind, Layout, since, within};
 
 pub(super) fn layout_of(api: ApiKey) -> Option<Layout> {
@@ -33,6 +35,7 @@ pub(super) fn layout_of(api: ApiKey) -> Option<Layout> {
         ApiKey::CreatePartitions => (2, CREATE_PARTITIONS),
         ApiKey::DescribeConfigs => (4, DESCRIBE_CONFIGS),
         ApiKey::IncrementalAlterConfigs => (1, INCREMENTAL_ALTER_CONFIGS),
+        ApiKey::AlterConfigs => (2, ALTER_CONFIGS),
         ApiKey::DescribeTopicPartitions => (0, DESCRIBE_TOPIC_PARTITIONS),
         _ => return None,
     };
@@ -41,7 +44,7 @@ pub(super) fn layout_of(api: ApiKey) -> Option<Layout> {
 
 const INDEXES: FieldKind = Array(&Fixed(4));
 const NAMED_INDEXES: FieldKind = Array(&Struct(&[since(0, Name), since(0, INDEXES)]));
-const INDEXES_BY_ID: FieldKind = Array(&Struct(&[since(0, Fixed(16)), since(0, INDEXES)]));
+const INDEXES_BY_ID: FieldKind = Array(&Struct(&[since(0, TopicId), since(0, INDEXES)]));
 
 /// Assignor and subscription, or member ID and assignment.
 const NAMED_BYTES: FieldKind = Array(&Struct(&[since(0, Text), since(0, Bytes)]));
@@ -65,13 +68,13 @@ const OFFSET_FOR_LEADER_EPOCH: &[Field] = &[
 ];
 
 const FIND_COORDINATOR: &[Field] = &[
-    within(0, 3, Name), // key
-    since(1, Fixed(1)), // key type
-    since(4, Array(&Name)),
+    within(0, 3, Group), // key
+    since(1, Fixed(1)),  // key type
+    since(4, Array(&Group)),
 ];
 
 const FETCHING_GROUPS: &[Field] = &[
-    since(8, Name),     // group id
+    since(8, Group),
     since(9, Text),     // member id
     since(9, Fixed(4)), // member epoch
     within(8, 9, NAMED_INDEXES),
@@ -79,14 +82,14 @@ const FETCHING_GROUPS: &[Field] = &[
 ];
 
 const OFFSET_FETCH: &[Field] = &[
-    within(0, 7, Name), // group id
+    within(0, 7, Group),
     within(0, 7, NAMED_INDEXES),
     since(8, Array(&Struct(FETCHING_GROUPS))),
     since(7, Fixed(1)), // require stable
 ];
 
 const JOIN_GROUP: &[Field] = &[
-    since(0, Name),     // group id
+    since(0, Group),
     since(0, Fixed(4)), // session timeout ms
     since(1, Fixed(4)), // rebalance timeout ms
     since(0, Text),     // member id
@@ -97,7 +100,7 @@ const JOIN_GROUP: &[Field] = &[
 ];
 
 const SYNC_GROUP: &[Field] = &[
-    since(0, Name),     // group id
+    since(0, Group),
     since(0, Fixed(4)), // generation
     since(0, Text),     // member id
     since(3, Text),     // group instance id
@@ -107,20 +110,20 @@ const SYNC_GROUP: &[Field] = &[
 ];
 
 const HEARTBEAT: &[Field] = &[
-    since(0, Name),     // group id
+    since(0, Group),
     since(0, Fixed(4)), // generation
     since(0, Text),     // member id
     since(3, Text),     // group instance id
 ];
 
 const LEAVE_GROUP: &[Field] = &[
-    since(0, Name),                                                              // group id
+    since(0, Group),
     within(0, 2, Text),                                                          // member id
     since(3, Array(&Struct(&[since(3, Text), since(3, Text), since(5, Text)]))), // members: id, instance id, reason
 ];
 
 const CONSUMER_GROUP_HEARTBEAT: &[Field] = &[
-    since(0, Name),         // group id
+    since(0, Group),
     since(0, Text),         // member id
     since(0, Fixed(4)),     // member epoch
     since(0, Text),         // instance id
@@ -129,11 +132,12 @@ const CONSUMER_GROUP_HEARTBEAT: &[Field] = &[
     since(0, Array(&Name)), // subscribed topics
     since(1, Pattern),
     since(0, Text), // assignor
-    since(0, INDEXES_BY_ID),
+    // The partitions that the member owns. It can have their IDs before their names.
+    since(0, Array(&Struct(&[since(0, Fixed(16)), since(0, INDEXES)]))),
 ];
 
 const SHARE_GROUP_HEARTBEAT: &[Field] = &[
-    since(0, Name),         // group id
+    since(0, Group),
     since(0, Text),         // member id
     since(0, Fixed(4)),     // member epoch
     since(0, Text),         // rack id
@@ -144,10 +148,10 @@ const SHARE_GROUP_HEARTBEAT: &[Field] = &[
 const ACKNOWLEDGEMENTS: FieldKind = Array(&Struct(&[since(0, Fixed(16)), since(0, Array(&Fixed(1)))]));
 
 const ACKNOWLEDGED_TOPICS: FieldKind =
-    Array(&Struct(&[since(0, Fixed(16)), since(0, Array(&Struct(&[since(0, Fixed(4)), since(0, ACKNOWLEDGEMENTS)])))]));
+    Array(&Struct(&[since(0, TopicId), since(0, Array(&Struct(&[since(0, Fixed(4)), since(0, ACKNOWLEDGEMENTS)])))]));
 
 const SHARE_FETCH: &[Field] = &[
-    since(0, Name),      // group id
+    since(0, Group),
     since(0, Text),      // member id
     since(0, Fixed(24)), // session epoch, max wait ms, min and max bytes, max records, batch size
     since(0, ACKNOWLEDGED_TOPICS),
@@ -155,68 +159,71 @@ const SHARE_FETCH: &[Field] = &[
 ];
 
 const SHARE_ACKNOWLEDGE: &[Field] = &[
-    since(0, Name),     // group id
+    since(0, Group),
     since(0, Text),     // member id
     since(0, Fixed(4)), // session epoch
     since(0, ACKNOWLEDGED_TOPICS),
 ];
 
 const INIT_PRODUCER_ID: &[Field] = &[
-    since(0, Name),      // transactional id
+    since(0, TransactionalId),
     since(0, Fixed(4)),  // timeout ms
     since(3, Fixed(10)), // producer id and epoch
     since(6, Fixed(2)),  // enable two-phase commit, keep prepared transaction
 ];
 
 const ADD_PARTITIONS_TO_TXN: &[Field] = &[
-    since(4, Array(&Struct(&[since(4, Name), since(4, Fixed(11)), since(4, NAMED_INDEXES)]))), // only brokers send these
-    within(0, 3, Name),                                                                        // transactional id
-    within(0, 3, Fixed(10)),                                                                   // producer id and epoch
+    since(4, Array(&Struct(&[since(4, TransactionalId), since(4, Fixed(11)), since(4, NAMED_INDEXES)]))), // only brokers send these
+    within(0, 3, TransactionalId),
+    within(0, 3, Fixed(10)), // producer id and epoch
     within(0, 3, NAMED_INDEXES),
 ];
 
 const ADD_OFFSETS_TO_TXN: &[Field] = &[
-    since(0, Name),      // transactional id
+    since(0, TransactionalId),
     since(0, Fixed(10)), // producer id and epoch
-    since(0, Name),      // group id
+    since(0, Group),
 ];
 
 /// Index, offset, leader epoch and metadata.
 const OFFSETS: FieldKind = Array(&Struct(&[since(0, Fixed(12)), since(2, Fixed(4)), since(0, Text)]));
 
 const TXN_OFFSET_COMMIT: &[Field] = &[
-    since(0, Name),      // transactional id
-    since(0, Name),      // group id
+    since(0, TransactionalId),
+    since(0, Group),
     since(0, Fixed(10)), // producer id and epoch
     since(3, Fixed(4)),  // generation
     since(3, Text),      // member id
     since(3, Text),      // group instance id
-    since(0, Array(&Struct(&[within(0, 5, Name), since(6, Fixed(16)), since(0, OFFSETS)]))),
+    since(0, Array(&Struct(&[within(0, 5, Name), since(6, TopicId), since(0, OFFSETS)]))),
 ];
 
 const END_TXN: &[Field] = &[
-    since(0, Name),      // transactional id
+    since(0, TransactionalId),
     since(0, Fixed(11)), // producer id and epoch, committed
 ];
 
-const DESCRIBE_GROUPS: &[Field] = &[since(0, Array(&Name)), since(3, Fixed(1))];
+const DESCRIBE_GROUPS: &[Field] = &[since(0, Array(&Group)), since(3, Fixed(1))];
 
-const CONSUMER_GROUP_DESCRIBE: &[Field] = &[since(0, Array(&Name)), since(0, Fixed(1))];
+const CONSUMER_GROUP_DESCRIBE: &[Field] = &[since(0, Array(&Group)), since(0, Fixed(1))];
 
-const DELETE_GROUPS: &[Field] = &[since(0, Array(&Name))];
+const DELETE_GROUPS: &[Field] = &[since(0, Array(&Group))];
+
+/// Name and value.
+const CONFIGS: FieldKind = Array(&Struct(&[since(0, Text), since(0, Text)]));
 
 const NEW_TOPICS: &[Field] = &[
     since(0, Name),
     since(0, Fixed(6)),                                                 // partitions, replication factor
     since(0, Array(&Struct(&[since(0, Fixed(4)), since(0, INDEXES)]))), // assignments
-    since(0, Array(&Struct(&[since(0, Text), since(0, Text)]))),        // configs
+    since(0, CONFIGS),
 ];
 
 /// Each of the next four ends with its timeout, and two with `validate only`.
 const CREATE_TOPICS: &[Field] = &[since(0, Array(&Struct(NEW_TOPICS))), since(0, Fixed(5))];
 
 const DELETE_TOPICS: &[Field] =
-    &[since(6, Array(&Struct(&[since(6, Name), since(6, Fixed(16))]))), within(0, 5, Array(&Name)), since(0, Fixed(4))];
+    &[since(6, Array(&Struct(&[since(6, Name), since(6, TopicId)]))), within(0, 5, Array(&Name)), since(0, Fixed(4))];
 
 const DELETE_RECORDS: &[Field] = &[since(0, TOPICS_WITH_POSITIONS), since(0, Fixed(4))];
 
@@ -234,6 +241,8 @@ const CONFIG_CHANGES: FieldKind = Array(&Struct(&[since(0, Text), since(0, Fixed
 
 const INCREMENTAL_ALTER_CONFIGS: &[Field] =
     &[since(0, Array(&Struct(&[since(0, ChangedResource), since(0, CONFIG_CHANGES)]))), since(0, Fixed(1))];
+
+const ALTER_CONFIGS: &[Field] = &[since(0, Array(&Struct(&[since(0, ChangedResource), since(0, CONFIGS)]))), since(0, Fixed(1))];
 
 const DESCRIBE_TOPIC_PARTITIONS: &[Field] = &[
     since(0, Array(&Struct(&[since(0, Name)]))),

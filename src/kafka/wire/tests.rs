@@ -59,7 +59,9 @@ impl Generator {
                 self.bytes.put_u8(2);
                 self.value(&FieldKind::Name);
             }
-            FieldKind::Text | FieldKind::Name | FieldKind::Pattern => {
+            FieldKind::TopicId => self.value(&FieldKind::Fixed(16)),
+            FieldKind::Code => self.value(&FieldKind::Fixed(2)),
+            FieldKind::Text | FieldKind::Name | FieldKind::Group | FieldKind::TransactionalId | FieldKind::Pattern | FieldKind::Message => {
                 let length = self.random.random_range(0..6);
                 if self.is_flexible {
                     self.varint(length + 1);

@@ -22,7 +22,7 @@ pub(super) struct Layout {
 
 /// One field or run of fields.
 #[derive(Debug)]
-pub(super) struct Field {
+pub(crate) struct Field {
     pub(super) since: i16,
     pub(super) until: i16,
     /// Set for a tagged field.
@@ -31,19 +31,29 @@ pub(super) struct Field {
 }
 
 #[derive(Debug)]
-pub(super) enum FieldKind {
+pub(crate) enum FieldKind {
     /// This number of bytes.
     Fixed(usize),
     /// A nullable string.
     Text,
-    /// A string that names a topic, a group or a transactional ID.
+    /// A string that names a topic. In a response, it can also name a group or a transactional ID.
     Name,
+    /// A string in a request that names a group or the key of a coordinator. Kafka accepts an empty one.
+    Group,
+    /// A string in a request. An empty one names nothing.
+    TransactionalId,
+    /// The ID of a topic that is read or changed.
+    TopicId,
     /// A string with a regular expression for topics.
     Pattern,
     /// The type of a configuration resource, and its name.
     Resource,
-    /// The same in a request that changes it. A namespace allows only topics and groups.
+    /// The same in a request that changes it.
     ChangedResource,
+    /// The error code of a topic, a partition or a configuration resource.
+    Code,
+    /// The string that explains that code.
+    Message,
     /// Nullable bytes or records.
     Bytes,
     /// A nullable array.
@@ -75,29 +85,29 @@ pub(super) fn check_request(frame: &[u8], api: ApiKey, version: i16) -> Result<u
     Validator::new(frame, version, None).request(api)
 }
 
-/// The location of a name in a frame. Null and empty names are excluded.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct NameSpan {
-    pub(crate) start: usize,
-    pub(crate) text: Range<usize>,
+/// The location of a field that names a resource, or that has the error for one. Null names are excluded.
+#[derive(Clone, Debug)]
+pub(crate) struct Span {
+    pub(crate) kind: &'static FieldKind,
+    /// The whole field, with any resource type and length.
+    pub(crate) field: Range<usize>,
+    pub(crate) value: Range<usize>,
+    /// The innermost structure that has the field.
+    pub(crate) parent: Range<usize>,
     pub(crate) is_compact: bool,
-    pub(crate) is_pattern: bool,
 }
 
-/// The names in a request frame without its length prefix. `None`: the API has no layout.
-pub(crate) fn request_names(frame: &[u8], api: ApiKey, version: i16) -> Option<Result<Vec<NameSpan>, String>> {
+/// The spans of a request frame without its length prefix, in order.
+pub(crate) fn request_spans(frame: &[u8], api: ApiKey, version: i16) -> Result<Vec<Span>, String> {
     let mut validator = Validator::new(frame, version, Some(Vec::new()));
-    request_layout_of(api).map(|_| validator.request(api).map(|_| validator.names.unwrap_or_default()))
+    validator.request(api).map(|_| validator.spans.unwrap_or_default())
 }
 
 /// The same for a response.
-pub(crate) fn response_names(frame: &[u8], api: ApiKey, version: i16) -> Option<Result<Vec<NameSpan>, String>> {
+pub(crate) fn response_spans(frame: &[u8], api: ApiKey, version: i16) -> Result<Vec<Span>, String> {
     let mut validator = Validator::new(frame, version, Some(Vec::new()));
-    layout_of(api).map(|_| validator.response(api, api.response_header_version(version)).map(|()| validator.names.unwrap_or_default()))
+    validator.response(api, api.response_header_version(version)).map(|()| validator.spans.unwrap_or_default())
 }
-
-/// The resource types of topics and groups.
-const NAMED_RESOURCES: [u8; 2] = [2, 32];
 
 struct Validator<'a> {
     rest: &'a [u8],
@@ -105,19 +115,19 @@ struct Validator<'a> {
     is_flexible: bool,
     elements_left: usize,
     frame_bytes: usize,
-    /// The names found, or `None` if they are not collected.
-    names: Option<Vec<NameSpan>>,
+    /// `None` if they are not collected.
+    spans: Option<Vec<Span>>,
 }
 
 impl<'a> Validator<'a> {
-    fn new(frame: &'a [u8], version: i16, names: Option<Vec<NameSpan>>) -> Self {
-        Self { rest: frame, version, is_flexible: false, elements_left: usize::MAX, frame_bytes: frame.len(), names }
+    fn new(frame: &'a [u8], version: i16, spans: Option<Vec<Span>>) -> Self {
+        Self { rest: frame, version, is_flexible: false, elements_left: usize::MAX, frame_bytes: frame.len(), spans }
     }
 
     fn response(&mut self, api: ApiKey, header_version: i16) -> Result<(), String> {
         let layout = layout_of(api).ok_or("this client has no schema for the response")?;
         self.is_flexible = header_version > 0;
-        self.fields(&[since(0, FieldKind::Fixed(4))])?;
+        self.fields(const { &[since(0, FieldKind::Fixed(4))] })?;
         self.is_flexible = self.version >= layout.flexible_since;
         self.fields(layout.fields)
     }
@@ -127,7 +137,7 @@ impl<'a> Validator<'a> {
         let layout = request_layout_of(api).ok_or("the proxy has no schema for the request")?;
         self.elements_left = REQUEST_ELEMENTS_MAX;
         // The client ID is never a compact string.
-        self.fields(&[since(0, FieldKind::Fixed(8)), since(0, FieldKind::Text)])?;
+        self.fields(const { &[since(0, FieldKind::Fixed(8)), since(0, FieldKind::Text)] })?;
         self.is_flexible = self.version >= layout.flexible_since;
         self.fields(&[])?;
         let header_bytes = self.position();
@@ -139,19 +149,23 @@ impl<'a> Validator<'a> {
         self.frame_bytes - self.rest.len()
     }
 
-    fn name(&mut self, is_pattern: bool) -> Result<(), String> {
-        let start = self.position();
-        let bytes = self.text_bytes()?.unwrap_or(0);
-        let text = self.position()..self.position().saturating_add(bytes);
-        self.skip("string", bytes)?;
-        if let Some(names) = self.names.as_mut().filter(|_| bytes > 0) {
-            names.push(NameSpan { start, text, is_compact: self.is_flexible, is_pattern });
+    /// Reads the value of a field that began at `start`.
+    fn span(&mut self, kind: &'static FieldKind, start: usize, what: &str, bytes: usize) -> Result<(), String> {
+        self.skip(what, bytes)?;
+        let end = self.position();
+        if let Some(spans) = &mut self.spans {
+            spans.push(Span { kind, field: start..end, value: end - bytes..end, parent: 0..0, is_compact: self.is_flexible });
         }
         Ok(())
     }
 
-    fn fields(&mut self, fields: &[Field]) -> Result<(), String> {
+    fn text_span(&mut self, kind: &'static FieldKind, start: usize) -> Result<(), String> {
+        self.text_bytes()?.map_or(Ok(()), |bytes| self.span(kind, start, "string", bytes))
+    }
+
+    fn fields(&mut self, fields: &'static [Field]) -> Result<(), String> {
         let version = self.version;
+        let (start, earlier_spans) = (self.position(), self.spans.as_ref().map_or(0, Vec::len));
         let is_present = |field: &&Field| (field.since..=field.until).contains(&version);
         for field in fields.iter().filter(is_present).filter(|field| field.tag.is_none()) {
             self.value(&field.kind)?;
@@ -159,10 +173,14 @@ impl<'a> Validator<'a> {
         if self.is_flexible {
             self.tagged_fields(fields)?;
         }
+        let end = self.position();
+        if let Some(spans) = &mut self.spans {
+            spans[earlier_spans..].iter_mut().filter(|span| span.parent.is_empty()).for_each(|span| span.parent = start..end);
+        }
         Ok(())
     }
 
-    fn tagged_fields(&mut self, fields: &[Field]) -> Result<(), String> {
+    fn tagged_fields(&mut self, fields: &'static [Field]) -> Result<(), String> {
         let count = self.varint()?;
         self.count_elements(count as usize)?;
         for _ in 0..count {
@@ -181,22 +199,20 @@ impl<'a> Validator<'a> {
         Ok(())
     }
 
-    fn value(&mut self, kind: &FieldKind) -> Result<(), String> {
+    fn value(&mut self, kind: &'static FieldKind) -> Result<(), String> {
+        let start = self.position();
         match kind {
             FieldKind::Fixed(bytes) => self.skip("field", *bytes),
             FieldKind::Text => match self.text_bytes()? {
                 Some(bytes) => self.skip("string", bytes),
                 None => Ok(()),
             },
-            FieldKind::Name => self.name(false),
-            FieldKind::Pattern => self.name(true),
-            FieldKind::Resource | FieldKind::ChangedResource => match self.take()? {
-                [resource] if NAMED_RESOURCES.contains(&resource) => self.name(false),
-                _ if self.names.is_some() && matches!(kind, FieldKind::ChangedResource) => {
-                    Err("the proxy does not offer changes to brokers in a namespace".to_owned())
-                }
-                _ => self.value(&FieldKind::Text),
-            },
+            FieldKind::Name | FieldKind::Group | FieldKind::TransactionalId | FieldKind::Pattern | FieldKind::Message => {
+                self.text_span(kind, start)
+            }
+            FieldKind::Resource | FieldKind::ChangedResource => self.skip("field", 1).and_then(|()| self.text_span(kind, start)),
+            FieldKind::TopicId => self.span(kind, start, "field", 16),
+            FieldKind::Code => self.span(kind, start, "field", 2),
             // Bytes have the same length prefix as an array.
             FieldKind::Bytes => self.array(&FieldKind::Fixed(1)),
             FieldKind::Array(element) => self.array(element),
@@ -209,7 +225,7 @@ impl<'a> Validator<'a> {
         }
     }
 
-    fn array(&mut self, element: &FieldKind) -> Result<(), String> {
+    fn array(&mut self, element: &'static FieldKind) -> Result<(), String> {
         let Some(count) = self.count()? else { return Ok(()) };
         if let FieldKind::Fixed(bytes) = element {
             return self.skip("array", count.saturating_mul(*bytes));

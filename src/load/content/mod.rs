@@ -141,6 +141,11 @@ impl Content {
         if let ValueSource::Replay(replay) = &self.values { Some(replay.records) } else { None }
     }
 
+    /// The size of the longest record in its file.
+    pub(crate) fn record_bytes_max(&self) -> Option<usize> {
+        if let ValueSource::Replay(replay) = &self.values { Some(replay.bytes_max) } else { None }
+    }
+
     /// Calls `check` with every value of a file, or with samples of a template.
     fn check_values(
         &self,

@@ -34,6 +34,8 @@ pub(super) struct Replay {
     index: Vec<ScanPosition>,
     /// At least 1.
     pub(super) records: u64,
+    /// Of the text of one record.
+    pub(super) bytes_max: usize,
 }
 
 impl FileFormat {
@@ -93,8 +95,8 @@ impl Replay {
     /// Checks every record.
     pub(super) fn open(path: &str, stated: Option<FileFormat>, source: FileSource) -> Result<Self, ContentError> {
         let format = stated.unwrap_or_else(|| detect(path, &source));
-        let (mut index, mut records) = (Vec::new(), 0_u64);
-        let replay = Self { source, format, index: Vec::new(), records };
+        let (mut index, mut records, mut bytes_max) = (Vec::new(), 0_u64, 0);
+        let replay = Self { source, format, index: Vec::new(), records, bytes_max };
         replay.scan(path, format.hint(), |position, stored| {
             match format {
                 FileFormat::Json => check_json(&stored.value)?,
@@ -103,12 +105,13 @@ impl Replay {
             }
             index.extend(records.is_multiple_of(INDEX_EVERY).then_some(position));
             records += 1;
+            bytes_max = bytes_max.max(stored.value.len());
             decode(format, stored)
         })?;
         if records == 0 {
             Err(ContentError::new(path, "the file has no records", "add at least one"))
         } else {
-            Ok(Self { index, records, ..replay })
+            Ok(Self { index, records, bytes_max, ..replay })
         }
     }
 

@@ -26,6 +26,7 @@ pub(crate) fn html(summary: &Summary, folder: &Path) -> String {
         },
         sections: vec![
             section("reasons", "Reasons", list("lines", &summary.reasons)),
+            section("warnings", "Warnings", list("lines", &summary.warnings)),
             section("findings", "Findings", all(&summary.findings)),
             section("unconfirmed", "Unconfirmed", all(&summary.unconfirmed)),
             section("coverage", "APIs and faults", map(&summary.coverage)),

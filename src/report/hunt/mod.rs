@@ -66,6 +66,7 @@ pub(crate) fn text(summary: &Summary, folder: &Path, colour: bool) -> String {
     lines.push(String::new());
     lines.push(format!("{}: {}", style.verdict(summary.verdict), coverage(summary)));
     lines.extend(summary.reasons.iter().map(|reason| format!("Reason: {reason}")));
+    lines.extend(summary.warnings.iter().map(|warning| style.warning(&format!("Warning: {warning}"))));
     lines.extend(summary.remarks.iter().map(|remark| format!("Note: it {remark}")));
     lines.extend(summary.not_judged.iter().map(|what| format!("Not judged: {what}")));
     lines.join("\n") + "\n"

@@ -1,20 +1,49 @@
 //! What the broker and the client see of a namespace.
 
 use std::net::Ipv4Addr;
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use kafka_protocol::messages::api_versions_response::ApiVersion;
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, Request, StrBytes};
+use uuid::Uuid;
 
 use super::samples::*;
-use super::{Body, Connection, Content, Namespace, ProxyView, assert_violation, contains, decoded, versions};
-use crate::kafka::wire::frame::request_body;
+use super::{Body, Connection, Content, Fault, ProxyOwner, ProxyView, Rule, assert_violation, contains, decoded, versions};
+use crate::kafka::proxy::namespace::Namespace;
+use crate::kafka::proxy::request;
+use crate::kafka::wire::error::ErrorCode;
+use crate::kafka::wire::frame::{request_body, with_length};
 
 const PREFIX: &str = "t7-";
 
+#[derive(Debug, Default)]
+struct Owner(Mutex<Vec<String>>);
+
+impl ProxyOwner for Owner {
+    fn denied(&self, what: &str) {
+        self.0.lock().unwrap().push(what.to_owned());
+    }
+
+    fn unauthorized(&self, api: i16, code: ErrorCode) {
+        self.denied(&format!("{api}: {}", code.0));
+    }
+
+    fn will_remove_group_config(&self, group: &str) -> bool {
+        self.denied(&format!("remove {group}"));
+        true
+    }
+}
+
+fn owned() -> (Connection, Arc<Owner>) {
+    let owner = Arc::<Owner>::default();
+    let view = ProxyView::new(Ipv4Addr::LOCALHOST, Some(PREFIX.to_owned()), Some(Arc::clone(&owner) as _), true);
+    (Connection { view, ..Connection::new() }, owner)
+}
+
 fn connection() -> Connection {
-    Connection { view: ProxyView::new(Ipv4Addr::LOCALHOST, Some(Namespace(PREFIX.to_owned())), true), ..Connection::new() }
+    owned().0
 }
 
 fn name<T: From<StrBytes>>(text: &str) -> T {
@@ -22,7 +51,11 @@ fn name<T: From<StrBytes>>(text: &str) -> T {
 }
 
 fn forwarded<R: Request>(version: i16, request: &R) -> R {
-    let frame = connection().send(&request_frame(7, version, request)).unwrap().unwrap();
+    forwarded_by(&mut connection(), version, request)
+}
+
+fn forwarded_by<R: Request>(connection: &mut Connection, version: i16, request: &R) -> R {
+    let frame = connection.send(&request_frame(7, version, request)).unwrap().unwrap();
     assert_eq!(frame[..4], u32::try_from(frame.len() - 4).unwrap().to_be_bytes());
     let mut body = request_body(&frame.slice(4..), ApiKey::try_from(R::KEY).unwrap(), version).unwrap();
     <R as Decodable>::decode(&mut body, version).unwrap()
@@ -54,7 +87,8 @@ fn the_broker_gets_topics_groups_and_transactional_ids_with_the_prefix() {
     });
     renames(|version, topic| {
         let mut request = ProduceRequest::request(version).with_transactional_id(Some(name(topic)));
-        request.topic_data.iter_mut().filter(|_| version < 13).for_each(|data| data.name = name(topic));
+        request.topic_data.retain(|_| version < 13);
+        request.topic_data.iter_mut().for_each(|data| data.name = name(topic));
         request
     });
     renames(|_, topic| {
@@ -65,14 +99,16 @@ fn the_broker_gets_topics_groups_and_transactional_ids_with_the_prefix() {
 }
 
 #[test]
-fn null_and_internal_names_stay_and_a_pattern_keeps_its_alternatives_inside() {
+fn a_null_name_stays_an_internal_one_is_replaced_and_a_pattern_keeps_its_alternatives_inside() {
     assert_eq!(forwarded(4, &InitProducerIdRequest::default().with_transactional_id(None)).transactional_id, None);
     let request = |topics: [&str; 2]| {
         let topics = topics.map(|topic| metadata_request::MetadataRequestTopic::default().with_name(Some(name(topic))));
         MetadataRequest::default().with_topics(Some(topics.into()))
     };
-    assert_eq!(forwarded(12, &request(["__consumer_offsets", "__own"])), request(["__consumer_offsets", "t7-__own"]));
+    assert_eq!(forwarded(12, &request(["__consumer_offsets", "__own"])), request(["t7-(denied-0", "t7-__own"]));
     for (pattern, expected) in [
+        (r"^\Qa.^\E.*", r"t7-(?:(?:)a\.\^.*)"),
+        ("a)|(.*", "t7-(denied-0"),
         ("a|b", "t7-(?:a|b)"),
         ("^orders.*", "t7-(?:(?:)orders.*)"),
         (r"(^a)|(\Ab)", "t7-(?:((?:)a)|((?:)b))"),
@@ -87,7 +123,9 @@ fn null_and_internal_names_stay_and_a_pattern_keeps_its_alternatives_inside() {
 fn the_client_sees_only_its_own_topics_and_the_tracker_sees_the_brokers_names() {
     for version in versions::<MetadataRequest>() {
         let mut response = MetadataRequest::response(version);
-        response.topics = ["t7-orders", "t8-orders", "orders"].map(|topic| response.topics[0].clone().with_name(Some(name(topic)))).into();
+        response.topics = ["t7-orders", "t8-orders", "orders", "__consumer_offsets"]
+            .map(|topic| response.topics[0].clone().with_name(Some(name(topic))))
+            .into();
         let mut connection = connection();
         let frame = connection.exchange(version, &MetadataRequest::default(), &response);
         let seen = decoded::<MetadataRequest>(&frame, version).topics;
@@ -107,25 +145,113 @@ fn a_subscription_reaches_the_tracker_with_the_prefix_and_the_other_members_with
 }
 
 #[test]
-fn only_topics_and_groups_can_be_reconfigured() {
-    let request = |kind, id| {
-        let resource = incremental_alter_configs_request::AlterConfigsResource::default().with_resource_type(kind);
-        IncrementalAlterConfigsRequest::default().with_resources(vec![resource.with_resource_name(name(id))])
-    };
-    assert_eq!([2, 32].map(|kind| forwarded(1, &request(kind, "a"))), [2, 32].map(|kind| request(kind, "t7-a")));
-    // A broker, all brokers, a broker's loggers, and client metrics.
-    for (kind, id) in [(4, "1"), (4, ""), (8, "1"), (16, "a")] {
-        let frame = request_frame(7, 1, &request(kind, id));
-        assert_violation(connection().send(&frame), "does not offer changes to brokers");
-        Connection::new().send(&frame).unwrap();
+fn an_empty_group_and_one_with_the_name_of_an_internal_topic_get_the_prefix() {
+    let request = |groups: [&str; 2]| DeleteGroupsRequest::default().with_groups_names(groups.map(name).into());
+    assert_eq!(forwarded(2, &request(["", "__consumer_offsets"])), request(["t7-", "t7-__consumer_offsets"]));
+}
+
+/// The client's response, if the broker makes its own from the request that it gets.
+fn echoed<R: Request>(connection: &mut Connection, version: i16, request: &R, broker: impl Fn(R) -> R::Response) -> R::Response {
+    let response = broker(forwarded_by(connection, version, request));
+    decoded::<R>(&connection.receive(Some(response_frame(7, version, &response))).unwrap().unwrap(), version)
+}
+
+#[test]
+fn only_own_topics_and_groups_can_be_reconfigured() {
+    let (mut connection, owner) = owned();
+    // The last four are a broker, all brokers, a broker's loggers, and client metrics.
+    let rows = [(2, "a", 0), (32, "a", 0), (2, "__consumer_offsets", 29), (4, "1", 31), (4, "", 31), (8, "1", 31), (16, "a", 31)];
+    let resource = incremental_alter_configs_request::AlterConfigsResource::default;
+    let resources = rows.map(|(kind, id, _)| resource().with_resource_type(kind).with_resource_name(name(id)));
+    for version in [0, 1] {
+        let request = IncrementalAlterConfigsRequest::default().with_resources(resources.to_vec());
+        let response = echoed(&mut connection, version, &request, |request| {
+            let results = request.resources.into_iter().map(|one| {
+                assert!([2, 32].contains(&one.resource_type) && one.resource_name.starts_with(PREFIX), "{one:?}");
+                let result = incremental_alter_configs_response::AlterConfigsResourceResponse::default();
+                result.with_resource_type(one.resource_type).with_resource_name(one.resource_name)
+            });
+            IncrementalAlterConfigsResponse::default().with_responses(results.collect())
+        });
+        assert_eq!(
+            Vec::from_iter(response.responses.iter().map(|one| (one.resource_type, one.resource_name.as_str(), one.error_code))),
+            rows
+        );
+    }
+    assert_eq!(owner.0.lock().unwrap()[..2], ["remove t7-a", "IncrementalAlterConfigs on the internal topic __consumer_offsets"]);
+}
+
+#[test]
+fn only_the_ids_that_a_broker_has_reported_for_own_topics_reach_it() {
+    let mut connection = connection();
+    let [own, foreign, repeated] = [1, 2, 3].map(Uuid::from_u128);
+    let listed = [("t7-orders", own, 0), ("orders", foreign, 0), ("t7-other", repeated, 3)].map(|(topic, id, code)| {
+        metadata_response::MetadataResponseTopic::default().with_name(Some(name(topic))).with_topic_id(id).with_error_code(code)
+    });
+    let by_id = [own, foreign, repeated].map(|id| metadata_request::MetadataRequestTopic::default().with_name(None).with_topic_id(id));
+    let request = MetadataRequest::default().with_topics(Some(by_id.into()));
+    let seen = echoed(&mut connection, 12, &request, |_| MetadataResponse::default().with_topics(listed.to_vec())).topics;
+    assert_eq!((&seen[1].name, seen[1].error_code), (&None, 29));
+
+    let topics = [foreign, own, repeated].map(|id| fetch_request::FetchTopic::default().with_topic_id(id));
+    let fetched = echoed(&mut connection, 13, &FetchRequest::default().with_topics(topics.into()), |request| {
+        let topics = request.topics.iter().map(|topic| {
+            assert!(![foreign, repeated].contains(&topic.topic_id));
+            fetch_response::FetchableTopicResponse::default().with_topic_id(topic.topic_id).with_partitions(vec![Default::default(); 2])
+        });
+        FetchResponse::default().with_responses(topics.collect())
+    });
+    let results = Vec::from_iter(fetched.responses.iter().map(|topic| (topic.topic_id, topic.partitions[1].error_code)));
+    assert_eq!(results, [(foreign, 29), (own, 0), (repeated, 29)]);
+}
+
+#[test]
+fn every_api_has_an_entry_or_is_one_between_brokers() {
+    let absent = Vec::from_iter(ApiKey::iter().map(|api| api as i16).filter(|api| Namespace::versions(*api).is_none()));
+    assert_eq!(absent, [52, 53, 54, 56, 58, 59, 62, 63, 67, 70, 73, 82, 83, 84, 85, 86, 87]);
+    // Zeros are a valid body: every string, array and list of tagged fields is empty or null.
+    for (api, versions) in (0..256).filter(|api| ![17, 18].contains(api)).filter_map(|api| Some((api, Namespace::versions(api)?))) {
+        for version in versions {
+            let frame = with_length(&[&api.to_be_bytes()[..], &version.to_be_bytes(), &[0; 99]].concat());
+            let header = request::header(frame.slice(4..)).unwrap();
+            let outcome = connection().view.namespace.unwrap().request(frame, &header).err();
+            assert!(outcome.is_none() || api == ApiKey::DescribeTopicPartitions as i16, "{api} of version {version}: {outcome:?}");
+        }
     }
 }
 
 #[test]
-fn an_api_that_could_leave_the_namespace_is_neither_offered_nor_forwarded() {
-    let offer = |api: ApiKey| ApiVersion::default().with_api_key(api as i16).with_max_version(99);
-    let response = ApiVersionsResponse::default().with_api_keys(vec![offer(ApiKey::Heartbeat), offer(ApiKey::OffsetDelete)]);
-    let frame = connection().exchange(3, &ApiVersionsRequest::request(3), &response);
-    assert_eq!(decoded::<ApiVersionsRequest>(&frame, 3).api_keys, [offer(ApiKey::Heartbeat).with_max_version(4)]);
-    assert_violation(connection().send(&request_frame(7, 0, &OffsetDeleteRequest::default())), "does not offer it");
+fn a_denied_api_gets_an_error_and_a_later_one_is_not_offered() {
+    let offer = |api: i16| ApiVersion::default().with_api_key(api).with_max_version(99);
+    let response = ApiVersionsResponse::default().with_api_keys([12, 30, 200].map(offer).into());
+    let (mut connection, owner) = owned();
+    let frame = connection.exchange(3, &ApiVersionsRequest::request(3), &response);
+    assert_eq!(decoded::<ApiVersionsRequest>(&frame, 3).api_keys, [offer(12).with_max_version(4), offer(30).with_max_version(3)]);
+    let frame = connection.exchange(3, &CreateAclsRequest::default().with_creations(vec![Default::default(); 2]), &Default::default());
+    assert!(decoded::<CreateAclsRequest>(&frame, 3).results.iter().map(|result| result.error_code).eq([31, 31]));
+    for [api, version] in [[200, 0], [12, 5]] {
+        assert_violation(connection.send(&with_length(&[0, api, 0, version, 0, 0, 0, 7, 0, 0])), "does not offer it");
+    }
+    assert_eq!(connection.forwarded, 1);
+    assert_eq!(*owner.0.lock().unwrap(), ["CreateAcls", "version 0 of unknown(200)", "version 5 of Heartbeat"]);
+}
+
+#[test]
+fn a_request_after_a_rejected_handshake_is_no_sasl_token() {
+    let handshake = SaslHandshakeRequest::default().with_mechanism(name("PLAIN"));
+    let request = DeleteTopicsRequest::default().with_topic_names(vec![name("orders")]);
+    let mut connection = connection();
+    connection.exchange(0, &handshake, &SaslHandshakeResponse::default().with_error_code(34));
+    assert_eq!(forwarded_by(&mut connection, 5, &request).topic_names, [name::<TopicName>("t7-orders")]);
+    connection.send(&request_frame(8, 0, &handshake)).unwrap();
+    assert_violation(connection.send(&request_frame(9, 5, &request)), "did not wait");
+}
+
+#[test]
+fn only_a_brokers_own_authorization_error_means_a_missing_acl() {
+    let (mut connection, owner) = owned();
+    connection.exchange(4, &HeartbeatRequest::default(), &HeartbeatResponse::default().with_error_code(30));
+    connection.rules.replace_step_rule(Some(Rule::always(Fault::Error { api: 12, code: ErrorCode(30) })));
+    connection.exchange(4, &HeartbeatRequest::default(), &HeartbeatResponse::default());
+    assert_eq!(*owner.0.lock().unwrap(), ["12: 30"]);
 }

@@ -1,0 +1,135 @@
+//! Notices that a cluster has died, and that a bootstrap server belongs to another one. Read-only.
+
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use futures_util::future::select_ok;
+
+use super::survey::{ClusterEndpoint, Survey};
+use crate::clock::{Clock, Moment};
+use crate::cluster::ClusterError;
+use crate::ids::{HostPort, TopicName};
+use crate::kafka::admin::{Admin, ClusterView};
+
+/// A cluster is lost once no broker has responded for this long.
+const SILENCE_MAX: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The time for a bootstrap server to list a topic that every advertised broker lists.
+const LISTING_TIMEOUT: Duration = Duration::from_secs(10);
+const LISTING_POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+#[derive(Debug)]
+pub(super) struct Contact {
+    admin: Admin,
+    /// Not empty.
+    servers: Vec<HostPort>,
+    clock: Clock,
+    silent_since: Mutex<Option<Moment>>,
+}
+
+impl Contact {
+    pub(super) fn new(endpoint: &ClusterEndpoint) -> Self {
+        let (servers, clock) = (endpoint.bootstrap.clone(), endpoint.clock.clone());
+        Self { admin: endpoint.admin(Vec::new()), servers, clock, silent_since: Mutex::default() }
+    }
+
+    /// Returns whether a server responds. The error says that none has for too long.
+    async fn poll(&self, is_silence_planned: bool) -> Result<bool, String> {
+        let began = self.clock.now();
+        let request = |server| Box::pin(self.admin.metadata_of(server, Some(&[])));
+        // Cancelled requests close their connections, so the others are asked only if the first does not respond.
+        let error = match request(&self.servers[0]).await {
+            Ok(_) => None,
+            Err(_) => select_ok(Vec::from_iter(self.servers.iter().map(request))).await.err(),
+        };
+        let mut since = self.silent_since.lock().unwrap_or_else(PoisonError::into_inner);
+        *since = since.or(Some(began)).filter(|_| error.is_some() && !is_silence_planned);
+        match error {
+            Some(error) if since.is_some_and(|since| self.clock.now().since(since) >= SILENCE_MAX) => {
+                Err(format!("no broker has responded for {} s: {error}", SILENCE_MAX.as_secs()))
+            }
+            error => Ok(error.is_none()),
+        }
+    }
+
+    pub(super) async fn until_lost(&self, is_silence_planned: impl Fn() -> bool) -> String {
+        loop {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            if let Err(reason) = self.poll(is_silence_planned()).await {
+                return reason;
+            }
+        }
+    }
+
+    /// Waits for a response, for what is left of [`SILENCE_MAX`].
+    pub(super) async fn until_reached(&self) -> Result<(), String> {
+        while !self.poll(false).await? {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+}
+
+impl ClusterEndpoint {
+    /// Checks that each bootstrap server that responds lists the topic as the advertised brokers do. Cluster IDs are not unique.
+    pub(crate) async fn check_lists(&self, survey: &Survey, topic: &TopicName) -> Result<(), ClusterError> {
+        let (admin, advertised) = (self.admin(Vec::new()), survey.listeners());
+        let id_in = |view: ClusterView| view.topic(topic).filter(|found| found.error.is_none()).map(|found| found.id);
+        let topics = Some(std::slice::from_ref(topic));
+        for server in self.bootstrap.iter().filter(|server| !advertised.contains(server)) {
+            let (broker, deadline) = (&advertised[0], self.clock.now() + LISTING_TIMEOUT);
+            let expected = admin.metadata_of(broker, topics).await.map(id_in).map_err(|error| ClusterError::unusable(error.to_string()))?;
+            while admin.metadata_of(server, topics).await.is_ok_and(|view| id_in(view) != expected) {
+                if self.clock.now() >= deadline {
+                    return Err(ClusterError::unusable(format!(
+                        "{server} does not list the topic {topic} of the advertised broker {broker}, so they are in two clusters with one \
+                         ID, or its metadata is stale\n  check --bootstrap, and the `advertised.listeners` of {server}"
+                    )));
+                }
+                tokio::time::sleep(LISTING_POLL_INTERVAL).await;
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kafka::admin::Security;
+    use crate::kafka::admin::fake::one_broker;
+
+    fn endpoint(server: HostPort) -> ClusterEndpoint {
+        ClusterEndpoint { bootstrap: vec![server], controllers: Vec::new(), security: Security::default(), clock: Clock::real() }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_bootstrap_server_must_list_the_topic_of_the_advertised_brokers() {
+        let ((named_state, named), (advertised_state, advertised)) = (one_broker().await, one_broker().await);
+        named_state.lock().unwrap().brokers.insert(1, advertised.host_port().port);
+        advertised_state.lock().unwrap().topics.insert("new".into(), vec![vec![1]]);
+        let endpoint = endpoint(named.host_port());
+        let survey = endpoint.survey().await.unwrap();
+        let error = endpoint.check_lists(&survey, &"new".into()).await.unwrap_err();
+        assert!(error.to_string().contains("two clusters with one ID") && !error.is_request_fault(), "{error}");
+        named_state.lock().unwrap().topics.insert("new".into(), vec![vec![1]]);
+        endpoint.check_lists(&survey, &"new".into()).await.unwrap();
+    }
+
+    /// Runs in virtual time.
+    #[tokio::test(start_paused = true)]
+    async fn a_cluster_is_lost_after_a_minute_of_silence_that_the_run_has_not_caused() {
+        let (_, broker) = one_broker().await;
+        let contact = Contact::new(&endpoint(broker.host_port()));
+        let lost_within =
+            async |seconds, is_planned| tokio::time::timeout(Duration::from_secs(seconds), contact.until_lost(|| is_planned)).await;
+        assert!(lost_within(80, false).await.is_err());
+        broker.freeze(true);
+        assert!(lost_within(80, true).await.is_err() && lost_within(59, false).await.is_err());
+        assert!(lost_within(20, false).await.unwrap().starts_with("no broker has responded for 60 s"));
+        tokio::time::timeout(Duration::from_secs(10), contact.until_reached()).await.unwrap().unwrap_err();
+        broker.freeze(false);
+        contact.until_reached().await.unwrap();
+    }
+}

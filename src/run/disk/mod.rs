@@ -1,0 +1,234 @@
+//! Keeps a load from filling a broker's disk: an estimate before it starts, and a watch while it runs.
+
+mod demand;
+mod space;
+#[cfg(test)]
+mod tests;
+mod watch;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use self::demand::{ClusterLayout, Demand, Estimate, LOG_PROPERTIES};
+pub(crate) use self::space::DiskBudget;
+use self::space::Space;
+use super::Existing;
+use crate::clock::Clock;
+use crate::cluster::{Cluster, ClusterError, runtime};
+use crate::digits::{bytes, grouped, listed};
+use crate::ids::{BrokerId, HostPort};
+use crate::kafka::admin::{Admin, ConfigResource, TopicView};
+use crate::load::content::Contents;
+use crate::plan::Scenario;
+use crate::ui::Screen;
+use crate::ui::colour::Tone;
+
+/// Each segment keeps a file open and two memory maps, and a broker that runs out of either exits.
+const SEGMENTS_MAX: u64 = 10_000;
+
+/// Beyond the brokers' delay, for the deletion of an earlier run's files.
+const DELETION_TIMEOUT: Duration = Duration::from_secs(30);
+const DELETION_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A request stays open for this long, so that polls do not fill a paused broker's accept queue.
+const POLL_TIMEOUT: Duration = Duration::from_secs(30);
+
+#[derive(Debug, Default)]
+pub(crate) struct DiskUse {
+    estimate: Estimate,
+    /// Those that the run may write to. Empty before a new cluster has started.
+    brokers: Vec<BrokerDisk>,
+    /// Of the disk that the brokers of a new cluster will share.
+    engine_space: Option<Space>,
+    delete_delay: Duration,
+}
+
+#[derive(Debug)]
+struct BrokerDisk {
+    id: BrokerId,
+    listener: HostPort,
+    demand: Demand,
+    /// The error says why it is unknown.
+    space: Result<Space, String>,
+    /// The number of brokers that may share its volume, including itself.
+    sharers: usize,
+}
+
+impl DiskUse {
+    /// The brokers that a run starts use the container engine's disk, unless they have one of a fixed size.
+    pub(super) async fn of(plan: &Scenario, contents: &Contents, existing: Option<&Existing>) -> Self {
+        if let Some(Existing { endpoint, survey, disk_budget, .. }) = existing {
+            let brokers = survey.brokers.iter().map(|broker| (broker.id, broker.listener.clone())).collect();
+            return Self::on(&endpoint.admin(survey.listeners()), brokers, plan, contents, disk_budget).await;
+        }
+        let volume = if plan.cluster.disk.is_some() { None } else { runtime::DEFAULT.volume().await };
+        let layout =
+            ClusterLayout { brokers: plan.cluster.layout.brokers(), config: plan.cluster.config.clone(), ..ClusterLayout::default() };
+        let engine_space = volume.map(|(total, free)| Space { total, free, first_free: free });
+        Self { estimate: Estimate::of(plan, contents, &layout), engine_space, ..Self::default() }
+    }
+
+    async fn on(admin: &Admin, brokers: Vec<(BrokerId, HostPort)>, plan: &Scenario, contents: &Contents, budget: &DiskBudget) -> Self {
+        let layout = layout(admin, &brokers, plan).await;
+        let responses = join_all(Vec::from_iter(brokers.iter().map(|(_, listener)| admin.log_dirs_of(listener, false)))).await;
+        let spaces = brokers.into_iter().zip(responses).map(|((id, listener), response)| {
+            let space = match response {
+                Ok(directories) => budget.space(id, &directories).ok_or_else(|| "Kafka reports it from version 3.3".to_owned()),
+                Err(error) if error.is_authorization() => Err("the user lacks the Describe ACL on the cluster".to_owned()),
+                Err(error) => Err(error.to_string()),
+            };
+            (id, listener, space)
+        });
+        let delete_delay = Duration::from_millis(layout.log_properties(&BTreeMap::new())[1] as u64);
+        Self { delete_delay, ..Self::new(Estimate::of(plan, contents, &layout), &Vec::from_iter(spaces)) }
+    }
+
+    fn new(estimate: Estimate, spaces: &[(BrokerId, HostPort, Result<Space, String>)]) -> Self {
+        let total = |space: &Result<Space, String>| space.as_ref().ok().map(|space| space.total);
+        let disk = |(id, listener, space): &(BrokerId, HostPort, Result<Space, String>)| {
+            let mut demand = estimate.brokers.get(id).copied().unwrap_or_default();
+            // Volumes of one size on one host may be the same volume.
+            let sharers =
+                spaces.iter().filter(|(_, other, of_other)| other.host == listener.host && total(of_other) == total(space)).count();
+            demand.bytes_max *= sharers as f64;
+            demand.bytes_per_second_max *= sharers as f64;
+            BrokerDisk { id: *id, listener: listener.clone(), demand, space: space.clone(), sharers }
+        };
+        let brokers = spaces.iter().map(disk).filter(|broker| broker.demand.bytes_max > 0.0 || estimate.has_other_writers).collect();
+        Self { estimate, brokers, ..Self::default() }
+    }
+
+    fn reported(&self) -> impl Iterator<Item = (&BrokerDisk, Space)> {
+        self.brokers.iter().filter_map(|broker| Some((broker, *broker.space.as_ref().ok()?)))
+    }
+
+    /// The values of all replicas, without what may be deleted or compressed.
+    pub(crate) fn needed_bytes(&self) -> u64 {
+        self.estimate.value_bytes as u64
+    }
+
+    /// The sum over each broker's fullest volume.
+    pub(crate) fn free_bytes(&self) -> Option<u64> {
+        let of_brokers: Option<u64> = self.brokers.iter().map(|broker| Some(broker.space.as_ref().ok()?.free)).sum();
+        if self.brokers.is_empty() { self.engine_space.map(|space| space.free) } else { of_brokers }
+    }
+
+    /// By how much the load could be multiplied and still fit.
+    pub(crate) fn headroom(&self) -> Option<f64> {
+        let of_brokers = self.reported().map(|(broker, space)| space.available() as f64 / broker.demand.expected_bytes);
+        of_brokers.chain(self.engine_space.map(|space| space.available() as f64 / self.estimate.value_bytes)).reduce(f64::min)
+    }
+
+    /// The number of records that fit, even if every broker gets all of them.
+    pub(super) fn records_that_fit(&self) -> Option<f64> {
+        let of_engine = self.engine_space.map(|space| (space, self.estimate.brokers.len()));
+        let volumes = self.reported().map(|(broker, space)| (space, broker.sharers)).chain(of_engine);
+        volumes.map(|(space, sharers)| space.available() as f64 / sharers as f64 / self.estimate.record_bytes_max).reduce(f64::min)
+    }
+
+    /// Why the load must not start on an existing cluster.
+    pub(super) fn rejection(&self) -> Option<ClusterError> {
+        let excess = self.brokers.iter().find_map(|broker| too_many_segments(broker.id, broker.demand.segments as u64));
+        let rolling = excess.map(|excess| format!("the load would create {excess}"));
+        let filling = |(broker, space): (&BrokerDisk, Space)| {
+            Some(format!("the load could fill the disk of broker {}: {}", broker.id, space.shortage(broker.demand)?))
+        };
+        self.reported().find_map(filling).or(rolling).map(ClusterError::unusable)
+    }
+
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        // The brokers may never accept this load, and the watch stops it if they do.
+        if let Some(space) = self.engine_space.filter(|space| space.available() < self.needed_bytes()) {
+            let needed = bytes(self.needed_bytes());
+            warnings.push(format!(
+                "the load would fill the brokers' disks: it writes at least {needed} with its replicas, {}",
+                space.describe()
+            ));
+        }
+        let unknown = Vec::from_iter(self.brokers.iter().filter(|broker| broker.space.is_err()));
+        if let Some(why) = unknown.first().and_then(|broker| broker.space.as_ref().err()) {
+            let most = bytes(unknown.iter().map(|broker| broker.demand.expected_bytes as u64).max().unwrap_or(0));
+            let amount = match self.estimate {
+                Estimate { is_unlimited: true, .. } => "as much as the brokers accept until it ends".to_owned(),
+                Estimate { has_other_writers: true, .. } => format!("about {most} to a broker, and its programs an unknown amount"),
+                _ => format!("about {most} to a broker"),
+            };
+            let ids = listed(&Vec::from_iter(unknown.iter().map(|broker| broker.id)));
+            let noun = if unknown.len() == 1 { "broker" } else { "brokers" };
+            warnings.push(format!("the free disk space of {noun} {ids} is unknown and cannot be watched ({why}); the run writes {amount}"));
+        }
+        warnings
+    }
+
+    /// Whether the load fits only once the command's earlier runs have given their space back.
+    fn awaits_deletion(&self) -> bool {
+        let fits = |free: fn(Space) -> u64| {
+            self.reported().all(|(broker, space)| Space { free: free(space), ..space }.shortage(broker.demand).is_none())
+        };
+        !fits(|space| space.free) && fits(|space| space.first_free)
+    }
+}
+
+fn too_many_segments(broker: BrokerId, segments: u64) -> Option<String> {
+    const HINT: &str = "raise the topic's `segment.ms`, `segment.bytes` or `segment.index.bytes`";
+    (segments > SEGMENTS_MAX)
+        .then(|| format!("about {} log segments on broker {broker}, and the limit is {}; {HINT}", grouped(segments), grouped(SEGMENTS_MAX)))
+}
+
+/// What the estimate needs. A property that a broker does not report has Kafka's default.
+async fn layout(admin: &Admin, brokers: &[(BrokerId, HostPort)], plan: &Scenario) -> ClusterLayout {
+    let mut layout = ClusterLayout { brokers: brokers.iter().map(|(id, _)| *id).collect(), ..ClusterLayout::default() };
+    let Some((id, listener)) = brokers.first() else { return layout };
+    let reported = admin.configs_of(listener, &ConfigResource::Broker(*id), Some(&LOG_PROPERTIES.map(|(_, name, _)| name))).await;
+    layout.config = reported.into_iter().flatten().filter_map(|(name, property)| Some((name, property.value?))).collect();
+    for name in &plan.existing_topics {
+        let view = admin.metadata_of(listener, Some(std::slice::from_ref(name))).await.ok();
+        let replicas = |topic: &TopicView| Vec::from_iter(topic.partitions.iter().map(|partition| partition.replicas.clone()));
+        // If they are unknown, every broker may get every record.
+        let known = view.as_ref().and_then(|view| view.topic(name)).map(replicas).filter(|rows| !rows.is_empty());
+        layout.existing.insert(name.clone(), known.unwrap_or_else(|| vec![layout.brokers.clone()]));
+    }
+    layout
+}
+
+/// Checks that the load fits on an existing cluster, and returns the warnings.
+pub(super) async fn admit(plan: &Scenario, contents: &Contents, existing: &Existing, screen: &Screen) -> Result<Vec<String>, ClusterError> {
+    let clock = &existing.endpoint.clock;
+    let (began, mut is_announced) = (clock.now(), false);
+    loop {
+        let disk = DiskUse::of(plan, contents, Some(existing)).await;
+        let timeout = disk.delete_delay + DELETION_TIMEOUT;
+        if !disk.awaits_deletion() || plan.topics.is_empty() || clock.now().since(began) > timeout {
+            return disk.rejection().map_or_else(|| Ok(disk.warnings()), Err);
+        }
+        if !std::mem::replace(&mut is_announced, true) {
+            screen.note(
+                Tone::Warning,
+                &format!("runs wait up to {} s for the brokers to delete the files of earlier ones", timeout.as_secs()),
+            );
+        }
+        tokio::time::sleep(DELETION_POLL_INTERVAL).await;
+    }
+}
+
+/// Returns why the load must stop. `None`: there is nothing to watch.
+pub(super) async fn watch(
+    plan: &Scenario,
+    contents: &Contents,
+    cluster: &dyn Cluster,
+    existing: Option<&Existing>,
+    clock: &Clock,
+) -> Option<String> {
+    // Such a plan fills its brokers on purpose.
+    if plan.cluster.disk.is_some() && existing.is_none() {
+        return None;
+    }
+    let admin = Admin::new(Vec::new(), cluster.access().clients.named("chaos-admin"), clock.clone()).with_call_timeout(POLL_TIMEOUT);
+    let brokers =
+        cluster.nodes().iter().filter(|node| !node.joins_later).filter_map(|node| Some((node.id, node.client_listener.clone()?))).collect();
+    let budget = existing.map(|existing| existing.disk_budget.clone()).unwrap_or_default();
+    DiskUse::on(&admin, brokers, plan, contents, &budget).await.watch(&admin, &budget, clock).await
+}

@@ -1,0 +1,149 @@
+//! The expected values are arithmetic on the plans.
+
+use super::watch::DiskWatch;
+use super::*;
+use crate::clock::Moment;
+use crate::kafka::admin::LogDir;
+
+const MB: u64 = 1_000_000;
+const GB: u64 = 1_000 * MB;
+
+fn empty(free: u64) -> Space {
+    Space { total: free, free, first_free: free }
+}
+
+/// A load of 10 hours, on three brokers with hosts of their own. 0: a broker does not report its space.
+fn disk(topic: &str, group: &str, free: [u64; 3]) -> DiskUse {
+    let text = format!(
+        "name = 'p'\nphases = {{ warmup = '0s', steady = '10h', recovery = '0s' }}\n[[topic]]\nname = 't'\n{topic}\n\
+         [[producers]]\nname = 'g'\ntopics = ['t']\n{group}"
+    );
+    let plan = crate::plan::read("p.toml", &text).unwrap_or_else(|problems| panic!("{problems}")).plan;
+    let layout = ClusterLayout { brokers: [1, 2, 3].map(BrokerId).into(), ..ClusterLayout::default() };
+    let space = |(id, free): (&BrokerId, u64)| {
+        (*id, HostPort::new(&format!("kafka-{id}"), 1), (free > 0).then(|| empty(free)).ok_or("why".to_owned()))
+    };
+    let estimate = Estimate::of(&plan, &crate::run::contents::load(&plan).unwrap(), &layout);
+    DiskUse::new(estimate, &Vec::from_iter(layout.brokers.iter().zip(free).map(space)))
+}
+
+const TOPIC: &str = "partitions = 1\nreplication = 3";
+
+/// 1 MB/s, so 36 GB.
+const LOAD: &str = "rate = '1000/s'\nrecord.size = '1 kB'";
+
+#[test]
+fn retention_counts_only_as_far_as_it_bounds_the_size() {
+    // A segment of 100 MB, and 360 s until an old one is found and deleted.
+    for (config, expected_mb) in [
+        ("retention.ms = 86400000", 36_000),
+        ("retention.ms = -1", 36_000),
+        ("retention.bytes = 99000000000", 36_000),
+        ("compression.type = 'gzip'", 36_000),
+        ("retention.ms = 600000", 600 + 100 + 360),
+        ("retention.bytes = 5000000", 5 + 100 + 360),
+        ("cleanup.policy = 'compact'", 100 + 360),
+    ] {
+        let needed = disk(&format!("{TOPIC}\nconfig = {{ segment.bytes = 100000000, {config} }}"), LOAD, [GB; 3]).needed_bytes();
+        assert!(needed.abs_diff(3 * expected_mb * MB) <= 1, "{config}: {needed}");
+    }
+}
+
+#[test]
+fn templates_count_unless_they_are_compressed() {
+    let group = "rate = '1/s'\nrecord.template = '{id}'";
+    assert_eq!(disk(TOPIC, group, [GB; 3]).needed_bytes(), 36_000 * 36 * 3);
+    assert_eq!(disk(TOPIC, &format!("{group}\nconfig.compression.type = 'lz4'"), [GB; 3]).needed_bytes(), 0);
+}
+
+#[test]
+fn each_broker_must_hold_its_own_share() {
+    let backlog = format!("{LOAD}\n[[consumers]]\nname = 'c'\ntopics = ['t']\nbacklog = '2 GB'");
+    let max = "rate = 'max'\nrecord.size = '1 kB'";
+    for (topic, group, smallest, expected) in [
+        (TOPIC, LOAD, 41 * GB, ""),
+        (TOPIC, LOAD, 39 * GB, "broker 2: it writes about 36.0 GB there, 39.0 GB are free, and the reserve is 3.9 GB"),
+        ("partitions = 3\nreplication = 1", LOAD, 14 * GB, ""),
+        ("partitions = 1\nreplication = 1", LOAD, 14 * GB, "about 36.0 GB"),
+        ("partitions = 1\nassignment = [[1, 3]]", LOAD, MB, ""),
+        (TOPIC, &backlog, 4 * GB, ""),
+        (TOPIC, &backlog, 2 * GB, "about 2.0 GB"),
+        (TOPIC, max, 3 * GB, ""),
+        (TOPIC, max, GB, "faster than it could be stopped"),
+        (TOPIC, &format!("{max}\nrecords = 20000"), 48 * MB, ""),
+        ("partitions = 1000\nreplication = 3", "rate = '1/s'\nrecords = 1", 48 * MB, "about 32."),
+        (&format!("{TOPIC}\nconfig.segment.ms = 1000"), LOAD, 99 * GB, "36,000 log segments"),
+    ] {
+        let error = disk(topic, group, [500 * GB, smallest, 500 * GB]).rejection().map(|error| error.to_string()).unwrap_or_default();
+        assert!(error.contains(expected) && error.is_empty() == expected.is_empty(), "{topic}\n{group}\n{error}");
+    }
+}
+
+#[test]
+fn unknown_space_is_a_warning_with_the_bytes() {
+    let disk = disk(TOPIC, LOAD, [99 * GB, 0, 99 * GB]);
+    let expected = "the free disk space of broker 2 is unknown and cannot be watched (why); the run writes about 36.0 GB to a broker";
+    assert_eq!((disk.warnings(), disk.free_bytes(), disk.rejection().is_none()), (vec![expected.to_owned()], None, true));
+}
+
+#[test]
+fn a_command_keeps_the_reserve_of_the_fullest_volume() {
+    let budget = DiskBudget::default();
+    let directory = |(path, free): (&str, u64)| LogDir {
+        path: path.to_owned(),
+        topics: [].into(),
+        usable_bytes: Some(free),
+        total_bytes: Some(100 * GB),
+        sizes: [].into(),
+    };
+    let available = |free| budget.space(BrokerId(1), &[("/a", 90 * GB), ("/b", free)].map(directory)).unwrap().available();
+    assert_eq!([8 * GB, 5 * GB, 4 * GB].map(available), [4 * GB, GB, 0]);
+}
+
+const SLOW: Demand = Demand { expected_bytes: 0.0, bytes_max: f64::INFINITY, bytes_per_second_max: 1e6, segments: 0.0 };
+
+#[test]
+fn the_watch_stops_a_load_before_the_reserve_unless_its_end_is_known_to_come_first() {
+    // 100 MB/s on 10 GB: the reserve of 1 GB is less than 2 s away after 88 s.
+    for (bytes_max, expected) in [(f64::INFINITY, Some(89)), (8.9e9, None)] {
+        let mut watch = DiskWatch::default();
+        let stopped = (0..=89).find(|second| {
+            let space = Space { free: 10 * GB - second * 100 * MB, ..empty(10 * GB) };
+            watch.observe(Moment(second * 1_000_000), (BrokerId(1), Demand { bytes_max, ..SLOW }), space, [].into());
+            watch.reason_to_stop().is_some()
+        });
+        assert_eq!(stopped, expected);
+    }
+}
+
+#[test]
+fn what_a_follower_has_yet_to_fetch_counts_as_written() {
+    let mut watch = DiskWatch::default();
+    let mut observe = |broker, free, size| {
+        watch.observe(Moment(0), (BrokerId(broker), SLOW), empty(free), [(("t".into(), 0), size)].into());
+        watch.reason_to_stop()
+    };
+    // Replicas of an existing topic can differ from the start.
+    assert_eq!([observe(1, 100 * MB, 0), observe(2, 99 * GB, GB), observe(2, 99 * GB, GB + 50 * MB)], [None, None, None]);
+    assert!(observe(2, 99 * GB, GB + 51 * MB).unwrap().contains("broker 1: it has 51.0 MB left to replicate"));
+}
+
+#[test]
+fn an_unlimited_load_is_stopped_at_ten_thousand_segments() {
+    let mut watch = DiskWatch::of(&disk(&format!("{TOPIC}\nconfig.segment.bytes = 2000000"), "rate = 'max'", [99 * GB; 3]).estimate);
+    let is_stopped = [0, 20 * GB, 21 * GB].map(|size| {
+        watch.observe(Moment(0), (BrokerId(1), SLOW), empty(99 * GB), [(("t".into(), 0), size)].into());
+        watch.reason_to_stop().is_some()
+    });
+    assert_eq!(is_stopped, [false, false, true]);
+}
+
+#[test]
+fn the_longest_record_of_a_file_decides_how_fast_it_can_write() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let is_rejected = [1, 100_000].map(|last_bytes| {
+        std::fs::write(&file, "a\n".repeat(500) + &"a".repeat(last_bytes)).unwrap();
+        disk(TOPIC, &format!("rate = '1000/s'\nrecord.file = {:?}", file.path()), [200 * MB; 3]).rejection().is_some()
+    });
+    assert_eq!(is_rejected, [false, true]);
+}
