@@ -1,7 +1,10 @@
 //! `--bootstrap` and `chaos watch`, on a cluster that `chaos` did not start.
 
+pub(crate) mod canary;
 pub(crate) mod front;
 pub(crate) mod project;
+pub(crate) mod raw;
+mod sweep;
 
 use self::project::{Project, docker};
 use crate::program::text;

@@ -30,6 +30,8 @@ pub(crate) struct Project {
     ports: Vec<[u16; 5]>,
     /// The listener that `chaos` connects to.
     bootstrap: &'static str,
+    /// The size of the last node's log directory, which is then a tmpfs.
+    small_disk: Option<&'static str>,
     /// Holds plans, results and journals.
     pub(crate) folder: TempDir,
 }
@@ -44,12 +46,17 @@ impl Project {
     fn new(nodes: usize) -> Self {
         let sockets: Vec<_> = (0..nodes).map(|_| LISTENERS.map(|_| TcpListener::bind("127.0.0.1:0").unwrap())).collect();
         let ports = sockets.into_iter().map(|of_node| of_node.map(|socket| socket.local_addr().unwrap().port())).collect();
-        Self { name: run_id("compose").to_string(), ports, bootstrap: "CLIENT", folder: tempfile::tempdir().unwrap() }
+        Self { name: run_id("compose").to_string(), ports, bootstrap: "CLIENT", small_disk: None, folder: tempfile::tempdir().unwrap() }
     }
 
     /// Starts a project with a topic `orders` that chaos does not own.
     pub(crate) async fn start(nodes: usize) -> Self {
-        let project = Self::new(nodes);
+        Self::with_small_disk(nodes, None).await
+    }
+
+    pub(crate) async fn with_small_disk(nodes: usize, size: Option<&'static str>) -> Self {
+        let mut project = Self::new(nodes);
+        project.small_disk = size;
         (0..nodes).for_each(|node| project.create(node));
         project.write("client.properties", &Self::properties("app", "pencil", "truststore.jks"));
         project.when_ready().await
@@ -147,8 +154,13 @@ impl Project {
         .map(|(name, value)| format!("--label={name}={value}"));
         let image = image::candidates(kafka).into_iter().find(|image| !docker(&["images", "--quiet", image]).is_empty()).unwrap();
         let own = ["run", "--detach", "--network=host", "--env=CLUSTER_ID=4L6g3nShT-eMCtK--X86sw", &env_file, "--name", container];
+        let size = self.small_disk.filter(|_| container == self.container(self.ports.len() - 1));
+        let disk = size.map(|size| [format!("--tmpfs=/small:size={size},mode=1777"), "--env=KAFKA_LOG_DIRS=/small".to_owned()]);
         docker(
-            &own.into_iter().chain(labels.iter().chain([&image]).map(String::as_str)).chain(command.iter().copied()).collect::<Vec<_>>(),
+            &own.into_iter()
+                .chain(labels.iter().chain(disk.iter().flatten()).chain([&image]).map(String::as_str))
+                .chain(command.iter().copied())
+                .collect::<Vec<_>>(),
         );
     }
 

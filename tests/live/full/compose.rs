@@ -156,3 +156,49 @@ async fn an_ordinary_project_runs_without_the_data_of_the_users_database() {
     assert!(log.contains("found: overridden price=$5started\n") && log.contains("migrated\n"), "{log}");
     assert_eq!(fs::read_to_string(file("data/starts")).unwrap(), "started\n");
 }
+
+const SECURED: &str = r#"
+x-image: &image { image: "chaos-java-client:4.3.0", init: true }
+x-create: &create
+  <<: *image
+  entrypoint:
+    - sh
+    - -c
+    - >-
+      printf '%s\n' security.protocol=$$KAFKA_SECURITY_PROTOCOL sasl.mechanism=SCRAM-SHA-512
+      "sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username=u password=pencil;" >/tmp/p &&
+      exec java -cp '/opt/kafka/libs/*' org.apache.kafka.tools.TopicCommand --bootstrap-server kafka:9092 --command-config /tmp/p
+      --create --topic $$KAFKA_SECURITY_PROTOCOL
+services:
+  secured: { <<: *create, environment: { KAFKA_SASL_PASSWORD: pencil } }
+  plain: { <<: *create, environment: { KAFKA_SECURITY_PROTOCOL: PLAINTEXT } }
+  fragile:
+    <<: *image
+    volumes: ["state:/state"]
+    environment: { DB_PASSWORD: pencil }
+    entrypoint: [sh, -c, "until [ -e /state/started ]; do sleep 0.1; done; echo cannot use $$DB_PASSWORD; exit 7"]
+  billing:
+    <<: *image
+    user: root
+    volumes: ["state:/state"]
+    depends_on: { secured: { condition: service_completed_successfully }, plain: { condition: service_completed_successfully } }
+    entrypoint: [sh, -c, "touch /state/started; exec sleep 600"]
+volumes: { state: {} }
+"#;
+
+/// The application starts only if both `secured` and `plain` have created a topic.
+#[tokio::test]
+async fn other_services_get_the_applications_security_and_their_exit_is_reported() {
+    let _turn = support::turn(3).await;
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("compose.yaml");
+    fs::write(&file, SECURED).unwrap();
+    let plan = format!(
+        "name = 'compose'\ncluster = {{ nodes = 1 }}\nphases = {{ warmup = '1s', steady = '2s', recovery = '0s' }}\n\
+         [[apps]]\nname = 'app'\ncompose = {{ file = {file:?}, service = 'billing', with = ['secured', 'plain', 'fragile'] }}\n\
+         security = {{ protocol = 'SASL_SSL' }}\nstart-within = '5s'\ngrace = '1s'\n"
+    );
+    let results = run_text_once(&plan, &["--allow-exec"]);
+    let exits = results.run["warnings"].as_array().unwrap().iter().filter(|warning| warning.as_str().unwrap().contains("exited"));
+    assert_eq!(Vec::from_iter(exits), ["`app`: the service `fragile` exited with code 7: cannot use ********"]);
+}

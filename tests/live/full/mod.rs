@@ -20,6 +20,7 @@ mod safety;
 mod schemas;
 mod security;
 mod services;
+mod shared_cluster;
 mod shipped;
 mod surviving;
 mod throughput;
