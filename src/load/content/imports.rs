@@ -89,6 +89,8 @@ impl Importer<'_> {
         let nearby = Path::new(referrer).ancestors().skip(1).map(|directory| directory.join(name).to_string_lossy().into_owned());
         let declares = |path: &&String| self.files.text(path).is_ok_and(|text| (self.language.declares)(&text, reference));
         let by_id = self.spec.imports.iter().chain([&self.spec.schema_file]).find(declares).cloned();
-        by_id.or(listed).or_else(|| { nearby }.find(|path| self.files.exists(path)))
+        let by_path = listed.or_else(|| { nearby }.find(|path| self.files.exists(path)));
+        // Only an absolute URI identifies a schema by itself.
+        if reference.contains(':') { by_id.or(by_path) } else { by_path.or(by_id) }
     }
 }

@@ -60,7 +60,7 @@ fn respell_drafts(schema: &mut Value) {
     }
     match schema {
         Value::Object(fields) => {
-            fields.iter_mut().filter(|(name, _)| !DATA_KEYWORDS.contains(&name.as_str())).for_each(|(_, inner)| respell_drafts(inner))
+            fields.iter_mut().filter(|(name, _)| !DATA_KEYWORDS.contains(&name.as_str())).for_each(|(_, inner)| respell_drafts(inner));
         }
         Value::Array(items) => items.iter_mut().for_each(respell_drafts),
         _ => {}
@@ -97,7 +97,8 @@ fn referenced(path: &str, text: &str) -> Result<Vec<String>, ContentError> {
     let (schema, mut names, mut own) = (parse(path, text)?, Vec::new(), Vec::new());
     collect(&schema, "$ref", &mut names);
     collect(&schema, "$id", &mut own);
-    names.retain(|name| !name.is_empty() && !name.contains("://json-schema.org/") && !own.iter().any(|id| leads_to(name, id)));
+    let is_own = |name: &String| own.contains(name) || (!name.starts_with("../") && own.iter().any(|id| leads_to(name, id)));
+    names.retain(|name| !name.is_empty() && !name.contains("://json-schema.org/") && !is_own(name));
     names.sort();
     names.dedup();
     Ok(names)

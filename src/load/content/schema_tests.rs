@@ -158,6 +158,13 @@ fn a_listed_schema_is_found_by_its_id() {
 }
 
 #[test]
+fn a_file_of_the_same_name_in_the_directory_above_is_another_schema() {
+    let own = r#"{"$id":"https://example.com/v2/o.json","allOf":[{"$ref":"../o.json"}]}"#;
+    let encoder = load(SchemaFormat::Json, &[("v2/o.json", own), ("v2/../o.json", r#"{"type":"integer"}"#)]).unwrap();
+    assert_eq!(encoder.files.len(), 2);
+}
+
+#[test]
 fn each_spelling_of_a_draft_selects_its_keywords() {
     // `const` came with draft 6, and `prefixItems` with 2020-12.
     for (uri, accepted) in [
