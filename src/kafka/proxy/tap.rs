@@ -249,7 +249,7 @@ impl Tap {
             frame = replacement;
         }
         let bytes = frame.len();
-        if let Some(namespace) = &context.view.namespace {
+        if let Some(namespace) = &mut context.view.namespace {
             frame = namespace.filter(frame, call, &first.placeholders).map_err(CloseReason::Violation)?;
         }
         let fault = first.fault;
@@ -273,7 +273,7 @@ impl Tap {
         {
             owner.unauthorized(call.api, code);
         }
-        if let Some(namespace) = &mut context.view.namespace {
+        if let Some(namespace) = &context.view.namespace {
             frame = namespace.response(frame, call, &first.placeholders).map_err(CloseReason::Violation)?;
         }
         self.pending.pop_front();

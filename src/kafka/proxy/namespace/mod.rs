@@ -167,17 +167,16 @@ impl Namespace {
         }
     }
 
-    /// The broker's response without what others own, and with authorization errors for the placeholders.
-    pub(super) fn filter(&self, mut frame: Bytes, call: &Call, placeholders: &Placeholders) -> Result<Bytes, String> {
+    /// The broker's response without what others own, and with authorization errors for the placeholders. From now on, the
+    /// client may use the topic IDs in it, even if a fault then adds an error.
+    pub(super) fn filter(&mut self, mut frame: Bytes, call: &Call, placeholders: &Placeholders) -> Result<Bytes, String> {
         let Some((api, treatment)) = treatment(call) else { return Ok(frame) };
         if treatment == Response::Filtered {
             frame = self.without_foreign(&frame, api, call)?;
         }
-        if placeholders.is_empty() {
-            return Ok(frame);
-        }
         let body = &frame[4..];
         let spans = response_spans(body, api, call.version)?;
+        self.learn_topic_ids(&spans, body);
         let denial = |span: &Span| Some((span.parent.start, (span.parent.end, placeholders.0.get(&body[span.value.clone()])?.1)));
         let denials = BTreeMap::from_iter(spans.iter().filter_map(denial));
         replaced(&frame, &spans, |span| {
@@ -190,12 +189,11 @@ impl Namespace {
         })
     }
 
-    /// A filtered response with the client's names. From now on, the client may use the topic IDs in it.
-    pub(super) fn response(&mut self, frame: Bytes, call: &Call, placeholders: &Placeholders) -> Result<Bytes, String> {
+    /// A filtered response with the client's names.
+    pub(super) fn response(&self, frame: Bytes, call: &Call, placeholders: &Placeholders) -> Result<Bytes, String> {
         let Some((api, _)) = treatment(call) else { return Ok(frame) };
         let body = &frame[4..];
         let spans = response_spans(body, api, call.version)?;
-        self.learn_topic_ids(&spans, body);
         replaced(&frame, &spans, |span| {
             let value = &body[span.value.clone()];
             if let Some((original, _)) = placeholders.0.get(value) {

@@ -205,6 +205,19 @@ fn only_the_ids_that_a_broker_has_reported_for_own_topics_reach_it() {
     assert_eq!(results, [(foreign, 29), (own, 0), (repeated, 29)]);
 }
 
+/// The Java client keeps the ID of a topic that has an error.
+#[test]
+fn an_injected_metadata_error_does_not_make_an_own_id_foreign() {
+    let (mut connection, id) = (connection(), Uuid::from_u128(1));
+    connection.rules.replace_step_rule(Some(Rule::always(Fault::Error { api: 3, code: ErrorCode(3) })));
+    let topic = metadata_response::MetadataResponseTopic::default().with_name(Some(name("t7-orders"))).with_topic_id(id);
+    let frame =
+        connection.exchange(12, &MetadataRequest::default().with_topics(None), &MetadataResponse::default().with_topics(vec![topic]));
+    assert_eq!(decoded::<MetadataRequest>(&frame, 12).topics[0].error_code, 3);
+    let request = FetchRequest::default().with_topics(vec![fetch_request::FetchTopic::default().with_topic_id(id)]);
+    assert_eq!(forwarded_by(&mut connection, 13, &request), request);
+}
+
 #[test]
 fn every_api_has_an_entry_or_is_one_between_brokers() {
     let absent = Vec::from_iter(ApiKey::iter().map(|api| api as i16).filter(|api| Namespace::versions(*api).is_none()));
