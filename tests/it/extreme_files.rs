@@ -40,9 +40,11 @@ fn json_schemas() {
 
 #[test]
 fn protobuf_schemas() {
+    let (code, output) = with_schema("protobuf", &"message A {".repeat(50_000), "{}");
+    assert!(code == Some(2) && output.contains("recursion limit for nested messages"), "{output}");
     let option = format!("option (x) = {{ {}{} }};", "a <".repeat(100_000), ">".repeat(100_000));
     let extension = "import 'google/protobuf/descriptor.proto'; extend google.protobuf.FileOptions { M x = 50000; }";
-    for part in ["message A {".repeat(50_000), format!("package {}a;", "a.".repeat(100_000)), format!("{extension} {option}")] {
+    for part in [format!("package {}a;", "a.".repeat(100_000)), format!("{extension} {option}")] {
         assert_exceeded(with_schema("protobuf", &format!("syntax = 'proto3'; {part} message M {{ M a = 1; }}"), "{}"));
     }
 }
