@@ -3,7 +3,7 @@
 use crate::existing::canary::{acl, quota};
 use crate::existing::plan;
 use crate::existing::project::{Project, docker};
-use crate::program::text;
+use crate::program::{run_text_once, text};
 use crate::support;
 
 const PYTHON: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/out/confluent-kafka/bin/python");
@@ -121,4 +121,17 @@ async fn readers_wait_for_a_quota_and_missing_acls_and_a_dead_cluster_are_named(
     docker(&["kill", &project.container(0)]);
     running.wait_for("no broker has responded for 60 s");
     assert_eq!(running.end().0.code(), Some(3));
+}
+
+/// An audit that waited for the log to stop growing would outlast the test.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_audit_ends_while_a_service_keeps_writing() {
+    let _turn = support::turn(2).await;
+    let service = format!(
+        "[audit]\nwithin = '1h'\n[[helper]]\nname = 'writer'\nready = {{ output = 'started' }}\nenv = {{ SERVERS = '{{bootstrap}}' }}\n\
+         command = ['sh', '-c', 'echo started; exec {PYTHON} {EXAMPLES}/producer.py t']\n[cluster]\nnodes = 1"
+    );
+    let results = run_text_once(&(load("replication = 1", "rate = '10/s'", "5s") + &service), &["--allow-exec"]);
+    let audit = &results.run["audit"];
+    assert!(audit["totals"]["found"] == 50 && audit["foreign"].as_u64() > Some(0), "{audit}");
 }
