@@ -53,6 +53,8 @@ name = "steady"
 count = 2
 topics = ["orders"]
 rate = "20/s"
+# After `recreate-topic`, a batch that overtakes the rejected first one would stall its partition (KAFKA-15591).
+config = { "max.in.flight.requests.per.connection" = 1 }
 
 [phases]
 warmup = "1s"
