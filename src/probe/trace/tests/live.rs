@@ -48,10 +48,12 @@ async fn every_discovered_broker_is_queried_once() {
 
 #[tokio::test(start_paused = true)]
 async fn frozen_stopped_and_half_open_nodes_do_not_delay_the_round() {
-    let (_state, [one, two, three]) = cluster().await;
+    let (state, [one, two, three]) = cluster().await;
     two.freeze(true);
-    let gone = three.host_port();
     three.stop().await;
+    // Another listener could take the port that the broker has released.
+    let (_socket, gone) = crate::clock::loopback::closed_port();
+    state.lock().unwrap().brokers.insert(3, gone.port);
     // Accepts connections into its backlog and never reads.
     let half_open = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let half_open = HostPort::new("127.0.0.1", half_open.local_addr().unwrap().port());
