@@ -103,12 +103,14 @@ pub(super) async fn run_on(
         warnings.extend(remarks.warnings);
     }
     notes.iter().for_each(|note| screen.note(Tone::Plain, note));
+    let mut disk = disk::DiskUse::default();
     if let Some(existing) = options.site.existing {
         tokio::select! {
-            admitted = disk::admit(&options.plan, &contents, existing, screen) => warnings.extend(admitted?),
+            admitted = disk::admit(&options.plan, &contents, existing, screen) => disk = admitted?,
             () = stop.requested() => {}
         }
     }
+    warnings.extend(disk.warnings());
     if !contents::awaits_services(&options.plan) {
         contents::resolve_schema_ids(&options.plan, &contents).await?;
     }
@@ -138,6 +140,7 @@ pub(super) async fn run_on(
         stop,
         workloads,
         contents,
+        disk,
         fleet,
         warnings,
         program_warnings: Warnings::default(),
@@ -181,6 +184,8 @@ struct Run<'a> {
     stop: &'a Stop,
     workloads: Vec<Box<dyn Workload + 'a>>,
     contents: Contents,
+    /// What was admitted on an existing cluster.
+    disk: disk::DiskUse,
     fleet: Option<Fleet>,
     warnings: Vec<String>,
     program_warnings: Warnings,
@@ -329,8 +334,8 @@ impl Run<'_> {
         topics::require_existing(&admin, plan).await?;
         topics::create(&admin, cluster.nodes(), &plan.topics).await?;
         let first_topic = plan.topics.first().map(|topic| &topic.name).or(plan.existing_topics.first());
-        if let Some((existing, topic)) = self.options.site.existing.zip(first_topic) {
-            existing.endpoint.check_lists(&existing.survey, topic).await?;
+        if let Some(existing) = self.options.site.existing {
+            existing.endpoint.check_lists(&existing.survey, first_topic).await?;
         }
         let mut found = cluster.warnings();
         if self.is_existing {

@@ -159,9 +159,7 @@ impl Existing {
         let (plan, _) = self.runtime(plan, &self.run_id()?)?;
         let admin = self.endpoint.admin(self.survey.listeners());
         topics::require_existing(&admin, &plan).await?;
-        if let Some(topic) = plan.existing_topics.first() {
-            self.endpoint.check_lists(&self.survey, topic).await?;
-        }
+        self.endpoint.check_lists(&self.survey, plan.existing_topics.first()).await?;
         topics::validate(&admin, &plan.topics).await
     }
 

@@ -125,6 +125,9 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     // The printed plan does not depend on today's free space.
     let printed = plans.text(&Variation::PLAN)?;
     plans.sets.splice(..0, fitting.map(record_limit));
+    let in_force = plans.parsed(&Variation::PLAN)?.plan.profiles;
+    // `--set` can replace the limit.
+    let fitting = fitting.filter(|_| in_force.values().any(|profile| profile.records == fitting));
     if arguments.dry_run {
         let found = DryRun::of(&plans.parsed(&Variation::PLAN)?.plan, site.existing, permissions).await?;
         super::plan::print_notes(&first.warnings);

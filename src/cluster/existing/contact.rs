@@ -1,5 +1,6 @@
 //! Notices that a cluster has died, and that a bootstrap server belongs to another one. Read-only.
 
+use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -73,17 +74,23 @@ impl Contact {
 
 impl ClusterEndpoint {
     /// Checks that each bootstrap server that responds lists the topic as the advertised brokers do. Cluster IDs are not unique.
-    pub(crate) async fn check_lists(&self, survey: &Survey, topic: &TopicName) -> Result<(), ClusterError> {
+    /// Without a topic, they must have one in common, unless neither has any.
+    pub(crate) async fn check_lists(&self, survey: &Survey, topic: Option<&TopicName>) -> Result<(), ClusterError> {
         let (admin, advertised) = (self.admin(Vec::new()), survey.listeners());
-        let id_in = |view: ClusterView| view.topic(topic).filter(|found| found.error.is_none()).map(|found| found.id);
-        let topics = Some(std::slice::from_ref(topic));
+        let ids_in = |view: ClusterView| {
+            BTreeSet::from_iter(view.topics.into_iter().filter(|one| one.error.is_none()).map(|one| (one.name, one.id)))
+        };
+        let topics = topic.map(std::slice::from_ref);
+        let subject = topic.map_or("the topics".to_owned(), |topic| format!("the topic {topic}"));
         for server in self.bootstrap.iter().filter(|server| !advertised.contains(server)) {
             let (broker, deadline) = (&advertised[0], self.clock.now() + LISTING_TIMEOUT);
-            let expected = admin.metadata_of(broker, topics).await.map(id_in).map_err(|error| ClusterError::unusable(error.to_string()))?;
-            while admin.metadata_of(server, topics).await.is_ok_and(|view| id_in(view) != expected) {
+            let expected =
+                admin.metadata_of(broker, topics).await.map(ids_in).map_err(|error| ClusterError::unusable(error.to_string()))?;
+            let agrees = |found: BTreeSet<_>| found == expected || !found.is_disjoint(&expected);
+            while admin.metadata_of(server, topics).await.is_ok_and(|view| !agrees(ids_in(view))) {
                 if self.clock.now() >= deadline {
                     return Err(ClusterError::unusable(format!(
-                        "{server} does not list the topic {topic} of the advertised broker {broker}, so they are in two clusters with one \
+                        "{server} does not list {subject} of the advertised broker {broker}, so they are in two clusters with one \
                          ID, or its metadata is stale\n  check --bootstrap, and the `advertised.listeners` of {server}"
                     )));
                 }
@@ -111,10 +118,12 @@ mod tests {
         advertised_state.lock().unwrap().topics.insert("new".into(), vec![vec![1]]);
         let endpoint = endpoint(named.host_port());
         let survey = endpoint.survey().await.unwrap();
-        let error = endpoint.check_lists(&survey, &"new".into()).await.unwrap_err();
+        let error = endpoint.check_lists(&survey, Some(&"new".into())).await.unwrap_err();
         assert!(error.to_string().contains("two clusters with one ID") && !error.is_request_fault(), "{error}");
+        endpoint.check_lists(&survey, None).await.unwrap_err();
         named_state.lock().unwrap().topics.insert("new".into(), vec![vec![1]]);
-        endpoint.check_lists(&survey, &"new".into()).await.unwrap();
+        endpoint.check_lists(&survey, None).await.unwrap();
+        endpoint.check_lists(&survey, Some(&"new".into())).await.unwrap();
     }
 
     /// Runs in virtual time.

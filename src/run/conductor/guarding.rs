@@ -14,10 +14,11 @@ impl Run<'_> {
     /// A run that a guard stops writes its results, and then returns the reason as an error, which also ends any series of runs.
     pub(super) async fn measure_guarded(&self, cluster: &Arc<dyn Deployment>) -> Result<RunResults, RunError> {
         let plan = &self.options.plan;
+        let existing = self.options.site.existing.map(|existing| (existing, &self.disk));
         let mut measuring = Box::pin(self.measure(cluster));
         let reason = tokio::select! {
             biased;
-            Some(reason) = disk::watch(plan, &self.contents, &**cluster, self.options.site.existing, self.clock) => reason,
+            Some(reason) = disk::watch(plan, &self.contents, &**cluster, existing, self.clock) => reason,
             // An outage of any length is what a watch measures.
             Some(reason) = cluster.until_lost(), if plan.watch.is_none() => reason,
             measured = &mut measuring => return measured,

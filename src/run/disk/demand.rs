@@ -61,8 +61,10 @@ pub(super) struct Estimate {
     pub(super) value_bytes: f64,
     /// The largest record on disk.
     pub(super) record_bytes_max: f64,
-    /// A producer writes as fast as it can until the run ends.
-    pub(super) is_unlimited: bool,
+    /// The values that the producers send, before compression. Infinite if one sends as fast as it can until the run ends.
+    pub(super) sent_bytes: f64,
+    /// The producers go on beyond `sent_bytes` until a backlog is drained.
+    pub(super) has_backlog: bool,
     /// Programs or consumer groups write an unknown amount.
     pub(super) has_other_writers: bool,
     /// The topics that the run may write, with their numbers of partitions.
@@ -172,12 +174,14 @@ impl Estimate {
         loads: &mut BTreeMap<TopicName, TopicLoad>,
     ) {
         let profile = plan.profile(&group.name);
-        let (value_bytes, record_bytes) = match content {
-            Some(content) => sampled_sizes(group, content),
-            None => {
-                let ratio = profile.compression_ratio.filter(|_| group.compresses()).unwrap_or(1.0);
-                (profile.mean_size_bytes(group.record.size_bytes) * ratio, profile.max_size_bytes.unwrap_or(group.record.size_bytes) as f64)
-            }
+        let size = group.record.size_bytes;
+        let generated = (profile.mean_size_bytes(size), profile.max_size_bytes.unwrap_or(size) as f64);
+        let (uncompressed_bytes, record_bytes) = content.map_or(generated, sampled_sizes);
+        let value_bytes = match content {
+            _ if !group.compresses() => uncompressed_bytes,
+            // The ratio is unknown, so only the watch can judge these.
+            Some(_) => 0.0,
+            None => uncompressed_bytes * profile.compression_ratio.unwrap_or(1.0),
         };
         let record_bytes = record_bytes + RECORD_OVERHEAD_BYTES;
         // Such a run ends when its backlog is drained, however long its phases are.
@@ -191,7 +195,9 @@ impl Estimate {
         };
         let planned_seconds = forecast.sends_for.as_secs_f64();
         let seconds_at = |rate: f64| records.map_or(planned_seconds, |records| planned_seconds.min(records / rate));
-        self.is_unlimited |= records.is_none() && forecast.records_per_second.is_none();
+        let sent = records.or(forecast.records_per_second.map(|rate| rate * planned_seconds));
+        self.sent_bytes += sent.map_or(f64::INFINITY, |records| records * uncompressed_bytes);
+        self.has_backlog |= backlog.is_some();
         self.record_bytes_max = self.record_bytes_max.max(record_bytes);
         let records_max = profile.records.map_or(f64::INFINITY, |all| all as f64);
         let topics = group.topics.len() as f64;
@@ -212,8 +218,8 @@ fn share(replicas: f64, brokers: usize, topics: usize) -> f64 {
     (replicas * topics as f64 / brokers as f64).ceil() / topics as f64
 }
 
-/// The mean size of a value, or 0 if the producer compresses it by an unknown ratio, and the largest size with its key and headers.
-fn sampled_sizes(group: &ProducerSpec, content: &Content) -> (f64, f64) {
+/// The mean size of a value, and the largest size with its key and headers.
+fn sampled_sizes(content: &Content) -> (f64, f64) {
     let mut writer = Writer::new(content, 1, ProducerIndex(0));
     let (mut value_bytes, mut record_bytes) = (0, content.record_bytes_max().unwrap_or(0));
     for sequence in 0..SIZE_SAMPLES {
@@ -224,5 +230,5 @@ fn sampled_sizes(group: &ProducerSpec, content: &Content) -> (f64, f64) {
             record_bytes = record_bytes.max(record.value.len() + record.key.map_or(0, <[u8]>::len) + headers);
         }
     }
-    (if group.compresses() { 0.0 } else { value_bytes as f64 / SIZE_SAMPLES as f64 }, record_bytes as f64)
+    (value_bytes as f64 / SIZE_SAMPLES as f64, record_bytes as f64)
 }

@@ -42,6 +42,8 @@ pub(crate) struct DiskUse {
     brokers: Vec<BrokerDisk>,
     /// Of the disk that the brokers of a new cluster will share.
     engine_space: Option<Space>,
+    /// Of all brokers of a running cluster.
+    free_bytes: Option<u64>,
     delete_delay: Duration,
 }
 
@@ -97,7 +99,8 @@ impl DiskUse {
             BrokerDisk { id: *id, listener: listener.clone(), demand, space: space.clone(), sharers }
         };
         let brokers = spaces.iter().map(disk).filter(|broker| broker.demand.bytes_max > 0.0 || estimate.has_other_writers).collect();
-        Self { estimate, brokers, ..Self::default() }
+        let free_bytes = spaces.iter().map(|(.., space)| Some(space.as_ref().ok()?.free)).sum();
+        Self { estimate, brokers, free_bytes, ..Self::default() }
     }
 
     fn reported(&self) -> impl Iterator<Item = (&BrokerDisk, Space)> {
@@ -111,8 +114,7 @@ impl DiskUse {
 
     /// The sum over each broker's fullest volume.
     pub(crate) fn free_bytes(&self) -> Option<u64> {
-        let of_brokers: Option<u64> = self.brokers.iter().map(|broker| Some(broker.space.as_ref().ok()?.free)).sum();
-        if self.brokers.is_empty() { self.engine_space.map(|space| space.free) } else { of_brokers }
+        self.free_bytes.or(self.engine_space.map(|space| space.free))
     }
 
     /// By how much the load could be multiplied and still fit.
@@ -150,15 +152,19 @@ impl DiskUse {
         }
         let unknown = Vec::from_iter(self.brokers.iter().filter(|broker| broker.space.is_err()));
         if let Some(why) = unknown.first().and_then(|broker| broker.space.as_ref().err()) {
-            let most = bytes(unknown.iter().map(|broker| broker.demand.expected_bytes as u64).max().unwrap_or(0));
-            let amount = match self.estimate {
-                Estimate { is_unlimited: true, .. } => "as much as the brokers accept until it ends".to_owned(),
-                Estimate { has_other_writers: true, .. } => format!("about {most} to a broker, and its programs an unknown amount"),
-                _ => format!("about {most} to a broker"),
+            let Estimate { sent_bytes, has_backlog, has_other_writers, .. } = self.estimate;
+            let mut amount = if sent_bytes.is_finite() {
+                format!("about {} of values before compression and replication", bytes(sent_bytes as u64))
+            } else {
+                "as much as the brokers accept until it ends".to_owned()
             };
+            amount.extend(has_backlog.then_some(", and more until its backlog is drained"));
+            amount.extend(has_other_writers.then_some(", and its programs an unknown amount"));
             let ids = listed(&Vec::from_iter(unknown.iter().map(|broker| broker.id)));
             let noun = if unknown.len() == 1 { "broker" } else { "brokers" };
-            warnings.push(format!("the free disk space of {noun} {ids} is unknown and cannot be watched ({why}); the run writes {amount}"));
+            warnings.push(format!(
+                "the free disk space of {noun} {ids} is unknown ({why}), and is not watched while that lasts; the run writes {amount}"
+            ));
         }
         warnings
     }
@@ -194,15 +200,15 @@ async fn layout(admin: &Admin, brokers: &[(BrokerId, HostPort)], plan: &Scenario
     layout
 }
 
-/// Checks that the load fits on an existing cluster, and returns the warnings.
-pub(super) async fn admit(plan: &Scenario, contents: &Contents, existing: &Existing, screen: &Screen) -> Result<Vec<String>, ClusterError> {
+/// Checks that the load fits on an existing cluster.
+pub(super) async fn admit(plan: &Scenario, contents: &Contents, existing: &Existing, screen: &Screen) -> Result<DiskUse, ClusterError> {
     let clock = &existing.endpoint.clock;
     let (began, mut is_announced) = (clock.now(), false);
     loop {
         let disk = DiskUse::of(plan, contents, Some(existing)).await;
         let timeout = disk.delete_delay + DELETION_TIMEOUT;
         if !disk.awaits_deletion() || plan.topics.is_empty() || clock.now().since(began) > timeout {
-            return disk.rejection().map_or_else(|| Ok(disk.warnings()), Err);
+            return disk.rejection().map_or(Ok(disk), Err);
         }
         if !std::mem::replace(&mut is_announced, true) {
             screen.note(
@@ -219,7 +225,7 @@ pub(super) async fn watch(
     plan: &Scenario,
     contents: &Contents,
     cluster: &dyn Cluster,
-    existing: Option<&Existing>,
+    existing: Option<(&Existing, &DiskUse)>,
     clock: &Clock,
 ) -> Option<String> {
     // Such a plan fills its brokers on purpose.
@@ -227,8 +233,11 @@ pub(super) async fn watch(
         return None;
     }
     let admin = Admin::new(Vec::new(), cluster.access().clients.named("chaos-admin"), clock.clone()).with_call_timeout(POLL_TIMEOUT);
+    if let Some((existing, admitted)) = existing {
+        return admitted.watch(&admin, &existing.disk_budget, clock).await;
+    }
     let brokers =
         cluster.nodes().iter().filter(|node| !node.joins_later).filter_map(|node| Some((node.id, node.client_listener.clone()?))).collect();
-    let budget = existing.map(|existing| existing.disk_budget.clone()).unwrap_or_default();
+    let budget = DiskBudget::default();
     DiskUse::on(&admin, brokers, plan, contents, &budget).await.watch(&admin, &budget, clock).await
 }

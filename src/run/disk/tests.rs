@@ -81,9 +81,41 @@ fn each_broker_must_hold_its_own_share() {
 
 #[test]
 fn unknown_space_is_a_warning_with_the_bytes() {
-    let disk = disk(TOPIC, LOAD, [99 * GB, 0, 99 * GB]);
-    let expected = "the free disk space of broker 2 is unknown and cannot be watched (why); the run writes about 36.0 GB to a broker";
-    assert_eq!((disk.warnings(), disk.free_bytes(), disk.rejection().is_none()), (vec![expected.to_owned()], None, true));
+    let retained = format!("{TOPIC}\nconfig.retention.ms = 1000");
+    for (topic, group, amount) in [
+        (TOPIC, LOAD, "about 36.0 GB of values"),
+        (&retained, LOAD, "about 36.0 GB of values"),
+        // 36 million IDs of 36 bytes.
+        (TOPIC, "rate = '1000/s'\nrecord.template = '{id}'\nconfig.compression.type = 'lz4'", "about 1.2 GB of values"),
+        (TOPIC, "closed = { wait = '1s', every = '10ms' }\nrecord.size = '1 kB'", "about 3.6 GB of values"),
+        (TOPIC, "rate = 'max'", "as much as the brokers accept"),
+    ] {
+        let disk = disk(topic, group, [99 * GB, 0, 99 * GB]);
+        let warning = disk.warnings().concat();
+        assert!(warning.starts_with("the free disk space of broker 2 is unknown (why)") && warning.contains(amount), "{warning}");
+        assert_eq!((disk.free_bytes(), disk.rejection().is_none()), (None, true));
+    }
+}
+
+#[test]
+fn the_free_space_includes_brokers_that_get_nothing() {
+    assert_eq!(disk("partitions = 1\nassignment = [[1]]", LOAD, [GB; 3]).free_bytes(), Some(3 * GB));
+}
+
+#[test]
+fn the_fullest_broker_decides_how_many_records_fit() {
+    // 1.1 GB above the reserve, and 100 bytes beside each value.
+    assert_eq!(disk(TOPIC, LOAD, [9 * GB, 2_100 * MB, 9 * GB]).records_that_fit(), Some(1e6));
+}
+
+#[test]
+fn a_run_waits_only_for_space_that_the_command_had_at_first() {
+    let waits = [(99, 99), (40, 99), (40, 40)].map(|(free, first_free)| {
+        let mut disk = disk(TOPIC, LOAD, [99 * GB; 3]);
+        disk.brokers[1].space = Ok(Space { total: 100 * GB, free: free * GB, first_free: first_free * GB });
+        disk.awaits_deletion()
+    });
+    assert_eq!(waits, [false, true, false]);
 }
 
 #[test]

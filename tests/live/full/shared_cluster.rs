@@ -109,7 +109,11 @@ async fn readers_wait_for_a_quota_and_missing_acls_and_a_dead_cluster_are_named(
     project.succeed(3, &acl((2, "chaos-"), 2)).await;
     project.write("client.properties", &Project::properties("stranger", "pencil", "truststore.jks"));
     support::until("the broker has the ACL", || project.chaos("run p.toml --dry-run").output().unwrap().status.success()).await;
-    project.assert_ends("run p.toml --dry-run", 0, "(the user lacks the Describe ACL on the cluster); the run writes about 20.0 MB");
+    project.assert_ends(
+        "run p.toml --dry-run",
+        0,
+        "(the user lacks the Describe ACL on the cluster), and is not watched while that lasts; the run writes about 20.0 MB",
+    );
     let missing = "a run needs Describe, Read and Delete on groups with the prefix `chaos-`";
     project.write("group.toml", &plan("[[consumer-groups]]\nname = 'billing'\ntopics = ['orders']"));
     project.assert_ends("run group.toml", 3, missing);
