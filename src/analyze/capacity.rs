@@ -1,6 +1,7 @@
 //! The search for the highest load at which a plan passes. Pure.
 //!
 //! The load is doubled until a run does not pass, and the remaining interval is then bisected. An inconclusive run is repeated once.
+//! A run that has passed is repeated if the cluster has since been overloaded at a lower throughput, as happens when a burst ends.
 
 use serde::Serialize;
 
@@ -52,6 +53,9 @@ pub(crate) struct SearchRun {
     pub(crate) latency_p99_us: Option<u64>,
     pub(crate) longest_outage_ms: i64,
     pub(crate) expectations: Vec<ExpectationFinding>,
+    /// The throughput at the end of the baseline, if a queue was growing.
+    #[serde(skip)]
+    pub(crate) overloaded_at: Option<f64>,
 }
 
 impl SearchRun {
@@ -59,11 +63,12 @@ impl SearchRun {
         let own = findings.groups.iter().filter(|group| group.engine != APP_ENGINE);
         let unsent: u64 = own.map(|group| group.totals.due.saturating_sub(group.totals.sent)).sum();
         let limit = diagnosis.reason_codes.iter().position(|code| matches!(code.class, Class::GeneratorLimit | Class::GeneratorLate));
+        let overload = diagnosis.overload.as_ref();
         let reason = |at: usize| findings.reasons.get(at).cloned();
         let (outcome, reason) = match findings.verdict {
             // The plan may have no expectation about unsent records, but the cluster did not sustain this load.
             Verdict::Pass if unsent > 0 => (Outcome::Failed, Some(format!("{} records were due but never sent", grouped(unsent)))),
-            Verdict::Pass => (Outcome::Passed, None),
+            Verdict::Pass => overload.map_or((Outcome::Passed, None), |overload| (Outcome::Failed, Some(overload.reason.clone()))),
             Verdict::Fail | Verdict::Hang => (Outcome::Failed, reason(0)),
             Verdict::Unknown | Verdict::Interrupted => {
                 limit.map_or((Outcome::Unknown, reason(0)), |at| (Outcome::GeneratorLimit, reason(at)))
@@ -78,6 +83,7 @@ impl SearchRun {
             latency_p99_us: diagnosis.traffic.baseline.latency.and_then(Quantiles::reliable_p99_us),
             longest_outage_ms: diagnosis.incidents.iter().map(|incident| incident.longest_outage_ms).max().unwrap_or(0),
             expectations: findings.expectations.clone(),
+            overloaded_at: overload.map(|overload| overload.final_per_second),
         }
     }
 
@@ -125,10 +131,17 @@ impl Search {
             // The result is unknown for a reason other than the load.
             (None, Some(limit)) if limit.outcome == Outcome::Unknown => None,
             (None, Some(limit)) => Some(limit.load / 2).filter(|load| *load >= (self.from / LOWEST_DIVISOR).max(1)),
+            (Some(passed), Some(_)) if self.is_outdated(passed) => Some(passed),
             (Some(passed), Some(limit)) => {
                 (limit.load - passed > (passed * self.precision_percent / 100).max(1)).then(|| passed.midpoint(limit.load))
             }
         }
+    }
+
+    /// Whether a later run was overloaded below the throughput with which this load has passed.
+    fn is_outdated(&self, load: u64) -> bool {
+        let Some(at) = self.runs.iter().rposition(|run| run.load == load) else { return false };
+        self.runs[at..].iter().any(|later| later.overloaded_at.zip(self.runs[at].records_per_second).is_some_and(|(now, then)| now < then))
     }
 
     pub(crate) fn conclusion(&self) -> [String; 2] {
@@ -177,6 +190,7 @@ pub(crate) mod tests {
                 records_per_second: Some(load as f64),
                 latency_p99_us: None,
                 longest_outage_ms: 0,
+                overloaded_at: None,
                 expectations: vec![ExpectationFinding { text, value, met: Some(load <= 500), value_in_words, unknown: None }],
             });
         }
@@ -214,6 +228,19 @@ pub(crate) mod tests {
             let [found, why] = search.conclusion();
             assert!(found == capacity && why.contains(detail), "{found}. {why}");
         }
+    }
+
+    #[test]
+    fn loads_that_passed_during_a_burst_are_run_again() {
+        let sample = run_search(up_to(100, Outcome::Failed));
+        let mut search = Search { runs: Vec::new(), ..sample.clone() };
+        while let Some(load) = search.next() {
+            let capacity = if search.runs.len() < 4 { 9_000 } else { 250 };
+            let (outcome, overloaded_at) = if load <= capacity { (Outcome::Passed, None) } else { (Outcome::Failed, Some(250.0)) };
+            let records_per_second = Some(load.min(capacity) as f64);
+            search.runs.push(SearchRun { load, outcome, overloaded_at, records_per_second, ..sample.runs[0].clone() });
+        }
+        assert_eq!(search.bounds().0, Some(250));
     }
 
     #[test]

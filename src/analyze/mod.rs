@@ -317,6 +317,7 @@ impl Analysis {
             workers,
             step_labels: self.labels.findings(&self.settings),
             load_test: self.load_test(),
+            overload: self.load_test.overload(),
             backlogs: self.load_test.backlogs(),
             has_feeder: self.has_feeder(),
             deleted_topics: self.deleted_topics(),

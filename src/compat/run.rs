@@ -52,6 +52,7 @@ pub async fn run(request: &Request, screen: &Screen, clock: &Clock, stop: &Stop)
         lent: request.lent.clone().map(|cluster| cluster as _),
         request_log,
         metrics,
+        handover: None,
     };
     run_at(&options, screen, clock, stop).await
 }

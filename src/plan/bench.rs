@@ -5,15 +5,22 @@ use std::time::Duration;
 
 use toml_edit::{InlineTable, Value};
 
+use super::Scenario;
 use super::units::{RATE_MAX, show_duration, show_size};
+use crate::ids::BrokerId;
 use crate::model::EngineKind;
 use crate::model::secret::is_secret;
 use crate::properties::{consumer_config, is_security, producer_config};
 
 const TOPIC: &str = "bench";
 const PRODUCERS: &str = "writer";
+const CONSUMERS: &str = "reader";
 const PARTITIONS_PER_BROKER: usize = 2;
 const REPLICAS: usize = 3;
+/// What the benchmark tries. The largest batch is below a broker's default `message.max.bytes`.
+const TRIED_BATCH_BYTES: [u32; 2] = [262_144, 1_000_000];
+const TRIED_CLIENTS: [u32; 6] = [2, 4, 8, 16, 32, 64];
+const TRIED_PARTITIONS_PER_BROKER: [usize; 2] = [8, 32];
 /// A JVM needs about this long to compile the code that serves the load.
 const WARMUP: Duration = Duration::from_secs(12);
 const DURATION: Duration = Duration::from_secs(5);
@@ -58,6 +65,8 @@ pub(crate) struct Workload {
     pub(crate) backlog_bytes: Option<u64>,
     pub(crate) warmup: Option<Duration>,
     pub(crate) duration: Option<Duration>,
+    /// Whether the user has chosen the number of producers, and that of consumers.
+    pub(crate) has_given_counts: [bool; 2],
     properties: BTreeMap<(Owner, String), String>,
 }
 
@@ -81,6 +90,7 @@ impl Default for Workload {
             backlog_bytes: None,
             warmup: None,
             duration: None,
+            has_given_counts: [false; 2],
             properties: BTreeMap::new(),
         }
     }
@@ -185,13 +195,30 @@ impl Workload {
             (self.engine == EngineKind::Java).then(|| "engine = \"java\"".to_owned()),
             self.backlog_bytes.map(|bytes| format!("backlog = \"{}\"", show_size(bytes))),
         ];
-        format!("\n[[consumers]]\nname = \"reader\"\n{}{}", joined(lines), self.config(Owner::Consumer))
+        format!("\n[[consumers]]\nname = \"{CONSUMERS}\"\n{}{}", joined(lines), self.config(Owner::Consumer))
     }
 
     fn config(&self, owner: Owner) -> String {
         let own = self.properties.iter().filter(|((of, _), _)| *of == owner);
         let config = InlineTable::from_iter(own.map(|((_, name), value)| (name, value)));
         if config.is_empty() { String::new() } else { format!("config = {config}\n") }
+    }
+
+    /// Rising batch sizes, numbers of clients and numbers of partitions, as assignments of `--set`. They change no given number.
+    pub(crate) fn tunings(&self, brokers: usize) -> [Vec<Vec<String>>; 3] {
+        // librdkafka's default is the largest size already.
+        let has_size = self.engine == EngineKind::Librdkafka;
+        let batches = TRIED_BATCH_BYTES
+            .map(|size| Vec::from_iter((!has_size).then(|| format!("producers.{PRODUCERS}.config.\"batch.size\"={size}"))));
+        let clients = TRIED_CLIENTS.map(|count| {
+            let producers = (!self.has_given_counts[0]).then(|| format!("producers.{PRODUCERS}.count={count}"));
+            let consumers = (!self.has_given_counts[1] && self.groups > 0).then(|| format!("consumers.{CONSUMERS}.count={count}"));
+            producers.into_iter().chain(consumers).collect()
+        });
+        let is_open = self.partitions.is_none() && self.existing_topic.is_none();
+        let partitions =
+            TRIED_PARTITIONS_PER_BROKER.map(|each| Vec::from_iter(is_open.then(|| format!("topic.{TOPIC}.partitions={}", each * brokers))));
+        [batches.into(), clients.into(), partitions.into()]
     }
 
     /// The properties of clients or topics that the plan does not have.
@@ -207,6 +234,27 @@ impl Workload {
 
 fn joined<const N: usize>(lines: [Option<String>; N]) -> String {
     lines.into_iter().flatten().map(|line| line + "\n").collect()
+}
+
+/// The assignments that divide a total rate among the clients of a plan's producers, whatever has set their number.
+pub(crate) fn total_rate(plan: &Scenario, rate: u64) -> Vec<String> {
+    let Some(group) = plan.producers.first() else { return Vec::new() };
+    let each = rate as f64 / f64::from(group.count);
+    let factor = (each / RATE_MAX).ceil() as u32;
+    let mut assignments = vec![format!("rate={}/s", ((each / f64::from(factor) * 1e6).round() / 1e6).max(1e-6))];
+    if factor > 1 {
+        let (key, count) = plan.profile(&group.name).per_topic.map_or(("count", group.count), |count| ("per-topic", count.get()));
+        assignments.extend([format!("{key}={}", count * factor), format!("share={}", group.share.map_or(1, u32::from) * factor)]);
+    }
+    assignments.iter().map(|assignment| format!("producers.0.{assignment}")).collect()
+}
+
+/// The assignments that stop a broker for a while, and then wait for it to catch up.
+pub(crate) fn broker_down(broker: BrokerId, down: Duration, catch_up: Option<Duration>) -> [String; 2] {
+    let down = show_duration(down);
+    let restart = format!("{{ at = '0s', restart = {{ broker = {broker}, how = 'stop', down = '{down}' }} }}");
+    let wait = catch_up.map(|within| format!(", {{ at = '{down}', wait = {{ for = 'isr-full', within = '{}' }} }}", show_duration(within)));
+    [format!("step=[{restart}{}]", wait.unwrap_or_default()), "phases.recovery=1s".to_owned()]
 }
 
 /// The assignment of `--set` that stops the producers after this many records.

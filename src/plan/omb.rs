@@ -113,17 +113,21 @@ pub(crate) fn read_workload(text: &str, workload: &mut Workload) -> Result<Vec<S
         rate if rate > 0.0 => Some(TotalRate::PerSecond(rate)),
         rate => return Err(format!("producerRate: {rate} is no rate")),
     };
-    workload.backlog_bytes = Some(u64::from(file.consumer_backlog_size_gb) << 30).filter(|bytes| *bytes > 0);
+    workload.has_given_counts = [true; 2];
+    // The file's backlog is the sum over a topic's subscriptions.
+    let backlog_bytes = (u64::from(file.consumer_backlog_size_gb) << 30) / u64::from(workload.groups.max(1));
+    workload.backlog_bytes = Some(backlog_bytes).filter(|bytes| *bytes > 0);
     let is_timed = workload.backlog_bytes.is_none() && workload.rate.is_some();
     workload.duration = is_timed.then(|| minutes(file.test_duration_minutes));
-    workload.warmup = is_timed.then(|| minutes(file.warmup_duration_minutes.unwrap_or(1)));
+    workload.warmup = workload.rate.is_some().then(|| minutes(file.warmup_duration_minutes.unwrap_or(1)));
     let remarks = [
         (
             file.producer_rate >= RATE_WITHOUT_LIMIT,
             "this `producerRate` is taken as the maximum rate, so latency is measured from `send()`",
         ),
-        (workload.rate.is_none(), "`producerRate: 0` starts a search in short runs, instead of one of `testDurationMinutes`"),
+        (workload.rate.is_none(), "`producerRate: 0` starts a search whose length is that of --for, and not `testDurationMinutes`"),
         (workload.backlog_bytes.is_some(), "the run ends when the backlog is drained, and not `testDurationMinutes` later"),
+        (workload.backlog_bytes.is_some(), "the backlog builds up from the start of the warm-up, and not from its end"),
         (file.backlog_drain_ratio.is_some_and(|ratio| ratio != 1.0), "`backlogDrainRatio` has no effect: the whole backlog is drained"),
         (file.payload_file.is_some() && !file.use_randomized_payloads, "`payloadFile` is not read: values are random, and do not compress"),
         (file.use_randomized_payloads, "`randomBytesRatio` is taken as the compression ratio of a batch"),
@@ -195,6 +199,13 @@ mod tests {
             assert_eq!(remarks.iter().filter(|remark| remark.contains(name)).count(), 1, "{name}: {remarks:?}");
         }
         assert!(!(text + &remarks.concat()).contains("hunter2"));
+    }
+
+    #[test]
+    fn a_backlog_is_divided_among_the_subscriptions_and_keeps_the_warmup() {
+        let mut workload = Workload::default();
+        read_workload(&format!("{WORKLOAD}consumerBacklogSizeGB: 6\nwarmupDurationMinutes: 3"), &mut workload).unwrap();
+        assert_eq!((workload.backlog_bytes, workload.phases()[0].as_secs()), (Some(2 << 30), 180));
     }
 
     #[test]

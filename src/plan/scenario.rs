@@ -96,10 +96,6 @@ impl Scenario {
         self.apps.is_empty() && self.watch.is_none() && self.steps.iter().all(|step| sets_limit(&step.operation))
     }
 
-    pub(crate) fn sets_quota(&self) -> bool {
-        self.steps.iter().any(|step| step.operation.kind.name == "quota")
-    }
-
     /// The first existing topic that a producer writes to.
     pub(crate) fn written_existing_topic(&self) -> Option<&TopicName> {
         self.producers.iter().flat_map(|group| &group.topics).find(|topic| self.existing_topics.contains(*topic))

@@ -1,16 +1,18 @@
 //! The observations from which the limit of a load test is derived, and the course of a backlog.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::course::RunEvent;
 use super::event::Event;
+use crate::ids::BrokerId;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub(crate) enum LoadEvent {
-    /// The run is a load test. Only such a run has the next four events.
+    /// The run is a load test. Only such a run has observations.
     Started,
     /// The Produce requests of a group in one second. Only the native engine counts `requests`.
     Produce { group: String, second: i64, throttle_ms: u64, requests: ProduceCounts },
@@ -18,12 +20,71 @@ pub(crate) enum LoadEvent {
     Fetch { consumer: String, second: i64, throttle_ms: u64, last_arrival_us: Option<i64> },
     /// The clock ticks of all of this machine's cores in one second.
     Machine { second: i64, busy_ticks: u64, all_ticks: u64 },
-    /// After the load: the bytes per second that one connection to each broker carried, all at the same time.
+    /// What one connection to each broker carried, in runs of 0.3.0. That does not show the capacity of a link.
     Link { bytes_per_second: Vec<u64> },
+    /// The seconds that are measured, in place of those that the plan implies. It precedes the events of any second that it adds.
+    Window { from: i64, until: i64 },
+    /// The limits and properties in force.
+    Configured(Configuration),
+    /// The round trips of ApiVersions requests beside the load.
+    RoundTrips { second: i64, node: BrokerId, times_us: Vec<u64> },
+    /// The brokers that lacked records which another replica had [`FOLLOWER_DELAY`] earlier.
+    Followers { second: i64, behind: Vec<BrokerId> },
+    /// One response of a broker's Prometheus endpoint.
+    Metrics { node: BrokerId, sample: Box<BrokerMetrics> },
+    /// After the load, for all brokers at the same time.
+    LinkProbed { node: BrokerId, link: LinkProbe },
     /// A consumer begins to read topics that hold this many records.
     BacklogStarted { consumer: String, records: u64 },
     /// The consumer has caught up, with this many records and bytes of values read.
     BacklogDrained { consumer: String, records: u64, bytes: u64 },
+}
+
+/// A healthy follower in the same region needs far less to fetch a batch.
+pub(crate) const FOLLOWER_DELAY: Duration = Duration::from_millis(30);
+
+/// What the user may not describe is missing.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Configuration {
+    /// Properties of the first topic as each broker applies them, and of that broker.
+    pub(crate) properties: Vec<(BrokerId, BTreeMap<String, String>)>,
+    /// The quotas that can apply to the run's client IDs, for any user.
+    pub(crate) quotas: Vec<(String, f64)>,
+    /// The CPU limits of the brokers' containers.
+    pub(crate) broker_cpus: Vec<(BrokerId, f64)>,
+    /// The CPU limit of the coordinator's cgroup.
+    pub(crate) own_cpus: Option<f64>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LinkProbe {
+    pub(crate) idle_round_trip_us: u64,
+    /// What many connections carried in small padded requests, and in large ones.
+    pub(crate) bytes_per_second: [u64; 2],
+}
+
+/// The parts of a request's time in a broker: a label and Kafka's metric.
+pub(crate) const REQUEST_PARTS: [(&str, &str); 5] = [
+    ("request queue", "RequestQueueTimeMs"),
+    ("local", "LocalTimeMs"),
+    ("remote", "RemoteTimeMs"),
+    ("response queue", "ResponseQueueTimeMs"),
+    ("send", "ResponseSendTimeMs"),
+];
+
+/// `None`: the endpoint does not export it. Times in seconds are totals since the broker started.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct BrokerMetrics {
+    pub(crate) cpu_seconds: Option<f64>,
+    pub(crate) gc_seconds: Option<f64>,
+    /// Of the average request handler.
+    pub(crate) handler_idle_seconds: Option<f64>,
+    pub(crate) network_idle_share: Option<f64>,
+    pub(crate) produce_requests: Option<f64>,
+    /// The [`REQUEST_PARTS`] of Produce requests since the broker started.
+    pub(crate) mean_ms: [Option<f64>; 5],
+    /// The same for about the last five minutes.
+    pub(crate) median_ms: [Option<f64>; 5],
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,6 +95,8 @@ pub(crate) struct ProduceCounts {
     /// Each broker's ID, with the sum of the round trips that ended. Divided by the time, it is the mean number of requests in flight.
     #[serde(with = "pairs")]
     pub(crate) round_trips_us: BTreeMap<i32, u64>,
+    #[serde(default, with = "pairs")]
+    pub(crate) bytes_by_broker: BTreeMap<i32, u64>,
     /// The sum of the time in which the clients built requests and handled responses. Only the native producer reports it.
     #[serde(default)]
     pub(crate) busy_us: Option<u64>,
@@ -45,6 +108,7 @@ impl ProduceCounts {
         self.batches += other.batches;
         self.bytes += other.bytes;
         self.busy_us = self.busy_us.into_iter().chain(other.busy_us).reduce(u64::saturating_add);
+        other.bytes_by_broker.iter().for_each(|(node, bytes)| *self.bytes_by_broker.entry(*node).or_default() += bytes);
         other.round_trips_us.iter().for_each(|(node, us)| *self.round_trips_us.entry(*node).or_default() += us);
     }
 }

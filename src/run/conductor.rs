@@ -300,7 +300,7 @@ impl Run<'_> {
         let phases = PhaseMachine::start(plan.phases, !plan.steps.is_empty() || plan.watch.is_some(), load_start);
         let (events, intake) = self.open(phases.steady_at(), Some(&**cluster), &warnings)?;
         let ledger = Arc::new(Ledger::new(if plan.audit.is_on { RECORDS_MAX } else { 0 }));
-        let loaded = self.load(cluster, load_start, phases, &ledger, events.clone(), &intake.completed).await;
+        let loaded = self.load(cluster, load_start, phases, &ledger, events.clone(), &intake).await;
         if loaded.is_ok() {
             self.audit(&**cluster, &ledger, &events).await;
             self.unless_stopped(self.verify(&**cluster, &events)).await;
@@ -408,7 +408,7 @@ impl Run<'_> {
         let page = self.metrics.as_ref().map(MetricsEndpoint::page);
         let scenario = &self.options.plan;
         let results = Results::with_compression(self.folder.clone(), scenario.gzip_events)?;
-        let supervisor = Supervisor::new(scenario, self.clock.clone());
+        let supervisor = Supervisor::new(scenario, self.clock.clone()).with_handover(self.options.handover.clone());
         let intake = Intake::start(results, source, self.screen.clone(), self.stop.clone(), page, supervisor)?;
         let now = self.clock.now();
         let run = started::event(&self.options.plan, &self.workloads, &self.id, cluster, warnings, self.clock.wall_time_of(steady));

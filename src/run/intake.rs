@@ -5,7 +5,7 @@
 use std::thread;
 use std::time::Duration;
 
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
@@ -21,7 +21,7 @@ use crate::analyze::live::Live;
 use crate::analyze::meters::Meters;
 use crate::record::channel::EventSource;
 use crate::record::error::RecordError;
-use crate::record::event::{RunStarted, TimedEvent};
+use crate::record::event::{Event, Phase, RunStarted, TimedEvent};
 use crate::record::files::RUN;
 use crate::record::folder::RunFolder;
 use crate::report::exposition::{self, groups::GroupPage};
@@ -41,6 +41,8 @@ const DRAWS_PER_FLUSH: u32 = 4;
 pub(super) struct Intake {
     /// Cancelled once the events show that the load has nothing left to do.
     pub(super) completed: CancellationToken,
+    /// Set when the drain begins, to [`Analysis::load_on_links`].
+    pub(super) load_on_links: watch::Receiver<Option<f64>>,
     ended: CancellationToken,
     outcome: oneshot::Receiver<Result<RunResults, RecordError>>,
 }
@@ -107,7 +109,8 @@ impl Intake {
         page: Option<Page>,
         supervisor: Supervisor,
     ) -> Result<Self, RunError> {
-        let (completed, ended) = (CancellationToken::new(), CancellationToken::new());
+        let (completed, ended) = (supervisor.end(), CancellationToken::new());
+        let (load_sender, load_on_links) = watch::channel(None);
         let (tx, outcome) = oneshot::channel();
         let metrics = page.map(|page| (page, Meters::default(), GroupPage::default()));
         let reader = IntakeThread {
@@ -121,6 +124,7 @@ impl Intake {
             metrics,
             failure: None,
             completed: completed.clone(),
+            load_on_links: load_sender,
         };
         // This runtime only drives timers and the event channel.
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().map_err(RunError::Thread)?;
@@ -130,7 +134,7 @@ impl Intake {
             let _ = tx.send(runtime.block_on(reader.read(until)));
         };
         thread::Builder::new().name("chaos-events".to_owned()).spawn(read).map_err(RunError::Thread)?;
-        Ok(Self { completed, ended, outcome })
+        Ok(Self { completed, load_on_links, ended, outcome })
     }
 
     /// Call after the last event. Drains the channel, completes the files and ends the thread.
@@ -160,6 +164,7 @@ struct IntakeThread {
     /// The first file error. After it nothing is written, but events are still read so that the channel does not fill up.
     failure: Option<RecordError>,
     completed: CancellationToken,
+    load_on_links: watch::Sender<Option<f64>>,
 }
 
 impl IntakeThread {
@@ -202,7 +207,14 @@ impl IntakeThread {
 
     fn handle(&mut self, event: &TimedEvent) {
         tracing::trace!(?event);
+        if let Some(earlier) = self.supervisor.before(event, self.results.analysis()) {
+            self.attempt(|results| results.write(&earlier));
+        }
         self.attempt(|results| results.write(event));
+        if matches!(event.fact, Event::PhaseStarted { phase: Phase::Drain }) {
+            self.completed.cancel();
+            self.load_on_links.send_replace(self.results.analysis().load_on_links());
+        }
         let recovered = self.live.fold(event);
         if let Some((_, meters, _)) = &mut self.metrics {
             meters.fold(event);

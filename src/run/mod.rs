@@ -11,7 +11,7 @@
 //!            \-> metrics (a thread): serves the Prometheus page that intake sets
 //! cli -> existing -> conductor                          with a prefix, on an existing cluster
 //! cli -> compare -> conductor, once per run             variants of one plan, in sequence
-//! cli -> bench -> conductor, once per load              one plan at several rates, on one cluster
+//! cli -> bench -> conductor, once per load              overlapping runs of one plan (handover)
 //! cli -> hunt -> conductor, once per trial              generated plans that share one cluster
 //! ```
 //!
@@ -29,6 +29,7 @@ mod disk;
 mod dry_run;
 mod error;
 mod existing;
+mod handover;
 mod hunt;
 mod intake;
 mod layers;
@@ -64,6 +65,7 @@ pub use error::RunError;
 pub(crate) use existing::{Existing, check as check_cluster, run_at};
 pub(crate) use hunt::Hunt;
 pub use intake::RunResults as Taken;
+pub(crate) use load_test::MetricsEndpoints;
 pub(crate) use options::{Permissions, RunOptions, Site};
 pub(crate) use started::warnings;
 pub use stop::{Stop, StopCause};

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use super::handover::Handover;
 use super::{Existing, RunError};
 use crate::cluster::ClusterError;
 use crate::cluster::runtime::Deployment;
@@ -29,6 +30,8 @@ pub(crate) struct RunOptions<'a> {
     pub(crate) lent: Option<Arc<dyn Deployment>>,
     pub(crate) request_log: bool,
     pub(crate) metrics: Option<SocketAddr>,
+    /// Set in the runs of a benchmark.
+    pub(crate) handover: Option<Arc<Handover>>,
 }
 
 impl<'a> RunOptions<'a> {
@@ -45,6 +48,7 @@ impl<'a> RunOptions<'a> {
             lent: None,
             request_log: false,
             metrics: None,
+            handover: None,
         }
     }
 }

@@ -38,6 +38,8 @@ pub(super) struct PhaseMachine {
     recovery: Duration,
     /// Extra drain time that the workloads need.
     pub(super) longer_drain: Duration,
+    /// The longest wait for outstanding records.
+    pub(super) drain: Duration,
     has_steps: bool,
     phase: Phase,
     until: Option<Moment>,
@@ -57,6 +59,7 @@ impl PhaseMachine {
             steps_at,
             recovery: plan.recovery,
             longer_drain: Duration::ZERO,
+            drain: DRAIN_MAX,
             has_steps,
             phase,
             until: Some(until),

@@ -1,8 +1,14 @@
-//! Reacts to a run's events: `[[abort-if]]`, an application that dies at start-up, and the changes that a watch detects. Driven by
-//! `intake`.
+//! Reacts to a run's events: `[[abort-if]]`, an application that dies at start-up, the changes that a watch detects, and the
+//! measured time of a benchmark's run. Driven by `intake`.
 
+use std::sync::Arc;
+
+use tokio_util::sync::CancellationToken;
+
+use super::handover::Handover;
 use crate::analyze::Analysis;
 use crate::analyze::live::Live;
+use crate::analyze::load_test::window::{Decision, WindowChoice};
 use crate::analyze::maintenance::Detector;
 use crate::clock::{Clock, Moment};
 use crate::model::Expectation;
@@ -10,6 +16,7 @@ use crate::plan::Scenario;
 use crate::record::apps::AppEvent;
 use crate::record::course::EndCause;
 use crate::record::event::{Event, Phase, TimedEvent};
+use crate::record::load_test::LoadEvent;
 
 /// The pause after a check, as a multiple of its duration. The analysis of a large run is slow, and must not keep events waiting.
 const PAUSE_PER_CHECK: u32 = 4;
@@ -22,6 +29,7 @@ pub(super) struct Supervisor {
     next_check: Option<Moment>,
     detector: Option<Detector>,
     failed_start: Option<String>,
+    bench: Option<(WindowChoice, Arc<Handover>)>,
 }
 
 impl Supervisor {
@@ -32,7 +40,32 @@ impl Supervisor {
             next_check: None,
             detector: scenario.watch.map(|_| Detector::default()),
             failed_start: None,
+            bench: None,
         }
+    }
+
+    pub(super) fn with_handover(self, handover: Option<Arc<Handover>>) -> Self {
+        Self { bench: handover.and_then(|handover| Some((WindowChoice::new(handover.measurement?), handover))), ..self }
+    }
+
+    /// The token that ends the load early.
+    pub(super) fn end(&self) -> CancellationToken {
+        self.bench.as_ref().map(|(_, handover)| handover.end.clone()).unwrap_or_default()
+    }
+
+    /// An event that must be recorded before this one.
+    pub(super) fn before(&mut self, timed: &TimedEvent, analysis: &Analysis) -> Option<TimedEvent> {
+        let (choice, handover) = self.bench.as_mut()?;
+        let Decision::Measure(window) = choice.before(timed, analysis)? else {
+            analysis.load_test().into_iter().for_each(|test| _ = handover.result.set(test));
+            handover.measured.cancel();
+            return None;
+        };
+        Some(TimedEvent {
+            time_us: timed.time_us,
+            worker: 0,
+            fact: LoadEvent::Window { from: window.start, until: window.end }.into_event(),
+        })
     }
 
     pub(super) fn fold(&mut self, timed: &TimedEvent) -> Vec<TimedEvent> {

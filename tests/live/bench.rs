@@ -1,5 +1,6 @@
 //! `chaos bench` against a real broker. Each expected value comes from the broker, through another client.
 
+use std::collections::BTreeMap;
 use std::process::Output;
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use rdkafka::consumer::{BaseConsumer, Consumer};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::existing::project::Project;
 use crate::program::chaos;
 use crate::support::{self, KAFKA, cluster_spec, run_id, up_options};
 
@@ -52,4 +54,26 @@ async fn an_existing_topic_is_written_only_with_permission_and_read_without_a_co
     let topics = Vec::from_iter(client.fetch_metadata(None, wait).unwrap().topics().iter().map(|topic| topic.name().to_owned()));
     assert_eq!(topics, ["orders"], "a commit would have created __consumer_offsets");
     cluster.down().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_load_stays_on_between_runs_and_the_cluster_keeps_nothing() {
+    let _turn = support::turn(2).await;
+    let project = Project::start(1).await;
+    let before = project.state().await;
+    // Single records keep the load light, and these options leave nothing to tune.
+    let light =
+        "--producers 1 --consumers 1 --partitions 1 -X batch.size=1 -X buffer.memory=100000 -X max.in.flight.requests.per.connection=1";
+    let output = project.chaos(&format!("bench --json --out out --rate max --set phases.warmup=1s {light}")).output().unwrap();
+    project.assert_state(&before).await;
+    let result: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let runs = result["runs"].as_array().unwrap();
+    assert_eq!(Vec::from_iter(runs.iter().map(|run| &run["is_continuous"])), [false, true], "{result:#}");
+    let test = &runs[1]["load_test"];
+    let [from, seconds] = ["from_second", "seconds"].map(|field| test[field].as_f64().unwrap());
+    let mut table = csv::Reader::from_path(project.folder.path().join("out/runs/02/seconds.csv")).unwrap();
+    let rows = table.deserialize::<BTreeMap<String, String>>().map(Result::unwrap);
+    let rows = rows.map(|row| ["second", "ok"].map(|column| row[column].parse::<f64>().unwrap()));
+    let written: f64 = rows.filter(|[second, _]| (from..from + seconds).contains(second)).map(|[_, ok]| ok).sum();
+    assert!(written > 0.0 && (written / seconds - test["written_per_second"].as_f64().unwrap()).abs() < 1e-6, "{test}");
 }

@@ -1,108 +1,149 @@
+//! The search against simulated clusters, whose capacity is known.
+
 use super::*;
-use crate::analyze::load_test::model::Curves;
+use crate::analyze::load_test::model::TimePoint;
 
-fn limit(kind: LimitKind, suspects: &[LimitKind]) -> Limit {
-    let (evidence, changes) = ("seen".to_owned(), vec!["producers.writer.config.\"a.b\"=1".to_owned()]);
-    let suspects = suspects.iter().map(|kind| Limit { is_confirmed: false, ..limit(*kind, &[]) }).collect();
-    Limit { kind, is_confirmed: false, evidence, advice: None, changes, suspects }
+const BATCHES: &str = "producers.p.config.\"batch.size\"=262144";
+
+fn bench() -> Bench {
+    let counts = [2, 4, 8].map(|count| vec![format!("producers.p.count={count}")]);
+    Bench {
+        plan: "p".to_owned(),
+        goal: Goal::SustainedRate,
+        duration: None,
+        tunings: vec![
+            Tuning { kind: LimitKind::Batching, values: vec![vec![BATCHES.to_owned()]] },
+            Tuning { kind: LimitKind::Generator, values: counts.into() },
+        ],
+        topic_properties: Vec::new(),
+        record_limit: None,
+        can_overlap: true,
+        broker_down: None,
+        runs: Vec::new(),
+    }
 }
 
-/// A cluster with a maximum of 10,000 records/s, or of `sustains` if that is higher and a search has warmed it up. It sustains any rate up
-/// to `sustains`, and each trial multiplies its maximum.
-fn run(goal: Goal, observed: LimitKind, sustains: u64, gains: &[(LimitKind, f64)]) -> Bench {
-    run_warming(goal, observed, sustains, gains, 1.0)
+/// One producer sends 10,000 records/s, or three times that with large batches.
+fn of_clients(variation: &Variation) -> f64 {
+    let factor = |change: &String| change.strip_prefix("producers.p.count=").map_or(3.0, |count| count.parse().unwrap());
+    10_000.0 * variation.changes.iter().filter(|change| change.starts_with("producers")).map(factor).product::<f64>()
 }
 
-/// Each run also multiplies the maximum by `warming`.
-fn run_warming(goal: Goal, observed: LimitKind, sustains: u64, gains: &[(LimitKind, f64)], warming: f64) -> Bench {
-    let mut bench = Bench { plan: "p".to_owned(), goal, duration: None, has_quota: false, runs: Vec::new() };
-    while let Some(variation) = bench.next() {
-        let gain = gains.iter().find(|(kind, _)| variation.purpose == Purpose::Trial(*kind)).map_or(1.0, |(_, gain)| *gain);
-        let is_warm = bench.of(Purpose::Search).is_some();
-        let maximum = if is_warm { sustains.max(10_000) as f64 } else { 10_000.0 * warming.powi(bench.runs.len() as i32) };
-        let test = LoadTest {
-            seconds: 4.0,
-            written_per_second: Some(variation.rate.map_or(maximum * gain, |rate| rate.min(sustains) as f64)),
-            read_per_second: None,
-            value_bytes: None,
-            latency: None,
-            end_to_end: None,
-            is_sustained: variation.rate.map(|rate| rate <= sustains),
-            shortfall: None,
-            limit: variation.rate.is_none().then(|| limit(observed, &Vec::from_iter(gains.iter().map(|(kind, _)| *kind)))),
-            settings: [].into(),
-            curves: Curves::default(),
+/// `capacity` takes the second in which a run ends. `adjust` can change the run afterwards.
+fn simulate(mut bench: Bench, capacity: impl Fn(i64, &Variation) -> f64, adjust: impl Fn(&mut BenchRun)) -> Bench {
+    let mut now = 12;
+    while let Some(variation) = bench.results().next {
+        let (Measurement::Maximum(seconds) | Measurement::Hold(seconds) | Measurement::WithoutBroker(seconds)) =
+            variation.measurement.unwrap();
+        let offered = variation.rate.map_or(f64::INFINITY, |rate| rate as f64);
+        let rate_at = |second| capacity(now + second, &variation).min(of_clients(&variation)).min(offered);
+        let mut test = LoadTest {
+            seconds: seconds as f64,
+            written_per_second: Some(rate_at(seconds)),
+            is_sustained: variation.rate.map(|_| rate_at(seconds) >= offered),
+            limit: Some(Limit::of(LimitKind::Link, String::new())),
+            ..LoadTest::default()
         };
-        bench.runs.push(BenchRun {
-            run: String::new(),
-            variation,
-            problem: None,
-            is_late: false,
+        test.curves.timeline.extend((0..seconds).map(|second| TimePoint {
+            second,
+            written_per_second: Some(rate_at(second)),
+            read_per_second: None,
+            latency_p99_ms: None,
+            end_to_end_p99_ms: None,
+        }));
+        let mut run = BenchRun {
+            start_ms: 1_000 * now as u64,
+            is_continuous: true,
             load_test: Some(test),
-            backlogs: Vec::new(),
-        });
-        assert!(bench.runs.len() < 30, "the benchmark does not end");
+            ..BenchRun::new(String::new(), variation)
+        };
+        adjust(&mut run);
+        bench.runs.push(run);
+        now += seconds + 3;
+        assert!(bench.runs.len() < 200);
     }
     bench
 }
 
+fn rates(bench: &Bench) -> [Option<u64>; 2] {
+    [bench.results().cluster.rate(), bench.results().starting().rate()]
+}
+
 #[test]
-fn the_sustained_rate_is_within_the_precision_and_the_levels_are_shares_of_it() {
-    for sustains in [600, 3_100, 7_900, 8_000, 9_500, 10_000, 11_000, 35_000] {
-        let bench = run(Goal::SustainedRate, LimitKind::Link, sustains, &[]);
-        let found = bench.sustained().unwrap().variation.rate.unwrap();
-        assert!(found <= sustains && sustains as f64 <= 1.15 * found as f64, "{found} for {sustains}");
-        assert_eq!(
-            Vec::from_iter(bench.levels().map(|(_, run)| run.variation.rate.unwrap())),
-            LEVELS_PERCENT.map(|percent| found * percent / 100)
+fn the_clients_are_raised_until_the_cluster_is_the_limit() {
+    let bench = simulate(bench(), |_, _| 100_000.0, |_| {});
+    let results = bench.results();
+    assert_eq!(rates(&bench), [Some(95_000), Some(9_500)]);
+    assert_eq!(describe_changes(&results.cluster.changes), "batch.size=262144 and 4 producers");
+    assert!(results.burst.is_none() && !results.is_lower_bound() && results.cluster.held.as_ref().unwrap().seconds == 60);
+    let levels = results.levels.values().map(|runs| (runs[0].variation.rate.unwrap(), runs.len()));
+    assert_eq!(Vec::from_iter(levels), [(2_375, 3), (4_750, 3), (7_125, 3), (8_550, 3)]);
+    assert!(bench.runs.last().unwrap().start_ms < 300_000);
+}
+
+#[test]
+fn a_burst_that_ends_at_any_time_of_the_search_is_not_the_result() {
+    for end in (16..240).step_by(3) {
+        let bench = simulate(bench(), |second, _| if second < end { 100_000.0 } else { 4_800.0 }, |_| {});
+        assert!(rates(&bench).iter().all(|rate| (4_080..=4_800).contains(&rate.unwrap())), "{end}: {:?}", rates(&bench));
+        assert!(bench.results().burst.unwrap().end_ms <= 1_000 * end, "{end}");
+    }
+}
+
+#[test]
+fn a_level_that_fails_lowers_the_result() {
+    let bench = simulate(bench(), |_, variation| if variation.rate == Some(3_562) { 3_000.0 } else { 5_000.0 }, |_| {});
+    assert_eq!((rates(&bench), bench.results().cluster.failed), ([Some(3_200); 2], Some(3_562)));
+    assert_eq!(bench.results().levels[&50][0].variation.rate, Some(1_600));
+}
+
+#[test]
+fn a_quota_is_not_multiplied_by_more_client_ids() {
+    let bench = simulate(bench(), |_, _| 2_000.0, |run| run.load_test.as_mut().unwrap().is_throttled = run.variation.rate.is_none());
+    assert!(bench.runs.iter().all(|run| run.variation.changes.is_empty()));
+    assert_eq!((bench.runs[1].variation.rate, bench.runs[1].variation.pause.as_secs()), (Some(1_900), 11));
+}
+
+#[test]
+fn a_soak_is_divided_into_runs_that_fit_and_a_pause_ends_it() {
+    let soak = || Bench { duration: Some(Duration::from_secs(3_600)), record_limit: Some(950_000), ..bench() };
+    let bench = simulate(soak(), |_, _| 5_000.0, |_| {});
+    let held = bench.results().cluster.held.unwrap();
+    assert!(held.seconds == 3_600 && held.runs.iter().all(|run| run.load_test.as_ref().unwrap().seconds * 4_750.0 < 950_000.0));
+    let paused = simulate(soak(), |_, _| 5_000.0, |run| run.is_continuous = false);
+    assert!(paused.results().cluster.held.is_some_and(|held| held.is_cut_short && held.runs.len() == 1));
+}
+
+#[test]
+fn a_property_is_the_limit_only_if_a_topic_without_it_is_faster() {
+    let limit = |without: f64, given: &[&str]| {
+        let changes = vec!["topic.t.config.\"flush.messages\"=9".to_owned()];
+        let alternatives = vec![Limit::of(LimitKind::Unknown, String::new())];
+        let flush = Limit { is_confirmed: false, changes, alternatives, ..Limit::of(LimitKind::Flush, String::new()) };
+        let bench = simulate(
+            Bench { topic_properties: given.iter().map(ToString::to_string).collect(), ..bench() },
+            |_, variation| if variation.purpose == Purpose::Trial(LimitKind::Flush) { without } else { 1_000.0 },
+            |run| run.load_test.as_mut().unwrap().limit = Some(flush.clone()),
         );
-    }
-    let hopeless = run(Goal::SustainedRate, LimitKind::Link, 1, &[]);
-    assert!(hopeless.sustained().is_none() && hopeless.levels().next().is_none());
+        assert!(rates(&bench) == [Some(950); 2] && bench.results().burst.is_none(), "the trial is no part of the result");
+        bench.results().limit.map(|limit| (limit.kind, limit.is_confirmed)).unwrap()
+    };
+    assert_eq!(limit(9_000.0, &[]), (LimitKind::Flush, true));
+    assert_eq!(limit(1_100.0, &[]), (LimitKind::Unknown, false));
+    assert_eq!(limit(9_000.0, &["flush.messages"]), (LimitKind::Flush, false));
 }
 
 #[test]
-fn only_a_faster_trial_confirms_a_suspect() {
-    use LimitKind::*;
-    for (observed, gains, expected) in [
-        (Batching, vec![(Batching, 3.0), (Replication, 1.6)], (Batching, true, 5)),
-        (Batching, vec![(Batching, 2.0), (Replication, 9.0)], (Replication, true, 5)),
-        (HotPartition, vec![(HotPartition, 2.0), (Batching, 9.0)], (HotPartition, true, 4)),
-        (FewPartitions, vec![(FewPartitions, 1.1), (Batching, 2.0)], (Batching, true, 5)),
-        (Batching, vec![(Batching, 1.4), (Replication, 1.0)], (Unknown, false, 5)),
-        (MachineCpu, vec![(Batching, 1.4)], (MachineCpu, false, 4)),
-        (MachineCpu, vec![(Link, 3.0), (Batching, 1.0)], (Link, true, 5)),
-        (Unknown, vec![], (Unknown, false, 1)),
-    ] {
-        let bench = run(Goal::Limit, observed, 0, &gains);
-        let limit = bench.limit().unwrap();
-        assert_eq!((limit.kind, limit.is_confirmed, bench.runs.len()), expected, "{gains:?}");
+fn the_rate_without_a_broker_is_at_most_that_with_all() {
+    for (without, expected) in [(2_000.0, 1_800), (9_000.0, 2_850)] {
+        let capacity = |_, variation: &Variation| if matches!(variation.purpose, Purpose::BrokerDown(_)) { without } else { 3_000.0 };
+        let bench = simulate(Bench { broker_down: Some(BrokerId(2)), ..bench() }, capacity, |_| {});
+        assert_eq!(bench.results().without_broker.rate(), Some(expected));
     }
 }
 
 #[test]
-fn runs_outlast_the_window_of_a_planned_quota_that_the_first_run_did_not_reach() {
-    let quota_window = Duration::from_secs(11);
-    for has_quota in [false, true] {
-        let mut bench = Bench { has_quota, ..run(Goal::Limit, LimitKind::MachineCpu, 0, &[(LimitKind::Replication, 2.0)]) };
-        while bench.runs.len() > 1 {
-            bench.runs.pop();
-            let [warmup, duration] = bench.next().unwrap().phases.unwrap();
-            assert_eq!([warmup > quota_window, duration > quota_window], [has_quota; 2]);
-        }
-    }
-}
-
-#[test]
-fn brokers_that_warm_up_confirm_no_suspect() {
-    use LimitKind::*;
-    let limit = |gain| run_warming(Goal::Limit, MachineCpu, 0, &[(FewPartitions, 1.0), (Batching, gain)], 1.6).limit().unwrap();
-    assert_eq!([1.0, 3.0].map(limit).map(|limit| (limit.kind, limit.is_confirmed)), [(MachineCpu, false), (Batching, true)]);
-}
-
-#[test]
-fn a_trial_is_reported_beside_the_run_that_it_was_compared_with() {
-    let bench = run(Goal::SustainedRate, LimitKind::Batching, 35_000, &[(LimitKind::Batching, 3.0)]);
-    let evidence = bench.limit().unwrap().evidence;
-    assert!(evidence.ends_with("raised the rate from 10,000 to 30,000 records/s"), "{evidence}");
+fn a_run_that_cannot_be_trusted_gives_no_rate() {
+    let bench = simulate(bench(), |_, _| 5_000.0, |run| run.problem = run.variation.rate.map(|_| "events were dropped".to_owned()));
+    assert!(rates(&bench) == [None; 2] && bench.results().unusable.is_some());
 }

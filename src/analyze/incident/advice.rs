@@ -312,6 +312,8 @@ pub(super) fn more_replicas(settings: &Settings, name: &str) -> Trial {
 
 /// Topics created with `count` are changed through the entry that they were numbered from.
 pub(in crate::analyze) fn topic_path(settings: &Settings, name: &str) -> String {
+    let prefix = settings.plan.as_ref().map(|plan| plan.prefix()).unwrap_or_default();
+    let name = name.strip_prefix(&prefix).unwrap_or(name);
     let entries = settings.written.get("topic").and_then(toml::Value::as_array).into_iter().flatten();
     let is_entry = entries.filter_map(|entry| entry.get("name")?.as_str()).any(|written| written == name);
     entry("topic", name.rsplit_once('-').filter(|_| !is_entry).map_or(name, |(family, _)| family))

@@ -13,7 +13,7 @@ use crate::analyze::consumers::ConsumerError;
 use crate::analyze::effects::{Command, Flow};
 use crate::analyze::groups::model::{ConsumerGroup, GroupTotals, code};
 use crate::analyze::labels::Labelled;
-use crate::analyze::load_test::model::{Backlog, LoadTest};
+use crate::analyze::load_test::model::{Backlog, LoadTest, Overload};
 use crate::analyze::metrics::traffic::Traffic;
 use crate::analyze::verdict::ReasonCode;
 use crate::analyze::workers::Worker;
@@ -158,6 +158,8 @@ pub(crate) struct Diagnosis {
     pub(crate) step_labels: BTreeMap<String, Labelled>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) load_test: Option<LoadTest>,
+    #[serde(skip)]
+    pub(crate) overload: Option<Overload>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) backlogs: Vec<Backlog>,
     /// The most frequent error of the records that failed or are indeterminate.

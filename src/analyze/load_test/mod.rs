@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! events -> seconds   -> results: rates, queue growth, curves
+//!                     -> window: when a run of a benchmark has measured enough
 //!        -> observed  -> limit: what kept the rate from being higher
 //!        -> backlogs     also in runs with faults
 //! ```
@@ -13,6 +14,7 @@ mod observed;
 mod results;
 #[cfg(test)]
 mod tests;
+pub(crate) mod window;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -24,15 +26,18 @@ use crate::analyze::Analysis;
 use crate::analyze::histograms::Histograms;
 use crate::analyze::parts::RunParts;
 use crate::analyze::window::SECOND_US;
-use crate::ids::TopicPartition;
+use crate::ids::{BrokerId, TopicPartition};
 use crate::plan::Scenario;
 use crate::record::event::{Event, Phase, TimedEvent};
-use crate::record::load_test::LoadEvent;
+use crate::record::load_test::{BrokerMetrics, Configuration, LinkProbe, LoadEvent};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct LoadTestFold {
     /// Runs of 0.3.0 and before lack the observations, so they are no load tests.
     is_load_test: bool,
+    /// A benchmark has chosen the window. It can also do so in a run with faults.
+    has_chosen_window: bool,
+    baseline: Range<i64>,
     /// The seconds that are measured, as far as the load lasts.
     window: Range<i64>,
     recovery_us: Option<i64>,
@@ -42,7 +47,12 @@ pub(super) struct LoadTestFold {
     seconds: BTreeMap<i64, Second>,
     observed: Observed,
     acknowledged: BTreeMap<TopicPartition, u64>,
-    link_bytes_per_second: Vec<u64>,
+    configuration: Configuration,
+    links: BTreeMap<BrokerId, LinkProbe>,
+    /// Each broker's first and latest metrics under load, with their times in microseconds.
+    metrics: BTreeMap<BrokerId, [(i64, BrokerMetrics); 2]>,
+    /// In any second, measured or not.
+    was_throttled: bool,
     last_ack_us: Option<i64>,
     last_arrival_us: Option<i64>,
     backlogs: Backlogs,
@@ -72,6 +82,7 @@ impl LoadTestFold {
         };
         let has_steps = !plan.steps.is_empty();
         Self {
+            baseline: 0..plan.phases.steady.as_secs().cast_signed(),
             window: 0..if has_steps { 0 } else { plan.phases.steady.as_secs().cast_signed() },
             recovery_us: has_steps.then_some(plan.phases.recovery.as_micros() as i64),
             producers: plan.producers.iter().map(|group| group.name.clone()).collect(),
@@ -83,10 +94,24 @@ impl LoadTestFold {
 
     pub(super) fn fold(&mut self, timed: &TimedEvent, histograms: &Histograms, parts: &RunParts) {
         self.backlogs.fold(timed, histograms, parts);
+        if let Some(LoadEvent::Produce { throttle_ms, .. } | LoadEvent::Fetch { throttle_ms, .. }) = LoadEvent::of(&timed.fact) {
+            self.was_throttled |= *throttle_ms > 0;
+        }
         match (&timed.fact, LoadEvent::of(&timed.fact)) {
             (_, Some(LoadEvent::Started)) => self.is_load_test = true,
-            _ if !self.is_load_test => return,
-            (_, Some(LoadEvent::Link { bytes_per_second })) => self.link_bytes_per_second.clone_from(bytes_per_second),
+            (_, Some(LoadEvent::Window { from, until })) => {
+                if *from != self.window.start {
+                    self.observed = Observed::default();
+                }
+                (self.window, self.recovery_us, self.has_chosen_window) = (*from..*until.max(from), None, true);
+            }
+            _ if !self.is_load_test => {}
+            (_, Some(LoadEvent::Configured(configuration))) => self.configuration.clone_from(configuration),
+            (_, Some(LoadEvent::LinkProbed { node, link })) => _ = self.links.insert(*node, *link),
+            (_, Some(LoadEvent::Metrics { node, sample })) if parts.is_under_load(timed.time_us / SECOND_US - 1) => {
+                let reading = (timed.time_us, (**sample).clone());
+                self.metrics.entry(*node).and_modify(|both| both[1] = reading.clone()).or_insert_with(|| [reading.clone(), reading]);
+            }
             (_, Some(LoadEvent::Fetch { last_arrival_us, .. })) => self.last_arrival_us = self.last_arrival_us.max(*last_arrival_us),
             (Event::AckRun { topic, partition, last_ok_us, records, .. }, _) => {
                 *self.acknowledged.entry(TopicPartition { topic: topic.clone(), partition: *partition }).or_default() += records;
@@ -99,6 +124,9 @@ impl LoadTestFold {
             _ => {}
         }
         let Some(second) = second_of(&timed.fact).filter(|second| parts.is_under_load(*second)) else { return };
+        if !self.has_window() && !self.baseline.contains(&second) {
+            return;
+        }
         let mut end_to_end = None;
         match &timed.fact {
             Event::Second(of_group) => {
@@ -127,6 +155,10 @@ impl LoadTestFold {
         if self.window.contains(&second) {
             self.observed.fold(timed, histograms, end_to_end.as_ref());
         }
+    }
+
+    fn has_window(&self) -> bool {
+        self.is_load_test || self.has_chosen_window
     }
 
     pub(super) fn backlogs(&self) -> Vec<Backlog> {

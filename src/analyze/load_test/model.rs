@@ -6,11 +6,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::analyze::findings::Quantiles;
 use crate::analyze::incident::model::Advice;
+use crate::ids::BrokerId;
 
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct LoadTest {
     /// The measured time: the baseline, or with steps the last two thirds of the recovery.
     pub(crate) seconds: f64,
+    pub(crate) from_second: i64,
     /// `None` without producers.
     pub(crate) written_per_second: Option<f64>,
     /// What the slowest set of consumers read. Consumers that wait for a backlog, or that read only some topics, are left out.
@@ -23,6 +25,17 @@ pub(crate) struct LoadTest {
     pub(crate) is_sustained: Option<bool>,
     /// Why the load was not sustained.
     pub(crate) shortfall: Option<String>,
+    /// The records that failed or are indeterminate.
+    pub(crate) unacknowledged: u64,
+    /// The standard deviation of the records that were written in a second.
+    pub(crate) written_deviation: Option<f64>,
+    /// A response had a throttle time.
+    pub(crate) is_throttled: bool,
+    /// The clients were still working off a queue from before the measured time, which raises the rates and the latencies.
+    pub(crate) is_catching_up: bool,
+    /// The brokers whose metrics were read at least twice.
+    #[serde(skip)]
+    pub(crate) brokers_with_metrics: Vec<BrokerId>,
     /// `None` if the load stayed below every limit.
     pub(crate) limit: Option<Limit>,
     /// The values in force, with the defaults, by `GROUP.PROPERTY`.
@@ -35,6 +48,14 @@ impl LoadTest {
     pub(crate) fn records_per_second(&self) -> Option<f64> {
         self.written_per_second.into_iter().chain(self.read_per_second).reduce(f64::min)
     }
+}
+
+/// A queue grew while no fault was in force.
+#[derive(Clone, Debug)]
+pub(crate) struct Overload {
+    pub(crate) reason: String,
+    /// What was written and read in the last third of that time.
+    pub(crate) final_per_second: f64,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -70,6 +91,10 @@ pub(crate) enum LimitKind {
     FewPartitions,
     Batching,
     Replication,
+    Recompression,
+    Flush,
+    SocketBuffers,
+    Broker,
     Unknown,
 }
 
@@ -86,6 +111,10 @@ impl LimitKind {
             Self::FewPartitions => "too few partitions",
             Self::Batching => "batching and requests in flight",
             Self::Replication => "replication",
+            Self::Recompression => "recompression",
+            Self::Flush => "forced flushes",
+            Self::SocketBuffers => "socket buffers",
+            Self::Broker => "the brokers",
             Self::Unknown => "unknown",
         }
     }
@@ -96,19 +125,27 @@ pub(crate) struct Limit {
     pub(crate) kind: LimitKind,
     /// The limit was observed, or a run without it was faster. Otherwise it only fits the observations.
     pub(crate) is_confirmed: bool,
+    /// Set if the limit is that of one broker.
+    pub(crate) broker: Option<BrokerId>,
     pub(crate) evidence: String,
     pub(crate) advice: Option<Advice>,
     /// The assignments of `--set` that lift it.
     pub(crate) changes: Vec<String>,
-    /// The limits that only another run can confirm, the most specific first.
+    /// The other limits that fit the observations, in order. They apply if another run rules this one out.
     #[serde(skip)]
-    pub(crate) suspects: Vec<Self>,
+    pub(crate) alternatives: Vec<Self>,
 }
 
 impl Limit {
     pub(crate) fn sentence(&self) -> String {
         let doubt = if self.is_confirmed || self.kind == LimitKind::Unknown { "" } else { "probably " };
-        format!("{doubt}{}: {}", self.kind.label(), self.evidence)
+        let label = match (self.kind, self.broker) {
+            (LimitKind::Broker, Some(broker)) => format!("broker {broker}"),
+            (LimitKind::BrokerCpu, Some(broker)) => format!("the CPU of broker {broker}"),
+            (LimitKind::Link, Some(broker)) => format!("the link to broker {broker}"),
+            (kind, _) => kind.label().to_owned(),
+        };
+        format!("{doubt}{label}: {}", self.evidence)
     }
 }
 

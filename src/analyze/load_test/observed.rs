@@ -21,9 +21,14 @@ pub(super) struct Observed {
     pub(super) is_blocked: BTreeMap<i64, bool>,
     /// Each consumer's latest lag.
     pub(super) lags: BTreeMap<String, u64>,
-    /// The busy ticks and all ticks.
-    pub(super) machine: (u64, u64),
+    /// The busy ticks and all ticks of each second.
+    pub(super) machine: Vec<(u64, u64)>,
     pub(super) brokers: BTreeMap<BrokerId, CpuTime>,
+    /// Of the ApiVersions requests to each broker: their number, and the sum of their round trips in microseconds.
+    pub(super) round_trips: BTreeMap<BrokerId, (u64, u64)>,
+    /// How often the replicas were compared, and how often each broker was behind.
+    pub(super) comparisons: u64,
+    pub(super) behind: BTreeMap<BrokerId, u64>,
     /// By worker, and by the group if its clients have a process of their own.
     pub(super) generators: BTreeMap<(u32, Option<String>), CpuTime>,
 }
@@ -74,15 +79,29 @@ impl Observed {
             }
             (_, Some(LoadEvent::Fetch { second, throttle_ms, .. })) => self.fetch_throttle.add(*second, *throttle_ms),
             (_, Some(LoadEvent::Machine { busy_ticks, all_ticks, .. })) => {
-                self.machine = (self.machine.0 + busy_ticks, self.machine.1 + all_ticks);
+                self.machine.push((*busy_ticks, *all_ticks));
+            }
+            (_, Some(LoadEvent::RoundTrips { node, times_us, .. })) => {
+                let (count, sum_us) = self.round_trips.entry(*node).or_default();
+                *count += times_us.len() as u64;
+                *sum_us += times_us.iter().sum::<u64>();
+            }
+            (_, Some(LoadEvent::Followers { behind, .. })) => {
+                self.comparisons += 1;
+                behind.iter().for_each(|node| *self.behind.entry(*node).or_default() += 1);
             }
             _ => {}
         }
     }
 
+    pub(super) fn is_throttled(&self) -> bool {
+        self.produce_throttle.max_ms > 0 || self.fetch_throttle.max_ms > 0
+    }
+
     /// The busy share of all cores.
     pub(super) fn machine_use(&self) -> Option<f64> {
-        (self.machine.1 > 0).then(|| self.machine.0 as f64 / self.machine.1 as f64)
+        let (busy, all) = self.machine.iter().fold((0, 0), |sum, second| (sum.0 + second.0, sum.1 + second.1));
+        (all > 0).then(|| busy as f64 / all as f64)
     }
 }
 
@@ -102,6 +121,7 @@ pub(super) fn second_of(event: &Event) -> Option<i64> {
         (Event::ClientProcess(of), _) => Some(of.second),
         (Event::Broker(of), _) => Some(of.second),
         (_, Some(LoadEvent::Produce { second, .. } | LoadEvent::Fetch { second, .. } | LoadEvent::Machine { second, .. })) => Some(*second),
+        (_, Some(LoadEvent::RoundTrips { second, .. } | LoadEvent::Followers { second, .. })) => Some(*second),
         _ => None,
     }
 }

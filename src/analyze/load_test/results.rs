@@ -1,10 +1,11 @@
 //! The rates and curves of a load test, and whether its load was sustained.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::limit::Evidence;
-use super::model::{Curves, LoadTest, TimePoint};
+use super::model::{Curves, LoadTest, Overload, TimePoint};
 use super::{LoadTestFold, Second};
 use crate::analyze::Analysis;
 use crate::analyze::load::quantiles;
@@ -16,9 +17,11 @@ use crate::plan::Scenario;
 use crate::record::histogram::LatencyHistogram;
 
 /// A queue grows if it gains more than this share of the records that enter it.
-const GROWTH_MAX: f64 = 0.02;
+pub(super) const GROWTH_MAX: f64 = 0.02;
 /// A queue of a few records varies by chance.
 const GROWTH_RECORDS_MIN: f64 = 10.0;
+/// A queue is long if it holds the records of this many seconds.
+const LONG_QUEUE_SECONDS: f64 = 0.25;
 /// The errors of records that waited too long, as Java and librdkafka name them.
 const TIMEOUTS: [&str; 5] = ["TimeoutException", "BufferExhaustedException", "MessageTimedOut", "RequestTimedOut", "QueueFull"];
 const POINTS_MAX: usize = 300;
@@ -26,8 +29,8 @@ const PERCENTILES: [f64; 13] = [0.0, 25.0, 50.0, 75.0, 90.0, 95.0, 98.0, 99.0, 9
 
 impl Analysis {
     /// `None` unless the run is a load test with a measured second.
-    pub(in crate::analyze) fn load_test(&self) -> Option<LoadTest> {
-        let (fold, plan) = (&self.load_test, self.settings.plan.as_deref()?);
+    pub(crate) fn load_test(&self) -> Option<LoadTest> {
+        let (fold, plan) = (&self.load_test, self.settings.plan.as_deref().filter(|_| self.load_test.has_window())?);
         let measured = || fold.seconds.range(fold.window.clone());
         let (from_us, until_us) = (measured().next()?.0 * SECOND_US, (measured().next_back()?.0 + 1) * SECOND_US);
         let [writing, reading] = self.work_ended_us().map(|end_us| (until_us.min(end_us) - from_us) as f64 / 1e6);
@@ -36,8 +39,8 @@ impl Analysis {
         let read = (0..fold.followers.len()).map(|at| measured().map(|(_, second)| fold.read_in(second, at)).sum()).reduce(f64::min);
         let is_max = plan.producers.iter().any(|group| group.load == Load::Max);
         let (queue_growth, lag_growth) = (fold.queue_growth(|_| true), fold.lag_growth());
-        let shortfall =
-            shortfall(self.failures(measured().map(|(_, second)| second.bad).sum(), from_us..until_us), queue_growth, lag_growth);
+        let unacknowledged = fold.unacknowledged();
+        let shortfall = shortfall(self.failures(unacknowledged, from_us..until_us), queue_growth, lag_growth);
         let is_judged = !is_max && !plan.producers.is_empty() && (shortfall.is_some() || measured().count() >= 3);
         let mut test = LoadTest {
             seconds: if plan.producers.is_empty() { reading } else { writing }.max(0.0),
@@ -48,6 +51,13 @@ impl Analysis {
             end_to_end: quantiles(fold.observed.end_to_end.as_ref()),
             is_sustained: is_judged.then_some(shortfall.is_none()),
             shortfall: shortfall.filter(|_| is_judged),
+            from_second: from_us / SECOND_US,
+            unacknowledged,
+            written_deviation: Some(statrs::statistics::Statistics::std_dev(measured().map(|(_, second)| second.ok as f64)))
+                .filter(|all| all.is_finite()),
+            is_throttled: fold.observed.is_throttled(),
+            is_catching_up: !is_max && fold.long_queue_change() == Ordering::Less,
+            brokers_with_metrics: fold.metrics.iter().filter(|(_, [first, last])| first.0 < last.0).map(|(node, _)| *node).collect(),
             limit: None,
             settings: settings(plan),
             curves: fold.curves(!plan.producers.is_empty()),
@@ -59,10 +69,25 @@ impl Analysis {
         let is_queueing = at_max.is_some() || fold.queue_growth(is_served).is_some();
         // Records that a broker rejects would fail at any rate.
         let is_waiting = is_queueing || lag_growth.is_some() || served().any(|group| self.has_timeouts(&group.name, from_us..until_us));
-        let is_limited = is_waiting && (is_max || test.is_sustained == Some(false));
-        let evidence = Evidence { analysis: self, plan, test: &test, only_consumers_are_behind: !is_queueing && lag_growth.is_some() };
-        test.limit = at_max.or(served().next()).filter(|_| is_limited).map(|group| evidence.limit(group));
+        let is_limited = fold.is_load_test && is_waiting && (is_max || test.is_sustained == Some(false));
+        let only_consumers_are_behind = !is_queueing && lag_growth.is_some();
+        let evidence = |group| Evidence { analysis: self, plan, group, test: &test, only_consumers_are_behind };
+        test.limit = at_max.or(served().next()).filter(|_| is_limited).map(|group| evidence(group).limit());
         Some(test)
+    }
+
+    /// The bytes per second of a load that may have filled a link. `None` under a quota, which padding would bypass.
+    pub(crate) fn load_on_links(&self) -> Option<f64> {
+        let test = self.load_test().filter(|test| test.limit.is_some() && !test.is_throttled)?;
+        self.sent_bytes_per_second(&test)
+    }
+
+    /// Of all producers. Only the native engine counts its requests.
+    pub(super) fn sent_bytes_per_second(&self, test: &LoadTest) -> Option<f64> {
+        let groups = &self.settings.plan.as_ref()?.producers;
+        let counted = |group: &ProducerSpec| Some(self.load_test.observed.requests.get(&group.name)?.bytes).filter(|bytes| *bytes > 0);
+        let of_requests = groups.iter().map(counted).sum::<Option<u64>>().map(|bytes| bytes as f64 / test.seconds);
+        of_requests.or_else(|| Some(test.written_per_second? * test.value_bytes.filter(|_| !groups.iter().any(ProducerSpec::compresses))?))
     }
 
     /// The kind and the message of the error that most records had in this time.
@@ -96,12 +121,47 @@ impl LoadTestFold {
         second.read.get(follower).copied().unwrap_or(0) as f64 / f64::from(self.followers[follower].1)
     }
 
-    fn measured(&self) -> impl Iterator<Item = &Second> {
-        self.seconds.range(self.window.clone()).map(|(_, second)| second)
+    /// The window, or in a run with faults the baseline.
+    pub(super) fn measured(&self) -> impl Iterator<Item = &Second> {
+        self.seconds.range(if self.has_window() { self.window.clone() } else { self.baseline.clone() }).map(|(_, second)| second)
+    }
+
+    pub(super) fn unacknowledged(&self) -> u64 {
+        self.measured().map(|second| second.bad).sum()
+    }
+
+    /// The records per second that were both written and read.
+    pub(super) fn rate_in(&self, seconds: &[&Second]) -> f64 {
+        let read = (0..self.followers.len()).map(|at| seconds.iter().map(|second| self.read_in(second, at)).sum());
+        read.fold(seconds.iter().map(|second| second.ok as f64).sum(), f64::min) / seconds.len().max(1) as f64
+    }
+
+    pub(super) fn due_per_second(&self) -> f64 {
+        self.measured().flat_map(|second| &second.queues).map(|(due, _)| *due as f64).sum::<f64>() / self.measured().count().max(1) as f64
+    }
+
+    /// Whether the records that are due but unread have become more, or fewer, by a long queue.
+    pub(super) fn long_queue_change(&self) -> Ordering {
+        let (seconds, due) = (Vec::from_iter(self.measured()), self.due_per_second());
+        let written = seconds.iter().map(|second| second.ok as f64).sum::<f64>();
+        let all_due = due * seconds.len() as f64;
+        let read = (0..self.followers.len()).map(|at| seconds.iter().map(|second| self.read_in(second, at)).sum()).reduce(f64::min);
+        let gained = all_due - read.unwrap_or(written);
+        if due > 0.0 && gained.abs() > (LONG_QUEUE_SECONDS * due).max(GROWTH_RECORDS_MIN) {
+            gained.total_cmp(&0.0)
+        } else {
+            Ordering::Equal
+        }
+    }
+
+    pub(in crate::analyze) fn overload(&self) -> Option<Overload> {
+        let reason = shortfall(None, self.queue_growth(|_| true), self.lag_growth())?;
+        let seconds = Vec::from_iter(self.measured());
+        Some(Overload { reason, final_per_second: self.rate_in(&seconds[seconds.len() * 2 / 3..]) })
     }
 
     /// The records per second by which the queue of these producer groups grew, if it did.
-    fn queue_growth(&self, includes: impl Fn(&str) -> bool) -> Option<f64> {
+    pub(super) fn queue_growth(&self, includes: impl Fn(&str) -> bool) -> Option<f64> {
         growth(self.measured().map(|second| {
             let queues = second.queues.iter().zip(&self.producers).filter(|(_, name)| includes(name));
             queues.fold((0.0, 0.0), |sum, ((entered, left), _)| (sum.0 + *entered as f64, sum.1 + *left as f64))
@@ -109,7 +169,7 @@ impl LoadTestFold {
     }
 
     /// The same for the lag of the slowest consumers.
-    fn lag_growth(&self) -> Option<f64> {
+    pub(super) fn lag_growth(&self) -> Option<f64> {
         let of_follower = |at| growth(self.measured().map(|second| (second.ok as f64, self.read_in(second, at))));
         (0..self.followers.len()).filter_map(of_follower).reduce(f64::max)
     }

@@ -1,8 +1,7 @@
-use super::model::LimitKind;
 use super::results::growth;
+use super::window::{Decision, Measurement, WindowChoice};
 use crate::analyze::Analysis;
-use crate::record::consumers::{ConsumerInfo, ConsumerSecond};
-use crate::record::event::{Event, GeneratorSecond, Totals};
+use crate::record::event::{Event, GroupSecond, Phase, TimedEvent, Totals};
 use crate::record::load_test::{LoadEvent, ProduceCounts};
 use crate::record::sample::Sample;
 
@@ -17,86 +16,62 @@ fn a_queue_grows_only_if_it_does_not_recover() {
     assert_eq!(growth([(5.0, 4.0); 6].into_iter()), None, "a few records are no trend");
 }
 
-/// Each second of ten, in which 1,000 records of 1,000 bytes are written.
-#[derive(Clone, Copy)]
-struct Seconds {
-    throttle_ms: u64,
-    requests_in_flight: f64,
-    generator_cores: f64,
-    busy_us: u64,
-    machine_percent: u64,
-    read: u64,
-    has_lag: bool,
-    link_bytes_per_second: u64,
-}
-
-const WAITING: Seconds = Seconds {
-    throttle_ms: 0,
-    requests_in_flight: 5.0,
-    generator_cores: 0.1,
-    busy_us: 50_000,
-    machine_percent: 20,
-    read: 1_000,
-    has_lag: true,
-    link_bytes_per_second: 100_000_000,
-};
-
-fn limit(seconds: Seconds) -> (LimitKind, bool, Vec<String>) {
-    let plan = "name = 'p'\nphases = { warmup = '0s', steady = '10s', recovery = '0s' }\ntopic = [{ name = 't', partitions = 6, replication = 3 }]\n\
-                producers = [{ name = 'g', topics = ['t'], rate = 'max', record = { size = '1000 B' } }]\n\
-                consumers = [{ name = 'c', topics = ['t'] }]\n";
-    let mut sample = Sample::new(&[("g", 1)]).started(|run| {
-        (run.plan_text, run.phases_us) = (plan.to_owned(), [0, 10_000_000, 0]);
-        run.consumers = vec![ConsumerInfo { name: "c".to_owned(), topics: vec!["t".to_owned()] }];
-    });
-    sample = sample.at(0, LoadEvent::Started.into_event());
-    for (second, elapsed) in (0..10).zip(1..) {
-        let round_trips_us = [(1, (seconds.requests_in_flight * 1e6) as u64)].into();
-        let requests = ProduceCounts { requests: 62, batches: 62, bytes: 1_000_000, round_trips_us, busy_us: Some(seconds.busy_us) };
-        let cpu_us_total = (seconds.generator_cores * 1e6) as u64 * elapsed;
-        let behind = Some(u64::from(seconds.has_lag) * (1_000 - seconds.read) * elapsed);
-        sample = sample.second("g", second, |row| {
-            (row.counts, row.blocked_memory) = (Totals { due: 1_000, sent: 1_000, ok: 1_000, ..Totals::default() }, Some(1));
-        });
-        for event in [
-            LoadEvent::Produce { group: "g".to_owned(), second, throttle_ms: seconds.throttle_ms, requests }.into_event(),
-            LoadEvent::Machine { second, busy_ticks: seconds.machine_percent, all_ticks: 100 }.into_event(),
-            Event::Generator(Box::new(GeneratorSecond { second, cpu_us_total, ..GeneratorSecond::default() })),
-            Event::ConsumerSecond(Box::new(ConsumerSecond {
-                group: "c".to_owned(),
-                second,
-                records: seconds.read,
-                behind,
-                ..Default::default()
-            })),
-        ] {
-            sample = sample.at((second + 1) * 1_000, event);
-        }
+/// Runs a measurement against a cluster that takes `capacity` records in each second. Returns the window, and whether it was sustained.
+fn measure(measurement: Measurement, is_throttled: bool, capacity: impl Fn(i64) -> u64) -> (i64, i64, Option<bool>) {
+    let is_max = matches!(measurement, Measurement::Maximum(_));
+    let plan = format!(
+        "name = 'p'\nphases = {{ warmup = '2s', steady = '200s', recovery = '0s' }}\ntopic = [{{ name = 't', partitions = 1, replication = 1 }}]\n\
+         producers = [{{ name = 'g', topics = ['t'], rate = '{}' }}]\n",
+        if is_max { "max" } else { "1000/s" }
+    );
+    let sample = Sample::new(&[("g", 1)]).started(|run| (run.plan_text, run.phases_us) = (plan, [2_000_000, 200_000_000, 0]));
+    let (mut analysis, mut choice) = (Analysis::of_sample(&sample.at(0, LoadEvent::Started.into_event())), WindowChoice::new(measurement));
+    let (mut events, mut queue) = (vec![(0, Event::PhaseStarted { phase: Phase::Steady })], 0);
+    for second in -2..=measurement.longest() {
+        let due = if is_max { capacity(second) } else { 1_000 };
+        let ok = capacity(second).min(queue + due);
+        queue = queue + due - ok;
+        let (group, counts) = ("g".to_owned(), Totals { due, sent: due, ok, ..Totals::default() });
+        let requests =
+            LoadEvent::Produce { group: group.clone(), second, throttle_ms: is_throttled.into(), requests: ProduceCounts::default() };
+        let row = Event::Second(Box::new(GroupSecond { group, second, counts, ..GroupSecond::default() }));
+        events.extend([requests.into_event(), row].map(|event| (1_000_000 * (second + 1), event)));
     }
-    sample = sample.at(11_000, LoadEvent::Link { bytes_per_second: vec![seconds.link_bytes_per_second] }.into_event());
-    let limit = Analysis::of_sample(&sample).load_test().unwrap().limit.unwrap();
-    (limit.kind, limit.is_confirmed, limit.changes)
+    for (time_us, fact) in events {
+        let timed = TimedEvent { time_us, worker: 0, fact };
+        match choice.before(&timed, &analysis) {
+            Some(Decision::Measure(window)) => {
+                analysis.fold(&TimedEvent { fact: LoadEvent::Window { from: window.start, until: window.end }.into_event(), ..timed });
+            }
+            Some(Decision::Done) => {
+                let test = analysis.load_test().unwrap();
+                return (test.from_second, test.from_second + test.seconds as i64, test.is_sustained);
+            }
+            None => {}
+        }
+        analysis.fold(&timed);
+    }
+    panic!("the measurement took longer than it had announced");
 }
 
 #[test]
-fn each_limit_is_named_only_with_its_own_evidence() {
-    use LimitKind::*;
-    let busy_generator = Seconds { generator_cores: 1.0, requests_in_flight: 0.2, ..WAITING };
-    for (seconds, expected) in [
-        (WAITING, (Batching, false, Some("producers.g.config.\"batch.size\"=262144"))),
-        (Seconds { throttle_ms: 300, ..WAITING }, (Quota, true, None)),
-        (Seconds { link_bytes_per_second: 1_050_000, ..WAITING }, (Link, true, None)),
-        (Seconds { link_bytes_per_second: 1_050_000, machine_percent: 99, ..WAITING }, (MachineCpu, false, None)),
-        (Seconds { read: 500, ..WAITING }, (Consumers, true, Some("consumers.c.count=2"))),
-        (Seconds { read: 500, has_lag: false, ..WAITING }, (Replication, true, Some("cluster.config.\"num.replica.fetchers\"=4"))),
-        (busy_generator, (Generator, true, Some("producers.g.count=2"))),
-        (Seconds { generator_cores: 1.0, busy_us: 950_000, ..WAITING }, (Generator, true, Some("producers.g.count=2"))),
-        (Seconds { machine_percent: 99, ..busy_generator }, (MachineCpu, false, None)),
-        (Seconds { requests_in_flight: 5.0, ..busy_generator }, (Batching, false, Some("producers.g.config.\"batch.size\"=262144"))),
-    ] {
-        let (kind, is_confirmed, changes) = limit(seconds);
-        assert_eq!((kind, is_confirmed, changes.first().map(String::as_str)), expected);
-    }
+fn a_maximum_is_measured_once_it_has_stopped_rising_or_falling() {
+    let maximum = Measurement::Maximum(6);
+    assert_eq!(measure(maximum, false, |second| [600, 1_400][second.rem_euclid(2) as usize]), (0, 6, None), "noise");
+    assert_eq!(measure(maximum, false, |second| if second < 2 { 9_000 } else { 500 }), (6, 12, None), "a burst");
+    assert_eq!(measure(maximum, false, |second| 100 * (second + 3).min(15) as u64), (12, 18, None), "a warm-up");
+    assert_eq!(measure(maximum, true, |_| 500), (6, 39, None), "three windows of a quota");
+}
+
+#[test]
+fn a_fixed_rate_is_measured_until_it_is_clear_whether_its_queue_recovers() {
+    let [short, long] = [4, 60].map(Measurement::Hold);
+    assert_eq!(measure(long, false, |_| 1_100), (0, 60, Some(true)));
+    assert_eq!(measure(long, false, |_| 500), (0, 16, Some(false)));
+    assert_eq!(measure(long, false, |_| 970), (0, 60, Some(false)));
+    assert_eq!(measure(long, false, |second| if second < 55 { 2_000 } else { 100 }).2, Some(false), "a burst that ends late");
+    assert_eq!(measure(short, false, |second| if second == 2 { 0 } else { 1_250 }), (0, 8, Some(true)), "a pause");
+    assert_eq!(measure(short, false, |second| if second < 0 { 0 } else { 1_500 }), (4, 8, Some(true)), "the queue of the warm-up");
 }
 
 /// Each of two groups has 1,000 records due per second. `outcomes` are its acknowledged and failed records per second, and their error.

@@ -1,5 +1,6 @@
 //! `chaos bench`: measures throughput and latency without a plan, and names the limit.
 
+mod plans;
 mod workload;
 
 use std::cell::RefCell;
@@ -8,21 +9,23 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 
+use self::plans::Plans;
 use self::workload::WorkloadArgs;
-use super::apps::planned_brokers;
 use super::existing::ExistingArgs;
 use super::kubernetes::WorkerArgs;
 use super::{Exit, Globals, Output, UsageError};
-use crate::analyze::bench::{Bench, Goal, Variation};
+use crate::analyze::bench::{Bench, Goal, Purpose, Variation};
+use crate::analyze::load_test::window::Measurement;
 use crate::clock::Clock;
+use crate::cluster::ClusterError;
 use crate::cluster::existing::Topology;
-use crate::plan::bench::{TotalRate, Workload, record_limit};
-use crate::plan::command::SET_MARK;
-use crate::plan::{self, Parsed, PlanError, vary};
+use crate::ids::BrokerId;
+use crate::plan::Scenario;
+use crate::plan::bench::record_limit;
 use crate::report::bench as report;
 use crate::report::text::style::Style;
 use crate::run::compare::RUNS;
-use crate::run::{BenchRunner, DryRun, Existing, Permissions, Site, Stop, results_folder};
+use crate::run::{BenchRunner, DryRun, Existing, MetricsEndpoints, Permissions, Site, Stop, results_folder};
 use crate::ui::colour::Tone;
 
 const PLAN: &str = "plan.toml";
@@ -32,6 +35,8 @@ const PLAN: &str = "plan.toml";
 Examples:
   chaos bench
   chaos bench --bootstrap kafka:9092 --size 1KiB -X acks=all
+  chaos bench --bootstrap kafka:9092 --for 1h --broker-metrics 'http://{host}:9404/metrics'
+  chaos bench --broker-down 2
   chaos bench --records 1000000 --size 100 --engine java
   chaos bench --rate 20k --backlog 2GiB
   chaos bench --omb workloads/1-topic-16-partitions-1kb.yaml --omb-driver driver-kafka/kafka-throughput.yaml
@@ -46,6 +51,15 @@ pub(super) struct Arguments {
     /// The Kafka version of the cluster to start
     #[arg(long, value_name = "VERSION", env = "CHAOS_KAFKA", value_parser = super::kafka_version)]
     kafka: Option<String>,
+    /// The brokers' Prometheus endpoint, with {host} or {id} for each broker's; or ID=URL, repeated
+    #[arg(long, value_name = "URL", requires = "bootstrap")]
+    broker_metrics: Vec<String>,
+    /// Also find the rate that holds while this broker is stopped, and its time to catch up
+    #[arg(long, value_name = "ID", value_parser = clap::value_parser!(i32).range(0..))]
+    broker_down: Option<i32>,
+    /// Allow the commands of --node-map that stop and start that broker
+    #[arg(long, requires = "broker_down")]
+    allow_exec: bool,
     /// Directory for the results, new or empty [default: results/<UTC time>-bench]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
@@ -66,38 +80,6 @@ pub(super) struct Arguments {
     workers: WorkerArgs,
 }
 
-/// Makes the plan of each run.
-struct Plans<'a> {
-    workload: &'a Workload,
-    existing: Option<&'a Existing>,
-    /// Assignments of `--set`.
-    sets: Vec<String>,
-    path: String,
-}
-
-impl Plans<'_> {
-    fn text(&self, variation: &Variation) -> anyhow::Result<String> {
-        let rate = variation.rate.map(|rate| TotalRate::PerSecond(rate as f64)).or(self.workload.rate).unwrap_or(TotalRate::Max);
-        let phases = variation.phases.unwrap_or_else(|| self.workload.phases());
-        let sets = [&self.sets[..], &variation.changes].concat();
-        let text = |brokers, has_steps| vary::set(&self.workload.text(brokers, rate, phases, has_steps), &sets).map(|(text, _)| text);
-        // The partitions, the replicas and the phases depend on what `--set` changes.
-        let draft: toml::Table = text(1, false)?.parse()?;
-        let brokers = self.existing.map_or_else(|| planned_brokers(&draft), |existing| existing.survey.brokers.len());
-        // The file has the assignments already, so a suggested comparison need not repeat them.
-        Ok(text(brokers, draft.contains_key("step"))?
-            .lines()
-            .filter(|line| !line.starts_with(SET_MARK))
-            .flat_map(|line| [line, "\n"])
-            .collect())
-    }
-
-    fn parsed(&self, variation: &Variation) -> anyhow::Result<Parsed> {
-        let text = self.existing.iter().fold(self.text(variation)?, |text, existing| existing.additions.apply(&text));
-        Ok(plan::read(&self.path, &text).map_err(PlanError::from)?)
-    }
-}
-
 /// If a run fails, the runs so far are reported first.
 pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Result<Exit> {
     let (workload, warnings) = arguments.workload.workload()?;
@@ -112,24 +94,37 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     for warning in &warnings {
         writeln!(&stderr, "{} {warning}", globals.painter_for(&stderr).paint(Tone::Warning, "warning:"))?;
     }
-    let first = plans.parsed(&Variation::PLAN)?;
+    let first = plans.parsed(&Variation::PLAN, None)?;
     if !first.plan.is_load_test() {
         let reason = "a benchmark has no faults or applications; save its plan with --dry-run, add them there, and use `chaos run`";
         return Err(UsageError(reason.to_owned()).into());
     }
-    let permissions = arguments.cluster.permissions(false);
+    let permissions = Permissions { programs: false, ..arguments.cluster.permissions(arguments.allow_exec) };
     // A dry run is how the user gets a plan that needs `--allow-exec`.
     BenchRunner::check(&first.plan, site, Permissions { programs: arguments.dry_run, ..permissions })?;
     let is_max = first.plan.producers.iter().any(|group| group.load == crate::model::Load::Max) && !workload.ends_with_its_work();
     let fitting = if is_max { BenchRunner::records_that_fit(&first.plan, site).await? } else { None };
     // The printed plan does not depend on today's free space.
-    let printed = plans.text(&Variation::PLAN)?;
+    let printed = plans.text()?;
     plans.sets.splice(..0, fitting.map(record_limit));
-    let in_force = plans.parsed(&Variation::PLAN)?.plan.profiles;
+    let in_force = plans.parsed(&Variation::PLAN, None)?.plan.profiles;
     // `--set` can replace the limit.
     let fitting = fitting.filter(|_| in_force.values().any(|profile| profile.records == fitting));
+    let goal = match workload.rate {
+        None if is_max => Goal::SustainedRate,
+        _ if is_max => Goal::Limit,
+        _ => Goal::Run,
+    };
+    let metrics = metrics_endpoints(&arguments.broker_metrics, site.existing).await?;
+    let broker_down = arguments.broker_down.map(BrokerId);
+    let with_fault = broker_down.map(|broker| plan_without(broker, goal, &plans)).transpose()?;
+    if let Some(plan) = with_fault.as_ref().filter(|_| !arguments.dry_run) {
+        // The guards' answer comes now, and not after minutes of load.
+        BenchRunner::check(plan, site, permissions)?;
+        DryRun::of(plan, site.existing, permissions).await?.rejection.map_or(Ok(()), Err)?;
+    }
     if arguments.dry_run {
-        let found = DryRun::of(&plans.parsed(&Variation::PLAN)?.plan, site.existing, permissions).await?;
+        let found = DryRun::of(&with_fault.unwrap_or(plans.parsed(&Variation::PLAN, None)?.plan), site.existing, permissions).await?;
         super::plan::print_notes(&first.warnings);
         found.topology.iter().flat_map(Topology::lines).try_for_each(|line| writeln!(&stderr, "{line}"))?;
         first.warnings.lines().iter().chain(&found.warnings).try_for_each(|warning| writeln!(&stderr, "warning: {warning}"))?;
@@ -140,22 +135,47 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     stop.listen_to_signals()?;
     let folder = results_folder(arguments.out.as_deref(), &workload.name, &clock)?.path().to_owned();
     plans.path = folder.join(PLAN).display().to_string();
-    std::fs::write(folder.join(PLAN), plans.text(&Variation::PLAN)?).with_context(|| format!("cannot write {}", plans.path))?;
-    let goal = match workload.rate {
-        None if is_max => Goal::SustainedRate,
-        _ if is_max => Goal::Limit,
-        _ => Goal::Run,
+    std::fs::write(folder.join(PLAN), plans.text()?).with_context(|| format!("cannot write {}", plans.path))?;
+    let mut bench = Bench {
+        plan: workload.name.clone(),
+        goal,
+        duration: workload.duration,
+        tunings: if goal == Goal::Run { Vec::new() } else { plans.tunings(&first) },
+        topic_properties: first.plan.topics.iter().take(1).flat_map(|topic| topic.config.keys().cloned()).collect(),
+        record_limit: fitting,
+        // Each run would undo the steps of the next, or read its records.
+        can_overlap: first.plan.steps.is_empty()
+            && first.plan.existing_topics.is_empty()
+            && (existing.is_some() || first.plan.cluster.is_reusable()),
+        broker_down,
+        runs: Vec::new(),
     };
-    let duration = workload.duration.filter(|_| goal == Goal::SustainedRate);
-    let mut bench = Bench { plan: workload.name.clone(), goal, duration, has_quota: first.plan.sets_quota(), runs: Vec::new() };
+    let worker_count = workers.as_ref().map_or(1, |workers| workers.count);
     let (output, style) = (RefCell::new(String::new()), Style { colour: globals.colours_on(&std::io::stdout()) });
     let save = |bench: &Bench, first: &_| {
-        let report = report::Report { bench, first, warnings: &warnings, record_limit: fitting };
+        let report = report::Report {
+            bench,
+            results: bench.results(),
+            first,
+            warnings: &warnings,
+            workers: worker_count,
+            scraped: metrics.brokers().collect(),
+        };
         output.replace(if arguments.json { report.json() } else { report.text(&folder, style) });
         Ok(report.write(&folder)?)
     };
-    let plan = |variation: &Variation| plans.parsed(variation);
-    let runner = BenchRunner { plan: &plan, save: &save, site, permissions, folder: &folder, screen: &screen, clock: &clock, stop: &stop };
+    let plan = |variation: &Variation, namespace: Option<&str>| plans.parsed(variation, namespace);
+    let runner = BenchRunner {
+        plan: &plan,
+        save: &save,
+        site,
+        permissions,
+        metrics: &metrics,
+        folder: &folder,
+        screen: &screen,
+        clock: &clock,
+        stop: &stop,
+    };
     let outcome = runner.run(&mut bench).await;
     screen.clear();
     // `remove_dir` removes only an empty directory.
@@ -165,13 +185,42 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     Ok(if stop.cause().is_some_and(|cause| cause.signal().is_some()) { Exit::Interrupted } else { exit_of(&bench) })
 }
 
+async fn metrics_endpoints(arguments: &[String], existing: Option<&Existing>) -> anyhow::Result<MetricsEndpoints> {
+    let brokers = existing.iter().flat_map(|existing| &existing.survey.brokers).map(|broker| (broker.id, broker.listener.clone()));
+    let endpoints =
+        MetricsEndpoints::of(arguments, &Vec::from_iter(brokers)).map_err(|why| UsageError(format!("--broker-metrics: {why}")))?;
+    endpoints.check().await.map_err(|why| ClusterError::unusable(format!("{why}\n  correct --broker-metrics, or omit it")))?;
+    Ok(endpoints)
+}
+
+/// A plan that stops the broker, for the checks before the benchmark.
+fn plan_without(broker: BrokerId, goal: Goal, plans: &Plans<'_>) -> anyhow::Result<Scenario> {
+    let plan = plans.parsed(&Variation::PLAN, None)?.plan;
+    let reason = if goal != Goal::SustainedRate || !plan.steps.is_empty() {
+        "it is part of the search for the sustained rate; remove --rate, --records, --backlog and any steps".to_owned()
+    } else if !plan.cluster.layout.brokers().contains(&broker) {
+        format!("the cluster has no broker {broker}; choose one of {}", crate::digits::listed(&plan.cluster.layout.brokers()))
+    } else if plan.cluster.layout.brokers().len() < 2 || plan.topics.iter().any(|topic| topic.replication.count() < 2) {
+        "its partitions would be offline; it needs several brokers, and a topic with several replicas".to_owned()
+    } else if plan.node_map.pods.is_some() {
+        "Kubernetes restarts a pod by itself; use --node-map with commands that keep the broker down".to_owned()
+    } else {
+        let variation =
+            Variation { purpose: Purpose::BrokerDown(broker), measurement: Some(Measurement::WithoutBroker(0)), ..Variation::PLAN };
+        return Ok(plans.parsed(&variation, None)?.plan);
+    };
+    Err(UsageError(format!("--broker-down: {reason}")).into())
+}
+
 fn exit_of(bench: &Bench) -> Exit {
-    let Some(run) = bench.sustained().or(bench.main_run()) else { return Exit::Unknown };
-    let is_undrained = run.backlogs.iter().any(|backlog| backlog.drained.is_none());
+    let (results, Some(first)) = (bench.results(), bench.runs.first()) else { return Exit::Unknown };
+    let is_undrained = first.backlogs.iter().any(|backlog| backlog.drained.is_none());
+    let has_caught_up = results.catch_up().is_none_or(|catch_up| catch_up.duration_ms.is_some());
     match bench.goal {
-        _ if run.is_sustained() == Some(false) || is_undrained => Exit::Failed,
-        _ if run.problem.is_some() || bench.next().is_some() => Exit::Unknown,
-        Goal::SustainedRate if bench.sustained().is_none() => Exit::Failed,
+        _ if first.is_sustained() == Some(false) || is_undrained => Exit::Failed,
+        _ if first.problem.is_some() || results.unusable.is_some() || results.next.is_some() => Exit::Unknown,
+        Goal::SustainedRate if results.starting().held.is_none() || results.cluster.held.is_none() => Exit::Failed,
+        _ if bench.broker_down.is_some() && (results.without_broker.held.is_none() || !has_caught_up) => Exit::Failed,
         _ => Exit::Success,
     }
 }

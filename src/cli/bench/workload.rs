@@ -23,7 +23,7 @@ pub(super) struct WorkloadArgs {
     /// The total records per second, such as 50k, or `max` [default: search for the highest that is sustained]
     #[arg(long, value_parser = rate)]
     rate: Option<TotalRate>,
-    /// The measured time of each run
+    /// How long the result is held, such as 1h for a soak test; with --rate, the measured time
     #[arg(long = "for", alias = "duration", value_parser = duration)]
     duration: Option<Duration>,
     /// Send this many records, without a warm-up
@@ -80,6 +80,8 @@ impl WorkloadArgs {
         }
         workload.size_bytes = self.size.unwrap_or(workload.size_bytes);
         workload.consumers = self.consumers.unwrap_or(workload.consumers);
+        workload.has_given_counts[0] |= self.producers.is_some();
+        workload.has_given_counts[1] |= self.consumers.is_some();
         workload.groups = self.groups.unwrap_or(workload.groups);
         workload.rate = self.rate.or(workload.rate);
         workload.duration = self.duration.or(workload.duration);

@@ -153,11 +153,12 @@ impl Lifecycle {
                 self.blocked(*on, *took, recorder);
                 None
             }
-            ClientEvent::ProduceSent { batches, request_bytes, .. } => {
+            ClientEvent::ProduceSent { node, batches, request_bytes, .. } => {
                 let produce = &mut recorder.shards.local().produce;
                 produce.requests += 1;
                 produce.batches += *batches as u64;
                 produce.bytes += *request_bytes as u64;
+                *produce.bytes_by_broker.entry(node.0).or_default() += *request_bytes as u64;
                 None
             }
             ClientEvent::ProduceDone { node, round_trip } => {

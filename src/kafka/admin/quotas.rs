@@ -1,4 +1,4 @@
-//! The default byte-rate quotas, which apply to each client ID on each broker.
+//! Client quotas. The default byte rates apply to each client ID on each broker.
 
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use kafka_protocol::messages::describe_client_quotas_request::ComponentData;
@@ -28,6 +28,23 @@ impl Admin {
             entries.try_for_each(|entry| AttemptError::check("AlterClientQuotas", entry.error_code, entry.error_message.as_ref()))
         })
         .await
+    }
+
+    /// The names and values of the quotas that can apply to these client IDs. A client does not know its principal, so all users count.
+    pub(crate) async fn quotas_of_clients(&self, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<(String, f64)>, AdminError> {
+        let entries = self
+            .send_any(&DescribeClientQuotasRequest::default(), |response| {
+                AttemptError::check("DescribeClientQuotas", response.error_code, response.error_message.as_ref())?;
+                Ok(response.entries.unwrap_or_default())
+            })
+            .await?;
+        let applying = entries.iter().filter(|entry| {
+            entry.entity.iter().all(|part| part.entity_type != ENTITY || part.entity_name.as_ref().is_none_or(|id| is_wanted(id)))
+        });
+        let mut quotas = Vec::from_iter(applying.flat_map(|entry| &entry.values).map(|quota| (quota.key.to_string(), quota.value)));
+        quotas.sort_by(|one, other| one.0.cmp(&other.0).then(one.1.total_cmp(&other.1)));
+        quotas.dedup();
+        Ok(quotas)
     }
 
     /// Queries one broker, without retries.

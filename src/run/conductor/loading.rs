@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-
-use tokio_util::sync::CancellationToken;
+use std::time::Duration;
 
 use super::{ClusterSource, Run};
 use crate::audit::Ledger;
@@ -15,28 +14,37 @@ use crate::engine::generator::Generator;
 use crate::engine::workload::Workload;
 use crate::fault::{Guards, StepRunner};
 use crate::member::control::Control;
-use crate::model::WatchSpec;
+use crate::model::{self, WatchSpec};
 use crate::probe::BrokerProbe;
 use crate::record::channel::EventSink;
 use crate::record::event::Event;
+use crate::run::intake::Intake;
 use crate::run::load::Load;
+use crate::run::load_test::Observer;
 use crate::run::phases::PhaseMachine;
 use crate::run::steps::StepRecorder;
-use crate::run::{RunError, brokers, layers, load_test, scope, workers};
+use crate::run::{RunError, brokers, handover, layers, load_test, scope, workers};
 use crate::ui::colour::Tone;
 use crate::worker::Fleet;
+
+/// For the analysis to reach the end of the load.
+const INTAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Run<'_> {
     pub(super) async fn load(
         &self,
         cluster: &Arc<dyn Deployment>,
         load_start: Moment,
-        phases: PhaseMachine,
+        mut phases: PhaseMachine,
         ledger: &Arc<Ledger>,
         events: EventSink,
-        completed: &CancellationToken,
+        intake: &Intake,
     ) -> Result<(), RunError> {
         let plan = &self.options.plan;
+        let handover = self.options.handover.as_deref();
+        if handover.is_some_and(|handover| handover.measurement.is_some()) {
+            phases.drain = handover::DRAIN;
+        }
         let security = cluster.access().clients;
         let context = EngineContext {
             clock: self.clock.clone(),
@@ -77,7 +85,21 @@ impl Run<'_> {
         // Only the CPU of a machine that runs clients or brokers can limit the load.
         let is_local = !self.is_existing || self.options.site.workers.is_none_or(|workers| workers.job.is_none());
         let machine = (plan.is_load_test() && is_local).then(|| load_test::watch_machine(self.clock.clone(), events.clone()));
-        let outcome = load.run_until(steps, completed).await;
+        let names_limit = handover.map(|handover| handover.names_limit);
+        let metrics = handover.map(|handover| handover.metrics.clone()).unwrap_or_default();
+        let limited =
+            plan.producers.iter().find(|group| plan.is_load_test() && (group.load == model::Load::Max || names_limit == Some(true)));
+        let observer =
+            limited.map(|group| Observer { plan, group, cluster: &**cluster, metrics: &metrics, clock: self.clock, events: &events });
+        let beside = async {
+            self.clock.sleep_until(Some(load_start)).await;
+            handover.iter().for_each(|handover| handover.take_over(context.steady));
+            Some(observer.as_ref()?.watch().await)
+        };
+        let outcome = tokio::select! {
+            outcome = load.run_until(steps, &intake.completed) => outcome,
+            Some(never) = Box::pin(beside) => match never {},
+        };
         drop(machine);
         watch.finish().await;
         polling.abort();
@@ -89,8 +111,12 @@ impl Run<'_> {
         if connections > 0 {
             events.emit(self.clock.now(), Event::RelayRefused { connections });
         }
-        if outcome.is_ok() && self.fleet.is_none() {
-            self.unless_stopped(load_test::probe_link(plan, &**cluster, self.clock, &events)).await;
+        if let Some(observer) = observer.filter(|_| outcome.is_ok() && names_limit != Some(false)) {
+            let mut load_on_links = intake.load_on_links.clone();
+            self.unless_stopped(tokio::time::timeout(INTAKE_TIMEOUT, load_on_links.changed())).await;
+            // Workers in pods have other links.
+            let load = load_on_links.borrow().filter(|_| is_local);
+            self.unless_stopped(Box::pin(observer.probe_links(load))).await;
         }
         // After a stop, a lent cluster is not used for another run.
         let stays = cluster.outlives_run() || (matches!(self.source, ClusterSource::Lent(_)) && self.stop.cause().is_none());

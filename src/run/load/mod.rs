@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::RunError;
-use super::phases::{DRAIN_MAX, PhaseInput, PhaseMachine};
+use super::phases::{PhaseInput, PhaseMachine};
 use super::stop::Stop;
 use crate::clock::Moment;
 use crate::engine::workload::{Awaited, Workload};
@@ -79,7 +79,7 @@ impl Load<'_> {
                     PhaseInput::Stop
                 }
                 () = &mut drain => PhaseInput::Settled,
-                () = completed.cancelled(), if self.phases.phase() < Phase::Drain => PhaseInput::Completed,
+                () = completed.cancelled(), if self.phases.phase() < Phase::Drain && !in_steps => PhaseInput::Completed,
                 () = &mut steps, if in_steps => PhaseInput::StepsOver,
                 () = self.context.clock.sleep_until(until) => PhaseInput::Tick,
             };
@@ -90,7 +90,7 @@ impl Load<'_> {
                     if input == PhaseInput::Completed {
                         handles.iter().for_each(|handle| handle.stop_sending(self.context.clock.now()));
                     }
-                    drain = finish(std::mem::take(&mut handles), DRAIN_MAX);
+                    drain = finish(std::mem::take(&mut handles), self.phases.drain);
                 }
                 Phase::End => break,
                 Phase::Warmup | Phase::Steady | Phase::Steps | Phase::Recovery => {}
@@ -135,7 +135,7 @@ impl Load<'_> {
         self.context.facts.emit(now, Event::PhaseStarted { phase });
         tracing::debug!(?phase, "phase started");
         let length = match phase {
-            Phase::Drain => Some(DRAIN_MAX + self.phases.longer_drain),
+            Phase::Drain => Some(self.phases.drain + self.phases.longer_drain),
             _ => self.phases.until().map(|until| until.since(now)),
         };
         if phase != Phase::End {

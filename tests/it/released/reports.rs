@@ -1,5 +1,5 @@
 //! Every stored run gives the reports that `chaos report` of `0c850cb` gives for it, or of a later release that recorded it. Only the
-//! corrected throughput differs, and `run.json` has more fields.
+//! corrected throughput and two limits differ, and `run.json` has more fields.
 //!
 //! A run before `0cbd7b34` with applications or with damage keeps every value. Its text, which begins with the applications or the damage,
 //! has snapshots.
@@ -32,14 +32,25 @@ fn has_damage(run_json: &Path) -> bool {
     of_producers.into_iter().chain(of_groups).chain(of_apps).any(|count| count.as_u64() > Some(0))
 }
 
+/// The fourth release named these limits on a healthy broker on loopback, from one connection's padding and from waiting requests.
+fn has_unproven_limit(run_json: &Path) -> bool {
+    matches!(read_json(run_json)["load_test"]["limit"]["kind"].as_str(), Some("link" | "batching"))
+}
+
 /// Compares a file with the stored one, which has the stored `run.json` beside it.
 fn assert_same(name: &str, stored: &Path, found: &[u8]) {
     const PROSE: [&str; 4] = ["summary", "explanation", "change", "trade_off"];
     const NO_PART: &str = " metadata.max.age.ms played no part.";
     let texts = || (fs::read_to_string(stored).unwrap(), str::from_utf8(found).unwrap());
     let run_json = stored.with_file_name("run.json");
-    let is_reworded = later_release(name).is_none() && (has_applications(&run_json) || has_damage(&run_json));
+    let is_corrected = has_unproven_limit(&run_json);
+    let is_reworded = is_corrected || (later_release(name).is_none() && (has_applications(&run_json) || has_damage(&run_json)));
     match stored.extension().and_then(|end| end.to_str()).filter(|end| is_reworded || *end == "json") {
+        Some("json") if is_corrected => {
+            let found: serde_json::Value = serde_json::from_slice(found).unwrap();
+            assert_eq!(found["load_test"]["limit"]["is_confirmed"], false, "{name}");
+            assert_superset(name, &read_json(stored), &found, &["load_test/limit"]);
+        }
         Some("json") => {
             let unpinned = [&CORRECTED[..], if is_reworded { &PROSE } else { &[] }].concat();
             assert_superset(name, &read_json(stored), &serde_json::from_slice(found).unwrap(), &unpinned);
@@ -50,7 +61,7 @@ fn assert_same(name: &str, stored: &Path, found: &[u8]) {
             insta::assert_snapshot!(name.replace(['/', '.'], "_"), found);
         }
         // The rest is the summary, which has its snapshot.
-        Some("xml") if has_damage(&run_json) => {
+        Some("xml") if is_corrected || has_damage(&run_json) => {
             let (stored, found) = texts();
             assert_eq!(found.split("<system-out>").next(), stored.split("<system-out>").next(), "{name}");
         }

@@ -50,10 +50,10 @@ pub(crate) fn acl((kind, prefix): (i8, &str), operation: i8) -> CreateAclsReques
     message!(CreateAclsRequest, creations: vec![acl])
 }
 
-pub(crate) fn quota(user: &str, bytes_per_second: f64) -> AlterClientQuotasRequest {
+pub(crate) fn quota(user: &str, key: &str, value: f64) -> AlterClientQuotasRequest {
     use alter_client_quotas_request::{EntityData, EntryData, OpData};
     let entity = message!(EntityData, entity_type: name("user"), entity_name: Some(name(user)));
-    let change = message!(OpData, key: name("consumer_byte_rate"), value: bytes_per_second);
+    let change = message!(OpData, key: name(key), value: value);
     message!(AlterClientQuotasRequest, entries: vec![message!(EntryData, entity: vec![entity], ops: vec![change])])
 }
 
@@ -99,7 +99,7 @@ impl Project {
             self.succeed(1, &configure(resource, "51000")).await;
         }
         self.succeed(3, &acl((2, "private"), 3)).await;
-        self.succeed(1, &quota("private", 1e6)).await;
+        self.succeed(1, &quota("private", "consumer_byte_rate", 1e6)).await;
         // A broker applies the metadata log in order, so it has all the above once it has the quota.
         support::eventually(
             async || self.succeed(1, &DescribeClientQuotasRequest::default()).await.entries.unwrap(),

@@ -124,7 +124,7 @@ impl Sweep {
         let any = message!(delete_acls_request::DeleteAclsFilter, resource_type_filter: 1, pattern_type_filter: 1, operation: 1);
         let any = any.with_permission_type(1).with_resource_name_filter(None).with_principal_filter(None).with_host_filter(None);
         self.send(1..=3, &message!(DeleteAclsRequest, filters: vec![any]));
-        self.send(0..=1, &quota("stranger", 1.0));
+        self.send(0..=1, &quota("stranger", "consumer_byte_rate", 1.0));
         let user = message!(alter_user_scram_credentials_request::ScramCredentialUpsertion, name: name("eve"), mechanism: 1);
         let user = user.with_iterations(4_096).with_salt("salt".into()).with_salted_password("hash".into());
         self.send(0..=0, &message!(AlterUserScramCredentialsRequest, upsertions: vec![user]));

@@ -1,74 +1,170 @@
-//! A blind test of `chaos bench`: it names each planted limit, and the change that it suggests raises the throughput.
+//! `chaos bench --bootstrap` on clusters whose limits are planted from outside. The expected rates are arithmetic.
 
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use kafka_chaos::ids::BrokerId;
+use kafka_chaos::kafka::admin::ConfigChange;
 use serde_json::Value;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
+use tokio_util::task::AbortOnDropHandle;
 
-use crate::bench::bench;
-use crate::program::chaos;
+use crate::existing::canary::quota;
+use crate::existing::project::{Project, docker};
+use crate::program::text;
 use crate::support;
 
-const DELAY: &str = "step=[{ at = '0s', link = { from = 'clients', to = 'all', delay = '10ms' } }]";
-/// Runs of one plan differ by up to a fifth.
-const GAIN_MIN: f64 = 1.3;
+/// A value of 1 KiB, the record's header, and its share of a batch's header.
+const RECORD_BYTES: f64 = 1_024.0 + 9.0 + 61.0 / 15.0;
 
-async fn check(kind: &str, options: &str, sets: &[&str]) {
-    let _turn = support::alone().await;
-    let sets = sets.iter().flat_map(|set| ["--set", set]);
-    let (result, folder) = bench(&Vec::from_iter(["--rate", "max"].into_iter().chain(options.split_whitespace()).chain(sets)));
-    let limit = &result["limit"];
-    assert_eq!((limit["kind"].as_str(), limit["is_confirmed"].as_bool()), (Some(kind), Some(true)), "{limit:#}");
-    let changes = limit["changes"].as_array().unwrap().iter().flat_map(|change| ["--set", change.as_str().unwrap()]);
-    let output = chaos(&["run", "out/plan.toml", "--json"]).args(changes).current_dir(&folder).output().unwrap();
-    let changed: Value = serde_json::from_slice(&output.stdout).unwrap();
-    let field = if kind == "consumers" { "read_per_second" } else { "written_per_second" };
-    let gain = changed["load_test"][field].as_f64().unwrap() / result["runs"][0]["load_test"][field].as_f64().unwrap();
-    support::progress(&format!("{kind}: {}; the suggested change gives {gain:.1} times the rate", limit["evidence"]));
-    assert!(gain >= GAIN_MIN, "{gain}");
+/// Also checks that the cluster is as it was, and that no run contradicts the result.
+async fn bench(project: &Project, options: &str) -> Value {
+    let before = project.state().await;
+    let mut command = project.chaos(format!("bench --json {options}").trim());
+    let output = tokio::task::spawn_blocking(move || command.output().unwrap()).await.unwrap();
+    assert!(output.status.success(), "{}", text(&output));
+    project.assert_state(&before).await;
+    let result: Value = serde_json::from_slice(&output.stdout).unwrap();
+    support::progress(&format!("{} {}", result["cluster"], result["limit"]["evidence"]));
+    for run in result["runs"].as_array().unwrap().iter().filter(|run| run["load_test"]["is_sustained"] == false) {
+        let settings = match run["purpose"].as_str().unwrap() {
+            "search" | "level" => "starting_settings",
+            other => other,
+        };
+        assert!(result[settings]["sustained_per_second"].as_u64() < run["rate"].as_u64(), "{result:#}");
+    }
+    result
 }
 
-#[tokio::test]
-async fn a_quota() {
-    // Slow brokers can also take four times this quota, and the buffer empties before its records expire.
-    check("quota", "--duration 22s -X buffer.memory=2000000", &["step=[{ at = '0s', quota = { produce = '100 kB/s' } }]"]).await;
+fn assert_sustains(result: &Value, bytes_per_second: f64, kind: &str) {
+    for rate in [&result["sustained_per_second"], &result["cluster"]["sustained_per_second"]] {
+        assert!((0.85..=1.03).contains(&(rate.as_f64().unwrap() * RECORD_BYTES / bytes_per_second)), "{rate}");
+    }
+    assert_eq!(result["limit"]["kind"], kind, "{}", result["limit"]);
 }
 
-#[tokio::test]
-async fn a_brokers_cpu() {
-    check("broker_cpu", "", &["cluster.nodes=1", "step=[{ at = '0s', limit = { broker = 1, cpus = 0.2 } }]"]).await;
+/// A token bucket for the requests of all connections.
+struct Link {
+    bytes_per_second: f64,
+    credit_bytes: f64,
+    /// When the bucket is full again.
+    full_at: Mutex<Instant>,
 }
 
-#[tokio::test]
+impl Link {
+    async fn before(project: &mut Project, bytes_per_second: f64, credit_bytes: f64) -> AbortOnDropHandle<()> {
+        project.use_front();
+        let listener = TcpListener::bind(project.listener(0, "FRONT").to_string()).await.unwrap();
+        let broker = project.listener(0, "BEHIND").to_string();
+        let link = Arc::new(Self { bytes_per_second, credit_bytes, full_at: Mutex::new(Instant::now()) });
+        AbortOnDropHandle::new(tokio::spawn(async move {
+            let mut connections = JoinSet::new();
+            while let Ok((client, _)) = listener.accept().await {
+                connections.spawn(Arc::clone(&link).relay(client, TcpStream::connect(&broker).await.unwrap()));
+            }
+        }))
+    }
+
+    fn delay_of(&self, bytes: usize) -> Duration {
+        let time_of = |bytes: f64| Duration::from_secs_f64(bytes / self.bytes_per_second);
+        let (now, mut full_at) = (Instant::now(), self.full_at.lock().unwrap());
+        *full_at = now.max(*full_at) + time_of(bytes as f64);
+        (*full_at - now).saturating_sub(time_of(self.credit_bytes))
+    }
+
+    async fn relay(self: Arc<Self>, mut client: TcpStream, mut broker: TcpStream) -> std::io::Result<()> {
+        client.set_nodelay(true).and(broker.set_nodelay(true))?;
+        let ((mut requests, mut to_client), (mut responses, mut to_broker)) = (client.split(), broker.split());
+        let upload = async {
+            let mut buffer = vec![0; 64 << 10];
+            while let size @ 1.. = requests.read(&mut buffer).await? {
+                if let Some(delay) = Some(self.delay_of(size)).filter(|delay| !delay.is_zero()) {
+                    tokio::time::sleep(delay).await;
+                }
+                to_broker.write_all(&buffer[..size]).await?;
+            }
+            Ok(())
+        };
+        tokio::select! {
+            ended = upload => ended,
+            ended = tokio::io::copy(&mut responses, &mut to_client) => ended.map(drop),
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_produce_quota() {
+    let _turn = support::turn(1).await;
+    let project = Project::start(1).await;
+    project.succeed(1, &quota("app", "producer_byte_rate", 2e6)).await;
+    assert_sustains(&bench(&project, "").await, 2e6, "quota");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fetch_quota_just_below_the_write_rate() {
+    let _turn = support::turn(1).await;
+    let project = Project::start(1).await;
+    project.succeed(1, &quota("app", "producer_byte_rate", 2.2e6)).await;
+    project.succeed(1, &quota("app", "consumer_byte_rate", 2e6)).await;
+    let result = bench(&project, "").await;
+    assert_sustains(&result, 2e6, "quota");
+    assert_eq!(result["limit"]["advice"]["setting"], "consumer_byte_rate");
+}
+
+async fn limited_link(credit_bytes: f64) -> Value {
+    let _turn = support::turn(1).await;
+    let mut project = Project::start(1).await;
+    let _link = Link::before(&mut project, 5e6, credit_bytes).await;
+    let result = bench(&project, "").await;
+    assert_sustains(&result, 5e6, "link");
+    result
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_link() {
-    check("link", "", &["step=[{ at = '0s', link = { from = 'clients', to = 'all', rate = '300 kB/s' } }]"]).await;
+    assert!(limited_link(1e5).await["burst"].is_null());
 }
 
-#[tokio::test]
-async fn the_consumers() {
-    check("consumers", "-X fetch.min.bytes=50000000 -X fetch.max.wait.ms=200 -X max.partition.fetch.bytes=65536", &[]).await;
+#[tokio::test(flavor = "multi_thread")]
+async fn a_link_with_burst_credit() {
+    assert!(limited_link(1e9).await["burst"].is_object());
 }
 
-#[tokio::test]
-async fn the_generator() {
-    // The rate is so low that the broker leaves a core for a second producer.
-    let sets = ["cluster.nodes=1", "producers.writer.record.compression-ratio=0.5"];
-    check("generator", "--consumers 0 -X compression.type=zstd -X compression.zstd.level=18", &sets).await;
+#[tokio::test(flavor = "multi_thread")]
+async fn a_broker_that_recompresses() {
+    let _turn = support::alone().await;
+    let project = Project::start(1).await;
+    let change = ConfigChange { set: [("compression.type".to_owned(), "gzip".to_owned())].into(), ..ConfigChange::default() };
+    project.admin().alter_broker_configs(BrokerId(0), &project.listener(0, "OPEN"), &change).await.unwrap();
+    support::eventually(async || project.state().await, |state| state.iter().any(|line| line.contains("gzip"))).await;
+    let limit = &bench(&project, "--rate max --producers 1").await["limit"];
+    assert!(limit["kind"] == "recompression" && limit["is_confirmed"] == true, "{limit}");
 }
 
-#[tokio::test]
-async fn a_hot_partition() {
-    check("hot_partition", "", &[DELAY, "producers.writer.record.keys=1000", "producers.writer.record.hot-key-ratio=0.9"]).await;
+#[tokio::test(flavor = "multi_thread")]
+async fn one_slow_broker_of_three() {
+    let _turn = support::alone().await;
+    let project = Project::start(3).await;
+    docker(&["update", "--cpu-quota=12000", &project.container(1)]);
+    let limit = &bench(&project, "--rate max").await["limit"];
+    assert_eq!(limit["broker"], 1, "{limit}");
 }
 
-#[tokio::test]
-async fn too_few_partitions() {
-    check("few_partitions", "--partitions 1", &[DELAY]).await;
-}
-
-#[tokio::test]
-async fn small_batches() {
-    check("batching", "-X batch.size=2048 -X max.in.flight.requests.per.connection=1", &[]).await;
-}
-
-#[tokio::test]
-async fn slow_replication() {
-    check("replication", "", &["cluster.config.\"replica.fetch.min.bytes\"=50000000"]).await;
+#[tokio::test(flavor = "multi_thread")]
+async fn two_of_three_brokers_take_two_quotas() {
+    let _turn = support::alone().await;
+    let project = Project::start(3).await;
+    project.succeed(1, &quota("app", "producer_byte_rate", 3e5)).await;
+    let options = format!("--broker-down 2 --for 30s -X buffer.memory=1000000 --compose {}", project.name);
+    project.assert_ends(&format!("bench {options}"), 2, "add --allow-faults");
+    let result = bench(&project, &format!("{options} --allow-faults")).await;
+    let rate = result["broker_down"]["sustained_per_second"].as_f64().unwrap();
+    assert!((0.5..=1.03).contains(&(rate * RECORD_BYTES / 6e5)), "{rate}");
+    assert!(
+        result["catch_up"]["duration_ms"].as_u64() > Some(0) && result["catch_up"]["down_ms"].as_u64() > Some(30_000),
+        "{}",
+        result["catch_up"]
+    );
 }

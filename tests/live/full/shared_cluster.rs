@@ -96,7 +96,7 @@ async fn no_load_fills_the_smallest_disk() {
 async fn readers_wait_for_a_quota_and_missing_acls_and_a_dead_cluster_are_named() {
     let _turn = support::turn(2).await;
     let project = Project::start(1).await;
-    project.succeed(1, &quota("app", 1_048_576.0)).await;
+    project.succeed(1, &quota("app", "consumer_byte_rate", 1_048_576.0)).await;
     project.write("p.toml", &load("replication = 1", "rate = '4000/s'\nrecord.size = '1 kB'", "5s"));
     let audited = project.results(project.spawn("run p.toml --out audited"), "audited");
     let totals = &audited.run["audit"]["totals"];

@@ -1,4 +1,4 @@
-//! One HTTP request on a connection of its own, to a token endpoint or a schema registry.
+//! One HTTP request on a connection of its own, to a token endpoint, a schema registry or a metrics endpoint.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use tokio_rustls::rustls::{self, ClientConfig};
 use super::connect_tls;
 use super::tls::Tls;
 
-const RESPONSE_BYTES_MAX: usize = 1 << 20;
+const RESPONSE_MIB_MAX: usize = 1;
 
 /// TLS with the system's CAs for an `https:` URL.
 pub(crate) fn system_tls(url: &Uri) -> Result<Option<Arc<ClientConfig>>, String> {
@@ -28,6 +28,15 @@ pub(crate) async fn exchange(
     tls: Option<&Arc<ClientConfig>>,
     request: hyper::http::Result<Request<Full<Bytes>>>,
 ) -> Result<(StatusCode, Bytes), String> {
+    exchange_up_to(RESPONSE_MIB_MAX, url, tls, request).await
+}
+
+pub(crate) async fn exchange_up_to(
+    response_mib: usize,
+    url: &Uri,
+    tls: Option<&Arc<ClientConfig>>,
+    request: hyper::http::Result<Request<Full<Bytes>>>,
+) -> Result<(StatusCode, Bytes), String> {
     let request = request.map_err(|error| format!("is not a valid URL: {error}"))?;
     let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
     let port = url.port_u16().unwrap_or(if tls.is_some() { 443 } else { 80 });
@@ -37,8 +46,8 @@ pub(crate) async fn exchange(
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.map_err(failed)?;
     let mut exchange = pin!(async {
         let (head, body) = sender.send_request(request).await.map_err(failed)?.into_parts();
-        let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await;
-        Ok((head.status, body.map_err(|_| "sent a truncated response, or one larger than 1 MiB".to_owned())?.to_bytes()))
+        let body = Limited::new(body, response_mib << 20).collect().await;
+        Ok((head.status, body.map_err(|_| format!("sent a truncated response, or one larger than {response_mib} MiB"))?.to_bytes()))
     });
     tokio::select! {
         response = &mut exchange => response,

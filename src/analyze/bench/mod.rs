@@ -1,0 +1,282 @@
+//! The runs of a benchmark, and what they show together. Pure. `search` has their order.
+
+mod search;
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use serde::Serialize;
+
+use super::findings::{Findings, Verdict};
+use super::incident::model::Diagnosis;
+use super::load_test::model::{Backlog, Limit, LimitKind, LoadTest};
+use super::load_test::window::Measurement;
+use super::verdict::Class;
+use crate::digits::{grouped, listed};
+use crate::ids::BrokerId;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case", tag = "purpose", content = "of")]
+pub(crate) enum Purpose {
+    Plan,
+    /// The maximum rate with the starting settings.
+    Maximum,
+    /// The maximum rate without a suspected limit.
+    Trial(LimitKind),
+    /// A fixed rate with the starting settings.
+    Search,
+    /// A percentage of the rate that the starting settings sustain.
+    Level(u64),
+    /// The maximum or a fixed rate with the settings of the best trial.
+    Cluster,
+    BrokerDown(BrokerId),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Goal {
+    /// The plan alone.
+    Run,
+    /// Also the cluster's maximum rate, and its limit.
+    Limit,
+    /// Also the sustained rates, and the latency below them.
+    SustainedRate,
+}
+
+/// How a run differs from the plan.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub(crate) struct Variation {
+    #[serde(flatten)]
+    pub(crate) purpose: Purpose,
+    /// Records per second. `None`: the plan's rate.
+    pub(crate) rate: Option<u64>,
+    /// Assignments of `--set`.
+    pub(crate) changes: Vec<String>,
+    /// `None`: the plan's phases.
+    #[serde(skip)]
+    pub(crate) measurement: Option<Measurement>,
+    /// It reads the brokers' metrics, and the load pauses after it for the probe of the links.
+    #[serde(skip)]
+    pub(crate) names_limit: bool,
+    /// The time without load before it.
+    #[serde(skip)]
+    pub(crate) pause: Duration,
+}
+
+impl Variation {
+    pub(crate) const PLAN: Self =
+        Self { purpose: Purpose::Plan, rate: None, changes: Vec::new(), measurement: None, names_limit: false, pause: Duration::ZERO };
+
+    pub(crate) fn describe(&self) -> String {
+        let rate = self.rate.map_or("maximum rate".to_owned(), |rate| format!("{} records/s", grouped(rate)));
+        match self.purpose {
+            Purpose::Plan => "the plan".to_owned(),
+            Purpose::Level(percent) => format!("{rate} ({percent} %)"),
+            Purpose::BrokerDown(broker) => format!("{rate} without broker {broker}"),
+            _ if self.changes.is_empty() => rate,
+            _ => format!("{rate} with {}", describe_changes(&self.changes)),
+        }
+    }
+}
+
+/// The assignments without the paths to their keys.
+pub(crate) fn describe_changes(changes: &[String]) -> String {
+    let short = |change: &String| {
+        let (path, value) = change.split_once('=').unwrap_or_default();
+        match (path.split_once(".config."), path.split_once('.').unwrap_or_default().0) {
+            (Some((_, property)), _) => format!("{}={value}", property.replace('"', "")),
+            (None, "topic") => format!("{value} partitions"),
+            (None, clients) => format!("{value} {clients}"),
+        }
+    };
+    listed(&Vec::from_iter(changes.iter().map(short)))
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct BenchRun {
+    /// Its directory, relative to that of the benchmark. `None`: the cluster refused this trial.
+    pub(crate) run: Option<String>,
+    #[serde(flatten)]
+    pub(crate) variation: Variation,
+    /// The end of its warm-up, from the start of the first run.
+    pub(crate) start_ms: u64,
+    /// The load of the run before it was still on when its own began.
+    pub(crate) is_continuous: bool,
+    /// Why the run failed, or cannot be trusted.
+    pub(crate) problem: Option<String>,
+    /// The generator sent late, which adds to the latency.
+    pub(crate) is_late: bool,
+    pub(crate) load_test: Option<LoadTest>,
+    pub(crate) backlogs: Vec<Backlog>,
+    #[serde(skip)]
+    pub(crate) catch_up: Option<CatchUp>,
+}
+
+/// A stopped broker's way back into every ISR.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(crate) struct CatchUp {
+    pub(crate) down_ms: i64,
+    /// From the request to start it. `None`: it had not caught up when the wait ended.
+    pub(crate) duration_ms: Option<i64>,
+    pub(crate) written_per_second: Option<f64>,
+}
+
+impl CatchUp {
+    fn of(findings: &Findings, test: &LoadTest) -> Option<Self> {
+        let [stop, start, wait] = ["stop", "start", "wait"].map(|action| findings.steps.iter().rfind(|step| step.action == action));
+        let (started_ms, ended_ms) = (start.filter(|start| start.observed_ms.is_some())?.requested_ms, wait?.observed_ms);
+        let during =
+            test.curves.timeline.iter().filter(|point| (started_ms..ended_ms.unwrap_or(i64::MAX)).contains(&(1_000 * point.second)));
+        let rates = Vec::from_iter(during.filter_map(|point| point.written_per_second));
+        let written_per_second = (!rates.is_empty()).then(|| rates.iter().sum::<f64>() / rates.len() as f64);
+        let duration_ms = ended_ms.map(|ended_ms| ended_ms - started_ms);
+        // The ISRs stay full if the broker has no replica.
+        Some(Self { down_ms: started_ms - stop?.requested_ms, duration_ms, written_per_second })
+            .filter(|_| duration_ms.is_none_or(|ms| ms > 0))
+    }
+}
+
+impl BenchRun {
+    pub(crate) fn new(run: String, variation: Variation) -> Self {
+        let run = Some(run);
+        Self {
+            run,
+            variation,
+            start_ms: 0,
+            is_continuous: false,
+            problem: None,
+            is_late: false,
+            load_test: None,
+            backlogs: Vec::new(),
+            catch_up: None,
+        }
+    }
+
+    /// Adds what is known once the run has ended. Rates that it has already stay, because later runs were chosen by them.
+    pub(crate) fn complete(&mut self, findings: &Findings, diagnosis: &Diagnosis) {
+        // Near its limit a machine is busy. The latency includes that lateness, and the rates are still exact.
+        let is_late = |class: Class| class == Class::GeneratorLate;
+        let reasons = || diagnosis.reason_codes.iter().zip(&findings.reasons).filter(|_| findings.verdict != Verdict::Pass);
+        let is_measured = diagnosis.load_test.is_some() || diagnosis.backlogs.iter().any(|backlog| backlog.drained.is_some());
+        let unmeasured = (!is_measured).then(|| "the load ended before a whole second was measured".to_owned());
+        let problem = reasons().find(|(code, _)| !is_late(code.class)).map(|(_, reason)| reason.clone()).or(unmeasured);
+        // A shortfall names the error itself.
+        let error = diagnosis.main_error.as_ref().filter(|_| diagnosis.load_test.as_ref().is_none_or(|test| test.shortfall.is_none()));
+        let error = error.map(|error| format!("; the most frequent error was {error}")).unwrap_or_default();
+        self.problem = problem.map(|problem| problem + &error);
+        self.is_late = reasons().any(|(code, _)| is_late(code.class));
+        self.backlogs.clone_from(&diagnosis.backlogs);
+        if let Some(test) = &diagnosis.load_test {
+            self.load_test.get_or_insert_with(|| test.clone()).curves = test.curves.clone();
+            self.catch_up = CatchUp::of(findings, test);
+        }
+    }
+
+    pub(crate) fn records_per_second(&self) -> Option<f64> {
+        self.load_test.as_ref()?.records_per_second()
+    }
+
+    pub(crate) fn is_sustained(&self) -> Option<bool> {
+        self.load_test.as_ref()?.is_sustained
+    }
+}
+
+/// Rising values of a client setting that the user has left open. Each is a list of assignments.
+#[derive(Clone, Debug)]
+pub(crate) struct Tuning {
+    pub(crate) kind: LimitKind,
+    pub(crate) values: Vec<Vec<String>>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Bench {
+    pub(crate) plan: String,
+    pub(crate) goal: Goal,
+    /// How long the result is held, if the user chose that.
+    pub(crate) duration: Option<Duration>,
+    pub(crate) tunings: Vec<Tuning>,
+    /// The topic properties that the user has set. No trial changes them.
+    pub(crate) topic_properties: Vec<String>,
+    /// The records of one run that fit on the brokers' disks.
+    pub(crate) record_limit: Option<u64>,
+    /// A run can start while the load of the one before it is on.
+    pub(crate) can_overlap: bool,
+    pub(crate) broker_down: Option<BrokerId>,
+    /// In the order in which they ran.
+    pub(crate) runs: Vec<BenchRun>,
+}
+
+/// What the runs with one choice of settings show.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Capacity<'a> {
+    pub(crate) changes: Vec<String>,
+    /// The runs at the maximum rate since that rate last changed.
+    pub(crate) maxima: Vec<&'a LoadTest>,
+    pub(crate) held: Option<Held<'a>>,
+    /// The lowest rate that was not sustained.
+    pub(crate) failed: Option<u64>,
+}
+
+impl Capacity<'_> {
+    /// The lowest and the highest of the maxima.
+    pub(crate) fn maximum(&self) -> Option<[f64; 2]> {
+        let rates = || self.maxima.iter().filter_map(|test| test.records_per_second());
+        Some([rates().reduce(f64::min)?, rates().reduce(f64::max)?])
+    }
+
+    pub(crate) fn rate(&self) -> Option<u64> {
+        self.held.as_ref().map(|held| held.rate)
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Held<'a> {
+    pub(crate) rate: u64,
+    /// The measured time of runs without a pause between them.
+    pub(crate) seconds: i64,
+    /// It ended early, because the load had to pause.
+    pub(crate) is_cut_short: bool,
+    pub(crate) runs: Vec<&'a BenchRun>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(crate) struct Burst {
+    pub(crate) written_per_second: f64,
+    /// From the start of the first run.
+    pub(crate) end_ms: i64,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Results<'a> {
+    /// `None` if the benchmark has ended.
+    pub(crate) next: Option<Variation>,
+    /// The run that ended it early.
+    pub(crate) unusable: Option<&'a BenchRun>,
+    pub(crate) cluster: Capacity<'a>,
+    /// `None` if the cluster was measured with the starting settings.
+    starting: Option<Capacity<'a>>,
+    /// The trials ended before the rate had stopped rising.
+    pub(crate) is_still_rising: bool,
+    pub(crate) limit: Option<Limit>,
+    pub(crate) burst: Option<Burst>,
+    /// The runs at each percentage.
+    pub(crate) levels: std::collections::BTreeMap<u64, Vec<&'a BenchRun>>,
+    pub(crate) without_broker: Capacity<'a>,
+}
+
+impl<'a> Results<'a> {
+    /// With the starting settings.
+    pub(crate) fn starting(&self) -> &Capacity<'a> {
+        self.starting.as_ref().unwrap_or(&self.cluster)
+    }
+
+    pub(crate) fn catch_up(&self) -> Option<CatchUp> {
+        self.without_broker.held.as_ref()?.runs.last()?.catch_up
+    }
+
+    /// Whether other clients could get more from the cluster.
+    pub(crate) fn is_lower_bound(&self) -> bool {
+        let is_of_cluster = |limit: &Limit| limit.is_confirmed && !matches!(limit.kind, LimitKind::Generator | LimitKind::Batching);
+        self.is_still_rising || !self.limit.as_ref().is_some_and(is_of_cluster)
+    }
+}

@@ -1,0 +1,126 @@
+//! Makes the plan of each run of a benchmark.
+
+use std::time::Duration;
+
+use crate::analyze::bench::{Purpose, Tuning, Variation};
+use crate::analyze::load_test::model::LimitKind;
+use crate::cli::apps::planned_brokers;
+use crate::plan::bench::{TotalRate, Workload, broker_down, total_rate};
+use crate::plan::command::SET_MARK;
+use crate::plan::{self, Parsed, PlanError, vary};
+use crate::run::Existing;
+
+/// For new clients on a cluster that is under load already.
+const WARMUP: Duration = Duration::from_secs(2);
+/// A load stays on for this long after its measured time, while the next run starts.
+const HANDOVER_MAX: Duration = Duration::from_secs(15);
+const CATCH_UP_MAX: Duration = Duration::from_secs(300);
+
+pub(super) struct Plans<'a> {
+    pub(super) workload: &'a Workload,
+    pub(super) existing: Option<&'a Existing>,
+    /// Assignments of `--set`.
+    pub(super) sets: Vec<String>,
+    pub(super) path: String,
+}
+
+impl Plans<'_> {
+    /// The plan as the user gets it.
+    pub(super) fn text(&self) -> anyhow::Result<String> {
+        self.text_with(self.workload.phases(), &self.sets)
+    }
+
+    fn text_with(&self, phases: [Duration; 2], sets: &[String]) -> anyhow::Result<String> {
+        let rate = self.workload.rate.unwrap_or(TotalRate::Max);
+        let text = |brokers, has_steps| vary::set(&self.workload.text(brokers, rate, phases, has_steps), sets).map(|(text, _)| text);
+        // The partitions, the replicas and the phases depend on what `--set` changes.
+        let draft: toml::Table = text(1, false)?.parse()?;
+        let brokers = self.existing.map_or_else(|| planned_brokers(&draft), |existing| existing.survey.brokers.len());
+        // The file has the assignments already, so a suggested comparison need not repeat them.
+        Ok(text(brokers, draft.contains_key("step"))?
+            .lines()
+            .filter(|line| !line.starts_with(SET_MARK))
+            .flat_map(|line| [line, "\n"])
+            .collect())
+    }
+
+    fn read(&self, text: String) -> anyhow::Result<Parsed> {
+        let text = self.existing.iter().fold(text, |text, existing| existing.additions.apply(&text));
+        Ok(plan::read(&self.path, &text).map_err(PlanError::from)?)
+    }
+
+    pub(super) fn parsed(&self, variation: &Variation, namespace: Option<&str>) -> anyhow::Result<Parsed> {
+        let Some(measurement) = variation.measurement else { return self.read(self.text()?) };
+        let longest = Duration::from_secs(measurement.longest().unsigned_abs());
+        let phases = [if variation.purpose == Purpose::Plan { self.workload.phases()[0] } else { WARMUP }, longest + HANDOVER_MAX];
+        let mut sets = [&self.sets[..], &variation.changes].concat();
+        if let Some(rate) = variation.rate {
+            sets.extend(total_rate(&self.read(self.text_with(phases, &sets)?)?.plan, rate));
+        }
+        if let Purpose::BrokerDown(broker) = variation.purpose {
+            sets.extend(broker_down(broker, longest, variation.rate.map(|_| CATCH_UP_MAX)));
+        }
+        sets.extend(namespace.map(|namespace| format!("namespace={namespace}")));
+        // The saved plan lacks these changes, so a suggested comparison must repeat them.
+        let marks = String::from_iter(variation.changes.iter().map(|change| format!("{SET_MARK}{change}\n")));
+        self.read(self.text_with(phases, &sets)? + &marks)
+    }
+
+    /// The client settings that neither an option nor `--set` has chosen, with the values that the plan accepts.
+    pub(super) fn tunings(&self, first: &Parsed) -> Vec<Tuning> {
+        let before_sets = |changes: &[String]| self.text_with(self.workload.phases(), &[changes, &self.sets].concat()).ok();
+        let table = |text: &String| text.parse::<toml::Table>().ok();
+        let unchanged = before_sets(&[]).as_ref().and_then(table);
+        let has_size = first.plan.producers.iter().any(|group| group.config.contains_key("batch.size"));
+        let is_open = |change: &String| {
+            before_sets(std::slice::from_ref(change)).is_some_and(|text| table(&text) != unchanged && self.read(text).is_ok())
+        };
+        let tuning = |(kind, mut values): (LimitKind, Vec<Vec<String>>)| {
+            values.iter_mut().for_each(|changes| changes.retain(is_open));
+            values.retain(|changes| !(changes.is_empty() || (has_size && kind == LimitKind::Batching)));
+            Tuning { kind, values }
+        };
+        let kinds = [LimitKind::Batching, LimitKind::Generator, LimitKind::FewPartitions];
+        kinds.into_iter().zip(self.workload.tunings(first.plan.cluster.layout.brokers().len())).map(tuning).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::analyze::bench::describe_changes;
+    use crate::analyze::load_test::window::Measurement;
+    use crate::plan::forecast::Forecast;
+
+    fn plans<'a>(workload: &'a Workload, sets: &[&str]) -> Plans<'a> {
+        Plans { workload, existing: None, sets: sets.iter().map(ToString::to_string).collect(), path: String::new() }
+    }
+
+    #[test]
+    fn no_trial_changes_what_the_user_has_chosen() {
+        let first_trials = |workload: &Workload, sets: &[&str]| {
+            let plans = plans(workload, sets);
+            let tunings = plans.tunings(&plans.parsed(&Variation::PLAN, None).unwrap());
+            describe_changes(&Vec::from_iter(tunings.iter().filter_map(|tuning| tuning.values.first()).flatten().cloned()))
+        };
+        let mut workload = Workload::default();
+        assert_eq!(first_trials(&workload, &[]), "batch.size=262144, 2 producers, 2 consumers and 24 partitions");
+        assert_eq!(
+            first_trials(&workload, &["producers.*.count=1", "producers.0.config.batch.size=16384", "topic.bench.partitions=6"]),
+            "2 consumers"
+        );
+        (workload.has_given_counts, workload.partitions) = ([false, true], Some(6));
+        workload.set_property("batch.size", "16384").unwrap();
+        assert_eq!(first_trials(&workload, &[]), "2 producers");
+    }
+
+    #[test]
+    fn a_searched_rate_is_the_total_of_any_number_of_producers() {
+        for rate in [9_000, 9_000_000] {
+            let variation = Variation { rate: Some(rate), measurement: Some(Measurement::Hold(4)), ..Variation::PLAN };
+            let plan = plans(&Workload::default(), &["producers.writer.count=3"]).parsed(&variation, Some("run1-")).unwrap().plan;
+            let group = &Forecast::of_scenario(&plan).groups[0];
+            assert_eq!((group.records_per_second, group.clients), (Some(rate as f64), 3));
+        }
+    }
+}

@@ -1,0 +1,100 @@
+//! The results of `chaos bench`: the summary, `bench.json` and `bench.html`.
+
+mod page;
+mod summary;
+
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use crate::analyze::bench::{Bench, BenchRun, Capacity, Results};
+use crate::analyze::findings::Quantiles;
+use crate::analyze::load_test::model::LoadTest;
+use crate::ids::BrokerId;
+use crate::record::error::Result;
+use crate::record::files::replace;
+use crate::record::run::RunStarted;
+
+const PAGE: &str = "bench.html";
+
+type Latency = fn(&LoadTest) -> Option<Quantiles>;
+const LATENCIES: [(&str, Latency); 2] = [("Produce", |test| test.latency), ("End to end", |test| test.end_to_end)];
+
+pub(crate) struct Report<'a> {
+    pub(crate) bench: &'a Bench,
+    pub(crate) results: Results<'a>,
+    pub(crate) first: &'a RunStarted,
+    /// What the options or files asked for without effect.
+    pub(crate) warnings: &'a [String],
+    /// The processes that ran producers.
+    pub(crate) workers: u32,
+    /// The brokers that have a metrics endpoint.
+    pub(crate) scraped: Vec<BrokerId>,
+}
+
+fn p99_us(run: &BenchRun, latency: Latency) -> Option<u64> {
+    latency(run.load_test.as_ref()?)?.reliable_p99_us()
+}
+
+/// The lowest, the median and the highest p99 of these runs.
+fn p99_spread_us(runs: &[&BenchRun], latency: Latency) -> Option<[u64; 3]> {
+    let mut all = Vec::from_iter(runs.iter().filter_map(|run| p99_us(run, latency)));
+    all.sort_unstable();
+    Some([*all.first()?, all[(all.len() - 1) / 2].midpoint(all[all.len() / 2]), *all.last()?])
+}
+
+fn capacity_json(capacity: &Capacity<'_>) -> Option<Value> {
+    Some(json!({
+        "maximum_per_second": capacity.maximum()?,
+        "sustained_per_second": capacity.rate(),
+        "held_seconds": capacity.held.as_ref().map(|held| held.seconds),
+        "failed_per_second": capacity.failed,
+        "changes": capacity.changes,
+    }))
+}
+
+impl Report<'_> {
+    pub(crate) fn json(&self) -> String {
+        let Self { bench, results, first, warnings, .. } = self;
+        let level = |(percent, runs): (&u64, &Vec<&BenchRun>)| {
+            let spreads = LATENCIES.map(|(_, latency)| p99_spread_us(runs, latency));
+            let [produce, end_to_end] = spreads.map(|spread| spread.map(|[low, median, high]| (median, [low, high])).unzip());
+            json!({
+                "percent": percent,
+                "rate": runs[0].variation.rate,
+                "runs": runs.len(),
+                "latency_p99_us": produce.0,
+                "latency_p99_range_us": produce.1,
+                "end_to_end_p99_us": end_to_end.0,
+                "end_to_end_p99_range_us": end_to_end.1,
+            })
+        };
+        let highest = results.starting().maximum().map(|[_, highest]| highest);
+        let document = json!({
+            "format": 1,
+            "plan": bench.plan,
+            "is_complete": results.next.is_none(),
+            "records_per_second": highest.or_else(|| bench.runs.first()?.records_per_second()),
+            "sustained_per_second": results.starting().rate(),
+            "cluster": capacity_json(&results.cluster),
+            "is_lower_bound": results.cluster.maximum().map(|_| results.is_lower_bound()),
+            "starting_settings": capacity_json(results.starting()),
+            "broker_down": capacity_json(&results.without_broker),
+            "catch_up": results.catch_up(),
+            "burst": results.burst,
+            "levels": results.levels.iter().map(level).collect::<Vec<_>>(),
+            "limit": results.limit,
+            "warnings": ([warnings, &self.all_warnings()[..]].concat()),
+            "versions": first.versions,
+            "machine": first.machine,
+            "runs": bench.runs.iter().filter(|run| run.run.is_some()).collect::<Vec<_>>(),
+        });
+        format!("{document:#}\n")
+    }
+
+    /// Replaces both files.
+    pub(crate) fn write(&self, folder: &Path) -> Result<()> {
+        replace(&folder.join("bench.json"), self.json().as_bytes())?;
+        replace(&folder.join(PAGE), self.page().as_bytes())
+    }
+}

@@ -1,0 +1,173 @@
+//! The sentences of a benchmark, for the terminal and the page.
+
+use std::path::Path;
+
+use super::{LATENCIES, PAGE, Report, p99_spread_us};
+use crate::analyze::bench::{Capacity, CatchUp, Goal, Purpose, describe_changes};
+use crate::analyze::load_test::model::{LimitKind, LoadTest};
+use crate::digits::{counted, grouped};
+use crate::report::headline::{HeadlineRow, traffic};
+use crate::report::summary::{labelled, limit_lines};
+use crate::report::text::format::span_us;
+use crate::report::text::style::Style;
+
+fn row(label: &'static str, text: String, is_alarming: bool) -> HeadlineRow {
+    HeadlineRow { label, text, is_alarming }
+}
+
+fn throughput(rate: f64, test: &LoadTest) -> String {
+    traffic::per_second(rate, test.value_bytes.map(|bytes| (bytes * rate) as u64))
+}
+
+fn whole(rate: f64) -> String {
+    grouped(rate.round() as u64)
+}
+
+fn range([low, high]: [String; 2]) -> String {
+    if low == high { low } else { format!("{low} to {high}") }
+}
+
+fn catch_up(CatchUp { down_ms, duration_ms, written_per_second }: CatchUp) -> HeadlineRow {
+    let down = span_us(1_000 * down_ms.unsigned_abs());
+    let mut text = match duration_ms {
+        Some(ms) => format!("{} from its start until it was in sync, after {down} down", span_us(1_000 * ms.unsigned_abs())),
+        None => format!("it was not in sync when the wait ended, after {down} down"),
+    };
+    text.extend(written_per_second.map(|rate| format!("; {} records/s were written meanwhile", whole(rate))));
+    row("Catch-up", text, duration_ms.is_none())
+}
+
+impl Report<'_> {
+    /// `lead` comes before the rate.
+    fn capacity(&self, label: &'static str, lead: &str, capacity: &Capacity<'_>) -> Option<HeadlineRow> {
+        let (latest, maximum) = (capacity.maxima.last()?, range(capacity.maximum()?.map(whole)));
+        let spread = format!("{maximum} in {}", counted(capacity.maxima.len(), "run"));
+        if self.bench.goal == Goal::Limit {
+            let rate = throughput(latest.records_per_second()?, latest);
+            return Some(row(label, format!("{lead}{rate} at the maximum rate for {:.0} s; {spread}", latest.seconds), false));
+        }
+        let mut text = match &capacity.held {
+            Some(held) => format!("{lead}{}, held for {} s", throughput(held.rate as f64, latest), held.seconds),
+            None => "no rate was held".to_owned(),
+        };
+        text.extend(capacity.failed.map(|failed| format!("; {} was not sustained", grouped(failed))));
+        Some(row(label, format!("{text}; the maximum was {spread}"), capacity.held.is_none()))
+    }
+
+    fn rows_of_search(&self) -> Vec<HeadlineRow> {
+        let (results, changes) = (&self.results, &self.results.cluster.changes);
+        let mut rows = Vec::from_iter(self.capacity("Cluster", if results.is_lower_bound() { "at least " } else { "" }, &results.cluster));
+        if !changes.is_empty() {
+            rows.push(row("Tuned with", describe_changes(changes), false));
+            rows.extend(self.capacity("Untuned", "", results.starting()));
+        } else if !rows.is_empty() {
+            let was_tried = self.bench.runs.iter().any(|run| matches!(run.variation.purpose, Purpose::Trial(_)));
+            let why = if was_tried { "no other client setting was clearly faster" } else { "no other client setting was tried" };
+            rows.push(row("Settings", format!("yours; {why}"), false));
+        }
+        rows.extend(results.burst.map(|burst| {
+            let (rate, end) = (whole(burst.written_per_second), burst.end_ms / 1_000);
+            row("Burst", format!("{rate} records/s were written at first; that ended {end} s after the start"), false)
+        }));
+        if let Some(broker) = self.bench.broker_down {
+            rows.extend(self.capacity("Broker down", &format!("without broker {broker}, "), &results.without_broker));
+            let unknown = results.without_broker.held.as_ref().map(|_| row("Catch-up", "unknown".to_owned(), true));
+            rows.extend(results.catch_up().map(catch_up).or(unknown));
+        }
+        rows.extend(results.unusable.map(|run| {
+            let problem = run.problem.as_deref().unwrap_or("too little was written and read for a result");
+            row("Problem", format!("{}: {problem}", run.variation.describe()), true)
+        }));
+        rows
+    }
+
+    pub(super) fn rows(&self) -> Vec<HeadlineRow> {
+        let Some(run) = self.bench.runs.first().filter(|_| self.bench.goal == Goal::Run) else { return self.rows_of_search() };
+        let mut rows = Vec::new();
+        if let Some(test) = run.load_test.as_ref().filter(|test| test.written_per_second.is_some()) {
+            let rates = [(test.written_per_second, "written"), (test.read_per_second, "read")];
+            let rates = Vec::from_iter(rates.into_iter().filter_map(|(rate, verb)| Some(format!("{} {verb}", throughput(rate?, test)))));
+            rows.push(row("Throughput", rates.join(", "), false));
+            let remark = if test.limit.is_some() { ", with the wait in the clients' queues" } else { "" };
+            rows.extend(LATENCIES.into_iter().filter_map(|(label, of)| Some(row(label, traffic::distribution(of(test)?) + remark, false))));
+            rows.extend(traffic::shortfall(test));
+        }
+        rows.extend(run.backlogs.iter().map(traffic::backlog));
+        rows.extend(run.problem.clone().map(|problem| row("Problem", problem, true)));
+        rows
+    }
+
+    /// What to do if chaos was the limit.
+    pub(super) fn workers_advice(&self) -> Option<String> {
+        let is_own = matches!(self.results.limit.as_ref()?.kind, LimitKind::Generator | LimitKind::MachineCpu);
+        let (more, all) = (counted(self.workers as usize, "worker"), 2 * self.workers);
+        (is_own && self.bench.goal != Goal::Run).then(|| {
+            format!("To try twice the load, add {more} (--workers {all} --producers {all}) on CPUs that no broker or other worker uses.")
+        })
+    }
+
+    /// A row for each share of the sustained rate: the load, and the median and range of each p99.
+    pub(super) fn levels(&self) -> Vec<[String; 3]> {
+        let rows = self.results.levels.iter().map(|(percent, runs)| {
+            let [produce, end_to_end] =
+                LATENCIES.map(|(_, latency)| match p99_spread_us(runs, latency).map(|spread| spread.map(span_us)) {
+                    Some([low, median, high]) => format!("{median} ({})", range([low, high])),
+                    None => "unknown".to_owned(),
+                });
+            [format!("{}/s ({percent} %)", grouped(runs[0].variation.rate.unwrap_or(0))), produce, end_to_end]
+        });
+        rows.collect()
+    }
+
+    pub(super) fn all_warnings(&self) -> Vec<String> {
+        let (bench, results, mut warnings) = (self.bench, &self.results, Vec::new());
+        let shown = || results.levels.values().flatten().copied().chain(bench.runs.first().filter(|_| bench.goal == Goal::Run));
+        for (text, runs) in [
+            ("the load generator sent late, which the latency includes", Vec::from_iter(shown().filter(|run| run.is_late))),
+            (
+                "the clients were still catching up from the warm-up, which raises the throughput and the latency",
+                Vec::from_iter(shown().filter(|run| run.load_test.as_ref().is_some_and(|test| test.is_catching_up))),
+            ),
+        ] {
+            let mut loads = Vec::from_iter(runs.iter().map(|run| run.variation.describe()));
+            loads.dedup();
+            warnings.extend((!loads.is_empty()).then(|| format!("{text}: {}", loads.join(", "))));
+        }
+        let refused = bench.runs.iter().filter(|run| run.run.is_none());
+        warnings
+            .extend(refused.filter_map(|run| Some(format!("the {} was not tried: {}", run.variation.describe(), run.problem.as_ref()?))));
+        if let Some(test) = bench.runs.iter().rfind(|run| run.variation.names_limit).and_then(|run| run.load_test.as_ref()) {
+            let missing = self.scraped.iter().filter(|broker| !test.brokers_with_metrics.contains(broker));
+            warnings.extend(
+                missing.map(|broker| format!("the metrics of broker {broker} are unknown: its endpoint did not respond twice under load")),
+            );
+        }
+        let is_cut_short = results.cluster.held.as_ref().is_some_and(|held| held.is_cut_short);
+        let limit = bench.record_limit.filter(|_| is_cut_short || results.unusable.is_some_and(|run| run.load_test.is_none()));
+        warnings.extend(limit.map(|records| format!("the brokers' free disk space limits each run to {} records", grouped(records))));
+        let others = [
+            (is_cut_short, "the rate was held for less than the planned time, because the load had to pause between two runs"),
+            (!bench.can_overlap && bench.goal == Goal::SustainedRate, "the load paused between the runs, so burst credit could recover"),
+            (results.is_still_rising, "the rate was still rising when the trials ended; start from higher settings to go further"),
+            (results.next.is_some(), "the benchmark is incomplete"),
+        ];
+        warnings.extend(others.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned()));
+        warnings
+    }
+
+    pub(crate) fn text(&self, folder: &Path, style: Style) -> String {
+        let mut lines = vec![style.heading(&format!("{}  {}", self.bench.plan, self.first.cluster().unwrap_or_default()))];
+        for row in self.rows() {
+            lines.extend(labelled(row.label, &row.text).map(|line| if row.is_alarming { style.bad(&line) } else { line }));
+        }
+        lines.extend(self.results.limit.iter().flat_map(limit_lines));
+        lines.extend(self.workers_advice().iter().flat_map(|advice| labelled("Workers", advice)));
+        let levels = self.levels();
+        let head = (!levels.is_empty()).then(|| ("Latency", ["with your settings", "produce p99", "end-to-end p99"].map(str::to_owned)));
+        let table = head.into_iter().chain(levels.into_iter().map(|cells| ("", cells)));
+        lines.extend(table.map(|(label, [load, produce, end_to_end])| format!("{label:12}{load:21}{produce:31}{end_to_end}")));
+        lines.extend(self.all_warnings().iter().flat_map(|warning| labelled("Warning", warning)).map(|line| style.warning(&line)));
+        lines.push(format!("Report      {}", folder.join(PAGE).display()));
+        lines.join("\n") + "\n"
+    }
+}
