@@ -57,11 +57,15 @@ impl Records {
         self.limit.saturating_sub(self.sequence)
     }
 
+    pub(super) fn timestamp_ms(&self, now: Moment) -> i64 {
+        (self.steady_wall_us + now.micros_from(self.steady)) / 1_000
+    }
+
     #[inline(always)]
     pub(super) fn current<'a>(
         &'a mut self,
         topics: &'a [TopicName],
-        now: Moment,
+        timestamp_ms: i64,
         due: Moment,
     ) -> Result<(Record<'a>, Extras<'a>), Failure> {
         let topic = &topics[self.topic_index(topics)];
@@ -81,7 +85,6 @@ impl Records {
                 (key, value, extras)
             }
         };
-        let timestamp_ms = (self.steady_wall_us + now.micros_from(self.steady)) / 1_000;
         Ok((Record { topic, partition: None, key, value, timestamp_ms, mark: mark::pack(self.slot, due), number: self.sequence }, extras))
     }
 

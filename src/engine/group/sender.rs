@@ -168,11 +168,12 @@ impl<M: ClientFactory> Sender<M> {
         count: usize,
         mut next_due: impl FnMut(&mut Lateness) -> Option<Moment>,
     ) -> Option<(BlockedOn, Moment)> {
+        let (topics, timestamp_ms) = (&self.group.spec.topics[..], self.records.timestamp_ms(now));
         let mut send = self.created.client.burst();
         for _ in 0..self.records.remaining().min(count as u64) {
             let due = next_due(&mut self.lateness)?;
             self.progress.count_send();
-            let sent = match self.records.current(&self.group.spec.topics, now, due) {
+            let sent = match self.records.current(topics, timestamp_ms, due) {
                 Ok((record, extras)) => send(now, &record, extras),
                 Err(failure) => Err(TrySendError::Failed(failure)),
             };
@@ -195,7 +196,7 @@ impl<M: ClientFactory> Sender<M> {
     async fn send_blocking(&mut self, on: BlockedOn, sent_at: Moment, due: Moment) {
         let topics = &self.group.spec.topics;
         self.progress.block(Blocked { due, sent_at, topic: self.records.topic_index(topics), on });
-        let result = match self.records.current(topics, sent_at, due) {
+        let result = match self.records.current(topics, self.records.timestamp_ms(sent_at), due) {
             Ok((record, extras)) => self.created.client.send(&record, extras).await,
             Err(failure) => Err(failure),
         };
