@@ -34,6 +34,8 @@ const REMOVE_TIMEOUT: Duration = Duration::from_secs(10);
 pub struct GuestHost {
     daemon: Daemon,
     run: RunId,
+    /// Comes before the group in the name of a container.
+    prefix: String,
 }
 
 /// The definition of a guest container.
@@ -74,7 +76,12 @@ impl fmt::Debug for Guest {
 
 impl GuestHost {
     pub(crate) fn new(daemon: Daemon, run: RunId) -> Self {
-        Self { daemon, run }
+        Self { daemon, run, prefix: String::new() }
+    }
+
+    /// For a run that shares its cluster with others.
+    pub(crate) fn within(self, namespace: Option<&str>) -> Self {
+        Self { prefix: namespace.unwrap_or_default().to_owned(), ..self }
     }
 
     /// The container engine.
@@ -114,7 +121,7 @@ impl GuestHost {
         body: ContainerCreateBody,
         files: Option<Vec<u8>>,
     ) -> Result<Guest, ClusterError> {
-        let name = self.run.clients_name(&request.group);
+        let name = self.run.clients_name(&format!("{}{}", self.prefix, request.group));
         self.remove_leftover(&name).await?;
         let client = self.daemon.client();
         let named = CreateContainerOptionsBuilder::new().name(&name).build();

@@ -94,6 +94,7 @@ impl Workload for Producers<'_> {
             let group = self.connect(cluster.nodes(), &access)?;
             // The public `Stage` requires a host for containers; `needs` has rejected the Java engine if there is none.
             let Some(guests) = cluster.guests() else { return Ok(()) };
+            let guests = guests.within(self.plan.namespace.as_deref());
             let stage = Stage { clock: clock.clone(), bootstrap, access, seed, kafka: self.plan.cluster.kafka.clone(), guests };
             self.engine.prepare(group, &stage).await
         })

@@ -55,6 +55,7 @@ impl Consumers<'_> {
         // `needs` has rejected the Java engine if there is no host for containers.
         if let Some(guests) = cluster.guests().filter(|_| options.engine != ConsumerEngine::Native) {
             let (bootstrap, kafka) = (load_bootstrap(cluster.nodes()), plan.cluster.kafka.clone());
+            let guests = guests.within(plan.namespace.as_deref());
             let stage = Stage { clock: clock.clone(), bootstrap, access: cluster.access(), seed: plan.seed, kafka, guests };
             java = Some(JavaConsumer::launch(plan, spec, from, run, &stage).await?);
         }
