@@ -19,6 +19,7 @@ const PARTITIONS_PER_BROKER: usize = 2;
 const REPLICAS: usize = 3;
 /// What the benchmark tries. The largest batch is below a broker's default `message.max.bytes`.
 const TRIED_BATCH_BYTES: [u32; 2] = [262_144, 1_000_000];
+const TRIED_FETCH_BYTES: u32 = 8 << 20;
 const TRIED_CLIENTS: [u32; 6] = [2, 4, 8, 16, 32, 64];
 const TRIED_PARTITIONS_PER_BROKER: [usize; 2] = [8, 32];
 /// A JVM needs about this long to compile the code that serves the load.
@@ -204,8 +205,8 @@ impl Workload {
         if config.is_empty() { String::new() } else { format!("config = {config}\n") }
     }
 
-    /// Rising batch sizes, numbers of clients and numbers of partitions, as assignments of `--set`. They change no given number.
-    pub(crate) fn tunings(&self, brokers: usize) -> [Vec<Vec<String>>; 3] {
+    /// Rising batch sizes, fetch sizes, and numbers of clients and partitions, as assignments of `--set`. Given numbers stay.
+    pub(crate) fn tunings(&self, brokers: usize) -> [Vec<Vec<String>>; 4] {
         // librdkafka's default is the largest size already.
         let has_size = self.engine == EngineKind::Librdkafka;
         let batches = TRIED_BATCH_BYTES
@@ -218,7 +219,8 @@ impl Workload {
         let is_open = self.partitions.is_none() && self.existing_topic.is_none();
         let partitions =
             TRIED_PARTITIONS_PER_BROKER.map(|each| Vec::from_iter(is_open.then(|| format!("topic.{TOPIC}.partitions={}", each * brokers))));
-        [batches.into(), clients.into(), partitions.into()]
+        let fetches = vec![format!("consumers.{CONSUMERS}.config.\"max.partition.fetch.bytes\"={TRIED_FETCH_BYTES}")];
+        [batches.into(), vec![fetches], clients.into(), partitions.into()]
     }
 
     /// The properties of clients or topics that the plan does not have.

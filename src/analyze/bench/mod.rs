@@ -241,7 +241,7 @@ pub(crate) struct Held<'a> {
 
 #[derive(Clone, Copy, Debug, Serialize)]
 pub(crate) struct Burst {
-    pub(crate) written_per_second: f64,
+    pub(crate) records_per_second: f64,
     /// From the start of the first run.
     pub(crate) end_ms: i64,
 }

@@ -9,7 +9,7 @@
 use std::time::Duration;
 
 use super::{Bench, BenchRun, Burst, Capacity, Goal, Held, Purpose, Results, Variation, describe_changes};
-use crate::analyze::load_test::model::{Limit, LimitKind, LoadTest};
+use crate::analyze::load_test::model::{Limit, LimitKind, LoadTest, TimePoint};
 use crate::analyze::load_test::window::{Measurement, QUOTA_SECONDS};
 use crate::digits::grouped;
 use crate::ids::BrokerId;
@@ -111,8 +111,14 @@ impl<'a> Search<'a> {
             self.hold(Settings::Tuned)?;
         }
         self.confirm()?;
-        if self.results.starting.is_some() {
-            self.maximum(Settings::Starting, false)?;
+        let tuned = rate_of(self.results.cluster.maxima.last()?);
+        // A trial can have gained by chance.
+        if self.results.starting.is_some() && rate_of(self.maximum(Settings::Starting, false)?) > GAIN * tuned {
+            (self.results.cluster, self.results.limit) = (self.results.starting.take()?, None);
+            if goal == Goal::SustainedRate {
+                self.hold(Settings::Tuned)?;
+            }
+            self.confirm()?;
         }
         if goal == Goal::Limit {
             return Some(());
@@ -186,9 +192,14 @@ impl<'a> Search<'a> {
     /// Raises the client settings in turn, until none gains. It stops at a quota, which more client IDs would only multiply.
     fn tune(&mut self, first: &'a LoadTest) -> Option<()> {
         let mut open = std::collections::VecDeque::from_iter(self.bench.tunings.iter().map(|tuning| (tuning.kind, &tuning.values[..])));
-        let (mut best, mut without_gain) = (first, Vec::new());
+        let (mut best, mut without_gain, mut postponed) = (first, Vec::new(), None);
         while let Some((kind, values)) = open.pop_front().filter(|_| !best.is_throttled) {
             let Some((value, higher)) = values.split_first() else { continue };
+            let keeps_up = best.written_per_second < Some(GAIN * rate_of(best));
+            if kind == LimitKind::Consumers && keeps_up {
+                postponed = Some((kind, values));
+                continue;
+            }
             if !self.is_before(LAST_TRIAL_SECOND) {
                 self.results.is_still_rising = without_gain.is_empty();
                 break;
@@ -202,12 +213,15 @@ impl<'a> Search<'a> {
             let changes = self.latest()?.0.variation.changes.clone();
             let before = std::mem::replace(&mut self.results.cluster, Capacity { changes, maxima: vec![test], ..Capacity::default() });
             self.results.starting.get_or_insert(before);
+            postponed.take().into_iter().for_each(|fetches| open.push_front(fetches));
             open.push_back((kind, higher));
             // More clients may have needed this change.
             open.extend(without_gain.drain(..).filter(|(kind, _)| *kind == LimitKind::Generator));
         }
-        let raises = |clients| without_gain.iter().any(|(_, values)| values[0].iter().any(|change| change.starts_with(clients)));
-        self.ruled_out.extend(raises("consumers.").then_some(LimitKind::Consumers));
+        let adds_consumers = |(kind, values): &(_, &[Vec<String>])| {
+            *kind == LimitKind::Generator && values[0].iter().any(|change| change.starts_with("consumers."))
+        };
+        self.ruled_out.extend(without_gain.iter().any(adds_consumers).then_some(LimitKind::Consumers));
         Some(())
     }
 
@@ -401,22 +415,23 @@ impl<'a> Search<'a> {
         Some(())
     }
 
-    /// Writes far above the final maximum, before that was measured. A quota's allowance is no burst of the cluster.
+    /// A rate far above any second of the final maximum, before that was measured. A quota's allowance is no burst of the cluster.
     fn burst(&self) -> Option<Burst> {
-        let maxima = &self.results.cluster.maxima;
-        let last = maxima.last().filter(|test| !test.is_throttled)?;
-        let threshold = BURST.0 * maxima.iter().filter_map(|test| test.written_per_second).reduce(f64::max)?;
+        let last = *self.results.cluster.maxima.last().filter(|test| !test.is_throttled)?;
+        let rate_at = |point: &TimePoint| point.written_per_second.into_iter().chain(point.read_per_second).reduce(f64::min).unwrap_or(0.0);
+        let measured = last.curves.timeline.iter().filter(|point| point.second >= last.from_second);
+        let threshold = BURST.0 * measured.map(rate_at).fold(self.results.cluster.maximum()?[1], f64::max);
         let mut burst: Option<Burst> = None;
         for (run, test) in self.bench.runs.iter().filter_map(|run| Some((run, run.load_test.as_ref()?))) {
             let is_comparable = !matches!(run.variation.purpose, Purpose::Trial(LimitKind::Recompression | LimitKind::Flush));
             for points in test.curves.timeline.windows(BURST.1).filter(|_| is_comparable) {
-                let rate = points.iter().filter_map(|point| point.written_per_second).fold(f64::INFINITY, f64::min);
-                if rate >= threshold && rate.is_finite() {
+                let rate = points.iter().map(rate_at).fold(f64::INFINITY, f64::min);
+                if rate >= threshold {
                     let end_ms = run.start_ms.cast_signed() + 1_000 * (points[BURST.1 - 1].second + 1);
-                    burst = Some(Burst { written_per_second: burst.map_or(rate, |so_far| so_far.written_per_second.max(rate)), end_ms });
+                    burst = Some(Burst { records_per_second: burst.map_or(rate, |so_far| so_far.records_per_second.max(rate)), end_ms });
                 }
             }
-            if std::ptr::eq(test, *last) {
+            if std::ptr::eq(test, last) {
                 break;
             }
         }

@@ -39,6 +39,8 @@ fn simulate(mut bench: Bench, capacity: impl Fn(i64, &Variation) -> f64, adjust:
         let rate_at = |second| capacity(now + second, &variation).min(of_clients(&variation)).min(offered);
         let mut test = LoadTest {
             seconds: seconds as f64,
+            // A real run moves its window past a jump.
+            from_second: (0..seconds).take_while(|second| variation.rate.is_none() && rate_at(*second) > rate_at(seconds)).count() as i64,
             written_per_second: Some(rate_at(seconds)),
             is_sustained: variation.rate.map(|_| rate_at(seconds) >= offered),
             limit: Some(Limit::of(LimitKind::Link, String::new())),
@@ -146,4 +148,29 @@ fn the_rate_without_a_broker_is_at_most_that_with_all() {
 fn a_run_that_cannot_be_trusted_gives_no_rate() {
     let bench = simulate(bench(), |_, _| 5_000.0, |run| run.problem = run.variation.rate.map(|_| "events were dropped".to_owned()));
     assert!(rates(&bench) == [None; 2] && bench.results().unusable.is_some());
+}
+
+#[test]
+fn a_trial_that_gained_by_chance_is_not_the_result() {
+    let capacity = |_, variation: &Variation| match variation.purpose {
+        Purpose::Trial(_) => 2_400.0,
+        Purpose::Cluster => 1_400.0,
+        _ => 2_000.0,
+    };
+    let bench = simulate(bench(), capacity, |_| {});
+    assert!(rates(&bench) == [Some(1_900); 2] && bench.results().cluster.changes.is_empty());
+}
+
+#[test]
+fn writes_that_nobody_could_read_in_time_are_no_burst() {
+    let bench = simulate(
+        bench(),
+        |_, _| 2_000.0,
+        |run| {
+            for point in run.load_test.iter_mut().flat_map(|test| &mut test.curves.timeline).filter(|_| !run.variation.changes.is_empty()) {
+                (point.written_per_second, point.read_per_second) = (Some(50_000.0), Some(2_000.0));
+            }
+        },
+    );
+    assert!(bench.results().burst.is_none());
 }

@@ -129,7 +129,8 @@ impl LoadTestFold {
         }
         let mut end_to_end = None;
         match &timed.fact {
-            Event::Second(of_group) => {
+            // The consumers need not read what an application writes.
+            Event::Second(of_group) if self.is_load_test || self.producers.contains(&of_group.group) => {
                 let sum = self.seconds.entry(second).or_default();
                 if let Some(at) = self.producers.iter().position(|name| *name == of_group.group) {
                     sum.queues.resize(self.producers.len(), (0, 0));

@@ -19,8 +19,6 @@ pub(super) struct Observed {
     pub(super) requests: BTreeMap<String, ProduceCounts>,
     /// Whether a send waited for memory, for each second in which the clients report that.
     pub(super) is_blocked: BTreeMap<i64, bool>,
-    /// Each consumer's latest lag.
-    pub(super) lags: BTreeMap<String, u64>,
     /// The busy ticks and all ticks of each second.
     pub(super) machine: Vec<(u64, u64)>,
     pub(super) brokers: BTreeMap<BrokerId, CpuTime>,
@@ -64,7 +62,6 @@ impl Observed {
             (Event::Second(second), _) => {
                 second.blocked_memory.iter().for_each(|sends| *self.is_blocked.entry(second.second).or_default() |= *sends > 0);
             }
-            (Event::ConsumerSecond(second), _) => self.lags.extend(second.behind.map(|lag| (second.group.clone(), lag))),
             (Event::Generator(second), _) => add_reading(&mut self.generators, (timed.worker, None), (timed.time_us, second.cpu_us_total)),
             (Event::ClientProcess(process), _) => {
                 add_reading(&mut self.generators, (timed.worker, Some(process.group.clone())), (timed.time_us, process.cpu_us_total));

@@ -60,6 +60,7 @@ fn a_maximum_is_measured_once_it_has_stopped_rising_or_falling() {
     assert_eq!(measure(maximum, false, |second| [600, 1_400][second.rem_euclid(2) as usize]), (0, 6, None), "noise");
     assert_eq!(measure(maximum, false, |second| if second < 2 { 9_000 } else { 500 }), (6, 12, None), "a burst");
     assert_eq!(measure(maximum, false, |second| 100 * (second + 3).min(15) as u64), (12, 18, None), "a warm-up");
+    assert_eq!(measure(maximum, false, |second| if second % 4 == 0 { 8_000 } else { 0 }), (6, 39, None), "rare responses");
     assert_eq!(measure(maximum, true, |_| 500), (6, 39, None), "three windows of a quota");
 }
 

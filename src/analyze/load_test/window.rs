@@ -12,7 +12,7 @@ use crate::record::event::{Event, Phase, StepOutcome, TimedEvent};
 
 /// Kafka measures a quota over this time, and lets a client use all of it at once.
 pub(crate) const QUOTA_SECONDS: i64 = 11;
-const THROTTLED_SECONDS: i64 = 3 * QUOTA_SECONDS;
+const LONG_WINDOW_SECONDS: i64 = 3 * QUOTA_SECONDS;
 /// A rate rises or falls if the halves of a window differ by this factor, and no second of one is within the range of the other.
 const TREND: f64 = 1.1;
 /// Halves that differ by this factor show a change in any case.
@@ -41,7 +41,7 @@ impl Measurement {
     /// The seconds of load that it can need.
     pub(crate) fn longest(self) -> i64 {
         match self {
-            Self::Maximum(seconds) => ADAPTING_SECONDS + SETTLING_SECONDS + seconds + THROTTLED_SECONDS,
+            Self::Maximum(seconds) => ADAPTING_SECONDS + SETTLING_SECONDS + seconds + LONG_WINDOW_SECONDS,
             Self::Hold(seconds) => ADAPTING_SECONDS + seconds + seconds / 2 + 2 * RECOVERY_SECONDS,
             Self::WithoutBroker(seconds) => 2 * ADAPTING_SECONDS + seconds,
         }
@@ -105,10 +105,12 @@ impl WindowChoice {
 
 fn next_at_maximum(fold: &LoadTestFold, seconds: i64, began: i64) -> Option<Range<i64>> {
     let Range { start, end } = fold.window;
-    if fold.was_throttled {
-        return (end - start < THROTTLED_SECONDS).then_some(end..end + THROTTLED_SECONDS);
-    }
     let measured = Vec::from_iter(fold.measured());
+    // Responses that take seconds make a short window as inexact as a quota does.
+    let is_intermittent = 3 * measured.iter().filter(|second| fold.rate_in(&[second]) == 0.0).count() >= measured.len();
+    if fold.was_throttled || (is_intermittent && fold.unacknowledged() == 0) {
+        return (end - start < LONG_WINDOW_SECONDS).then_some(end..end + LONG_WINDOW_SECONDS);
+    }
     let (earlier, later) = measured.split_at(measured.len() / 2);
     let mut halves = [earlier, later];
     halves.sort_by(|one, other| fold.rate_in(one).total_cmp(&fold.rate_in(other)));

@@ -19,6 +19,7 @@ use crate::analyze::load_test::window::Measurement;
 use crate::clock::Clock;
 use crate::cluster::ClusterError;
 use crate::cluster::existing::Topology;
+use crate::digits::listed;
 use crate::ids::BrokerId;
 use crate::plan::Scenario;
 use crate::plan::bench::record_limit;
@@ -117,7 +118,7 @@ pub(super) async fn run(arguments: Arguments, globals: Globals) -> anyhow::Resul
     };
     let metrics = metrics_endpoints(&arguments.broker_metrics, site.existing).await?;
     let broker_down = arguments.broker_down.map(BrokerId);
-    let with_fault = broker_down.map(|broker| plan_without(broker, goal, &plans)).transpose()?;
+    let with_fault = broker_down.map(|broker| plan_without(broker, goal, &plans, permissions)).transpose()?;
     if let Some(plan) = with_fault.as_ref().filter(|_| !arguments.dry_run) {
         // The guards' answer comes now, and not after minutes of load.
         BenchRunner::check(plan, site, permissions)?;
@@ -194,14 +195,16 @@ async fn metrics_endpoints(arguments: &[String], existing: Option<&Existing>) ->
 }
 
 /// A plan that stops the broker, for the checks before the benchmark.
-fn plan_without(broker: BrokerId, goal: Goal, plans: &Plans<'_>) -> anyhow::Result<Scenario> {
+fn plan_without(broker: BrokerId, goal: Goal, plans: &Plans<'_>, permissions: Permissions) -> anyhow::Result<Scenario> {
     let plan = plans.parsed(&Variation::PLAN, None)?.plan;
     let reason = if goal != Goal::SustainedRate || !plan.steps.is_empty() {
         "it is part of the search for the sustained rate; remove --rate, --records, --backlog and any steps".to_owned()
     } else if !plan.cluster.layout.brokers().contains(&broker) {
-        format!("the cluster has no broker {broker}; choose one of {}", crate::digits::listed(&plan.cluster.layout.brokers()))
+        format!("the cluster has no broker {broker}; choose one of {}", listed(&plan.cluster.layout.brokers()))
     } else if plan.cluster.layout.brokers().len() < 2 || plan.topics.iter().any(|topic| topic.replication.count() < 2) {
         "its partitions would be offline; it needs several brokers, and a topic with several replicas".to_owned()
+    } else if plans.existing.is_some() && !permissions.faults {
+        format!("it stops broker {broker} two to four times, which affects every user of the cluster; to allow that, add --allow-faults")
     } else if plan.node_map.pods.is_some() {
         "Kubernetes restarts a pod by itself; use --node-map with commands that keep the broker down".to_owned()
     } else {

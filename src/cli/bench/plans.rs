@@ -71,16 +71,20 @@ impl Plans<'_> {
         let before_sets = |changes: &[String]| self.text_with(self.workload.phases(), &[changes, &self.sets].concat()).ok();
         let table = |text: &String| text.parse::<toml::Table>().ok();
         let unchanged = before_sets(&[]).as_ref().and_then(table);
-        let has_size = first.plan.producers.iter().any(|group| group.config.contains_key("batch.size"));
+        let is_set = |kind| match kind {
+            LimitKind::Batching => first.plan.producers.iter().any(|group| group.config.contains_key("batch.size")),
+            LimitKind::Consumers => first.plan.consumer_options.values().any(|of| of.config.contains_key("max.partition.fetch.bytes")),
+            _ => false,
+        };
         let is_open = |change: &String| {
             before_sets(std::slice::from_ref(change)).is_some_and(|text| table(&text) != unchanged && self.read(text).is_ok())
         };
         let tuning = |(kind, mut values): (LimitKind, Vec<Vec<String>>)| {
             values.iter_mut().for_each(|changes| changes.retain(is_open));
-            values.retain(|changes| !(changes.is_empty() || (has_size && kind == LimitKind::Batching)));
+            values.retain(|changes| !(changes.is_empty() || is_set(kind)));
             Tuning { kind, values }
         };
-        let kinds = [LimitKind::Batching, LimitKind::Generator, LimitKind::FewPartitions];
+        let kinds = [LimitKind::Batching, LimitKind::Consumers, LimitKind::Generator, LimitKind::FewPartitions];
         kinds.into_iter().zip(self.workload.tunings(first.plan.cluster.layout.brokers().len())).map(tuning).collect()
     }
 }
@@ -104,7 +108,11 @@ mod tests {
             describe_changes(&Vec::from_iter(tunings.iter().filter_map(|tuning| tuning.values.first()).flatten().cloned()))
         };
         let mut workload = Workload::default();
-        assert_eq!(first_trials(&workload, &[]), "batch.size=262144, 2 producers, 2 consumers and 24 partitions");
+        assert_eq!(
+            first_trials(&workload, &[]),
+            "batch.size=262144, max.partition.fetch.bytes=8388608, 2 producers, 2 consumers and 24 partitions"
+        );
+        workload.set_property("max.partition.fetch.bytes", "1000").unwrap();
         assert_eq!(
             first_trials(&workload, &["producers.*.count=1", "producers.0.config.batch.size=16384", "topic.bench.partitions=6"]),
             "2 consumers"

@@ -61,13 +61,17 @@ impl Report<'_> {
             rows.push(row("Tuned with", describe_changes(changes), false));
             rows.extend(self.capacity("Untuned", "", results.starting()));
         } else if !rows.is_empty() {
-            let was_tried = self.bench.runs.iter().any(|run| matches!(run.variation.purpose, Purpose::Trial(_)));
+            let was_tried = self
+                .bench
+                .runs
+                .iter()
+                .any(|run| self.bench.tunings.iter().any(|tuning| run.variation.purpose == Purpose::Trial(tuning.kind)));
             let why = if was_tried { "no other client setting was clearly faster" } else { "no other client setting was tried" };
             rows.push(row("Settings", format!("yours; {why}"), false));
         }
         rows.extend(results.burst.map(|burst| {
-            let (rate, end) = (whole(burst.written_per_second), burst.end_ms / 1_000);
-            row("Burst", format!("{rate} records/s were written at first; that ended {end} s after the start"), false)
+            let (rate, end) = (whole(burst.records_per_second), burst.end_ms / 1_000);
+            row("Burst", format!("up to {rate} records/s at first, until {end} s after the start"), false)
         }));
         if let Some(broker) = self.bench.broker_down {
             rows.extend(self.capacity("Broker down", &format!("without broker {broker}, "), &results.without_broker));
@@ -101,9 +105,8 @@ impl Report<'_> {
     pub(super) fn workers_advice(&self) -> Option<String> {
         let is_own = matches!(self.results.limit.as_ref()?.kind, LimitKind::Generator | LimitKind::MachineCpu);
         let (more, all) = (counted(self.workers as usize, "worker"), 2 * self.workers);
-        (is_own && self.bench.goal != Goal::Run).then(|| {
-            format!("To try twice the load, add {more} (--workers {all} --producers {all}) on CPUs that no broker or other worker uses.")
-        })
+        (is_own && self.bench.goal != Goal::Run)
+            .then(|| format!("To try twice the load, add {more} on CPUs that no broker uses: --workers {all}, with twice the --producers."))
     }
 
     /// A row for each share of the sustained rate: the load, and the median and range of each p99.
@@ -145,9 +148,14 @@ impl Report<'_> {
         let is_cut_short = results.cluster.held.as_ref().is_some_and(|held| held.is_cut_short);
         let limit = bench.record_limit.filter(|_| is_cut_short || results.unusable.is_some_and(|run| run.load_test.is_none()));
         warnings.extend(limit.map(|records| format!("the brokers' free disk space limits each run to {} records", grouped(records))));
+        let pauses = bench.runs.iter().zip(bench.runs.iter().skip(1)).filter(|(before, run)| {
+            let is_planned = before.variation.names_limit || !run.variation.pause.is_zero();
+            let is_search = !matches!(run.variation.purpose, Purpose::Level(_) | Purpose::BrokerDown(_));
+            is_search && !is_planned && !run.is_continuous && run.run.is_some()
+        });
         let others = [
             (is_cut_short, "the rate was held for less than the planned time, because the load had to pause between two runs"),
-            (!bench.can_overlap && bench.goal == Goal::SustainedRate, "the load paused between the runs, so burst credit could recover"),
+            (pauses.count() > 0, "the load paused between runs, so burst credit could recover"),
             (results.is_still_rising, "the rate was still rising when the trials ended; start from higher settings to go further"),
             (results.next.is_some(), "the benchmark is incomplete"),
         ];

@@ -120,7 +120,7 @@ impl Evidence<'_> {
     }
 
     /// The followers that were behind in most comparisons.
-    fn replication(&self) -> Option<Limit> {
+    pub(super) fn replication(&self) -> Option<Limit> {
         let brokers = Vec::from_iter(self.observed().behind.keys().copied().filter(|node| self.behind(*node) >= 1.0 - OFTEN));
         let least = brokers.iter().map(|node| self.observed().behind[node]).min()?;
         let (delay, all) = (FOLLOWER_DELAY.as_millis(), self.observed().comparisons);

@@ -20,22 +20,10 @@ impl Evidence<'_> {
     pub(super) fn unread(&self) -> Option<Limit> {
         let (written, read) = (self.test.written_per_second?, self.test.read_per_second?);
         (read < KEEPS_UP * written || self.only_consumers_are_behind).then_some(())?;
-        let missing = (written - read) * self.test.seconds;
         let [written, read] = [written, read].map(|rate| grouped(rate.round() as u64));
-        // A consumer's lag ends at the high watermark.
-        if self.observed().lags.values().max().is_some_and(|lag| (*lag as f64) < missing / 2.0) {
-            let evidence =
-                format!("only {read} of the {written} records/s that were written became readable; the consumers had little lag");
-            let texts = ["Raise it, or the followers' bandwidth.", "Each fetcher is a thread and a connection on the follower."];
-            let fetchers = self.analysis.settings.of_brokers(property("num.replica.fetchers", 1));
-            let more = fetchers.map(|count| from_to("cluster.config.\"num.replica.fetchers\"".to_owned(), count, 4 * count));
-            return self.slow_follower().or(Some(self.found(
-                LimitKind::Replication,
-                evidence,
-                "num.replica.fetchers",
-                more.as_slice(),
-                texts,
-            )));
+        // With acks=all, every acknowledged record is readable.
+        if let Some(limit) = self.replication().filter(|_| !self.analysis.settings.waits_for_followers(&self.group.name)) {
+            return Some(Limit { evidence: format!("{}, and only {read} of {written} records/s were read", limit.evidence), ..limit });
         }
         let (name, _) = self.analysis.load_test.followers.first()?;
         let (path, options) = (entry("consumers", name), self.plan.options_of(name));

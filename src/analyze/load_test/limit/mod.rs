@@ -94,7 +94,9 @@ impl Evidence<'_> {
             ""
         };
         let seen = match self.unread() {
-            Some(_) => "fewer records were read than written, because of the consumers, the links from the brokers, or the brokers",
+            Some(_) => {
+                "fewer records were read than written, because of the consumers, the links to them, the brokers or their replication"
+            }
             None => "no quota, link or CPU was seen at its limit",
         };
         Limit { advice: self.larger_batches(), ..Limit::of(LimitKind::Unknown, format!("{seen}{unseen}")) }

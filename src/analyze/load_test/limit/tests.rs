@@ -22,7 +22,7 @@ struct Seconds {
     busy_us: u64,
     machine_percent: u64,
     read: u64,
-    has_lag: bool,
+    acks: i8,
     /// For each broker, in small and large requests.
     link_kb: [[u64; 2]; 3],
     idle_ms: [u64; 3],
@@ -43,7 +43,7 @@ const WAITING: Seconds = Seconds {
     busy_us: 50_000,
     machine_percent: 20,
     read: 3_000,
-    has_lag: true,
+    acks: -1,
     link_kb: [FAST; 3],
     idle_ms: [1; 3],
     loaded_ms: [2; 3],
@@ -53,10 +53,10 @@ const WAITING: Seconds = Seconds {
 
 fn limit(seconds: Seconds) -> Limit {
     let plan = "name = 'p'\nphases = { warmup = '0s', steady = '10s', recovery = '0s' }\ntopic = [{ name = 't', partitions = 6, replication = 3 }]\n\
-                producers = [{ name = 'g', topics = ['t'], rate = 'max', record = { size = '1000 B' } }]\n\
+                producers = [{ name = 'g', topics = ['t'], rate = 'max', config.acks = ACKS, record = { size = '1000 B' } }]\n\
                 consumers = [{ name = 'c', topics = ['t'] }]\n";
     let mut sample = Sample::new(&[("g", 1)]).started(|run| {
-        (run.plan_text, run.phases_us) = (plan.to_owned(), [0, 10_000_000, 0]);
+        (run.plan_text, run.phases_us) = (plan.replace("ACKS", &seconds.acks.to_string()), [0, 10_000_000, 0]);
         run.consumers = vec![ConsumerInfo { name: "c".to_owned(), topics: vec!["t".to_owned()] }];
     });
     let configuration = Configuration {
@@ -96,16 +96,9 @@ fn limit(seconds: Seconds) -> Limit {
             }));
         }
         let cpu_us_total = (seconds.generator_cores * 1e6) as u64 * elapsed;
-        let behind = Some(u64::from(seconds.has_lag) * (3_000 - seconds.read) * elapsed);
         let others = [
             Event::Generator(Box::new(GeneratorSecond { second, cpu_us_total, ..GeneratorSecond::default() })),
-            Event::ConsumerSecond(Box::new(ConsumerSecond {
-                group: "c".to_owned(),
-                second,
-                records: seconds.read,
-                behind,
-                ..Default::default()
-            })),
+            Event::ConsumerSecond(Box::new(ConsumerSecond { group: "c".to_owned(), second, records: seconds.read, ..Default::default() })),
         ];
         sample = sample.second("g", second, |row| {
             (row.counts, row.blocked_memory) = (Totals { due: 3_000, sent: 3_000, ok: 3_000, ..Totals::default() }, Some(1));
@@ -131,7 +124,9 @@ fn each_limit_is_named_only_with_its_own_evidence() {
         ("a TCP window", Seconds { idle_ms: [100; 3], loaded_ms: [100; 3], ..WAITING }, (SocketBuffers, false, None)),
         ("only distance", Seconds { idle_ms: [240; 3], loaded_ms: [240; 3], ..WAITING }, (Batching, true, None)),
         ("lag", Seconds { read: 1_500, ..WAITING }, (Consumers, false, None)),
-        ("unreadable records", Seconds { read: 1_500, has_lag: false, ..WAITING }, (Replication, true, None)),
+        ("unreadable records", Seconds { read: 1_500, acks: 1, behind: &[2], ..WAITING }, (Replication, true, Some(2))),
+        ("lag without a slow follower", Seconds { read: 1_500, acks: 1, ..WAITING }, (Consumers, false, None)),
+        ("lag of replicated records", Seconds { read: 1_500, behind: &[2], ..WAITING }, (Consumers, false, None)),
         ("idle connections", busy_generator, (Generator, true, None)),
         ("busy producers", Seconds { generator_cores: 1.0, busy_us: 950_000, ..WAITING }, (Generator, true, None)),
         ("a cgroup", Seconds { own_cpus: Some(0.1), ..WAITING }, (Generator, true, None)),
