@@ -41,6 +41,7 @@ impl Analysis {
         let (queue_growth, lag_growth) = (fold.queue_growth(|_| true), fold.lag_growth());
         let unacknowledged = fold.unacknowledged();
         let shortfall = shortfall(self.failures(unacknowledged, from_us..until_us), queue_growth, lag_growth);
+        let shortfall = shortfall.or_else(|| fold.final_queue());
         let is_judged = !is_max && !plan.producers.is_empty() && (shortfall.is_some() || measured().count() >= 3);
         let mut test = LoadTest {
             seconds: if plan.producers.is_empty() { reading } else { writing }.max(0.0),
@@ -152,6 +153,14 @@ impl LoadTestFold {
         } else {
             Ordering::Equal
         }
+    }
+
+    /// A benchmark drops a run's queue when the next run begins, so a long one counts even without a trend.
+    fn final_queue(&self) -> Option<String> {
+        let seconds = Vec::from_iter(self.measured());
+        let missing = 1.0 - self.rate_in(&seconds) / self.due_per_second();
+        (self.has_chosen_window && self.long_queue_change() == Ordering::Greater && missing > GROWTH_MAX)
+            .then(|| format!("the clients ended {:.1} s behind", missing * seconds.len() as f64))
     }
 
     pub(in crate::analyze) fn overload(&self) -> Option<Overload> {

@@ -71,6 +71,8 @@ fn a_fixed_rate_is_measured_until_it_is_clear_whether_its_queue_recovers() {
     assert_eq!(measure(long, false, |_| 500), (0, 16, Some(false)));
     assert_eq!(measure(long, false, |_| 970), (0, 60, Some(false)));
     assert_eq!(measure(long, false, |second| if second < 55 { 2_000 } else { 100 }).2, Some(false), "a burst that ends late");
+    let stalling = |second| if second == 59 || second > 90 { 0 } else { 1_000 };
+    assert_eq!(measure(long, false, stalling), (0, 96, Some(false)), "a long queue at the end of the longest window");
     assert_eq!(measure(short, false, |second| if second == 2 { 0 } else { 1_250 }), (0, 8, Some(true)), "a pause");
     assert_eq!(measure(short, false, |second| if second < 0 { 0 } else { 1_500 }), (4, 8, Some(true)), "the queue of the warm-up");
 }

@@ -134,7 +134,7 @@ fn next_at_fixed_rate(fold: &LoadTestFold, seconds: i64, began: i64) -> Option<R
         // It ends early once the queue has gained twice what the whole time allows.
         Some(growth) => length < seconds && growth * (length as f64) < 2.0 * GROWTH_MAX * fold.due_per_second() * seconds as f64,
         // A queue that began to grow in the last third is not a trend yet.
-        None => length < seconds || (queue == Ordering::Greater && length < seconds + seconds / 2 + CHECK_SECONDS),
+        None => length < seconds || (queue == Ordering::Greater && length < RECOVERY_SECONDS.max(seconds + seconds / 2 + CHECK_SECONDS)),
     };
     goes_on.then_some(start..end + if length < seconds { CHECK_SECONDS.min(seconds - length) } else { CHECK_SECONDS })
 }

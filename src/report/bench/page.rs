@@ -2,9 +2,11 @@
 
 use maud::{Markup, html};
 
+use super::summary::AT_LEAST;
 use super::{LATENCIES, Latency, Report, p99_spread_us, p99_us};
 use crate::analyze::bench::{BenchRun, Goal};
 use crate::digits::grouped;
+use crate::report::headline::HeadlineRow;
 use crate::report::html::frame::{HtmlPage, HtmlSection, document};
 use crate::report::html::plot::{Line, Scale, Stroke, plot};
 use crate::report::html::table::{TableAttrs, table};
@@ -15,8 +17,13 @@ use crate::report::text::table::{Table, Titled};
 impl Report<'_> {
     pub(super) fn page(&self) -> String {
         let section = |id, title, body| HtmlSection { id, title, body };
+        // A tile stresses the number with which it begins.
+        let tile = |row: HeadlineRow| match row.text.strip_prefix(AT_LEAST) {
+            Some(text) => HeadlineRow { label: "Cluster, at least", text: text.to_owned(), ..row },
+            None => row,
+        };
         let overview = html! {
-            dl class="key-numbers" { @for row in &self.rows() { (overview::key_number(row)) } }
+            dl class="key-numbers" { @for row in self.rows() { (overview::key_number(&tile(row))) } }
             (load_test::limit(self.results.limit.as_ref()))
             @if let Some(advice) = self.workers_advice() { p { (advice) } }
         };

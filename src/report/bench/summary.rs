@@ -11,6 +11,8 @@ use crate::report::summary::{labelled, limit_lines};
 use crate::report::text::format::span_us;
 use crate::report::text::style::Style;
 
+pub(super) const AT_LEAST: &str = "at least ";
+
 fn row(label: &'static str, text: String, is_alarming: bool) -> HeadlineRow {
     HeadlineRow { label, text, is_alarming }
 }
@@ -50,13 +52,15 @@ impl Report<'_> {
             Some(held) => format!("{lead}{}, held for {} s", throughput(held.rate as f64, latest), held.seconds),
             None => "no rate was held".to_owned(),
         };
+        let p99_us = capacity.held.as_ref().and_then(|held| p99_spread_us(&held.runs, LATENCIES[0].1));
+        text.extend(p99_us.map(|[low, _, high]| format!(" with a p99 of {}", range([low, high].map(span_us)))));
         text.extend(capacity.failed.map(|failed| format!("; {} was not sustained", grouped(failed))));
         Some(row(label, format!("{text}; the maximum was {spread}"), capacity.held.is_none()))
     }
 
     fn rows_of_search(&self) -> Vec<HeadlineRow> {
         let (results, changes) = (&self.results, &self.results.cluster.changes);
-        let mut rows = Vec::from_iter(self.capacity("Cluster", if results.is_lower_bound() { "at least " } else { "" }, &results.cluster));
+        let mut rows = Vec::from_iter(self.capacity("Cluster", if results.is_lower_bound() { AT_LEAST } else { "" }, &results.cluster));
         if !changes.is_empty() {
             rows.push(row("Tuned with", describe_changes(changes), false));
             rows.extend(self.capacity("Untuned", "", results.starting()));
@@ -105,7 +109,9 @@ impl Report<'_> {
     pub(super) fn workers_advice(&self) -> Option<String> {
         let is_own = matches!(self.results.limit.as_ref()?.kind, LimitKind::Generator | LimitKind::MachineCpu);
         let (more, all) = (counted(self.workers as usize, "worker"), 2 * self.workers);
-        (is_own && self.bench.goal != Goal::Run)
+        // Workers run no Java clients.
+        let can_divide = self.first.groups.iter().all(|group| group.engine != "java");
+        (is_own && can_divide && self.bench.goal != Goal::Run)
             .then(|| format!("To try twice the load, add {more} on CPUs that no broker uses: --workers {all}, with twice the --producers."))
     }
 
