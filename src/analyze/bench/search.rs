@@ -424,7 +424,9 @@ impl<'a> Search<'a> {
         let mut burst: Option<Burst> = None;
         for (run, test) in self.bench.runs.iter().filter_map(|run| Some((run, run.load_test.as_ref()?))) {
             let is_comparable = !matches!(run.variation.purpose, Purpose::Trial(LimitKind::Recompression | LimitKind::Flush));
-            for points in test.curves.timeline.windows(BURST.1).filter(|_| is_comparable) {
+            // After a pause, the warm-up can have new credit, or precede a step that sets a limit.
+            let counts = |points: &&[TimePoint]| is_comparable && (self.bench.can_overlap || points[0].second >= test.from_second);
+            for points in test.curves.timeline.windows(BURST.1).filter(counts) {
                 let rate = points.iter().map(rate_at).fold(f64::INFINITY, f64::min);
                 if rate >= threshold {
                     let end_ms = run.start_ms.cast_signed() + 1_000 * (points[BURST.1 - 1].second + 1);

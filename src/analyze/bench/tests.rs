@@ -174,3 +174,17 @@ fn writes_that_nobody_could_read_in_time_are_no_burst() {
     );
     assert!(bench.results().burst.is_none());
 }
+
+#[test]
+fn the_time_before_a_step_sets_its_limit_is_no_burst() {
+    let bench = simulate(
+        Bench { can_overlap: false, ..bench() },
+        |_, _| 2_000.0,
+        |run| {
+            let test = run.load_test.as_mut().unwrap();
+            test.from_second = 3;
+            test.curves.timeline[..3].iter_mut().for_each(|point| point.written_per_second = Some(50_000.0));
+        },
+    );
+    assert!(bench.results().burst.is_none());
+}

@@ -1,8 +1,9 @@
 //! `chaos bench --bootstrap` on clusters whose limits are planted from outside. The expected rates are arithmetic.
 
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use kafka_chaos::clock::{Clock, Moment};
 use kafka_chaos::ids::BrokerId;
 use kafka_chaos::kafka::admin::ConfigChange;
 use serde_json::Value;
@@ -50,7 +51,8 @@ struct Link {
     bytes_per_second: f64,
     credit_bytes: f64,
     /// When the bucket is full again.
-    full_at: Mutex<Instant>,
+    full_at: Mutex<Moment>,
+    clock: Clock,
 }
 
 impl Link {
@@ -58,7 +60,7 @@ impl Link {
         project.use_front();
         let listener = TcpListener::bind(project.listener(0, "FRONT").to_string()).await.unwrap();
         let broker = project.listener(0, "BEHIND").to_string();
-        let link = Arc::new(Self { bytes_per_second, credit_bytes, full_at: Mutex::new(Instant::now()) });
+        let link = Arc::new(Self { bytes_per_second, credit_bytes, full_at: Mutex::new(Moment(0)), clock: Clock::real() });
         AbortOnDropHandle::new(tokio::spawn(async move {
             let mut connections = JoinSet::new();
             while let Ok((client, _)) = listener.accept().await {
@@ -69,9 +71,9 @@ impl Link {
 
     fn delay_of(&self, bytes: usize) -> Duration {
         let time_of = |bytes: f64| Duration::from_secs_f64(bytes / self.bytes_per_second);
-        let (now, mut full_at) = (Instant::now(), self.full_at.lock().unwrap());
+        let (now, mut full_at) = (self.clock.now(), self.full_at.lock().unwrap());
         *full_at = now.max(*full_at) + time_of(bytes as f64);
-        (*full_at - now).saturating_sub(time_of(self.credit_bytes))
+        full_at.since(now).saturating_sub(time_of(self.credit_bytes))
     }
 
     async fn relay(self: Arc<Self>, mut client: TcpStream, mut broker: TcpStream) -> std::io::Result<()> {
