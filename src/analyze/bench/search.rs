@@ -78,6 +78,10 @@ fn rate_of(test: &LoadTest) -> f64 {
 /// The rate that these overloaded runs promise: that of the latest, or their mean if that is lower.
 fn rate_to_hold(tests: &[&LoadTest]) -> f64 {
     let of_one = |test: &&LoadTest| {
+        // Kafka withholds a whole Fetch response that would exceed the quota, so consumers that are behind stay below it.
+        if test.is_throttled && test.written_per_second > Some((1.0 + MARGIN[0]) * rate_of(test)) {
+            return rate_of(test);
+        }
         // A throttled client sends in bursts, but its quota is exact.
         let deviation = test.written_deviation.filter(|_| !test.is_throttled).unwrap_or(0.0);
         rate_of(test) - (deviation / 2.0).clamp(MARGIN[0] * rate_of(test), MARGIN[1] * rate_of(test))
@@ -320,7 +324,8 @@ impl<'a> Search<'a> {
         if ratio < 1.0 / CHANGE {
             self.results.cluster.held = None;
             self.hold(Settings::Tuned)?;
-        } else if ratio > CHANGE && !has_failed {
+        } else if ratio > CHANGE && !has_failed && self.is_before(LAST_LONG_HOLD_SECOND) {
+            // The rise can be credit from the first hold, which only a long hold outlasts.
             self.results.cluster.maxima.retain(|earlier| CHANGE * rate_of(earlier) > rate_of(test));
             self.hold(Settings::Tuned)?;
         }

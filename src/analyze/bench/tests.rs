@@ -188,3 +188,16 @@ fn the_time_before_a_step_sets_its_limit_is_no_burst() {
     );
     assert!(bench.results().burst.is_none());
 }
+
+#[test]
+fn what_throttled_consumers_read_is_held_without_a_margin() {
+    let bench = simulate(
+        bench(),
+        |_, _| 2_200.0,
+        |run| {
+            let test = run.load_test.as_mut().unwrap();
+            (test.is_throttled, test.read_per_second) = (run.variation.rate.is_none(), Some(1_800.0));
+        },
+    );
+    assert_eq!(rates(&bench), [Some(1_800); 2]);
+}
