@@ -28,15 +28,6 @@ impl<K: Ord, V> SortedMap<K, V> {
         self.position(key).ok().map(|position| &mut self.0[position].1)
     }
 
-    /// For a key that is often the same as in the last call. `hint` keeps its position, and may be stale.
-    #[inline]
-    pub(crate) fn get_mut_near(&mut self, key: &K, hint: &mut usize) -> Option<&mut V> {
-        if self.0.get(*hint).is_none_or(|(own, _)| own != key) {
-            *hint = self.position(key).ok()?;
-        }
-        Some(&mut self.0[*hint].1)
-    }
-
     pub(crate) fn get_or_insert_with(&mut self, key: K, value: impl FnOnce() -> V) -> &mut V {
         let position = self.position(&key).unwrap_or_else(|position| {
             reserve_one(&mut self.0);

@@ -62,6 +62,10 @@ impl Payload {
         Self { random_share, ..self }
     }
 
+    pub(crate) fn size_bytes_max(&self) -> usize {
+        self.buffer.len() - CHECKSUM_BYTES
+    }
+
     /// The value of the record with this sequence number, due at `due_us` (since the start of `steady`).
     pub fn write(&mut self, sequence: u64, due_us: i64) -> &[u8] {
         let state = self.filler_seed ^ sequence.wrapping_mul(GOLDEN);

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use crate::clock::Moment;
 use crate::engine::generator::GroupProfile;
-use crate::engine::group::client::ClientFactory;
+use crate::engine::group::client::{Client, ClientFactory};
 use crate::engine::group::state::Group;
 use crate::engine::recorder::mark;
 use crate::ids::{ProducerIndex, TopicName};
-use crate::kafka::event::Failure;
+use crate::kafka::event::{Failure, RecordTag};
 use crate::kafka::net::producer::Record;
 use crate::kafka::wire::headers::Extras;
 use crate::load::content::{Writer, Written};
@@ -86,6 +86,30 @@ impl Records {
             }
         };
         Ok((Record { topic, partition: None, key, value, timestamp_ms, mark: mark::pack(self.slot, due), number: self.sequence }, extras))
+    }
+
+    /// Appends records to the client's open batch while `next_due` returns due times.
+    pub(super) fn fill_open_batch(
+        &mut self,
+        client: &impl Client,
+        topics: &[TopicName],
+        now: Moment,
+        mut next_due: impl FnMut() -> Option<Moment>,
+    ) {
+        let (topic, timestamp_ms) = (&topics[self.topic_index(topics)], self.timestamp_ms(now));
+        let RecordSource::Binary(payload, None) = &mut self.source else { return };
+        if topics.len() > 1 && self.own_topic.is_none() {
+            return;
+        }
+        client.fill_open_batch(now, topic, payload.size_bytes_max(), |mut batch| {
+            while batch.has_room()
+                && let Some(due) = next_due()
+            {
+                let tag = RecordTag { mark: mark::pack(self.slot, due), number: self.sequence, sent_at: now };
+                batch.append(timestamp_ms, payload.write(self.sequence, due.micros_from(self.steady)), tag);
+                self.sequence += 1;
+            }
+        });
     }
 
     #[inline]

@@ -168,9 +168,19 @@ impl<M: ClientFactory> Sender<M> {
         count: usize,
         mut next_due: impl FnMut(&mut Lateness) -> Option<Moment>,
     ) -> Option<(BlockedOn, Moment)> {
-        let (topics, timestamp_ms) = (&self.group.spec.topics[..], self.records.timestamp_ms(now));
+        let (topics, mut left) = (&self.group.spec.topics[..], self.records.remaining().min(count as u64));
+        self.records.fill_open_batch(&self.created.client, topics, now, || {
+            let due = if left > 0 { next_due(&mut self.lateness)? } else { return None };
+            left -= 1;
+            self.progress.count_send();
+            Some(due)
+        });
+        if left == 0 {
+            return None;
+        }
+        let timestamp_ms = self.records.timestamp_ms(now);
         let mut send = self.created.client.burst();
-        for _ in 0..self.records.remaining().min(count as u64) {
+        for _ in 0..left {
             let due = next_due(&mut self.lateness)?;
             self.progress.count_send();
             let sent = match self.records.current(topics, timestamp_ms, due) {

@@ -7,8 +7,9 @@ use crate::clock::{Clock, Moment};
 use crate::engine::group::client::{Client, ClientFactory, ClientStatus};
 use crate::engine::recorder::client::ClientRecorder;
 use crate::engine::recorder::supported::SupportedMetrics;
-use crate::ids::HostPort;
+use crate::ids::{HostPort, TopicName};
 use crate::kafka::core::config::ProducerConfig;
+use crate::kafka::core::open_batch::OpenBatch;
 use crate::kafka::event::Failure;
 use crate::kafka::metadata::ViewPool;
 use crate::kafka::net::producer::{Producer, Record, TrySendError};
@@ -18,6 +19,10 @@ use crate::kafka::wire::headers::Extras;
 impl Client for Producer {
     fn burst(&self) -> impl FnMut(Moment, &Record<'_>, Extras<'_>) -> Result<(), TrySendError> {
         Self::burst(self)
+    }
+
+    fn fill_open_batch(&self, now: Moment, topic: &TopicName, value_bytes: usize, fill: impl FnOnce(OpenBatch<'_>)) {
+        Self::fill_open_batch(self, now, topic, value_bytes, fill);
     }
 
     async fn send(&self, record: &Record<'_>, extras: Extras<'_>) -> Result<(), Failure> {

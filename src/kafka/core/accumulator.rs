@@ -134,6 +134,11 @@ impl Accumulator {
         self.find_slot(topic)
     }
 
+    pub(super) fn queues_of(&mut self, topic: &TopicName) -> &mut TopicQueues {
+        let slot = self.slot_of(topic);
+        &mut self.topics[slot]
+    }
+
     fn find_slot(&mut self, topic: &TopicName) -> usize {
         if let Some(slot) = self.slots.get(topic) {
             self.latest_slot = *slot;

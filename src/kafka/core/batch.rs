@@ -112,6 +112,11 @@ impl Batch {
         appended
     }
 
+    pub(super) fn open_parts(&mut self) -> Option<(&mut BatchBuilder, &mut Vec<RecordTag>)> {
+        let BatchContent::Open(builder) = &mut self.content else { return None };
+        Some((builder, &mut self.tags))
+    }
+
     /// Stops accepting records, although the batch is not sent yet.
     pub fn close_for_appends(&mut self) {
         if let BatchContent::Open(builder) = &mut self.content {

@@ -21,6 +21,7 @@ pub mod memory;
 pub mod metadata;
 mod metadata_flow;
 pub mod numbering;
+pub(crate) mod open_batch;
 pub mod output;
 pub mod partitioner;
 mod produce_flow;

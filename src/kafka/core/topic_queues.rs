@@ -24,8 +24,6 @@ pub(super) struct TopicQueues {
     pub(super) partitions: SortedMap<PartitionIndex, PartitionQueue>,
     /// Never holds an empty queue, so idle partitions cost no time in a turn, and no memory for batches.
     pub(super) waiting: SortedMap<PartitionIndex, VecDeque<Batch>>,
-    /// The position in `waiting` of the latest append.
-    latest_queue: usize,
     pub(super) sticky: Option<Sticky>,
     pub(super) load: LoadStats,
     pub(super) ratio: CompressionRatio,
@@ -49,7 +47,6 @@ impl TopicQueues {
             name,
             partitions: SortedMap::default(),
             waiting: SortedMap::default(),
-            latest_queue: 0,
             sticky: None,
             load: LoadStats::default(),
             ratio: CompressionRatio::default(),
@@ -77,7 +74,7 @@ impl TopicQueues {
     /// if it had no room and is now closed.
     #[inline(always)]
     pub(super) fn try_append(&mut self, partition: PartitionIndex, record: &Append<'_>, extras: Extras<'_>) -> Option<(usize, bool)> {
-        let last = self.waiting.get_mut_near(&partition, &mut self.latest_queue)?.back_mut()?;
+        let last = self.waiting.get_mut(&partition)?.back_mut()?;
         let before = last.bytes();
         if last.try_append_with(record.timestamp_ms, record.key, record.value, extras, record.tag) {
             return Some((last.bytes() - before, last.is_full()));

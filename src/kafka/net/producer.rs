@@ -16,6 +16,7 @@ use crate::kafka::core::client::ProducerCore;
 use crate::kafka::core::config::ProducerConfig;
 use crate::kafka::core::failure;
 use crate::kafka::core::memory::MemoryTicket;
+use crate::kafka::core::open_batch::OpenBatch;
 use crate::kafka::event::{BlockedOn, ClientEvent, ClientObserver, Failure};
 use crate::kafka::metadata::{Snapshot, TopicView, ViewPool};
 use crate::kafka::net::appender::Appender;
@@ -159,6 +160,15 @@ impl Producer {
                 None => Ok(()),
                 Some(_) => Err(TrySendError::WouldBlock(BlockedOn::Memory)),
             }
+        }
+    }
+
+    /// Calls `fill` with the client locked, if the topic has an [`OpenBatch`] for values of up to `value_bytes`.
+    pub(crate) fn fill_open_batch(&self, now: Moment, topic: &TopicName, value_bytes: usize, fill: impl FnOnce(OpenBatch<'_>)) {
+        if !self.shared.is_closing()
+            && let Some(batch) = self.shared.core().open_batch(topic, value_bytes, now)
+        {
+            fill(batch);
         }
     }
 

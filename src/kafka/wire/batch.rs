@@ -80,6 +80,12 @@ pub(crate) fn single_record_bytes_max_with(key: Option<&[u8]>, value: &[u8], ext
     HEADER_BYTES + RECORD_OVERHEAD_BYTES_MAX + key_bytes + varint_bytes(value.len()) + value.len() + extras.headers.encoded().len()
 }
 
+/// The same for a record that has only a value.
+#[inline]
+pub(crate) fn value_record_bytes_max(value_bytes: usize) -> usize {
+    single_record_bytes_max_with(None, &[], Extras::default()) - varint_bytes(0) + varint_bytes(value_bytes) + value_bytes
+}
+
 /// How a batch is compressed when it closes.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Packing {
@@ -141,6 +147,7 @@ impl BatchBuilder {
 
     /// Bytes written so far, header included, before compression.
     #[must_use]
+    #[inline]
     pub fn plain_bytes(&self) -> usize {
         self.buffer.len()
     }

@@ -4,6 +4,7 @@ mod lab;
 mod leader_hints;
 mod machine;
 mod metadata_rules;
+mod open_batch;
 mod partition_choice;
 mod produce_rules;
 mod producer_id_rules;
