@@ -1,5 +1,6 @@
 //! The runs of a benchmark, and what they show together. Pure. `search` has their order.
 
+mod burst;
 mod search;
 #[cfg(test)]
 mod tests;
@@ -8,7 +9,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::findings::{Findings, Verdict};
+use super::findings::{Findings, StepFinding, Verdict};
 use super::incident::model::Diagnosis;
 use super::load_test::model::{Backlog, Limit, LimitKind, LoadTest};
 use super::load_test::window::Measurement;
@@ -79,12 +80,34 @@ impl Variation {
     }
 }
 
+/// An argument of `--set`.
+struct Assignment<'a> {
+    path: &'a str,
+    value: &'a str,
+}
+
+impl<'a> Assignment<'a> {
+    fn of(text: &'a str) -> Self {
+        let (path, value) = text.split_once('=').unwrap_or_default();
+        Self { path, value }
+    }
+
+    fn table(&self) -> &'a str {
+        self.path.split_once('.').map_or(self.path, |(table, _)| table)
+    }
+
+    /// The Kafka property that it sets.
+    fn property(&self) -> Option<&'a str> {
+        Some(self.path.split_once(".config.")?.1.trim_matches('"'))
+    }
+}
+
 /// The assignments without the paths to their keys.
 pub(crate) fn describe_changes(changes: &[String]) -> String {
     let short = |change: &String| {
-        let (path, value) = change.split_once('=').unwrap_or_default();
-        match (path.split_once(".config."), path.split_once('.').unwrap_or_default().0) {
-            (Some((_, property)), _) => format!("{}={value}", property.replace('"', "")),
+        let assignment @ Assignment { value, .. } = Assignment::of(change);
+        match (assignment.property(), assignment.table()) {
+            (Some(property), _) => format!("{property}={value}"),
             (None, "topic") => format!("{value} partitions"),
             (None, clients) => format!("{value} {clients}"),
         }
@@ -122,8 +145,8 @@ pub(crate) struct CatchUp {
 }
 
 impl CatchUp {
-    fn of(findings: &Findings, test: &LoadTest) -> Option<Self> {
-        let [stop, start, wait] = ["stop", "start", "wait"].map(|action| findings.steps.iter().rfind(|step| step.action == action));
+    fn of(steps: &[StepFinding], test: &LoadTest) -> Option<Self> {
+        let [stop, start, wait] = ["stop", "start", "wait"].map(|action| steps.iter().rfind(|step| step.action == action));
         let (started_ms, ended_ms) = (start.filter(|start| start.observed_ms.is_some())?.requested_ms, wait?.observed_ms);
         let during =
             test.curves.timeline.iter().filter(|point| (started_ms..ended_ms.unwrap_or(i64::MAX)).contains(&(1_000 * point.second)));
@@ -168,7 +191,7 @@ impl BenchRun {
         self.backlogs.clone_from(&diagnosis.backlogs);
         if let Some(test) = &diagnosis.load_test {
             self.load_test.get_or_insert_with(|| test.clone()).curves = test.curves.clone();
-            self.catch_up = CatchUp::of(findings, test);
+            self.catch_up = CatchUp::of(&findings.steps, test);
         }
     }
 

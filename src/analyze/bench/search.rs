@@ -8,8 +8,9 @@
 
 use std::time::Duration;
 
-use super::{Bench, BenchRun, Burst, Capacity, Goal, Held, Purpose, Results, Variation, describe_changes};
-use crate::analyze::load_test::model::{Limit, LimitKind, LoadTest, TimePoint};
+use super::burst::BURST_FACTOR;
+use super::{Assignment, Bench, BenchRun, Capacity, Goal, Held, Purpose, Results, Variation, describe_changes};
+use crate::analyze::load_test::model::{Limit, LimitKind, LoadTest};
 use crate::analyze::load_test::window::{Measurement, QUOTA_SECONDS};
 use crate::digits::grouped;
 use crate::ids::BrokerId;
@@ -20,12 +21,12 @@ const LEVEL_ROUNDS: [[u64; 4]; 3] = [[90, 25, 75, 50], [25, 90, 50, 75], [50, 75
 const GAIN: f64 = 1.1;
 /// Maxima that differ by this factor show a change, and not noise.
 const CHANGE: f64 = 1.25;
-/// A burst has this multiple of the final maximum, for this many seconds in a row.
-const BURST: (f64, usize) = (2.0, 3);
 /// A hold stays below the maximum by half of its standard deviation, within these shares of it.
 const MARGIN: [f64; 2] = [0.05, 0.12];
 /// Each attempt at a hold has at most this share of the lowest rate that has failed.
-const SHARES_OF_FAILED: [f64; 6] = [0.9, 0.9, 0.85, 0.75, 0.5, 0.5];
+const SHARES_OF_FAILED: [f64; 6] = [0.95, 0.95, 0.9, 0.75, 0.5, 0.5];
+/// The multiples of a throttled maximum that are tried for one window of the quota each.
+const QUOTA_STEPS: [f64; 4] = [1.02, 1.09, 1.16, 1.24];
 /// Each attempt without a broker stops it once more.
 const SHARES_WITHOUT_BROKER: [f64; 3] = [0.9, 0.8, 0.6];
 /// How often a maximum, a hold or the levels are repeated because the cluster has changed.
@@ -43,15 +44,15 @@ const RUN_SECONDS_MAX: i64 = 300;
 const MEASURED_SHARE: f64 = 0.7;
 
 /// No trial, long hold or third round of levels begins after these seconds, so that a benchmark takes about five minutes.
-const LAST_TRIAL_SECOND: i64 = 75;
+const LAST_TRIAL_SECOND: i64 = 65;
 const LAST_LONG_HOLD_SECOND: i64 = 180;
-const LAST_ROUND_SECOND: i64 = 270;
+const LAST_ROUND_SECOND: i64 = 260;
 
 impl Bench {
     pub(crate) fn results(&self) -> Results<'_> {
         let mut search = Search { bench: self, replayed: 0, results: Results::default(), ruled_out: Vec::new() };
         search.all();
-        search.results.burst = search.burst();
+        search.results.burst = self.burst(&search.results.cluster);
         search.results
     }
 }
@@ -78,10 +79,6 @@ fn rate_of(test: &LoadTest) -> f64 {
 /// The rate that these overloaded runs promise: that of the latest, or their mean if that is lower.
 fn rate_to_hold(tests: &[&LoadTest]) -> f64 {
     let of_one = |test: &&LoadTest| {
-        // Kafka withholds a whole Fetch response that would exceed the quota, so consumers that are behind stay below it.
-        if test.is_throttled && test.written_per_second > Some((1.0 + MARGIN[0]) * rate_of(test)) {
-            return rate_of(test);
-        }
         // A throttled client sends in bursts, but its quota is exact.
         let deviation = test.written_deviation.filter(|_| !test.is_throttled).unwrap_or(0.0);
         rate_of(test) - (deviation / 2.0).clamp(MARGIN[0] * rate_of(test), MARGIN[1] * rate_of(test))
@@ -111,7 +108,7 @@ impl<'a> Search<'a> {
         self.results.cluster.maxima.push(first);
         self.tune(first)?;
         if goal == Goal::SustainedRate {
-            self.settle(Settings::Tuned)?;
+            self.settle()?;
             self.hold(Settings::Tuned)?;
         }
         self.confirm()?;
@@ -130,7 +127,7 @@ impl<'a> Search<'a> {
         let confirmed = self.results.cluster.rate()? as f64;
         self.levels()?;
         // A burst may have ended after the cluster's rate was held.
-        if BURST.0 * self.results.starting().maximum()?[1] < rate_of(first).min(confirmed) {
+        if BURST_FACTOR * self.results.starting().maximum()?[1] < rate_of(first).min(confirmed) {
             self.confirm()?;
             self.levels()?;
         }
@@ -166,8 +163,12 @@ impl<'a> Search<'a> {
 
     /// The inner `None` is a trial that the cluster refused, or in which records failed.
     fn trial(&mut self, kind: LimitKind, changes: &[String]) -> Option<Option<&'a LoadTest>> {
-        let path = |change: &String| change.split('=').next().map(str::to_owned);
-        let kept = self.results.cluster.changes.iter().filter(|old| changes.iter().all(|new| path(new) != path(old)));
+        let kept = self
+            .results
+            .cluster
+            .changes
+            .iter()
+            .filter(|old| changes.iter().all(|new| Assignment::of(new).path != Assignment::of(old).path));
         let changes = Vec::from_iter(kept.chain(changes).cloned());
         let run = self.run(variation(Purpose::Trial(kind), None, &changes, Measurement::Maximum(MAXIMUM_SECONDS)))?;
         Some(run.load_test.as_ref().filter(|test| test.unacknowledged == 0))
@@ -223,7 +224,7 @@ impl<'a> Search<'a> {
             open.extend(without_gain.drain(..).filter(|(kind, _)| *kind == LimitKind::Generator));
         }
         let adds_consumers = |(kind, values): &(_, &[Vec<String>])| {
-            *kind == LimitKind::Generator && values[0].iter().any(|change| change.starts_with("consumers."))
+            *kind == LimitKind::Generator && values[0].iter().any(|change| Assignment::of(change).table() == "consumers")
         };
         self.ruled_out.extend(without_gain.iter().any(adds_consumers).then_some(LimitKind::Consumers));
         Some(())
@@ -236,24 +237,52 @@ impl<'a> Search<'a> {
         let (_, test) = self.measure(Variation { names_limit, ..variation(purpose, None, &changes, measurement) })?;
         let maxima = &mut self.capacity(settings).maxima;
         // A wider range than that of noise, so that the spread is not hidden.
-        maxima.retain(|earlier| (1.0 / BURST.0..BURST.0).contains(&(rate_of(earlier) / rate_of(test))));
+        maxima.retain(|earlier| (1.0 / BURST_FACTOR..BURST_FACTOR).contains(&(rate_of(earlier) / rate_of(test))));
         maxima.push(test);
         Some(test)
     }
 
-    /// Repeats the maximum until it has stopped rising or falling.
-    fn settle(&mut self, settings: Settings) -> Option<()> {
+    /// Repeats the maximum until it has stopped rising or falling. A change of direction is noise.
+    fn settle(&mut self) -> Option<()> {
+        let mut was_rising = None;
         for _ in 0..REPEATS_MAX {
-            let before = *self.capacity(settings).maxima.last()?;
-            let is_settled = |test| (1.0 / CHANGE..CHANGE).contains(&(rate_of(test) / rate_of(before)));
-            if before.is_throttled || is_settled(self.maximum(settings, false)?) {
+            let before = *self.results.cluster.maxima.last()?;
+            if before.is_throttled {
                 break;
             }
+            let ratio = rate_of(self.maximum(Settings::Tuned, false)?) / rate_of(before);
+            if (1.0 / CHANGE..CHANGE).contains(&ratio) || was_rising == Some(ratio < 1.0) {
+                break;
+            }
+            was_rising = Some(ratio > 1.0);
         }
         Some(())
     }
 
-    /// Lowers the rate until it holds. It is never above a maximum that was just measured, so credit from a lower load cannot raise it.
+    /// A throttled client gets less than its quota, so this raises a fixed rate until the brokers throttle it. Returns the rate before that.
+    fn highest_unthrottled(&mut self, settings: Settings, maximum: f64) -> Option<f64> {
+        let mut highest = maximum;
+        for step in QUOTA_STEPS {
+            let rate = rounded_down(step * maximum);
+            let (_, test) = self.at_rate(settings, rate, QUOTA_SECONDS)?;
+            if test.is_sustained == Some(false) {
+                self.fail(settings, rate);
+            }
+            if test.is_throttled || test.is_sustained == Some(false) {
+                break;
+            }
+            highest = rate as f64;
+        }
+        Some(highest)
+    }
+
+    fn at_rate(&mut self, settings: Settings, rate: u64, seconds: i64) -> Option<(&'a BenchRun, &'a LoadTest)> {
+        let changes = self.capacity(settings).changes.clone();
+        let purpose = if changes.is_empty() { Purpose::Search } else { Purpose::Cluster };
+        self.measure(variation(purpose, Some(rate), &changes, Measurement::Hold(seconds)))
+    }
+
+    /// Lowers the rate until it holds. Without a quota it is below a maximum that was just measured, so new credit cannot raise it.
     fn hold(&mut self, settings: Settings) -> Option<()> {
         let is_second = settings == Settings::Starting && self.results.starting.is_some();
         let of_cluster = self.results.cluster.rate().filter(|_| is_second);
@@ -261,8 +290,12 @@ impl<'a> Search<'a> {
             let (run, latest) = self.latest()?;
             let reached = match run.variation.rate.filter(|_| latest.is_sustained == Some(false)) {
                 // An overload has measured the maximum, unless that has changed meanwhile.
-                Some(offered) if latest.is_throttled || GAIN * rate_of(latest) > offered as f64 => (1.0 - MARGIN[0]) * rate_of(latest),
+                Some(offered) if latest.is_throttled || CHANGE * rate_of(latest) > offered as f64 => rate_to_hold(&[latest]),
                 Some(_) => rate_to_hold(&[self.maximum(settings, false)?]),
+                None if latest.is_throttled && run.variation.rate.is_none() => {
+                    let maximum = rate_of(self.capacity(settings).maxima.last()?);
+                    (1.0 - MARGIN[0]) * self.highest_unthrottled(settings, maximum)?
+                }
                 None => rate_to_hold(&self.capacity(settings).maxima),
             };
             let below_failure = self.capacity(settings).failed.map_or(f64::INFINITY, |failed| share * failed as f64);
@@ -283,14 +316,11 @@ impl<'a> Search<'a> {
     }
 
     fn holds(&mut self, settings: Settings, rate: u64, seconds: i64) -> Option<bool> {
-        let changes = self.capacity(settings).changes.clone();
-        let purpose = if changes.is_empty() { Purpose::Search } else { Purpose::Cluster };
         let longest = self.fitting_seconds(rate).min(if self.bench.can_overlap { RUN_SECONDS_MAX } else { i64::MAX });
         let earlier = self.capacity(settings).held.clone();
         let mut held = Held { rate, seconds: 0, is_cut_short: false, runs: Vec::new() };
         while held.seconds < seconds && !held.is_cut_short {
-            let measurement = Measurement::Hold((seconds - held.seconds).clamp(LEVEL_SECONDS, longest));
-            let (run, test) = self.measure(variation(purpose, Some(rate), &changes, measurement))?;
+            let (run, test) = self.at_rate(settings, rate, (seconds - held.seconds).clamp(LEVEL_SECONDS, longest))?;
             if test.is_sustained == Some(false) {
                 self.capacity(settings).held = earlier;
                 self.fail(settings, rate);
@@ -336,7 +366,7 @@ impl<'a> Search<'a> {
     fn name_limit(&mut self, test: &'a LoadTest) -> Option<()> {
         for limit in test.limit.iter().flat_map(|first| std::iter::once(first).chain(&first.alternatives)) {
             let mut limit = limit.clone();
-            let is_given = |change: &String| self.bench.topic_properties.iter().any(|name| change.contains(&format!("\"{name}\"=")));
+            let is_given = |change: &String| self.bench.topic_properties.iter().any(|name| Assignment::of(change).property() == Some(name));
             let can_try = !limit.changes.is_empty() && !limit.changes.iter().any(is_given);
             if matches!(limit.kind, LimitKind::Recompression | LimitKind::Flush)
                 && can_try
@@ -418,30 +448,5 @@ impl<'a> Search<'a> {
             (self.results.without_broker.failed, reached) = (Some(rate), rate_of(test).min(rate as f64));
         }
         Some(())
-    }
-
-    /// A rate far above any second of the final maximum, before that was measured. A quota's allowance is no burst of the cluster.
-    fn burst(&self) -> Option<Burst> {
-        let last = *self.results.cluster.maxima.last().filter(|test| !test.is_throttled)?;
-        let rate_at = |point: &TimePoint| point.written_per_second.into_iter().chain(point.read_per_second).reduce(f64::min).unwrap_or(0.0);
-        let measured = last.curves.timeline.iter().filter(|point| point.second >= last.from_second);
-        let threshold = BURST.0 * measured.map(rate_at).fold(self.results.cluster.maximum()?[1], f64::max);
-        let mut burst: Option<Burst> = None;
-        for (run, test) in self.bench.runs.iter().filter_map(|run| Some((run, run.load_test.as_ref()?))) {
-            let is_comparable = !matches!(run.variation.purpose, Purpose::Trial(LimitKind::Recompression | LimitKind::Flush));
-            // After a pause, the warm-up can have new credit, or precede a step that sets a limit.
-            let counts = |points: &&[TimePoint]| is_comparable && (self.bench.can_overlap || points[0].second >= test.from_second);
-            for points in test.curves.timeline.windows(BURST.1).filter(counts) {
-                let rate = points.iter().map(rate_at).fold(f64::INFINITY, f64::min);
-                if rate >= threshold {
-                    let end_ms = run.start_ms.cast_signed() + 1_000 * (points[BURST.1 - 1].second + 1);
-                    burst = Some(Burst { records_per_second: burst.map_or(rate, |so_far| so_far.records_per_second.max(rate)), end_ms });
-                }
-            }
-            if std::ptr::eq(test, last) {
-                break;
-            }
-        }
-        burst
     }
 }

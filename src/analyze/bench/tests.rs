@@ -95,15 +95,16 @@ fn a_burst_that_ends_at_any_time_of_the_search_is_not_the_result() {
 #[test]
 fn a_level_that_fails_lowers_the_result() {
     let bench = simulate(bench(), |_, variation| if variation.rate == Some(3_562) { 3_000.0 } else { 5_000.0 }, |_| {});
-    assert_eq!((rates(&bench), bench.results().cluster.failed), ([Some(3_200); 2], Some(3_562)));
-    assert_eq!(bench.results().levels[&50][0].variation.rate, Some(1_600));
+    assert_eq!((rates(&bench), bench.results().cluster.failed), ([Some(2_850); 2], Some(3_562)));
+    assert_eq!(bench.results().levels[&50][0].variation.rate, Some(1_425));
 }
 
 #[test]
 fn a_quota_is_not_multiplied_by_more_client_ids() {
     let bench = simulate(bench(), |_, _| 2_000.0, |run| run.load_test.as_mut().unwrap().is_throttled = run.variation.rate.is_none());
     assert!(bench.runs.iter().all(|run| run.variation.changes.is_empty()));
-    assert_eq!((bench.runs[1].variation.rate, bench.runs[1].variation.pause.as_secs()), (Some(1_900), 11));
+    assert_eq!((bench.runs[1].variation.rate, bench.runs[1].variation.pause.as_secs()), (Some(2_040), 11));
+    assert_eq!(rates(&bench), [Some(1_900); 2]);
 }
 
 #[test]
@@ -190,14 +191,39 @@ fn the_time_before_a_step_sets_its_limit_is_no_burst() {
 }
 
 #[test]
-fn what_throttled_consumers_read_is_held_without_a_margin() {
-    let bench = simulate(
-        bench(),
-        |_, _| 2_200.0,
-        |run| {
-            let test = run.load_test.as_mut().unwrap();
-            (test.is_throttled, test.read_per_second) = (run.variation.rate.is_none(), Some(1_800.0));
-        },
-    );
-    assert_eq!(rates(&bench), [Some(1_800); 2]);
+fn a_quota_is_found_although_throttled_clients_get_less() {
+    for percent in 75..=103 {
+        let is_over = |variation: &Variation| variation.rate.is_none_or(|rate| rate > 2_000);
+        let bench = simulate(
+            bench(),
+            |_, variation| if is_over(variation) { 20.0 * f64::from(percent) } else { 2_000.0 },
+            |run| run.load_test.as_mut().unwrap().is_throttled = is_over(&run.variation),
+        );
+        assert!(rates(&bench).iter().all(|rate| (1_760..=2_000).contains(&rate.unwrap())), "{percent}: {:?}", rates(&bench));
+    }
+}
+
+#[test]
+fn the_catch_up_lasts_from_the_start_of_the_broker_until_the_isrs_are_full() {
+    let step = |action: &str, requested_ms, observed_ms| StepFinding {
+        step: 1,
+        parent: None,
+        round: None,
+        action: action.to_owned(),
+        target: String::new(),
+        nodes: Vec::new(),
+        was_controller: None,
+        requested_ms,
+        acknowledged_ms: None,
+        observed_ms,
+        outcome: None,
+        detail: String::new(),
+        has_parts: false,
+        outages: Vec::new(),
+    };
+    let catch_up = |full_ms| {
+        let steps = [step("stop", 1_000, Some(3_000)), step("start", 31_000, Some(36_000)), step("wait", 36_000, full_ms)];
+        CatchUp::of(&steps, &LoadTest::default()).map(|catch_up| (catch_up.down_ms, catch_up.duration_ms))
+    };
+    assert_eq!([catch_up(Some(43_500)), catch_up(None)], [Some((30_000, Some(12_500))), Some((30_000, None))]);
 }

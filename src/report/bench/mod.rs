@@ -98,3 +98,19 @@ impl Report<'_> {
         replace(&folder.join(PAGE), self.page().as_bytes())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::analyze::bench::Variation;
+
+    #[test]
+    fn a_spread_has_the_median_and_the_range_of_the_runs_with_enough_records() {
+        let runs = [(900, 5_000), (100, 5_000), (7_000, 3), (200, 5_000), (400, 5_000)].map(|(p99_us, count)| {
+            let latency = Some(Quantiles { count, p99_us, ..Quantiles::default() });
+            BenchRun { load_test: Some(LoadTest { latency, ..LoadTest::default() }), ..BenchRun::new(String::new(), Variation::PLAN) }
+        });
+        let spread = |count: usize| p99_spread_us(&runs.each_ref()[..count], LATENCIES[0].1);
+        assert_eq!([0, 4, 5].map(spread), [None, Some([100, 200, 900]), Some([100, 300, 900])]);
+    }
+}

@@ -55,7 +55,9 @@ impl Report<'_> {
         let p99_us = capacity.held.as_ref().and_then(|held| p99_spread_us(&held.runs, LATENCIES[0].1));
         text.extend(p99_us.map(|[low, _, high]| format!(" with a p99 of {}", range([low, high].map(span_us)))));
         text.extend(capacity.failed.map(|failed| format!("; {} was not sustained", grouped(failed))));
-        Some(row(label, format!("{text}; the maximum was {spread}"), capacity.held.is_none()))
+        // Throttled clients can get less than their quota.
+        let overloaded = if latest.is_throttled { "throttled clients got" } else { "the maximum was" };
+        Some(row(label, format!("{text}; {overloaded} {spread}"), capacity.held.is_none()))
     }
 
     fn rows_of_search(&self) -> Vec<HeadlineRow> {
