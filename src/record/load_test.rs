@@ -59,8 +59,8 @@ pub(crate) struct Configuration {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LinkProbe {
     pub(crate) idle_round_trip_us: u64,
-    /// What many connections carried in small padded requests, and in large ones.
-    pub(crate) bytes_per_second: [u64; 2],
+    /// What many connections carried in small padded requests, and in large ones. `None`: no padding was sent, or it failed.
+    pub(crate) bytes_per_second: Option<[u64; 2]>,
 }
 
 /// The parts of a request's time in a broker: a label and Kafka's metric.

@@ -23,7 +23,7 @@ const LOAD_MULTIPLE: f64 = 3.0;
 const IDLE_REQUESTS: usize = 15;
 
 impl Observer<'_> {
-    /// Sends padding only if the load's bytes per second are given. A rate of 0 is unknown.
+    /// Sends padding only if the load's bytes per second are given.
     pub(in crate::run) async fn probe_links(&self, load: Option<f64>) {
         let brokers = load_listeners(self.cluster.nodes());
         let connections = |(_, listener): &(_, HostPort)| Vec::from_iter((0..CONNECTIONS).map(|_| self.caller(listener.clone())));
@@ -32,7 +32,7 @@ impl Observer<'_> {
         let idle = join_all(Vec::from_iter(callers.iter_mut().map(|callers| self.idle_round_trip_us(&mut callers[0])))).await;
         for (at, ((node, _), idle_us)) in brokers.iter().zip(idle).enumerate() {
             let Some(idle_round_trip_us) = idle_us else { continue };
-            let bytes_per_second = carried.as_ref().map_or([0; 2], |[small, large]| [small[at], large[at]]);
+            let bytes_per_second = carried.as_ref().map(|[small, large]| [small[at], large[at]]);
             self.emit(LoadEvent::LinkProbed { node: *node, link: LinkProbe { idle_round_trip_us, bytes_per_second } });
         }
     }

@@ -24,13 +24,15 @@ fn is_full(sent: f64, [small, large]: [u64; 2]) -> bool {
 
 impl Evidence<'_> {
     /// By all links together, in small requests and in large ones.
-    fn carried(&self) -> [u64; 2] {
-        [0, 1].map(|size| self.analysis.load_test.links.values().map(|link| link.bytes_per_second[size]).sum())
+    fn carried(&self) -> Option<[u64; 2]> {
+        let probed = self.analysis.load_test.links.values().filter_map(|link| link.bytes_per_second);
+        probed.reduce(|sum, [small, large]| [sum[0] + small, sum[1] + large])
     }
 
     /// Whether the probe rules bandwidth out: the links carried more, or their rate depended on the size of the requests.
     pub(super) fn is_link_ruled_out(&self) -> bool {
-        let [small, large] = self.carried().map(|rate| rate as f64);
+        let Some(carried) = self.carried() else { return false };
+        let [small, large] = carried.map(|rate| rate as f64);
         let has_room = self.analysis.sent_bytes_per_second(self.test).is_some_and(|sent| large >= ROOM * sent);
         let is_near = self.analysis.load_test.links.values().all(|link| (link.idle_round_trip_us as f64) < DISTANT_US);
         large > 0.0 && (has_room || (is_near && large >= ROOM * small))
@@ -38,15 +40,15 @@ impl Evidence<'_> {
 
     /// Whether padding to this broker reached the same rate in small and large requests, or was not sent.
     pub(super) fn may_be_link_to(&self, node: BrokerId) -> bool {
-        let [small, large] =
-            self.analysis.load_test.links.get(&node).map_or([0.0; 2], |link| link.bytes_per_second.map(|rate| rate as f64));
+        let Some(carried) = self.analysis.load_test.links.get(&node).and_then(|link| link.bytes_per_second) else { return true };
+        let [small, large] = carried.map(|rate| rate as f64);
         small >= EQUAL.start * large && self.sent_to(node).is_none_or(|sent| large < ROOM * sent)
     }
 
     pub(super) fn link(&self) -> Option<Limit> {
-        let all = (None, self.analysis.sent_bytes_per_second(self.test)?, self.carried());
+        let all = (None, self.analysis.sent_bytes_per_second(self.test)?, self.carried()?);
         let links = self.analysis.load_test.links.iter();
-        let single = links.filter_map(|(node, link)| Some((Some(*node), self.sent_to(*node)?, link.bytes_per_second)));
+        let single = links.filter_map(|(node, link)| Some((Some(*node), self.sent_to(*node)?, link.bytes_per_second?)));
         let (broker, sent, [_, carried]): (Option<BrokerId>, _, _) =
             std::iter::once(all).chain(single).find(|(_, sent, carried)| is_full(*sent, *carried))?;
         let evidence = format!("the producers sent {}/s, and padding alone reached {}/s", bytes(sent as u64), bytes(carried));
@@ -71,7 +73,7 @@ impl Evidence<'_> {
             bytes(window as u64),
             millis(round_trip_us),
             grouped(size),
-            bytes(self.carried()[1])
+            bytes(self.carried()?[1])
         );
         let texts = ["Raise the socket buffers on both sides, or add producers.", "Each connection needs that much kernel memory."];
         WINDOW_PER_BUFFER

@@ -78,8 +78,10 @@ fn limit(seconds: Seconds) -> Limit {
             LoadEvent::Followers { second, behind: seconds.behind.iter().copied().map(BrokerId).collect() },
         ];
         for (at, node) in (1..=3).map(BrokerId).enumerate() {
-            let link =
-                LinkProbe { idle_round_trip_us: 1_000 * seconds.idle_ms[at], bytes_per_second: seconds.link_kb[at].map(|kb| 1_000 * kb) };
+            let link = LinkProbe {
+                idle_round_trip_us: 1_000 * seconds.idle_ms[at],
+                bytes_per_second: Some(seconds.link_kb[at].map(|kb| 1_000 * kb)),
+            };
             events.extend([
                 LoadEvent::RoundTrips { second, node, times_us: vec![1_000 * seconds.loaded_ms[at]] },
                 LoadEvent::LinkProbed { node, link },
