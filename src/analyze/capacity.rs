@@ -252,4 +252,22 @@ pub(crate) mod tests {
         };
         assert_eq!([outcome(1_000, 0), outcome(30_000, 0), outcome(1_000, 5)], [Outcome::Passed, Outcome::GeneratorLimit, Outcome::Failed]);
     }
+
+    #[test]
+    fn a_queue_that_grows_during_the_baseline_fails_although_every_record_is_sent() {
+        let reason = |acknowledged: u64| {
+            let plan = "name = 'p'\nphases = { steady = '10s' }\ntopic = [{ name = 't', partitions = 1, replication = 1 }]\n\
+                        producers = [{ name = 'g', topics = ['t'], rate = '1000/s' }]\n";
+            let mut sample = Sample::new(&[("g", 1)]).started(|run| run.plan_text = plan.to_owned()).load("g", -2, 0);
+            for second in 0..20 {
+                let ok = if second < 10 { acknowledged } else { 2_000 - acknowledged };
+                sample = sample.second("g", second, |row| (row.counts.due, row.counts.sent, row.counts.ok) = (1_000, 1_000, ok));
+            }
+            let analysis = Analysis::of_sample(&sample.generator(-2, 20, 1_000).end(20_000));
+            let run = SearchRun::of(String::new(), 1, &analysis.finish(), analysis.diagnosis());
+            (run.outcome, run.reason)
+        };
+        assert_eq!(reason(1_000), (Outcome::Passed, None));
+        assert_eq!(reason(900), (Outcome::Failed, Some("the producers' queue grew by 100 records/s".to_owned())));
+    }
 }

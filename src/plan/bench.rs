@@ -167,19 +167,15 @@ impl Workload {
 
     fn producers(&self, topics: &str, rate: TotalRate) -> String {
         let clients = f64::from(self.producers) * f64::from(self.topics);
-        // A producer's rate has a maximum, so several share a client for a higher one.
         let (share, rate) = match rate {
             TotalRate::Max => (1, "max".to_owned()),
-            TotalRate::PerSecond(rate) => {
-                let share = (rate / clients / RATE_MAX).ceil();
-                (share as u64, format!("{}/s", ((rate / clients / share * 1e6).round() / 1e6).max(1e-6)))
-            }
+            TotalRate::PerSecond(rate) => divide(rate / clients),
         };
         let mut record = InlineTable::from_iter([("size", show_size(self.size_bytes))]);
         record.extend(self.keys.map(|keys| ("keys", i64::from(keys))));
         record.extend(self.compression_ratio.map(|ratio| ("compression-ratio", ratio)));
         let lines = [
-            Some(format!("{} = {}", if self.topics == 1 { "count" } else { "per-topic" }, u64::from(self.producers).saturating_mul(share))),
+            Some(format!("{} = {}", if self.topics == 1 { "count" } else { "per-topic" }, u64::from(self.producers) * u64::from(share))),
             (share > 1).then(|| format!("share = {share}")),
             (self.engine != EngineKind::Native).then(|| format!("engine = \"{}\"", self.engine.name())),
             Some(format!("{topics}\nrate = \"{rate}\"")),
@@ -234,6 +230,12 @@ impl Workload {
     }
 }
 
+/// A producer's rate has a maximum, so several share a client for a higher one. Returns their number, and the rate of each.
+fn divide(rate_of_client: f64) -> (u32, String) {
+    let producers = (rate_of_client / RATE_MAX).ceil();
+    (producers as u32, format!("{}/s", ((rate_of_client / producers * 1e6).round() / 1e6).max(1e-6)))
+}
+
 fn joined<const N: usize>(lines: [Option<String>; N]) -> String {
     lines.into_iter().flatten().map(|line| line + "\n").collect()
 }
@@ -241,9 +243,8 @@ fn joined<const N: usize>(lines: [Option<String>; N]) -> String {
 /// The assignments that divide a total rate among the clients of a plan's producers, whatever has set their number.
 pub(crate) fn total_rate(plan: &Scenario, rate: u64) -> Vec<String> {
     let Some(group) = plan.producers.first() else { return Vec::new() };
-    let each = rate as f64 / f64::from(group.count);
-    let factor = (each / RATE_MAX).ceil() as u32;
-    let mut assignments = vec![format!("rate={}/s", ((each / f64::from(factor) * 1e6).round() / 1e6).max(1e-6))];
+    let (factor, rate) = divide(rate as f64 / f64::from(group.count));
+    let mut assignments = vec![format!("rate={rate}")];
     if factor > 1 {
         let (key, count) = plan.profile(&group.name).per_topic.map_or(("count", group.count), |count| ("per-topic", count.get()));
         assignments.extend([format!("{key}={}", count * factor), format!("share={}", group.share.map_or(1, u32::from) * factor)]);

@@ -35,8 +35,8 @@ impl Analysis {
         let (from_us, until_us) = (measured().next()?.0 * SECOND_US, (measured().next_back()?.0 + 1) * SECOND_US);
         let [writing, reading] = self.work_ended_us().map(|end_us| (until_us.min(end_us) - from_us) as f64 / 1e6);
         let per_second = |records: f64, seconds: f64| (seconds > 0.0).then(|| records / seconds);
-        let written = measured().map(|(_, second)| second.ok).sum::<u64>() as f64;
-        let read = (0..fold.followers.len()).map(|at| measured().map(|(_, second)| fold.read_in(second, at)).sum()).reduce(f64::min);
+        let seconds = Vec::from_iter(fold.measured());
+        let (written, read) = (written_in(&seconds), fold.least_read_in(&seconds));
         let is_max = plan.producers.iter().any(|group| group.load == Load::Max);
         let (queue_growth, lag_growth) = (fold.queue_growth(|_| true), fold.lag_growth());
         let unacknowledged = fold.unacknowledged();
@@ -116,6 +116,10 @@ fn shortfall(failures: Option<String>, queue_growth: Option<f64>, lag_growth: Op
     failures.or_else(|| growing("the producers' queue", queue_growth)).or_else(|| growing("the consumers' lag", lag_growth))
 }
 
+fn written_in(seconds: &[&Second]) -> f64 {
+    seconds.iter().map(|second| second.ok).sum::<u64>() as f64
+}
+
 impl LoadTestFold {
     /// What one set of a follower's clients read, on average.
     fn read_in(&self, second: &Second, follower: usize) -> f64 {
@@ -133,8 +137,12 @@ impl LoadTestFold {
 
     /// The records per second that were both written and read.
     pub(super) fn rate_in(&self, seconds: &[&Second]) -> f64 {
-        let read = (0..self.followers.len()).map(|at| seconds.iter().map(|second| self.read_in(second, at)).sum());
-        read.fold(seconds.iter().map(|second| second.ok as f64).sum(), f64::min) / seconds.len().max(1) as f64
+        self.least_read_in(seconds).unwrap_or(f64::INFINITY).min(written_in(seconds)) / seconds.len().max(1) as f64
+    }
+
+    /// What the slowest consumers read. `None` without consumers.
+    fn least_read_in(&self, seconds: &[&Second]) -> Option<f64> {
+        (0..self.followers.len()).map(|at| seconds.iter().map(|second| self.read_in(second, at)).sum()).reduce(f64::min)
     }
 
     pub(super) fn due_per_second(&self) -> f64 {
@@ -144,10 +152,8 @@ impl LoadTestFold {
     /// Whether the records that are due but unread have become more, or fewer, by a long queue.
     pub(super) fn long_queue_change(&self) -> Ordering {
         let (seconds, due) = (Vec::from_iter(self.measured()), self.due_per_second());
-        let written = seconds.iter().map(|second| second.ok as f64).sum::<f64>();
-        let all_due = due * seconds.len() as f64;
-        let read = (0..self.followers.len()).map(|at| seconds.iter().map(|second| self.read_in(second, at)).sum()).reduce(f64::min);
-        let gained = all_due - read.unwrap_or(written);
+        // Consumers that catch up read more than is written.
+        let gained = due * seconds.len() as f64 - self.least_read_in(&seconds).unwrap_or_else(|| written_in(&seconds));
         if due > 0.0 && gained.abs() > (LONG_QUEUE_SECONDS * due).max(GROWTH_RECORDS_MIN) {
             gained.total_cmp(&0.0)
         } else {

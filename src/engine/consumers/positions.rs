@@ -93,10 +93,14 @@ impl Positions {
     }
 
     /// The partitions that this broker leads, with their fetch positions. Each of `clients` takes its turn among all partitions.
-    pub(super) fn led_by(&self, node: BrokerId, client: usize, clients: usize) -> Vec<(TopicPartition, FetchPosition)> {
+    pub(super) fn led_by(&self, node: BrokerId, client: usize, clients: usize, turn: usize) -> Vec<(TopicPartition, FetchPosition)> {
         let positions = lock(&self.by_partition);
         let led = positions.iter().skip(client).step_by(clients).filter(|(_, position)| position.leader == Some(node));
-        led.map(|(key, position)| (key.clone(), position.to_fetch(key))).collect()
+        let mut led = Vec::from_iter(led.map(|(key, position)| (key.clone(), position.to_fetch(key))));
+        // A broker fills its response in the order of the request, so the last partitions of a fixed order would starve.
+        let first = turn.checked_rem(led.len()).unwrap_or(0);
+        led.rotate_left(first);
+        led
     }
 
     /// Applies a response with the high watermark `end`, and returns the new offset. `None`: the response is obsolete, because the

@@ -73,14 +73,11 @@ pub(super) async fn read(consumer: Arc<ConsumerState>, copy: usize, client: usiz
     for turn in 0_usize.. {
         // Register before reading the positions, so that no update is missed.
         let moved = positions.moved.notified();
-        let mut requested = positions.led_by(node, client, clients);
+        let requested = positions.led_by(node, client, clients, turn);
         if requested.is_empty() {
             moved.await;
             continue;
         }
-        // A broker fills its response in the order of the request, so the last partitions of a fixed order would starve.
-        let first = turn % requested.len();
-        requested.rotate_left(first);
         let from: Vec<FetchPosition> = requested.iter().map(|(_, from)| from.clone()).collect();
         match reader.caller.fetch_at_least(min_bytes, &from, bounds).await {
             Ok((fetched, throttle)) => {

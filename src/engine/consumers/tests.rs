@@ -25,7 +25,7 @@ fn advance(positions: &Positions, key: &TopicPartition, requested: &FetchPositio
 
 /// The partitions that a broker leads, with their offsets.
 fn led_by(positions: &Positions, node: i32) -> Vec<(i32, i64)> {
-    positions.led_by(BrokerId(node), 0, 1).iter().map(|(key, requested)| (key.partition.0, requested.from.offset)).collect()
+    positions.led_by(BrokerId(node), 0, 1, 0).iter().map(|(key, requested)| (key.partition.0, requested.from.offset)).collect()
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn each_partition_is_fetched_from_its_leader_at_its_position() {
     assert!(positions.needs_refresh(), "nothing is known yet");
     apply(&positions, &view(ORDERS, &[(1, 0), (2, 0), (1, 0)]));
     assert_eq!((led_by(&positions, 1), led_by(&positions, 2)), (vec![(0, 0), (2, 0)], vec![(1, 0)]));
-    let (key, from) = positions.led_by(BrokerId(2), 0, 1).remove(0);
+    let (key, from) = positions.led_by(BrokerId(2), 0, 1, 0).remove(0);
     assert!(advance(&positions, &key, &from, 40, 50));
     assert!(!advance(&positions, &key, &from, 60, 60), "an obsolete response is ignored");
     assert_eq!((led_by(&positions, 2), positions.lag()), (vec![(1, 40)], (Some(10), 0)));
@@ -44,7 +44,7 @@ fn each_partition_is_fetched_from_its_leader_at_its_position() {
 fn a_failed_leader_stays_invalid_until_metadata_names_another() {
     let positions = Positions::default();
     apply(&positions, &view(ORDERS, &[(1, 4)]));
-    let (key, from) = positions.led_by(BrokerId(1), 0, 1).remove(0);
+    let (key, from) = positions.led_by(BrokerId(1), 0, 1, 0).remove(0);
     positions.invalidate_leader(&key, &from);
     assert!(positions.needs_refresh() && led_by(&positions, 1).is_empty());
     assert_eq!(positions.lag(), (None, 1));
@@ -61,11 +61,11 @@ fn a_failed_leader_stays_invalid_until_metadata_names_another() {
 fn added_partitions_and_recreated_topics_are_read_from_the_beginning() {
     let positions = Positions::default();
     apply(&positions, &view(ORDERS, &[(1, 9)]));
-    let (key, from) = positions.led_by(BrokerId(1), 0, 1).remove(0);
+    let (key, from) = positions.led_by(BrokerId(1), 0, 1, 0).remove(0);
     assert!(advance(&positions, &key, &from, 40, 40));
     apply(&positions, &view(ORDERS, &[(1, 9), (1, 0)]));
     assert_eq!(led_by(&positions, 1), [(0, 40), (1, 0)]);
-    let old = positions.led_by(BrokerId(1), 0, 1).remove(0).1;
+    let old = positions.led_by(BrokerId(1), 0, 1, 0).remove(0).1;
     apply(&positions, &view(ORDERS + 1, &[(1, 0)]));
     assert_eq!(led_by(&positions, 1), [(0, 0)], "the new topic has no second partition");
     assert!(!advance(&positions, &orders(0), &old, 50, 50), "what the old topic gave does not count");
@@ -92,7 +92,7 @@ fn stale_metadata_of_a_recreated_topic_causes_no_record_to_be_read_twice() {
     let (old, new) = (view(ORDERS, &[(1, 0)]), view(ORDERS + 1, &[(1, 0)]));
     let [of_old, of_new] = [(&old, 40), (&new, 5)].map(|(view, next)| {
         apply(&positions, view);
-        let (key, requested) = positions.led_by(BrokerId(1), 0, 1).remove(0);
+        let (key, requested) = positions.led_by(BrokerId(1), 0, 1, 0).remove(0);
         assert!(advance(&positions, &key, &requested, next, next));
         requested
     });
@@ -141,6 +141,13 @@ fn clients_divide_the_partitions_and_begin_at_the_given_offsets() {
     let positions = Positions::starting_at(std::sync::Arc::new([(orders(2), 70)].into()));
     apply(&positions, &view(ORDERS, &[(1, 0), (1, 0), (1, 0), (2, 0)]));
     let of_client =
-        |client| Vec::from_iter(positions.led_by(BrokerId(1), client, 2).iter().map(|(key, at)| (key.partition.0, at.from.offset)));
+        |client| Vec::from_iter(positions.led_by(BrokerId(1), client, 2, 0).iter().map(|(key, at)| (key.partition.0, at.from.offset)));
     assert_eq!((of_client(0), of_client(1), positions.sum()), (vec![(0, 0), (2, 70)], vec![(1, 0)], 70));
+}
+
+#[test]
+fn each_partition_comes_first_in_turn() {
+    let positions = Positions::default();
+    apply(&positions, &view(ORDERS, &[(1, 0); 3]));
+    assert_eq!([0, 1, 2, 3].map(|turn| positions.led_by(BrokerId(1), 0, 1, turn)[0].0.partition.0), [0, 1, 2, 0]);
 }
