@@ -11,6 +11,8 @@ use std::ops::{Add, Sub};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+pub(crate) const SECOND_US: i64 = 1_000_000;
+
 /// A point on the process's monotonic clock, in microseconds since the clock was created. It includes a fixed offset, so that subtracting a
 /// configured age never underflows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -60,6 +60,12 @@ pub(crate) fn shell_quote(word: &str) -> String {
     if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }
 
+/// A duration in seconds with one decimal, without its unit.
+pub(crate) fn seconds(us: i64) -> String {
+    let tenths = (us + 50_000).div_euclid(100_000);
+    format!("{}{}.{}", if tenths < 0 { "-" } else { "" }, tenths.abs() / 10, tenths.abs() % 10)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

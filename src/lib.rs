@@ -39,6 +39,7 @@ pub mod fault;
 mod grammar;
 mod hunt;
 pub mod ids;
+mod judge;
 pub mod kafka;
 pub mod load;
 mod member;

@@ -6,8 +6,8 @@
 use serde::Serialize;
 
 use super::findings::{ExpectationFinding, Findings, Quantiles, Verdict};
-use super::incident::model::Diagnosis;
 use super::verdict::Class;
+use crate::analyze::diagnosis::Diagnosis;
 use crate::digits::grouped;
 use crate::record::apps::APP_ENGINE;
 

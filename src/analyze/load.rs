@@ -9,7 +9,7 @@ use crate::analyze::histograms::Histograms;
 use crate::analyze::known::Known;
 use crate::analyze::parts::{RunPart, RunParts};
 use crate::analyze::peak::PeakSecond;
-use crate::analyze::window::SECOND_US;
+use crate::clock::SECOND_US;
 use crate::ids::ProducerIndex;
 use crate::record::event::{Event, GroupSecond, TimedEvent, Totals};
 use crate::record::histogram::{HistogramError, LatencyHistogram};

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::analyze::window::SECOND_US;
+use crate::clock::SECOND_US;
 use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, StepNumber, TopicName};
 use crate::record::course::{RunEvent, Subject};
 use crate::record::detected::Detected;

@@ -5,7 +5,8 @@
 
 use std::ops::Range;
 
-use crate::analyze::window::{SECOND_US, Window};
+use crate::analyze::window::Window;
+use crate::clock::SECOND_US;
 use crate::ids::StepNumber;
 use crate::record::course::Effect;
 use crate::record::event::{Event, Phase, TimedEvent};

@@ -1,13 +1,13 @@
 //! Formats the findings of a run as summary sentences, without further analysis.
 
 use crate::analyze::audit::findings::AuditFinding;
+use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::{Findings, GrowthFinding};
 use crate::analyze::growth::non_periodic_reasons;
-use crate::analyze::incident::model::{Diagnosis, Incident, Overlap};
-use crate::analyze::layers::text::seconds;
+use crate::analyze::incident::model::{Incident, Overlap};
 use crate::analyze::{audit, storm};
 pub(super) use crate::digits::capitalize;
-use crate::digits::{grouped, joined};
+use crate::digits::{grouped, joined, seconds};
 use crate::ids::TopicName;
 use crate::record::apps::APP_ENGINE;
 use crate::record::event::Totals;

@@ -2,7 +2,7 @@
 
 mod apps;
 mod checks;
-mod class;
+pub(super) mod class;
 
 use self::checks::CHECKS;
 pub(crate) use self::class::{Class, Damage, ReasonCode, classes};

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use crate::clock::SECOND_US;
 use crate::ids::StepNumber;
 use crate::record::course::Effect;
 use crate::record::step::{DeclaredStep, StepLedger};
-
-pub(crate) const SECOND_US: i64 = 1_000_000;
 
 /// Every group has reported a second once this many later seconds have been seen. Its details can then be discarded, which keeps memory
 /// independent of the run's length.

@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
-use super::traffic::{self, Role, Wire};
+use super::traffic::{self, Wire};
 use super::workload::{SetupContext, Starting, Workload, Workloads};
 use super::{Engine, EngineContext, EngineError, GroupHandle, Stage, bootstrap, compressibility, registry};
 use crate::clock::Moment;
 use crate::cluster::runtime::Capability;
 use crate::cluster::{Access, Node, load_bootstrap};
 use crate::ids::{BrokerId, HostPort};
+use crate::judge::Role;
 use crate::member::control::Control;
 use crate::model::{EngineKind, ProducerGroup, ProducerSpec, TransactionSpec};
 use crate::plan::Scenario;

@@ -9,14 +9,14 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use serde::{Deserialize, Serialize};
 
 use super::recorder::lock;
 use super::{EngineContext, EngineError, GroupHandle, apps, consumers, members, producers, requesters};
-use crate::clock::{Clock, Moment, as_micros};
+use crate::clock::{Clock, Moment};
 use crate::cluster::RunId;
 use crate::cluster::runtime::{Capability, Deployment};
 use crate::ids::{BrokerId, HostPort};
+use crate::judge::Ending;
 use crate::member::control::Control;
 use crate::member::launch::Remote;
 use crate::plan::Scenario;
@@ -63,15 +63,6 @@ impl Warnings {
     pub(crate) fn take(&self) -> BTreeSet<String> {
         std::mem::take(&mut lock(&self.0))
     }
-}
-
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Ending {
-    #[serde(with = "as_micros")]
-    pub(crate) steps_ended: Moment,
-    /// The end of the plan's recovery phase.
-    #[serde(with = "as_micros")]
-    pub(crate) planned: Moment,
 }
 
 /// A client that has not recovered, and its deadline for doing so.

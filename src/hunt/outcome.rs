@@ -8,10 +8,11 @@ use serde::{Deserialize, Serialize};
 use super::catalog::{Profile, outwaits_trial};
 use super::evidence::Evidence;
 use super::fault::{HuntFault, Injection, Purpose, Trial, TrialFault, rule_name};
-use crate::analyze::apps::model::{App, AppHang, Bug, BugKind};
+use crate::analyze::apps::model::{App, AppHang};
+use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::{Findings, Verdict};
-use crate::analyze::incident::model::Diagnosis;
 use crate::analyze::verdict::{Class, Damage, classes};
+use crate::judge::bug::{Bug, BugKind};
 use crate::record::apps::{Exchange, Point, StallKind};
 
 /// If chaos itself got no CPU time for this long, the application may have got none either.
@@ -280,7 +281,7 @@ fn profile(app: &App, diagnosis: &Diagnosis, namespace: &str, fed: &[&str]) -> P
     let group = app.work.as_ref().and_then(|work| work.group.as_ref());
     let inputs = app.inputs.iter().filter_map(|topic| topic.as_str().strip_prefix(namespace)).filter(|topic| fed.contains(topic));
     let has_flow = !diagnosis.flows.is_empty() || !diagnosis.commands.is_empty();
-    let samples = app.processes.iter().flat_map(|facts| facts.samples.values().flatten());
+    let samples = app.processes.samples.values().flatten();
     let blind_spots = [
         (
             app.reads() && !has_flow && !app.is_verifiable(),

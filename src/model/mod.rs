@@ -28,7 +28,6 @@ mod step;
 pub(crate) mod suite;
 mod target;
 pub(crate) mod template;
-pub(crate) mod thresholds;
 mod topic_change;
 pub mod units;
 mod window;

@@ -6,9 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
 
-use crate::clock::{Clock, Moment};
-
-const SECOND_US: i64 = 1_000_000;
+use crate::clock::{Clock, Moment, SECOND_US};
 
 /// The second that contains `at`, counted from the start of `steady`.
 pub fn second_of(at: Moment, steady: Moment) -> i64 {

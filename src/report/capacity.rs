@@ -12,8 +12,8 @@ use super::text::format::{span_ms, span_us, wrapped};
 use super::text::style::Style;
 use super::text::table::{Table, Titled};
 use crate::analyze::capacity::{Outcome, Search, SearchRun};
-use crate::analyze::groups::model::code;
 use crate::digits::grouped;
+use crate::judge::cause::code;
 use crate::record::error::Result;
 use crate::record::files::{replace, replace_table};
 

@@ -3,11 +3,11 @@
 pub(super) mod traffic;
 
 use crate::analyze::apps::model::{App, RuleResult};
+use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::effects::Flow;
 use crate::analyze::findings::{Findings, GroupFinding, Verdict};
 use crate::analyze::groups::model::ConsumerGroup;
 use crate::analyze::incident::damage::model::Harm;
-use crate::analyze::incident::model::Diagnosis;
 use crate::analyze::summary;
 use crate::analyze::verdict::{Class, Damage};
 use crate::analyze::workers::State;
@@ -80,15 +80,12 @@ impl Headline {
         ];
         let (processes, observed): (Vec<&App>, Vec<&App>) = diagnosis.apps.iter().partition(|app| app.is_process());
         let flows: Vec<HeadlineRow> = diagnosis.flows.iter().map(flow).collect();
-        let (flows, later_flows) = if processes.iter().any(|app| app.has_history()) { (flows, Vec::new()) } else { (Vec::new(), flows) };
         let is_given = |reason: &&String| processes.iter().flat_map(|app| &app.work).any(|work| work.reasons.contains(reason));
         Self {
             qualifier,
             reasons: findings.reasons.iter().filter(|reason| !is_given(reason)).cloned().collect(),
             flows,
-            rows: later_flows
-                .into_iter()
-                .chain(commands(diagnosis))
+            rows: commands(diagnosis)
                 .chain(records)
                 .chain(observed.into_iter().flat_map(bugs))
                 .chain(rows.into_iter().flatten())

@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use crate::analyze::incident::model::{Diagnosis, Incident};
+use crate::analyze::diagnosis::Diagnosis;
+use crate::analyze::incident::model::Incident;
 use crate::digits::joined;
 use crate::record::error::Result;
 use crate::record::files::{cell, replace_table};

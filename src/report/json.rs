@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 use serde::Serialize;
 
+use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::Findings;
-use crate::analyze::incident::model::Diagnosis;
 use crate::record::event::RunStarted;
 
 /// The file's content. The field names are an interface.

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use crate::analyze::Analysis;
 use crate::analyze::findings::Findings;
 use crate::analyze::metrics::Figure;
-use crate::engine::traffic::history::{self, Rejudged};
+use crate::judge::history::{self, Rejudged};
 use crate::record::apps::AppEvent;
 use crate::record::error::RecordError;
 use crate::record::event::{Event, TimedEvent};

@@ -9,8 +9,8 @@ use super::summary::{self, Paragraphs, Summary};
 use super::text::style::Style;
 use super::text::table::{self, Titled};
 use super::text::{TextPage, apps, audit, consumer_groups, consumers, flows, groups, head, layers, requesters, steps, storm, workers};
+use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::Findings;
-use crate::analyze::incident::model::Diagnosis;
 
 type Chapter = &'static str;
 

@@ -1,12 +1,15 @@
 //! The one-screen summary of a run, for the terminal or as Markdown.
 
+use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::Findings;
 use crate::analyze::incident::damage::model::Damage;
-use crate::analyze::incident::model::{Advice, Cause, Diagnosis, Incident};
+use crate::analyze::incident::model::Incident;
+use crate::analyze::incident::parts::Advice;
 use crate::analyze::load_test::model::Limit;
 use crate::analyze::storm;
 use crate::analyze::summary::{notes, overlaps};
 use crate::digits::{capitalize, grouped};
+use crate::judge::cause::Cause;
 use crate::record::event::RunStarted;
 use crate::report::headline::Headline;
 use crate::report::html::REPORT;

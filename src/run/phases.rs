@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::clock::Moment;
-use crate::engine::workload::Ending;
+use crate::judge::Ending;
 use crate::model;
 use crate::record::event::Phase;
 

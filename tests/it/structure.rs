@@ -14,7 +14,7 @@ const LINES_MAX: usize = 500;
 const COMMON: [&str; 6] = ["bounded", "clock", "ids", "digits", "sorted_map", "varint"];
 
 /// Module -> paths that it may use besides its own and [`COMMON`]. An entry allows everything below it. A module uses only earlier ones.
-const ALLOWED: [(&str, &[&str]); 31] = [
+const ALLOWED: [(&str, &[&str]); 32] = [
     ("bounded", &[]),
     ("clock", &[]),
     ("ids", &[]),
@@ -29,6 +29,10 @@ const ALLOWED: [(&str, &[&str]); 31] = [
     ("load", &["model", "kafka::wire::headers", "kafka::wire::log", "kafka::wire::step_marker"]),
     ("cluster", &["kafka", "model", "compat::cluster"]),
     ("audit", &["kafka", "load", "model", "record"]),
+    (
+        "judge",
+        &["model", "record", "kafka::admin::GroupView", "kafka::proxy", "kafka::wire", "audit::apps", "audit::flow", "audit::service"],
+    ),
     ("probe", &["kafka", "record"]),
     ("member", &["cluster", "load::payload", "model", "record::groups"]),
     ("fault", &["cluster", "kafka::admin", "model", "record::course", "audit::Ledger", "member::control", "compat::mirror"]),
@@ -66,14 +70,24 @@ const ALLOWED: [(&str, &[&str]); 31] = [
             "compat::cluster",
         ],
     ),
-    ("engine", &["audit", "kafka", "load", "record", "model", "properties", "plan::Scenario", "cluster", "member"]),
-    ("worker", &["audit", "cluster", "engine", "kafka", "load::content", "member", "model", "plan", "record"]),
+    ("engine", &["audit", "judge", "kafka", "load", "record", "model", "properties", "plan::Scenario", "cluster", "member"]),
+    ("worker", &["audit", "judge::Ending", "cluster", "engine", "kafka", "load::content", "member", "model", "plan", "record"]),
     (
         "analyze",
-        &["record", "model", "plan::command", "plan::read", "plan::Scenario", "kafka::wire::error", "kafka::wire::names", "compat::stored"],
+        &[
+            "judge",
+            "record",
+            "model",
+            "plan::command",
+            "plan::read",
+            "plan::Scenario",
+            "kafka::wire::error",
+            "kafka::wire::names",
+            "compat::stored",
+        ],
     ),
-    ("hunt", &["analyze", "record", "model", "kafka::proxy::errors", "plan::suite"]),
-    ("report", &["analyze", "hunt", "record", "model::suite", "engine::traffic::history"]),
+    ("hunt", &["analyze", "judge", "record", "model", "kafka::proxy::errors", "plan::suite"]),
+    ("report", &["analyze", "hunt", "record", "model::suite", "judge"]),
     ("ui", &["analyze"]),
     (
         "run",
@@ -88,6 +102,7 @@ const ALLOWED: [(&str, &[&str]); 31] = [
             "kafka",
             "load",
             "engine",
+            "judge",
             "probe",
             "record",
             "analyze",

@@ -2,37 +2,43 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::time::Duration;
 
 use super::model::{App, AppHang};
 use crate::analyze::groups::model::ConsumerGroup;
-use crate::analyze::incident::model::Cause;
 use crate::analyze::layers::path::behaviour::{AppBehaviour, Periods};
-use crate::analyze::layers::path::{Reason, Why, reason};
-use crate::analyze::layers::text::seconds;
-use crate::analyze::window::SECOND_US;
-use crate::digits::grouped;
+use crate::clock::SECOND_US;
+use crate::digits::{grouped, seconds};
 use crate::ids::BrokerId;
+use crate::judge::cause::Cause;
+use crate::judge::loops::{DATA_APIS, RequestLoop, by_instance, during, loops};
+use crate::judge::segment::{Reason, Why, reason};
+use crate::judge::timing::{FAILOVER_TIME, REQUEST_TIMEOUT};
 use crate::kafka::wire::names::{api_key, error_named};
-use crate::model::thresholds::{
-    FAILOVER_TIME, LOOP_PER_SECOND, REPEATS_MIN, REQUEST_TIMEOUT, RESUME_TIME, RETRIES_PER_SECOND, STALE_AFTER, SUSTAINED,
-};
 use crate::record::apps::{AppSecond, ConnectionProblem, Response, Stall};
 use crate::record::files::millis;
 use crate::record::layer_events::Layer;
 
-/// The APIs that a working application can send at any rate.
-const DATA_APIS: [&str; 10] = [
-    "Produce",
-    "Fetch",
-    "ShareFetch",
-    "ShareAcknowledge",
-    "OffsetCommit",
-    "TxnOffsetCommit",
-    "AddPartitionsToTxn",
-    "AddOffsetsToTxn",
-    "EndTxn",
-    "ListOffsets",
-];
+/// A failed connection explains the time until the next attempt, up to this.
+const BACKOFF_AFTER_FAILURE: Duration = Duration::from_secs(10);
+/// A connection problem can have begun this long before it was seen.
+const PROBLEM_SEEN_AFTER: Duration = Duration::from_secs(2);
+/// An error of Produce requests explains a stall if it occurs in this many seconds.
+const PRODUCE_ERROR_SECONDS: usize = 3;
+/// After this time, a lost transaction coordinator has a successor.
+const COORDINATOR_MOVED_AFTER: Duration = FAILOVER_TIME;
+/// A framework writes within this time of its first connection.
+const TASK_START_TIME: Duration = REQUEST_TIMEOUT;
+/// A fatal error explains a hang that begins within this time of it.
+const FATAL_ERROR_WITHIN: Duration = Duration::from_secs(5);
+/// An idle client sends fewer requests of one API per second, so one that sends this many is retrying.
+const RETRIES_PER_SECOND: u64 = 3;
+/// Fewer Fetch requests without records are ordinary polling.
+const FETCHES_PER_SECOND: u64 = 50;
+/// A coordinator that moves causes errors in fewer seconds.
+const COORDINATOR_ERROR_SECONDS: usize = 2;
+/// Errors that are at most this far apart are retries of one request.
+const ERROR_GAP_SECONDS: i64 = 2;
 
 /// The events that only explain stalls.
 #[derive(Clone, Debug, Default)]
@@ -58,69 +64,6 @@ impl StallEvidence {
     }
 }
 
-/// Consecutive seconds in which one instance repeated a request without producing or consuming a record.
-#[derive(Clone, Debug)]
-pub(super) struct RequestLoop {
-    pub(super) instance: u32,
-    pub(super) api: String,
-    pub(super) during: Range<i64>,
-    pub(super) requests: u64,
-    /// The client backed off between requests. Such a loop is harmless unless nothing else explains a stall.
-    has_backoff: bool,
-}
-
-fn during(seconds: &[&AppSecond]) -> Range<i64> {
-    seconds.first().map_or(0, |first| first.second * SECOND_US)..seconds.last().map_or(0, |last| (last.second + 1) * SECOND_US)
-}
-
-pub(super) fn by_instance<'a>(seconds: impl IntoIterator<Item = &'a AppSecond>) -> BTreeMap<u32, Vec<&'a AppSecond>> {
-    let mut all: BTreeMap<u32, Vec<&AppSecond>> = BTreeMap::new();
-    seconds.into_iter().for_each(|one| all.entry(one.instance).or_default().push(one));
-    all
-}
-
-pub(super) fn loops(app: &App) -> Vec<RequestLoop> {
-    let mut all = Vec::new();
-    for (instance, seconds) in by_instance(&app.seconds) {
-        for api in app.counts.requests.keys() {
-            let requests = |one: &AppSecond| one.counts.requests.get(api).copied().unwrap_or(0);
-            let is_working = |one: &AppSecond| {
-                DATA_APIS.contains(&api.as_str()) && one.counts.acknowledged + one.counts.fetched + one.counts.commits > 0
-            };
-            // Until a failed coordinator is replaced, every response names it again.
-            let awaits_failover = |one: &AppSecond| {
-                let from = seconds.partition_point(|other| other.second < one.second - FAILOVER_TIME.as_secs().cast_signed());
-                let mut recent = seconds[from..].iter().take_while(|other| other.second <= one.second);
-                api == "FindCoordinator" && app.has_history() && recent.any(|other| other.counts.lost_connections > 0)
-            };
-            let can_repeat = !DATA_APIS.contains(&api.as_str()) && !api.ends_with("Heartbeat") && api != "ApiVersions";
-            let limits = [Some((LOOP_PER_SECOND, REPEATS_MIN)), can_repeat.then_some((RETRIES_PER_SECOND, SUSTAINED.as_secs() as usize))];
-            for (per_second, length) in limits.into_iter().flatten() {
-                // The coordinator tells a client to retry until another member's transaction has ended.
-                let awaits_transaction = |one: &AppSecond| {
-                    api == "OffsetFetch"
-                        && per_second < LOOP_PER_SECOND
-                        && one.counts.errors.contains_key("OffsetFetch UNSTABLE_OFFSET_COMMIT")
-                };
-                let is_looping = |one: &&AppSecond| {
-                    let must_wait = awaits_failover(one) || awaits_transaction(one);
-                    requests(one) >= per_second && !is_working(one) && !must_wait && one.counts.sent_without_acks == 0
-                };
-                all.extend(seconds.split(|one| !is_looping(one)).filter(|run| run.len() >= length).map(|run| RequestLoop {
-                    instance,
-                    api: api.clone(),
-                    during: during(run),
-                    requests: run.iter().map(|one| requests(one)).sum(),
-                    has_backoff: per_second < LOOP_PER_SECOND,
-                }));
-            }
-        }
-    }
-    // A client refreshes its metadata after each failure of another request.
-    all.sort_by_key(|one| one.api == "Metadata");
-    all
-}
-
 /// Periods with an error that identifies the cause. Sequence errors briefly follow any other error, so they count only if they persist.
 fn repeated_errors(app: &App, wanted: &[&str], cause: Cause, seconds_min: usize) -> Periods {
     let mut periods = Vec::new();
@@ -128,7 +71,7 @@ fn repeated_errors(app: &App, wanted: &[&str], cause: Cause, seconds_min: usize)
         let Some((api, error)) = key.split_once(' ').filter(|(_, error)| wanted.contains(error)) else { continue };
         let Some((api, code)) = api_key(api).zip(error_named(error)) else { continue };
         let failing: Vec<&AppSecond> = app.seconds.iter().filter(|one| one.counts.errors.contains_key(key)).collect();
-        let runs = failing.chunk_by(|one, next| next.second - one.second <= 2).filter(|run| run.len() >= seconds_min);
+        let runs = failing.chunk_by(|one, next| next.second - one.second <= ERROR_GAP_SECONDS).filter(|run| run.len() >= seconds_min);
         periods.extend(runs.map(|run| (during(run), reason(cause, Layer::Delivery, None, Why::Repeats(api, code.0)))));
     }
     periods
@@ -153,12 +96,7 @@ fn lost_contact(app: &App) -> Vec<Range<i64>> {
 
 pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>) -> AppBehaviour {
     const COORDINATOR_ERRORS: [&str; 3] = ["COORDINATOR_NOT_AVAILABLE", "NOT_COORDINATOR", "COORDINATOR_LOAD_IN_PROGRESS"];
-    let mut behaviour = AppBehaviour {
-        topics: &app.topics | &app.inputs,
-        lost_contact: lost_contact(app),
-        has_history: app.has_history(),
-        ..AppBehaviour::default()
-    };
+    let mut behaviour = AppBehaviour { topics: &app.topics | &app.inputs, lost_contact: lost_contact(app), ..AppBehaviour::default() };
     for (during, node, problem) in &waits.problems {
         let (cause, why) = match *problem {
             ConnectionProblem::UnsupportedVersion { api, version, lowest, highest } => {
@@ -170,19 +108,17 @@ pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>
             ConnectionProblem::NewAddress => (Cause::StaleAddress, Why::OldAddress),
         };
         // A failure explains the backoff until the next attempt.
-        let backoff_us = if during.is_empty() { SUSTAINED.as_micros() as i64 } else { 0 };
-        let during = during.start - STALE_AFTER.as_micros() as i64..during.end + backoff_us;
+        let backoff_us = if during.is_empty() { BACKOFF_AFTER_FAILURE.as_micros() as i64 } else { 0 };
+        let during = during.start - PROBLEM_SEEN_AFTER.as_micros() as i64..during.end + backoff_us;
         let reason = reason(cause, Layer::Route, Some(*node), why);
         match behaviour.common.last_mut().filter(|(last, known)| *known == reason && last.end >= during.start) {
             Some((last, _)) => last.end = during.end,
             None => behaviour.common.push((during, reason)),
         }
     }
-    if app.has_history() {
-        behaviour.common.extend(repeated_errors(app, &["MESSAGE_TOO_LARGE"], Cause::BatchTooLarge, REPEATS_MIN));
-    }
+    behaviour.common.extend(repeated_errors(app, &["MESSAGE_TOO_LARGE"], Cause::BatchTooLarge, PRODUCE_ERROR_SECONDS));
     let looping = |one: RequestLoop| Some((one.during, reason(Cause::RequestLoop, Layer::Delivery, None, Why::Loop(api_key(&one.api)?))));
-    let (slow, fast): (Vec<RequestLoop>, Vec<RequestLoop>) = loops(app).into_iter().partition(|one| one.has_backoff);
+    let (slow, fast): (Vec<RequestLoop>, Vec<RequestLoop>) = loops(&app.seconds).into_iter().partition(|one| one.has_backoff);
     behaviour.common.extend(fast.into_iter().filter_map(looping));
     // A request that has been repeated since the warm-up is routine, such as a lag check.
     let routine: BTreeSet<String> = slow.iter().filter(|one| one.during.start < 0).map(|one| one.api.clone()).collect();
@@ -195,13 +131,11 @@ pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>
             None => behaviour.lost_contact.push(during.clone()),
         }
     }
-    behaviour.common.extend(repeated_errors(app, &COORDINATOR_ERRORS, Cause::CoordinatorUnavailable, 2));
-    if app.has_history() {
-        behaviour.common.extend(waits.stalls.iter().filter_map(|(at_us, stall)| after_fatal_error(*at_us, stall)));
-    }
-    behaviour.of_writes.extend(repeated_errors(app, &["OUT_OF_ORDER_SEQUENCE_NUMBER"], Cause::SequenceStuck, REPEATS_MIN));
+    behaviour.common.extend(repeated_errors(app, &COORDINATOR_ERRORS, Cause::CoordinatorUnavailable, COORDINATOR_ERROR_SECONDS));
+    behaviour.common.extend(waits.stalls.iter().filter_map(|(at_us, stall)| after_fatal_error(*at_us, stall)));
+    behaviour.of_writes.extend(repeated_errors(app, &["OUT_OF_ORDER_SEQUENCE_NUMBER"], Cause::SequenceStuck, PRODUCE_ERROR_SECONDS));
     for (during, node) in &waits.lost_coordinators {
-        let moved_us = during.end.min(during.start + FAILOVER_TIME.as_micros() as i64);
+        let moved_us = during.end.min(during.start + COORDINATOR_MOVED_AFTER.as_micros() as i64);
         let lost = reason(Cause::CoordinatorUnavailable, Layer::Route, Some(*node), Why::NoCoordinator);
         let stale = reason(Cause::ApplicationStalled, Layer::Route, Some(*node), Why::FormerCoordinator);
         behaviour.of_writes.extend([(during.start..moved_us, lost), (moved_us..during.end, stale)]);
@@ -214,8 +148,8 @@ pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>
         behaviour.of_instances.entry(*instance).or_default().push((during.start..resumed_us, down));
         // A framework connects long before it has started its tasks.
         let has_written = |one: &&AppSecond| has_resumed(one) && one.counts.acknowledged > 0;
-        let written_us = app.seconds.iter().find(has_written).filter(|_| app.has_history()).map(|one| (one.second + 1) * SECOND_US);
-        let starting = written_us.map(|until_us| resumed_us..until_us.min(resumed_us.saturating_add(REQUEST_TIMEOUT.as_micros() as i64)));
+        let written_us = app.seconds.iter().find(has_written).map(|one| (one.second + 1) * SECOND_US);
+        let starting = written_us.map(|until_us| resumed_us..until_us.min(resumed_us.saturating_add(TASK_START_TIME.as_micros() as i64)));
         behaviour.while_idle.extend(starting.map(|during| (during, down)));
     }
     let in_transaction = reason(Cause::OpenTransaction, Layer::Delivery, None, Why::InTransaction);
@@ -237,7 +171,7 @@ fn after_fatal_error(now_us: i64, stall: &Stall) -> Option<(Range<i64>, Reason)>
     let Response { api, error, ago_us } = stall.responses.iter().rfind(|response| response.error.is_some())?;
     let code = error_named(error.as_ref()?).filter(|code| !code.is_retriable())?;
     let why = Why::StoppedAfter(api_key(api)?, code.0);
-    let is_at_start = ago_us.abs_diff(stall.for_us) <= RESUME_TIME.as_micros() as u64;
+    let is_at_start = ago_us.abs_diff(stall.for_us) <= FATAL_ERROR_WITHIN.as_micros() as u64;
     is_at_start.then(|| (now_us - ago_us..i64::MAX, reason(Cause::ApplicationStalled, Layer::Delivery, None, why)))
 }
 
@@ -277,7 +211,7 @@ fn repeats(app: &App, stall: &Stall, during: &Range<i64>) -> Option<String> {
     let length = (stall.for_us / SECOND_US).max(1).unsigned_abs();
     let is_idle = counts.fetched + counts.acknowledged == 0;
     let is_repeated = |(api, count): &(&String, &u64)| match api.as_str() {
-        "Fetch" | "ShareFetch" => is_idle && **count >= LOOP_PER_SECOND * length / 2,
+        "Fetch" | "ShareFetch" => is_idle && **count >= FETCHES_PER_SECOND * length,
         api => (is_idle || !DATA_APIS.contains(&api)) && !api.ends_with("Heartbeat") && **count >= RETRIES_PER_SECOND * length,
     };
     let (api, count) = counts.requests.iter().filter(is_repeated).max_by_key(|(_, count)| **count)?;
@@ -295,26 +229,4 @@ fn responses(at_us: i64, all: &[Response]) -> Vec<String> {
     };
     let errors = list(true).map(|text| format!("last errors: {text}"));
     errors.into_iter().chain(list(false).map(|text| format!("last successful responses: {text}"))).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn retries_with_a_backoff_are_no_loop_while_a_transaction_holds_the_offsets() {
-        for (per_second, error, is_loop) in
-            [(10, "UNSTABLE_OFFSET_COMMIT", false), (200, "UNSTABLE_OFFSET_COMMIT", true), (10, "NOT_COORDINATOR", true)]
-        {
-            let mut app = App::default();
-            for second in 0..20 {
-                let mut one = AppSecond { second, ..AppSecond::default() };
-                one.counts.requests.insert("OffsetFetch".to_owned(), per_second);
-                one.counts.errors.insert(format!("OffsetFetch {error}"), per_second);
-                app.counts.add(&one.counts);
-                app.seconds.push(one);
-            }
-            assert_eq!(!loops(&app).is_empty(), is_loop, "{per_second} {error}");
-        }
-    }
 }

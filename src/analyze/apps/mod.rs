@@ -3,29 +3,31 @@
 //! Their outages are analysed with all others, because they emit the same events as producer groups.
 
 mod behaviour;
-mod checkers;
 pub(crate) mod model;
-pub(crate) mod processes;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use self::behaviour::StallEvidence;
-use self::checkers::{BugEvidence, Misrouted, StallSegment};
-use self::model::{App, AppExit, AppImpact, AppWork, Bug, OffsetSample, RuleResult, Skip, Timed};
-use self::processes::ProcessFacts;
+use self::model::{App, AppExit, AppImpact, AppWork, OffsetSample, RuleResult, Skip, Timed};
 use super::Analysis;
 use super::findings::Findings;
-use super::incident::model::{Cause, Incident};
+use super::incident::model::Incident;
 use super::layers::path::OutageExplainer;
 use super::layers::path::behaviour::AppBehaviour;
-use super::layers::text::seconds;
-use super::window::SECOND_US;
-use crate::digits::grouped;
+use crate::clock::SECOND_US;
+use crate::digits::{grouped, seconds};
 use crate::ids::{GroupProtocol, TopicName};
-use crate::model::thresholds::SUSTAINED;
+use crate::judge::bug::Bug;
+use crate::judge::cause::Cause;
+use crate::judge::checkers::{self, BugEvidence, Misrouted, StallSegment};
+use crate::judge::loops::loops;
 use crate::record::apps::{AppAudit, AppEvent, AppKind, ConnectionProblem, ProcessState, app_of_reader, owner_of};
 use crate::record::event::{Event, Phase, TimedEvent};
 use crate::record::files::millis;
+
+/// An application that was served within this time before an incident was exposed to it.
+const ACTIVE_WITHIN: Duration = Duration::from_secs(10);
 
 /// Seconds, offsets and other entries of all applications together: about 400 MB.
 const KEPT_MAX: u64 = 1_000_000;
@@ -65,8 +67,8 @@ impl Apps {
             }
             _ => {}
         }
-        if let Some(processes) = app.processes.as_mut().filter(|_| self.entries <= KEPT_MAX) {
-            processes.fold(*time_us, &event.event, self.drain_us);
+        if self.entries <= KEPT_MAX {
+            app.processes.fold(*time_us, &event.event, self.drain_us);
         }
         if let Some(work) = &mut app.work {
             match &event.event {
@@ -81,10 +83,9 @@ impl Apps {
             }
         }
         match event.event.clone() {
-            AppEvent::Started { kind, tracks_progress, has_history } => {
-                let processes = has_history.then(ProcessFacts::default);
+            AppEvent::Started { kind, tracks_progress, .. } => {
                 let work = (kind == AppKind::Process).then(AppWork::default);
-                *app = App { kind, work, tracks_progress, processes, ..std::mem::take(app) };
+                *app = App { kind, work, tracks_progress, ..std::mem::take(app) };
             }
             AppEvent::Audit(audit) if !app.tracks_progress || app.is_verifiable() => app.audit = audit,
             // The log cannot show the loss of unacknowledged batches, so it cannot prove that nothing was lost.
@@ -235,12 +236,12 @@ impl Analysis {
                     app.audit = AppAudit { found, lost, duplicated, out_of_order, ..AppAudit::default() };
                 }
             }
-            let fired_us = known.trace.firings.first().filter(|_| known.has_history()).map(|firing| firing.at_ms * 1_000);
+            let fired_us = known.trace.firings.first().map(|firing| firing.at_ms * 1_000);
             let first_us = self.steps.steps().next().map(|step| step.requested_us).into_iter().chain(fired_us).min();
             let faults = first_us.zip(self.apps.drain_us).map(|(first_us, drain_us)| first_us..drain_us);
             let misrouted = self.apps.misrouted.get(&app.name).map_or(&[][..], Vec::as_slice);
             let steps_us: Vec<i64> = self.steps.steps().map(|step| step.requested_us).collect();
-            let loops = behaviour::loops(&app);
+            let loops = loops(&app.seconds);
             let clients = app.clients.iter().map(|client| &client.client_id).collect::<BTreeSet<_>>().len().max(1) as u64;
             let evidence = BugEvidence {
                 app: &app.name,
@@ -251,7 +252,7 @@ impl Analysis {
                 loops: &loops,
                 steps_us: &steps_us,
                 faults,
-                processes: known.processes.as_ref(),
+                processes: &known.processes,
             };
             app.bugs = checkers::of(&evidence);
             for event_bug in self.apps.event_bugs.get(&app.name).into_iter().flatten() {
@@ -341,7 +342,7 @@ impl Analysis {
             {
                 warnings.push(format!("`{name}` never committed, so its progress is what it fetched; prefetching can hide a stall"));
             }
-            let killed = app.processes.iter().flat_map(|facts| &facts.kills).find(|kill| kill.is_at_end && kill.grace_us > 0);
+            let killed = app.processes.kills.iter().find(|kill| kill.is_at_end && kill.grace_us > 0);
             warnings.extend(killed.map(|kill| {
                 let grace = seconds(kill.grace_us);
                 format!("`{name}/{}` did not exit within {grace} s of SIGTERM at the end of the run, and was killed", kill.instance)
@@ -381,6 +382,6 @@ fn impact(app: &App, incident: &Incident, next: Option<&Incident>) -> AppImpact 
         stalled_pairs: own.map_or(0, |own| own.stalled_pairs),
         never_recovered: own.map_or(0, |own| own.never_recovered),
         failed: app.is_verifiable().then(|| seconds(start..end).map(|one| one.counts.reported_failed).sum()),
-        is_active: seconds(start - SUSTAINED.as_secs().cast_signed()..start).any(|one| one.counts.served > 0),
+        is_active: seconds(start - ACTIVE_WITHIN.as_secs().cast_signed()..start).any(|one| one.counts.served > 0),
     }
 }

@@ -5,18 +5,21 @@ use std::ops::Range;
 
 use serde::Serialize;
 
-use super::processes::ProcessFacts;
 use crate::analyze::findings::Verdict;
-use crate::analyze::incident::model::Cause;
-use crate::analyze::layers::text::seconds;
-use crate::analyze::verdict::ReasonCode;
-use crate::digits::counted;
+use crate::analyze::verdict::class::ReasonCode;
+use crate::digits::{counted, seconds};
 use crate::ids::{BrokerId, TopicName, TopicPartition};
-use crate::model::thresholds::{COMMIT_INTERVAL, RESUME_TIME};
+use crate::judge::bug::Bug;
+use crate::judge::cause::Cause;
+use crate::judge::processes::ProcessFacts;
+use crate::judge::timing::COMMIT_INTERVAL;
 use crate::record::apps::{
     AppAudit, AppKind, AppSecond, Capped, Client, ConnectionProblem, Exchange, Exit, Firing, GroupUse, Point, Progress, QUOTED_LINES,
     Resumed, SkipReason, StallKind, WireCounts,
 };
+
+/// An application that requests a missing topic in this many seconds needs it.
+const TOPIC_REQUESTED_SECONDS: usize = 5;
 
 const PARTITIONS_NAMED_MAX: usize = 4;
 
@@ -56,9 +59,8 @@ pub(crate) struct App {
     /// Whether the recording has the events that [`AppWork`] is derived from.
     #[serde(skip)]
     pub(crate) tracks_progress: bool,
-    /// `None` for a group, and in a run without a history.
     #[serde(skip)]
-    pub(crate) processes: Option<ProcessFacts>,
+    pub(crate) processes: ProcessFacts,
     /// Offsets that it never fetched.
     #[serde(skip)]
     pub(crate) skips: Vec<Timed<Skip>>,
@@ -196,34 +198,6 @@ pub(crate) struct OffsetSample {
     pub(crate) committed: Option<i64>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum BugKind {
-    WrongLeader,
-    NoRefresh,
-    MetadataStorm,
-    EndlessRefresh,
-    NoReconnectBackoff,
-    NoRebootstrap,
-    RequestLoop,
-    EvictionLoop,
-    CommitRewind,
-    OffsetJump,
-    NoRetry,
-    FetchAfterCommit,
-    RebalanceLoop,
-    NoExit,
-    Leak,
-    Spin,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Bug {
-    pub(crate) bug: BugKind,
-    pub(crate) at_ms: i64,
-    pub(crate) evidence: String,
-}
-
 /// The impact of one incident on one application.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct AppImpact {
@@ -241,11 +215,6 @@ pub(crate) struct AppImpact {
 impl App {
     pub(crate) fn is_process(&self) -> bool {
         self.kind == AppKind::Process
-    }
-
-    /// Runs without one keep the reports that they had.
-    pub(crate) fn has_history(&self) -> bool {
-        self.processes.is_some()
     }
 
     /// The failure of the proxy's TLS handshakes, if it has continued during a stall.
@@ -279,7 +248,7 @@ impl App {
     pub(crate) fn lacks_topic(&self) -> bool {
         let requesting = self.seconds.iter().filter(|one| one.counts.errors.contains_key("Metadata UNKNOWN_TOPIC_OR_PARTITION"));
         let is_unused = self.topics.is_empty() && self.inputs.is_empty();
-        self.missing_topics().next().is_some() && (is_unused || requesting.count() >= RESUME_TIME.as_secs() as usize)
+        self.missing_topics().next().is_some() && (is_unused || requesting.count() >= TOPIC_REQUESTED_SECONDS)
     }
 
     pub(crate) fn has_crashed(&self) -> bool {

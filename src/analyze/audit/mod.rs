@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 
 use self::findings::{AuditFinding, AuditedGroup, UnreadFinding};
 use self::lost::Elections;
-use super::window::SECOND_US;
+use crate::clock::SECOND_US;
 use crate::ids::TopicPartition;
 use crate::record::audit::{AuditCounts, AuditEnded, AuditPartition, LostRecords};
 use crate::record::event::{Event, TimedEvent};

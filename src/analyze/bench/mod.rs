@@ -10,10 +10,10 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::findings::{Findings, StepFinding, Verdict};
-use super::incident::model::Diagnosis;
 use super::load_test::model::{Backlog, Limit, LimitKind, LoadTest};
 use super::load_test::window::Measurement;
 use super::verdict::Class;
+use crate::analyze::diagnosis::Diagnosis;
 use crate::digits::{grouped, listed};
 use crate::ids::BrokerId;
 

@@ -17,9 +17,11 @@ use self::model::{ConsumerGroup, History, PartitionPause, Source, TimedFailure, 
 use self::pauses::PauseExplainer;
 use self::timeline::{Ownership, Timeline};
 use super::apps::model::App;
-use super::incident::model::{Cause, CauseSegment};
-use super::window::{SECOND_US, StepWindow, step_windows};
+use super::window::{StepWindow, step_windows};
 use super::{ABOVE_BASELINE_US, Analysis};
+use crate::analyze::incident::parts::CauseSegment;
+use crate::clock::SECOND_US;
+use crate::judge::cause::Cause;
 use crate::model::{GroupSpec, Window};
 use crate::record::course::Effect;
 use crate::record::event::{Event, TimedEvent};

@@ -5,8 +5,9 @@ use std::ops::Range;
 
 use serde::Serialize;
 
-use crate::analyze::incident::model::{Cause, CauseSegment};
+use crate::analyze::incident::parts::CauseSegment;
 use crate::ids::{StepNumber, TopicPartition};
+use crate::judge::cause::Cause;
 use crate::record::files::millis;
 use crate::record::groups::{Anomaly, AnomalyKind, FinalOffsets, MemberFailure, Sample, TransactionCounts};
 
@@ -156,11 +157,6 @@ impl PartitionPause {
 
 pub(crate) fn length_ms(during: &Range<i64>) -> i64 {
     millis(during.end - during.start)
-}
-
-/// The name under which a code such as a trigger is serialised.
-pub(crate) fn code(value: impl Serialize) -> String {
-    serde_json::to_value(value).ok().and_then(|value| value.as_str().map(str::to_owned)).unwrap_or_default()
 }
 
 pub(crate) fn kept<'a, T>(rows: &'a [(Source, T)], keep: &dyn Fn(Source) -> bool) -> Vec<&'a T> {

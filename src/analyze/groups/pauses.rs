@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::CauseOrigin;
 use super::model::{Rebalance, Trigger};
 use super::timeline::{Departure, Ownership, Process, Timeline};
-use crate::analyze::incident::model::Cause;
+use crate::judge::cause::Cause;
 use crate::record::groups::Pause;
 
 /// After an assignment, reading the committed offset and the first fetch belong to the rebalance for this long.

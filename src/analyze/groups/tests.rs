@@ -1,8 +1,9 @@
 //! Causes of pauses, and rebalances, from the events of a classic group with two members.
 
-use super::model::{ConsumerGroup, code, length_ms};
+use super::model::{ConsumerGroup, length_ms};
 use crate::analyze::Analysis;
 use crate::ids::{BrokerId, orders};
+use crate::judge::cause::code;
 use crate::record::groups::GroupEvent::{self, Assigned, Closing, Coordinator, Formed, Joined, PollTimeout, Revoked, SlowCommit};
 use crate::record::groups::ProcessState::{self, Killed, Running, Stopping};
 use crate::record::groups::{CoordinatorView, Pause};

@@ -2,14 +2,16 @@
 
 use std::fmt::Display;
 
-use super::model::{Advice, Cause, Incident};
-use crate::analyze::layers::path::Why;
+use super::model::Incident;
+use crate::analyze::incident::parts::Advice;
 use crate::analyze::settings::{
     HEARTBEAT_INTERVAL, MAX_AGE, MAX_IN_FLIGHT, MIN_ISR, Property, QUORUM_FETCH_TIMEOUT, REPLICA_BACKOFF, REPLICA_LAG, REQUEST_TIMEOUT,
     Settings,
 };
 use crate::digits::shell_quote;
 use crate::ids::{BrokerId, StepNumber};
+use crate::judge::cause::Cause;
+use crate::judge::segment::Why;
 use crate::model::{Layout, Replication};
 use crate::plan::command::{COMMAND_MARK, SET_MARK, TOPIC_MARK};
 use crate::record::step::StepLedger;

@@ -1,9 +1,11 @@
 //! Advice for applications, with the property names of their client library. chaos cannot change their settings, so it has no command.
 
-use super::model::{Advice, Cause, Incident};
+use super::model::Incident;
 use crate::analyze::apps::model::App;
-use crate::analyze::layers::path::Why;
+use crate::analyze::incident::parts::Advice;
 use crate::ids::GroupProtocol;
+use crate::judge::cause::Cause;
+use crate::judge::segment::Why;
 
 struct Library {
     /// Substrings of its software name or default client ID.
@@ -145,7 +147,6 @@ pub(super) fn of(app: &App, incident: &Incident, why: Why) -> Vec<Advice> {
     };
     let timer = timer(app, incident.cause, why);
     match (incident.cause, why) {
-        _ if !app.has_history() => Vec::from_iter(timer),
         (Cause::BatchTooLarge, _) => vec![advice(
             BATCH,
             "Set it below the topic's max.message.bytes, so that no batch has to be split.",

@@ -4,10 +4,12 @@
 //! episode from which the cluster had not yet settled. Any other segment is attributed to no step.
 
 use super::episodes::{self, Episode};
-use super::model::Cause;
-use crate::analyze::layers::path::{Origin, OutageExplainer, OutageSegment, Why};
+use crate::analyze::layers::path::OutageExplainer;
 use crate::analyze::outage::{GroupBasis, OutageInterval, OutageIntervals, StepOutage};
-use crate::analyze::window::{SECOND_US, StepWindow};
+use crate::analyze::window::StepWindow;
+use crate::clock::SECOND_US;
+use crate::judge::cause::Cause;
+use crate::judge::segment::{Origin, OutageSegment, Why};
 use crate::record::apps::owner_of;
 use crate::record::course::Subject;
 use crate::record::step::{DeclaredStep, StepLedger};

@@ -1,7 +1,8 @@
 //! Groups steps into episodes: a fault or admin change together with its repair.
 
 use crate::analyze::layers::Layers;
-use crate::analyze::window::{SECOND_US, StepWindow};
+use crate::analyze::window::StepWindow;
+use crate::clock::SECOND_US;
 use crate::ids::BrokerId;
 use crate::record::course::{Effect, NodeEffect, Subject};
 use crate::record::detected::Detected;

@@ -1,9 +1,10 @@
 //! Advice for consumer groups: against skipped records first, then against the pause, then against reprocessing.
 
 use super::advice::{Trial, change, entry, lowered};
-use super::model::{Advice, Cause};
 use crate::analyze::groups::model::{GroupTotals, Trigger};
+use crate::analyze::incident::parts::Advice;
 use crate::analyze::settings::{MAX_AGE, Property, Settings, property};
+use crate::judge::cause::Cause;
 use crate::model::units::show_duration;
 use crate::model::{Commit, GroupSpec};
 

@@ -3,13 +3,13 @@
 use super::app_advice;
 use super::attribution::Attribution;
 use super::group_advice::GroupContext;
-use super::model::{Cause, GroupImpact};
+use super::model::GroupImpact;
 use crate::analyze::Analysis;
 use crate::analyze::groups::model::{ConsumerGroup, GroupTotals, PartitionPause, Source, kept, length_ms};
-use crate::analyze::layers::path::Why;
-use crate::analyze::layers::text::seconds;
-use crate::analyze::window::SECOND_US;
-use crate::digits::grouped;
+use crate::clock::SECOND_US;
+use crate::digits::{grouped, seconds};
+use crate::judge::cause::Cause;
+use crate::judge::segment::Why;
 use crate::model::Commit;
 
 /// Longer than the default session timeout of a member.

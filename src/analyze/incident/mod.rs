@@ -15,20 +15,25 @@ mod episodes;
 mod group_advice;
 mod groups;
 pub(crate) mod model;
+pub(crate) mod parts;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use self::advice::AdviceContext;
 use self::attribution::{Attribution, BACKLOG_US, OutageShare};
-use self::model::{Cause, CauseSegment, GroupImpact, Incident, Overlap};
+use self::model::{GroupImpact, Incident, Overlap};
 use crate::analyze::Analysis;
-use crate::analyze::layers::path::{self, Origin, OutageExplainer, Reason, Why};
+use crate::analyze::incident::parts::CauseSegment;
+use crate::analyze::layers::path::OutageExplainer;
 use crate::analyze::layers::results::LayerFinding;
 use crate::analyze::layers::stuck::StuckBatch;
-use crate::analyze::layers::text::{because, seconds};
+use crate::analyze::layers::text::because;
 use crate::analyze::outage::Pair;
 use crate::analyze::summary::capitalize;
+use crate::digits::seconds;
+use crate::judge::cause::Cause;
+use crate::judge::segment::{Origin, OutageSegment, Reason, Why};
 use crate::record::apps::{app_of_reader, owner_of};
 use crate::record::course::Effect;
 use crate::record::files::millis;
@@ -182,7 +187,7 @@ impl IncidentBuilder<'_> {
     }
 
     /// The partition that had no leader, where an application's outage on another one waited for it.
-    fn blocked_partition(&self, shares: &[OutageShare], longest: &OutageShare, main: &path::OutageSegment) -> Option<String> {
+    fn blocked_partition(&self, shares: &[OutageShare], longest: &OutageShare, main: &OutageSegment) -> Option<String> {
         let all = &self.analysis.intervals;
         let owner = |share: &OutageShare| owner_of(all.groups.name(all.intervals[share.interval].pair.group));
         let is_blocked =
@@ -224,7 +229,9 @@ impl IncidentBuilder<'_> {
         };
         incident.explanation =
             format!("{subject} {partition} waited {} s because {}.", seconds(cause_ms * 1_000), because(main.reason, group));
-        if let Some(app) = self.analysis.apps.process(owner_of(group)).filter(|app| app.has_history() && main.reason.why == Why::Idle) {
+        if let Some(app) = self.analysis.apps.process(owner_of(group))
+            && main.reason.why == Why::Idle
+        {
             incident.explanation = format!("{subject} {partition} waited {} s, and the wire shows no reason.", seconds(cause_ms * 1_000));
             incident.explanation.extend(app.last_work(millis(main.from_us)).map(|work| format!(" Before that, it last {work}.")));
         }
@@ -282,7 +289,7 @@ impl IncidentBuilder<'_> {
             total_pairs: in_use.max(pairs.len()) as u64,
             longest_outage_ms: millis(until_us - from_us),
             is_partial: true,
-            breakdown: breakdown(&[path::OutageSegment { reason, origin: Origin::at(None, from_us), from_us, until_us }], from_us),
+            breakdown: breakdown(&[OutageSegment { reason, origin: Origin::at(None, from_us), from_us, until_us }], from_us),
             explanation: format!(
                 "Producer {producer} of `{group}` retried one batch for {partition} from {} s until {} s{end} because {} after it had \
                  accepted a later batch.",
@@ -303,8 +310,8 @@ fn location(reason: Reason) -> (Option<String>, Option<i32>) {
 }
 
 /// Boundaries are rounded from the outage's start, so that the durations add up to its rounded length.
-fn breakdown(segments: &[path::OutageSegment], from_us: i64) -> Vec<CauseSegment> {
-    let rounded = |segment: &path::OutageSegment| {
+fn breakdown(segments: &[OutageSegment], from_us: i64) -> Vec<CauseSegment> {
+    let rounded = |segment: &OutageSegment| {
         let ((layer, node), after_ms) = (location(segment.reason), millis(segment.from_us - from_us));
         let duration_ms = millis(segment.until_us - from_us) - after_ms;
         CauseSegment { cause: segment.reason.cause, layer, node, start_ms: millis(from_us) + after_ms, duration_ms }

@@ -1,7 +1,8 @@
 //! Attribution and causes on constructed runs. Recorded runs are in `tests/it`.
 
-use super::model::{Cause, Incident};
+use super::model::Incident;
 use crate::analyze::Analysis;
+use crate::judge::cause::Cause;
 use crate::record::event::AuditCounts;
 use crate::record::sample::layers::{PartitionSpec, fenced, stopping};
 use crate::record::sample::scenarios::{STEADY, cluster, killed};

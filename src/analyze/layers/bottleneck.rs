@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 
 use super::log::{ChangeKind, PartitionChange};
 use super::order::TightBounds;
-use super::path::OutageSegment;
 use super::results::{Bottleneck, LayerFinding, LayerSpread, SegmentFinding, StageFinding, Waterfall};
 use super::scan::{self, LateLayer};
 use super::stages::{self, LayerStage, LayerStages};
@@ -15,6 +14,7 @@ use super::step::{ExplainedWait, LayerStep};
 use super::{Layers, remarks, text};
 use crate::analyze::spread::Spread;
 use crate::ids::BrokerId;
+use crate::judge::segment::OutageSegment;
 use crate::record::files::millis;
 use crate::record::layer_events::Layer;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::index::{Index, PartitionKey};
-use crate::analyze::window::SECOND_US;
+use crate::clock::SECOND_US;
 use crate::ids::BrokerId;
 use crate::record::broker_second::BrokerSecond;
 use crate::record::layer_events::BrokerReport;

@@ -2,12 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::time::Duration;
 
 use super::index::Quota;
-use super::path::Why;
-use crate::analyze::window::SECOND_US;
-use crate::model::thresholds::RETRY_TIME;
+use crate::clock::SECOND_US;
+use crate::judge::segment::Why;
 use crate::record::apps::{AppEnvelope, AppEvent, ProcessState, app_of_reader, owner_of};
+
+/// To retry after an injected error, or to fetch its offsets after an assignment.
+const RETRY_TIME: Duration = Duration::from_millis(1_300);
 
 #[derive(Clone, Debug, Default)]
 struct AppInterruptions {

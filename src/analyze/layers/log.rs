@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::index::{Index, NodeSet, PartitionKey, Quota};
 use super::order::TimeBounds;
 use crate::analyze::settings::MIN_ISR;
-use crate::analyze::window::SECOND_US;
+use crate::clock::SECOND_US;
 use crate::ids::{BrokerId, LeaderEpoch, TopicName};
 use crate::record::layer_events::{BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState};
 

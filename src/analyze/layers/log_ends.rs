@@ -5,7 +5,8 @@ use std::ops::Range;
 
 use super::index::{Index, PartitionKey, Quota};
 use super::log::KEPT_MAX;
-use crate::analyze::window::{OPEN_SECONDS, SECOND_US};
+use crate::analyze::window::OPEN_SECONDS;
+use crate::clock::SECOND_US;
 use crate::ids::BrokerId;
 use crate::record::broker_second::BrokerSecond;
 use crate::record::event::GroupSecond;

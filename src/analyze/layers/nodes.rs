@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::analyze::window::SECOND_US;
+use crate::clock::SECOND_US;
 use crate::ids::BrokerId;
 use crate::record::course::NodeEffect;
 use crate::record::event::{Event, TimedEvent};

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use super::index::PartitionKey;
 use super::log::{ChangeKind, EventKind, LogEvent, PartitionChange};
 use super::order::TimeBounds;
-use super::path::{OutageSegment, Wait};
+use super::path::Wait;
 use super::{BOTTLENECK_US, LayerContext, Layers};
 use crate::analyze::outage::GroupBasis;
 use crate::analyze::window::StepWindow;
+use crate::judge::segment::OutageSegment;
 use crate::record::step::StepRecord;
 
 /// The most preceding controller records that are reported per change.

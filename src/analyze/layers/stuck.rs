@@ -5,10 +5,11 @@ use std::ops::RangeInclusive;
 use super::Layers;
 use super::clients::{ClientHistory, OUT_OF_ORDER};
 use super::index::{PartitionKey, ProducerKey};
-use super::path::{OutageExplainer, Reason, Why};
-use crate::analyze::incident::model::Cause;
-use crate::analyze::window::SECOND_US;
+use super::path::OutageExplainer;
+use crate::clock::SECOND_US;
 use crate::ids::BrokerId;
+use crate::judge::cause::Cause;
+use crate::judge::segment::{Reason, Why};
 use crate::record::layer_events::Layer;
 
 /// Sequence errors that only follow another error end sooner than this.

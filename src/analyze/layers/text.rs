@@ -3,24 +3,19 @@
 use super::Layers;
 use super::clients::Discovery;
 use super::log::{ChangeKind, EventKind, LeaderAndIsr, LogEvent, PartitionChange};
-use super::path::{OutageSegment, Reason, Why};
 use super::remarks::describe_leader;
 use super::scan::LateLayer;
 use super::step::{ExplainedWait, LayerStep};
-use crate::analyze::incident::model::Cause;
+use crate::digits::seconds;
 use crate::ids::BrokerId;
+use crate::judge::cause::Cause;
+use crate::judge::segment::{OutageSegment, Reason, Why};
 use crate::kafka::wire::error::ErrorCode;
 use crate::kafka::wire::names::api_name;
 use crate::record::layer_events::Layer;
 
 /// The reason recorded when a Produce response, not a Metadata request, named the leader.
 const LEADER_HINT: &str = "leader_hint";
-
-/// A duration in seconds with one decimal, without its unit.
-pub(crate) fn seconds(us: i64) -> String {
-    let tenths = (us + 50_000).div_euclid(100_000);
-    format!("{}{}.{}", if tenths < 0 { "-" } else { "" }, tenths.abs() / 10, tenths.abs() % 10)
-}
 
 /// A duration with its unit.
 pub(crate) fn span(us: i64) -> String {

@@ -6,7 +6,7 @@ use super::model::{Backlog, Drained, ProducerEffect};
 use crate::analyze::histograms::Histograms;
 use crate::analyze::load::{add, quantiles};
 use crate::analyze::parts::RunParts;
-use crate::analyze::window::SECOND_US;
+use crate::clock::SECOND_US;
 use crate::plan::Scenario;
 use crate::record::event::{Event, TimedEvent};
 use crate::record::files::millis;

@@ -25,7 +25,7 @@ use self::observed::{Observed, second_of};
 use crate::analyze::Analysis;
 use crate::analyze::histograms::Histograms;
 use crate::analyze::parts::RunParts;
-use crate::analyze::window::SECOND_US;
+use crate::clock::SECOND_US;
 use crate::ids::{BrokerId, TopicPartition};
 use crate::plan::Scenario;
 use crate::record::event::{Event, Phase, TimedEvent};

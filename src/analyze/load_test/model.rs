@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::analyze::findings::Quantiles;
-use crate::analyze::incident::model::Advice;
+use crate::analyze::incident::parts::Advice;
 use crate::ids::BrokerId;
 
 #[derive(Clone, Debug, Default, Serialize)]

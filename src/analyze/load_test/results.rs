@@ -9,7 +9,7 @@ use super::model::{Curves, LoadTest, Overload, TimePoint};
 use super::{LoadTestFold, Second};
 use crate::analyze::Analysis;
 use crate::analyze::load::quantiles;
-use crate::analyze::window::SECOND_US;
+use crate::clock::SECOND_US;
 use crate::digits::grouped;
 use crate::model::secret::mask_properties;
 use crate::model::{ConsumerEngine, EngineKind, Load, ProducerSpec};

@@ -7,7 +7,7 @@ use super::LoadTestFold;
 use super::observed::second_of;
 use super::results::GROWTH_MAX;
 use crate::analyze::Analysis;
-use crate::analyze::window::SECOND_US;
+use crate::clock::SECOND_US;
 use crate::record::event::{Event, Phase, StepOutcome, TimedEvent};
 
 /// Kafka measures a quota over this time, and lets a client use all of it at once.

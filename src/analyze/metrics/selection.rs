@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Unknown;
 use crate::analyze::parts::{RunPart, RunParts};
-use crate::analyze::window::SECOND_US;
+use crate::clock::SECOND_US;
 use crate::ids::StepNumber;
 use crate::model::Window;
 use crate::record::step::StepLedger;

@@ -10,7 +10,7 @@ use crate::analyze::load::{merge, quantiles};
 use crate::analyze::parts::{RunPart, RunParts};
 use crate::analyze::peak::PeakSecond;
 use crate::analyze::spread::Spread;
-use crate::analyze::window::SECOND_US;
+use crate::clock::SECOND_US;
 use crate::ids::ProducerIndex;
 use crate::record::event::{GroupSecond, RequesterSecond, RunStarted, UNKNOWN_REASON};
 use crate::record::histogram::{HistogramError, LatencyHistogram};

@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 
 use self::findings::StormFinding;
 use super::parts::{RunPart, RunParts};
-use super::window::SECOND_US;
+use crate::clock::SECOND_US;
 use crate::record::event::{Event, TimedEvent};
 
 #[derive(Clone, Debug, Default)]

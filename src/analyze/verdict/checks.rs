@@ -75,6 +75,13 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
     ("expectation_not_measured", NotMeasured, Rule::Expectation(expectation_not_measured)),
 ];
 
+impl Class {
+    /// The class of a stored code. One that this version does not know makes the run invalid.
+    pub(crate) fn of(code: &str) -> Self {
+        CHECKS.iter().find(|(known, ..)| *known == code).map_or(Self::Invalid, |(_, class, _)| *class)
+    }
+}
+
 /// How a check finds its reasons, by the kind of [`CheckSubject`] that it applies to.
 #[derive(Clone, Copy)]
 pub(super) enum Rule {
@@ -299,8 +306,7 @@ fn group_not_resumed(run: &Evidence<'_>, ConsumerGroup { name, history, .. }: &C
 
 fn records_lost(run: &Evidence<'_>, name: &str) -> Vec<String> {
     // If the plan deletes an application's input, the feeder's loss is no finding.
-    let is_feeder = run.analysis.has_feeder() && run.apps.iter().any(App::has_history);
-    let deleted = if is_feeder { damage::deleted_with_topic(run.analysis, name) } else { 0 };
+    let deleted = if run.analysis.has_feeder() { damage::deleted_with_topic(run.analysis, name) } else { 0 };
     let of_producers = run.findings.audit.as_ref().map(|audit| audit.counts(Some(name)).lost.saturating_sub(deleted));
     let of_app = run.app(name).filter(|app| app.is_process()).and_then(|app| app.audit.lost);
     let of_output = run.consumer_group(name).and_then(|group| group.output_lost);

@@ -2,7 +2,6 @@
 
 use serde::{Serialize, Serializer};
 
-use super::checks::CHECKS;
 use crate::analyze::findings::Verdict;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,11 +62,6 @@ pub(super) enum Rank {
 }
 
 impl Class {
-    /// The class of a stored code. One that this version does not know makes the run invalid.
-    pub(crate) fn of(code: &str) -> Self {
-        CHECKS.iter().find(|(known, ..)| *known == code).map_or(Self::Invalid, |(_, class, _)| *class)
-    }
-
     /// Its precedence in a run that has the reasons `all`. A lost event or an unplanned broker exit can look like a hang.
     pub(super) fn rank(self, all: &[Self]) -> Rank {
         match self {

@@ -10,11 +10,11 @@ use rand_chacha::ChaCha12Rng;
 use tokio_util::sync::CancellationToken;
 
 use super::flow::{Flow, Side};
-use super::kafka_proxy::{ConnectionSource, ProxyConfig, ProxyState, Trigger};
+use super::kafka_proxy::{ProxyConfig, ProxyState, Trigger};
 use super::listeners::Listener;
 use super::pipe::{Due, StreamEnd};
 use crate::clock::Moment;
-use crate::kafka::proxy::{CloseReason, Fault, Framer, Login, ProxyEvent, Tap, TapContext};
+use crate::kafka::proxy::{CloseReason, ConnectionSource, Fault, Framer, Login, ProxyEvent, Tap, TapContext};
 use crate::kafka::wire::frame::FRAME_BYTES_MAX;
 
 /// The default of the brokers' `socket.request.max.bytes`.

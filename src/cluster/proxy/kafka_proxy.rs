@@ -10,7 +10,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 
-use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, watch};
 use tokio::task::LocalSet;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -23,20 +22,11 @@ use crate::clock::{Clock, Moment};
 use crate::cluster::{Cluster, Node};
 use crate::ids::{BrokerId, ClientPhase, HostPort};
 use crate::kafka::net::security::{Security, ServerTls};
-use crate::kafka::proxy::{Fault, LoginPolicy, ProxyEvent, ProxyOwner, ProxyView, Rule, Rules};
+use crate::kafka::proxy::{ConnectionSource, Fault, LoginPolicy, ProxyEvent, ProxyOwner, ProxyView, Rule, Rules};
 use crate::model::ClientLinks;
 
 /// Larger than any application's instance count.
 const COMMANDS_MAX: usize = 1_024;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ConnectionSource {
-    /// `None`: the clients of a group share their listeners.
-    pub(crate) instance: Option<u32>,
-    pub(crate) connection: u64,
-    pub(crate) node: BrokerId,
-    pub(crate) is_bootstrap: bool,
-}
 
 /// Called on the proxy's thread, so it must not block.
 pub(crate) trait Observer: Debug + Send + Sync {

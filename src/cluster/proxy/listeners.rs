@@ -18,10 +18,11 @@ use tokio_util::sync::CancellationToken;
 
 use super::connection::Connection;
 use super::decoder::Decoder;
-use super::kafka_proxy::{ConnectionSource, ProxyState};
+use super::kafka_proxy::ProxyState;
 use super::sentinel::Sentinel;
 use super::{BACKLOG, RETRY_BACKOFF, bind, listen};
 use crate::ids::{BrokerId, HostPort};
+use crate::kafka::proxy::ConnectionSource;
 
 /// Bounds what a cluster that keeps naming new brokers can cost.
 const ADVERTISED_MAX: usize = 1_000;

@@ -48,7 +48,7 @@ use tokio::task::{LocalSet, spawn_local};
 use tokio_util::sync::CancellationToken;
 
 use connection::{Connection, ThreadState};
-pub(crate) use kafka_proxy::{ConnectionSource, KafkaProxy, Observer, ProxyConfig, Trigger};
+pub(crate) use kafka_proxy::{KafkaProxy, Observer, ProxyConfig, Trigger};
 pub(crate) use subnet::AppSubnet;
 
 use super::Node;

@@ -12,10 +12,10 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::{BACKLOG, ConnectionSource, KafkaProxy, Observer, ProxyConfig, bind};
+use super::{BACKLOG, KafkaProxy, Observer, ProxyConfig, bind};
 use crate::clock::{Clock, Moment};
 use crate::ids::BrokerId;
-use crate::kafka::proxy::{Fault, ProxyEvent, Rule};
+use crate::kafka::proxy::{ConnectionSource, Fault, ProxyEvent, Rule};
 use crate::kafka::wire::frame::{decode_response, encode_request, encode_response};
 use crate::model::{ClientFault, ClientLinks};
 

@@ -9,12 +9,12 @@ use kafka_protocol::messages::{ApiKey, HeartbeatRequest, HeartbeatResponse, Sasl
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use super::{ConnectionSource, KafkaProxy, Observer, ProxyConfig};
+use super::{KafkaProxy, Observer, ProxyConfig};
 use crate::clock::{Clock, Moment};
 use crate::cluster::security::server_certificate;
 use crate::ids::{BrokerId, HostPort};
 use crate::kafka::net::security::{Credentials, HandshakeError, Mechanism, Secret, Security, ServerTls, Stream, TlsSettings};
-use crate::kafka::proxy::{LoginPolicy, ProxyEvent};
+use crate::kafka::proxy::{ConnectionSource, LoginPolicy, ProxyEvent};
 use crate::kafka::wire::fake_broker::{Call, Listener, Reply, messages};
 use crate::kafka::wire::frame::{correlation_id_of, encode_request};
 

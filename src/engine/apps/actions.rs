@@ -9,9 +9,9 @@ use tokio::time::{sleep, timeout};
 
 use super::app::App;
 use crate::cluster::proxy::Trigger;
-use crate::engine::traffic::{Input, Tracker};
 use crate::engine::witness::Witness;
 use crate::ids::{GroupProtocol, TopicName};
+use crate::judge::{Input, Tracker};
 use crate::kafka::admin::{Admin, AdminError, ClusterView, Election, KeyType, Replicas};
 use crate::kafka::proxy::Membership;
 use crate::member::control::{Act, ActError, Members};

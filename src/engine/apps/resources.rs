@@ -10,7 +10,7 @@ use procfs_core::process::Stat;
 
 use super::app::App;
 use super::outside_state::Sockets;
-use crate::engine::traffic::Input;
+use crate::judge::Input;
 use crate::record::apps::Resources;
 
 const INTERVAL: Duration = Duration::from_secs(1);

@@ -11,7 +11,11 @@ use crate::audit::flow::AppProgress;
 use crate::clock::Clock;
 use crate::engine::recorder::lock;
 use crate::ids::TopicPartition;
-use crate::model::thresholds::{BUSY_FOR, QUIET_FOR};
+
+/// After the load, the applications are idle once no record has waited for this long. It covers the polling delay of log end offsets.
+const QUIET_FOR: Duration = Duration::from_millis(1_500);
+/// An application that feeds another is never idle. This long after the load, it is enough that no old record is waiting.
+const BUSY_FOR: Duration = Duration::from_secs(12);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 

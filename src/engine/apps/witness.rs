@@ -10,9 +10,9 @@ use kafka_protocol::protocol::StrBytes;
 use tokio::time::sleep;
 
 use super::app::App;
-use crate::engine::traffic::{Input, LeaderPoll, LogOffsets};
 use crate::engine::witness::{Ends, POLL_INTERVAL, Witness};
 use crate::ids::{BrokerId, GroupProtocol, HostPort, TopicName};
+use crate::judge::{Input, LeaderPoll, LogOffsets};
 use crate::kafka::admin::{AdminError, End, GroupView, KeyType, TopicView};
 use crate::kafka::wire::error::ErrorCode;
 

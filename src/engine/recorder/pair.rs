@@ -13,9 +13,7 @@ use std::time::Duration;
 use crate::audit::Outcomes;
 use crate::clock::Moment;
 use crate::ids::BrokerId;
-use crate::record::event::GAP_MIN_US;
-
-pub(crate) const GAP_MIN: Duration = Duration::from_micros(GAP_MIN_US.unsigned_abs());
+use crate::record::event::GAP_MIN;
 
 /// Maximum open outages per pair. More means that some records wait for over this many `GAP_MIN`s while others are acknowledged, which the
 /// response times show. The oldest is then reported with what is known.

@@ -6,10 +6,11 @@ use futures_util::future::{BoxFuture, join_all};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Input, Role, Wire};
+use super::Wire;
 use crate::audit::service::GroupService;
 use crate::clock::Moment;
 use crate::engine::{EngineContext, EngineError, GroupHandle};
+use crate::judge::{Input, Role};
 use crate::record::apps::AppEvent;
 use crate::record::event::Event;
 use crate::record::second::each_second;

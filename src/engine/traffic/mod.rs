@@ -1,40 +1,10 @@
-//! Measures clients from the wire: puts them behind a protocol-aware proxy, and turns its observations into events.
-//!
-//! ```text
-//! proxy, polls, processes -> Input -> history (a file)
-//!                                  -> tracker -> facts: connection, reads, writes, pace, membership, transactions -> events
-//!                                                       -> pending -> checkers                                     -> events
-//! ```
+//! Measures clients from the wire: puts them behind a protocol-aware proxy, and passes its observations to `judge`.
 //!
 //! Applications are measured only like this. Producer and consumer groups opt in with `observe = "wire"`.
 
-mod backlog;
-mod checkers;
-mod connection;
-mod coordinators;
-mod evidence;
 mod handle;
-pub(crate) mod history;
-mod in_flight;
-mod input;
-mod instance;
-mod membership;
-mod outbox;
-mod pace;
-mod pending;
-mod positions;
-mod read;
-mod reads;
-mod rhythm;
+mod history;
 mod rules;
-mod seconds;
-#[cfg(test)]
-mod tests;
-mod totals;
-mod tracker;
-mod transactions;
-mod wait;
-mod writes;
 
 use std::io;
 use std::path::Path;
@@ -42,17 +12,16 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 pub(super) use self::handle::observed;
 use self::history::HistoryWriter;
-pub(super) use self::input::{Input, LeaderPoll, LogOffsets, Settings};
-pub(super) use self::outbox::Role;
 pub(super) use self::rules::proxy_rules;
-pub(super) use self::tracker::Tracker;
 use super::EngineError;
 use super::recorder::lock;
 use crate::clock::{Clock, Moment};
 use crate::cluster::Cluster;
-use crate::cluster::proxy::{ConnectionSource, KafkaProxy, Observer, ProxyConfig};
+use crate::cluster::proxy::{KafkaProxy, Observer, ProxyConfig};
 use crate::ids::{BrokerId, ClientPhase, HostPort};
-use crate::kafka::proxy::ProxyEvent;
+use crate::judge::history::path_of;
+use crate::judge::{Input, Role, Settings, Tracker};
+use crate::kafka::proxy::{ConnectionSource, ProxyEvent};
 use crate::member::control::Control;
 
 /// The proxy of one application or group, and what it has seen.
@@ -84,7 +53,7 @@ impl Wire {
     /// Its history is written to the run's directory.
     pub(super) fn of_app(config: ProxyConfig, settings: Settings, folder: &Path, clock: &Clock) -> Result<Self, EngineError> {
         let name = config.group.clone();
-        Self::with(config, Role::App, settings, Some(&history::path_of(folder, &name)), clock).map_err(|error| no_proxy(&name, &error))
+        Self::with(config, Role::App, settings, Some(&path_of(folder, &name)), clock).map_err(|error| no_proxy(&name, &error))
     }
 
     fn with(config: ProxyConfig, role: Role, settings: Settings, history: Option<&Path>, clock: &Clock) -> io::Result<Self> {
@@ -160,6 +129,6 @@ impl BenchProxy {
 
     #[must_use]
     pub fn acknowledged(&self) -> u64 {
-        self.wire.tracker().instance(0).counts.acknowledged
+        self.wire.tracker().acknowledged_in_second(0)
     }
 }

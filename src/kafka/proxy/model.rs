@@ -19,6 +19,15 @@ use crate::ids::{BrokerId, GroupProtocol, LeaderEpoch, PartitionIndex, Precondit
 pub(crate) use crate::kafka::wire::batch_header::BatchHeader;
 use crate::kafka::wire::error::ErrorCode;
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ConnectionSource {
+    /// `None`: the clients of a group share their listeners.
+    pub(crate) instance: Option<u32>,
+    pub(crate) connection: u64,
+    pub(crate) node: BrokerId,
+    pub(crate) is_bootstrap: bool,
+}
+
 /// The run in which a user's program has a proxy. Called on the proxy's thread.
 pub(crate) trait ProxyOwner: std::fmt::Debug + Send + Sync {
     /// The namespace has denied a request. `what` is an API, with the resource if only that was denied.

@@ -9,11 +9,10 @@ use std::path::PathBuf;
 
 use jiff::Timestamp;
 
+use crate::clock::SECOND_US;
 use crate::record::error::{RecordError, Result};
 use crate::record::event::{GroupSecond, RunStarted};
 use crate::record::histogram::LatencyHistogram;
-
-const SECOND_US: i64 = 1_000_000;
 
 const HEADER: &str = "#[Histogram log format version 1.3]\n#Values are microseconds; Interval_Max is milliseconds.\n";
 const LEGEND: &str = "\"StartTimestamp\",\"Interval_Length\",\"Interval_Max\",\"Interval_Compressed_Histogram\"\n";

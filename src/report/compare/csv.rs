@@ -9,7 +9,7 @@ use csv::{Result, Writer};
 use crate::analyze::compare::results::{ComparisonFindings, Interval, Judgement, MetricFinding, VariantFinding};
 use crate::analyze::compare::runs::{MetricName, VariantRuns};
 use crate::analyze::compare::text::drift_tags;
-use crate::analyze::groups::model::code;
+use crate::judge::cause::code;
 
 /// `compare.csv`: statistics over each variant's runs.
 ///

@@ -1,8 +1,8 @@
 //! The rows of the headline that show throughput and latency. Each row covers one window.
 
 use super::HeadlineRow;
+use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::{Findings, Quantiles};
-use crate::analyze::incident::model::Diagnosis;
 use crate::analyze::load_test::model::{Backlog, Drained, LoadTest};
 use crate::analyze::metrics::traffic::{Traffic, WindowTraffic};
 use crate::digits::{bytes, counted, grouped};

@@ -7,9 +7,9 @@ use maud::{Markup, html};
 use super::inline_code::with_code;
 use super::table::{more, truncated};
 use crate::analyze::apps::model::{App, OffsetSample};
-use crate::analyze::apps::processes::Sample;
-use crate::analyze::incident::model::Diagnosis;
+use crate::analyze::diagnosis::Diagnosis;
 use crate::digits::{bytes, grouped};
+use crate::judge::processes::Sample;
 use crate::record::apps::Progress;
 use crate::report::headline::{Headline, HeadlineRow};
 
@@ -67,7 +67,7 @@ fn progress(app: &App) -> Markup {
 pub(crate) fn section(diagnosis: &Diagnosis) -> Markup {
     let readers: Vec<&App> = diagnosis.apps.iter().filter(|app| app.is_process() && !app.offsets.is_empty()).collect();
     let instances = diagnosis.apps.iter().flat_map(|app| {
-        let all = app.processes.iter().flat_map(|facts| &facts.samples);
+        let all = app.processes.samples.iter();
         all.map(|(instance, samples)| (format!("{}/{instance}", truncated(&app.name)), samples))
     });
     html! {

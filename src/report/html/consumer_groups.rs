@@ -7,9 +7,10 @@ use std::ops::Range;
 use maud::{Markup, html};
 
 use super::table::{more, truncated};
-use crate::analyze::groups::model::{ConsumerGroup, History, code, length_ms};
-use crate::analyze::incident::model::Diagnosis;
+use crate::analyze::diagnosis::Diagnosis;
+use crate::analyze::groups::model::{ConsumerGroup, History, length_ms};
 use crate::digits::grouped;
+use crate::judge::cause::code;
 use crate::record::groups::Sample;
 use crate::report::text::format::span_ms;
 use crate::report::text::table::fitted;

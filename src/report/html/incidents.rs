@@ -9,8 +9,10 @@ use maud::{Markup, html};
 use super::inline_code::with_code;
 use super::table::{more, truncated};
 use crate::analyze::incident::damage::model::Damage;
-use crate::analyze::incident::model::{Advice, Cause, Incident};
+use crate::analyze::incident::model::Incident;
+use crate::analyze::incident::parts::Advice;
 use crate::digits::grouped;
+use crate::judge::cause::Cause;
 use crate::report::text::format::{moment_ms, span_ms};
 
 /// Incidents on the first screen.

@@ -5,7 +5,7 @@ use super::format::{moment_ms, span_ms};
 use super::head::or_dash;
 use super::table::{Table, Titled, fitted};
 use crate::analyze::apps::model::{App, Timed};
-use crate::analyze::incident::model::Diagnosis;
+use crate::analyze::diagnosis::Diagnosis;
 use crate::digits::{bytes, counted, grouped};
 use crate::record::apps::Resumed;
 
@@ -25,9 +25,6 @@ pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, 
             *lost += &format!(" ({} reported as sent, but acknowledged by no broker)", grouped(unsent));
         }
         parts.push(match (audit.duplicated, audit.identical, audit.written_without_ack) {
-            (None, Some(records), _) | (None, None, Some(records)) if !app.has_history() => {
-                format!("up to {} duplicated", grouped(records))
-            }
             (None, Some(identical), _) => format!("duplicated unknown ({})", counted(identical as usize, "identical record")),
             (None, None, Some(written)) => format!("duplicated unknown ({} written without an acknowledgement)", grouped(written)),
             (duplicated, ..) => count(duplicated, "duplicated"),

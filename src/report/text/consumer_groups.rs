@@ -3,9 +3,10 @@
 use super::format::{moment_ms, span_ms};
 use super::head::or_dash;
 use super::table::{Table, Titled};
-use crate::analyze::groups::model::{ConsumerGroup, code, length_ms};
-use crate::analyze::incident::model::Diagnosis;
+use crate::analyze::diagnosis::Diagnosis;
+use crate::analyze::groups::model::{ConsumerGroup, length_ms};
 use crate::digits::grouped;
+use crate::judge::cause::code;
 use crate::record::files::{cell, millis};
 
 /// Maximum number of rebalances listed per group. `group-rebalances.csv` has them all.

@@ -1,6 +1,6 @@
 //! Formats values for people: short, with a unit, and with about three significant digits.
 
-use crate::analyze::layers::text::seconds;
+use crate::digits::seconds;
 
 /// A span given in milliseconds: `0`, `830 ms`, `9.24 s`, `13.2 s`, `125 s`.
 pub(crate) fn span_ms(ms: i64) -> String {

@@ -21,8 +21,8 @@ pub(crate) mod workers;
 
 use std::path::Path;
 
+use crate::analyze::diagnosis::Diagnosis;
 use crate::analyze::findings::Findings;
-use crate::analyze::incident::model::Diagnosis;
 use crate::record::event::RunStarted;
 use crate::report::sections::{SECTIONS, Section};
 use style::Style;

@@ -4,7 +4,7 @@ use super::DamageFinding;
 use super::model::DamageCause;
 use crate::analyze::Analysis;
 use crate::analyze::incident::advice::{Trial, change, entry, lowered, more_replicas, topic_path};
-use crate::analyze::incident::model::Advice;
+use crate::analyze::incident::parts::Advice;
 use crate::analyze::incident::{app_advice, group_advice};
 use crate::analyze::settings::{MAX_IN_FLIGHT, MIN_ISR, Settings, UNCLEAN_ELECTIONS};
 

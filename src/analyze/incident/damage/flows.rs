@@ -1,17 +1,21 @@
 //! Why a flow's guarantee is broken, where the history of its application shows that.
 
+use std::time::Duration;
+
 use super::DamageFinding;
 use super::model::{DamageCause, Harm};
 use crate::analyze::apps::model::App;
 use crate::analyze::effects::{AttributedFinding, Flow};
-use crate::model::thresholds::RESUME_TIME;
 use crate::record::effects::FindingKind;
+
+/// The timestamp of an input can be this far from the time at which it was read.
+const INPUT_TIME_ERROR: Duration = Duration::from_secs(5);
 
 /// One finding for each cause. Records whose cause the history does not show are left out.
 pub(super) fn findings(flow: &Flow, apps: &[App]) -> Vec<DamageFinding> {
     let mut all: Vec<DamageFinding> = Vec::new();
     for finding in flow.findings.iter().filter(|finding| finding.records.kind != FindingKind::Duplicated || flow.is_exactly_once) {
-        let mut own = apps.iter().filter(|app| app.has_history() && flow.apps.contains(&app.name));
+        let mut own = apps.iter().filter(|app| flow.apps.contains(&app.name));
         let Some((app, (kind, cause, why))) = own.find_map(|app| Some((app, explain(finding, app)?))) else { continue };
         match all.iter_mut().find(|known| known.cause == cause && known.group.as_ref() == Some(&app.name)) {
             Some(known) => known.records += finding.records.count,
@@ -31,7 +35,7 @@ pub(super) fn findings(flow: &Flow, apps: &[App]) -> Vec<DamageFinding> {
 
 fn explain(AttributedFinding { records, incident }: &AttributedFinding, app: &App) -> Option<(Harm, DamageCause, String)> {
     let (first_ms, last_ms) = records.first_ms.zip(records.last_ms).filter(|_| incident.is_some())?;
-    let margin_ms = RESUME_TIME.as_millis() as i64;
+    let margin_ms = INPUT_TIME_ERROR.as_millis() as i64;
     // Only the end of a process after the last of these inputs was sent can have lost or repeated all of them.
     let exit = app.exits.iter().find(|exit| exit.at_ms + margin_ms >= last_ms);
     let early = app.early_commits.iter().find(|waited| waited.start <= last_ms + margin_ms && first_ms <= waited.end);

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use crate::analyze::incident::model::Advice;
+use crate::analyze::incident::parts::Advice;
 
 /// What happened to the records, the worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]

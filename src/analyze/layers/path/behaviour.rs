@@ -2,15 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::time::Duration;
 
-use super::{Origin, OutageExplainer, OutageSegment, Reason, Why, push, reason};
-use crate::analyze::incident::model::Cause;
+use super::{OutageExplainer, push};
 use crate::analyze::outage::OutageInterval;
 use crate::ids::TopicName;
-use crate::model::thresholds::CATCH_UP_TIME;
+use crate::judge::cause::Cause;
+use crate::judge::segment::{Origin, OutageSegment, Reason, Why, reason};
 use crate::record::apps::{app_of_reader, owner_of};
 use crate::record::course::Subject;
 use crate::record::layer_events::Layer;
+
+/// To reach its next retry or commit. A shorter remainder of an outage keeps the cause of the part before it.
+const CATCH_UP_TIME: Duration = Duration::from_millis(2_500);
 
 const IDLE: Reason = reason(Cause::ApplicationStalled, Layer::Delivery, None, Why::Idle);
 
@@ -20,7 +24,6 @@ pub(crate) type Periods = Vec<(Range<i64>, Reason)>;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AppBehaviour {
     pub(crate) topics: BTreeSet<TopicName>,
-    pub(crate) has_history: bool,
     /// Periods that explain both reads and writes.
     pub(crate) common: Periods,
     pub(crate) of_writes: Periods,
@@ -88,7 +91,7 @@ impl OutageExplainer<'_> {
             for cut in inner.windows(2) {
                 let at_us = cut[0];
                 // A client that had already stopped does not wait for metadata.
-                let was_idle = behaviour.has_history && explained.last().is_some_and(|last: &OutageSegment| last.reason == IDLE);
+                let was_idle = explained.last().is_some_and(|last: &OutageSegment| last.reason == IDLE);
                 let is_fallback = is_fallback(segment.reason.why, interval.first_ok_us.is_some())
                     || (was_idle && segment.reason.why == Why::NotRefreshed);
                 let own = own.iter().find(|(during, _)| during.contains(&at_us));

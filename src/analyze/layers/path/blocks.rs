@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use super::failures::{self, DIRECTORY_REPORTED_US, FailureEvidence, ReplicaFailure};
-use super::{Origin, OutageExplainer, OutageSegment, Reason, Why, push, reason};
-use crate::analyze::incident::model::Cause;
+use super::{OutageExplainer, push};
 use crate::analyze::layers::index::PartitionKey;
 use crate::analyze::layers::log::LeaderAndIsr;
 use crate::analyze::settings::{MIN_ISR, REPLICA_LAG, REQUEST_TIMEOUT};
 use crate::ids::BrokerId;
+use crate::judge::cause::Cause;
+use crate::judge::segment::{Origin, OutageSegment, Reason, Why, reason};
 use crate::record::layer_events::Layer;
 
 struct PartitionHealth<'a> {

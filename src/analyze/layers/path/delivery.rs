@@ -1,13 +1,14 @@
 //! Explains time in which the client knew the partition's working leader, but records were still not acknowledged.
 
 use super::propagation::Update;
-use super::{Origin, Reason, UNOBSERVED, Walk, Why, reason};
-use crate::analyze::incident::model::Cause;
+use super::{UNOBSERVED, Walk};
 use crate::analyze::layers::clients::OUT_OF_ORDER;
 use crate::analyze::layers::log_ends::AppendProgress;
 use crate::analyze::layers::stuck;
-use crate::analyze::window::SECOND_US;
+use crate::clock::SECOND_US;
 use crate::ids::BrokerId;
+use crate::judge::cause::Cause;
+use crate::judge::segment::{Origin, Reason, Why, reason};
 use crate::kafka::wire::error::ErrorCode;
 use crate::record::layer_events::Layer;
 

@@ -3,14 +3,15 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use super::{Origin, OutageExplainer, Why};
-use crate::analyze::incident::model::Cause;
+use super::OutageExplainer;
 use crate::analyze::layers::Layers;
 use crate::analyze::layers::index::PartitionKey;
 use crate::analyze::layers::log::{ChangeKind, EventKind, PartitionChange};
 use crate::analyze::settings::{QUORUM_FETCH_TIMEOUT, REPLICA_LAG, Settings};
-use crate::analyze::window::SECOND_US;
+use crate::clock::SECOND_US;
 use crate::ids::BrokerId;
+use crate::judge::cause::Cause;
+use crate::judge::segment::{Origin, Why};
 use crate::record::step::StepLedger;
 
 /// A healthy majority elects a controller within this time plus two fetch timeouts.

@@ -3,15 +3,16 @@
 //! A producer learns of a new leader from a Metadata response or from the former leader's errors. A former leader that runs with stale
 //! metadata therefore delays it.
 
+use super::Walk;
 use super::delivery::{BACKOFF_US, rejection};
-use super::{Origin, OutageSegment, Reason, Walk, Why, reason};
-use crate::analyze::incident::model::Cause;
 use crate::analyze::layers::caches::Serving;
 use crate::analyze::layers::clients::{Discovery, OUT_OF_ORDER};
 use crate::analyze::layers::index::ProducerKey;
 use crate::analyze::layers::log::{ChangeKind, PartitionChange};
-use crate::analyze::window::SECOND_US;
+use crate::clock::SECOND_US;
 use crate::ids::BrokerId;
+use crate::judge::cause::Cause;
+use crate::judge::segment::{Origin, OutageSegment, Reason, Why, reason};
 use crate::record::layer_events::Layer;
 
 /// A broker that fetches a committed metadata record later than this is stale.

@@ -2,7 +2,7 @@
 
 use super::{EXHAUSTED, Evidence, FEW_IN_FLIGHT, OFTEN, from_to, percent};
 use crate::analyze::incident::advice::{entry, topic_path};
-use crate::analyze::incident::model::Advice;
+use crate::analyze::incident::parts::Advice;
 use crate::analyze::load_test::model::{Limit, LimitKind};
 use crate::analyze::load_test::observed::CpuTime;
 use crate::analyze::settings::{MAX_IN_FLIGHT, property};

@@ -4,7 +4,9 @@ use serde_json::json;
 
 use super::{assert_links_resolve, data, markup, page_with};
 use crate::analyze::Analysis;
-use crate::analyze::incident::model::{Advice, Cause, CauseSegment, Incident};
+use crate::analyze::incident::model::Incident;
+use crate::analyze::incident::parts::{Advice, CauseSegment};
+use crate::judge::cause::Cause;
 use crate::record::sample::scenarios::killed;
 use crate::report::html::{Content, page};
 

@@ -1,0 +1,31 @@
+//! Client bugs. Their codes are an interface: `run.json` holds them.
+
+use serde::Serialize;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum BugKind {
+    WrongLeader,
+    NoRefresh,
+    MetadataStorm,
+    EndlessRefresh,
+    NoReconnectBackoff,
+    NoRebootstrap,
+    RequestLoop,
+    EvictionLoop,
+    CommitRewind,
+    OffsetJump,
+    NoRetry,
+    FetchAfterCommit,
+    RebalanceLoop,
+    NoExit,
+    Leak,
+    Spin,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Bug {
+    pub(crate) bug: BugKind,
+    pub(crate) at_ms: i64,
+    pub(crate) evidence: String,
+}

@@ -1,0 +1,37 @@
+//! A member commits between the times that it loses its place in the group, unless a fault explains them.
+
+use super::Instance;
+use crate::clock::SECOND_US;
+use crate::record::apps::AppSecond;
+
+/// Fewer evictions can each have a cause of their own.
+const EVICTIONS_MIN: usize = 3;
+/// The responses that report one eviction can fall into neighbouring seconds.
+const SAME_EVICTION_SECONDS: i64 = 2;
+
+pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
+    let is_evicted = |one: &AppSecond| {
+        let is_rejected = |key: &String| key.ends_with(" UNKNOWN_MEMBER_ID") || key.ends_with(" FENCED_MEMBER_EPOCH");
+        one.counts.requests.contains_key("LeaveGroup") || one.counts.errors.keys().any(is_rejected)
+    };
+    let is_explained = |one: &&AppSecond| {
+        let changes_us = &instance.evidence.processes.changes_us;
+        let has_fault = instance.evidence.steps_us.iter().chain(changes_us).any(|at_us| at_us.div_euclid(SECOND_US) == one.second);
+        has_fault || one.counts.commits + one.counts.lost_connections + one.counts.injected_faults > 0
+    };
+    instance.seconds.split(is_explained).find_map(|period| {
+        // Until it joins again, every rejected request repeats one eviction.
+        let joins = |one: &&AppSecond| one.counts.requests.keys().any(|api| api == "JoinGroup" || api.ends_with("GroupHeartbeat"));
+        let memberships = period.chunk_by(|_, next| !joins(next));
+        let mut evictions: Vec<i64> = memberships.filter_map(|seconds| Some(seconds.iter().find(|one| is_evicted(one))?.second)).collect();
+        evictions.dedup_by(|next, first| *next - *first < SAME_EVICTION_SECONDS);
+        let (first, last) = evictions.first().zip(evictions.last()).filter(|_| evictions.len() >= EVICTIONS_MIN)?;
+        let text = format!(
+            "{} lost its place in the group {} times between {first} s and {last} s without a commit; a batch may take longer than its \
+             poll interval or session.",
+            instance.name,
+            evictions.len()
+        );
+        Some((*first, text))
+    })
+}

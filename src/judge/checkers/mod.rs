@@ -1,0 +1,173 @@
+//! The properties that a correct application has. Each file checks one, and has the thresholds that only it uses.
+
+pub(super) mod commit_rewind;
+pub(super) mod crash_loop;
+mod endless_refresh;
+mod eviction_loop;
+pub(super) mod fetch_after_commit;
+mod leak;
+pub(super) mod liveness;
+mod metadata_storm;
+mod no_exit;
+mod no_rebootstrap;
+mod no_reconnect_backoff;
+mod no_refresh;
+pub(super) mod no_retry;
+pub(super) mod offset_jump;
+mod rebalance_loop;
+mod request_loop;
+mod spin;
+#[cfg(test)]
+mod tests;
+mod wrong_leader;
+
+use std::ops::Range;
+
+use super::bug::{Bug, BugKind};
+use super::loops::{RequestLoop, by_instance};
+use super::processes::ProcessFacts;
+use super::{Ending, Tracker};
+use crate::clock::{Moment, SECOND_US};
+use crate::ids::{BrokerId, TopicPartition};
+use crate::judge::segment::OutageSegment;
+use crate::record::apps::{AppEvent, AppSecond};
+
+#[derive(Clone, Copy)]
+enum Checker {
+    /// Decides whether the application has recovered, when the run waits no longer.
+    Recovery(fn(&mut Tracker, Moment, Ending)),
+    /// Finds a bug in an instance's counts. Returns the second of its first violation, and the evidence.
+    Counts(BugKind, fn(&Instance<'_>) -> Option<(i64, String)>),
+    /// The tracker passes it single requests, and it emits an event that proves the bug. The function words that event of an
+    /// application in a second.
+    Requests(BugKind, fn(&str, i64, &AppEvent) -> Option<String>),
+}
+
+const CHECKERS: &[Checker] = &[
+    Checker::Recovery(crash_loop::conclude),
+    Checker::Recovery(Tracker::conclude_liveness),
+    Checker::Counts(BugKind::WrongLeader, wrong_leader::check),
+    Checker::Counts(BugKind::NoRefresh, no_refresh::check),
+    Checker::Counts(BugKind::MetadataStorm, metadata_storm::check),
+    Checker::Counts(BugKind::EndlessRefresh, endless_refresh::check),
+    Checker::Counts(BugKind::NoReconnectBackoff, no_reconnect_backoff::check),
+    Checker::Counts(BugKind::NoRebootstrap, no_rebootstrap::check),
+    Checker::Counts(BugKind::RequestLoop, request_loop::check),
+    Checker::Counts(BugKind::EvictionLoop, eviction_loop::check),
+    Checker::Counts(BugKind::RebalanceLoop, rebalance_loop::check),
+    Checker::Counts(BugKind::NoExit, no_exit::check),
+    Checker::Counts(BugKind::Leak, leak::check),
+    Checker::Counts(BugKind::Spin, spin::check),
+    Checker::Requests(BugKind::CommitRewind, commit_rewind::evidence),
+    Checker::Requests(BugKind::OffsetJump, offset_jump::evidence),
+    Checker::Requests(BugKind::NoRetry, no_retry::evidence),
+    Checker::Requests(BugKind::FetchAfterCommit, fetch_after_commit::evidence),
+];
+
+/// Requests for a partition to a broker that the instance knew not to be its leader.
+#[derive(Clone, Debug)]
+pub(crate) struct Misrouted {
+    pub(crate) instance: u32,
+    pub(crate) partition: TopicPartition,
+    pub(crate) node: BrokerId,
+    pub(crate) leader: BrokerId,
+    pub(crate) known_since_us: i64,
+    pub(crate) during: Range<i64>,
+    pub(crate) requests: u64,
+}
+
+/// A part of an outage.
+pub(crate) struct StallSegment {
+    /// `None` for a read outage, which belongs to no single instance.
+    pub(crate) instance: Option<u32>,
+    pub(crate) partition: String,
+    /// The start of the whole outage.
+    pub(crate) began_us: i64,
+    pub(crate) segment: OutageSegment,
+}
+
+pub(crate) struct BugEvidence<'a> {
+    pub(crate) app: &'a str,
+    /// The number of client IDs it uses. A framework such as Kafka Streams has several clients in one process.
+    pub(crate) clients: u64,
+    pub(crate) seconds: &'a [AppSecond],
+    pub(crate) misrouted: &'a [Misrouted],
+    pub(crate) stalls: &'a [StallSegment],
+    pub(crate) loops: &'a [RequestLoop],
+    /// When each step was requested.
+    pub(crate) steps_us: &'a [i64],
+    /// From the first step to the end of the load.
+    pub(crate) faults: Option<Range<i64>>,
+    pub(crate) processes: &'a ProcessFacts,
+}
+
+/// The first finding of each kind.
+pub(crate) fn of(evidence: &BugEvidence<'_>) -> Vec<Bug> {
+    // Skip the first second, which also includes the whole start-up.
+    let first = evidence.seconds.first().map(|one| one.second);
+    let by_instance = by_instance(evidence.seconds.iter().filter(|one| Some(one.second) != first));
+    let instance = |(index, seconds)| Instance { evidence, index, name: format!("`{}/{index}`", evidence.app), seconds };
+    let all: Vec<Instance<'_>> = by_instance.iter().map(|(index, seconds)| (*index, seconds.as_slice())).map(instance).collect();
+    let first_finding = |checker: &Checker| {
+        let Checker::Counts(kind, check) = checker else { return None };
+        all.iter().find_map(check).and_then(|(second, text)| bug(*kind, second, text))
+    };
+    CHECKERS.iter().filter_map(first_finding).collect()
+}
+
+/// The bug that one event proves.
+pub(crate) fn of_event(app: &str, at_us: i64, event: &AppEvent) -> Option<Bug> {
+    let second = at_us / SECOND_US;
+    CHECKERS.iter().find_map(|checker| {
+        let Checker::Requests(kind, evidence) = checker else { return None };
+        bug(*kind, second, evidence(app, second, event)?)
+    })
+}
+
+pub(super) fn conclude(tracker: &mut Tracker, now: Moment, steps: Ending) {
+    let ending = tracker.rules.ending(steps, now);
+    for checker in CHECKERS {
+        if let Checker::Recovery(conclude) = checker {
+            conclude(tracker, now, ending);
+        }
+    }
+}
+
+struct Instance<'a> {
+    evidence: &'a BugEvidence<'a>,
+    index: u32,
+    name: String,
+    seconds: &'a [&'a AppSecond],
+}
+
+fn bug(bug: BugKind, second: i64, evidence: String) -> Option<Bug> {
+    Some(Bug { bug, at_ms: second * 1_000, evidence })
+}
+
+fn has_errors(second: &AppSecond) -> bool {
+    !second.counts.errors.is_empty() || second.counts.lost_connections + second.counts.injected_faults > 0
+}
+
+impl<'a> Instance<'a> {
+    /// The whole seconds between two times.
+    fn within(&self, from_us: i64, until_us: i64) -> &'a [&'a AppSecond] {
+        let start = self.seconds.partition_point(|one| one.second * SECOND_US < from_us);
+        &self.seconds[start..self.seconds.partition_point(|one| (one.second + 1) * SECOND_US <= until_us).max(start)]
+    }
+
+    fn stalls(&self) -> impl Iterator<Item = &'a StallSegment> {
+        self.evidence.stalls.iter().filter(|stall| stall.instance.is_none_or(|instance| instance == self.index))
+    }
+
+    /// The longest run of seconds of a stall in which a condition holds.
+    fn longest(&self, stall: &StallSegment, holds: impl Fn(&AppSecond) -> bool) -> &'a [&'a AppSecond] {
+        self.within(stall.segment.from_us, stall.segment.until_us).split(|one| !holds(one)).max_by_key(|run| run.len()).unwrap_or_default()
+    }
+
+    /// The peak second of a flood. A single second does not count: a client sends its queued requests when it reconnects.
+    fn flood(&self, per_client: u64, count: fn(&AppSecond) -> u64) -> Option<&'a AppSecond> {
+        let limit = per_client * self.evidence.clients;
+        let lasting = self.seconds.split(|one| 2 * count(one) < limit).filter(|run| run.len() > 1);
+        lasting.flatten().copied().max_by_key(|one| count(one)).filter(|peak| count(peak) >= limit)
+    }
+}

@@ -1,0 +1,29 @@
+//! A client that can reach none of the brokers that it knows returns to its bootstrap servers.
+
+use std::time::Duration;
+
+use super::{Instance, StallSegment};
+use crate::judge::cause::Cause;
+use crate::judge::timing::FAILOVER_TIME;
+
+/// Until then, a client may wait for the brokers that it knows.
+const DISCONNECTED_FOR: Duration = FAILOVER_TIME;
+
+pub(super) fn check(instance: &Instance<'_>) -> Option<(i64, String)> {
+    let is_client_side = |stall: &&StallSegment| {
+        matches!(
+            stall.segment.reason.cause,
+            Cause::StaleClientMetadata | Cause::UnreachableLeader | Cause::ProtocolFault | Cause::StaleAddress | Cause::Unknown
+        )
+    };
+    instance.stalls().filter(is_client_side).find_map(|stall| {
+        let cut_off = instance.longest(stall, |one| one.established + one.counts.responses + one.counts.bootstrap_connections == 0);
+        let second = cut_off.first().filter(|_| cut_off.len() >= DISCONNECTED_FOR.as_secs() as usize)?.second;
+        let text = format!(
+            "{} had no connection to any broker for {} s from {second} s on, and did not try its bootstrap servers.",
+            instance.name,
+            cut_off.len()
+        );
+        Some((second, text))
+    })
+}

@@ -1,0 +1,74 @@
+//! A producer sends a record again at least once after a broker has rejected it with a retriable error.
+//!
+//! Clients may rebuild their batches, so a record is identified by its key and value.
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use crate::clock::Moment;
+use crate::digits::counted;
+use crate::kafka::proxy::{Body, Call, Content, Reply};
+use crate::kafka::wire::error::ErrorCode;
+use crate::record::apps::AppEvent;
+
+#[derive(Clone, Copy, Debug)]
+struct Rejection {
+    at: Moment,
+    instance: u32,
+    error: ErrorCode,
+}
+
+#[derive(Debug, Default)]
+pub(in crate::judge) struct Resends {
+    pending: FxHashMap<u64, Rejection>,
+}
+
+impl Resends {
+    pub(in crate::judge) fn request(&mut self, instance: u32, call: &Call) {
+        match &call.body {
+            Body::Produce(produce) => {
+                for record in &produce.resent {
+                    self.pending.remove(record);
+                }
+            }
+            Body::EndTransaction { commits: false, .. } => self.forget(instance),
+            _ => {}
+        }
+    }
+
+    pub(in crate::judge) fn response(&mut self, at: Moment, instance: u32, call: &Call, reply: &Reply) {
+        match (&call.body, &reply.content) {
+            (Body::Produce(produce), Content::Partitions(replies)) => {
+                let retried: FxHashSet<u64> = produce.resent.iter().copied().collect();
+                for (records, error) in replies.iter().filter_map(|one| Some((&one.rejected, one.error?))) {
+                    let first = records.iter().filter(|record| !retried.contains(record));
+                    self.pending.extend(first.map(|record| (*record, Rejection { at, instance, error })));
+                }
+            }
+            (_, Content::Metadata(topics)) if topics.iter().any(|topic| topic.error.is_some() || topic.lacks_leader()) => {
+                self.forget(instance);
+            }
+            _ => {}
+        }
+    }
+
+    /// The instance has a reason not to send them: it has ended or aborted, or may have used its retries on a broker that is down.
+    pub(in crate::judge) fn forget(&mut self, instance: u32) {
+        self.pending.retain(|_, rejection| rejection.instance != instance);
+    }
+
+    pub(in crate::judge) fn pending_since(&self) -> Option<Moment> {
+        self.pending.values().map(|rejection| rejection.at).min()
+    }
+
+    /// The records that were never sent again, dated to the first rejection.
+    pub(in crate::judge) fn take_dropped(&mut self) -> Option<(Moment, AppEvent)> {
+        let Rejection { at, instance, error } = *self.pending.values().min_by_key(|one| one.at)?;
+        Some((at, AppEvent::NotResent { instance, records: self.pending.drain().count() as u64, error: error.name() }))
+    }
+}
+
+pub(super) fn evidence(app: &str, second: i64, event: &AppEvent) -> Option<String> {
+    let AppEvent::NotResent { instance, records, error } = event else { return None };
+    let records = counted(*records as usize, "record");
+    Some(format!("`{app}/{instance}` never sent {records} again after the retriable error {error} at {second} s."))
+}

@@ -1,0 +1,150 @@
+//! The tracker's handling of groups: membership, commits, and the witness's polls.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use kafka_protocol::messages::ApiKey;
+
+use super::membership::Group;
+use super::reads::Committer;
+use super::timing::RESOLUTION;
+use super::tracker::{Tracker, instance_of};
+use crate::clock::Moment;
+use crate::ids::{GroupProtocol, TopicName};
+use crate::kafka::proxy::{Body, Call, Commit, Content, Reply};
+use crate::model::Feature;
+use crate::record::apps::AppEvent;
+use crate::record::groups::{GroupEvent, ProcessState};
+
+/// A commit within this time of the start of a rebalance is part of giving up partitions.
+const REVOCATION_TIME: Duration = Duration::from_secs(5);
+/// A write that is younger at a commit can belong to a later input.
+const UNACKNOWLEDGED_AT_COMMIT: Duration = RESOLUTION;
+
+const REBALANCE_IN_PROGRESS: i16 = 27;
+
+impl Tracker {
+    pub(super) fn begin_reading(&mut self, at: Moment, index: u32) {
+        let instance = instance_of(&mut self.instances, index);
+        if instance.is_running() && !std::mem::replace(&mut instance.is_reading, true) {
+            self.outbox.group(at, GroupEvent::Process { process: instance.process, member: index, state: ProcessState::Running });
+        }
+    }
+
+    pub(super) fn coordinator_request(&mut self, index: u32, call: &Call) {
+        let at = call.sent_at;
+        if call.api == ApiKey::JoinGroup as i16 {
+            self.instance(index).joining_since.get_or_insert(at);
+        }
+        if let Body::Commit(commit) = &call.body {
+            let is_routine = self.instance(index).commits_routinely(at);
+            self.reads.commit_sent(at, commit, is_routine);
+        }
+        let Body::Member(member) = &call.body else { return self.transaction_request(index, call) };
+        self.begin_reading(at, index);
+        member.topics.iter().for_each(|topic| self.reads.subscribe(topic));
+        let instance = instance_of(&mut self.instances, index);
+        if member.owned.is_some() {
+            instance.rebalancing_until = at;
+        }
+        if self.groups.has_new_epoch(member) {
+            self.outbox.event(at, AppEvent::Rebalance { instance: index, took_us: 0 });
+        }
+        if self.groups.request(at, instance.process, member, &mut self.outbox) && member.protocol == GroupProtocol::Consumer {
+            instance.reassigned(at, &mut self.outbox);
+        }
+        if call.api == ApiKey::JoinGroup as i16 {
+            self.reads.interrupt(index, None, at);
+        }
+    }
+
+    pub(super) fn coordinator_response(&mut self, at: Moment, index: u32, call: &Call, reply: &Reply, errors: &BTreeSet<i16>) {
+        let instance = instance_of(&mut self.instances, index);
+        // The response to a heartbeat that repeats the subscription repeats the assignment.
+        let is_repeated = matches!(&call.body, Body::Member(member) if member.epoch > Some(0) && !member.topics.is_empty());
+        if errors.contains(&REBALANCE_IN_PROGRESS) || (matches!(reply.content, Content::Assigned(None)) && !is_repeated) {
+            instance.rebalancing_until = at + REVOCATION_TIME;
+        }
+        match (&call.body, &reply.content) {
+            (Body::Commit(commit), _) => self.commit_response(at, index, commit, errors.is_empty()),
+            (Body::InitTransactions { .. } | Body::EndTransaction { .. }, _) if errors.is_empty() => {
+                self.transaction_response(at, index, &call.body);
+            }
+            (Body::Member(request), Content::Joined { member, generation }) => {
+                self.groups.joined(at, instance.process, &request.group, (member, *generation), &mut self.outbox);
+            }
+            (_, Content::Partitions(all)) if call.api == ApiKey::OffsetFetch as i16 => {
+                all.iter().for_each(|one| self.reads.looked_up(&one.partition, one.offset));
+            }
+            (request, Content::Assigned(partitions)) if errors.is_empty() && call.api == ApiKey::SyncGroup as i16 => {
+                let took = instance.joining_since.take().map_or(Duration::ZERO, |since| at.since(since));
+                self.outbox.event(at, AppEvent::Rebalance { instance: index, took_us: took.as_micros() as i64 });
+                if let (Body::Member(request), Some(partitions)) = (request, partitions)
+                    && self.groups.protocol_of(&request.group).is_some()
+                {
+                    self.groups.assign(at, instance.process, &request.member, partitions, &mut self.outbox);
+                    instance.reassigned(at, &mut self.outbox);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn commit_response(&mut self, at: Moment, index: u32, commit: &Commit, is_accepted: bool) {
+        self.groups.uses(&commit.group, None);
+        let instance = instance_of(&mut self.instances, index);
+        if !is_accepted {
+            instance.counts.failed_commits += 1;
+            self.reads.sample.commit_failures += u64::from(self.closed_at.is_none());
+            return self.reads.commit_failed(at, commit);
+        }
+        instance.counts.commits += 1;
+        self.reads.sample.commits += 1;
+        match &commit.transaction {
+            Some(id) => instance.pace.transaction(at, id).commits.push(commit.clone()),
+            None => self.committed(at, index, commit),
+        }
+    }
+
+    pub(super) fn committed(&mut self, at: Moment, index: u32, commit: &Commit) {
+        let protocol = self.groups.protocol_of(&commit.group);
+        // A subscription by pattern or by topology does not name its topics in a form that the proxy reads.
+        commit.offsets.iter().filter(|_| protocol.is_some()).for_each(|(partition, _)| self.reads.subscribe(&partition.topic));
+        let by = Committer { member: protocol.map(|_| index), is_routine: self.instance(index).commits_routinely(at) };
+        self.reads.commit_sent(at, commit, by.is_routine);
+        let has_advanced = self.reads.committed(at, commit, by, &mut self.outbox);
+        let instance = instance_of(&mut self.instances, index);
+        let waiting_since = instance.stalls(at).filter(|(.., is_sent)| *is_sent).map(|(_, since, _)| since).min();
+        if let Some(since) =
+            waiting_since.filter(|since| has_advanced && at.since(*since) >= UNACKNOWLEDGED_AT_COMMIT && commit.transaction.is_none())
+            && instance.committed_in_stall.replace(since) != Some(since)
+        {
+            self.outbox.event(at, AppEvent::CommittedUnacknowledged { instance: index, for_us: at.micros_from(since) });
+        }
+    }
+
+    pub(super) fn update_reads(&mut self, now: Moment) {
+        let exempt = self.reads.all.keys().map(|name| !self.is_input(name)).collect();
+        self.reads.tick(now, exempt, &mut self.outbox);
+        self.has_backlog = self.reads.has_work();
+        self.reads.sample_group(now, &mut self.outbox);
+    }
+
+    /// The topics whose leaders must be polled, and whether their last stable offsets matter.
+    pub(crate) fn polled_topics(&self) -> (Vec<TopicName>, bool) {
+        (self.reads.topics(), self.reads.reads_committed)
+    }
+
+    /// The main group first.
+    pub(crate) fn polled_groups(&self) -> Vec<Group> {
+        self.groups.all.clone()
+    }
+
+    pub(crate) fn has_used(&self, feature: Feature) -> bool {
+        match feature {
+            Feature::Group => !self.groups.all.is_empty(),
+            Feature::Subscription => self.groups.protocol().is_some(),
+            Feature::Transactions => self.instances.values().any(|instance| instance.transactional_id.is_some()),
+        }
+    }
+}

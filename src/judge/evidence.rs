@@ -1,0 +1,117 @@
+//! What the wire shows about the reason for a stall. Pure.
+
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use kafka_protocol::messages::ApiKey;
+
+use super::Role;
+use super::connection::Connection;
+use super::in_flight::Request;
+use super::timing::RESOLUTION;
+use super::tracker::Tracker;
+use crate::clock::Moment;
+use crate::ids::BrokerId;
+use crate::kafka::proxy::{Body, Call};
+use crate::kafka::wire::error::ErrorCode;
+use crate::kafka::wire::names::api_name;
+use crate::record::apps::{AppEvent, ConnectionProblem, ProcessState, Response, Stall};
+
+/// Errors from this long before a stall are shown with it.
+const ERRORS_BEFORE_STALL: Duration = Duration::from_secs(5);
+/// Bounds the events of a client that retries without a backoff.
+const PROBLEM_INTERVAL: Duration = RESOLUTION;
+/// A client that reconnects or authenticates within this time has no problem.
+const LASTING_PROBLEM: Duration = Duration::from_secs(2);
+/// A connection is in use if it has carried records within this time.
+const BUSY_CONNECTION: Duration = RESOLUTION;
+
+const RESPONSES_MAX: usize = 6;
+
+impl Tracker {
+    /// Attaches the most informative responses: errors around the start of the stall, then the latest successes.
+    pub(super) fn report_stall(&mut self, now: Moment, stall: Stall) {
+        if self.outbox.role != Role::App {
+            return;
+        }
+        let from = now - Duration::from_micros(stall.for_us.unsigned_abs()) - ERRORS_BEFORE_STALL;
+        let instances = self.instances.values().filter(|instance| stall.instance.is_none_or(|index| index == instance.index));
+        let mut responses: Vec<_> = instances.flat_map(|instance| &instance.responses).map(|(key, at)| (*at, *key)).collect();
+        responses.retain(|(at, (api, error))| *api != ApiKey::ApiVersions as i16 && (error.is_none() || *at >= from));
+        responses.sort_by_key(|(at, (_, error))| (error.is_none(), Reverse(*at)));
+        responses.truncate(RESPONSES_MAX);
+        responses.sort_unstable();
+        let response = |(at, (api, error)): (Moment, (i16, Option<i16>))| Response {
+            api: api_name(api),
+            error: error.map(|code| ErrorCode(code).name()),
+            ago_us: now.micros_from(at),
+        };
+        self.stalled_from = Some(self.stalled_from.map_or(from, |earlier| earlier.min(from)));
+        self.outbox.event(now, AppEvent::Stall(Box::new(Stall { responses: responses.into_iter().map(response).collect(), ..stall })));
+    }
+
+    /// An instance is about to be stopped. What it prints after that says nothing about its stall.
+    pub(super) fn note_output(&mut self, at: Moment, instance: u32, lines: Vec<String>, error: Option<(String, Moment)>) {
+        if let Some(from) = self.stalled_from {
+            let error = error.filter(|(_, logged_at)| *logged_at >= from).map(|(line, _)| line);
+            self.outbox.event(at, AppEvent::LastOutput { instance, lines, error });
+        }
+    }
+
+    pub(super) fn report_unanswered(&mut self, at: Moment, instance: u32, node: BrokerId, Request { api, due, .. }: Request) {
+        self.instance(instance).interrupt(at);
+        self.reads.profile.disturbed_at = at;
+        if self.state(instance) != ProcessState::Exited {
+            self.outbox.event(at, AppEvent::Unanswered { instance, api: api_name(api), node, for_us: at.micros_from(due) });
+        }
+    }
+
+    /// Reports the waits that have outlasted the run.
+    pub(super) fn report_open_waits(&mut self, now: Moment) {
+        let unanswered = |one: &mut Connection| Some((one.instance?, one.node, one.in_flight.take_unanswered(now)?));
+        for (index, node, request) in Vec::from_iter(self.connections.values_mut().filter_map(unanswered)) {
+            self.report_unanswered(now, index, node, request);
+        }
+        for index in Vec::from_iter(self.instances.keys().copied()) {
+            self.report_lost_coordinator(now, index);
+            self.end_lasting_problem(now, index, |_| true);
+        }
+    }
+
+    /// A request or a connection has just failed. Repetitions are reported once per [`PROBLEM_INTERVAL`].
+    pub(super) fn report_problem(&mut self, at: Moment, (instance, node): (u32, BrokerId), problem: ConnectionProblem) {
+        let reported_at = &mut self.instance(instance).problem_reported_at;
+        if at.since(*reported_at) >= PROBLEM_INTERVAL {
+            *reported_at = at;
+            self.outbox.event(at, AppEvent::Problem { instance, node, problem, for_us: 0 });
+        }
+    }
+
+    pub(super) fn end_lasting_problem(&mut self, at: Moment, instance: u32, is_over: impl Fn(&ConnectionProblem) -> bool) {
+        let ended = self.instance(instance).lasting_problem.take_if(|(.., problem)| is_over(problem));
+        if let Some((since, node, problem)) = ended.filter(|(since, ..)| at.since(*since) >= LASTING_PROBLEM) {
+            self.outbox.event(at, AppEvent::Problem { instance, node, problem, for_us: at.micros_from(since) });
+        }
+    }
+
+    /// Finds a connection that carried records until it began to authenticate again, after which the instance moved none.
+    pub(super) fn follow_authentication(&mut self, index: u32, connection: &mut Connection, call: &Call) {
+        let at = call.sent_at;
+        if matches!(call.body, Body::Produce(_) | Body::Fetch(_)) {
+            connection.used_at = at;
+            self.end_lasting_problem(at, index, |problem| *problem == ConnectionProblem::Reauthentication);
+        } else if call.api == ApiKey::SaslHandshake as i16 && at.since(connection.used_at) <= BUSY_CONNECTION {
+            self.instance(index).lasting_problem.get_or_insert((at, connection.node, ConnectionProblem::Reauthentication));
+        }
+    }
+
+    /// A broker closes the connection at a request whose version it does not support.
+    pub(super) fn check_version(&mut self, at: Moment, (index, node): (u32, BrokerId), Call { api, version, .. }: &Call) {
+        let supported = self.versions.get(&node).and_then(|all| all.iter().find(|(key, ..)| key == api));
+        if let Some(&(_, lowest, highest)) = supported.filter(|(_, lowest, highest)| !(lowest..=highest).contains(&version))
+            && *api != ApiKey::ApiVersions as i16
+        {
+            self.report_problem(at, (index, node), ConnectionProblem::UnsupportedVersion { api: *api, version: *version, lowest, highest });
+        }
+    }
+}

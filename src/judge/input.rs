@@ -1,0 +1,161 @@
+//! Everything that the tracker learns. A history is a list of these inputs with their times, so the names are an interface.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::clock::{Moment, as_micros};
+use crate::ids::{BrokerId, TopicId, TopicName, TopicPartition};
+use crate::kafka::admin::GroupView;
+use crate::kafka::proxy::{Call, ConnectionSource, ProxyEvent, Reply};
+use crate::model::RuleSpec;
+use crate::record::apps::{Exit, ProcessState, Resources};
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Input {
+    /// Always the first input.
+    Created(Box<Settings>),
+    /// The times of the run are fixed.
+    LoadStarted {
+        #[serde(with = "as_micros")]
+        start: Moment,
+        #[serde(with = "as_micros")]
+        steady: Moment,
+    },
+    Opened(ConnectionSource),
+    /// With the number of the connection.
+    Wire(u64, OnWire),
+    Leader(LeaderPoll),
+    /// The lowest and the highest version of each API that a broker supports.
+    Versions(BrokerId, Vec<(i16, i16, i16)>),
+    /// A poll of a group's coordinator.
+    Committed {
+        #[serde(with = "as_micros")]
+        requested_at: Moment,
+        group: String,
+        offsets: Vec<(TopicPartition, i64)>,
+    },
+    /// `found` is `None` if the coordinator did not respond.
+    Group {
+        #[serde(with = "as_micros")]
+        requested_at: Moment,
+        found: Option<(BrokerId, Option<GroupView>)>,
+    },
+    /// The number in this and the following inputs is that of the instance.
+    Process(u32, ProcessState),
+    /// The process still ran at the end of its grace period, and gets SIGKILL.
+    GraceExpired(u32, #[serde(with = "as_micros")] Duration),
+    Resources(u32, Resources),
+    /// A verifiable-client line has said whether a record was acknowledged.
+    Reported(u32, bool),
+    /// What an instance has printed before it is stopped.
+    Output {
+        instance: u32,
+        lines: Vec<String>,
+        error: Option<String>,
+        #[serde(with = "as_micros")]
+        error_at: Option<Moment>,
+    },
+    Exited(Exit),
+    /// A `scale` step has set the number of instances.
+    Resized(u32),
+    /// The action of the rule at this position is over.
+    Acted(usize, Result<(), String>),
+    /// Every helper that drives the applications has exited.
+    DriversFinished,
+    Tick,
+    /// This second of the run has ended.
+    Second {
+        second: i64,
+        is_refusing: bool,
+    },
+    /// The steps are over, and the run asks whether it should wait for the application.
+    Awaiting(Ending),
+    /// The run waits no longer.
+    Concluded(Ending),
+    /// The load has ended.
+    Closed,
+    /// The processes have ended. Only the last second follows.
+    Finished,
+}
+
+/// The parts of the plan that the tracker needs.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Settings {
+    pub(crate) name: String,
+    /// The time of this input, in microseconds since 1970.
+    pub(crate) unix_us: i64,
+    pub(crate) is_job: bool,
+    pub(crate) writes_irregularly: bool,
+    #[serde(with = "as_micros")]
+    pub(crate) grace: Duration,
+    /// Topics on which no work is expected of it.
+    pub(crate) ignored_topics: Vec<TopicName>,
+    /// `None` unless the application has rules, or is in a hunt.
+    pub(crate) rules: Option<Vec<RuleSpec>>,
+}
+
+/// See [`ProxyEvent`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum OnWire {
+    Request(Arc<Call>),
+    /// With the correlation ID and the size.
+    Response(i32, usize, Reply),
+    /// With the correlation ID.
+    Unanswered(i32),
+    Closed {
+        by_client: bool,
+    },
+    Injected(#[serde(with = "as_micros")] Duration),
+    /// The rule at this position has fired.
+    Fired(usize),
+    Violation(String),
+    TlsFailed(String),
+    AddressChanged,
+}
+
+/// One broker's view of the topics that the application reads.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct LeaderPoll {
+    /// A topic that does not exist has no partitions.
+    pub(crate) topics: Vec<(TopicName, Option<TopicId>, usize)>,
+    /// Of the partitions that it leads.
+    pub(crate) offsets: Vec<(TopicPartition, LogOffsets)>,
+}
+
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct LogOffsets {
+    pub(crate) start: Option<i64>,
+    pub(crate) last_stable: i64,
+    pub(crate) high_watermark: i64,
+}
+
+impl Input {
+    pub(crate) fn of(source: ConnectionSource, event: ProxyEvent<'_>) -> Self {
+        let observed = match event {
+            ProxyEvent::Opened => return Self::Opened(source),
+            ProxyEvent::Request(call) => OnWire::Request(Arc::new(call.clone())),
+            ProxyEvent::Response { call, reply, bytes } => OnWire::Response(call.correlation_id, bytes, reply.clone()),
+            ProxyEvent::Unanswered(call) => OnWire::Unanswered(call.correlation_id),
+            ProxyEvent::Closed { by_client } => OnWire::Closed { by_client },
+            ProxyEvent::Injected(lasts) => OnWire::Injected(lasts),
+            ProxyEvent::Fired { rule, .. } => OnWire::Fired(rule),
+            ProxyEvent::Violation(detail) => OnWire::Violation(detail.to_owned()),
+            ProxyEvent::TlsFailed(detail) => OnWire::TlsFailed(detail.to_owned()),
+            ProxyEvent::AddressChanged => OnWire::AddressChanged,
+        };
+        Self::Wire(source.connection, observed)
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Ending {
+    #[serde(with = "as_micros")]
+    pub(crate) steps_ended: Moment,
+    /// The end of the plan's recovery phase.
+    #[serde(with = "as_micros")]
+    pub(crate) planned: Moment,
+}

@@ -1,0 +1,211 @@
+//! The groups that an application uses, their members and who owns each partition, as the events of a consumer group. Pure.
+//!
+//! Of several groups, the first one that it joins gives the generations and the coordinator's view.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::outbox::Outbox;
+use super::timing::SESSION_TIMEOUT;
+use crate::clock::Moment;
+use crate::ids::{BrokerId, GroupProtocol, TopicPartition};
+use crate::kafka::admin::GroupView;
+use crate::kafka::proxy::Membership;
+use crate::record::apps::GroupUse;
+use crate::record::groups::{CoordinatorView, GroupEvent};
+
+const GROUPS_MAX: usize = 20;
+const MEMBERS_MAX: usize = 10_000;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Group {
+    pub(crate) id: String,
+    /// `None`: the application only commits to it.
+    pub(crate) protocol: Option<GroupProtocol>,
+}
+
+#[derive(Debug)]
+struct Member {
+    process: usize,
+    /// `None`: it has left.
+    seen_at: Option<Moment>,
+    epoch: i32,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Groups {
+    /// The main group first.
+    pub(super) all: Vec<Group>,
+    is_static: bool,
+    session_timeout: Option<Duration>,
+    pub(super) rebalance_timeout: Duration,
+    /// By member ID.
+    members: BTreeMap<String, Member>,
+    /// The process and the member ID.
+    owners: BTreeMap<TopicPartition, (usize, String)>,
+    generation: Option<i32>,
+    view: Option<CoordinatorView>,
+    polled_at: Option<Moment>,
+    has_other_members: bool,
+}
+
+impl Groups {
+    pub(super) fn uses(&mut self, id: &str, protocol: Option<GroupProtocol>) {
+        match self.all.iter().position(|group| group.id == id) {
+            Some(at) if protocol.is_some() && self.all[at].protocol.is_none() => self.all[at].protocol = protocol,
+            None if self.all.len() < GROUPS_MAX => self.all.push(Group { id: id.to_owned(), protocol }),
+            _ => return,
+        }
+        self.all.sort_by_key(|group| group.protocol.is_none());
+    }
+
+    pub(super) fn protocol_of(&self, id: &str) -> Option<GroupProtocol> {
+        self.all.iter().find(|group| group.id == id)?.protocol
+    }
+
+    pub(super) fn protocol(&self) -> Option<GroupProtocol> {
+        self.all.first()?.protocol
+    }
+
+    pub(super) fn session_timeout(&self) -> Option<Duration> {
+        self.session_timeout.or(self.protocol().map(|_| SESSION_TIMEOUT))
+    }
+
+    pub(super) fn describe(&self, reads_committed: bool) -> GroupUse {
+        GroupUse {
+            id: self.all.first().map(|group| group.id.clone()),
+            protocol: self.protocol(),
+            is_static: self.is_static,
+            reads_committed,
+            session_timeout_ms: self.session_timeout.map(|timeout| timeout.as_millis() as u64),
+        }
+    }
+
+    /// Whether a member outside the application may own the partition.
+    pub(super) fn is_of_others(&self, partition: &TopicPartition) -> bool {
+        self.has_other_members && !self.owners.contains_key(partition)
+    }
+
+    /// In the protocols without JoinGroup, a member has been through a rebalance when its heartbeat has a new epoch.
+    pub(super) fn has_new_epoch(&self, request: &Membership) -> bool {
+        request.epoch > Some(self.members.get(&request.member).map_or(0, |member| member.epoch))
+    }
+
+    /// Returns whether the member has given up a partition.
+    pub(super) fn request(&mut self, at: Moment, process: usize, request: &Membership, outbox: &mut Outbox) -> bool {
+        // The SyncGroup and LeaveGroup requests of other kinds of groups look the same.
+        if request.protocol == GroupProtocol::Classic && request.session_timeout.is_none() && self.protocol_of(&request.group).is_none() {
+            return false;
+        }
+        self.uses(&request.group, Some(request.protocol));
+        self.is_static |= request.is_static;
+        self.session_timeout = self.session_timeout.max(request.session_timeout);
+        self.rebalance_timeout = self.rebalance_timeout.max(request.rebalance_timeout.unwrap_or_default());
+        self.note_member(&request.member, process, (!request.is_leaving).then_some(at));
+        if let Some(epoch) = request.epoch.filter(|epoch| *epoch > 0) {
+            self.members.get_mut(&request.member).into_iter().for_each(|member| member.epoch = epoch);
+            self.generation(at, process, &request.group, epoch, outbox);
+        }
+        if request.is_leaving {
+            outbox.group(at, GroupEvent::Left { process });
+        }
+        let owned = if request.is_leaving { Some(&[][..]) } else { request.owned.as_deref() };
+        owned.is_some_and(|owned| self.assign(at, process, &request.member, owned, outbox))
+    }
+
+    pub(super) fn joined(&mut self, at: Moment, process: usize, group: &str, (member, generation): (&str, i32), outbox: &mut Outbox) {
+        self.note_member(member, process, Some(at));
+        if generation > 0 {
+            self.generation(at, process, group, generation, outbox);
+        }
+    }
+
+    fn note_member(&mut self, id: &str, process: usize, seen_at: Option<Moment>) {
+        if self.members.len() >= MEMBERS_MAX {
+            self.members.retain(|_, member| member.seen_at.is_some());
+        }
+        if !id.is_empty() && self.members.len() < MEMBERS_MAX {
+            let epoch = self.members.get(id).map_or(0, |member| member.epoch);
+            self.members.insert(id.to_owned(), Member { process, seen_at, epoch });
+        }
+    }
+
+    fn generation(&mut self, at: Moment, process: usize, group: &str, generation: i32, outbox: &mut Outbox) {
+        if self.all.first().is_some_and(|main| main.id == group) && self.generation < Some(generation) {
+            self.generation = Some(generation);
+            outbox.group(at, GroupEvent::Joined { process, generation });
+        }
+    }
+
+    /// The member now owns exactly these partitions. Returns whether it has given up any.
+    pub(super) fn assign(&mut self, at: Moment, process: usize, member: &str, owned: &[TopicPartition], outbox: &mut Outbox) -> bool {
+        let owned: BTreeSet<&TopicPartition> = owned.iter().collect();
+        // A member that was expelled returns under another ID, without having given up anything.
+        let is_lost = |name, (owner, id): &(usize, String)| *owner == process && (id == member) != owned.contains(name);
+        let revoked: Vec<TopicPartition> =
+            self.owners.iter().filter(|(name, owner)| is_lost(*name, owner)).map(|(name, _)| name.clone()).collect();
+        revoked.iter().for_each(|name| _ = self.owners.remove(name));
+        let is_new = |name: &&TopicPartition| self.owners.get(*name).is_none_or(|(owner, _)| *owner != process);
+        let assigned: Vec<TopicPartition> = owned.into_iter().filter(is_new).cloned().collect();
+        self.owners.extend(assigned.iter().map(|name| (name.clone(), (process, member.to_owned()))));
+        let has_revoked = !revoked.is_empty();
+        if has_revoked {
+            outbox.group(at, GroupEvent::Revoked { process, partitions: revoked });
+        }
+        if !assigned.is_empty() {
+            outbox.group(at, GroupEvent::Assigned { process, partitions: assigned });
+        }
+        has_revoked
+    }
+
+    /// If the protocol shows no assignment, the instance that fetches a partition owns it. If several fetch it, the first one does.
+    pub(super) fn fetches(
+        &mut self,
+        at: Moment,
+        process: usize,
+        name: &TopicPartition,
+        is_up: impl Fn(usize) -> bool,
+        outbox: &mut Outbox,
+    ) {
+        let former = self.owners.get(name).map(|(owner, _)| *owner);
+        let takes_over = match self.protocol() {
+            Some(GroupProtocol::Classic | GroupProtocol::Consumer) => false,
+            Some(GroupProtocol::Streams) => former != Some(process),
+            Some(GroupProtocol::Share) | None => former.is_none_or(|former| former != process && !is_up(former)),
+        };
+        if takes_over {
+            if let Some(former) = former.filter(|former| is_up(*former)) {
+                outbox.group(at, GroupEvent::Revoked { process: former, partitions: vec![name.clone()] });
+            }
+            self.owners.insert(name.clone(), (process, String::new()));
+            outbox.group(at, GroupEvent::Assigned { process, partitions: vec![name.clone()] });
+        }
+    }
+
+    /// `None`: the coordinator does not respond. Streams and share groups are not described, so their members are those on the wire.
+    pub(super) fn observe(
+        &mut self,
+        (requested_at, at): (Moment, Moment),
+        found: Option<(BrokerId, Option<GroupView>)>,
+        outbox: &mut Outbox,
+    ) {
+        let view = found.map(|(node, described)| {
+            let GroupView { state, epoch, members } = described.unwrap_or_else(|| self.view_from_wire(at));
+            let known: Vec<usize> = members.keys().filter_map(|id| Some(self.members.get(id)?.process)).collect();
+            if state == "Stable" || members.is_empty() {
+                self.has_other_members = known.len() < members.len();
+            }
+            CoordinatorView { node, state, epoch, processes: BTreeSet::from_iter(known).into_iter().collect() }
+        });
+        let for_us = at.micros_from(self.polled_at.replace(requested_at).unwrap_or(requested_at));
+        if view != self.view {
+            self.view.clone_from(&view);
+            outbox.group(at, GroupEvent::Coordinator { for_us, view });
+        }
+    }
+
+    fn view_from_wire(&self, now: Moment) -> GroupView {
+        let listed = self.members.iter().filter(|(_, member)| member.seen_at.is_some_and(|at| now.since(at) < SESSION_TIMEOUT));
+        GroupView { state: "Stable".to_owned(), epoch: None, members: listed.map(|(id, _)| (id.clone(), String::new())).collect() }
+    }
+}

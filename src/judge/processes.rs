@@ -1,0 +1,86 @@
+//! What an application's processes did: their use of resources, their starts and ends, and their rebalances.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use crate::record::apps::{AppEvent, Resources};
+
+/// With fewer samples of a working process, its usual use of resources is unknown.
+const BASELINE_SAMPLES: usize = 3;
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Sample {
+    pub(crate) at_us: i64,
+    pub(crate) used: Resources,
+    /// Of one core, since the previous sample of the process.
+    pub(crate) cpu_percent: Option<u64>,
+    /// To brokers. `None` before the instance's first whole second.
+    pub(crate) connections: Option<u64>,
+    /// It has written, fetched or committed in the last whole second.
+    pub(crate) has_worked: bool,
+}
+
+/// SIGKILL at the end of a grace period.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Kill {
+    pub(crate) at_us: i64,
+    pub(crate) instance: u32,
+    pub(crate) grace_us: i64,
+    pub(crate) is_at_end: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ProcessFacts {
+    /// By instance, until the end of the load. The first sample of each process has no CPU share.
+    pub(crate) samples: BTreeMap<u32, Vec<Sample>>,
+    /// By instance: its connections in the last whole second, and whether it worked in it.
+    last_seconds: BTreeMap<u32, (u64, bool)>,
+    /// The last sample of each process that is running.
+    previous: BTreeMap<u32, Sample>,
+    pub(crate) kills: Vec<Kill>,
+    /// When a process started, was signalled or ended, or a rule fired.
+    pub(crate) changes_us: Vec<i64>,
+    pub(crate) rebalances_us: Vec<i64>,
+    /// The end of the load.
+    pub(crate) end_us: Option<i64>,
+}
+
+impl ProcessFacts {
+    pub(crate) fn fold(&mut self, at_us: i64, event: &AppEvent, end_us: Option<i64>) {
+        self.end_us = end_us;
+        match *event {
+            AppEvent::GraceExpired { instance, grace_us, is_at_end } => self.kills.push(Kill { at_us, instance, grace_us, is_at_end }),
+            _ if end_us.is_some() => {}
+            AppEvent::Resources { instance, used } => {
+                let previous = self.previous.get(&instance).filter(|previous| previous.at_us < at_us);
+                let cpu_percent = previous.map(|one| 100 * used.cpu_us.saturating_sub(one.used.cpu_us) / at_us.abs_diff(one.at_us));
+                let (connections, has_worked) = self.last_seconds.get(&instance).copied().unzip();
+                let sample = Sample { at_us, used, cpu_percent, connections, has_worked: has_worked == Some(true) };
+                self.previous.insert(instance, sample);
+                self.samples.entry(instance).or_default().push(sample);
+            }
+            AppEvent::Second(ref second) => {
+                let moved = second.counts.acknowledged + second.counts.sent_without_acks + second.counts.fetched + second.counts.commits;
+                self.last_seconds.insert(second.instance, (second.established, moved > 0));
+            }
+            AppEvent::Exit(ref exit) => {
+                self.previous.remove(&exit.instance);
+                self.changes_us.push(at_us);
+            }
+            AppEvent::Process { .. } | AppEvent::Fired(_) => self.changes_us.push(at_us),
+            AppEvent::Rebalance { .. } => self.rebalances_us.push(at_us),
+            _ => {}
+        }
+    }
+
+    /// The samples of the process that ran when the faults began: from its first work until then, and from then on. `None` if it had
+    /// hardly begun to work.
+    pub(crate) fn around_faults(&self, instance: u32, faults: &Range<i64>) -> Option<(&[Sample], &[Sample])> {
+        let samples = self.samples.get(&instance)?;
+        let (before, after) = samples.split_at(samples.partition_point(|one| one.at_us < faults.start));
+        let is_first = |one: &Sample| one.cpu_percent.is_none();
+        let before = before.rsplit(is_first).next()?;
+        let before = &before[before.iter().position(|one| one.has_worked)?..];
+        Some((before, after.split(is_first).next()?)).filter(|_| before.len() >= BASELINE_SAMPLES)
+    }
+}

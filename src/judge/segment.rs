@@ -1,0 +1,131 @@
+//! A part of an outage, with the observed reason for it.
+
+use super::cause::Cause;
+use crate::ids::BrokerId;
+use crate::record::layer_events::Layer;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Why {
+    /// The broker was fenced afterwards.
+    Fenced,
+    /// The broker was down, and came back or the run ended before it was fenced.
+    NotFenced,
+    NoController,
+    NoZooKeeper,
+    /// A new controller in ZooKeeper mode first removes a failed leader, and then elects another.
+    Electing,
+    NoLeader,
+    /// The topic was deleted.
+    Gone,
+    BelowMinIsr,
+    /// The leader removed the follower from the ISR afterwards, or its high watermark did not advance.
+    NotReplicated,
+    LogDirectory,
+    /// The broker ran, but did not respond to the probes either.
+    Unresponsive,
+    Uncommitted,
+    /// The former leader had not applied the change.
+    StaleLeader,
+    /// Another broker had not applied the change.
+    NotApplied,
+    NotRefreshed,
+    /// The client refreshed its metadata only after a request timed out.
+    RefreshedOnTimeout,
+    /// A Metadata request or a new connection got no response.
+    Unanswered,
+    /// Earlier batches were still in flight to the former leader.
+    InFlight,
+    /// The leader was taking over the partition.
+    TakingOver,
+    Rejected(i16),
+    /// The client's own request timeout ended the connection.
+    TimedOut,
+    NotReached,
+    /// Acknowledgements kept arriving, but late.
+    Late,
+    /// The client does not report which leader it uses.
+    Unreported,
+    Injected,
+    Rebalancing,
+    /// The process that had been reading the partition exited or was paused.
+    ProcessDown,
+    /// An application sent requests of this API in a loop.
+    Loop(i16),
+    /// Its request of this API had no response.
+    NoResponse(i16),
+    /// Its requests of this API kept failing with this code.
+    Repeats(i16, i16),
+    /// It did nothing more after a request of this API had failed with this code.
+    StoppedAfter(i16, i16),
+    InTransaction,
+    /// It had lost its transaction coordinator.
+    NoCoordinator,
+    /// The same, after another broker must have taken over.
+    FormerCoordinator,
+    /// The writing process had ended, or was paused or starting.
+    WriterDown,
+    UnsupportedVersion {
+        api: i16,
+        version: i16,
+        lowest: i16,
+        highest: i16,
+    },
+    TlsFailed,
+    /// With the error code.
+    NotAuthenticated(i16),
+    Reauthenticating,
+    OldAddress,
+    /// The analysis of its consumer group gives the cause.
+    OfGroup,
+    /// It could reach the cluster, but made no progress.
+    Idle,
+    Unobserved,
+}
+
+/// The event that a segment goes back to. It decides which incident the segment belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Origin {
+    pub(crate) node: Option<BrokerId>,
+    pub(crate) time_us: i64,
+    /// The node or its disk failed outright, which no step on another node can bring about.
+    pub(crate) is_local: bool,
+}
+
+impl Origin {
+    pub(crate) fn at(node: Option<BrokerId>, time_us: i64) -> Self {
+        Self { node, time_us, is_local: false }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Reason {
+    pub(crate) cause: Cause,
+    pub(crate) layer: Layer,
+    pub(crate) node: Option<BrokerId>,
+    pub(crate) why: Why,
+}
+
+pub(crate) const fn reason(cause: Cause, layer: Layer, node: Option<BrokerId>, why: Why) -> Reason {
+    Reason { cause, layer, node, why }
+}
+
+/// An interval with one reason.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct OutageSegment {
+    pub(crate) reason: Reason,
+    pub(crate) origin: Origin,
+    pub(crate) from_us: i64,
+    pub(crate) until_us: i64,
+}
+
+impl OutageSegment {
+    pub(crate) fn for_us(&self) -> i64 {
+        self.until_us - self.from_us
+    }
+
+    /// The part of it between two times.
+    pub(crate) fn clipped(self, from_us: i64, until_us: i64) -> Option<Self> {
+        Some(Self { from_us: self.from_us.max(from_us), until_us: self.until_us.min(until_us), ..self })
+            .filter(|clipped| clipped.for_us() > 0)
+    }
+}

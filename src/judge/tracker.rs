@@ -1,0 +1,447 @@
+//! Applies each input to the facts about one application or group. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use kafka_protocol::messages::ApiKey;
+use rustc_hash::FxHashMap;
+
+use super::checkers::crash_loop::Restarts;
+use super::checkers::fetch_after_commit::Refetches;
+use super::checkers::liveness::Liveness;
+use super::checkers::no_retry::Resends;
+use super::connection::Connection;
+use super::history::History;
+use super::input::{Input, Settings};
+use super::instance::{Instance, KnownLeader};
+use super::membership::Groups;
+use super::outbox::{Outbox, Role, absolute_us};
+use super::reads::{FetchedPartition, Reads};
+use super::rules::Rules;
+use super::seconds::WireMetrics;
+use super::timing::RESPONSE_TIME;
+use super::transactions::{Transactions, is_for_transaction_coordinator};
+use crate::audit::apps::AppClaims;
+use crate::audit::service::GroupService;
+use crate::clock::Moment;
+use crate::ids::{BrokerId, ProducerIndex, TopicPartition};
+use crate::kafka::proxy::{Body, Call, Content, Fetch, PartitionReply, Produce, Reply, TopicMetadata};
+use crate::kafka::wire::error::ErrorCode;
+use crate::kafka::wire::names::api_name;
+use crate::record::apps::{AppEvent, Capped, ConnectionProblem};
+use crate::record::event::{Event, UNKNOWN_REASON};
+
+/// A routine error for a transaction that closely follows another.
+const CONCURRENT_TRANSACTIONS: i16 = 51;
+
+#[derive(Debug)]
+pub(crate) struct Tracker {
+    pub(crate) outbox: Outbox,
+    /// `None` for a group, whose engine has its own audit.
+    pub(crate) claims: Option<AppClaims>,
+    pub(super) instances: BTreeMap<u32, Instance>,
+    pub(super) connections: FxHashMap<u64, Connection>,
+    pub(super) reads: Reads,
+    pub(super) groups: Groups,
+    pub(super) transactions: Transactions,
+    pub(super) settings: Settings,
+    /// See [`Input::Versions`].
+    pub(super) versions: BTreeMap<BrokerId, Vec<(i16, i16, i16)>>,
+    /// The longest ones in its requests.
+    pub(super) request_timeout: Duration,
+    pub(super) transaction_timeout: Duration,
+    pub(super) have_drivers_finished: bool,
+    /// Records waited for it at the last tick.
+    pub(super) has_backlog: bool,
+    /// Shortly before the start of its first stall that never ended.
+    pub(super) stalled_from: Option<Moment>,
+    pub(super) liveness: Liveness,
+    pub(super) rules: Rules,
+    pub(super) resends: Resends,
+    pub(super) refetches: Refetches,
+    pub(super) restarts: Restarts,
+    pub(super) metrics: WireMetrics,
+    /// The end of the load.
+    pub(super) closed_at: Option<Moment>,
+    /// Offset that converts a `Moment` to microseconds since the Unix epoch.
+    epoch_us: i64,
+    pub(crate) history: History,
+    pub(crate) service: GroupService,
+}
+
+pub(super) fn instance_of(instances: &mut BTreeMap<u32, Instance>, index: u32) -> &mut Instance {
+    instances.entry(index).or_insert_with(|| Instance::new(index))
+}
+
+impl Tracker {
+    pub(crate) fn new(settings: Settings, role: Role, now: Moment, is_recorded: bool) -> Self {
+        let epoch_us = settings.unix_us - absolute_us(now);
+        let mut this = Self {
+            outbox: Outbox::new(&settings.name, role, now),
+            claims: (role == Role::App).then(AppClaims::default),
+            instances: BTreeMap::new(),
+            connections: FxHashMap::default(),
+            reads: Reads::default(),
+            groups: Groups::default(),
+            transactions: Transactions::default(),
+            settings: Settings::default(),
+            versions: BTreeMap::new(),
+            request_timeout: Duration::ZERO,
+            transaction_timeout: Duration::ZERO,
+            have_drivers_finished: false,
+            has_backlog: false,
+            stalled_from: None,
+            liveness: Liveness::default(),
+            rules: Rules::default(),
+            resends: Resends::default(),
+            refetches: Refetches::default(),
+            restarts: Restarts::default(),
+            metrics: WireMetrics::default(),
+            closed_at: None,
+            epoch_us,
+            history: History::new(is_recorded),
+            service: GroupService::default(),
+        };
+        this.apply(now, Input::Created(Box::new(settings)));
+        this
+    }
+
+    pub(super) fn instance(&mut self, index: u32) -> &mut Instance {
+        instance_of(&mut self.instances, index)
+    }
+
+    pub(super) fn running(&self) -> impl Iterator<Item = &Instance> {
+        self.instances.values().filter(|instance| instance.is_running())
+    }
+
+    pub(super) fn has_process(&self) -> bool {
+        self.running().next().is_some()
+    }
+
+    pub(crate) fn awaited_until(&self) -> Option<Moment> {
+        self.liveness.awaited_until
+    }
+
+    /// The only way to change the tracker, so that its history is complete.
+    pub(crate) fn apply(&mut self, at: Moment, input: Input) {
+        match &input {
+            Input::Created(settings) => {
+                self.settings = Settings::clone(settings);
+                self.follow_rules(at);
+            }
+            Input::LoadStarted { start, steady } => self.outbox.times = Some((*start, *steady)),
+            Input::Opened(source) => self.opened(at, *source),
+            Input::Wire(connection, observed) => self.observe(at, *connection, observed),
+            Input::Leader(poll) => self.reads.observe_leader(at, poll, &mut self.outbox),
+            Input::Committed { requested_at, group, offsets } => {
+                self.reads.observe_committed(*requested_at..at, group, offsets, &mut self.outbox);
+            }
+            Input::Group { requested_at, found } => self.groups.observe((*requested_at, at), found.clone(), &mut self.outbox),
+            Input::Process(instance, state) => self.set_state(at, *instance, *state),
+            Input::Reported(instance, is_acknowledged) => self.reported(*instance, *is_acknowledged),
+            Input::Output { instance, lines, error, error_at } => {
+                self.note_output(at, *instance, lines.clone(), error.clone().zip(*error_at));
+            }
+            Input::Exited(exit) => self.exited(at, exit.clone()),
+            Input::Resized(size) => self.resized(at, *size),
+            Input::Acted(rule, outcome) => self.acted(at, *rule, outcome.clone()),
+            Input::Tick => self.tick(at),
+            Input::Second { second, is_refusing } => self.service = self.take_second(*second, at, *is_refusing),
+            Input::Awaiting(ending) => self.await_recovery(at, *ending),
+            Input::Concluded(ending) => super::checkers::conclude(self, at, *ending),
+            Input::Closed => self.close(at),
+            Input::Finished => self.finish(at),
+            Input::Versions(node, versions) => _ = self.versions.insert(*node, versions.clone()),
+            Input::GraceExpired(instance, grace) => {
+                let (grace_us, is_at_end) = (grace.as_micros() as i64, self.closed_at.is_some());
+                self.outbox.event(at, AppEvent::GraceExpired { instance: *instance, grace_us, is_at_end });
+            }
+            Input::Resources(instance, used) => self.outbox.event(at, AppEvent::Resources { instance: *instance, used: *used }),
+            Input::DriversFinished => self.drivers_finished(),
+        }
+        self.history.push(at, input);
+    }
+
+    pub(super) fn request(&mut self, index: u32, connection: &mut Connection, call: &Call) {
+        let at = call.sent_at;
+        self.metrics.count_request(index, call.api);
+        connection.in_flight.sent(call, self.groups.rebalance_timeout);
+        match &call.body {
+            Body::ApiVersions(software) => self.client(at, connection, software.as_ref()),
+            Body::Metadata(_) => {
+                let counts = &mut self.instance(index).counts;
+                counts.metadata_requests += 1;
+                counts.metadata_request_bytes += call.bytes as u64;
+            }
+            Body::Produce(produce) => self.produce(at, index, connection, produce),
+            Body::Fetch(fetch) => self.fetch(at, index, connection, fetch),
+            _ => self.coordinator_request(index, call),
+        }
+        self.follow_authentication(index, connection, call);
+        self.resends.request(index, call);
+        let is_rebalancing = self.instance(index).is_rebalancing(at);
+        if let Some(event) = self.refetches.request(index, call, is_rebalancing) {
+            self.emit_once(at, event);
+        }
+        if self.rules.is_on {
+            self.rules_request(index, call);
+        }
+    }
+
+    fn produce(&mut self, at: Moment, index: u32, connection: &mut Connection, produce: &Produce) {
+        let Produce { acks, batches, .. } = produce;
+        let acks = *acks;
+        self.request_timeout = self.request_timeout.max(produce.timeout);
+        if !std::mem::replace(&mut connection.has_produced, true) {
+            self.emit_once(at, AppEvent::Acks { acks });
+        }
+        for (partition, _) in batches {
+            if !self.metrics.outputs.contains(&partition.topic) {
+                self.metrics.outputs.insert(partition.topic.clone());
+                self.uses(at, &partition.topic);
+            }
+        }
+        let instance = instance_of(&mut self.instances, index);
+        if acks == 0 {
+            instance.counts.sent_without_acks += batches.iter().map(|(_, batch)| u64::from(batch.records)).sum::<u64>();
+            instance.pace.partition = batches.last().map(|(partition, _)| partition.clone());
+            return instance.advanced(at, self.has_backlog, &mut self.outbox);
+        }
+        if let Some(id) = &produce.transaction {
+            instance.pace.transaction(at, id);
+        }
+        for (partition, batch) in batches {
+            let age_us = (absolute_us(at) + self.epoch_us).saturating_sub(batch.timestamp_ms.saturating_mul(1_000));
+            let is_ignored = self.settings.ignored_topics.contains(&partition.topic);
+            let sent = instance.sent(at, connection.node, (partition, is_ignored), (batch, age_us), &mut self.outbox);
+            instance.counts.retried_batches += u64::from(sent.is_retry);
+            self.metrics.totals.sent += sent.new_records;
+        }
+    }
+
+    fn fetch(&mut self, at: Moment, index: u32, connection: &mut Connection, fetch: &Fetch) {
+        self.reads.reads_committed |= fetch.reads_committed;
+        self.begin_reading(at, index);
+        connection.session.retain(|partition| fetch.is_incremental && !fetch.forgotten.contains(partition));
+        connection.session.extend(fetch.offsets.iter().map(|(partition, _)| partition.clone()));
+        fetch.offsets.iter().for_each(|(partition, _)| self.uses(at, &partition.topic));
+        let Some(instance) = self.instances.get(&index) else { return };
+        let is_gone = |(index, generation)| self.instances.get(&index).is_some_and(|one| one.generation != generation || !one.is_up());
+        for (partition, offset) in &fetch.offsets {
+            let wanted = FetchedPartition { partition, offset: *offset, node: connection.node, max_wait: fetch.max_wait };
+            self.reads.requested(at, &wanted, instance, is_gone, &mut self.outbox);
+            let is_up = |process| self.instances.values().any(|one| one.process == process && one.is_up());
+            self.groups.fetches(at, instance.process, partition, is_up, &mut self.outbox);
+        }
+    }
+
+    pub(super) fn response(&mut self, at: Moment, index: u32, connection: &mut Connection, (call, reply): (&Call, &Reply), bytes: usize) {
+        connection.is_established = true;
+        let partitions = if let Content::Partitions(partitions) = &reply.content { partitions.as_slice() } else { &[] };
+        let topics = if let Content::Metadata(topics) = &reply.content { topics.as_slice() } else { &[] };
+        let errors =
+            reply.error.into_iter().chain(partitions.iter().filter_map(|one| one.error)).chain(topics.iter().filter_map(|one| one.error));
+        let errors: BTreeSet<i16> = errors.map(|code| code.0).collect();
+        self.note_response(at, index, call.api, &errors);
+        if let Some(request) = connection.in_flight.ended(at, call) {
+            self.report_unanswered(at, index, connection.node, request);
+        }
+        if let Some(code) =
+            reply.error.filter(|_| matches!(ApiKey::try_from(call.api), Ok(ApiKey::SaslHandshake | ApiKey::SaslAuthenticate)))
+        {
+            self.report_problem(at, (index, connection.node), ConnectionProblem::Sasl(code.0));
+        }
+        self.resends.response(at, index, call, reply);
+        self.refetches.response(call, errors.is_empty());
+        if is_for_transaction_coordinator(call) {
+            connection.is_of_transactions = true;
+            self.report_lost_coordinator(at, index);
+        }
+        let counts = &mut self.instance(index).counts;
+        counts.responses += 1;
+        errors
+            .iter()
+            .for_each(|code| *counts.errors.entry(format!("{} {}", api_name(call.api), ErrorCode(*code).name())).or_default() += 1);
+        counts.served += u64::from(errors.is_empty() && matches!(call.body, Body::Produce(_) | Body::Fetch(_)));
+        match (&call.body, &reply.content) {
+            (Body::Metadata(_), _) => self.metadata(at, index, connection.node, (call, bytes), topics),
+            (Body::Produce(produce), _) => self.produced(at, index, connection.node, call.sent_at, produce, partitions),
+            (Body::Fetch(fetch), _) => self.fetched(at, index, connection, (call, fetch.max_wait), reply.error, partitions),
+            (_, Content::Capped(apis)) => apis.iter().for_each(|&(api, broker_version, offered_version)| {
+                self.emit_once(at, AppEvent::Capped(Capped { api: api_name(api), broker_version, offered_version }));
+            }),
+            _ => self.coordinator_response(at, index, call, reply, &errors),
+        }
+        for (partition, leader) in partitions.iter().filter_map(|one| Some((&one.partition, one.hint?))) {
+            self.update_leader(index, partition, KnownLeader { leader, at, by: connection.node, version: None }, false);
+        }
+        if self.rules.is_on {
+            self.rules_response(at, (index, connection.node), (call, reply), errors.first().copied().map(ErrorCode));
+        }
+    }
+
+    fn note_response(&mut self, at: Moment, index: u32, api: i16, errors: &BTreeSet<i16>) {
+        let instance = instance_of(&mut self.instances, index);
+        instance.responses.insert((api, errors.first().copied()), at);
+        if matches!(ApiKey::try_from(api), Ok(ApiKey::InitProducerId | ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn)) {
+            if !errors.is_empty() {
+                instance.pace.rejected(at);
+            } else if let Some(from) = instance.pace.prepared(at) {
+                instance.report_silence(at, from, Some(at), &mut self.outbox);
+            }
+        }
+        // A client can keep requesting a missing topic and still work.
+        if errors.iter().any(|code| *code != CONCURRENT_TRANSACTIONS) && api != ApiKey::Metadata as i16 {
+            instance.interrupt(at);
+            self.reads.profile.disturbed_at = at;
+        }
+    }
+
+    fn metadata(&mut self, at: Moment, index: u32, by: BrokerId, (call, bytes): (&Call, usize), topics: &[TopicMetadata]) {
+        let instance = self.instance(index);
+        instance.version.0 += 1;
+        instance.counts.metadata_response_bytes += bytes as u64;
+        let version = Some(instance.version);
+        self.metrics.metadata_round_trips.record(at.since(call.sent_at).as_micros() as u64);
+        self.metadata_ended(at, index, by, call, (bytes, "updated"));
+        for topic in topics {
+            if topic.error == Some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) {
+                self.emit_once(at, AppEvent::UnknownTopic { topic: topic.name.clone() });
+            } else if topic.error.is_some() {
+                continue;
+            }
+            let instance = instance_of(&mut self.instances, index);
+            let is_new = instance.topic_id(&topic.name) != topic.id && topic.id.is_some();
+            instance.topic(at, by, topic, &mut self.outbox);
+            for &(partition, leader) in &topic.leaders {
+                self.update_leader(
+                    index,
+                    &TopicPartition { topic: topic.name.clone(), partition },
+                    KnownLeader { leader, at, by, version },
+                    is_new,
+                );
+            }
+        }
+    }
+
+    pub(super) fn metadata_ended(&mut self, at: Moment, index: u32, node: BrokerId, call: &Call, (response_bytes, outcome): (usize, &str)) {
+        let Body::Metadata(topics) = call.body else { return };
+        let event = Event::MetadataRequest {
+            group: self.outbox.name.clone(),
+            producer: ProducerIndex(index),
+            reason: UNKNOWN_REASON.to_owned(),
+            code: None,
+            full: None,
+            topics: topics.map(|topics| topics as u32),
+            request_bytes: Some(call.bytes as u64),
+            response_bytes: Some(response_bytes as u64),
+            round_trip_us: at.since(call.sent_at).as_micros() as u64,
+            node,
+            update_version: self.instance(index).version,
+            outcome: outcome.to_owned(),
+        };
+        self.outbox.client_event(at, event);
+    }
+
+    fn update_leader(&mut self, index: u32, partition: &TopicPartition, given: KnownLeader, is_new_topic: bool) {
+        if let Some(from) = instance_of(&mut self.instances, index).update_leader(partition, given, is_new_topic, &mut self.outbox) {
+            self.reads.leader_changed(index, partition, from, given, &mut self.outbox);
+        }
+    }
+
+    fn produced(
+        &mut self,
+        at: Moment,
+        index: u32,
+        node: BrokerId,
+        sent_at: Moment,
+        Produce { batches, transaction, .. }: &Produce,
+        replies: &[PartitionReply],
+    ) {
+        let (mut records, mut is_progress) = (0, false);
+        let replies: FxHashMap<_, _> = replies.iter().map(|reply| (&reply.partition, reply)).collect();
+        for sent @ (partition, batch) in batches {
+            let is_own_state = self.is_own_state(&partition.topic);
+            let (error, offset) =
+                replies.get(partition).map_or((Some(ErrorCode::UNKNOWN_SERVER_ERROR), None), |one| (one.error, one.offset));
+            let instance = instance_of(&mut self.instances, index);
+            // The broker has the batch already, which clients treat as success.
+            if let Some(code) = error.filter(|code| *code != ErrorCode::DUPLICATE_SEQUENCE_NUMBER) {
+                instance.counts.rejected_batches += 1;
+                instance.failed(at, node, sent, code, &mut self.outbox);
+                self.claims.iter_mut().for_each(|claims| claims.indeterminate(partition, batch));
+                continue;
+            }
+            // A stall of the whole instance is reported on a data topic.
+            if !is_own_state || instance.pace.partition.is_none() {
+                instance.pace.partition = Some(partition.clone());
+            }
+            instance.acknowledged(at, sent_at, partition, &mut self.outbox);
+            if !instance.is_new(partition, offset, batch) {
+                instance.counts.retried_batches += 1;
+                continue;
+            }
+            instance.counts.acknowledged += u64::from(batch.records);
+            self.metrics.acknowledged(partition.partition, batch.records, at.since(sent_at));
+            if let Some((claims, offset)) = self.claims.as_mut().zip(offset) {
+                claims.acknowledged(partition, offset, batch);
+            }
+            records += u64::from(batch.records);
+            is_progress |= !self.settings.ignored_topics.contains(&partition.topic);
+        }
+        let instance = instance_of(&mut self.instances, index);
+        match transaction {
+            Some(id) => instance.pace.transaction(sent_at, id).records += records,
+            None if is_progress => instance.advanced(at, self.has_backlog, &mut self.outbox),
+            None => {}
+        }
+    }
+
+    fn fetched(
+        &mut self,
+        at: Moment,
+        index: u32,
+        connection: &Connection,
+        (call, max_wait): (&Call, Duration),
+        error: Option<ErrorCode>,
+        replies: &[PartitionReply],
+    ) {
+        let since = if at.since(call.sent_at) <= max_wait + RESPONSE_TIME { call.sent_at } else { at };
+        let has_input =
+            replies.iter().any(|reply| reply.records > 0 && self.reads.all.get(&reply.partition).is_none_or(|read| !read.is_exempt));
+        let instance = self.instance(index);
+        let records = replies.iter().map(|reply| reply.records).fold(0, u64::saturating_add);
+        instance.counts.fetched += records;
+        if has_input {
+            instance.pace.received(at);
+        }
+        let is_share = call.api == ApiKey::ShareFetch as i16;
+        let replies: BTreeMap<_, _> = replies.iter().map(|reply| (&reply.partition, reply)).collect();
+        // A later request can have changed the session, and a session can outlive its connection.
+        let others = replies.keys().copied().filter(|partition| !connection.session.contains(partition));
+        for partition in connection.session.iter().chain(others) {
+            let reply = replies.get(partition).copied();
+            match error.or(reply.and_then(|reply| reply.error)) {
+                Some(code) => self.reads.failed(at, connection.node, partition, code, &mut self.outbox),
+                None => self.reads.served((at, since), max_wait, (partition, reply), is_share, &mut self.outbox),
+            }
+        }
+    }
+
+    /// Finds the brokers that have stopped responding, and the records that have waited for too long.
+    pub(super) fn tick(&mut self, now: Moment) {
+        for connection in self.connections.values().filter(|_| self.closed_at.is_none()) {
+            let overdue = connection.in_flight.deadline().filter(|deadline| now.since(*deadline) > RESPONSE_TIME);
+            let Some((deadline, index)) = overdue.zip(connection.instance) else { continue };
+            if connection.has_produced {
+                instance_of(&mut self.instances, index).interrupt_route(connection.node, deadline, now);
+            }
+            if !connection.session.is_empty() {
+                self.reads.interrupt(index, Some(connection.node), deadline);
+            }
+        }
+        if self.closed_at.is_none() {
+            self.update_reads(now);
+        }
+    }
+}
