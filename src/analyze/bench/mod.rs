@@ -199,6 +199,12 @@ impl BenchRun {
         self.load_test.as_ref()?.records_per_second()
     }
 
+    /// Whether its load ended before half of a maximum's time was measured.
+    pub(crate) fn is_too_short(&self) -> bool {
+        let Some(Measurement::Maximum(seconds)) = self.variation.measurement else { return false };
+        self.run.is_some() && self.load_test.as_ref().is_none_or(|test| 2.0 * test.seconds < seconds as f64)
+    }
+
     pub(crate) fn is_sustained(&self) -> Option<bool> {
         self.load_test.as_ref()?.is_sustained
     }

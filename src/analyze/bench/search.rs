@@ -154,14 +154,14 @@ impl<'a> Search<'a> {
         let is_trusted = run.problem.is_none() || run.catch_up.is_some_and(|catch_up| catch_up.duration_ms.is_none());
         let is_usable = |test: &&LoadTest| match test.is_sustained {
             Some(is_sustained) => is_trusted || !is_sustained,
-            None => is_trusted && run.variation.rate.is_none() && rate_of(test) > 0.0,
+            None => is_trusted && run.variation.rate.is_none() && rate_of(test) > 0.0 && !run.is_too_short(),
         };
         let test = run.load_test.as_ref().filter(is_usable);
         self.results.unusable = test.is_none().then_some(run);
         Some((run, test?))
     }
 
-    /// The inner `None` is a trial that the cluster refused, or in which records failed.
+    /// The inner `None` is a trial that the cluster refused, in which records failed, or that was too short.
     fn trial(&mut self, kind: LimitKind, changes: &[String]) -> Option<Option<&'a LoadTest>> {
         let kept = self
             .results
@@ -171,7 +171,7 @@ impl<'a> Search<'a> {
             .filter(|old| changes.iter().all(|new| Assignment::of(new).path != Assignment::of(old).path));
         let changes = Vec::from_iter(kept.chain(changes).cloned());
         let run = self.run(variation(Purpose::Trial(kind), None, &changes, Measurement::Maximum(MAXIMUM_SECONDS)))?;
-        Some(run.load_test.as_ref().filter(|test| test.unacknowledged == 0))
+        Some(run.load_test.as_ref().filter(|test| test.unacknowledged == 0 && !run.is_too_short()))
     }
 
     fn latest(&self) -> Option<(&'a BenchRun, &'a LoadTest)> {
@@ -211,6 +211,11 @@ impl<'a> Search<'a> {
             }
             let gains = |test: &&LoadTest| rate_of(test) >= rate_of(best) * if test.is_throttled { 1.0 / GAIN } else { GAIN };
             let Some(test) = self.trial(kind, value)?.filter(gains) else {
+                // It was fast enough to use up the records that fit on the disks.
+                if self.bench.record_limit.is_some() && self.bench.runs[self.replayed - 1].is_too_short() {
+                    self.results.is_still_rising = true;
+                    break;
+                }
                 without_gain.push((kind, values));
                 continue;
             };

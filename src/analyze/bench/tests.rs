@@ -227,3 +227,18 @@ fn the_catch_up_lasts_from_the_start_of_the_broker_until_the_isrs_are_full() {
     };
     assert_eq!([catch_up(Some(43_500)), catch_up(None)], [Some((30_000, Some(12_500))), Some((30_000, None))]);
 }
+
+#[test]
+fn a_maximum_that_used_up_its_records_within_a_second_is_no_result() {
+    let with_short = |purpose: Purpose| {
+        let shorten = |run: &mut BenchRun| {
+            if run.variation.purpose == purpose {
+                run.load_test.as_mut().unwrap().seconds = 0.6;
+            }
+        };
+        let bench = simulate(Bench { record_limit: Some(1_000_000), ..bench() }, |_, _| 100_000.0, shorten);
+        (rates(&bench), bench.results().is_still_rising)
+    };
+    assert_eq!(with_short(Purpose::Plan), ([None; 2], false));
+    assert_eq!(with_short(Purpose::Trial(LimitKind::Batching)), ([Some(9_500); 2], true));
+}

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::{LATENCIES, PAGE, Report, p99_spread_us};
-use crate::analyze::bench::{Capacity, CatchUp, Goal, Purpose, describe_changes};
+use crate::analyze::bench::{BenchRun, Capacity, CatchUp, Goal, Purpose, describe_changes};
 use crate::analyze::load_test::model::{LimitKind, LoadTest};
 use crate::digits::{counted, grouped};
 use crate::report::headline::{HeadlineRow, traffic};
@@ -154,8 +154,12 @@ impl Report<'_> {
             );
         }
         let is_cut_short = results.cluster.held.as_ref().is_some_and(|held| held.is_cut_short);
-        let limit = bench.record_limit.filter(|_| is_cut_short || results.unusable.is_some_and(|run| run.load_test.is_none()));
-        warnings.extend(limit.map(|records| format!("the brokers' free disk space limits each run to {} records", grouped(records))));
+        let is_unmeasured = bench.runs.iter().any(BenchRun::is_too_short) || results.unusable.is_some_and(|run| run.load_test.is_none());
+        if let Some(records) = bench.record_limit
+            && (is_cut_short || is_unmeasured)
+        {
+            warnings.push(format!("the brokers' free disk space limits each run to {} records", grouped(records)));
+        }
         let pauses = bench.runs.iter().zip(bench.runs.iter().skip(1)).filter(|(before, run)| {
             let is_planned = before.variation.names_limit || !run.variation.pause.is_zero();
             let is_search = !matches!(run.variation.purpose, Purpose::Level(_) | Purpose::BrokerDown(_));

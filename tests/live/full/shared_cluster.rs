@@ -80,7 +80,7 @@ async fn no_load_fills_the_smallest_disk() {
         ("bench --topic orders --allow-writes --rate 20k", 3, REFUSED),
         ("run max.toml", 3, REFUSED),
         ("run moved.toml", 3, REFUSED),
-        ("bench -X topic.retention.ms=600000 -X acks=0", 4, "free disk space limits each run"),
+        ("bench --size 100kB -X topic.retention.ms=600000 -X acks=0", 4, "free disk space limits each run"),
         ("bench --rate 2k --backlog 10MiB", 0, "Backlog"),
         ("run unknown.toml", 3, STOPPED),
         ("capacity rising.toml --from 4000", 3, "the disk of broker 2"),
