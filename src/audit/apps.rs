@@ -138,6 +138,8 @@ pub(crate) struct AppAuditor {
 struct AppRecords {
     found: u64,
     written_without_ack: u64,
+    /// See [`PartitionClaims::is_displaced_by`].
+    displaced: u64,
     /// Records outside transactions or in committed ones.
     records: Hashes,
     /// Records in a transaction whose marker has not been read yet, by producer ID.
@@ -164,11 +166,19 @@ pub(super) struct AppLogCheck<'a> {
     apps: &'a AppAuditor,
     partition: &'a TopicPartition,
     start: i64,
+    next_offset: i64,
+    /// The offsets of the batches that are absent or lack records.
+    gaps: Vec<Range<i64>>,
     seen: Vec<AppRecords>,
 }
 
 impl AppLogCheck<'_> {
     pub(super) fn batch(&mut self, batch: &LogBatch) {
+        let gap = self.next_offset..if batch.is_whole() { batch.base_offset } else { batch.next_offset };
+        if !gap.is_empty() {
+            self.gaps.push(gap);
+        }
+        self.next_offset = batch.next_offset;
         for (claims, seen) in self.apps.claims.values().zip(&mut self.seen) {
             let of_partition = claims.partitions.get(self.partition);
             let reported = claims.reported.get(&self.partition.topic);
@@ -186,9 +196,15 @@ impl AppLogCheck<'_> {
                 Some(producer) => seen.pending.entry(producer).or_default(),
                 None => &mut seen.records,
             };
-            if let Some(claims) = of_partition {
+            if let Some(claims) = of_partition
+                && batch.is_whole()
+            {
                 let acknowledged = claims.acknowledged.get(&(batch.base_offset, batch.fingerprint));
-                match acknowledged.filter(|(_, content)| !claims.is_displaced_by(batch, *content)) {
+                match acknowledged {
+                    Some((records, content)) if claims.is_displaced_by(batch, *content) => {
+                        seen.displaced += u64::from(*records);
+                        seen.written_without_ack += (batch.next_offset - batch.base_offset).unsigned_abs();
+                    }
                     Some((records, _)) => seen.found += u64::from(*records) * u64::from(batch.base_offset >= self.start),
                     None if claims.indeterminate.contains(&batch.fingerprint) => {
                         seen.written_without_ack += (batch.next_offset - batch.base_offset).unsigned_abs();
@@ -213,12 +229,16 @@ impl AppLogCheck<'_> {
         }
     }
 
-    /// Batches before the start of the log were removed by retention or DeleteRecords, not lost.
-    pub(super) fn finish(mut self) {
+    /// Batches before the start of the log were removed by retention or DeleteRecords, not lost. So were those in a compacted log's gaps.
+    pub(super) fn finish(mut self, is_compacted: bool) {
+        let is_removed = |offset: i64| {
+            let gap = self.gaps.get(self.gaps.partition_point(|gap| gap.end <= offset));
+            offset < self.start || (is_compacted && gap.is_some_and(|gap| gap.contains(&offset)))
+        };
         for (claims, seen) in self.apps.claims.values().zip(&mut self.seen) {
             let batches = claims.partitions.get(self.partition).into_iter().flat_map(|claims| &claims.acknowledged);
-            seen.found += batches.filter(|((offset, _), _)| *offset < self.start).map(|(_, (records, _))| u64::from(*records)).sum::<u64>();
-            (seen.first_copies, seen.is_trimmed) = (FxHashSet::default(), self.start > 0);
+            seen.found += batches.filter(|((offset, _), _)| is_removed(*offset)).map(|(_, (records, _))| u64::from(*records)).sum::<u64>();
+            (seen.first_copies, seen.is_trimmed) = (FxHashSet::default(), self.start > 0 || is_compacted);
             seen.pending.clear();
         }
         self.apps.seen.lock().unwrap_or_else(PoisonError::into_inner).insert(self.partition.clone(), self.seen);
@@ -227,7 +247,14 @@ impl AppLogCheck<'_> {
 
 impl AppAuditor {
     pub(super) fn check<'a>(&'a self, partition: &'a TopicPartition, start: i64) -> AppLogCheck<'a> {
-        AppLogCheck { apps: self, partition, start, seen: self.claims.values().map(|_| AppRecords::default()).collect() }
+        AppLogCheck {
+            apps: self,
+            partition,
+            start,
+            next_offset: start,
+            gaps: Vec::new(),
+            seen: self.claims.values().map(|_| AppRecords::default()).collect(),
+        }
     }
 
     /// Whether an application wrote this batch, which may contain records forwarded from the plan's producers. Batches sent with acks=0 are
@@ -272,6 +299,7 @@ impl AppAuditor {
             // An application may resend a record on purpose, as after a restart. So the count is known only if all records differ.
             duplicated: identical.filter(|identical| *identical == 0),
             identical,
+            reused_sequence: sum(|seen| seen.displaced) + claims.partitions.values().map(|one| one.displaced).sum::<u64>(),
             reprocessed: claims.reprocessed,
             // A consumer is right to skip aborted records.
             skipped: claims.reprocessed.filter(|_| !seen.iter().any(|(_, seen)| seen.has_transactions)).map(|_| sum(|seen| seen.skipped)),

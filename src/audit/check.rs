@@ -3,6 +3,8 @@
 //! A record's payload identifies its producer (`load::payload`). A record with a bad checksum cannot be attributed, so the original counts
 //! as missing.
 
+use std::ops::Range;
+
 use rustc_hash::FxHashMap;
 
 use super::consumed::shape::LogShape;
@@ -30,6 +32,8 @@ pub struct PartitionCheck {
     shape: Option<LogShape>,
     /// Whether the plan's producers have used the partition; known from the first batch on.
     has_producers: Option<bool>,
+    /// Whether compaction explains the offsets without a record.
+    pub(super) is_compacted: bool,
 }
 
 #[derive(Debug, Default)]
@@ -39,6 +43,10 @@ struct ProducerRecords {
     duplicated: u64,
     out_of_order: u64,
     segments: EpochSpans,
+    /// The sequence numbers between two neighbours in the log, with the number of offsets without a record between them.
+    gaps: Vec<(Range<u32>, u64)>,
+    /// The offsets without a record before its latest record.
+    missing_offsets: u64,
 }
 
 /// The audit result of a partition.
@@ -67,6 +75,7 @@ impl PartitionCheck {
             found: FxHashMap::default(),
             shape: None,
             has_producers: None,
+            is_compacted: false,
         }
     }
 
@@ -84,6 +93,10 @@ impl PartitionCheck {
     #[must_use]
     pub fn next_offset(&self) -> i64 {
         self.next_offset
+    }
+
+    pub(super) fn has_gaps(&self) -> bool {
+        self.summary.missing_offsets > 0
     }
 
     /// Processes the log's next batch.
@@ -162,7 +175,9 @@ impl PartitionCheck {
             self.summary.foreign += 1;
             return;
         };
-        self.found.entry(position).or_default().add(sequence, epoch, FoundRecord { sequence, offset, due_us: identity.due_us });
+        let found = self.found.entry(position).or_default();
+        found.note_gap(sequence, self.summary.missing_offsets);
+        found.add(sequence, epoch, FoundRecord { sequence, offset, due_us: identity.due_us });
     }
 
     /// Ends the log at `end_offset` and compares it with the reported outcomes. Returns at most `lost_max` ranges of lost records.
@@ -181,13 +196,18 @@ impl PartitionCheck {
         // Each offset that the plan deleted accounts for at most one record that precedes its producer's first remaining record.
         let deleted_before = self.topic_id.and_then(|id| index.deleted.get(&(id, self.partition.partition)));
         let mut deletable = deleted_before.map_or(0, |before| self.summary.log_start_offset.min(*before) as usize);
+        let mut compactable = if self.is_compacted { self.summary.missing_offsets as usize } else { 0 };
         for (position, outcomes) in index.on(&self.partition) {
-            let found = self.found.remove(&position).unwrap_or_default();
+            let mut found = self.found.remove(&position).unwrap_or_default();
+            found.note_gap(u32::MAX, self.summary.missing_offsets);
             let missing = outcomes.acknowledged.without(&found.sequences);
             let first = found.sequences.ranges().next().map_or(u32::MAX, |range| *range.start());
             let deleted: Sequences = missing.ranges().flatten().take_while(|sequence| *sequence < first).take(deletable).collect();
             deletable -= deleted.len() as usize;
             let missing = missing.without(&deleted);
+            let compacted: Sequences = found.in_gaps(&missing).take(compactable).collect();
+            compactable -= compacted.len() as usize;
+            let missing = missing.without(&compacted);
             let producer = index.producer(position);
             let ranges = lost::lost_ranges(&missing, outcomes, &found.segments, &self.summary).take(lost_max - lost.len());
             let reported: Vec<LostRecords> = ranges.map(|lost_range| lost_range.into_event(producer, &self.partition)).collect();
@@ -237,6 +257,25 @@ impl PartitionCheck {
 }
 
 impl ProducerRecords {
+    fn note_gap(&mut self, next_sequence: u32, missing_offsets: u64) {
+        let first = self.highest.map_or(0, |highest| highest.saturating_add(1));
+        if missing_offsets > self.missing_offsets && next_sequence >= first {
+            self.gaps.push((first..next_sequence, missing_offsets - self.missing_offsets));
+            self.missing_offsets = missing_offsets;
+        }
+    }
+
+    /// The missing records that each have an offset without a record in their place. Compaction leaves those, and truncation does not.
+    fn in_gaps(&self, missing: &Sequences) -> impl Iterator<Item = u32> {
+        let mut gaps = self.gaps.iter().cloned().peekable();
+        missing.ranges().flatten().filter_map(move |sequence| {
+            while gaps.next_if(|(sequences, offsets)| sequences.end <= sequence || *offsets == 0).is_some() {}
+            let (_, offsets) = gaps.peek_mut().filter(|(sequences, _)| sequences.contains(&sequence))?;
+            *offsets -= 1;
+            Some(sequence)
+        })
+    }
+
     fn add(&mut self, sequence: u32, epoch: LeaderEpoch, record: FoundRecord) {
         if !self.sequences.insert(sequence) {
             self.duplicated += 1;

@@ -9,8 +9,8 @@ use super::check::{PartitionCheck, PartitionFindings};
 use super::ledger::Index;
 use super::reader::Progress;
 use crate::clock::{Clock, Moment};
-use crate::ids::{HostPort, LeaderEpoch, TopicId, TopicPartition};
-use crate::kafka::admin::{AdminError, Caller, End, ErrorCode, FetchBounds, FetchFrom, FetchPosition, Fetched, Identity, Traffic};
+use crate::ids::{HostPort, LeaderEpoch, TopicId, TopicName, TopicPartition};
+use crate::kafka::admin::{Admin, AdminError, Caller, End, ErrorCode, FetchBounds, FetchFrom, FetchPosition, Fetched, Identity, Traffic};
 use crate::kafka::wire::log::{LogError, next_unpacked};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -70,6 +70,15 @@ pub(super) struct CheckContext {
     pub(super) index: Arc<Index>,
     pub(super) progress: Arc<Progress>,
     pub(super) lost_max: usize,
+    pub(super) admin: Arc<Admin>,
+}
+
+impl CheckContext {
+    async fn is_compacted(&self, topic: &TopicName) -> Result<bool, AdminError> {
+        const POLICY: &str = "cleanup.policy";
+        let configs = self.admin.topic_configs(topic, Some(&[POLICY])).await?;
+        Ok(configs.get(POLICY).and_then(|policy| policy.value.as_ref()).is_some_and(|policy| policy.contains("compact")))
+    }
 }
 
 impl LeaderReader {
@@ -112,7 +121,8 @@ impl LeaderReader {
             context.progress.records.fetch_add((check.next_offset() - offset).unsigned_abs(), Ordering::Relaxed);
             if check.next_offset() >= committed {
                 if self.is_complete(target, check.next_offset()).await? {
-                    apps.finish();
+                    check.is_compacted = check.has_gaps() && context.is_compacted(&partition.topic).await?;
+                    apps.finish(check.is_compacted);
                     return Ok(Some(check.finish(committed, &context.index, context.lost_max)));
                 }
             } else if check.next_offset() == offset {

@@ -78,7 +78,7 @@ pub async fn read(job: &Job, index: &Arc<Index>, progress: &Arc<Progress>) -> Re
         Admin::new(bootstrap, job.security.named(CLIENT_ID), job.clock.clone()).with_traffic(traffic.clone()).with_patience(job.within);
     let deadline = job.clock.now() + job.within;
     let mut audit = AuditRead { job, index, progress, traffic: &traffic, deadline, reading: Reading::default() };
-    audit.until_read(&admin).await;
+    audit.until_read(&Arc::new(admin)).await;
     audit.reading.bytes = traffic.take().response_bytes;
     audit.reading
 }
@@ -93,14 +93,14 @@ struct AuditRead<'a> {
 }
 
 impl AuditRead<'_> {
-    async fn until_read(&mut self, admin: &Admin) {
+    async fn until_read(&mut self, admin: &Arc<Admin>) {
         let mut topics = self.job.topics.clone();
         topics.extend(self.index.partitions().map(|partition| partition.topic.clone()));
         topics.extend(self.index.claims.apps.topics());
         let topics: Vec<TopicName> = topics.into_iter().collect();
         loop {
             let needs_pass = match admin.metadata(Some(&topics)).await {
-                Ok(view) => self.pass(&classify(&view, &topics, self.index)).await,
+                Ok(view) => self.pass(admin, &classify(&view, &topics, self.index)).await,
                 Err(error) => self.on_metadata_error(&error),
             };
             if !needs_pass || self.job.clock.now() + PASS_INTERVAL >= self.deadline {
@@ -111,7 +111,7 @@ impl AuditRead<'_> {
     }
 
     /// Reads the partitions that are unread or have grown. Returns whether another pass is needed.
-    async fn pass(&mut self, classified: &Classified) -> bool {
+    async fn pass(&mut self, admin: &Arc<Admin>, classified: &Classified) -> bool {
         let partitions = classified.by_leader.values().map(Vec::len).sum::<usize>() + classified.gone.len() + classified.waiting.len();
         self.progress.partitions.store(partitions as u64, Ordering::Relaxed);
         for partition in &classified.gone {
@@ -134,7 +134,11 @@ impl AuditRead<'_> {
                         self.deadline,
                     );
                     let (index, progress) = (Arc::clone(self.index), Arc::clone(self.progress));
-                    leaders.spawn(read_leader(reader, targets, CheckContext { index, progress, lost_max: LOST_MAX }));
+                    leaders.spawn(read_leader(
+                        reader,
+                        targets,
+                        CheckContext { index, progress, lost_max: LOST_MAX, admin: Arc::clone(admin) },
+                    ));
                 }
                 None => {
                     let why = format!("its leader, node {leader}, is not part of this run");

@@ -30,11 +30,12 @@ struct Log {
     bytes: BytesMut,
     next: i64,
     epoch: i32,
+    is_compacted: bool,
 }
 
 impl Log {
     fn new() -> Self {
-        Self { bytes: BytesMut::new(), next: 0, epoch: 0 }
+        Self { bytes: BytesMut::new(), next: 0, epoch: 0, is_compacted: false }
     }
 
     fn values(mut self, values: Vec<Vec<u8>>, is_control: bool) -> Self {
@@ -83,6 +84,7 @@ impl Log {
 
     fn check_against(self, start: i64, index: &Index) -> PartitionFindings {
         let mut check = PartitionCheck::new(partition(), start).with_topic_id(topic_id(2));
+        check.is_compacted = self.is_compacted;
         let (mut bytes, end) = (self.bytes.freeze(), self.next);
         while let Some(batch) = next_unpacked(&mut bytes).unwrap() {
             check.batch(&batch, index);
@@ -320,7 +322,7 @@ fn app_audit(values: &[&str], start: i64, claim: impl Fn(&mut AppClaims, &[(i64,
     );
     let mut check = apps.check(&of, start);
     batches.iter().filter(|batch| batch.base_offset >= start).for_each(|batch| check.batch(batch));
-    check.finish();
+    check.finish(false);
     let [Event::App(event)] = &apps.events(&Default::default())[..] else { panic!("one event for one application") };
     let AppEvent::Audit(audit) = event.event.clone() else { panic!("{event:?}") };
     audit
@@ -339,6 +341,7 @@ fn different_batches_that_were_acknowledged_at_one_offset_are_lost() {
                 .for_each(|content| claims.acknowledged(&partition(), 0, &BatchHeader { records_crc: content, ..header(log[0].1, 1) }));
         });
         assert_eq!([audit.found, audit.lost], [Some(1), Some(lost)]);
+        assert_eq!(audit.reused_sequence, lost);
     }
 }
 
@@ -400,4 +403,29 @@ fn reported_values_get_the_full_audit_unless_they_repeat() {
     assert_eq!([repeated.lost, repeated.duplicated, repeated.out_of_order], [Some(0), Some(0), None]);
     let missing = app_audit(&["0"], 0, |claims, _| (0..2).for_each(|process| claims.reported(process, "orders".into(), "0", true)));
     assert_eq!(missing.lost, Some(1));
+}
+
+#[test]
+fn compaction_accounts_only_for_records_whose_offsets_remain() {
+    // 0, 1 and 4 were compacted. 7 and 8 were truncated, and the later gap is of another writer's records.
+    for (is_compacted, lost) in [(true, 2), (false, 5)] {
+        let log = Log { is_compacted, ..Log::new() }.gap(2).batch(0, [2, 3]).gap(1).batch(0, [5, 6]).epoch(1).batch(0, [9]);
+        assert_eq!(counts(&log.gap(9).batch(0, [10]).check(&[(0, 0, acknowledged(0..11))]), 0).lost, lost);
+    }
+}
+
+#[test]
+fn an_application_has_not_lost_the_batches_in_a_compacted_gap() {
+    for (is_compacted, lost) in [(true, 1), (false, 4)] {
+        let kept = next_unpacked(&mut Log::new().gap(3).batch(0, [0]).bytes.freeze()).unwrap().unwrap();
+        let (mut apps, of) = (AppAuditor::default(), partition());
+        for (offset, fingerprint, records) in [(0, 1, 3), (3, kept.fingerprint, 1), (4, 2, 1)] {
+            apps.claims.entry("app".to_owned()).or_default().acknowledged(&of, offset, &header(fingerprint, records));
+        }
+        let mut check = apps.check(&of, 0);
+        check.batch(&kept);
+        check.finish(is_compacted);
+        let [Event::App(event)] = &apps.events(&Default::default())[..] else { panic!("one event for one application") };
+        assert!(matches!(&event.event, AppEvent::Audit(audit) if audit.lost == Some(lost)), "{event:?}");
+    }
 }

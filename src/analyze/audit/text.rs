@@ -69,7 +69,8 @@ pub(crate) fn remarks(audit: &AuditFinding) -> Vec<String> {
     };
     let not_acknowledged = totals.failed_found + totals.indeterminate_found + totals.untold_found;
     let deleted = (totals.acknowledged + not_acknowledged).saturating_sub(totals.found + totals.lost);
-    remark(deleted, "acknowledged record was", "acknowledged records were", "deleted by the plan (not counted as lost)");
+    let how = if audit.missing_offsets > 0 { "compacted, or deleted by the plan" } else { "deleted by the plan" };
+    remark(deleted, "acknowledged record was", "acknowledged records were", &format!("{how} (not counted as lost)"));
     remark(totals.indeterminate_found, "indeterminate record is", "indeterminate records are", "in the log");
     if let Some(absent) = audit.indeterminate_absent() {
         remark(absent, "indeterminate record is", "indeterminate records are", "not in the log");

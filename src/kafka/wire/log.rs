@@ -230,6 +230,11 @@ fn check(offset: i64, header: &[u8], records: &[u8]) -> Result<(), LogError> {
 }
 
 impl LogBatch {
+    /// Whether it has a record for each of its offsets.
+    pub(crate) fn is_whole(&self) -> bool {
+        i64::from(self.record_count) == self.next_offset - self.base_offset
+    }
+
     /// Equals the `records_crc` of the produced batch, unless the broker has compressed the records again.
     pub(crate) fn records_crc(&self) -> u32 {
         crc32c::crc32c(&self.stored)

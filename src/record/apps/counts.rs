@@ -87,6 +87,9 @@ pub(crate) struct AppAudit {
     /// Committed records with the key and value of an earlier one. The wire does not show whether they are meant as copies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) identical: Option<u64>,
+    /// Lost, because their batch had the sequence numbers of another.
+    #[serde(default, skip_serializing_if = "super::is_default")]
+    pub(crate) reused_sequence: u64,
     pub(crate) out_of_order: Option<u64>,
     /// Reported as failed, and in the log.
     pub(crate) failed_found: Option<u64>,

@@ -83,6 +83,11 @@ pub(super) fn of(analysis: &Analysis, finding: &DamageFinding) -> Vec<Advice> {
             "Check the result of every send. If the application does, this is a bug of its library: upgrade or report it.",
             "The application must handle sends that fail.",
         )],
+        DamageCause::ReusedSequence => vec![procedure("client library").advice(
+            settings,
+            "Report this bug of its idempotent producer, and try another version or library.",
+            "Turning idempotence off avoids it, but retries then duplicate records.",
+        )],
         DamageCause::TopicRecreated => vec![procedure("recreating a topic").advice(
             settings,
             "Stop its consumers first, so that none keeps or commits an offset of the former topic.",

@@ -220,7 +220,18 @@ impl DamageBuilder<'_> {
                 dropped,
                 (DamageCause::DroppedByClient, "its client reported them as sent, although no broker acknowledged them"),
             ),
-            self.explain_loss(&Loss::of_app(self.analysis, app), audit.lost.unwrap_or(0).saturating_sub(dropped.unwrap_or(0))),
+            finding(
+                Harm::Lost,
+                Some(audit.reused_sequence),
+                (
+                    DamageCause::ReusedSequence,
+                    "its client reused sequence numbers, so the broker acknowledged different batches at one offset",
+                ),
+            ),
+            self.explain_loss(
+                &Loss::of_app(self.analysis, app),
+                audit.lost.unwrap_or(0).saturating_sub(dropped.unwrap_or(0) + audit.reused_sequence),
+            ),
             finding(Harm::Duplicated, audit.duplicated, retry_finding(Harm::Duplicated, is_non_idempotent)),
             finding(Harm::Reordered, audit.out_of_order, retry_finding(Harm::Reordered, is_non_idempotent)),
             skips,

@@ -39,6 +39,8 @@ pub(crate) enum DamageCause {
     Retention,
     /// The client reported records as sent that no broker acknowledged.
     DroppedByClient,
+    /// The broker took a new batch for the retry of another.
+    ReusedSequence,
     RetryWithoutIdempotence,
     RequestsInFlight,
     CommittedBeforeProcessing,
