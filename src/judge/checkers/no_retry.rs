@@ -1,4 +1,4 @@
-//! A producer sends a record again at least once after a broker has rejected it with a retriable error.
+//! A producer sends a record again at least once after a broker has rejected it with a retriable error or a sequence error.
 //!
 //! Clients may rebuild their batches, so a record is identified by its key and value.
 
@@ -70,5 +70,6 @@ impl Resends {
 pub(super) fn evidence(app: &str, second: i64, event: &AppEvent) -> Option<String> {
     let AppEvent::NotResent { instance, records, error } = event else { return None };
     let records = counted(*records as usize, "record");
-    Some(format!("`{app}/{instance}` never sent {records} again after the retriable error {error} at {second} s."))
+    let kind = if *error == ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER.name() { "error" } else { "retriable error" };
+    Some(format!("`{app}/{instance}` never sent {records} again after the {kind} {error} at {second} s."))
 }

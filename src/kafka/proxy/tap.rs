@@ -288,7 +288,9 @@ impl Tap {
 /// Errors after which the records may be in the log do not count: a producer that is not idempotent has a reason not to retry those.
 fn note_rejected(request: &Bytes, version: i16, replies: &mut [PartitionReply], view: &mut ProxyView) {
     let must_be_retried = |code: ErrorCode| {
-        broker_error("Produce", &code.name()).is_some_and(|known| known.effect == Effect::NotApplied && known.reaction != Reaction::MayStop)
+        code == ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER
+            || broker_error("Produce", &code.name())
+                .is_some_and(|known| known.effect == Effect::NotApplied && known.reaction != Reaction::MayStop)
     };
     let mut records = None;
     for reply in replies.iter_mut().filter(|reply| reply.error.is_some_and(must_be_retried)) {
