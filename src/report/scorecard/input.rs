@@ -153,6 +153,8 @@ pub(super) struct App {
     pub(super) duplicated: Option<u64>,
     pub(super) written_without_ack: Option<u64>,
     pub(super) identical: Option<u64>,
+    /// Groups, and the runs of 0.1.0, have none.
+    verdict: Option<Verdict>,
     #[serde(flatten)]
     reasons: Reasons,
     #[serde(default)]
@@ -214,6 +216,10 @@ impl App {
         self.reasons.with(|class| class.is_proven(&all) && !is_shown(class))
     }
 
+    pub(super) fn first_reason(&self) -> Option<&str> {
+        self.reasons.reasons.first().map(String::as_str)
+    }
+
     /// Reasons that prevent a PASS but leave the measured outages valid.
     pub(super) fn unknown_reasons(&self) -> Vec<&str> {
         self.reasons.texts(|class| matches!(class, Class::NotMeasured | Class::NotCovered))
@@ -226,6 +232,11 @@ impl RunFile {
     pub(super) fn crashes<'a>(&self, app: &'a App) -> (Vec<&'a Exit>, Vec<&'a Exit>) {
         let count = self.groups.iter().find(|group| group.name == app.name).map_or(u32::MAX, |group| group.producers);
         app.exits.iter().filter(|exit| exit.is_crash).partition(|exit| exit.instance < count)
+    }
+
+    /// The run's own verdict of the application, unless that includes the crash of an added instance.
+    pub(super) fn verdict_of(&self, app: &App) -> Option<Verdict> {
+        if self.crashes(app).1.is_empty() { app.verdict } else { None }
     }
 
     /// Whether the fault was selected, and was not left out because it applied to no application.

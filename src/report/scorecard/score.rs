@@ -116,10 +116,14 @@ fn score(entries: &[AppRun<'_>], included: &[usize]) -> AppScore {
         entries.iter().flat_map(|entry| entry.app.failures().into_iter().map(|(_, text)| with_run_prefix(entry.number, text))).collect();
     let has_failed_fault = faults.iter().any(|cell| cell.verdict == Some(Verdict::Fail));
     let crashes: Vec<String> = entries.iter().copied().filter_map(crash).collect();
-    let has_failed = has_failed_fault || early_failures > 0 || !crashes.is_empty() || !failures.is_empty();
+    let has_failed = match entries.iter().map(|entry| entry.file.verdict_of(entry.app)).collect::<Option<Vec<_>>>() {
+        Some(stored) => stored.iter().any(|verdict| matches!(verdict, Verdict::Fail | Verdict::Hang)),
+        None => has_failed_fault || early_failures > 0 || !crashes.is_empty() || !failures.is_empty(),
+    };
     AppScore {
         name: sanitize(&entries[0].app.name),
         kind: sanitize(&entries[0].app.kind),
+        // A suite is strict even if an older run was not.
         verdict: verdict(has_failed || lost > Some(0) || !bugs.is_empty(), !unknown.is_empty()),
         clients: clients(entries),
         runs: entries.len(),
@@ -172,6 +176,11 @@ fn unknown(entries: &[AppRun<'_>], included: &[usize], cells: &[FaultScore]) -> 
     if !failed.is_empty() {
         let noun = if failed.len() == 1 { "fault" } else { "faults" };
         reasons.push(format!("the {noun} {} could not be injected", failed.join(", ")));
+    }
+    if reasons.is_empty() {
+        for entry in entries.iter().filter(|entry| entry.file.verdict_of(entry.app) == Some(Verdict::Unknown)) {
+            reasons.push(with_run_prefix(entry.number, entry.app.first_reason().unwrap_or("the run did not complete its steps")));
+        }
     }
     if reasons.is_empty() && cells.iter().all(|cell| cell.verdict.is_none()) {
         let reason = if entries.iter().any(|entry| included.iter().any(|fault| entry.file.is_injected(entry.app, *fault))) {
