@@ -8,9 +8,11 @@ use super::inline_code::with_code;
 use super::table::{more, truncated};
 use crate::analyze::apps::model::{App, OffsetSample};
 use crate::analyze::diagnosis::Diagnosis;
+use crate::analyze::findings::Verdict;
+use crate::analyze::verdict::{Class, Damage};
 use crate::digits::{bytes, grouped};
 use crate::judge::processes::Sample;
-use crate::record::apps::Progress;
+use crate::record::apps::{Progress, owner_of};
 use crate::report::headline::{Headline, HeadlineRow};
 
 const APPS_MAX: usize = 10;
@@ -29,6 +31,7 @@ pub(crate) fn overview(diagnosis: &Diagnosis, headline: Option<&Headline>) -> Ma
         diagnosis.apps.iter().filter(|app| app.is_process()).zip(headline.iter().flat_map(|headline| &headline.apps)).collect();
     let flows = headline.map_or(&[][..], |headline| &headline.flows);
     html! {
+        @if let Some(rows) = failure(diagnosis) { (list(&rows)) }
         @if !flows.is_empty() { (list(flows)) }
         @for (app, rows) in apps.iter().take(APPS_MAX) {
             (list(rows))
@@ -36,6 +39,27 @@ pub(crate) fn overview(diagnosis: &Diagnosis, headline: Option<&Headline>) -> Ma
         }
         (more(apps.len().saturating_sub(APPS_MAX), "applications"))
     }
+}
+
+/// The first reason of the first application that failed or hangs, and what caused it.
+fn failure(diagnosis: &Diagnosis) -> Option<Vec<HeadlineRow>> {
+    let mut judged = diagnosis.apps.iter().filter_map(|app| Some((app, app.work.as_ref()?)));
+    let (app, work) = judged.find(|(_, work)| matches!(work.verdict, Verdict::Fail | Verdict::Hang))?;
+    let cause = match work.reason_codes.first()?.class {
+        Class::Hang => {
+            let mut own = diagnosis.incidents.iter().filter(|row| row.group.as_deref().map(owner_of) == Some(&app.name));
+            own.find(|own| own.never_recovered > 0).map(|own| format!("{}: {}", own.name, own.explanation))
+        }
+        Class::Damage(Damage::Lost | Damage::Skipped | Damage::BrokenFlow | Damage::Expectation) => {
+            let own = diagnosis.damage.iter().find(|damage| damage.group.as_ref() == Some(&app.name));
+            Some(own.map_or_else(|| "unknown".to_owned(), |damage| damage.explanation.clone()))
+        }
+        // The other reasons have their evidence in them.
+        _ => None,
+    };
+    let mut rows = vec![HeadlineRow { label: "Failure", text: work.reasons.first()?.clone(), is_alarming: true }];
+    rows.extend(cause.map(|text| HeadlineRow { label: "Cause", text, is_alarming: false }));
+    Some(rows)
 }
 
 fn list(rows: &[HeadlineRow]) -> Markup {
