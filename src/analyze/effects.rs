@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use super::apps::model::App;
 use super::findings::Verdict;
 use super::incident::model::Incident;
 use crate::digits::{counted, grouped};
@@ -9,6 +10,7 @@ use crate::ids::TopicName;
 use crate::record::course::RunEvent;
 use crate::record::effects::{CommandKind, CommandResult, FindingKind, FlowCounts, FlowFinding, FlowLatency, FlowOutcome, FlowResult};
 use crate::record::event::Event;
+use crate::record::files::millis;
 
 /// The exit code of a process that SIGTERM has ended.
 const TERMINATED: i64 = 143;
@@ -18,6 +20,12 @@ const BUFFERED_MS: i64 = 45_000;
 
 /// Inputs can be affected for this long after an incident's outage.
 const AFTERMATH_MS: i64 = 5_000;
+
+/// The inputs that an application commits when it stops end within this time of the load.
+const LAST_INPUTS_MS: i64 = 5_000;
+
+/// A fault can fail the processing of an input that was sent this long before it.
+const IN_PROCESS_MS: i64 = 2_000;
 
 const FILTER_HINT: &str =
     "had no output, even without a fault; if the application is a filter, state its condition, as in --when '/amount > 100' or `when`";
@@ -55,8 +63,11 @@ pub(crate) struct Flow {
 pub(crate) struct AttributedFinding {
     #[serde(flatten)]
     pub(crate) records: FlowFinding,
-    /// The incident that is closest in time.
+    /// The incident of the process end that caused it, or else the one that is closest in time.
     pub(crate) incident: Option<u32>,
+    /// The application had committed these last inputs when the end of the run stopped it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_at_final_stop: bool,
 }
 
 /// An entry of `commands` in `run.json`.
@@ -84,8 +95,8 @@ impl FlowResults {
         }
     }
 
-    pub(super) fn flows(&self, incidents: &[Incident]) -> Vec<Flow> {
-        self.flows.iter().map(|result| flow(result.clone(), incidents)).collect()
+    pub(super) fn flows(&self, incidents: &[Incident], apps: &[App]) -> Vec<Flow> {
+        self.flows.iter().map(|result| flow(result.clone(), incidents, apps)).collect()
     }
 
     pub(super) fn flow_results(&self) -> &[FlowResult] {
@@ -149,13 +160,51 @@ fn is_unrelated_to_steps(findings: &[FlowFinding], incidents: &[Incident]) -> bo
         && missing().any(|finding| finding.last_ms > Some(end_ms + AFTERMATH_MS))
 }
 
-fn flow(result: FlowResult, incidents: &[Incident]) -> Flow {
+/// The end of the process after which its successor read these duplicated inputs again. That can take until a later incident.
+fn replayed_after(finding: &FlowFinding, app: &App) -> Option<i64> {
+    let (last_ms, repeated_ms) = finding.last_ms.zip(finding.repeated_ms)?;
+    let replay = app.resumed.iter().rfind(|one| one.at_ms <= repeated_ms && one.what.offset < one.what.previous_position)?;
+    app.exits.iter().map(|exit| exit.at_ms).rfind(|ended_ms| (last_ms..=replay.at_ms).contains(ended_ms))
+}
+
+/// Whether these are the last inputs, after every outage, and the application committed as many after the load.
+fn is_at_final_stop(finding: &FlowFinding, app: &App, incidents: &[Incident]) -> bool {
+    let (Some(_), Some(end_ms)) = (app.final_stop_ms, app.processes.end_us.map(millis)) else { return false };
+    finding.kind == FindingKind::Missing
+        && finding.first_ms > incidents.iter().map(recovered_ms).chain([0]).max()
+        && finding.last_ms >= Some(end_ms - LAST_INPUTS_MS)
+        && finding.count <= app.committed_after(end_ms)
+}
+
+fn attribute(findings: Vec<FlowFinding>, names: &[String], incidents: &[Incident], apps: &[App]) -> Vec<AttributedFinding> {
+    let own = || apps.iter().filter(|app| names.contains(&app.name));
+    let first_step_ms = incidents.iter().find(|incident| !incident.steps.is_empty()).map(|incident| incident.start_ms);
+    // If inputs are dead-lettered without a fault, the others need no fault either.
+    let has_ordinary_dead_letters = findings.iter().any(|finding| {
+        finding.kind == FindingKind::DeadLettered
+            && (finding.first_ms.map(|ms| ms + IN_PROCESS_MS) < first_step_ms || incident_of(finding, names, incidents).is_none())
+    });
+    let missing = findings.iter().filter(|finding| finding.kind == FindingKind::Missing);
+    let has_ordinary_losses = missing.rev().skip(1).any(|earlier| incident_of(earlier, names, incidents).is_none());
+    let attributed = |records: FlowFinding| {
+        let is_at_final_stop = !has_ordinary_losses && own().any(|app| is_at_final_stop(&records, app, incidents));
+        let incident = if is_at_final_stop || (records.kind == FindingKind::DeadLettered && has_ordinary_dead_letters) {
+            None
+        } else {
+            let repeated_ms = own().find_map(|app| replayed_after(&records, app)).or(records.repeated_ms);
+            incident_of(&FlowFinding { repeated_ms, ..records.clone() }, names, incidents)
+        };
+        AttributedFinding { records, incident, is_at_final_stop }
+    };
+    findings.into_iter().map(attributed).collect()
+}
+
+fn flow(result: FlowResult, incidents: &[Incident], all_apps: &[App]) -> Flow {
     let FlowResult { name, from, to, dead_letter, is_exactly_once, keeps_order, apps, may_be_filter, outcome, took_ms } = result;
     let FlowOutcome { counts, latency, findings, unknown } = outcome;
     let may_be_filter = may_be_filter && is_unrelated_to_steps(&findings, incidents);
-    let findings = Vec::from_iter(
-        findings.into_iter().map(|records| AttributedFinding { incident: incident_of(&records, &apps, incidents), records }),
-    );
+    let findings = attribute(findings, &apps, incidents, all_apps);
+    let may_be_filter = may_be_filter && !findings.iter().any(|finding| finding.is_at_final_stop);
     let mut broken = Vec::new();
     for (count, is_required, what) in [
         (counts.missing, true, if may_be_filter { FILTER_HINT } else { "had no output" }),
@@ -206,7 +255,7 @@ fn counts_text(counts: &FlowCounts) -> String {
         (counts.dead_lettered, "dead-lettered"),
         (counts.out_of_order, "out of order"),
         (counts.without_input, "without input"),
-        (counts.unread, "unread (lag)"),
+        (counts.unread, "unprocessed (lag)"),
         (counts.unconfirmed, "unconfirmed"),
         (counts.before_start, "from before the application's first offset"),
         (counts.repeated_inputs, "repeated in the input"),
@@ -280,5 +329,15 @@ mod tests {
         assert!(!is_unrelated((-2_000, 10_000), &incidents()) && !is_unrelated((11_000, 90_000), &incidents()));
         let seldom = [(-2_000, -2_000), (90_000, 90_000)].map(|inputs_ms| finding(FindingKind::Missing, inputs_ms, None));
         assert!(is_unrelated_to_steps(&seldom, &incidents()));
+    }
+
+    #[test]
+    fn dead_letters_belong_to_an_incident_only_if_there_are_none_without_one() {
+        let attributed = |times_ms: &[i64]| {
+            let findings = times_ms.iter().map(|ms| finding(FindingKind::DeadLettered, (*ms, *ms), None)).collect();
+            Vec::from_iter(attribute(findings, &[], &incidents(), &[]).iter().map(|finding| finding.incident))
+        };
+        assert_eq!(attributed(&[9_500, 31_000]), [Some(1), Some(2)]);
+        assert_eq!(attributed(&[1_000, 31_000]), [None, None]);
     }
 }

@@ -183,6 +183,7 @@ impl Analysis {
             }
             Event::Run(run) => match &run.event {
                 RunEvent::Criteria(criteria) => self.settings.criteria = Some(criteria.clone()),
+                RunEvent::CpuPressure { step, percent } => self.program_warnings.extend(warnings::of_cpu_pressure(*step, *percent)),
                 RunEvent::ProgramWarning { text } => self.program_warnings.push(text.clone()),
                 _ => {}
             },
@@ -285,7 +286,7 @@ impl Analysis {
         findings.warnings.extend(warnings::of_clocks(&workers));
         let incidents = incident::incidents(self, &explainer, &findings.layers);
         let mut apps = self.apps(&explainer, &findings, &incidents);
-        let (flows, commands) = (self.effects.flows(&incidents), self.effects.commands());
+        let (flows, commands) = (self.effects.flows(&incidents, &apps), self.effects.commands());
         let evidence = verdict::Evidence {
             analysis: self,
             findings: &findings,

@@ -4,7 +4,7 @@ mod apps;
 mod checks;
 pub(super) mod class;
 
-use self::checks::CHECKS;
+use self::checks::{CHECKS, NOT_EXPOSED};
 pub(crate) use self::class::{Class, Damage, ReasonCode, classes};
 use super::Analysis;
 use super::apps::model::App;
@@ -16,7 +16,6 @@ use super::metrics::MetricSource;
 use super::outage::{ABOVE_BASELINE_US, OutageReport};
 use super::workers::Worker;
 use crate::record::course::EndCause;
-use crate::record::event::StepOutcome;
 use crate::record::files::millis;
 use crate::record::step::StepRecord;
 
@@ -219,10 +218,13 @@ pub(super) fn decide(evidence: &Evidence<'_>) -> Decision {
 fn of_app(evidence: &Evidence<'_>, name: &str, all: &[VerdictReason]) -> Ruling {
     let concerns = |reason: &&VerdictReason| reason.code.class.invalidates() || reason.clients.iter().any(|client| client == name);
     let mut own = Ruling::of(all.iter().filter(concerns).cloned().collect());
-    let has_failed_step = evidence.analysis.steps.steps().any(|step| step.outcome != Some(StepOutcome::Done) && !evidence.allows(step));
     let is_cut_short = evidence.analysis.ending.early().is_some() || evidence.analysis.ending.time_us().is_none();
-    if (is_cut_short && own.verdict != Verdict::Fail) || (has_failed_step && own.verdict == Verdict::Pass) {
+    if let Some(why) = apps::not_exposed(evidence)
+        && (own.verdict == Verdict::Pass || (is_cut_short && own.verdict != Verdict::Fail))
+    {
         own.verdict = Verdict::Unknown;
+        own.reasons.insert(0, format!("`{name}` was not exposed to the whole plan: {why}"));
+        own.reason_codes.insert(0, NOT_EXPOSED);
     }
     own
 }

@@ -5,9 +5,13 @@ use super::load::GroupLoad;
 use super::verdict::LATENESS_P99_MAX_US;
 use super::workers::Worker;
 use super::{ABOVE_BASELINE_US, Analysis};
+use crate::ids::StepNumber;
 
 /// Time synchronisation adjusts the wall clock by less than this.
 const CLOCK_STEP_MAX_US: u64 = 200_000;
+
+/// The share of the time in which a process waits for a CPU.
+const OVERLOADED_PERCENT: u32 = 80;
 
 const CLOCK_ERROR_MAX_US: u64 = 50_000;
 
@@ -53,6 +57,12 @@ pub(super) fn of(analysis: &Analysis) -> Vec<String> {
         warnings.push("recovery.csv holds outages only: a row for every pair and step would be too many".to_owned());
     }
     warnings
+}
+
+pub(super) fn of_cpu_pressure(step: StepNumber, percent: u32) -> Option<String> {
+    (percent >= OVERLOADED_PERCENT).then(|| {
+        format!("this machine was overloaded when step {step} timed out: processes had waited for a CPU in {percent} % of the last 10 s")
+    })
 }
 
 /// The length of an outage comes from one clock, but its causes compare a worker's times with the coordinator's.

@@ -146,14 +146,20 @@ impl Backlog {
         self.start.unwrap_or_else(|| self.fetched())
     }
 
-    /// A share consumer begins wherever its group does, which is the end unless records arrive.
+    /// A ShareFetch response had no records. Until one has, the broker has offered nothing below the end.
     pub(super) fn begin_sharing(&mut self) {
-        self.position = self.position.or(self.end.map(|(end, _)| end));
-        self.start = self.start.or(self.position);
+        if self.start.is_none() {
+            self.position = self.end.map(|(end, _)| end);
+        }
     }
 
+    /// A share group starts at the lowest offset that the broker has delivered.
     pub(super) fn acquired(&mut self, end: i64, records: u64) {
-        self.start.get_or_insert(end.saturating_sub_unsigned(records));
+        let first = end.saturating_sub_unsigned(records);
+        if self.start.is_none() {
+            self.position = None;
+        }
+        self.start = Some(self.start.map_or(first, |start| start.min(first)));
         self.position = self.position.max(Some(end));
     }
 
@@ -194,5 +200,16 @@ impl Backlog {
         self.committed = Some(offset);
         self.commits_exactly |= offset == self.data_end;
         self.commits.entry(group.to_owned()).or_default().offset.replace(offset)
+    }
+}
+
+#[test]
+fn a_share_group_starts_at_its_first_delivered_offset_and_not_at_a_polled_end() {
+    for polled_end in [90, 110] {
+        let mut backlog = Backlog::default();
+        backlog.observe_end(Moment(0), None, polled_end);
+        backlog.begin_sharing();
+        backlog.acquired(105, 5);
+        assert_eq!((backlog.origin(), backlog.done()), (100, 5));
     }
 }

@@ -85,7 +85,9 @@ impl Tracker {
     pub(super) fn opened(&mut self, at: Moment, ConnectionSource { instance, connection, node, is_bootstrap }: ConnectionSource) {
         if let Some(index) = instance {
             self.count_connection(index, is_bootstrap);
-            self.end_lasting_problem(at, index, |problem| *problem == ConnectionProblem::NewAddress && !is_bootstrap);
+            if !is_bootstrap {
+                self.follow_addresses(at, index);
+            }
         }
         let generation = instance.map_or(0, |index| self.instance(index).generation);
         let opened = Connection {
@@ -143,7 +145,7 @@ impl Tracker {
         connection.was_overdue |= connection.in_flight.deadline().is_some_and(|deadline| at.since(deadline) > RESPONSE_TIME);
         if let Some(request) = connection.in_flight.ended(at, call) {
             self.instance(index).timed_out_at = at;
-            self.report_unanswered(at, index, connection.node, request);
+            self.report_unanswered(at, index, connection.node, request, false);
         }
         connection.had_metadata_in_flight |= matches!(call.body, Body::Metadata(_));
         self.metadata_ended(at, index, connection.node, call, (0, "disconnected"));

@@ -23,6 +23,8 @@ const ERRORS_BEFORE_STALL: Duration = Duration::from_secs(5);
 const PROBLEM_INTERVAL: Duration = RESOLUTION;
 /// A client that reconnects or authenticates within this time has no problem.
 const LASTING_PROBLEM: Duration = Duration::from_secs(2);
+/// A member that can reach its coordinator sends a heartbeat within this time.
+const GROUP_REQUEST_WITHIN: Duration = Duration::from_secs(10);
 /// A connection is in use if it has carried records within this time.
 const BUSY_CONNECTION: Duration = RESOLUTION;
 
@@ -58,11 +60,18 @@ impl Tracker {
         }
     }
 
-    pub(super) fn report_unanswered(&mut self, at: Moment, instance: u32, node: BrokerId, Request { api, due, .. }: Request) {
+    pub(super) fn report_unanswered(
+        &mut self,
+        at: Moment,
+        instance: u32,
+        node: BrokerId,
+        Request { api, due, .. }: Request,
+        is_late: bool,
+    ) {
         self.instance(instance).interrupt(at);
         self.reads.profile.disturbed_at = at;
         if self.state(instance) != ProcessState::Exited {
-            self.outbox.event(at, AppEvent::Unanswered { instance, api: api_name(api), node, for_us: at.micros_from(due) });
+            self.outbox.event(at, AppEvent::Unanswered { instance, api: api_name(api), node, for_us: at.micros_from(due), is_late });
         }
     }
 
@@ -70,7 +79,7 @@ impl Tracker {
     pub(super) fn report_open_waits(&mut self, now: Moment) {
         let unanswered = |one: &mut Connection| Some((one.instance?, one.node, one.in_flight.take_unanswered(now)?));
         for (index, node, request) in Vec::from_iter(self.connections.values_mut().filter_map(unanswered)) {
-            self.report_unanswered(now, index, node, request);
+            self.report_unanswered(now, index, node, request, false);
         }
         for index in Vec::from_iter(self.instances.keys().copied()) {
             self.report_lost_coordinator(now, index);
@@ -89,8 +98,31 @@ impl Tracker {
 
     pub(super) fn end_lasting_problem(&mut self, at: Moment, instance: u32, is_over: impl Fn(&ConnectionProblem) -> bool) {
         let ended = self.instance(instance).lasting_problem.take_if(|(.., problem)| is_over(problem));
-        if let Some((since, node, problem)) = ended.filter(|(since, ..)| at.since(*since) >= LASTING_PROBLEM) {
+        let Some((since, node, problem)) = ended else { return };
+        let has_lasted = if problem == ConnectionProblem::NewCoordinatorAddress {
+            // A client that has stopped altogether shows nothing about its coordinator.
+            self.instance(instance).responses.get(&(ApiKey::Fetch as i16, None)) > Some(&(since + GROUP_REQUEST_WITHIN))
+        } else {
+            at.since(since) >= LASTING_PROBLEM
+        };
+        if has_lasted {
             self.outbox.event(at, AppEvent::Problem { instance, node, problem, for_us: at.micros_from(since) });
+        }
+    }
+
+    /// It has connected to a broker. If the brokers have moved, it must still reach its group's coordinator.
+    pub(super) fn follow_addresses(&mut self, at: Moment, index: u32) {
+        if let Some((_, _, ConnectionProblem::NewAddress)) = self.instance(index).lasting_problem {
+            self.end_lasting_problem(at, index, |_| true);
+            let instance = self.instance(index);
+            instance.lasting_problem = instance.group_coordinator.map(|node| (at, node, ConnectionProblem::NewCoordinatorAddress));
+        }
+    }
+
+    pub(super) fn follow_coordinator(&mut self, index: u32, node: BrokerId, call: &Call) {
+        if matches!(call.body, Body::Member(_)) || call.api == ApiKey::Heartbeat as i16 {
+            self.instance(index).group_coordinator = Some(node);
+            self.end_lasting_problem(call.sent_at, index, |problem| *problem == ConnectionProblem::NewCoordinatorAddress);
         }
     }
 

@@ -71,6 +71,8 @@ pub(super) struct Instance {
     pub(super) transactional_id: Option<String>,
     /// The transaction coordinator whose connection it has lost, and when.
     pub(super) lost_coordinator: Option<(BrokerId, Moment)>,
+    /// The broker that got its last request as a member.
+    pub(super) group_coordinator: Option<BrokerId>,
     /// The last response by API and error.
     pub(super) responses: BTreeMap<(i16, Option<i16>), Moment>,
     pub(super) leaders: BTreeMap<TopicPartition, KnownLeader>,
@@ -418,7 +420,7 @@ impl Instance {
         self.topics.clear();
         self.joining_since = None;
         self.lost_coordinator = None;
-        self.lasting_problem = None;
+        self.group_coordinator = None;
         std::mem::take(&mut self.pairs).values().map(|pair| pair.writes.unresolved).sum()
     }
 }

@@ -22,6 +22,7 @@ mod instance;
 pub(crate) mod loops;
 mod membership;
 mod outbox;
+mod outputs;
 mod pace;
 mod pending;
 mod positions;

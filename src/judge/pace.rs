@@ -4,7 +4,7 @@
 //! transaction, or when it has written regularly and falls silent. One that writes in response to its input is silent only while input
 //! keeps arriving.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
@@ -36,6 +36,7 @@ const TRANSACTIONS_MAX: usize = 1_000;
 pub(super) struct Transaction {
     pub(super) since: Moment,
     pub(super) records: u64,
+    pub(super) partitions: BTreeSet<TopicPartition>,
     pub(super) commits: Vec<Commit>,
     /// Its commit was requested, so the outcome is unknown without a response.
     pub(super) is_committing: bool,
@@ -141,7 +142,7 @@ impl Pace {
         self.transactions.entry(id.to_owned()).or_insert_with(|| Transaction { since: at, ..Transaction::default() })
     }
 
-    fn depends_on_input(&self) -> bool {
+    pub(super) fn depends_on_input(&self) -> bool {
         self.last_input.is_some() && self.writes_without_input < INDEPENDENT_WRITES
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::record::apps::{AppEvent, Resources};
+use crate::record::apps::{AppEvent, ProcessState, Resources};
 
 /// With fewer samples of a working process, its usual use of resources is unknown.
 const BASELINE_SAMPLES: usize = 3;
@@ -14,6 +14,10 @@ pub(crate) struct Sample {
     pub(crate) used: Resources,
     /// Of one core, since the previous sample of the process.
     pub(crate) cpu_percent: Option<u64>,
+    /// The same, with the time in which it waited for a CPU.
+    pub(super) runnable_percent: Option<u64>,
+    /// Written and fetched in the last whole second.
+    pub(super) records: u64,
     /// To brokers. `None` before the instance's first whole second.
     pub(crate) connections: Option<u64>,
     /// It has written, fetched or committed in the last whole second.
@@ -33,13 +37,15 @@ pub(crate) struct Kill {
 pub(crate) struct ProcessFacts {
     /// By instance, until the end of the load. The first sample of each process has no CPU share.
     pub(crate) samples: BTreeMap<u32, Vec<Sample>>,
-    /// By instance: its connections in the last whole second, and whether it worked in it.
-    last_seconds: BTreeMap<u32, (u64, bool)>,
+    /// By instance: its connections and records in the last whole second, and whether it worked in it.
+    last_seconds: BTreeMap<u32, (u64, u64, bool)>,
     /// The last sample of each process that is running.
     previous: BTreeMap<u32, Sample>,
     pub(crate) kills: Vec<Kill>,
     /// When a process started, was signalled or ended, or a rule fired.
     pub(crate) changes_us: Vec<i64>,
+    /// When a step or a rule stopped an instance.
+    pub(super) stops: Vec<(i64, u32)>,
     pub(crate) rebalances_us: Vec<i64>,
     /// The end of the load.
     pub(crate) end_us: Option<i64>,
@@ -53,18 +59,33 @@ impl ProcessFacts {
             _ if end_us.is_some() => {}
             AppEvent::Resources { instance, used } => {
                 let previous = self.previous.get(&instance).filter(|previous| previous.at_us < at_us);
-                let cpu_percent = previous.map(|one| 100 * used.cpu_us.saturating_sub(one.used.cpu_us) / at_us.abs_diff(one.at_us));
-                let (connections, has_worked) = self.last_seconds.get(&instance).copied().unzip();
-                let sample = Sample { at_us, used, cpu_percent, connections, has_worked: has_worked == Some(true) };
+                let percent = |of: fn(Resources) -> Option<u64>| {
+                    Some(100 * of(used)?.saturating_sub(of(previous?.used)?) / at_us.abs_diff(previous?.at_us))
+                };
+                let last = self.last_seconds.get(&instance).copied();
+                let (_, records, has_worked) = last.unwrap_or_default();
+                let sample = Sample {
+                    at_us,
+                    used,
+                    cpu_percent: percent(|used| Some(used.cpu_us)),
+                    runnable_percent: percent(|used| Some(used.cpu_us + used.cpu_wait_us?)),
+                    records,
+                    connections: last.map(|(connections, ..)| connections),
+                    has_worked,
+                };
                 self.previous.insert(instance, sample);
                 self.samples.entry(instance).or_default().push(sample);
             }
             AppEvent::Second(ref second) => {
-                let moved = second.counts.acknowledged + second.counts.sent_without_acks + second.counts.fetched + second.counts.commits;
-                self.last_seconds.insert(second.instance, (second.established, moved > 0));
+                let moved = second.counts.acknowledged + second.counts.sent_without_acks + second.counts.fetched;
+                self.last_seconds.insert(second.instance, (second.established, moved, moved + second.counts.commits > 0));
             }
             AppEvent::Exit(ref exit) => {
                 self.previous.remove(&exit.instance);
+                self.changes_us.push(at_us);
+            }
+            AppEvent::Process { instance, state: ProcessState::Stopping } => {
+                self.stops.push((at_us, instance));
                 self.changes_us.push(at_us);
             }
             AppEvent::Process { .. } | AppEvent::Fired(_) => self.changes_us.push(at_us),

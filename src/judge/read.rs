@@ -7,13 +7,14 @@ use super::backlog::{Backlog, distance};
 use super::checkers::commit_rewind::Rewinds;
 use super::checkers::offset_jump::Jumps;
 use super::outbox::{Gap, Outbox, Role};
+use super::outputs::{AtCommit, Outputs};
 use super::rhythm::Rhythm;
 use super::timing::COMMIT_INTERVAL;
 use super::wait::{Stalls, Wait};
 use crate::clock::Moment;
 use crate::ids::{BrokerId, TopicPartition};
 use crate::judge::Ending;
-use crate::record::apps::StallKind;
+use crate::record::apps::{AppEvent, StallKind};
 use crate::record::groups::{GroupEvent, Pause};
 
 /// A reader that still receives records this long into a stall has not stopped fetching.
@@ -30,6 +31,9 @@ pub(super) struct ReadProfile {
     pub(super) least_commit: Option<u64>,
     /// The last error, lost connection, injected fault, rebalance or change of a process.
     pub(super) disturbed_at: Moment,
+    /// The last advance on any partition.
+    pub(super) advanced_at: Moment,
+    pub(super) outputs: Outputs,
 }
 
 #[derive(Debug, Default)]
@@ -50,6 +54,9 @@ pub(super) struct PartitionRead {
     pub(super) commit_sent_at: Moment,
     /// Its last advance left old records waiting.
     pub(super) is_behind: bool,
+    pub(super) at_commit: Option<AtCommit>,
+    /// The committed offset, if it has stayed while later records were processed.
+    held_offset: Option<i64>,
     /// It is not the application's input: see `Tracker::is_input`.
     pub(super) is_exempt: bool,
     pub(super) is_deleted: bool,
@@ -126,11 +133,34 @@ impl PartitionRead {
         outbox: &mut Outbox,
     ) -> Option<(Duration, bool)> {
         let waited = self.wait.since.map(|since| (at.since(since), profile.disturbed_at < since));
-        let is_lag = self.is_behind && waited.is_some_and(|(_, is_undisturbed)| is_undisturbed);
-        let stalls = self.wait.advanced(at, self.allowed(profile), is_lag);
+        let is_lag = (self.is_behind || self.is_held()) && waited.is_some_and(|(_, is_undisturbed)| is_undisturbed);
+        let mut stalls = self.wait.advanced(at, self.allowed(profile), is_lag);
+        // The first commit after a stall can cover a backlog. The stall ended when the outputs for that began.
+        if let Some(resumed) = profile.outputs.writing_since(at).filter(|resumed| *resumed > profile.advanced_at)
+            && let Some(last) = stalls.last_mut().filter(|last| last.end == at && last.start < resumed)
+        {
+            last.end = resumed.max(self.wait.allowed_from).min(at);
+        }
         self.report(at, name, stalls, outbox);
         self.update(at, name, profile, outbox);
         waited
+    }
+
+    fn is_held(&self) -> bool {
+        self.held_offset == Some(self.backlog.progress())
+    }
+
+    /// The application has committed. If that was overdue here and left this partition's offset, its outputs can still show progress.
+    pub(super) fn advance_by_outputs(&mut self, at: Moment, name: &TopicPartition, profile: &ReadProfile, outbox: &mut Outbox) {
+        let is_overdue = self.is_held() || self.wait.stalled_since(at, self.allowed(profile)).is_some();
+        let Some((commit, received)) = self.at_commit.as_mut().zip(self.backlog.delivered) else { return };
+        if is_overdue && self.backlog.is_decided_by_commits() && profile.outputs.has_processed_more(commit, received) {
+            let offset = self.backlog.progress();
+            if self.held_offset.replace(offset) != Some(offset) {
+                outbox.event(at, AppEvent::OffsetHeld { partition: name.clone(), offset });
+            }
+            self.advanced(at, name, profile, outbox);
+        }
     }
 
     pub(super) fn report(&mut self, at: Moment, name: &TopicPartition, stalls: Stalls, outbox: &mut Outbox) {
@@ -173,9 +203,20 @@ impl PartitionRead {
         }
     }
 
+    /// The part of [`Self::unread`] that it has not received.
+    pub(super) fn not_fetched(&self, now: Moment, is_stalled: bool) -> Option<u64> {
+        let received = self.backlog.fetched().max(self.backlog.delivered.unwrap_or(0));
+        let unread = self.unread(now, is_stalled)?;
+        Some(if self.backlog.is_decided_by_commits() { distance(received, self.backlog.end(now)?).min(unread) } else { unread })
+    }
+
     /// `None`: its leader does not respond.
     pub(super) fn unread(&self, now: Moment, is_stalled: bool) -> Option<u64> {
-        let done = if is_stalled || self.is_behind || self.is_abandoned { self.backlog.reached() } else { self.backlog.fetched() };
+        let done = if is_stalled || self.is_behind || self.is_abandoned || self.is_held() {
+            self.backlog.reached()
+        } else {
+            self.backlog.fetched()
+        };
         self.backlog.end(now).map(|end| if self.backlog.has_work() { distance(done, end) } else { 0 })
     }
 }

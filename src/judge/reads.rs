@@ -186,6 +186,8 @@ impl Reads {
             }
             Some((reply, end)) => {
                 read.jumps.received(read.backlog.position.unwrap_or(end).min(end.saturating_sub_unsigned(reply.records))..end);
+                read.at_commit.get_or_insert_with(|| self.profile.outputs.at_commit(end.saturating_sub_unsigned(reply.records)));
+                self.profile.outputs.fetched(reply.records);
                 read.backlog.received(end, reply.data_end);
             }
             None if is_share => read.backlog.begin_sharing(),
@@ -219,6 +221,9 @@ impl Reads {
                 read.advanced(at, name, &self.profile, outbox);
                 read.is_behind = true;
             }
+        }
+        if !names.is_empty() {
+            self.profile.advanced_at = at;
         }
         if let Some(((wait, is_undisturbed), is_commit)) = longest.filter(|_| is_routine) {
             let rhythm = if is_commit { &mut self.profile.commits } else { &mut self.profile.fetches };
@@ -276,12 +281,13 @@ impl Reads {
         let mut advanced = Vec::new();
         let mut records = 0;
         for (name, offset) in offsets {
-            let Some(PartitionRead { backlog, rewinds, .. }) = self.all.get_mut(name) else { continue };
+            let Some(PartitionRead { backlog, rewinds, at_commit, .. }) = self.all.get_mut(name) else { continue };
             let before = backlog.progress();
             rewinds.committed(at, backlog.commit(group, *offset), *offset, by.member);
             if backlog.is_decided_by_commits() && backlog.progress() > before {
                 records += backlog.progress().abs_diff(before);
                 advanced.push(name);
+                *at_commit = backlog.delivered.map(|received| self.profile.outputs.at_commit(received));
             }
         }
         if by.is_routine && records > 0 {
@@ -289,6 +295,11 @@ impl Reads {
         }
         self.sample.processed += records;
         self.advance(at, &advanced, by.is_routine, outbox);
+        if by.is_routine {
+            for (name, read) in &mut self.all {
+                read.advance_by_outputs(at, name, &self.profile, outbox);
+            }
+        }
         records > 0
     }
 

@@ -175,6 +175,7 @@ impl Tracker {
         if exit.is_restarted {
             self.restarts.add(at);
         }
+        self.end_lasting_problem(at, index, |_| true);
         let is_open = exit.is_planned && self.closed_at.is_some();
         let instance = instance_of(&mut self.instances, index);
         if !self.liveness.is_concluded {

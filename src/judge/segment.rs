@@ -2,6 +2,7 @@
 
 use super::cause::Cause;
 use crate::ids::BrokerId;
+use crate::record::course::InternalTopic;
 use crate::record::layer_events::Layer;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +19,13 @@ pub(crate) enum Why {
     /// The topic was deleted.
     Gone,
     BelowMinIsr,
+    /// The same for the coordinator's partition.
+    InternalBelowMinIsr {
+        topic: InternalTopic,
+        partition: u32,
+        isr: usize,
+        min_isr: usize,
+    },
     /// The leader removed the follower from the ISR afterwards, or its high watermark did not advance.
     NotReplicated,
     LogDirectory,
@@ -29,6 +37,8 @@ pub(crate) enum Why {
     /// Another broker had not applied the change.
     NotApplied,
     NotRefreshed,
+    /// The leader had returned, and the client had never learned of another.
+    HadLeader,
     /// The client refreshed its metadata only after a request timed out.
     RefreshedOnTimeout,
     /// A Metadata request or a new connection got no response.
@@ -41,6 +51,8 @@ pub(crate) enum Why {
     /// The client's own request timeout ended the connection.
     TimedOut,
     NotReached,
+    /// The leader was running, and the client's new connections were closed before their first response.
+    ConnectionsClosed,
     /// Acknowledgements kept arriving, but late.
     Late,
     /// The client does not report which leader it uses.
@@ -53,6 +65,8 @@ pub(crate) enum Why {
     Loop(i16),
     /// Its request of this API had no response.
     NoResponse(i16),
+    /// The response came, but late.
+    LateResponse(i16),
     /// Its requests of this API kept failing with this code.
     Repeats(i16, i16),
     /// It did nothing more after a request of this API had failed with this code.
@@ -75,6 +89,7 @@ pub(crate) enum Why {
     NotAuthenticated(i16),
     Reauthenticating,
     OldAddress,
+    OldCoordinatorAddress,
     /// The analysis of its consumer group gives the cause.
     OfGroup,
     /// It could reach the cluster, but made no progress.

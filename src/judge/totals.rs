@@ -45,6 +45,7 @@ impl Reads {
     pub(super) fn progress(&self, now: Moment) -> Option<Progress> {
         self.input_reads().next()?;
         let is_stalled = |read: &PartitionRead| read.wait.stalled_since(now, read.allowed(&self.profile)).is_some();
+        let committing = self.input_reads().filter(|read| read.backlog.is_decided_by_commits());
         Some(Progress {
             input: self
                 .input_reads()
@@ -52,6 +53,8 @@ impl Reads {
                 .sum(),
             done: self.input_reads().map(|read| read.backlog.done()).sum(),
             unread: self.input_reads().map(|read| read.unread(now, is_stalled(read))).sum(),
+            not_fetched: self.input_reads().map(|read| read.not_fetched(now, is_stalled(read))).sum(),
+            not_committed: committing.map(|read| read.backlog.unfinished()).reduce(u64::saturating_add),
             committed_lag: self.committed_lag(now),
         })
     }

@@ -178,6 +178,7 @@ impl Tracker {
             _ => self.coordinator_request(index, call),
         }
         self.follow_authentication(index, connection, call);
+        self.follow_coordinator(index, connection.node, call);
         self.resends.request(index, call);
         let is_rebalancing = self.instance(index).is_rebalancing(at);
         if let Some(event) = self.refetches.request(index, call, is_rebalancing) {
@@ -208,7 +209,7 @@ impl Tracker {
             return instance.advanced(at, self.has_backlog, &mut self.outbox);
         }
         if let Some(id) = &produce.transaction {
-            instance.pace.transaction(at, id);
+            instance.pace.transaction(at, id).partitions.extend(batches.iter().map(|(partition, _)| partition.clone()));
         }
         for (partition, batch) in batches {
             let age_us = (absolute_us(at) + self.epoch_us).saturating_sub(batch.timestamp_ms.saturating_mul(1_000));
@@ -244,7 +245,7 @@ impl Tracker {
         let errors: BTreeSet<i16> = errors.map(|code| code.0).collect();
         self.note_response(at, index, call.api, &errors);
         if let Some(request) = connection.in_flight.ended(at, call) {
-            self.report_unanswered(at, index, connection.node, request);
+            self.report_unanswered(at, index, connection.node, request, true);
         }
         if let Some(code) =
             reply.error.filter(|_| matches!(ApiKey::try_from(call.api), Ok(ApiKey::SaslHandshake | ApiKey::SaslAuthenticate)))
@@ -392,7 +393,12 @@ impl Tracker {
         let instance = instance_of(&mut self.instances, index);
         match transaction {
             Some(id) => instance.pace.transaction(sent_at, id).records += records,
-            None if is_progress => instance.advanced(at, self.has_backlog, &mut self.outbox),
+            None if is_progress => {
+                instance.advanced(at, self.has_backlog, &mut self.outbox);
+                if instance.pace.depends_on_input() {
+                    self.reads.profile.outputs.written(at, records);
+                }
+            }
             None => {}
         }
     }

@@ -1,5 +1,6 @@
 //! Tracks the outcomes of transactions, and the records and offsets that depend on them. Pure.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use kafka_protocol::messages::ApiKey;
@@ -17,6 +18,8 @@ pub(super) struct Transactions {
     counts: TransactionCounts,
     uncommitted: u64,
     commit_unknown: u64,
+    /// By transactional ID: the instance, the end of its process, and the transaction that was open then.
+    left_open: BTreeMap<String, (u32, Moment, Transaction)>,
 }
 
 pub(super) fn is_for_transaction_coordinator(call: &Call) -> bool {
@@ -37,6 +40,7 @@ impl Tracker {
             Body::InitTransactions { id, timeout } => {
                 instance.transactional_id = Some(id.clone());
                 self.transaction_timeout = self.transaction_timeout.max(*timeout + ABORT_INTERVAL);
+                self.emit_once(call.sent_at, AppEvent::TransactionalId { id: id.clone() });
             }
             Body::Commit(Commit { transaction: Some(id), .. }) => _ = instance.pace.transaction(call.sent_at, id),
             Body::EndTransaction { id, commits } => {
@@ -57,6 +61,7 @@ impl Tracker {
             Body::InitTransactions { id, .. } => (id, None),
             _ => return,
         };
+        self.transactions.left_open.remove(id);
         let instance = instance_of(&mut self.instances, index);
         let allowed = instance.pace.allowed();
         if outcome == Some(TransactionOutcome::Committed) && instance.pace.transactions.contains_key(id) {
@@ -71,7 +76,22 @@ impl Tracker {
     pub(super) fn abandon_transactions(&mut self, at: Moment, index: u32) {
         let pace = &mut self.instance(index).pace;
         let allowed = pace.allowed();
-        std::mem::take(&mut pace.transactions).into_values().for_each(|open| self.end_transaction(at, index, &open, None, allowed));
+        for (id, open) in std::mem::take(&mut pace.transactions) {
+            self.end_transaction(at, index, &open, None, allowed);
+            self.transactions.left_open.insert(id, (index, at, open));
+        }
+    }
+
+    /// Reports the transactions of earlier processes that no coordinator has had a reason to abort yet.
+    pub(super) fn report_open_transactions(&mut self, now: Moment) {
+        for (id, (instance, ended, open)) in std::mem::take(&mut self.transactions.left_open) {
+            if !open.is_committing && now < open.since + self.transaction_timeout.saturating_sub(ABORT_INTERVAL) {
+                self.transactions.counts.aborted -= 1;
+                self.transactions.counts.indeterminate += 1;
+                let partitions = Vec::from_iter(open.partitions);
+                self.outbox.event(now, AppEvent::TransactionLeftOpen { instance, id, partitions, for_us: now.micros_from(ended) });
+            }
+        }
     }
 
     /// Without an outcome on the wire, a transaction counts as aborted, or as indeterminate if a commit was requested.

@@ -27,7 +27,7 @@ pub(super) struct Wait {
     /// An interruption that has ended. It becomes a stall of its own unless the application then fails to advance.
     ended: Option<Range<Moment>>,
     /// The allowed time counts from here: the end of an interruption, or the last activity that was not yet progress.
-    allowed_from: Moment,
+    pub(super) allowed_from: Moment,
     interrupted_at: Moment,
     /// The first disturbance of the application during this wait, on any partition or connection.
     disturbed_at: Option<Moment>,

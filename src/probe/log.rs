@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use super::state::ProbeState;
 use crate::clock::{Clock, Moment};
-use crate::ids::{BrokerId, LeaderEpoch, TopicName};
+use crate::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicName};
 use crate::kafka::raft::image::{Broker, Change, ConfigKind, ConfigResource, Image, Partition, PartitionKey};
 use crate::kafka::raft::{ImageReason, TailEvent, TailObserver};
+use crate::record::course::{InternalTopic, RunEvent};
 use crate::record::event::Event;
 use crate::record::layer_events::{BrokerState, ControllerChange, ControllerImage, ControllerRecord, PartitionState};
 
@@ -14,13 +15,19 @@ impl TailObserver for ProbeState {
     fn event(&self, at: Moment, event: &TailEvent<'_>) {
         match event {
             TailEvent::Image { image, offset, controller, why } => {
-                image.topics().values().for_each(|topic| self.adopt(&topic.name));
+                for topic in image.topics().values() {
+                    self.adopt(&topic.name);
+                    topic.partitions.iter().for_each(|(index, state)| self.internal_isr(at, &topic.name, *index, state));
+                }
                 let image = ControllerImage { offset: *offset, controller: Some(*controller), ..image_of(image, &self.watched().set) };
                 self.image(at, image, *why);
             }
             TailEvent::Record(record) => {
-                if let Change::TopicMade { topic, .. } = &record.change {
-                    self.adopt(topic);
+                match &record.change {
+                    Change::TopicMade { topic, .. } => self.adopt(topic),
+                    Change::PartitionMade { key, after } => self.internal_isr(at, &key.topic, key.partition, after),
+                    Change::PartitionChanged(step) => self.internal_isr(at, &step.key.topic, step.key.partition, &step.after),
+                    _ => {}
                 }
                 let written_us = us_from(&self.clock, record.timestamp_ms, self.events.origin());
                 self.record(at, (record.offset, record.controller_epoch), written_us, &record.change);
@@ -37,6 +44,14 @@ impl TailObserver for ProbeState {
 }
 
 impl ProbeState {
+    fn internal_isr(&self, at: Moment, name: &TopicName, index: PartitionIndex, state: &Partition) {
+        if let Some(topic) = InternalTopic::ALL.into_iter().find(|topic| topic.name() == name.as_str()) {
+            let event =
+                RunEvent::InternalIsr { topic, partition: index.0.unsigned_abs(), replicas: state.replicas.len(), isr: state.isr.len() };
+            self.events.emit(at, event.into_event());
+        }
+    }
+
     pub(super) fn on_controller(&self, at: Moment, controller: Option<BrokerId>, epoch: Option<LeaderEpoch>, detail: &str) {
         self.events.emit(at, Event::ControllerFollowed { node: controller, epoch, detail: detail.to_owned() });
         let mut state = self.state();

@@ -3,10 +3,12 @@
 //! An application also writes the events of a producer group, under its own name. Its reads are a second group, named by [`reader_of`].
 
 mod counts;
+mod progress;
 
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::counts::{AppAudit, AppSecond, WireCounts};
+pub(crate) use self::progress::{Progress, Response, Stall, StallKind};
 use super::event::Event;
 use crate::ids::{BrokerId, ClientPhase, GroupProtocol, Precondition, TopicName, TopicPartition};
 
@@ -119,6 +121,9 @@ pub(crate) enum AppEvent {
         api: String,
         node: BrokerId,
         for_us: i64,
+        /// The response came in the end.
+        #[serde(default, skip_serializing_if = "is_default")]
+        is_late: bool,
     },
     /// An instance lost its connection to its transaction coordinator this long ago, and has reached one again now or not at all.
     CoordinatorLost {
@@ -232,6 +237,28 @@ pub(crate) enum AppEvent {
     },
     /// The run ended while work was pending and its allowance had not run out.
     Undecided,
+    /// Its committed offset stays here, while its outputs show that it processes the later records.
+    OffsetHeld {
+        partition: TopicPartition,
+        offset: i64,
+    },
+    /// When it first uses one.
+    TransactionalId {
+        id: String,
+    },
+    /// The process of an open transaction ended this long ago, and neither a successor nor the timeout has ended that transaction.
+    TransactionLeftOpen {
+        instance: u32,
+        id: String,
+        partitions: Vec<TopicPartition>,
+        for_us: i64,
+    },
+    /// The run waits no longer, and an open transaction has hidden these offsets from the application since before the last step ended.
+    BehindTransaction {
+        partition: TopicPartition,
+        offsets: u64,
+        for_us: i64,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -247,6 +274,8 @@ pub(crate) enum ConnectionProblem {
     Reauthentication,
     /// The brokers have moved, and it has not connected to a new address.
     NewAddress,
+    /// It has connected to a new address, but sent its group's coordinator no request since.
+    NewCoordinatorAddress,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -264,6 +293,9 @@ pub(crate) enum SkipReason {
 pub(crate) struct Resources {
     /// Since their start.
     pub(crate) cpu_us: u64,
+    /// The time in which their current threads were runnable, and waited for a CPU.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) cpu_wait_us: Option<u64>,
     pub(crate) rss_bytes: u64,
     pub(crate) threads: u64,
     /// `None`: they belong to another user.
@@ -404,68 +436,4 @@ pub(crate) struct GroupUse {
     pub(crate) is_static: bool,
     pub(crate) reads_committed: bool,
     pub(crate) session_timeout_ms: Option<u64>,
-}
-
-/// Offsets, summed over the partitions that an application reads. `None`: a leader did not respond.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Progress {
-    /// Readable since it began to read.
-    pub(crate) input: Option<u64>,
-    /// Committed, or fetched where it does not commit.
-    pub(crate) done: u64,
-    /// Not fetched. On a partition that is stalled or behind, also fetched and not committed.
-    pub(crate) unread: Option<u64>,
-    /// Also `None` if it has committed nothing.
-    pub(crate) committed_lag: Option<u64>,
-}
-
-/// Reading or writing that had not resumed when the grace period ended.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Stall {
-    pub(crate) symptom: StallKind,
-    pub(crate) instance: Option<u32>,
-    pub(crate) for_us: i64,
-    pub(crate) partitions: Vec<TopicPartition>,
-    /// Of those partitions. `None`: a leader did not respond.
-    pub(crate) unread: Option<u64>,
-    /// The latest of each API and error, oldest first.
-    pub(crate) responses: Vec<Response>,
-}
-
-impl Stall {
-    pub(crate) fn new(symptom: StallKind, instance: Option<u32>, for_us: i64) -> Self {
-        Self { symptom, instance, for_us, partitions: Vec::new(), unread: Some(0), responses: Vec::new() }
-    }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum StallKind {
-    NeverFetched,
-    /// It has fetched records that it does not commit.
-    CommitsStopped,
-    /// Its Fetch requests succeed, and its position stays.
-    FetchesNothing,
-    FetchesStopped,
-    /// A batch or another request is not acknowledged.
-    Unacknowledged,
-    InTransaction,
-    /// It gets no producer ID, cannot begin a transaction, or keeps looking for a broker.
-    CannotWrite,
-    Silent,
-    /// It has neither read nor written since a rule fired.
-    NotResumed,
-}
-
-impl StallKind {
-    pub(crate) fn is_of_reads(self) -> bool {
-        self <= Self::FetchesStopped
-    }
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Response {
-    pub(crate) api: String,
-    pub(crate) error: Option<String>,
-    pub(crate) ago_us: i64,
 }

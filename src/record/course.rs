@@ -56,6 +56,36 @@ pub(crate) enum RunEvent {
     ProgramWarning {
         text: String,
     },
+    /// The metadata log has these numbers of replicas and in-sync replicas for a partition that coordinators write to.
+    InternalIsr {
+        topic: InternalTopic,
+        partition: u32,
+        replicas: usize,
+        isr: usize,
+    },
+    /// A step was not confirmed in time, and processes had waited for a CPU in this share of the last 10 s.
+    CpuPressure {
+        step: StepNumber,
+        percent: u32,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum InternalTopic {
+    Offsets,
+    Transactions,
+}
+
+impl InternalTopic {
+    pub(crate) const ALL: [Self; 2] = [Self::Offsets, Self::Transactions];
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Offsets => "__consumer_offsets",
+            Self::Transactions => "__transaction_state",
+        }
+    }
 }
 
 impl RunEvent {

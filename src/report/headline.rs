@@ -141,6 +141,12 @@ fn app(app: &App) -> Vec<HeadlineRow> {
     rows.extend(
         app.rules.len().checked_sub(LINES_MAX).filter(|more| *more > 0).map(|more| note("Rule", format!("{more} more in run.json"))),
     );
+    if let Some(failures) = app.work.as_ref().and_then(|work| work.commit_failures.as_ref()) {
+        rows.push(alarm("Commits", failures.explanation.clone()));
+        rows.extend(
+            failures.advice.iter().map(|advice| note("Advice", format!("{}: {} {}", advice.setting, advice.change, advice.trade_off))),
+        );
+    }
     rows.extend(apps::lag(app).map(|text| note("Lag", text)));
     rows.extend(apps::resumed(app).map(|text| note("Offsets", text)));
     rows.extend(bugs(app));

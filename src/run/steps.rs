@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use procfs_core::{CpuPressure, FromRead};
+
 use crate::clock::Moment;
 use crate::fault::{NumberedStep, Outcome, ResolvedNode, StepObserver};
 use crate::ids::StepNumber;
@@ -82,6 +84,11 @@ impl StepObserver for StepRecorder {
             Outcome::Failed(_) => StepOutcome::Failed,
             Outcome::NotObserved(_) => StepOutcome::NotObserved,
         };
+        if outcome == StepOutcome::NotObserved
+            && let Ok(pressure) = CpuPressure::from_file("/proc/pressure/cpu")
+        {
+            self.sink.emit(at, RunEvent::CpuPressure { step, percent: pressure.some.avg10 as u32 }.into_event());
+        }
         self.open().remove(&step);
         self.sink.emit(at, Event::StepFinished { step, outcome, detail });
     }

@@ -43,7 +43,8 @@ const ERROR_GAP_SECONDS: i64 = 2;
 /// The events that only explain stalls.
 #[derive(Clone, Debug, Default)]
 pub(super) struct StallEvidence {
-    pub(super) unanswered: Vec<(Range<i64>, String, BrokerId)>,
+    /// With the API, and whether the response came in the end.
+    pub(super) unanswered: Vec<(Range<i64>, String, BrokerId, bool)>,
     pub(super) lost_coordinators: Vec<(Range<i64>, BrokerId)>,
     pub(super) problems: Vec<(Range<i64>, BrokerId, ConnectionProblem)>,
     pub(super) transactions: Vec<Range<i64>>,
@@ -106,6 +107,7 @@ pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>
             ConnectionProblem::Sasl(code) => (Cause::SaslFailed, Why::NotAuthenticated(code)),
             ConnectionProblem::Reauthentication => (Cause::SaslFailed, Why::Reauthenticating),
             ConnectionProblem::NewAddress => (Cause::StaleAddress, Why::OldAddress),
+            ConnectionProblem::NewCoordinatorAddress => (Cause::StaleAddress, Why::OldCoordinatorAddress),
         };
         // A failure explains the backoff until the next attempt.
         let backoff_us = if during.is_empty() { BACKOFF_AFTER_FAILURE.as_micros() as i64 } else { 0 };
@@ -123,10 +125,11 @@ pub(super) fn of(app: &App, waits: &StallEvidence, group: Option<&ConsumerGroup>
     // A request that has been repeated since the warm-up is routine, such as a lag check.
     let routine: BTreeSet<String> = slow.iter().filter(|one| one.during.start < 0).map(|one| one.api.clone()).collect();
     behaviour.while_idle.extend(slow.into_iter().filter(|one| !routine.contains(&one.api)).filter_map(looping));
-    for (during, api, node) in &waits.unanswered {
+    for (during, api, node, is_late) in &waits.unanswered {
         match api_key(api).filter(|_| !["Produce", "Fetch", "ShareFetch", "Metadata", "ApiVersions"].contains(&api.as_str())) {
             Some(api) => {
-                behaviour.common.push((during.clone(), reason(Cause::UnansweredRequest, Layer::Route, Some(*node), Why::NoResponse(api))));
+                let why = if *is_late { Why::LateResponse(api) } else { Why::NoResponse(api) };
+                behaviour.common.push((during.clone(), reason(Cause::UnansweredRequest, Layer::Route, Some(*node), why)));
             }
             None => behaviour.lost_contact.push(during.clone()),
         }
@@ -179,10 +182,9 @@ pub(super) fn hangs(app: &App, waits: &StallEvidence) -> Vec<AppHang> {
     let hang = |(at_us, stall): &(i64, Stall)| {
         let during = at_us - stall.for_us..*at_us;
         let lasts = |other: &Range<i64>| other.end >= during.end && other.end - other.start > stall.for_us / 2;
-        let waiting =
-            waits.unanswered.iter().filter(|(other, ..)| lasts(other)).take(2).map(|(other, api, node)| {
-                format!("its {api} request to broker {node} has had no response since {} s", seconds(other.start))
-            });
+        let waiting = waits.unanswered.iter().filter(|(other, ..)| lasts(other)).take(2).map(|(other, api, node, _)| {
+            format!("its {api} request to broker {node} has had no response since {} s", seconds(other.start))
+        });
         let lost = waits.lost_coordinators.iter().filter(|(other, _)| lasts(other)).take(1).map(|(other, node)| {
             format!("it lost its transaction coordinator, broker {node}, at {} s and has reached none since", seconds(other.start))
         });
@@ -195,6 +197,7 @@ pub(super) fn hangs(app: &App, waits: &StallEvidence) -> Vec<AppHang> {
             duration_ms: millis(stall.for_us),
             partitions: stall.partitions.iter().map(ToString::to_string).collect(),
             unread: stall.unread,
+            not_fetched: stall.not_fetched,
             evidence: waiting.chain(lost).chain(repeats(app, stall, &during)).chain(responses(*at_us, &stall.responses)).collect(),
             last_output,
             logged_error,

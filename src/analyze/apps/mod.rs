@@ -3,13 +3,14 @@
 //! Their outages are analysed with all others, because they emit the same events as producer groups.
 
 mod behaviour;
+mod commits;
 pub(crate) mod model;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use self::behaviour::StallEvidence;
-use self::model::{App, AppExit, AppImpact, AppWork, OffsetSample, RuleResult, Skip, Timed};
+use self::model::{App, AppExit, AppImpact, AppWork, OffsetSample, OpenTransaction, RuleResult, Skip, Timed};
 use super::Analysis;
 use super::findings::Findings;
 use super::incident::model::Incident;
@@ -23,6 +24,7 @@ use crate::judge::cause::Cause;
 use crate::judge::checkers::{self, BugEvidence, Misrouted, StallSegment};
 use crate::judge::loops::loops;
 use crate::record::apps::{AppAudit, AppEvent, AppKind, ConnectionProblem, ProcessState, app_of_reader, owner_of};
+use crate::record::course::InternalTopic;
 use crate::record::event::{Event, Phase, TimedEvent};
 use crate::record::files::millis;
 
@@ -61,6 +63,7 @@ impl Apps {
                 app.running.insert(*instance);
                 waits.record_state(*time_us, *instance, *state == ProcessState::Running);
             }
+            (AppEvent::Process { state: ProcessState::Stopping, .. }, Some(_)) => _ = app.final_stop_ms.get_or_insert(at_ms),
             (AppEvent::Exit(exit), None) => {
                 app.running.remove(&exit.instance);
                 waits.record_state(*time_us, exit.instance, false);
@@ -72,7 +75,12 @@ impl Apps {
         }
         if let Some(work) = &mut app.work {
             match &event.event {
-                AppEvent::Progress(progress) => (work.unread, work.committed_lag) = (progress.unread, progress.committed_lag),
+                AppEvent::Progress(progress) => {
+                    work.unread = progress.unread;
+                    work.not_fetched = progress.not_fetched;
+                    work.not_committed = progress.not_committed;
+                    work.committed_lag = progress.committed_lag;
+                }
                 AppEvent::Uncommitted { records, unknown } => {
                     work.uncommitted = Some(*records);
                     work.commit_unknown = Some(*unknown);
@@ -122,6 +130,14 @@ impl Apps {
                 app.rules.iter_mut().filter(|one| one.name == rule).for_each(|one| _ = one.failure.get_or_insert_with(|| why.clone()));
             }
             AppEvent::Undecided => app.is_undecided = true,
+            AppEvent::OffsetHeld { partition, offset } => _ = app.held_offset.get_or_insert((partition, offset)),
+            AppEvent::TransactionalId { id } => _ = app.transactional_ids.insert(id),
+            AppEvent::TransactionLeftOpen { instance, id, partitions, for_us } => {
+                app.open_transactions.push(Timed { at_ms: millis(time_us - for_us), what: OpenTransaction { instance, id, partitions } });
+            }
+            AppEvent::BehindTransaction { partition, offsets, for_us } => {
+                app.hidden.insert(partition, Timed { at_ms: millis(time_us - for_us), what: offsets });
+            }
             AppEvent::CrashLoop => {
                 if let Some(last) = app.exits.iter_mut().rfind(|one| one.what.exit.is_restarted) {
                     last.what.is_crash = true;
@@ -154,7 +170,9 @@ impl Apps {
             }
             AppEvent::Input { topic } => _ = app.inputs.insert(topic),
             AppEvent::Progress(what) => app.progress.push(Timed { at_ms, what }),
-            AppEvent::Unanswered { api, node, for_us, .. } => waits.unanswered.push((time_us - for_us..*time_us, api, node)),
+            AppEvent::Unanswered { api, node, for_us, is_late, .. } => {
+                waits.unanswered.push((time_us - for_us..*time_us, api, node, is_late))
+            }
             AppEvent::CoordinatorLost { node, for_us } => waits.lost_coordinators.push((time_us - for_us..*time_us, node)),
             AppEvent::LongTransaction { for_us } => waits.transactions.push(time_us - for_us..*time_us),
             AppEvent::Client(client) => _ = app.clients.insert(client),
@@ -236,9 +254,7 @@ impl Analysis {
                     app.audit = AppAudit { found, lost, duplicated, out_of_order, ..AppAudit::default() };
                 }
             }
-            let fired_us = known.trace.firings.first().map(|firing| firing.at_ms * 1_000);
-            let first_us = self.steps.steps().next().map(|step| step.requested_us).into_iter().chain(fired_us).min();
-            let faults = first_us.zip(self.apps.drain_us).map(|(first_us, drain_us)| first_us..drain_us);
+            let faults = self.faults_of(known);
             let misrouted = self.apps.misrouted.get(&app.name).map_or(&[][..], Vec::as_slice);
             let steps_us: Vec<i64> = self.steps.steps().map(|step| step.requested_us).collect();
             let loops = loops(&app.seconds);
@@ -254,6 +270,7 @@ impl Analysis {
                 faults,
                 processes: &known.processes,
             };
+            app.unseen_recoveries = checkers::unseen_recoveries(&evidence);
             app.bugs = checkers::of(&evidence);
             for event_bug in self.apps.event_bugs.get(&app.name).into_iter().flatten() {
                 app.bugs.extend(app.bugs.iter().all(|known| known.bug != event_bug.bug).then(|| event_bug.clone()));
@@ -261,6 +278,7 @@ impl Analysis {
             let hangs = self.apps.waits.get(&app.name).map(|waits| behaviour::hangs(&app, waits)).unwrap_or_default();
             if let Some(work) = &mut app.work {
                 work.stalls = hangs;
+                work.commit_failures = commits::failures(self, known);
             }
             app.incidents = incidents.iter().enumerate().map(|(at, incident)| impact(&app, incident, incidents.get(at + 1))).collect();
             app
@@ -268,10 +286,26 @@ impl Analysis {
         self.apps.iter().map(complete).collect()
     }
 
+    /// From the first step or rule to the end of the load.
+    fn faults_of(&self, app: &App) -> Option<std::ops::Range<i64>> {
+        let fired_us = app.trace.firings.first().map(|firing| firing.at_ms * 1_000);
+        let first_us = self.steps.steps().next().map(|step| step.requested_us).into_iter().chain(fired_us).min();
+        first_us.zip(self.apps.drain_us).map(|(first_us, drain_us)| first_us..drain_us)
+    }
+
     pub(super) fn behaviours(&self) -> BTreeMap<String, AppBehaviour> {
         let of_app = |app: &App| {
             let group = self.consumer_groups().iter().find(|group| group.name == app.name);
-            Some((app.name.clone(), behaviour::of(app, self.apps.waits.get(&app.name)?, group)))
+            let mut behaviour = behaviour::of(app, self.apps.waits.get(&app.name)?, group);
+            if let Some(group) = group
+                && app.counts.commits + app.counts.failed_commits > 0
+            {
+                behaviour.of_commits = self.layers.below_min_isr(InternalTopic::Offsets, &group.group_id, &self.settings);
+            }
+            for id in &app.transactional_ids {
+                behaviour.common.splice(..0, self.layers.below_min_isr(InternalTopic::Transactions, id, &self.settings));
+            }
+            Some((app.name.clone(), behaviour))
         };
         self.apps.iter().filter(|app| app.tracks_progress).filter_map(of_app).collect()
     }
@@ -342,6 +376,7 @@ impl Analysis {
             {
                 warnings.push(format!("`{name}` never committed, so its progress is what it fetched; prefetching can hide a stall"));
             }
+            warnings.extend(self.faults_of(app).iter().flat_map(|faults| checkers::warnings(name, &app.processes, faults)));
             let killed = app.processes.kills.iter().find(|kill| kill.is_at_end && kill.grace_us > 0);
             warnings.extend(killed.map(|kill| {
                 let grace = seconds(kill.grace_us);

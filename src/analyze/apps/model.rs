@@ -6,8 +6,9 @@ use std::ops::Range;
 use serde::Serialize;
 
 use crate::analyze::findings::Verdict;
+use crate::analyze::incident::parts::Advice;
 use crate::analyze::verdict::class::ReasonCode;
-use crate::digits::{counted, seconds};
+use crate::digits::{counted, grouped, listed, seconds};
 use crate::ids::{BrokerId, TopicName, TopicPartition};
 use crate::judge::bug::Bug;
 use crate::judge::cause::Cause;
@@ -78,6 +79,23 @@ pub(crate) struct App {
     pub(crate) is_undecided: bool,
     #[serde(skip)]
     pub(super) is_audited: bool,
+    /// Why it is unknown whether it would have recovered by itself.
+    #[serde(skip)]
+    pub(crate) unseen_recoveries: Vec<String>,
+    /// The first offset that it did not commit while it processed later records.
+    #[serde(skip)]
+    pub(crate) held_offset: Option<(TopicPartition, i64)>,
+    #[serde(skip)]
+    pub(crate) transactional_ids: BTreeSet<String>,
+    /// Each with the end of its process.
+    #[serde(skip)]
+    pub(crate) open_transactions: Vec<Timed<OpenTransaction>>,
+    /// The number of offsets that an open transaction hid from it at the end, and since when.
+    #[serde(skip)]
+    pub(crate) hidden: BTreeMap<TopicPartition, Timed<u64>>,
+    /// When the end of the run sent it SIGTERM.
+    #[serde(skip)]
+    pub(crate) final_stop_ms: Option<i64>,
     /// The `acks` values in its Produce requests.
     #[serde(skip)]
     pub(crate) acks: BTreeSet<i16>,
@@ -97,6 +115,13 @@ pub(crate) struct App {
     pub(crate) seconds: Vec<AppSecond>,
     #[serde(skip)]
     pub(crate) offsets: BTreeMap<TopicPartition, Vec<OffsetSample>>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct OpenTransaction {
+    pub(crate) instance: u32,
+    pub(crate) id: String,
+    pub(crate) partitions: Vec<TopicPartition>,
 }
 
 #[derive(Clone, Debug)]
@@ -133,6 +158,8 @@ pub(crate) struct AppWork {
     pub(crate) reason_codes: Vec<ReasonCode>,
     /// This and `committed_lag` are measured at the end of the run: see [`Progress`].
     pub(crate) unread: Option<u64>,
+    pub(crate) not_fetched: Option<u64>,
+    pub(crate) not_committed: Option<u64>,
     pub(crate) committed_lag: Option<u64>,
     /// Acknowledged records of transactions that did not commit, and of those whose commit got no response. `None` without transactions.
     pub(crate) uncommitted: Option<u64>,
@@ -141,6 +168,15 @@ pub(crate) struct AppWork {
     pub(crate) grace_ms: i64,
     pub(crate) group: Option<GroupUse>,
     pub(crate) stalls: Vec<AppHang>,
+    pub(crate) commit_failures: Option<CommitFailures>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct CommitFailures {
+    pub(crate) start_ms: i64,
+    pub(crate) duration_ms: i64,
+    pub(crate) explanation: String,
+    pub(crate) advice: Option<Advice>,
 }
 
 impl Default for AppWork {
@@ -150,12 +186,15 @@ impl Default for AppWork {
             reasons: Vec::new(),
             reason_codes: Vec::new(),
             unread: None,
+            not_fetched: None,
+            not_committed: None,
             committed_lag: None,
             uncommitted: None,
             commit_unknown: None,
             grace_ms: 0,
             group: None,
             stalls: Vec::new(),
+            commit_failures: None,
         }
     }
 }
@@ -169,6 +208,7 @@ pub(crate) struct AppHang {
     pub(crate) duration_ms: i64,
     pub(crate) partitions: Vec<String>,
     pub(crate) unread: Option<u64>,
+    pub(crate) not_fetched: Option<u64>,
     /// The requests that it waits for or repeats, and its last responses.
     pub(crate) evidence: Vec<String>,
     pub(crate) last_output: Vec<String>,
@@ -222,13 +262,33 @@ impl App {
         self.tls_failure.as_ref().filter(|failure| failure.at_ms >= stall.start_ms).map(|failure| &failure.what)
     }
 
-    /// `committed at 3 s`: its last work up to a time.
-    pub(crate) fn last_work(&self, until_ms: i64) -> Option<String> {
-        self.seconds.iter().rev().skip_while(|one| one.second * 1_000 > until_ms).find_map(|AppSecond { second, counts, .. }| {
-            let kinds = [(counts.fetched, "fetched records"), (counts.acknowledged, "wrote records"), (counts.commits, "committed")];
-            let done: Vec<&str> = kinds.into_iter().filter(|(count, _)| *count > 0).map(|(_, kind)| kind).collect();
-            (!done.is_empty()).then(|| format!("{} at {second} s", done.join(" and ")))
-        })
+    /// `fetched records at 9 s and committed at 3 s`: its last work of each kind before a second.
+    pub(crate) fn last_work(&self, before: i64) -> Option<String> {
+        let last = |kind: &str, count: fn(&WireCounts) -> u64| {
+            Some(format!("{kind} at {} s", self.seconds.iter().rfind(|one| one.second < before && count(&one.counts) > 0)?.second))
+        };
+        let kinds = [
+            last("fetched records", |counts| counts.fetched),
+            last("wrote records", |counts| counts.acknowledged),
+            last("committed", |counts| counts.commits),
+        ];
+        Some(listed(&Vec::from_iter(kinds.into_iter().flatten()))).filter(|text| !text.is_empty())
+    }
+
+    /// Whether its fetch position on a partition advanced in most of this time, and its committed offset did not.
+    pub(crate) fn only_commits_waited(&self, partition: &TopicPartition, during_ms: &Range<i64>) -> bool {
+        let samples = Vec::from_iter(self.offsets.get(partition).into_iter().flatten().filter(|one| during_ms.contains(&one.at_ms)));
+        let fetching = samples.windows(2).filter(|pair| pair[1].position > pair[0].position && pair[1].committed == pair[0].committed);
+        self.counts.commits + self.counts.failed_commits > 0 && 2_000 * fetching.count() as i64 > during_ms.end - during_ms.start
+    }
+
+    /// The offsets that it committed after this time.
+    pub(crate) fn committed_after(&self, at_ms: i64) -> u64 {
+        let of_partition = |samples: &Vec<OffsetSample>| {
+            let before = samples.iter().rfind(|one| one.at_ms <= at_ms)?.committed?;
+            u64::try_from(samples.last()?.committed? - before).ok()
+        };
+        self.offsets.values().filter_map(of_partition).sum()
     }
 
     pub(crate) fn writes(&self) -> bool {
@@ -358,8 +418,12 @@ impl AppHang {
             let more = self.partitions.len().saturating_sub(PARTITIONS_NAMED_MAX);
             let rest = if more > 0 { format!(" and {more} more") } else { String::new() };
             let named = self.partitions[..self.partitions.len() - more].join(", ");
-            let unread = self.unread.map_or_else(|| "an unknown number of records".to_owned(), |count| counted(count as usize, "record"));
-            text += &format!("; {unread} unread on {named}{rest}");
+            let uncommitted =
+                self.unread.zip(self.not_fetched).map(|(both, unread)| both.saturating_sub(unread)).filter(|count| *count > 0);
+            let unread = self.not_fetched.or(self.unread);
+            let unread = unread.map_or_else(|| "an unknown number of records".to_owned(), |count| counted(count as usize, "record"));
+            let uncommitted = uncommitted.map(|count| format!(" and {} read but uncommitted", grouped(count))).unwrap_or_default();
+            text += &format!("; {unread} unread{uncommitted} on {named}{rest}");
         } else if matches!(self.symptom, StallKind::Silent | StallKind::NotResumed) {
             text += "; if it may pause, declare `writes = \"irregular\"`";
         }

@@ -7,6 +7,9 @@ use crate::ids::GroupProtocol;
 use crate::judge::cause::Cause;
 use crate::judge::segment::Why;
 
+/// A longer rebalance has waited for something else than heartbeats at any default interval.
+const HEARTBEATS_MS: i64 = 25_000;
+
 struct Library {
     /// Substrings of its software name or default client ID.
     marks: &'static [&'static str],
@@ -145,7 +148,8 @@ pub(super) fn of(app: &App, incident: &Incident, why: Why) -> Vec<Advice> {
         let (setting, change, trade_off) = (setting.to_owned(), change.to_owned(), trade_off.to_owned());
         translated(app, Advice { setting, value: None, change, trade_off, command: None })
     };
-    let timer = timer(app, incident.cause, why);
+    let cause_ms = incident.breakdown.iter().filter(|part| part.cause == incident.cause).map(|part| part.duration_ms).sum();
+    let timer = timer(app, incident.cause, why, cause_ms);
     match (incident.cause, why) {
         (Cause::BatchTooLarge, _) => vec![advice(
             BATCH,
@@ -154,6 +158,7 @@ pub(super) fn of(app: &App, incident: &Incident, why: Why) -> Vec<Advice> {
         )],
         // Only a client that has resumed shows that a refresh cures it.
         (Cause::StaleClientMetadata, Why::NotRefreshed) if incident.never_recovered > 0 => Vec::new(),
+        (_, Why::LateResponse(_)) => Vec::new(),
         (_, Why::TimedOut) => {
             let change = "If a firewall or load balancer drops idle connections, set it below their timeout.";
             timer.into_iter().chain([advice(IDLE, change, "A client that writes rarely connects more often.")]).collect()
@@ -163,7 +168,7 @@ pub(super) fn of(app: &App, incident: &Incident, why: Why) -> Vec<Advice> {
 }
 
 /// `None`: no timer addresses the cause.
-pub(super) fn timer(app: &App, cause: Cause, why: Why) -> Option<Advice> {
+pub(super) fn timer(app: &App, cause: Cause, why: Why, cause_ms: i64) -> Option<Advice> {
     let name = |of: fn(&Library) -> &'static str| {
         library(app).map_or_else(|| format!("{} or its equivalent", of(&JAVA)), |known| of(known).to_owned())
     };
@@ -180,7 +185,7 @@ pub(super) fn timer(app: &App, cause: Cause, why: Why) -> Option<Advice> {
             "Lower it to reassign a failed member's partitions sooner.",
             "A pause or network delay longer than the timeout causes a rebalance.",
         ),
-        (Cause::Rebalance, _) => (
+        (Cause::Rebalance, _) if cause_ms <= HEARTBEATS_MS => (
             on_brokers(JAVA.heartbeat_interval).unwrap_or_else(|| name(|library| library.heartbeat_interval)),
             "Lower it so that members learn of a rebalance sooner.",
             "Members send more heartbeats.",

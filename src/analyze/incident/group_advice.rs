@@ -8,6 +8,9 @@ use crate::judge::cause::Cause;
 use crate::model::units::show_duration;
 use crate::model::{Commit, GroupSpec};
 
+/// A rebalance that takes longer than this many heartbeat intervals has waited for something else.
+const REBALANCE_HEARTBEATS: i64 = 5;
+
 const SESSION_TIMEOUT: Property = property("session.timeout.ms", 45_000);
 const HEARTBEAT_INTERVAL: Property = property("heartbeat.interval.ms", 3_000);
 const MAX_POLL_RECORDS: Property = property("max.poll.records", 500);
@@ -72,7 +75,7 @@ impl GroupContext<'_> {
                 "Lower it to reassign a failed member's partitions sooner.",
                 "A pause or network delay longer than the timeout causes a rebalance.",
             ),
-            Cause::Rebalance => (
+            Cause::Rebalance if self.cause_ms <= REBALANCE_HEARTBEATS * self.heartbeat_interval_ms() => (
                 self.by_protocol(HEARTBEAT_INTERVAL, BROKER_HEARTBEAT_INTERVAL, |now| (now / 5).max(500)),
                 "Lower it so that members learn of a rebalance sooner.",
                 "Members send more heartbeats.",
@@ -164,6 +167,13 @@ impl GroupContext<'_> {
         let mut trial = lowered("cluster", setting, now, &lower);
         trial.changes.extend(lowered("cluster", limit, self.settings.of_brokers(limit), |limit| now.map_or(limit, &lower)).changes);
         trial
+    }
+
+    fn heartbeat_interval_ms(&self) -> i64 {
+        let [of_brokers, _] = BROKER_HEARTBEAT_INTERVAL;
+        let configured =
+            if self.spec.uses_consumer_protocol() { self.settings.of_brokers(of_brokers) } else { self.number(HEARTBEAT_INTERVAL) };
+        configured.unwrap_or(of_brokers.default)
     }
 
     fn number(&self, property: Property) -> Option<i64> {

@@ -6,11 +6,13 @@ use super::group_advice::GroupContext;
 use super::model::GroupImpact;
 use crate::analyze::Analysis;
 use crate::analyze::groups::model::{ConsumerGroup, GroupTotals, PartitionPause, Source, kept, length_ms};
+use crate::analyze::layers::text::because;
 use crate::clock::SECOND_US;
 use crate::digits::{grouped, seconds};
 use crate::judge::cause::Cause;
 use crate::judge::segment::Why;
 use crate::model::Commit;
+use crate::record::course::InternalTopic;
 
 /// Longer than the default session timeout of a member.
 const SETTLES_US: i64 = 60 * SECOND_US;
@@ -54,21 +56,31 @@ fn impact(analysis: &Analysis, group: &ConsumerGroup, keep: &dyn Fn(Source) -> b
     let periods = || pauses.iter().map(|pause| &pause.during).chain(rebalances.iter().map(|rebalance| &rebalance.during));
     let triggers: Vec<_> = rebalances.iter().map(|rebalance| rebalance.trigger).collect();
     let end_us = periods().map(|during| during.end).max();
-    let advice = match spec {
+    let mut advice = match spec {
         Some(spec) => {
             let cause_ms = longest.map_or(0, cause_ms);
             GroupContext { settings: &analysis.settings, spec, totals: &totals, triggers: &triggers, cause_ms }
                 .advice(longest.map(|pause| pause.cause))
         }
-        None => Vec::from_iter(longest.and_then(|pause| app_advice::timer(analysis.apps.process(&group.name)?, pause.cause, Why::OfGroup))),
+        None => Vec::from_iter(
+            longest.and_then(|pause| app_advice::timer(analysis.apps.process(&group.name)?, pause.cause, Why::OfGroup, cause_ms(pause))),
+        ),
     };
+    let mut explanation = explanation(&group.name, longest, &totals);
+    if let Some(pause) = longest.filter(|pause| pause.cause == Cause::CoordinatorUnavailable) {
+        let periods = analysis.layers.below_min_isr(InternalTopic::Offsets, &group.group_id, &analysis.settings);
+        if let Some((_, reason)) = periods.iter().find(|(during, _)| during.contains(&pause.during.start.midpoint(pause.during.end))) {
+            explanation += &format!(" During the pause, {}.", because(*reason, &group.name));
+            advice.insert(0, super::cluster_advice::more_replicas(InternalTopic::Offsets));
+        }
+    }
     GroupImpact {
         name: group.name.clone(),
         cause,
         partition: longest.map(|pause| pause.partition.to_string()),
         total_partitions: history.partitions_at(end_us.unwrap_or(i64::MAX)).max(totals.paused_partitions),
         breakdown: longest.map_or_else(Vec::new, |pause| pause.breakdown.clone()),
-        explanation: explanation(&group.name, longest, &totals),
+        explanation,
         advice,
         during: periods().map(|during| during.start).min().unwrap_or(0)..end_us.unwrap_or(0),
         is_of_app: group.is_app,

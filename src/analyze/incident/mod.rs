@@ -10,6 +10,7 @@
 pub(super) mod advice;
 mod app_advice;
 pub(super) mod attribution;
+pub(super) mod cluster_advice;
 pub(crate) mod damage;
 mod episodes;
 mod group_advice;
@@ -32,6 +33,7 @@ use crate::analyze::layers::text::because;
 use crate::analyze::outage::Pair;
 use crate::analyze::summary::capitalize;
 use crate::digits::seconds;
+use crate::ids::{PartitionIndex, TopicPartition};
 use crate::judge::cause::Cause;
 use crate::judge::segment::{Origin, OutageSegment, Reason, Why};
 use crate::record::apps::{app_of_reader, owner_of};
@@ -222,7 +224,10 @@ impl IncidentBuilder<'_> {
         let Some(main) = segments.iter().filter(|segment| segment.reason.cause == cause).max_by_key(|segment| segment.for_us()) else {
             return;
         };
-        let subject = match (app_of_reader(group), self.analysis.apps.process(group)) {
+        let name = TopicPartition { topic: topic.into(), partition: PartitionIndex(interval.pair.partition) };
+        let during_ms = millis(main.from_us)..millis(main.until_us);
+        let subject = match (app_of_reader(group), self.analysis.apps.process(owner_of(group))) {
+            (Some(reader), Some(app)) if app.only_commits_waited(&name, &during_ms) => format!("Commits of `{reader}` for"),
             (Some(app), _) => format!("Reads of `{app}` from"),
             (_, Some(_)) => format!("Writes of `{group}` to"),
             _ => "Writes to".to_owned(),
@@ -233,10 +238,13 @@ impl IncidentBuilder<'_> {
             && main.reason.why == Why::Idle
         {
             incident.explanation = format!("{subject} {partition} waited {} s, and the wire shows no reason.", seconds(cause_ms * 1_000));
-            incident.explanation.extend(app.last_work(millis(main.from_us)).map(|work| format!(" Before that, it last {work}.")));
+            let until = during_ms.end.div_euclid(1_000);
+            incident.explanation.extend(app.last_work(until).map(|work| format!(" Before {until} s, it last {work}.")));
         }
         let blocked = self.blocked_partition(shares, longest, main);
         incident.explanation.extend(blocked.iter().map(|blocked| format!(" It was waiting for {blocked}.")));
+        let (remark, of_cluster) = if blocked.is_none() { cluster_advice::of(self.analysis, main, &name).unzip() } else { (None, None) };
+        incident.explanation.extend(remark);
         let could_be_age = |(part, sum_ms): &(Cause, i64)| {
             let depends_on_refresh = matches!(part, Cause::StaleClientMetadata | Cause::StaleBroker | Cause::SlowBroker | Cause::Unknown);
             depends_on_refresh && (*part == cause || *sum_ms > PROMPT_REFRESH_MS)
@@ -249,6 +257,9 @@ impl IncidentBuilder<'_> {
         }
         (incident.group, incident.partition) = (Some(group.to_owned()), blocked.or(Some(partition)));
         self.conclude(incident, main.reason);
+        if let Some(advice) = of_cluster {
+            incident.advice = advice;
+        }
     }
 
     fn conclude(&self, incident: &mut Incident, reason: Reason) {

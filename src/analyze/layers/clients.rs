@@ -96,6 +96,8 @@ pub(crate) struct BatchError {
 pub(crate) struct ConnectAttempt {
     pub(crate) began_us: i64,
     pub(crate) ended_us: i64,
+    /// The other side accepted it, and then closed it.
+    is_closed: bool,
     pub(crate) node: BrokerId,
 }
 
@@ -177,7 +179,7 @@ impl ClientHistory {
                     let began_us = time_us - i64::try_from(*not_ready_us).unwrap_or(0);
                     push_compact(
                         self.attempts.entry(producer_key).or_default(),
-                        ConnectAttempt { began_us, ended_us: time_us, node: *node },
+                        ConnectAttempt { began_us, ended_us: time_us, node: *node, is_closed: cause == "lost" },
                     );
                 }
                 if cause != CLIENT_CLOSING {
@@ -366,6 +368,18 @@ impl ClientHistory {
         self.partitions
             .iter()
             .flat_map(|(partition, of_partition)| of_partition.errors.keys().map(|producer_key| (*partition, *producer_key)))
+    }
+
+    /// When a broker closed a client's connections before their first response.
+    pub(crate) fn closed_at_once(&self, client: ProducerKey, is_wanted: impl Fn(BrokerId) -> bool) -> impl Iterator<Item = i64> {
+        let attempts = self.attempts.get(&client).into_iter().flatten();
+        attempts.filter(move |attempt| attempt.is_closed && is_wanted(attempt.node)).map(|attempt| attempt.ended_us)
+    }
+
+    /// The leader that a client last learned of before a time. The outer `None`: it has learned nothing since the warm-up.
+    pub(crate) fn cached_leader(&self, client: ProducerKey, partition: PartitionKey, time_us: i64) -> Option<Option<BrokerId>> {
+        let seen = self.partitions.get(&partition)?.seen.of(client).filter(|seen| seen.time_us < time_us).last()?;
+        Some(self.leaders.get(seen.reported)?.leader)
     }
 
     /// A client's connections that ended or failed, in order.

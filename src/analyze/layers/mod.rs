@@ -17,6 +17,7 @@ mod clients;
 mod cost;
 mod health;
 mod index;
+mod internal;
 mod interruptions;
 mod log;
 mod log_ends;
@@ -34,9 +35,13 @@ pub(crate) mod text;
 
 pub use crate::compat::paths::layers_findings as findings;
 
+use std::collections::BTreeSet;
+
 use crate::analyze::outage::{GroupBasis, OutageIntervals, StepOutage};
+use crate::analyze::settings::{CONNECTIONS_PER_IP, Settings};
 use crate::analyze::window::StepWindow;
-use crate::ids::{BrokerId, PartitionIndex, TopicName};
+use crate::ids::{BrokerId, PartitionIndex, TopicName, TopicPartition};
+use crate::record::course::RunEvent;
 use crate::record::event::{Event, TimedEvent};
 use crate::record::layer_events::ControllerChange;
 use crate::record::step::StepLedger;
@@ -71,6 +76,7 @@ pub(crate) struct Layers {
     health: health::Health,
     ends: log_ends::LogEnds,
     cost: cost::ProbeCost,
+    internal: internal::InternalIsrs,
     interruptions: interruptions::Interruptions,
     /// If so, the log holds the observed znode changes, and no node fetches it.
     pub(super) uses_zookeeper: bool,
@@ -124,6 +130,7 @@ impl Layers {
             Event::RunStarted(run) => {
                 run.groups.iter().for_each(|group| _ = self.index.groups.intern(&group.name));
             }
+            Event::Run(_) => self.internal.fold(timed.time_us, RunEvent::of(&timed.fact)),
             Event::App(event) => self.interruptions.fold(timed.time_us, event),
             Event::Second(second) => self.ends.fold_clients(second),
             Event::ProbeSecond(second) => self.cost.fold(second),
@@ -135,6 +142,20 @@ impl Layers {
     pub(crate) fn has_observed(&self, topic: &TopicName) -> bool {
         let first = self.index.find_partition(topic, PartitionIndex(0));
         first.is_some_and(|partition| self.log.state_at(partition, i64::MIN).is_some() || self.log.changes_of(partition).next().is_some())
+    }
+
+    /// The brokers that were in a partition's ISR at any time.
+    pub(crate) fn replicas_of(&self, name: &TopicPartition) -> BTreeSet<BrokerId> {
+        let Some(partition) = self.index.find_partition(&name.topic, name.partition) else { return BTreeSet::new() };
+        let states = self.log.state_at(partition, i64::MIN).into_iter().chain(self.log.changes_of(partition).map(|change| change.after));
+        states.flat_map(|state| self.index.nodes(state.isr)).copied().collect()
+    }
+
+    /// A broker's `max.connections.per.ip` at a time, if it is known to have one.
+    pub(crate) fn connection_limit(&self, node: BrokerId, time_us: i64, settings: &Settings) -> Option<i64> {
+        let set_for = |name: &str| self.log.connection_limits.iter().rfind(|(at_us, of, _)| *at_us <= time_us && of == name)?.2;
+        let limit = set_for(&node.to_string()).or_else(|| set_for("")).or_else(|| settings.of_brokers(CONNECTIONS_PER_IP));
+        limit.filter(|limit| *limit < CONNECTIONS_PER_IP.default)
     }
 
     /// The finding of each step. Empty if the metadata log was not read.
@@ -174,7 +195,7 @@ impl Layers {
     /// The number of observations dropped at the limits. If there are any, stages may be missing.
     pub(crate) fn dropped(&self) -> u64 {
         let cluster = self.log.quota.dropped + self.quorum.quota.dropped + self.caches.quota.dropped + self.ends.quota.dropped;
-        cluster + self.clients.quota.dropped + self.interruptions.quota.dropped
+        cluster + self.clients.quota.dropped + self.interruptions.quota.dropped + self.internal.quota.dropped
     }
 }
 

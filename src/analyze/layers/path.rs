@@ -11,6 +11,7 @@
 
 pub(crate) mod behaviour;
 mod blocks;
+mod connections;
 mod delivery;
 mod failures;
 mod propagation;
@@ -117,7 +118,7 @@ impl<'a> OutageExplainer<'a> {
     pub(crate) fn explain(&self, interval: &OutageInterval) -> Vec<OutageSegment> {
         let (from_us, until_us) = (interval.first_due_us, interval.first_ok_us.unwrap_or(self.end_us));
         let segments = match self.wait(interval) {
-            Some(wait) => self.walk(wait, true),
+            Some(wait) => self.with_closed_connections(wait, self.walk(wait, true)),
             None => vec![OutageSegment { reason: UNOBSERVED, origin: Origin::at(None, from_us), from_us, until_us }],
         };
         self.apply_behaviour(interval, segments)

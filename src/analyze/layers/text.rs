@@ -122,6 +122,7 @@ pub(crate) fn because(reason: Reason, group: &str) -> String {
         Why::StaleLeader => format!("{broker} had stale metadata and still acted as the leader"),
         Why::NotApplied => format!("{broker} had not applied the controller's change"),
         Why::NotRefreshed => format!("`{group}` had not refreshed its metadata"),
+        Why::HadLeader => format!("of an unknown cause: the leader had returned, and `{group}` knew of no other"),
         Why::RefreshedOnTimeout => format!("`{group}` kept using the former leader until a request timed out"),
         Why::Unanswered => format!("`{group}` waited for metadata from {broker}, which did not respond"),
         Why::InFlight => format!("earlier batches were still in flight to the former leader, {broker}"),
@@ -135,7 +136,9 @@ pub(crate) fn because(reason: Reason, group: &str) -> String {
         Why::Rebalancing => format!("the consumer group of `{group}` was rebalancing"),
         Why::ProcessDown => format!("the instance of `{group}` that read it was down, and no other had taken over"),
         Why::Loop(api) => format!("`{group}` sent {} requests in a loop, although the cluster could serve it", api_name(api)),
-        Why::NoResponse(api) => format!("`{group}` waited for the response to its {} request to {broker}", api_name(api)),
+        Why::NoResponse(api) | Why::LateResponse(api) => {
+            format!("`{group}` waited for the response to its {} request to {broker}", api_name(api))
+        }
         Why::Repeats(api, code) => format!("the {} requests of `{group}` kept failing with {}", api_name(api), ErrorCode(code).name()),
         Why::StoppedAfter(api, code) => {
             format!("`{group}` stopped when its {} request failed with {}", api_name(api), ErrorCode(code).name())
@@ -154,6 +157,11 @@ pub(crate) fn because(reason: Reason, group: &str) -> String {
             format!("`{group}` sent no Produce or Fetch request after it had begun to authenticate again with {broker}")
         }
         Why::OldAddress => format!("{broker} had a new address, and `{group}` did not connect to it"),
+        Why::OldCoordinatorAddress => format!("its coordinator, {broker}, had a new address, and `{group}` sent no heartbeat there"),
+        Why::InternalBelowMinIsr { topic, partition, isr, min_isr } => {
+            format!("the coordinator's partition {}/{partition} had an ISR of {isr}, below its minimum of {min_isr}", topic.name())
+        }
+        Why::ConnectionsClosed => format!("{broker} was running, but the new connections of `{group}` were closed at once"),
         Why::OfGroup => reason.cause.of_group().unwrap_or(reason.cause.label()).to_owned(),
         Why::Idle => format!("`{group}` did not continue, although the cluster was healthy"),
         Why::Unobserved => "of an unknown cause: the probes and the client reported no failure".to_owned(),

@@ -1,11 +1,13 @@
 //! Verdict checks that apply only to applications.
 
-use super::Evidence;
 use super::checks::reason_if;
-use crate::analyze::apps::model::{App, AppExit, Timed};
-use crate::digits::counted;
+use super::{Evidence, step_name};
+use crate::analyze::apps::model::{App, AppExit, OpenTransaction, Timed};
+use crate::digits::{counted, seconds};
 use crate::kafka::wire::names::api_name;
 use crate::record::apps::ConnectionProblem;
+use crate::record::course::EndCause;
+use crate::record::event::StepOutcome;
 
 pub(super) fn never_connected(app @ App { name, counts, .. }: &App) -> Vec<String> {
     let text = match app.protocol_errors.first() {
@@ -55,7 +57,43 @@ pub(super) fn tls_failed(app @ App { name, .. }: &App) -> Vec<String> {
 
 pub(super) fn undecided(app @ App { name, .. }: &App) -> Vec<String> {
     let text = format!("the run ended while `{name}` still had time to recover, so it is unknown whether it hangs; run it again");
-    reason_if(app.is_undecided && app.stalls().is_empty(), text)
+    if app.stalls().is_empty() { [reason_if(app.is_undecided, text), app.unseen_recoveries.clone()].concat() } else { Vec::new() }
+}
+
+pub(super) fn left_transaction_open(run: &Evidence<'_>, app @ App { name, .. }: &App) -> Vec<String> {
+    let describe = |Timed { at_ms, what: OpenTransaction { instance, id, partitions } }: &Timed<OpenTransaction>| {
+        let blocked = |reader: &App| partitions.iter().find(|partition| reader.hidden.contains_key(partition));
+        let (reader, partition) = run.apps.iter().find_map(|reader| Some((&reader.name, blocked(reader)?)))?;
+        Some(format!(
+            "`{name}/{instance}` ended at {} s with the transaction {id:?} open, which still kept `{reader}` from reading {partition} at \
+             the end; use the same transactional.id after a restart, or lower transaction.timeout.ms",
+            seconds(at_ms * 1_000)
+        ))
+    };
+    if run.expects_hangs(name) { Vec::new() } else { app.open_transactions.iter().filter_map(describe).collect() }
+}
+
+pub(super) fn behind_transaction(_: &Evidence<'_>, app @ App { name, .. }: &App) -> Vec<String> {
+    let Some((partition, first)) = app.hidden.iter().min_by_key(|(_, hidden)| hidden.at_ms) else { return Vec::new() };
+    let since = seconds(first.at_ms * 1_000);
+    reason_if(
+        app.stalls().is_empty(),
+        format!("the recovery of `{name}` was not seen: an open transaction had blocked {partition} since {since} s"),
+    )
+}
+
+/// Why the applications were not exposed to the whole plan.
+pub(super) fn not_exposed(run: &Evidence<'_>) -> Option<String> {
+    let ending = &run.analysis.ending;
+    match ending.early() {
+        Some((EndCause::AppStart, _)) => Some("the run ended during the warm-up, because an application had crashed".to_owned()),
+        Some(_) => Some("the run ended early".to_owned()),
+        None if ending.time_us().is_none() => Some("the recording ends early".to_owned()),
+        None => {
+            let step = run.analysis.steps.steps().find(|step| step.outcome != Some(StepOutcome::Done) && !run.allows(step))?;
+            Some(format!("{} did not complete", step_name(step)))
+        }
+    }
 }
 
 fn is_done(exit: &&Timed<AppExit>) -> bool {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::class::Class::{self, *};
 use super::class::Damage::{BrokenFlow, ClientBug, Crash, Exit, FailedCheck, Lost, Skipped};
+use super::class::ReasonCode;
 use super::{CheckSubject, Evidence, LATENESS_MAX_US, LATENESS_P99_MAX_US, apps, step_name};
 use crate::analyze::apps::model::App;
 use crate::analyze::effects::Flow;
@@ -20,6 +21,8 @@ use crate::record::effects::CommandKind;
 use crate::record::event::StepOutcome;
 use crate::record::groups::FailureKind;
 use crate::record::step::StepRecord;
+
+pub(super) const NOT_EXPOSED: ReasonCode = ReasonCode { name: "app_not_exposed", class: NotTested };
 
 /// The stable code, the class and the rule of each check. Reasons of equal precedence and subject are listed in this order.
 pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
@@ -49,6 +52,9 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
     ("app_input_unknown", NotTested, Rule::AppSetup(apps::input_unknown)),
     ("app_tls_failed", Invalid, Rule::AppSetup(apps::tls_failed)),
     ("app_undecided", NotMeasured, Rule::AppSetup(apps::undecided)),
+    ("app_behind_transaction", NotMeasured, Rule::App(apps::behind_transaction)),
+    (NOT_EXPOSED.name, NOT_EXPOSED.class, Rule::OfAppOnly),
+    ("transaction_left_open", Hang, Rule::App(apps::left_transaction_open)),
     ("not_recovered", Hang, Rule::Producers(not_recovered)),
     ("nothing_acknowledged", Hang, Rule::Producers(nothing_acknowledged)),
     ("group_not_resumed", Hang, Rule::ConsumerGroup(group_not_resumed)),
@@ -104,6 +110,8 @@ pub(super) enum Rule {
     Command(CommandKind, Verdict),
     /// A step had this outcome, which the text describes.
     Step(Option<StepOutcome>, &'static str),
+    /// It explains an application's own verdict. The run has another reason for the same fact.
+    OfAppOnly,
     Expectation(fn(&ExpectationFinding) -> Vec<String>),
 }
 

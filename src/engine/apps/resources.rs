@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use procfs_core::FromRead;
-use procfs_core::process::Stat;
+use procfs_core::process::{Schedstat, Stat};
 
 use super::app::App;
 use super::outside_state::Sockets;
@@ -56,6 +56,7 @@ impl Processes {
         while let Some(stat) = pending.pop().and_then(|pid| self.all.get(&pid)) {
             let ticks = stat.utime + stat.stime + stat.cutime.unsigned_abs() + stat.cstime.unsigned_abs();
             used.cpu_us += ticks * 1_000_000 / rustix::param::clock_ticks_per_second();
+            used.cpu_wait_us = used.cpu_wait_us.into_iter().chain(cpu_waits_us(stat.pid)).reduce(u64::saturating_add);
             used.rss_bytes += stat.rss * rustix::param::page_size() as u64;
             used.threads += stat.num_threads.unsigned_abs();
             used.open_files = used.open_files.zip(open_files(stat.pid)).map(|(sum, own)| sum + own);
@@ -64,6 +65,12 @@ impl Processes {
         }
         Some(used)
     }
+}
+
+/// The time that each thread has spent in a run queue. Some kernels do not count it.
+fn cpu_waits_us(pid: i32) -> impl Iterator<Item = u64> {
+    let threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten();
+    threads.filter_map(|thread| Some(Schedstat::from_file(thread.ok()?.path().join("schedstat")).ok()?.run_delay / 1_000))
 }
 
 fn open_files(pid: i32) -> Option<u64> {

@@ -63,7 +63,9 @@ impl Tracker {
             self.liveness.extended_until = now;
         }
         let for_restart = self.restarts.awaited_until(now, ending).filter(|_| now < ending.planned + self.settings.grace);
-        self.liveness.awaited_until = for_work.or(for_restart).or_else(|| self.rules.awaited_until(now, steps, self.has_process()));
+        let for_transaction = super::open_transaction::awaited_until(self, now, ending);
+        self.liveness.awaited_until =
+            for_work.or(for_restart).or(for_transaction).or_else(|| self.rules.awaited_until(now, steps, self.has_process()));
     }
 
     pub(super) fn conclude_liveness(&mut self, now: Moment, ending: Ending) {
@@ -77,7 +79,7 @@ impl Tracker {
             let until = if is_early { self.limit(&pending, now, ending) } else { self.deadline(pending.since, now, ending) };
             if now >= until {
                 hung.push(pending);
-            } else if is_early {
+            } else {
                 self.emit_once(now, AppEvent::Undecided);
             }
         }
@@ -121,6 +123,7 @@ impl Tracker {
                 let stall = stalls.entry(symptom).or_insert_with(|| Stall::new(symptom, read.reader.map(|(instance, _)| instance), 0));
                 stall.for_us = stall.for_us.max(now.micros_from(since));
                 stall.unread = stall.unread.zip(read.unread(now, true)).map(|(sum, unread)| sum + unread);
+                stall.not_fetched = stall.not_fetched.zip(read.not_fetched(now, true)).map(|(sum, more)| sum + more);
                 if stall.partitions.len() < PARTITIONS_MAX {
                     stall.partitions.push(name.clone());
                 }

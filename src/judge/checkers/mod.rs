@@ -1,6 +1,7 @@
 //! The properties that a correct application has. Each file checks one, and has the thresholds that only it uses.
 
 pub(super) mod commit_rewind;
+mod cpu_per_record;
 pub(super) mod crash_loop;
 mod endless_refresh;
 mod eviction_loop;
@@ -14,9 +15,11 @@ mod no_reconnect_backoff;
 mod no_refresh;
 pub(super) mod no_retry;
 pub(super) mod offset_jump;
+mod open_transaction;
 mod rebalance_loop;
 mod request_loop;
 mod spin;
+mod stopped_in_stall;
 #[cfg(test)]
 mod tests;
 mod wrong_leader;
@@ -36,6 +39,10 @@ use crate::record::apps::{AppEvent, AppSecond};
 enum Checker {
     /// Decides whether the application has recovered, when the run waits no longer.
     Recovery(fn(&mut Tracker, Moment, Ending)),
+    /// Says why a recovery was not seen.
+    UnseenRecovery(fn(&BugEvidence<'_>) -> Option<String>),
+    /// Warns of an application's processes, given the time of the faults.
+    Warning(fn(&str, &ProcessFacts, &Range<i64>) -> Option<String>),
     /// Finds a bug in an instance's counts. Returns the second of its first violation, and the evidence.
     Counts(BugKind, fn(&Instance<'_>) -> Option<(i64, String)>),
     /// The tracker passes it single requests, and it emits an event that proves the bug. The function words that event of an
@@ -46,6 +53,9 @@ enum Checker {
 const CHECKERS: &[Checker] = &[
     Checker::Recovery(crash_loop::conclude),
     Checker::Recovery(Tracker::conclude_liveness),
+    Checker::Recovery(open_transaction::conclude),
+    Checker::UnseenRecovery(stopped_in_stall::check),
+    Checker::Warning(cpu_per_record::warning),
     Checker::Counts(BugKind::WrongLeader, wrong_leader::check),
     Checker::Counts(BugKind::NoRefresh, no_refresh::check),
     Checker::Counts(BugKind::MetadataStorm, metadata_storm::check),
@@ -113,6 +123,14 @@ pub(crate) fn of(evidence: &BugEvidence<'_>) -> Vec<Bug> {
         all.iter().find_map(check).and_then(|(second, text)| bug(*kind, second, text))
     };
     CHECKERS.iter().filter_map(first_finding).collect()
+}
+
+pub(crate) fn unseen_recoveries(evidence: &BugEvidence<'_>) -> Vec<String> {
+    CHECKERS.iter().filter_map(|checker| if let Checker::UnseenRecovery(check) = checker { check(evidence) } else { None }).collect()
+}
+
+pub(crate) fn warnings(app: &str, processes: &ProcessFacts, faults: &Range<i64>) -> Vec<String> {
+    CHECKERS.iter().filter_map(|checker| if let Checker::Warning(check) = checker { check(app, processes, faults) } else { None }).collect()
 }
 
 /// The bug that one event proves.

@@ -160,7 +160,8 @@ fn of_process(used: impl Fn(u64) -> (Resources, bool), others: &[(i64, AppEvent)
     of(&evidence).iter().map(|bug| bug.bug).collect()
 }
 
-const USUAL: Resources = Resources { cpu_us: 50_000, rss_bytes: 200 << 20, threads: 25, open_files: Some(40), has_outside_state: None };
+const USUAL: Resources =
+    Resources { cpu_us: 50_000, cpu_wait_us: None, rss_bytes: 200 << 20, threads: 25, open_files: Some(40), has_outside_state: None };
 
 #[test]
 fn a_leak_is_distinguished_from_a_pool_a_cache_and_a_backlog() {
@@ -220,5 +221,16 @@ fn a_process_that_is_killed_after_its_grace_period_is_a_bug_unless_the_run_has_e
     for is_at_end in [false, true] {
         let kill = AppEvent::GraceExpired { instance: 0, grace_us: 15 * SECOND_US, is_at_end };
         assert_eq!(of_process(|_| (USUAL, true), &[(25, kill)]), Vec::from_iter((!is_at_end).then_some(BugKind::NoExit)));
+    }
+}
+
+#[test]
+fn a_process_that_is_always_runnable_spins_with_little_cpu_time() {
+    for (waits_us, is_spin) in [(850_000, true), (200_000, false)] {
+        let used = |second: u64| {
+            let cpu_us = if second > 20 { 150_000 } else { 50_000 };
+            (Resources { cpu_us, cpu_wait_us: Some(waits_us * second.saturating_sub(20)), ..USUAL }, second <= 20)
+        };
+        assert_eq!(of_process(used, &[]), Vec::from_iter(is_spin.then_some(BugKind::Spin)));
     }
 }

@@ -161,3 +161,18 @@ fn after_the_load_it_is_busy_until_it_has_committed() {
     script.exchange(100_000, ApiKey::EndTxn, Body::EndTransaction { id: "job".to_owned(), commits: true }, None);
     assert!(!script.tracker.is_busy(at(100_000), None));
 }
+
+#[test]
+fn a_stall_ends_when_the_outputs_resume_and_not_at_the_commit_of_the_backlog() {
+    let outcome = member().run(60_000, |script, ms| {
+        script.poll_leader(ms, 1, input(ms));
+        if !(20_250..35_000).contains(&ms) {
+            script.read(ms, input(if ms == 35_000 { 20_000 } else { ms - 250 })..input(ms));
+            script.write_to(ms, output());
+        }
+        if ms % 1_000 == 0 && !(20_250..40_000).contains(&ms) {
+            script.exchange(ms + 10, ApiKey::OffsetCommit, commit(input(ms)), None);
+        }
+    });
+    assert!(matches!(outcome.gaps[..], [(20_250, Some(35_000..35_010))]), "{:?}", outcome.gaps);
+}

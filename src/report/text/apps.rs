@@ -6,6 +6,7 @@ use super::head::or_dash;
 use super::table::{Table, Titled, fitted};
 use crate::analyze::apps::model::{App, Timed};
 use crate::analyze::diagnosis::Diagnosis;
+use crate::analyze::findings::Verdict;
 use crate::digits::{bytes, counted, grouped};
 use crate::record::apps::Resumed;
 
@@ -36,7 +37,18 @@ pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, 
     }
     if app.reads() {
         parts.push(format!("{} fetched", grouped(counts.fetched)));
-        parts.extend(work.filter(|_| app.tracks_progress).map(|work| format!("{} unread", known(work.unread))));
+        // A stall of its reads has these counts in its reason.
+        if let Some(work) = work
+            && app.tracks_progress
+            && !(work.verdict == Verdict::Hang && work.stalls.iter().any(|stall| stall.symptom.is_of_reads()))
+        {
+            parts.push(format!("{} unread", known(work.not_fetched.or(work.unread))));
+            parts.extend(work.not_committed.filter(|count| *count > 0).map(|count| format!("{} read but uncommitted", grouped(count))));
+        }
+        let hidden: u64 = app.hidden.values().map(|offsets| offsets.what).sum();
+        if hidden > 0 {
+            parts.push(format!("{} behind an open transaction", counted(hidden as usize, "offset")));
+        }
         parts.extend(
             [(audit.skipped, "skipped"), (audit.reprocessed, "reprocessed")]
                 .iter()
@@ -66,6 +78,12 @@ pub(crate) fn sentence(app @ App { name, counts, audit, .. }: &App) -> (String, 
 
 /// A sentence for an application that makes progress, but more slowly than its input arrives.
 pub(crate) fn lag(app: &App) -> Option<String> {
+    if let Some((partition, offset)) = &app.held_offset {
+        return Some(format!(
+            "{} held the committed offset of {partition} at {offset}, while it wrote outputs for later records",
+            app.name
+        ));
+    }
     let last =
         app.progress.iter().rev().find(|one| one.what.input.is_some()).filter(|_| app.is_falling_behind() && !app.running.is_empty())?;
     let (done, input) = (grouped(last.what.done), grouped(last.what.input?));

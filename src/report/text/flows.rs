@@ -38,7 +38,8 @@ fn time(finding: &AttributedFinding) -> String {
 
 fn incident(finding: &AttributedFinding, diagnosis: &Diagnosis) -> String {
     let incident = diagnosis.incidents.iter().find(|incident| Some(incident.incident) == finding.incident);
-    incident.map_or_else(|| "none".to_owned(), |incident| format!("{} {}", incident.incident, incident.name))
+    let without = if finding.is_at_final_stop { "the final stop" } else { "none" };
+    incident.map_or_else(|| without.to_owned(), |incident| format!("{} {}", incident.incident, incident.name))
 }
 
 /// The worst kinds first, and the largest findings of a kind.
@@ -75,7 +76,7 @@ fn as_text(cell: String) -> String {
 }
 
 pub(crate) fn write_csv(folder: &Path, diagnosis: &Diagnosis) -> Result<()> {
-    let cells = |(flow, AttributedFinding { records, incident }): (&Flow, &AttributedFinding)| {
+    let cells = |(flow, AttributedFinding { records, incident, .. }): (&Flow, &AttributedFinding)| {
         let example = records.examples.first();
         [
             as_text(flow.name.clone()),

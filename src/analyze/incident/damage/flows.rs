@@ -17,7 +17,9 @@ pub(super) fn findings(flow: &Flow, apps: &[App]) -> Vec<DamageFinding> {
     for finding in flow.findings.iter().filter(|finding| finding.records.kind != FindingKind::Duplicated || flow.is_exactly_once) {
         let mut own = apps.iter().filter(|app| flow.apps.contains(&app.name));
         let Some((app, (kind, cause, why))) = own.find_map(|app| Some((app, explain(finding, app)?))) else { continue };
-        match all.iter_mut().find(|known| known.cause == cause && known.group.as_ref() == Some(&app.name)) {
+        match all.iter_mut().find(|known| {
+            known.cause == cause && known.incidents.is_empty() == finding.incident.is_none() && known.group.as_ref() == Some(&app.name)
+        }) {
             Some(known) => known.records += finding.records.count,
             None => all.push(DamageFinding {
                 kind,
@@ -33,7 +35,17 @@ pub(super) fn findings(flow: &Flow, apps: &[App]) -> Vec<DamageFinding> {
     all
 }
 
-fn explain(AttributedFinding { records, incident }: &AttributedFinding, app: &App) -> Option<(Harm, DamageCause, String)> {
+fn explain(
+    AttributedFinding { records, incident, is_at_final_stop }: &AttributedFinding,
+    app: &App,
+) -> Option<(Harm, DamageCause, String)> {
+    if *is_at_final_stop {
+        let why = format!(
+            "it had committed their offsets, but written no outputs for them, when the final stop ended it at {:.1} s",
+            app.final_stop_ms? as f64 / 1e3
+        );
+        return Some((Harm::Lost, DamageCause::CommittedBeforeProcessing, why));
+    }
     let (first_ms, last_ms) = records.first_ms.zip(records.last_ms).filter(|_| incident.is_some())?;
     let margin_ms = INPUT_TIME_ERROR.as_millis() as i64;
     // Only the end of a process after the last of these inputs was sent can have lost or repeated all of them.

@@ -27,6 +27,8 @@ pub(crate) struct AppBehaviour {
     /// Periods that explain both reads and writes.
     pub(crate) common: Periods,
     pub(crate) of_writes: Periods,
+    /// Periods in which its group could not commit.
+    pub(crate) of_commits: Periods,
     /// Periods that explain one instance's writes.
     pub(crate) of_instances: BTreeMap<u32, Periods>,
     /// By topic and partition.
@@ -70,13 +72,10 @@ impl OutageExplainer<'_> {
             blocks.iter().map(|block| block.from_us..block.until_us).filter(overlaps).chain(injected.map(|(during, _)| during)).collect();
         let partition = (self.intervals.topics.name(interval.pair.topic).to_owned(), interval.pair.partition);
         let specific = if app_of_reader(group).is_some() { behaviour.of_reads.get(&partition) } else { Some(&behaviour.of_writes) };
-        let of_instance = behaviour.of_instances.get(&interval.pair.producer).filter(|_| app_of_reader(group).is_none());
-        let own: Vec<_> = [of_instance, Some(&behaviour.common), specific]
-            .into_iter()
-            .flatten()
-            .flatten()
-            .filter(|(during, _)| overlaps(during))
-            .collect();
+        let first =
+            if app_of_reader(group).is_some() { Some(&behaviour.of_commits) } else { behaviour.of_instances.get(&interval.pair.producer) };
+        let own: Vec<_> =
+            [first, Some(&behaviour.common), specific].into_iter().flatten().flatten().filter(|(during, _)| overlaps(during)).collect();
         let while_idle: Vec<_> = behaviour.while_idle.iter().filter(|(during, _)| overlaps(during)).collect();
         let borrowed = self.other_blocks(group, &outage);
         let lost_contact: Vec<&Range<i64>> = behaviour.lost_contact.iter().filter(|during| overlaps(during)).collect();
@@ -93,7 +92,7 @@ impl OutageExplainer<'_> {
                 // A client that had already stopped does not wait for metadata.
                 let was_idle = explained.last().is_some_and(|last: &OutageSegment| last.reason == IDLE);
                 let is_fallback = is_fallback(segment.reason.why, interval.first_ok_us.is_some())
-                    || (was_idle && segment.reason.why == Why::NotRefreshed);
+                    || (was_idle && matches!(segment.reason.why, Why::NotRefreshed | Why::HadLeader));
                 let own = own.iter().find(|(during, _)| during.contains(&at_us));
                 let is_consequence = own.map_or(is_fallback, |(_, reason)| reason.why == Why::InTransaction);
                 let block = borrowed.iter().find(|block| is_consequence && (block.from_us..block.until_us).contains(&at_us));

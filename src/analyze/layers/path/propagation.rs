@@ -3,8 +3,8 @@
 //! A producer learns of a new leader from a Metadata response or from the former leader's errors. A former leader that runs with stale
 //! metadata therefore delays it.
 
-use super::Walk;
 use super::delivery::{BACKOFF_US, rejection};
+use super::{UNOBSERVED, Walk};
 use crate::analyze::layers::caches::Serving;
 use crate::analyze::layers::clients::{Discovery, OUT_OF_ORDER};
 use crate::analyze::layers::index::ProducerKey;
@@ -13,6 +13,7 @@ use crate::clock::SECOND_US;
 use crate::ids::BrokerId;
 use crate::judge::cause::Cause;
 use crate::judge::segment::{Origin, OutageSegment, Reason, Why, reason};
+use crate::record::apps::app_of_reader;
 use crate::record::layer_events::Layer;
 
 /// A broker that fetches a committed metadata record later than this is stale.
@@ -140,12 +141,25 @@ impl<'a> Walk<'a> {
             }
             return;
         };
-        self.until_learned(update, client, Some(learned));
+        if self.had_another_leader(update, client, learned) {
+            self.until_learned(update, client, Some(learned));
+        } else {
+            self.advance(Reason { why: Why::HadLeader, ..UNOBSERVED }, update.origin, learned.time_us);
+        }
         self.until_earlier_batches_end(update, client, learned);
         let routed_us = self.layers.clients.routed(self.wait.partition, client, leader, learned.time_us);
         if let Some(routed_us) = routed_us.filter(|routed_us| *routed_us - self.at_us <= BACKOFF_US) {
             self.advance(reason(Cause::LeaderNotReady, Layer::Route, Some(leader), Why::TakingOver), update.origin, routed_us);
         }
+    }
+
+    /// A leader that returns is no news to a producer that never learned of its absence. A consumer also needs its new epoch.
+    fn had_another_leader(&self, update: Update<'_>, client: ProducerKey, learned: Discovery) -> bool {
+        let (layers, partition) = (self.layers, self.wait.partition);
+        let cached =
+            layers.clients.cached_leader(client, partition, learned.time_us).unwrap_or_else(|| layers.log.state_at(partition, 0)?.leader);
+        let is_reader = app_of_reader(layers.index.group_name(client.group)).is_some();
+        cached != update.change.after.leader || update.change.kind == ChangeKind::Created || is_reader
     }
 
     fn until_learned(&mut self, update: Update<'_>, client: ProducerKey, learned: Option<Discovery>) {

@@ -359,7 +359,8 @@ pub(super) fn an_application_with_a_feeder() -> Case {
                 };
                 let at_ms = (second + 1) * 1_000;
                 sample = of_app(sample, at_ms, AppEvent::Second(Box::new(AppSecond { second, counts, ..AppSecond::default() })));
-                let progress = Progress { input: Some(100 * elapsed), done: 60 * elapsed, unread: Some(30 * elapsed), committed_lag: None };
+                let progress =
+                    Progress { input: Some(100 * elapsed), done: 60 * elapsed, unread: Some(30 * elapsed), ..Progress::default() };
                 sample = of_app(sample, at_ms, AppEvent::Progress(progress));
             }
             let resumed = Resumed { instance: 0, partition: orders(0), offset: 400, previous_position: 470, committed: Some(450) };
@@ -384,7 +385,7 @@ pub(super) fn an_application_with_a_feeder() -> Case {
             "Rule `r` fired 4 times: a delay",
             "Lag app kept advancing, but fell behind its input: it got through 1,320 of 2,200 offsets",
             "Offsets app/0 resumed orders/0 at 6.0 s from offset 400, 50 before the committed offset",
-            "Flow copy (at-least-once): PASS; 2,200 inputs, 1,325 outputs, 0 missing, 5 duplicated, 880 unread (lag); latency p50 4.40 s, \
+            "Flow copy (at-least-once): PASS; 2,200 inputs, 1,325 outputs, 0 missing, 5 duplicated, 880 unprocessed (lag); latency p50 4.40 s, \
              p99 8.70 s, max 8.80 s",
             "Feeder 2,200 acknowledged, 0 failed;",
             "Throughput 100 records/s (10.0 kB/s) from the feeder in the baseline",
