@@ -2,6 +2,8 @@
 //!
 //! The expected results come from the programs' own logs, and from the public reports of their bugs.
 
+mod referee;
+
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::Command;
@@ -58,7 +60,7 @@ fn result(app: &Value) -> String {
 /// The results of all applications of a run, in the order of their names. A result without a cause allows any.
 fn check(rows: &[(&str, &[&str])]) {
     for (name, expected) in rows {
-        let results = Vec::from_iter(judged(name)["apps"].as_array().unwrap().iter().map(result));
+        let results = Vec::from_iter(judged(name)["apps"].as_array().unwrap().iter().filter(|app| app["kind"] == "process").map(result));
         let is_right = |(result, expected): (&String, &&str)| result == expected || result.starts_with(&format!("{expected} ["));
         assert!(results.len() == expected.len() && results.iter().zip(*expected).all(is_right), "{name}: {results:?}");
     }
@@ -76,6 +78,9 @@ fn healthy_products_pass() {
         ("streams-eos", &["PASS [no_live_replica]"]),
         ("connect", &["PASS"]),
         ("share-1node", &["PASS [member_session_timeout]"]),
+        ("share-false-loss", &["PASS [none]"]),
+        ("parallel-false-hang", &["PASS [none]"]),
+        ("compacted-topic", &["PASS [none]", "PASS [none]"]),
         ("spring-json", &["PASS"]),
         ("false-hang", &["PASS [unreachable_leader]"]),
         ("idle-drop", &["PASS", "PASS", "PASS [none]"]),
@@ -99,6 +104,7 @@ fn programs_that_stop_hang_with_their_cause_and_their_twins_pass() {
         ("new-partitions", &["HANG [stale_client_metadata]", "PASS"]),
         ("old-version", &["HANG [unsupported_version]", "PASS [none]"]),
         ("phantom-rebalances", &["HANG [sasl_failed]", "PASS [none]"]),
+        ("stale-coordinator-no-reason", &["HANG [stale_address]"]),
         ("split-loop", &["HANG [batch_too_large]", "PASS [none]"]),
     ]);
 }
@@ -111,6 +117,9 @@ fn each_client_bug_is_found_only_in_the_broken_program() {
         ("sarama-storage-error", &["PASS no_retry", "PASS"]),
         ("commit-rewind", &["PASS", "PASS commit_rewind", "PASS commit_rewind"]),
         ("stop-hangs", &["PASS no_exit", "PASS"]),
+        // Only these logged failed sends.
+        ("sarama-reset", &["PASS", "PASS no_retry", "PASS"]),
+        ("sarama-sequence", &["PASS no_retry", "PASS no_retry", "PASS"]),
         // These runs are strict.
         ("rebalance-storm", &["FAIL rebalance_loop", "PASS"]),
         ("producer-leak", &["FAIL leak", "PASS"]),
@@ -130,7 +139,7 @@ fn other_failures_keep_their_verdicts() {
         ("missing-output", &["UNKNOWN"]),
         ("silent-loss", &["UNKNOWN", "PASS"]),
         ("cert-expiry", &["UNKNOWN [tls_failed]"]),
-        ("old-address", &["PASS [stale_address]", "PASS"]),
+        ("old-address", &["PASS [stale_address]", "PASS [stale_address]"]),
         ("wrong-coordinator", &["PASS"]),
         // The first consumer keeps working while its commits fail.
         ("roll-missed-stall", &["PASS [none]", "PASS", "PASS", "PASS [rebalance]", "PASS [none]"]),
@@ -142,12 +151,21 @@ fn a_cause_names_its_evidence_or_makes_no_claim() {
     for (name, expected, wrong) in [
         ("old-version", "closed the connection at each OffsetCommit request of version 1", "could not reach"),
         ("cert-expiry", "presented a certificate that is expired", "had not resumed"),
-        ("old-address", "the wire shows no reason", "Advice"),
+        ("old-address", "its coordinator, broker 1, had a new address", "Advice"),
         ("streams-dies", "stopped when its EndTxn request failed with INVALID_TXN_STATE", "did not end its transaction"),
         ("split-loop", "Advice batch.size", "unknown 2"),
         ("false-hang", "Advice connections.max.idle.ms", "HANG"),
         ("debezium-finite-input", "to shop.public.orders/", "connect-offsets"),
         ("flink-exactly-once", "member down", "+ rebalance"),
+        ("offsets-min-isr", "__consumer_offsets/0 had an ISR of 1, below its minimum of 2", "Lower it"),
+        ("connection-limit", "Advice max.connections.per.ip = 60", "Advice metadata.max.age.ms"),
+        ("zone-loss", "All replicas of orders/0 are in rack a", "Add a replica"),
+        ("stale-coordinator-no-reason", "Commits of `app` for orders/", "no reason"),
+        ("sarama-sequence", "acknowledged different batches at one offset", "the cause is unknown"),
+        ("loss-at-final-stop", "when the final stop ended it", "is a filter"),
+        ("parallel-false-hang", "at 100, while it wrote outputs for later records", "had not resumed"),
+        ("busy-loop", "Warning `bad/0` used", "`fixed/0` used"),
+        ("faust-unsupported-version", "`nest` was not exposed to the whole plan", "`faust` was not exposed"),
     ] {
         let summary = summary(name, &[]);
         assert!(summary.contains(expected) && !summary.contains(wrong), "{summary}");
@@ -208,4 +226,37 @@ fn a_crash_names_the_unsupported_request_before_it() {
     // The broker's log has "api with key 19 (CreateTopics) and unsupported version 1".
     let summary = summary("faust-unsupported-version", &[]);
     assert!(summary.contains("`faust` sent a CreateTopics request of version 1; broker 1 supports versions 2 to 7"), "{summary}");
+}
+
+#[test]
+fn a_recovery_that_was_not_seen_is_no_pass() {
+    check(&[
+        // `partial` ignores one partition and relays the others. `stuck` sleeps until a step kills it, as it does `healthy`.
+        ("restart-hides-stall", &["PASS", "HANG", "HANG", "UNKNOWN"]),
+        // The reader, and the writer that comes back with another transactional ID.
+        ("open-transaction", &["UNKNOWN", "HANG"]),
+    ]);
+    let summary = summary("open-transaction", &[]);
+    assert!(summary.contains("with the transaction \"job-16099\" open") && summary.contains(" 0 aborted"), "{summary}");
+}
+
+#[test]
+fn duplicates_belong_to_the_kill_although_their_replay_lasts_into_the_next_fault() {
+    let run = judged("slow-replay");
+    let duplicates = &run["flows"][0]["findings"][0];
+    assert!(duplicates["repeated_ms"].as_i64() > run["incidents"][1]["start_ms"].as_i64() && duplicates["incident"] == 1, "{duplicates}");
+}
+
+#[test]
+fn a_summary_has_one_count_of_unread_records_and_one_of_uncommitted_ones() {
+    let summary = summary("stale-coordinator-no-reason", &[]);
+    assert_eq!([" unread", " uncommitted"].map(|word| summary.matches(word).count()), [1, 1], "{summary}");
+}
+
+#[test]
+fn the_page_of_a_failed_run_starts_with_the_failure_and_its_cause() {
+    let folder = unpack("stale-coordinator-no-reason");
+    chaos(&["report"]).arg(folder.path()).output().unwrap();
+    let page = fs::read_to_string(folder.path().join("report.html")).unwrap();
+    assert!(["stopped committing", "had a new address", "<dt>Flow</dt>"].map(|text| page.find(text).unwrap()).is_sorted());
 }

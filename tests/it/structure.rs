@@ -280,7 +280,7 @@ fn only_the_clock_reads_time() {
 
 #[test]
 fn every_cause_has_its_own_colour() {
-    let (_, variants) = include_str!("../../src/analyze/incident/model.rs").split_once("enum Cause {").unwrap();
+    let (_, variants) = include_str!("../../src/judge/cause.rs").split_once("enum Cause {").unwrap();
     let variants = code_of(variants.split_once('}').unwrap().0).replace("#[default]", "").to_lowercase();
     // `None` and `Unknown` keep the neutral grey of `.cause`.
     let causes: BTreeSet<String> =

@@ -1,8 +1,7 @@
 //! Every stored run gives the reports that `chaos report` of `0c850cb` gives for it, or of a later release that recorded it. Only the
-//! corrected throughput and two limits differ, and `run.json` has more fields.
+//! corrected throughput, two limits and a part of two outages differ, and `run.json` has more fields.
 //!
-//! A run before `0cbd7b34` with applications or with damage keeps every value. Its text, which begins with the applications or the damage,
-//! has snapshots.
+//! A run with applications, or one before `0cbd7b34` with damage, keeps every value. Its text has snapshots.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,6 +9,9 @@ use std::path::{Path, PathBuf};
 use super::{CORRECTED, assert_stored, assert_superset, chaos_in, read_json, rewritten, runs_in, unpack};
 
 const THIRD_RELEASE: &str = "0cbd7b34";
+
+/// A part of an outage in these runs was charged to stale metadata, although the client had the right leader.
+const WITHOUT_STALE_METADATA: [&str; 2] = ["5fcbe246/history/", "0c850cb/runs/watch/"];
 
 /// The release whose reports are stored for an archive or a file in it, unless that is `0c850cb`.
 fn later_release(name: &str) -> Option<&'static str> {
@@ -44,7 +46,9 @@ fn assert_same(name: &str, stored: &Path, found: &[u8]) {
     let texts = || (fs::read_to_string(stored).unwrap(), str::from_utf8(found).unwrap());
     let run_json = stored.with_file_name("run.json");
     let is_corrected = has_unproven_limit(&run_json);
-    let is_reworded = is_corrected || (later_release(name).is_none() && (has_applications(&run_json) || has_damage(&run_json)));
+    let has_new_breakdown = WITHOUT_STALE_METADATA.iter().any(|run| name.starts_with(run));
+    let is_reworded =
+        is_corrected || has_new_breakdown || has_applications(&run_json) || (later_release(name).is_none() && has_damage(&run_json));
     match stored.extension().and_then(|end| end.to_str()).filter(|end| is_reworded || *end == "json") {
         Some("json") if is_corrected => {
             let found: serde_json::Value = serde_json::from_slice(found).unwrap();
@@ -52,7 +56,12 @@ fn assert_same(name: &str, stored: &Path, found: &[u8]) {
             assert_superset(name, &read_json(stored), &found, &["load_test/limit"]);
         }
         Some("json") => {
-            let unpinned = [&CORRECTED[..], if is_reworded { &PROSE } else { &[] }].concat();
+            let unpinned = [
+                &CORRECTED[..],
+                if is_reworded { &PROSE } else { &[] },
+                if has_new_breakdown { &["breakdown", "waterfall/segments"] } else { &[] },
+            ]
+            .concat();
             assert_superset(name, &read_json(stored), &serde_json::from_slice(found).unwrap(), &unpinned);
         }
         Some("txt" | "md") => {
@@ -60,8 +69,11 @@ fn assert_same(name: &str, stored: &Path, found: &[u8]) {
             assert!(found.starts_with(stored.lines().next().unwrap().trim_end_matches(')')), "{name}");
             insta::assert_snapshot!(name.replace(['/', '.'], "_"), found);
         }
+        Some("csv") if has_new_breakdown && name.ends_with("/incidents.csv") => {
+            insta::assert_snapshot!(name.replace(['/', '.'], "_"), texts().1)
+        }
         // The rest is the summary, which has its snapshot.
-        Some("xml") if is_corrected || has_damage(&run_json) => {
+        Some("xml") if is_corrected || has_new_breakdown || has_damage(&run_json) || later_release(name).is_some() => {
             let (stored, found) = texts();
             assert_eq!(found.split("<system-out>").next(), stored.split("<system-out>").next(), "{name}");
         }

@@ -1,0 +1,61 @@
+//! Compares the reported outages with the gaps between an application's outputs.
+//!
+//! `outputs.json` has the timestamp of each output in milliseconds of the run, as kcat read it back from the topic.
+
+use std::collections::BTreeMap;
+
+use super::*;
+
+/// A history, its applications, and their commit interval in milliseconds.
+const CASES: [(&str, &[&str], i64); 7] = [
+    ("catch-up-counted-as-stall", &["billing"], 5_000),
+    ("loss-at-final-stop", &["app"], 5_000),
+    ("parallel-false-hang", &["billing"], 5_000),
+    ("share-false-loss", &["billing"], 1_000),
+    ("slow-replay", &["slow"], 12_000),
+    ("stale-coordinator-no-reason", &["app"], 5_000),
+    // `partial` has no gap, because its other partitions have outputs.
+    ("restart-hides-stall", &["healthy", "spin", "stuck"], 1_000),
+];
+
+fn number_after(text: &str, lead: &str) -> Option<i64> {
+    text.split_once(lead)?.1.split(' ').next()?.parse().ok()
+}
+
+#[test]
+fn each_outage_is_within_one_commit_interval_of_the_gap_in_the_outputs() {
+    let mut claims = 0;
+    for (case, names, interval_ms) in CASES {
+        let folder = unpack(case);
+        let outputs: BTreeMap<String, Vec<i64>> = serde_json::from_slice(&fs::read(folder.path().join("outputs.json")).unwrap()).unwrap();
+        let run = report(folder.path());
+        let incidents = run["incidents"].as_array().unwrap();
+        let start_ms = |at: usize| incidents.get(at).map_or(i64::MAX, |incident| incident["start_ms"].as_i64().unwrap());
+        for name in names {
+            let (app, times) = (app(&run, name), &outputs[*name]);
+            let gap_ms = |from: i64, until: i64| times.windows(2).map(|pair| pair[1].min(until) - pair[0].max(from)).fold(0, i64::max);
+            let assert_near = |of: &Value, gap_ms: i64| {
+                let outage_ms = of["longest_outage_ms"].as_i64().unwrap();
+                assert!((outage_ms - gap_ms).abs() <= interval_ms, "{case}, {name}: an outage of {outage_ms} ms, and a gap of {gap_ms} ms");
+            };
+            // The outputs do not show how long commits have stalled.
+            if app["verdict"] != "HANG" {
+                assert_near(app, gap_ms(0, i64::MAX));
+            }
+            for (at, impact) in app["incidents"].as_array().unwrap().iter().enumerate() {
+                if impact["never_recovered"] == 0 && impact["stalled_pairs"] != 0 && incidents[at]["overlap"].is_null() {
+                    assert_near(impact, gap_ms(start_ms(at), start_ms(at + 1)));
+                }
+                let text = incidents[at]["explanation"].as_str().unwrap();
+                if let Some((before, second)) = number_after(text, "Before ").zip(number_after(text, "wrote records at "))
+                    && text.contains(&format!("`{name}`"))
+                {
+                    let last_ms = times.iter().rfind(|ms| **ms < 1_000 * before).unwrap();
+                    assert!((last_ms.div_euclid(1_000) - second).abs() <= 1, "{text}");
+                    claims += 1;
+                }
+            }
+        }
+    }
+    assert!(claims > 0, "no explanation says when an application last wrote");
+}
