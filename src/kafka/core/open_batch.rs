@@ -40,10 +40,10 @@ impl TopicQueues {
         let sticky = self.sticky.as_mut()?;
         let (builder, tags) = self.waiting.get_mut(&sticky.partition)?.back_mut().and_then(Batch::open_parts)?;
         // The size of a compressed batch is an estimate, which a record can raise by more than its own size.
-        if builder.is_packed() || builder.is_full() {
+        if builder.is_packed() {
             return None;
         }
-        let when_full = sticky.produced_bytes + batch_bytes.saturating_sub(builder.plain_bytes());
+        let when_full = sticky.produced_bytes + builder.free_bytes();
         let sticky_bytes_max = when_full.min(2 * batch_bytes).saturating_sub(record_bytes);
         Some(OpenBatch { builder, tags, sticky_bytes: &mut sticky.produced_bytes, sticky_bytes_max })
     }

@@ -152,6 +152,11 @@ impl BatchBuilder {
         self.buffer.len()
     }
 
+    #[inline]
+    pub(crate) fn free_bytes(&self) -> usize {
+        self.limit_bytes.saturating_sub(self.bytes())
+    }
+
     /// Whether nothing more fits.
     #[must_use]
     #[inline]
