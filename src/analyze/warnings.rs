@@ -98,3 +98,12 @@ fn baseline(analysis: &Analysis, name: &str, load: &GroupLoad) -> Option<String>
         )
     })
 }
+
+#[test]
+fn a_step_that_timed_out_on_an_overloaded_machine_has_a_warning() {
+    use crate::record::{course::RunEvent, sample::Sample};
+    for (percent, is_warned) in [(95, true), (30, false)] {
+        let sample = Sample::new(&[]).at(0, RunEvent::CpuPressure { step: StepNumber(2), percent }.into_event());
+        assert_eq!(of(&Analysis::of_sample(&sample)).concat().contains("overloaded when step 2 timed out"), is_warned);
+    }
+}

@@ -171,7 +171,7 @@ impl Apps {
             AppEvent::Input { topic } => _ = app.inputs.insert(topic),
             AppEvent::Progress(what) => app.progress.push(Timed { at_ms, what }),
             AppEvent::Unanswered { api, node, for_us, is_late, .. } => {
-                waits.unanswered.push((time_us - for_us..*time_us, api, node, is_late))
+                waits.unanswered.push((time_us - for_us..*time_us, api, node, is_late));
             }
             AppEvent::CoordinatorLost { node, for_us } => waits.lost_coordinators.push((time_us - for_us..*time_us, node)),
             AppEvent::LongTransaction { for_us } => waits.transactions.push(time_us - for_us..*time_us),

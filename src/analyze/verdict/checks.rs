@@ -52,9 +52,9 @@ pub(super) const CHECKS: &[(&str, Class, Rule)] = &[
     ("app_input_unknown", NotTested, Rule::AppSetup(apps::input_unknown)),
     ("app_tls_failed", Invalid, Rule::AppSetup(apps::tls_failed)),
     ("app_undecided", NotMeasured, Rule::AppSetup(apps::undecided)),
-    ("app_behind_transaction", NotMeasured, Rule::App(apps::behind_transaction)),
+    ("app_behind_transaction", NotMeasured, Rule::AppRecovery(apps::behind_transaction)),
     (NOT_EXPOSED.name, NOT_EXPOSED.class, Rule::OfAppOnly),
-    ("transaction_left_open", Hang, Rule::App(apps::left_transaction_open)),
+    ("transaction_left_open", Hang, Rule::AppRecovery(apps::left_transaction_open)),
     ("not_recovered", Hang, Rule::Producers(not_recovered)),
     ("nothing_acknowledged", Hang, Rule::Producers(nothing_acknowledged)),
     ("group_not_resumed", Hang, Rule::ConsumerGroup(group_not_resumed)),
@@ -102,6 +102,8 @@ pub(super) enum Rule {
     /// An application that never did any work was not tested.
     AppSetup(fn(&App) -> Vec<String>),
     App(fn(&Evidence<'_>, &App) -> Vec<String>),
+    /// Part of the case of an application's hangs.
+    AppRecovery(fn(&Evidence<'_>, &App) -> Vec<String>),
     /// The `[[rule]]` tables of an application.
     Rules(fn(&App) -> Vec<String>),
     Strict(fn(&Evidence<'_>, &str) -> Vec<String>),
@@ -128,6 +130,7 @@ impl Rule {
             (Self::ConsumerGroup(find), CheckSubject::ConsumerGroup(group)) => find(run, group),
             (Self::AppSetup(find), CheckSubject::AppSetup(app)) | (Self::Rules(find), CheckSubject::Rules(app)) => find(app),
             (Self::App(find), CheckSubject::App(app)) => find(run, app),
+            (Self::AppRecovery(find), CheckSubject::Producers(group)) => run.app(&group.name).map(|app| find(run, app)).unwrap_or_default(),
             (Self::Strict(find), CheckSubject::Strict(name)) => find(run, name),
             (Self::Flow(find), CheckSubject::Flow(flow)) => find(flow),
             (Self::Command(kind, verdict), CheckSubject::Command(of)) => {
