@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::{Answer, Case, Recording, is};
 use crate::ids::{BrokerId, ProducerIndex, orders};
-use crate::record::apps::{APP_ENGINE, AppAudit, AppEnvelope, AppEvent, AppKind, AppSecond, Progress, Resumed, WireCounts};
+use crate::record::apps::{APP_ENGINE, AppAudit, AppEnvelope, AppEvent, AppKind, AppSecond, GroupUse, Progress, Resumed, WireCounts};
 use crate::record::broker_second::Usage;
 use crate::record::course::RunEvent;
 use crate::record::effects::{FlowCounts, FlowLatency, FlowOutcome, FlowResult};
@@ -330,47 +330,61 @@ fn of_app(sample: Sample, at_ms: i64, event: AppEvent) -> Sample {
     sample.at(at_ms, Event::App(Box::new(AppEnvelope { app: "app".to_owned(), event })))
 }
 
-/// For 22 s, the feeder writes 100 records/s, and the application copies 60 of them.
+/// For 22 s, the feeder writes 100 records/s, and the application copies 60 of them. Its commits fail in the `failing` seconds.
+fn copying(failing: &[i64]) -> Recording {
+    let mut sample = Sample::new(&[("steady", 1), ("app", 1)]).started(|run| {
+        run.plan_text = format!("{PLAN}[[apps]]\nname = 'app'\ncommand = ['true']\n");
+        APP_ENGINE.clone_into(&mut run.groups[1].engine);
+    });
+    sample = of_app(sample, -2_000, AppEvent::Started { kind: AppKind::Process, tracks_progress: true, has_history: false });
+    sample = of_app(sample, -2_000, AppEvent::Process { instance: 0, state: crate::record::apps::ProcessState::Running });
+    sample = of_app(sample, -2_000, AppEvent::Input { topic: "orders".into() });
+    if !failing.is_empty() {
+        sample = of_app(sample, -2_000, AppEvent::Group(GroupUse { id: Some("g".to_owned()), ..GroupUse::default() }));
+    }
+    for (second, elapsed) in (-2..20).zip(1..) {
+        sample = sample.second("steady", second, |_| {}).second("app", second, |second| {
+            second.counts = Totals { due: 60, sent: 60, ok: 60, ..Totals::default() };
+            second.histograms.clear();
+        });
+        let requests = ["Produce", "Fetch"].map(|api| (api.to_owned(), 6)).into();
+        let counts = WireCounts {
+            connections: 1,
+            responses: 12,
+            acknowledged: 60,
+            fetched: 70,
+            commits: u64::from(!failing.contains(&second)),
+            failed_commits: u64::from(failing.contains(&second)),
+            metadata_requests: 2,
+            requests,
+            ..WireCounts::default()
+        };
+        let at_ms = (second + 1) * 1_000;
+        sample = of_app(sample, at_ms, AppEvent::Second(Box::new(AppSecond { second, counts, ..AppSecond::default() })));
+        let progress = Progress { input: Some(100 * elapsed), done: 60 * elapsed, unread: Some(30 * elapsed), ..Progress::default() };
+        sample = of_app(sample, at_ms, AppEvent::Progress(progress));
+    }
+    let resumed = Resumed { instance: 0, partition: orders(0), offset: 400, previous_position: 470, committed: Some(450) };
+    let audit = AppAudit { lost: Some(3), duplicated: Some(5), skipped: Some(0), reprocessed: Some(70), ..AppAudit::default() };
+    sample = of_app(sample, 5_000, AppEvent::Rebalance { instance: 0, took_us: 1_000 });
+    sample = of_app(sample, 6_000, AppEvent::Resumed(resumed));
+    sample = of_app(sample, 20_000, AppEvent::Rule { name: "r".to_owned(), description: "a delay".to_owned(), fired: 4 });
+    sample = of_app(sample, 20_000, AppEvent::Audit(audit));
+    recording(sample.at(20_000, RunEvent::Flow(Box::new(flow())).into_event()), 20_000)
+}
+
+/// A commit succeeds in second 2, so the failure before it does not count.
+pub(super) fn failing_commits() -> Case {
+    Case {
+        record: || copying(&[1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14]),
+        answers: vec![is("records.ok", 1_320).of("app")],
+        summary: &["Commits every commit of `app` failed from 3 s to 15 s"],
+    }
+}
+
 pub(super) fn an_application_with_a_feeder() -> Case {
     Case {
-        record: || {
-            let mut sample = Sample::new(&[("steady", 1), ("app", 1)]).started(|run| {
-                run.plan_text = format!("{PLAN}[[apps]]\nname = 'app'\ncommand = ['true']\n");
-                APP_ENGINE.clone_into(&mut run.groups[1].engine);
-            });
-            sample = of_app(sample, -2_000, AppEvent::Started { kind: AppKind::Process, tracks_progress: true, has_history: false });
-            sample = of_app(sample, -2_000, AppEvent::Process { instance: 0, state: crate::record::apps::ProcessState::Running });
-            sample = of_app(sample, -2_000, AppEvent::Input { topic: "orders".into() });
-            for (second, elapsed) in (-2..20).zip(1..) {
-                sample = sample.second("steady", second, |_| {}).second("app", second, |second| {
-                    second.counts = Totals { due: 60, sent: 60, ok: 60, ..Totals::default() };
-                    second.histograms.clear();
-                });
-                let requests = ["Produce", "Fetch"].map(|api| (api.to_owned(), 6)).into();
-                let counts = WireCounts {
-                    connections: 1,
-                    responses: 12,
-                    acknowledged: 60,
-                    fetched: 70,
-                    commits: 1,
-                    metadata_requests: 2,
-                    requests,
-                    ..WireCounts::default()
-                };
-                let at_ms = (second + 1) * 1_000;
-                sample = of_app(sample, at_ms, AppEvent::Second(Box::new(AppSecond { second, counts, ..AppSecond::default() })));
-                let progress =
-                    Progress { input: Some(100 * elapsed), done: 60 * elapsed, unread: Some(30 * elapsed), ..Progress::default() };
-                sample = of_app(sample, at_ms, AppEvent::Progress(progress));
-            }
-            let resumed = Resumed { instance: 0, partition: orders(0), offset: 400, previous_position: 470, committed: Some(450) };
-            let audit = AppAudit { lost: Some(3), duplicated: Some(5), skipped: Some(0), reprocessed: Some(70), ..AppAudit::default() };
-            sample = of_app(sample, 5_000, AppEvent::Rebalance { instance: 0, took_us: 1_000 });
-            sample = of_app(sample, 6_000, AppEvent::Resumed(resumed));
-            sample = of_app(sample, 20_000, AppEvent::Rule { name: "r".to_owned(), description: "a delay".to_owned(), fired: 4 });
-            sample = of_app(sample, 20_000, AppEvent::Audit(audit));
-            recording(sample.at(20_000, RunEvent::Flow(Box::new(flow())).into_event()), 20_000)
-        },
+        record: || copying(&[]),
         answers: vec![
             is("records.ok-per-second", 100),
             is("records.ok-per-second", 60).of("app"),

@@ -173,6 +173,7 @@ cases![
     constructed::a_stuck_batch_and_busy_brokers,
     constructed::a_consumer_group_and_transactions,
     constructed::an_application_with_a_feeder,
+    constructed::failing_commits,
     constructed::a_backlog,
 ];
 
