@@ -70,7 +70,7 @@ fn assert_same(name: &str, stored: &Path, found: &[u8]) {
             insta::assert_snapshot!(name.replace(['/', '.'], "_"), found);
         }
         Some("csv") if has_new_breakdown && name.ends_with("/incidents.csv") => {
-            insta::assert_snapshot!(name.replace(['/', '.'], "_"), texts().1)
+            insta::assert_snapshot!(name.replace(['/', '.'], "_"), texts().1);
         }
         // The rest is the summary, which has its snapshot.
         Some("xml") if is_corrected || has_new_breakdown || has_damage(&run_json) || later_release(name).is_some() => {
